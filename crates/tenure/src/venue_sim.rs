@@ -9,12 +9,15 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use anyhow::{Context, Result};
-use clap::Args;
-use futures_util::{Stream, StreamExt};
+use clap::{Args, value_parser};
+use futures_util::stream::{self, BoxStream, Stream, StreamExt};
 use store::{Disk, DiskFile, OpenMode, RealDisk};
 use tokio::net::TcpListener;
-use venue_sim::identity::{ACCOUNT, API_KEY, SECRET};
-use venue_sim::{Connection, Journal, Options, Quoting, Storage, Venue};
+use tokio::sync::watch;
+use venue_sim::engine::Symbol;
+use venue_sim::identity::{self, ACCOUNT, API_KEY, SECRET};
+use venue_sim::limits::ACCOUNTS_MAX;
+use venue_sim::{Connection, Journal, Network, Options, Quoting, Storage, Venue};
 
 use crate::world;
 
@@ -30,6 +33,18 @@ pub struct VenueSim {
     /// Seed of random prices, names and faults.
     #[arg(long, default_value_t = 0)]
     seed: u64,
+    /// Number of spot symbols: BTCUSDT, ETHUSDT, then A0003USDT, A0004USDT and so on.
+    #[arg(long, value_name = "COUNT", default_value_t = 2, value_parser = value_parser!(u16).range(2..))]
+    symbols: u16,
+    /// Also list this asset against USDT. Can be repeated.
+    #[arg(long = "asset", value_name = "NAME", value_parser = parse_asset)]
+    assets: Vec<Symbol>,
+    /// Number of accounts: sim, main, then account3, account4 and so on.
+    #[arg(long, value_name = "COUNT", default_value_t = 2, value_parser = value_parser!(u16).range(2..=ACCOUNTS_MAX as i64))]
+    accounts: u16,
+    /// Time that a request and its answer spend in the network.
+    #[arg(long, value_name = "MS", default_value_t = 0)]
+    round_trip_ms: u32,
     /// Run without a market maker, so that nobody quotes.
     #[arg(long)]
     no_quotes: bool,
@@ -39,6 +54,28 @@ pub struct VenueSim {
     /// Exit when the process with this id exits.
     #[arg(long, hide = true)]
     end_with: Option<u32>,
+}
+
+impl VenueSim {
+    fn options(&self) -> Options {
+        let mut options = Options {
+            seed: self.seed,
+            accounts: identity::accounts(self.accounts.into()),
+            round_trip_ms: self.round_trip_ms,
+            quoting: (!self.no_quotes).then(Quoting::default),
+            ..Options::default()
+        };
+        // Of two symbols with one name the later counts, so `--asset BTC` leaves BTCUSDT as it is.
+        options.spot.symbols = [self.assets.clone(), Symbol::many(self.symbols.into())].concat();
+        options
+    }
+}
+
+fn parse_asset(name: &str) -> Result<Symbol, &'static str> {
+    if name.is_empty() || name == "USDT" || !name.chars().all(char::is_alphanumeric) {
+        return Err("the name must consist of letters and digits of any script, and must not be USDT");
+    }
+    Ok(Symbol::of_asset(name))
 }
 
 pub fn run(args: &VenueSim) -> Result<()> {
@@ -54,8 +91,7 @@ async fn serve(args: &VenueSim) -> Result<()> {
         TcpListener::bind(address).await.with_context(|| format!("cannot listen on {address}"))
     };
     let (exchange, control) = (bind(&args.listen).await?, bind(&args.control).await?);
-    let quoting = (!args.no_quotes).then(Quoting::default);
-    let options = Options { seed: args.seed, quoting, ..Options::default() };
+    let options = args.options();
     let (venue, journal) = match &args.data {
         Some(data) => open(data, options)?,
         None => (Venue::new(options, world::wall_ms()), None),
@@ -71,7 +107,8 @@ async fn serve(args: &VenueSim) -> Result<()> {
         }
     };
     let clock = Arc::new(world::wall_ms);
-    let served = venue_sim::serve_venue(venue, journal, clock, accept(exchange), accept(control), stop).await;
+    let clients = accept_unless_refused(exchange, venue.network())?;
+    let served = venue_sim::serve_venue(venue, journal, clock, clients, accept(control), stop).await;
     served.with_context(|| match &args.data {
         Some(data) => format!("the simulated exchange stopped; its data is in {}", data.display()),
         None => "the simulated exchange stopped".into(),
@@ -148,6 +185,32 @@ pub fn announcement(listen: &str, control: &str) -> [String; 2] {
             symbols.join(" and ")
         ),
     ]
+}
+
+/// Accepts clients. Closes the port while the network refuses all connections, and fails if it cannot open it again.
+fn accept_unless_refused(
+    listener: TcpListener,
+    network: watch::Receiver<Network>,
+) -> io::Result<impl Stream<Item = io::Result<Connection>> + Send + Unpin> {
+    let address = listener.local_addr()?;
+    let next = move |(mut clients, mut network): (
+        BoxStream<'static, io::Result<Connection>>,
+        watch::Receiver<Network>,
+    )| async move {
+        loop {
+            let accepted = tokio::select! {
+                client = clients.next() => client,
+                _ = network.wait_for(Network::refuses_all) => None,
+            };
+            if let Some(client) = accepted {
+                return Ok(Some((client?, (clients, network))));
+            }
+            drop(clients);
+            network.wait_for(|network| !network.refuses_all()).await.map_err(io::Error::other)?;
+            clients = accept(TcpListener::bind(address).await?).boxed();
+        }
+    };
+    Ok(Box::pin(stream::try_unfold((accept(listener).boxed(), network), next)))
 }
 
 /// Accepts connections, each with the client's IP address.

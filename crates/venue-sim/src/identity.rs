@@ -3,6 +3,10 @@
 //! `venue/key.rs` compares each signed request with them, and refuses any other key. The keys are public and the same at each
 //! start, so that clients, tests and examples need no setup.
 
+use std::sync::LazyLock;
+
+use crate::limits::ACCOUNTS_MAX;
+
 /// An account with its API keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Identity {
@@ -19,7 +23,30 @@ pub struct Identity {
     pub ed25519_public_key: [u8; 32],
 }
 
-/// All accounts. The first one is the default of the control API.
+/// Returns the first `count` accounts, at most [`ACCOUNTS_MAX`]: those of [`ACCOUNTS`], then `account3`, `account4` and so on.
+///
+/// `account3` has the API key `account3HmacKey` with the secret `account3HmacSecret`, and `account3Ed25519Key` with
+/// [`ED25519_PRIVATE_KEY`].
+pub fn accounts(count: usize) -> Vec<Identity> {
+    static NAMES: LazyLock<Vec<[String; 4]>> = LazyLock::new(|| {
+        let names =
+            |number| ["", "HmacKey", "HmacSecret", "Ed25519Key"].map(|end| format!("account{number}{end}"));
+        (ACCOUNTS.len() + 1..=ACCOUNTS_MAX).map(names).collect()
+    });
+    let [first, last] = ACCOUNTS;
+    let numbered =
+        NAMES.iter().zip(last.uid + 1..).map(|([account, api_key, secret, ed25519_api_key], uid)| Identity {
+            account,
+            uid,
+            api_key,
+            secret,
+            ed25519_api_key,
+            ..first
+        });
+    ACCOUNTS.into_iter().chain(numbered).take(count).collect()
+}
+
+/// The default accounts. The first one is the default of the control API.
 pub const ACCOUNTS: [Identity; 2] = [
     Identity {
         account: ACCOUNT,

@@ -3,7 +3,7 @@
 //! `venue/execute.rs` records each request when it arrives, and its result when it is executed. Tests read the ledger over the
 //! control API and compare it with the client's view. Beyond [`HISTORY_ROWS_MAX`] the oldest requests are dropped and counted.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 use serde::Serialize;
 
@@ -45,6 +45,8 @@ pub(crate) struct RequestRow {
 pub(crate) struct Ledger {
     requests: VecDeque<RequestRow>,
     numbers: u64,
+    /// The number of requests of any kind, by endpoint.
+    pub(crate) counts: BTreeMap<String, u64>,
     /// Requests of any kind, and connections to the WebSocket API, from an address during its ban.
     pub(crate) requests_while_banned: u64,
 }

@@ -9,7 +9,7 @@
 //! * [`engine`]: the matching engine, pure; `market_maker`: the market maker;
 //! * `view`: queries that lag behind the engine; `candle`; `rate`: rate limits and bans; `signature`, `params`, `refusal`;
 //! * `api`: the table of endpoints and their handlers; `venue`: the whole exchange without a socket ([`Venue`]);
-//! * [`fault`]: fault scripts; `ledger`: requests as they really went;
+//! * [`fault`]: fault scripts; `ledger`: requests as they really went; [`Network`]: delay and firewalls;
 //! * [`Journal`]: the write-ahead log that survives a restart, in a [`Storage`] that the caller passes in;
 //! * `server`: [`serve`], the exchange on connections that the caller passes in; [`memory`]: the same within one process, for
 //!   tests.
@@ -22,7 +22,7 @@
 //! since 2026-04-02. A new futures order has no weight. Each spot request counts towards `RAW_REQUESTS`.
 //!
 //! # Accounts
-//! There are two accounts, `sim` and `main`, each with fixed keys for HMAC-SHA-256 and Ed25519 ([`identity::ACCOUNTS`]).
+//! The default accounts are `sim` and `main`. Each account has fixed keys for HMAC-SHA-256 and Ed25519 ([`identity::accounts`]).
 //! Balances, positions, orders, trades, order limits and user data streams belong to the account of the API key. Request weight
 //! and bans belong to the address.
 //!
@@ -79,14 +79,21 @@
 //! | `POST /faults` | `{"faults": [FAULT, …]}`, all or none | `{"ids": […]}` |
 //! | `GET /faults` | | `{"faults": […]}`, each with `seen` (matches) and `met` (matches that the fault affected) |
 //! | `DELETE /faults[?name=N]` | | `{"forgotten": n}`, the number of deleted faults |
-//! | `POST /fill` | `{"product"?, "account"?, "symbol", "order_id"?, "client_order_id"?, "quantity"?}`: fills a resting order at its own price, by default completely | the order |
+//! | `POST /fill` | `{"product"?, "account"?, "symbol", "order_id"?, "client_order_id"?, "quantity"?, "sor"?}`: fills a resting order at its own price, by default completely; with `sor` as an allocation | the order |
+//! | `POST /amend` | the order as for `/fill`, `"quantity"`, `"new_client_order_id"?`: reduces a resting spot order and changes its client order id | the order |
+//! | `POST /expire` | the order as for `/fill` | the order |
+//! | `POST /wipe` | `{"symbol"?, "restart_ids"?}`: removes all spot orders and trades without an event, also from the ledger | `{"symbols"}` |
+//! | `POST /keys` | `{"account"?, "api_key"?, "permission"}`: `trade`, `read_only` or `revoked` | `{"api_keys"}` |
+//! | `POST /order-count` | `{"account"?, "per_10_seconds"?, "per_day"?}`: sets the spot order counts of the current intervals | both counts |
+//! | `POST /firewall` | `{"address"?, "block"}`: `nothing`, `websockets` (403), `location` (451) or `connections` | `{"block"}` |
+//! | `GET /usage` | | the spot `weight` of all addresses, and `requests` by endpoint, since the start |
 //! | `POST /orders` | `{"product"?, "account"?, …}` with the parameters of `POST /api/v3/order` or `/fapi/v1/order`: places an order for the account without a client | as there |
 //! | `POST /deposit` | `{"product"?, "account"?, "asset", "amount"}`; a negative amount withdraws | `{"balances"}` |
-//! | `POST /halt` | `{"product"?, "symbol"?, "status"?}`, by default all symbols and `HALT`; or `TRADING`, `BREAK`, `CANCEL_ONLY` | `{"symbols", "futures_symbols"}` |
+//! | `POST /halt` | `{"product"?, "symbol"?, "status"?}`, by default all symbols and `HALT`; or `TRADING`, `BREAK`, `CANCEL_ONLY`, `DELISTED` | `{"symbols", "futures_symbols"}` |
 //! | `POST /maintenance` | `{"on", "expire_orders"?, "close_connections"?}`: answers only status requests; expires all orders; closes all WebSockets | `{"maintenance"}` |
-//! | `POST /settings` | any of `memory_lag_ms`, `database_lag_ms`, `clock_skew_ms`, `quoting`, `allow_self_trades`, `pong_timeout_ms`, `weight_per_minute`, `orders_per_10_seconds`, `orders_per_day`, `futures_weight_per_minute`, `futures_orders_per_10_seconds`, `futures_orders_per_minute` | all settings |
+//! | `POST /settings` | any of `round_trip_ms`, `require_content_length`, `memory_lag_ms`, `database_lag_ms`, `clock_skew_ms`, `quoting`, `allow_self_trades`, `pong_timeout_ms`, `weight_per_minute`, `orders_per_10_seconds`, `orders_per_day`, `futures_weight_per_minute`, `futures_orders_per_10_seconds`, `futures_orders_per_minute` | all settings |
 //!
-//! `product` is `spot` (the default) or `futures`. `account` is `sim` (the default) or `main`.
+//! `product` is `spot` (the default) or `futures`. `account` is `sim` by default.
 //!
 //! # Faults
 //! ```json
@@ -94,9 +101,9 @@
 //!  "chance": "0.5", "do": "drop_response"}
 //! ```
 //! `on` is `request` or `event` (of the user data stream). `match` lists the conditions: `method` and `path`, or `ws_method`;
-//! `symbol`, `client_order_id`, `address`; for an event `event`, `execution`, `symbol`, `client_order_id`. The fault affects
-//! matches from the `nth` (default 1) on, `count` of them (default 1, null for all), each with probability `random`. If several
-//! faults match, only the first in the list applies. `do` is the effect:
+//! `symbol`, `client_order_id`, `account`, `address`; for an event `event`, `execution`, `symbol`, `client_order_id`.
+//! The fault affects matches from the `nth` (default 1) on, `count` of them (default 1, null for all), each with probability
+//! `chance`. If several faults match, only the first in the list applies. `do` is the effect:
 //!
 //! | `do` of a request | executed | what the caller sees |
 //! |---|---|---|
@@ -134,6 +141,7 @@ mod ledger;
 pub mod limits;
 mod market_maker;
 pub mod memory;
+mod network;
 mod params;
 mod random;
 mod rate;
@@ -146,6 +154,7 @@ mod wire_enum;
 
 pub use journal::{Journal, JournalError, Storage};
 pub use market_maker::Quoting;
+pub use network::Network;
 pub use rate::RateLimits;
 pub use server::{Clock, Connection, Socket, serve, serve_venue};
 pub use venue::{Arrival, Body, Call, Frame, MarketConfig, Options, Reply, Venue};

@@ -6,6 +6,13 @@
 
 use std::time::Duration;
 
+/// Maximum number of accounts: the most that a desk can have.
+pub const ACCOUNTS_MAX: usize = 256;
+
+/// Symbols whose quotes the market maker replaces in one interval. With more symbols they take turns, so that an idle exchange
+/// costs the same at any size.
+pub const REQUOTED_SYMBOLS_MAX: usize = 8;
+
 /// Maximum amount of a deposit or withdrawal: far more than a test needs, and small enough that sums of many stay exact.
 pub const DEPOSIT_MAX: u64 = 1_000_000_000_000;
 

@@ -11,6 +11,7 @@ use crate::amount::{add, lots, mul, sub};
 use crate::engine::{
     Command, HOUSE, MarketMarks, NewOrder, OrderType, SelfTradePrevention, Side, Symbol, Terms, TimeInForce,
 };
+use crate::limits::REQUOTED_SYMBOLS_MAX;
 use crate::random::Random;
 
 /// The parameters of the market maker's quotes.
@@ -43,13 +44,15 @@ pub(crate) struct MarketMaker {
     chance: Random,
     prices: BTreeMap<String, Decimal>,
     next_ms: i64,
+    /// The number of times that any symbol was quoted.
+    turns: usize,
     /// The number of orders placed, used in client order ids.
     orders: u64,
 }
 
 impl MarketMaker {
     pub(crate) fn new(quoting: Quoting, chance: Random) -> MarketMaker {
-        MarketMaker { quoting, chance, prices: BTreeMap::new(), next_ms: i64::MIN, orders: 0 }
+        MarketMaker { quoting, chance, prices: BTreeMap::new(), next_ms: i64::MIN, turns: 0, orders: 0 }
     }
 
     /// Continues from the prices before a restart.
@@ -65,6 +68,13 @@ impl MarketMaker {
             self.next_ms = (at_ms.div_euclid(interval_ms) + 1) * interval_ms;
         }
         is_due
+    }
+
+    /// Returns the symbols to quote now: all at first, then at most [`REQUOTED_SYMBOLS_MAX`] in turn.
+    pub(crate) fn next_symbols(&mut self, all: &[&Symbol]) -> Vec<Symbol> {
+        let first = self.turns;
+        self.turns += if first == 0 { all.len() } else { all.len().min(REQUOTED_SYMBOLS_MAX) };
+        (first..self.turns).map(|turn| all[turn % all.len()].clone()).collect()
     }
 
     /// Returns the commands that replace all quotes on a symbol.

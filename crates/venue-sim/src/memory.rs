@@ -10,9 +10,11 @@ use futures_util::{Stream, stream};
 use serde_json::Value;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
+use tokio::sync::watch;
 
-use crate::server::{Clock, Connection, serve};
-use crate::venue::Options;
+use crate::network::Network;
+use crate::server::{Clock, Connection, serve_venue};
+use crate::venue::{Options, Venue};
 
 /// Bytes that a connection buffers before its writer blocks.
 const BUFFER_BYTES: usize = 64 * 1024;
@@ -22,22 +24,35 @@ const BUFFER_BYTES: usize = 64 * 1024;
 pub struct Memory {
     exchange: UnboundedSender<Connection>,
     control: UnboundedSender<Connection>,
+    network: watch::Receiver<Network>,
 }
 
 impl Memory {
     /// Returns the handle and the exchange itself, which runs while that future is polled.
     pub fn new(options: Options, clock: Clock) -> (Self, impl Future<Output = ()> + Send) {
         let ((exchange, clients), (control, operators)) = (unbounded_channel(), unbounded_channel());
+        let venue = Venue::new(options, clock());
+        let network = venue.network();
         let run = async {
             // It ends only with the last `Memory`, and then nobody is left to receive an error.
-            let _ = serve(options, clock, accept(clients), accept(operators), std::future::pending()).await;
+            let _ =
+                serve_venue(venue, None, clock, accept(clients), accept(operators), std::future::pending())
+                    .await;
         };
-        (Self { exchange, control }, run)
+        (Self { exchange, control, network }, run)
     }
 
     /// Opens a connection to the exchange from this address. It is closed at once if the exchange has stopped.
     pub fn connect(&self, address: &str) -> DuplexStream {
         connect(&self.exchange, address)
+    }
+
+    /// Like [`Memory::connect`], but fails as a socket does if the network refuses the address.
+    pub fn try_connect(&self, address: &str) -> io::Result<DuplexStream> {
+        if self.network.borrow().refuses(address) {
+            return Err(io::ErrorKind::ConnectionRefused.into());
+        }
+        Ok(self.connect(address))
     }
 
     /// Sends a request to the control API, for example `operate("POST", "/faults", …)`.

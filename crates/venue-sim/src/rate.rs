@@ -81,6 +81,8 @@ impl RateLimits {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Usage {
     pub(crate) allowance: RateLimits,
+    /// The request weight of all addresses since the start.
+    pub(crate) weight_total: u64,
     addresses: BTreeMap<String, Address>,
     accounts: BTreeMap<String, [Count; 2]>,
 }
@@ -131,6 +133,7 @@ impl Usage {
         if at_ms < address.banned_until_ms {
             return Err(Refusal::banned(address.banned_until_ms));
         }
+        self.weight_total += u64::from(weight);
         let used = address.weight.at(at_ms, MINUTE_MS);
         *used = used.saturating_add(weight);
         let is_too_heavy = *used > limit;
@@ -156,6 +159,7 @@ impl Usage {
 
     /// Adds the weight of a request that was already counted and has then failed.
     pub(crate) fn add_weight(&mut self, address: &str, at_ms: i64, weight: u32) {
+        self.weight_total += u64::from(weight);
         let used = self.addresses.entry(address.into()).or_default().weight.at(at_ms, MINUTE_MS);
         *used = used.saturating_add(weight);
     }
@@ -196,6 +200,15 @@ impl Usage {
         for (count, (interval, _)) in counts.iter_mut().zip(limits) {
             let count = count.at(at_ms, interval.length_ms);
             *count = count.saturating_sub(1);
+        }
+    }
+
+    /// Sets an account's order count in each current interval for which `wanted` has one.
+    pub(crate) fn set_orders(&mut self, account: &str, at_ms: i64, wanted: [Option<u32>; 2]) {
+        let counts = self.accounts.entry(account.into()).or_default();
+        for ((count, (interval, _)), wanted) in counts.iter_mut().zip(self.allowance.orders()).zip(wanted) {
+            let count = count.at(at_ms, interval.length_ms);
+            *count = wanted.unwrap_or(*count);
         }
     }
 

@@ -78,7 +78,10 @@ impl View {
         let newest = self.by_client_id.entry(names(order)).or_default();
         *newest = order.id.max(*newest);
         let place = (order.symbol.clone(), order.id);
-        self.orders.insert(place.clone(), order.clone());
+        let before = self.orders.insert(place.clone(), order.clone());
+        if let Some(amended) = before.filter(|before| before.client_order_id != order.client_order_id) {
+            self.by_client_id.remove(&names(&amended));
+        }
         if order.status.is_open() {
             self.open.insert(place);
             return;
@@ -103,6 +106,17 @@ impl View {
             self.filled.pop_front().and_then(|place| self.fills.remove(&place));
             self.forgotten.fills += 1;
         }
+    }
+
+    /// Removes all orders and fills of these symbols.
+    pub(crate) fn wipe(&mut self, symbols: &BTreeSet<String>) {
+        let stays = |symbol: &String| !symbols.contains(symbol);
+        self.orders.retain(|(symbol, _), _| stays(symbol));
+        self.by_client_id.retain(|(_, symbol, _), _| stays(symbol));
+        self.open.retain(|(symbol, _)| stays(symbol));
+        self.closed.retain(|(symbol, _)| stays(symbol));
+        self.fills.retain(|(symbol, ..), _| stays(symbol));
+        self.filled.retain(|(symbol, ..)| stays(symbol));
     }
 
     /// Restores the accounts from before a restart, and the number of rows dropped until then.
@@ -194,6 +208,12 @@ impl LaggingView {
 
     pub(crate) fn tell(&mut self, at_ms: i64, event: &Arc<Event>) {
         self.pending.push_back((at_ms + self.lag_ms, event.clone()));
+    }
+
+    /// Catches up with the engine, then removes all orders and fills of these symbols.
+    pub(crate) fn wipe(&mut self, symbols: &BTreeSet<String>) {
+        self.at(i64::MAX);
+        self.view.wipe(symbols);
     }
 
     /// Returns the state that is visible at `at_ms`.

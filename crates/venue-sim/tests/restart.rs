@@ -90,6 +90,19 @@ fn limit(side: &str, price: &str, client_order_id: &str) -> String {
 }
 
 #[test]
+fn interventions_survive_a_kill() {
+    let mut kept = Kept::open(&Memory::default(), quiet(), NOON_MS);
+    kept.order(&SIM, &limit("BUY", "59000", "wiped"));
+    kept.act(|client| client.venue.wipe("")).unwrap();
+    kept.order(&SIM, &limit("BUY", "59000", "changed"));
+    kept.act(|client| client.venue.amend(r#"{"symbol": "BTCUSDT", "order_id": 2, "quantity": "0.005"}"#))
+        .unwrap();
+    kept.act(|client| client.venue.fill(r#"{"symbol": "BTCUSDT", "order_id": 2, "sor": true}"#)).unwrap();
+    let before = truth(&kept.client);
+    assert_eq!(truth(&kept.restart(quiet()).client), before);
+}
+
+#[test]
 fn acknowledged_orders_survive_a_kill() {
     let mut kept = Kept::open(&Memory::default(), quiet(), NOON_MS);
     kept.order(&SIM, &limit("BUY", "59000", "resting"));

@@ -19,7 +19,12 @@ pub(crate) fn status(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<
         let points = crate::amount::mul(rate, rust_decimal::Decimal::from(10_000)).round();
         i64::try_from(points).unwrap_or_default()
     };
-    let holdings = venue.memory(visitor.product).holdings(visitor.account()).cloned().unwrap_or_default();
+    let mut holdings = venue.memory(visitor.product).holdings(visitor.account()).cloned().unwrap_or_default();
+    for (symbol, _) in venue.engine(visitor.product).symbols() {
+        for asset in [&symbol.base, &symbol.quote] {
+            holdings.balances.entry(asset.clone()).or_default();
+        }
+    }
     let kept = holdings
         .balances
         .iter()

@@ -74,6 +74,7 @@ pub(crate) fn run(
         Operation::OpenOrders => query::open_orders(venue, visitor, wire::order),
         Operation::AllOrders => query::all_orders(venue, visitor, wire::order),
         Operation::MyTrades => query::my_trades(venue, visitor, wire::fill),
+        Operation::MyAllocations => query::my_allocations(venue, visitor),
         Operation::Account => account::status(venue, visitor),
         Operation::OrderCount => account::order_count(venue, visitor),
         Operation::Commission => account::commission(venue, visitor),

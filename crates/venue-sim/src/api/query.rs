@@ -7,6 +7,7 @@
 use serde_json::Value;
 
 use super::trading::{symbol, which};
+use super::wire;
 use crate::engine::{Fill, Order, OrderSelector};
 use crate::limits::{LISTED_MS_MAX, ROWS_DEFAULT, ROWS_MAX};
 use crate::params::Params;
@@ -88,16 +89,29 @@ pub(crate) fn my_trades(
     let symbol = symbol(venue, visitor)?;
     let span = Span::of(params, "fromId")?;
     let (first, order_id) = (params.id("fromId")?, params.id("orderId")?);
-    let is_bounded = span.from_ms.is_some() || span.to_ms.is_some();
-    if is_bounded && (first.is_some() || order_id.is_some()) {
-        return Err(Refusal::bad_combination());
-    }
+    span.refuse_with(first.or(order_id))?;
     let fills = venue.database(visitor.product).fills_from(&symbol, first.unwrap_or(0));
-    let own = fills.filter(|fill| {
+    let own = fills.filter(|fill| fill.allocation_id.is_none()).filter(|fill| {
         let of_order = order_id.is_none_or(|id| id == fill.order_id);
         fill.account == visitor.account() && of_order && span.holds(fill.at_ms)
     });
     Ok(span.rows(own).iter().map(|fill: &&Fill| shown(fill)).collect())
+}
+
+/// Lists the fills by smart order routing (SOR), which `myTrades` leaves out.
+pub(crate) fn my_allocations(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
+    let params = visitor.params;
+    let symbol = symbol(venue, visitor)?;
+    let mut span = Span::of(params, "fromAllocationId")?;
+    span.from_oldest |= span.to_ms.is_none();
+    let (first, order_id) = (params.id("fromAllocationId")?, params.id("orderId")?);
+    span.refuse_with(first.or(order_id))?;
+    let own = venue.database(visitor.product).fills_from(&symbol, 0).filter(|fill| {
+        let is_listed = fill.allocation_id.is_some_and(|id| id >= first.unwrap_or(0));
+        let of_order = order_id.is_none_or(|id| id == fill.order_id);
+        is_listed && fill.account == visitor.account() && of_order && span.holds(fill.at_ms)
+    });
+    Ok(span.rows(own).into_iter().map(wire::fill).collect())
 }
 
 /// The time range and the row limit of a listing.
@@ -119,6 +133,12 @@ impl Span {
         }
         let from_oldest = from_ms.is_some() || params.raw(first).is_some();
         Ok(Span { from_ms, to_ms, limit: params.limit(ROWS_DEFAULT, ROWS_MAX)?, from_oldest })
+    }
+
+    /// Refuses a time range together with an id.
+    fn refuse_with(&self, id: Option<u64>) -> Result<(), Refusal> {
+        let is_bounded = self.from_ms.is_some() || self.to_ms.is_some();
+        if is_bounded && id.is_some() { Err(Refusal::bad_combination()) } else { Ok(()) }
     }
 
     fn holds(&self, at_ms: i64) -> bool {

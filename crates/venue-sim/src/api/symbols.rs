@@ -69,14 +69,21 @@ pub(crate) fn exchange_info(venue: &mut Venue, visitor: &RequestContext<'_>) -> 
         let is_named = wanted.as_ref().is_none_or(|names| names.contains(&symbol.name));
         is_named && status.is_none_or(|status| status == *of_symbol)
     });
-    let symbols: Vec<Value> = symbols.map(|(symbol, status)| rules(venue, symbol, status)).collect();
-    Ok(json!({
+    let mut symbols: Vec<Value> = symbols.map(|(symbol, status)| rules(venue, symbol, status)).collect();
+    if visitor.params.flag("showPermissionSets")? == Some(false) {
+        for symbol in &mut symbols {
+            symbol["permissionSets"] = json!([]);
+        }
+    }
+    let mut info = json!({
         "timezone": "UTC",
         "serverTime": venue.now_ms(),
         "rateLimits": rate_limits(venue, visitor.product),
         "exchangeFilters": [],
-        "symbols": symbols,
-    }))
+    });
+    // `json!` would copy the rules of all symbols.
+    info["symbols"] = Value::Array(symbols);
+    Ok(info)
 }
 
 /// Returns the symbols of the parameters `symbol` or `symbols`; `None` if neither was sent. Refuses an unknown symbol.

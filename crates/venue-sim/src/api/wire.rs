@@ -47,6 +47,9 @@ fn conditional(value: &mut Value, order: &Order) {
     if let Some(strategy_type) = order.strategy_type {
         value["strategyType"] = json!(strategy_type);
     }
+    if order.used_sor {
+        extend(value, json!({"usedSor": true, "workingFloor": "SOR"}));
+    }
     if let Some(id) = order.prevented_match_id {
         value["preventedMatchId"] = json!(id);
         value["preventedQuantity"] = json!(show(order.prevented));
@@ -128,11 +131,10 @@ fn fill_of_answer(fill: &Fill) -> Value {
     })
 }
 
-/// Formats a fill as a query returns it.
+/// Formats a fill as a query returns it: as a trade, or as an allocation.
 pub(crate) fn fill(fill: &Fill) -> Value {
-    json!({
+    let mut value = json!({
         "symbol": fill.symbol,
-        "id": fill.trade_id,
         "orderId": fill.order_id,
         "orderListId": -1,
         "price": show(fill.price),
@@ -143,8 +145,13 @@ pub(crate) fn fill(fill: &Fill) -> Value {
         "time": fill.at_ms,
         "isBuyer": fill.is_buyer,
         "isMaker": fill.is_maker,
-        "isBestMatch": true,
-    })
+    });
+    let of_kind = match fill.allocation_id {
+        None => json!({"id": fill.trade_id, "isBestMatch": true}),
+        Some(id) => json!({"allocationId": id, "allocationType": "SOR", "isAllocator": false}),
+    };
+    extend(&mut value, of_kind);
+    value
 }
 
 /// Formats an event of the user data stream; `None` for public trades and leverage changes, which it does not contain.
@@ -264,6 +271,15 @@ fn conditional_of_report(value: &mut Value, report: &Report) {
     }
     if let Some(reason) = order.expiry_reason {
         value["eR"] = json!(ExpiryReason::as_str(reason));
+    }
+    if let Some(previous) = &report.previous_client_order_id {
+        value["C"] = json!(previous);
+    }
+    if order.used_sor {
+        extend(value, json!({"uS": true, "k": "SOR"}));
+    }
+    if let Some(id) = report.fill.as_ref().and_then(|fill| fill.allocation_id) {
+        extend(value, json!({"t": -1, "a": id, "b": "ONE_PARTY_TRADE_REPORT"}));
     }
     if let Some(prevention) = &report.prevention {
         let fields = json!({

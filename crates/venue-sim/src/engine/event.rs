@@ -17,6 +17,7 @@ words! {
     Execution {
         New = "NEW",
         Canceled = "CANCELED",
+        Replaced = "REPLACED",
         Rejected = "REJECTED",
         Trade = "TRADE",
         Expired = "EXPIRED",
@@ -76,6 +77,8 @@ pub struct Report {
     pub fill: Option<Fill>,
     /// Set for a cancel: the client id of the cancel itself.
     pub cancel_id: Option<String>,
+    /// Set for an amendment.
+    pub previous_client_order_id: Option<String>,
     /// Set for a rejection.
     pub rejection: Option<Rejection>,
     /// Set for a prevented self-trade.
@@ -88,6 +91,9 @@ pub struct Report {
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub struct Fill {
     pub trade_id: u64,
+    /// Set for a fill by smart order routing (SOR). Clients then see this id instead of the trade id.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub allocation_id: Option<u64>,
     pub order_id: u64,
     pub account: String,
     pub symbol: String,
@@ -113,6 +119,7 @@ impl Fill {
     pub(crate) fn of(order: &Order, trade: &Trade, is_maker: bool) -> Fill {
         Fill {
             trade_id: trade.id,
+            allocation_id: None,
             order_id: order.id,
             account: order.account.clone(),
             symbol: order.symbol.clone(),

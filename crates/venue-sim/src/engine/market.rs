@@ -42,6 +42,7 @@ pub(crate) struct Market {
     order_ids: u64,
     trade_ids: u64,
     match_ids: u64,
+    allocation_ids: u64,
 }
 
 impl Market {
@@ -61,6 +62,7 @@ impl Market {
             order_ids: 0,
             trade_ids: 0,
             match_ids: 0,
+            allocation_ids: 0,
             symbol,
         }
     }
@@ -80,6 +82,12 @@ impl Market {
         self.match_ids
     }
 
+    /// Allocation ids start at 0, as at Binance. Each allocation also uses a trade id, so they are never the highest.
+    pub(crate) fn next_allocation_id(&mut self) -> u64 {
+        self.allocation_ids += 1;
+        self.allocation_ids - 1
+    }
+
     /// Returns the highest id used so far, of any kind.
     pub(crate) fn highest_id(&self) -> u64 {
         self.order_ids.max(self.trade_ids).max(self.match_ids).max(self.book.update_id())
@@ -87,13 +95,21 @@ impl Market {
 
     /// Continues with ids above `until`, for all kinds.
     pub(crate) fn skip_ids(&mut self, until: u64) {
-        (self.order_ids, self.trade_ids, self.match_ids) = (until, until, until);
+        [self.order_ids, self.trade_ids, self.match_ids, self.allocation_ids] = [until; 4];
         self.book.skip_ids(until);
     }
 
     pub(crate) fn admit(&mut self, order: Order) {
         self.by_client_id.insert((order.account.clone(), order.client_order_id.clone()), order.id);
         self.open.insert(order.id, order);
+    }
+
+    /// Replaces an open order with its amended form, at the same place in the book.
+    pub(crate) fn amend(&mut self, order: Order) {
+        let before = &self.open[&order.id];
+        self.by_client_id.remove(&(before.account.clone(), before.client_order_id.clone()));
+        self.book.touch(&order);
+        self.admit(order);
     }
 
     /// Removes a closed order from all indexes.

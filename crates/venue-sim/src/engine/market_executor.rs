@@ -32,6 +32,8 @@ pub(crate) struct MarketExecutor<'a> {
     pub(crate) at_ms: i64,
     /// Whether the account's stream reports a rejected new order. The caller gets the rejection in any case.
     pub(crate) reports_rejections: bool,
+    /// The order whose fill is an allocation.
+    pub(crate) routed: Option<u64>,
 }
 
 impl MarketExecutor<'_> {
@@ -215,11 +217,14 @@ impl MarketExecutor<'_> {
         order.locked = sub(order.locked, used);
         let is_filled = order.remaining().is_zero();
         order.status = if is_filled { OrderStatus::Filled } else { OrderStatus::PartiallyFilled };
+        let is_routed = self.routed == Some(id);
+        order.used_sor |= is_routed;
         let order = order.clone();
-        let fill = match self.market.product {
+        let mut fill = match self.market.product {
             Product::Spot => self.pay(&order, trade, used, is_maker),
             Product::Futures => self.reckon(&order, trade, is_maker),
         };
+        fill.allocation_id = is_routed.then(|| self.market.next_allocation_id());
         if is_filled {
             assert!(order.locked.is_zero(), "a filled order has no locked balance left");
             self.market.forget(id);
@@ -280,6 +285,29 @@ impl MarketExecutor<'_> {
         self.close(id, OrderStatus::Canceled, Execution::Canceled, |report| {
             report.cancel_id = Some(cancel_id);
         });
+    }
+
+    /// Reduces a resting spot order to `quantity`, and gives it a new client order id.
+    pub(crate) fn amend(
+        &mut self,
+        id: u64,
+        quantity: Decimal,
+        client_order_id: String,
+    ) -> Result<(), Rejection> {
+        let before = self.market.open[&id].clone();
+        assert!(before.executed < quantity && quantity < before.quantity, "the caller has checked the order");
+        if self.market.find(&before.account, &client_order_id).is_some_and(|other| other.id != id) {
+            return Err(Rejection::DuplicateOrder);
+        }
+        let mut order = Order { quantity, client_order_id, updated_ms: self.at_ms, ..before.clone() };
+        order.locked = Market::needs(&order, Decimal::ZERO);
+        let account = self.accounts.get_mut(&order.account).expect("an order has an account");
+        account.unlock(self.market.pays(order.side), sub(before.locked, order.locked));
+        self.market.amend(order.clone());
+        self.report(order, Execution::Replaced, |report| {
+            report.previous_client_order_id = Some(before.client_order_id);
+        });
+        Ok(())
     }
 
     /// Cancels all open orders of an account, oldest first.
@@ -369,6 +397,7 @@ impl MarketExecutor<'_> {
             order,
             fill: None,
             cancel_id: None,
+            previous_client_order_id: None,
             rejection: None,
             prevention: None,
         };

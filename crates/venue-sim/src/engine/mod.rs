@@ -6,6 +6,7 @@
 
 mod account;
 mod book;
+mod command;
 mod event;
 mod filter;
 mod market;
@@ -23,6 +24,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rust_decimal::Decimal;
 
 pub use account::HOUSE;
+pub use command::{CancelRestriction, Command, OrderSelector, Outcome};
 pub use event::{Balance, Cause, Event, Execution, Fill, Prevention, Report, Trade};
 pub use order::{
     ExpiryReason, NewOrder, Order, OrderStatus, OrderType, SelfTradePrevention, Side, Terms, TimeInForce,
@@ -38,8 +40,6 @@ pub use symbol::{PercentBySide, Product, Range, Symbol, SymbolStatus};
 use account::Account;
 use market::Market;
 use market_executor::MarketExecutor;
-
-use crate::wire_enum::words;
 
 /// The client id of cancels that a countdown causes.
 const COUNTDOWN: &str = "countdown";
@@ -71,86 +71,6 @@ impl Commission {
             (_, false) => self.taker,
         }
     }
-}
-
-words! {
-    /// The status that an order must have for a cancel to apply.
-    CancelRestriction {
-        OnlyNew = "ONLY_NEW",
-        OnlyPartiallyFilled = "ONLY_PARTIALLY_FILLED",
-    }
-}
-
-/// A reference to an order of an account. If both ids are set, they must belong to the same order.
-#[derive(Clone, Debug, Default)]
-pub struct OrderSelector {
-    pub order_id: Option<u64>,
-    pub client_order_id: Option<String>,
-}
-
-/// A change that the engine can make.
-#[derive(Clone, Debug)]
-pub enum Command {
-    Place(NewOrder),
-    /// Places an order whose request has cancelled another one. Only for such an order does the account's stream report a
-    /// rejection, as at Binance (enums.md, execution type `REJECTED`).
-    Replace(NewOrder),
-    Cancel {
-        account: String,
-        symbol: String,
-        which: OrderSelector,
-        /// The client id of the cancel itself.
-        cancel_id: String,
-        restriction: Option<CancelRestriction>,
-    },
-    /// Cancels every open order of an account on a symbol.
-    CancelAll {
-        account: String,
-        symbol: String,
-        cancel_id: String,
-    },
-    /// Fills a resting order at its own price, with the market maker as the other side.
-    Fill {
-        symbol: String,
-        order_id: u64,
-        quantity: Decimal,
-    },
-    /// Cancels all open orders of an account on a symbol at `until_ms`, unless another countdown replaces this one. `None` stops
-    /// the countdown.
-    Countdown {
-        account: String,
-        symbol: String,
-        until_ms: Option<i64>,
-    },
-    /// Advances the time and fires countdowns that are due. A halted market accepts no cancels, so its countdowns fire later.
-    Elapse,
-    /// Sets the leverage of an account on a symbol.
-    SetLeverage {
-        account: String,
-        symbol: String,
-        leverage: u32,
-    },
-    /// Expires every order on a symbol, including those of the market maker.
-    ExpireAll {
-        symbol: String,
-    },
-    SetStatus {
-        symbol: String,
-        status: SymbolStatus,
-    },
-    /// Deposits into an account, or withdraws if `change` is negative.
-    Transfer {
-        account: String,
-        asset: String,
-        change: Decimal,
-    },
-}
-
-/// The result of a command: the affected orders in their final state, and their fills during the command.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct Outcome {
-    pub orders: Vec<Order>,
-    pub fills: Vec<Fill>,
 }
 
 /// All markets and accounts of one product.
@@ -243,6 +163,27 @@ impl Engine {
                 self.execute_on(&symbol, at_ms, |floor| floor.fill(order_id, quantity))?;
                 Ok(vec![order_id])
             }
+            Command::Allocate { symbol, order_id, quantity } => self.execute_on(&symbol, at_ms, |floor| {
+                floor.routed = Some(order_id);
+                floor.fill(order_id, quantity);
+                vec![order_id]
+            }),
+            Command::Amend { symbol, order_id, quantity, client_order_id } => {
+                self.execute_on(&symbol, at_ms, |floor| floor.amend(order_id, quantity, client_order_id))??;
+                Ok(vec![order_id])
+            }
+            Command::Expire { symbol, order_id } => {
+                self.execute_on(&symbol, at_ms, |floor| {
+                    floor.expire(order_id, ExpiryReason::ExchangeCanceled)
+                })?;
+                Ok(vec![order_id])
+            }
+            Command::RestartIds { symbol } => {
+                let market = self.market_mut(&symbol)?;
+                market.trades.clear();
+                market.skip_ids(0);
+                Ok(Vec::new())
+            }
             Command::ExpireAll { symbol } => self.execute_on(&symbol, at_ms, |floor| {
                 let ids: Vec<u64> = floor.market.open.keys().copied().collect();
                 for id in &ids {
@@ -294,7 +235,7 @@ impl Engine {
             let over = market.countdowns.iter().filter(|(_, until_ms)| is_over(until_ms));
             over.map(|(account, _)| account.clone()).collect()
         };
-        let names: Vec<String> = self.markets.keys().cloned().collect();
+        let names: Vec<String> = self.contracts().map(|(symbol, _)| symbol.clone()).collect();
         let mut ids = Vec::new();
         for symbol in names.iter().filter(|symbol| self.closable(symbol).is_ok()).cloned().collect::<Vec<_>>()
         {
@@ -333,7 +274,14 @@ impl Engine {
         match market.status {
             SymbolStatus::Trading | SymbolStatus::CancelOnly => Ok(market),
             SymbolStatus::Halt | SymbolStatus::Break => Err(Rejection::MarketClosed),
+            SymbolStatus::Delisted => Err(Rejection::NoSuchSymbol),
         }
+    }
+
+    /// Returns the markets that can have positions and countdowns. Spot has none, so its commands cost the same with any number of
+    /// symbols.
+    fn contracts(&mut self) -> impl Iterator<Item = (&String, &mut Market)> {
+        (self.product == Product::Futures).then_some(&mut self.markets).into_iter().flatten()
     }
 
     fn market_mut(&mut self, symbol: &str) -> Result<&mut Market, Rejection> {
@@ -358,6 +306,7 @@ impl Engine {
             events: &mut self.events,
             at_ms,
             reports_rejections: false,
+            routed: None,
         });
         self.markets.insert(name, market);
         Ok(done)
@@ -366,7 +315,7 @@ impl Engine {
     /// Emits an event for each account that has changed.
     fn tell_accounts(&mut self, at_ms: i64, cause: Cause) {
         let mut moved: BTreeMap<String, Vec<(String, Position)>> = BTreeMap::new();
-        for (symbol, market) in &mut self.markets {
+        for (symbol, market) in self.contracts() {
             for account in std::mem::take(&mut market.moved) {
                 let position = market.position(&account);
                 moved.entry(account).or_default().push((symbol.clone(), position));

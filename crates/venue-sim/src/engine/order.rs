@@ -214,6 +214,9 @@ pub struct Order {
     pub locked: Decimal,
     /// Whether the order is or was active in the market; false for a pending stop.
     pub is_working: bool,
+    /// Whether smart order routing (SOR) has filled a part of the order.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub used_sor: bool,
     pub created_ms: i64,
     pub updated_ms: i64,
     pub working_ms: Option<i64>,
@@ -245,6 +248,7 @@ impl Order {
             expiry_reason: None,
             locked: Decimal::ZERO,
             is_working: false,
+            used_sor: false,
             created_ms: at_ms,
             updated_ms: at_ms,
             working_ms: None,

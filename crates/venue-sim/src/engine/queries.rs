@@ -34,12 +34,19 @@ impl Depth {
 }
 
 impl Engine {
+    /// Returns the symbols that clients see: all but the delisted ones.
     pub fn symbols(&self) -> impl Iterator<Item = (&Symbol, SymbolStatus)> {
+        self.all_symbols().filter(|(_, status)| *status != SymbolStatus::Delisted)
+    }
+
+    pub(crate) fn all_symbols(&self) -> impl Iterator<Item = (&Symbol, SymbolStatus)> {
         self.markets.values().map(|market| (&market.symbol, market.status))
     }
 
+    /// Returns a symbol, unless it is delisted.
     pub fn symbol(&self, name: &str) -> Option<&Symbol> {
-        self.markets.get(name).map(|market| &market.symbol)
+        let listed = self.markets.get(name).filter(|market| market.status != SymbolStatus::Delisted);
+        listed.map(|market| &market.symbol)
     }
 
     pub fn commission(&self) -> Commission {
@@ -53,7 +60,7 @@ impl Engine {
     }
 
     /// Returns the open orders on a symbol, sorted by id.
-    pub fn open_orders(&self, symbol: &str) -> impl Iterator<Item = &Order> {
+    pub fn open_orders(&self, symbol: &str) -> impl Iterator<Item = &Order> + use<'_> {
         self.markets.get(symbol).into_iter().flat_map(|market| market.open.values())
     }
 

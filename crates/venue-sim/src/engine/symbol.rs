@@ -16,6 +16,8 @@ words! {
         Halt = "HALT",
         Break = "BREAK",
         CancelOnly = "CANCEL_ONLY",
+        /// Not a status at Binance: clients are told that the symbol does not exist.
+        Delisted = "DELISTED",
     }
 }
 
@@ -81,6 +83,17 @@ impl Symbol {
     /// Returns ETHUSDT with its filters at Binance.
     pub fn ethusdt() -> Symbol {
         Symbol::spot("ETH", "USDT", 3_000, (1, 2), (1, 4), 90_000)
+    }
+
+    /// Returns the pair of an asset with USDT. It opens at 100, with a tick size of 0.01 and a lot step of 0.001.
+    pub fn of_asset(base: &str) -> Symbol {
+        Symbol::spot(base, "USDT", 100, (1, 2), (1, 3), 900_000)
+    }
+
+    /// Returns `count` spot symbols: BTCUSDT, ETHUSDT, then A0003USDT, A0004USDT and so on.
+    pub fn many(count: usize) -> Vec<Symbol> {
+        let numbered = (3..).map(|number| Symbol::of_asset(&format!("A{number:04}")));
+        [Symbol::btcusdt(), Symbol::ethusdt()].into_iter().chain(numbered).take(count).collect()
     }
 
     /// Returns the perpetual contracts on both, with filters as at Binance.

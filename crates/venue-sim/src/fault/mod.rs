@@ -47,6 +47,7 @@ pub(crate) struct RequestFacts<'a> {
     pub(crate) ws_method: Option<&'a str>,
     pub(crate) symbol: Option<&'a str>,
     pub(crate) client_order_id: Option<&'a str>,
+    pub(crate) account: Option<&'a str>,
     pub(crate) address: &'a str,
 }
 
@@ -136,6 +137,7 @@ impl RequestMatch {
             && is(&self.ws_method, facts.ws_method)
             && is(&self.symbol, facts.symbol)
             && is(&self.client_order_id, facts.client_order_id)
+            && is(&self.account, facts.account)
             && is(&self.address, Some(facts.address))
     }
 }

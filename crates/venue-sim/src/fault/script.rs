@@ -52,6 +52,8 @@ pub struct RequestMatch {
     pub symbol: Option<String>,
     /// `newClientOrderId` of a new order, `origClientOrderId` of a cancel or a query.
     pub client_order_id: Option<String>,
+    /// The account of the API key.
+    pub account: Option<String>,
     /// The address of the client.
     pub address: Option<String>,
 }

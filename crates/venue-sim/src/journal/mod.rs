@@ -72,6 +72,9 @@ impl Journal {
 
     /// Writes the changes since the last call. Nobody may be told of them before it returns, nor after an error.
     pub fn append_changes(&mut self, venue: &mut Venue) -> io::Result<()> {
+        if venue.take_wiped() {
+            return self.rewrite(venue);
+        }
         let Some(line) = venue.take_changes() else { return Ok(()) };
         let line = line.to_bytes();
         self.storage.append(&line)?;

@@ -24,8 +24,15 @@ pub(super) fn router(hub: Arc<Hub>) -> Router {
     Router::new()
         .route("/identity", get(identity))
         .route("/ledger", get(ledger))
+        .route("/usage", get(usage))
         .route("/faults", act(Venue::arm).get(armed).delete(disarm))
         .route("/fill", act(Venue::fill))
+        .route("/amend", act(Venue::amend))
+        .route("/expire", act(Venue::expire))
+        .route("/wipe", act(Venue::wipe))
+        .route("/keys", act(Venue::change_keys))
+        .route("/order-count", act(Venue::set_order_count))
+        .route("/firewall", act(Venue::set_firewall))
         .route("/orders", act(Venue::place_manual_order))
         .route("/deposit", act(Venue::deposit))
         .route("/halt", act(Venue::halt))
@@ -59,6 +66,10 @@ async fn ledger(State(hub): State<Arc<Hub>>) -> Response {
         venue.ledger()
     });
     shown(StatusCode::OK, &ledger)
+}
+
+async fn usage(State(hub): State<Arc<Hub>>) -> Response {
+    shown(StatusCode::OK, &hub.with(|venue, _| venue.usage()))
 }
 
 async fn armed(State(hub): State<Arc<Hub>>) -> Response {

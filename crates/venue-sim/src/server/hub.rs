@@ -9,17 +9,21 @@ use std::io;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
+use futures_util::stream::{self, BoxStream};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, mpsc, watch};
+use tokio::time::{Instant, sleep_until};
 
 use super::Clock;
 use crate::journal::Journal;
 use crate::limits::{CONNECTIONS_MAX, FRAMES_WAITING_MAX};
+use crate::network::{Block, Network};
 use crate::venue::{Frame, Venue};
 
 pub(crate) struct Hub {
     inner: Mutex<Inner>,
     clock: Clock,
+    pub(super) network: watch::Receiver<Network>,
     /// Set when a write to the journal has failed: no later event may be sent to anybody.
     is_broken: AtomicBool,
     broke: Notify,
@@ -30,14 +34,15 @@ struct Inner {
     venue: Venue,
     journal: Option<Journal>,
     failure: Option<io::Error>,
-    /// The outgoing queue of each connection.
-    links: BTreeMap<u64, mpsc::Sender<Frame>>,
+    /// The outgoing queue of each connection, with the time at which a frame reaches the client.
+    links: BTreeMap<u64, mpsc::Sender<(Instant, Frame)>>,
 }
 
 impl Hub {
     pub(crate) fn new(venue: Venue, journal: Option<Journal>, clock: Clock) -> Hub {
         let pong_timeout = watch::Sender::new(venue.pong_timeout());
         Hub {
+            network: venue.network(),
             inner: Mutex::new(Inner { venue, journal, failure: None, links: BTreeMap::new() }),
             clock,
             is_broken: AtomicBool::new(false),
@@ -59,7 +64,7 @@ impl Hub {
     pub(crate) fn link(
         &self,
         open: impl FnOnce(&mut Venue, i64) -> u64,
-    ) -> Option<(u64, mpsc::Receiver<Frame>)> {
+    ) -> Option<(u64, BoxStream<'static, Frame>)> {
         let (sender, receiver) = mpsc::channel(FRAMES_WAITING_MAX);
         let mut inner = self.inner.lock();
         if inner.links.len() >= CONNECTIONS_MAX {
@@ -73,7 +78,28 @@ impl Hub {
         let id = open(&mut inner.venue, now_ms);
         inner.links.insert(id, sender);
         self.publish(&mut inner);
-        Some((id, receiver))
+        let frames = stream::unfold(receiver, |mut receiver| async {
+            let (arrival, frame) = receiver.recv().await?;
+            wait_until(arrival).await;
+            Some((frame, receiver))
+        });
+        Some((id, Box::pin(frames)))
+    }
+
+    /// Waits while a message crosses the network in one direction.
+    pub(crate) async fn travel(&self) {
+        wait_until(self.arrival()).await;
+    }
+
+    /// Returns the time at which a message arrives that is sent now.
+    fn arrival(&self) -> Instant {
+        Instant::now() + self.network.borrow().one_way()
+    }
+
+    /// Waits until an address has a block that `applies`.
+    pub(crate) async fn blocked(&self, address: &str, applies: impl Fn(Block) -> bool) {
+        let mut network = self.network.clone();
+        network.wait_for(|network| applies(network.block(address))).await.expect("the hub owns the sender");
     }
 
     pub(crate) fn unlink(&self, id: u64) {
@@ -107,7 +133,7 @@ impl Hub {
         }
         let kept = inner.journal.as_mut().map_or(Ok(()), |journal| journal.append_changes(&mut inner.venue));
         match kept {
-            Ok(()) => inner.send(),
+            Ok(()) => inner.send(self.arrival()),
             Err(error) => {
                 inner.failure = Some(error);
                 self.is_broken.store(true, Ordering::Release);
@@ -119,13 +145,20 @@ impl Hub {
 
 impl Inner {
     /// Sends the pending messages. Closes a connection that does not read them.
-    fn send(&mut self) {
+    fn send(&mut self, arrival: Instant) {
         for (id, frame) in self.venue.take_frames() {
-            let full = |link: &mpsc::Sender<Frame>| link.try_send(frame).is_err();
+            let full = |link: &mpsc::Sender<_>| link.try_send((arrival, frame)).is_err();
             if self.links.get(&id).is_some_and(full) {
                 self.links.remove(&id);
                 self.venue.disconnect(id);
             }
         }
+    }
+}
+
+/// Returns at once for a time that has passed, whereas a timer would wait for its next tick.
+async fn wait_until(time: Instant) {
+    if time > Instant::now() {
+        sleep_until(time).await;
     }
 }

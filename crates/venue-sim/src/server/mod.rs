@@ -9,6 +9,7 @@ mod heartbeat;
 mod hub;
 mod rest;
 mod socket;
+mod transit;
 
 use std::convert::Infallible;
 use std::io;
@@ -17,6 +18,7 @@ use std::sync::Arc;
 use axum::Router;
 use axum::body::Body;
 use axum::extract::Request;
+use axum::middleware::from_fn_with_state;
 use axum::response::Response;
 use axum::routing::get;
 use futures_util::{Stream, StreamExt};
@@ -30,6 +32,7 @@ use tower::{ServiceExt, service_fn};
 
 use crate::journal::Journal;
 use crate::limits::{CONNECTIONS_MAX, HEAD_TIMEOUT, HEADER_BYTES_MAX, TICK};
+use crate::network::Block;
 use crate::venue::{Options, Venue};
 use hub::Hub;
 
@@ -87,14 +90,15 @@ pub async fn serve_venue(
             .route(&format!("{prefix}/ws/{{*streams}}"), get(socket::raw))
             .route(&format!("{prefix}/stream"), get(socket::combined));
     }
-    let doors = doors.fallback(rest::answer).with_state(hub.clone());
+    let doors = doors.fallback(rest::answer).layer(from_fn_with_state(hub.clone(), transit::carry));
+    let doors = doors.with_state(hub.clone());
     let operator = control::router(hub.clone());
     let result = tokio::select! {
         biased;
         () = stop => Ok(()),
         error = hub.failure() => Err(error),
-        result = accept(exchange, doors, &hub) => result,
-        result = accept(control, operator, &hub) => result,
+        result = accept(exchange, |client| serve_client(client, doors.clone(), hub.clone())) => result,
+        result = accept(control, |client| serve_connection(client, operator.clone(), hub.clone())) => result,
         () = keep_time(hub.clone()) => Ok(()),
     };
     hub.with(|venue, _| venue.shut_down());
@@ -111,10 +115,9 @@ async fn keep_time(hub: Arc<Hub>) {
     }
 }
 
-async fn accept(
+async fn accept<F: Future<Output = ()> + Send + 'static>(
     mut incoming: impl Stream<Item = io::Result<Connection>> + Send + Unpin,
-    router: Router,
-    hub: &Arc<Hub>,
+    serve: impl Fn(Connection) -> F,
 ) -> io::Result<()> {
     let mut connections = JoinSet::new();
     loop {
@@ -133,7 +136,17 @@ async fn accept(
             );
             continue;
         }
-        connections.spawn(serve_connection(connection, router.clone(), hub.clone()));
+        connections.spawn(serve(connection));
+    }
+}
+
+/// Serves a client of the exchange until the network cuts its connection.
+async fn serve_client(connection: Connection, router: Router, hub: Arc<Hub>) {
+    let address = connection.address.clone();
+    tokio::select! {
+        biased;
+        () = hub.blocked(&address, |block| block == Block::Connections) => {}
+        () = serve_connection(connection, router, hub.clone()) => {}
     }
 }
 

@@ -1,15 +1,16 @@
 //! Handles REST requests: reads the request, applies a fault, and sends the answer.
 //!
-//! The router in `server/mod.rs` calls [`answer`] for every path that is not a WebSocket. A request runs in a task of its own, so
-//! it is executed even if the client disconnects. Only a fault or a failed journal leaves a request without an answer.
+//! The router in `server/mod.rs` calls [`answer`] for every path that is not a WebSocket. Only a fault or a failed journal
+//! leaves a request without an answer.
 
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Extension;
-use axum::body::{Body as Bytes, to_bytes};
-use axum::extract::{Request, State};
+use axum::body::Body as Bytes;
+use axum::extract::State;
+use axum::http::request::Parts;
 use axum::http::{HeaderName, HeaderValue, StatusCode, header};
 use axum::response::Response;
 use futures_util::{StreamExt, stream};
@@ -19,25 +20,19 @@ use tokio::time::sleep;
 use super::hub::Hub;
 use super::{Address, DropConnection};
 use crate::fault::{Redirect, RequestAct};
-use crate::limits::BODY_BYTES_MAX;
 use crate::venue::{Arrival, Body, Call, Reply};
 
 pub(super) async fn answer(
     State(hub): State<Arc<Hub>>,
     Extension(Address(address)): Extension<Address>,
-    request: Request,
+    head: Parts,
+    body: axum::body::Bytes,
 ) -> Response {
-    let (head, body) = request.into_parts();
-    let Ok(body) = to_bytes(body, BODY_BYTES_MAX).await else {
-        return plain(StatusCode::PAYLOAD_TOO_LARGE);
-    };
     let text = String::from_utf8_lossy(&body);
     let api_key = head.headers.get("x-mbx-apikey").and_then(|key| key.to_str().ok());
     let query = head.uri.query().unwrap_or_default();
     let call = Call::rest(&address, head.method.as_str(), head.uri.path(), query, &text, api_key);
-    // In a task of its own, so that a request that has arrived is executed even if the client disconnects.
-    let answered = tokio::spawn(treat(hub, call)).await;
-    answered.unwrap_or_else(|_| plain(StatusCode::INTERNAL_SERVER_ERROR))
+    treat(hub, call).await
 }
 
 async fn treat(hub: Arc<Hub>, call: Call) -> Response {

@@ -13,9 +13,8 @@ use axum::extract::{Path, RawQuery, State};
 use axum::http::Uri;
 use axum::response::Response;
 use futures_util::StreamExt;
-use futures_util::stream::FuturesUnordered;
+use futures_util::stream::{BoxStream, FuturesUnordered};
 use serde_json::{Value, json};
-use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
@@ -25,6 +24,7 @@ use super::hub::Hub;
 use crate::engine::Product;
 use crate::fault::RequestAct;
 use crate::limits::{BODY_BYTES_MAX, CONNECTION_AGE_MAX, REQUESTS_IN_FLIGHT_MAX};
+use crate::network::Block;
 use crate::venue::{BANNED, Call, Frame};
 
 /// Serves the WebSocket API.
@@ -39,7 +39,8 @@ pub(super) async fn api(
         let linked = hub.link(|venue, now_ms| venue.connect(now_ms, &address, returns_rate_limits));
         let Some((id, frames)) = linked else { return };
         let api = Api { hub: hub.clone(), address, id };
-        run_connection(&hub, socket, frames, |text| tokio::spawn(api.clone().answer(text))).await;
+        run_connection(&hub, &api.address, socket, frames, |text| tokio::spawn(api.clone().carry(text)))
+            .await;
         hub.unlink(id);
     })
 }
@@ -58,25 +59,27 @@ fn product(uri: &Uri) -> Product {
 /// Clients can subscribe to more by request.
 pub(super) async fn raw(
     State(hub): State<Arc<Hub>>,
+    Extension(Address(address)): Extension<Address>,
     uri: Uri,
     streams: Option<Path<String>>,
     upgrade: WebSocketUpgrade,
 ) -> Response {
     let by_query = uri.query().and_then(|query| value(query, "listenKey=")).map(str::to_owned);
     let streams = streams.map(|Path(streams)| streams).or(by_query).unwrap_or_default();
-    listen(hub, product(&uri), false, streams, upgrade)
+    listen(hub, address, product(&uri), false, streams, upgrade)
 }
 
 /// Serves market streams in an envelope with the name of the stream: `/stream?streams=btcusdt@trade/ethusdt@trade`.
 pub(super) async fn combined(
     State(hub): State<Arc<Hub>>,
+    Extension(Address(address)): Extension<Address>,
     uri: Uri,
     RawQuery(query): RawQuery,
     upgrade: WebSocketUpgrade,
 ) -> Response {
     let query = query.unwrap_or_default();
     let streams = value(&query, "streams=");
-    listen(hub, product(&uri), true, streams.unwrap_or_default().to_owned(), upgrade)
+    listen(hub, address, product(&uri), true, streams.unwrap_or_default().to_owned(), upgrade)
 }
 
 fn value<'a>(query: &'a str, name: &str) -> Option<&'a str> {
@@ -85,6 +88,7 @@ fn value<'a>(query: &'a str, name: &str) -> Option<&'a str> {
 
 fn listen(
     hub: Arc<Hub>,
+    address: String,
     product: Product,
     is_combined: bool,
     streams: String,
@@ -99,7 +103,7 @@ fn listen(
             let answer = instructed.with(|venue, _| venue.instruct(id, &text));
             tokio::spawn(async move { SocketAnswer::Text(answer.to_string()) })
         };
-        run_connection(&hub, socket, frames, instruct).await;
+        run_connection(&hub, &address, socket, frames, instruct).await;
         hub.unlink(id);
     })
 }
@@ -118,19 +122,22 @@ enum SocketAnswer {
 /// Runs one connection until either side closes it. Answers are sent as soon as they are ready.
 async fn run_connection(
     hub: &Hub,
+    address: &str,
     mut socket: WebSocket,
-    mut frames: mpsc::Receiver<Frame>,
+    mut frames: BoxStream<'static, Frame>,
     answer: impl Fn(String) -> Answering,
 ) {
     let mut answers = FuturesUnordered::new();
     let mut heartbeat = Heartbeat::new(hub.pong_timeout());
     let mut age = pin!(sleep(CONNECTION_AGE_MAX));
+    let mut blocked = pin!(hub.blocked(address, |block| block != Block::Nothing));
     loop {
         let room = answers.len() < REQUESTS_IN_FLIGHT_MAX;
         // The order is fixed instead of random, so that the same seed gives the same conversation.
         let outgoing = tokio::select! {
             biased;
-            frame = frames.recv() => match frame {
+            () = &mut blocked => return,
+            frame = frames.next() => match frame {
                 Some(Frame::Text(text)) => Message::Text(text.into()),
                 Some(Frame::Close) | None => Message::Close(None),
             },
@@ -179,7 +186,15 @@ struct Api {
 }
 
 impl Api {
-    async fn answer(self, text: String) -> SocketAnswer {
+    /// Carries a request to the exchange and its answer back.
+    async fn carry(self, text: String) -> SocketAnswer {
+        self.hub.travel().await;
+        let answer = self.answer(text).await;
+        self.hub.travel().await;
+        answer
+    }
+
+    async fn answer(&self, text: String) -> SocketAnswer {
         let request: Value = match serde_json::from_str(&text) {
             Ok(request) => request,
             Err(_) => return SocketAnswer::Text(refused(&Value::Null, 400, -1135, "Invalid JSON Request")),

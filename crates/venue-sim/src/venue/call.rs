@@ -19,7 +19,7 @@ pub(crate) struct RequestContext<'a> {
     pub(crate) product: Product,
     pub(crate) params: &'a Params,
     /// The API key of a signed request.
-    pub(crate) key: Option<&'static Key>,
+    pub(crate) key: Option<Key>,
     /// The id of the WebSocket session, if the request came over one.
     pub(crate) session: Option<u64>,
 }
@@ -33,7 +33,7 @@ impl RequestContext<'_> {
         self.known_key().uid
     }
 
-    fn known_key(&self) -> &'static Key {
+    fn known_key(&self) -> Key {
         self.key.expect("a signed endpoint requires an API key")
     }
 }
@@ -44,7 +44,7 @@ pub struct Call {
     pub(super) product: Product,
     pub(super) address: String,
     /// The method and path, or the method of the WebSocket API.
-    name: String,
+    pub(super) name: String,
     method: Option<String>,
     pub(super) path: Option<String>,
     ws_method: Option<String>,
@@ -123,8 +123,9 @@ impl Call {
         self.door.is_some_and(|door| door.operation.weighs_only_if_refused())
     }
 
-    pub(super) fn facts(&self) -> RequestFacts<'_> {
+    pub(super) fn facts(&self, account: Option<&'static str>) -> RequestFacts<'_> {
         RequestFacts {
+            account,
             method: self.method.as_deref(),
             path: self.path.as_deref(),
             ws_method: self.ws_method.as_deref(),

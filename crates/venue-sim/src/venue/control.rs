@@ -1,36 +1,40 @@
-//! The operations of the control API: faults, fills, deposits, halts and settings.
+//! The operations of the control API: faults, deposits, halts and settings. Those on orders are in `intervention.rs`.
 //!
 //! `server/control.rs` calls one of them for each request. Each takes the JSON body of the request. An invalid body returns an
 //! error text and changes nothing.
+
+use std::collections::BTreeSet;
 
 use rust_decimal::Decimal;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::inspection::shown_balances;
-use super::key::Key;
 use super::segment::Segment;
-use super::{PRODUCTS, RequestContext, Venue};
+use super::{PRODUCTS, Venue};
 use crate::amount;
-use crate::api::{Act, Operation, run, shown_order};
 use crate::engine::{Command, Product, SymbolStatus};
 use crate::fault::Fault;
-use crate::identity::{ACCOUNT, ACCOUNTS};
 use crate::limits::{DEPOSIT_MAX, PONG_TIMEOUT_MS_MIN};
 use crate::market_maker::Quoting;
-use crate::params::Params;
+use crate::network::Block;
 
-/// The body of `POST /fill`.
+/// The body of `POST /firewall`.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
-struct Fill {
-    product: Option<String>,
+struct Firewall {
+    /// All addresses by default.
+    address: Option<String>,
+    block: Block,
+}
+
+/// The body of `POST /order-count`. Missing counts keep their value.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct OrderCount {
     account: Option<String>,
-    symbol: String,
-    order_id: Option<u64>,
-    client_order_id: Option<String>,
-    /// The remaining quantity by default.
-    quantity: Option<String>,
+    per_10_seconds: Option<u32>,
+    per_day: Option<u32>,
 }
 
 /// The body of `POST /deposit`.
@@ -77,6 +81,8 @@ struct Maintenance {
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Settings {
+    round_trip_ms: Option<u32>,
+    require_content_length: Option<bool>,
     memory_lag_ms: Option<u32>,
     database_lag_ms: Option<u32>,
     clock_skew_ms: Option<i32>,
@@ -92,29 +98,12 @@ struct Settings {
 }
 
 /// Parses the product; spot by default.
-fn product(word: Option<&str>) -> Result<Product, String> {
+pub(super) fn product(word: Option<&str>) -> Result<Product, String> {
     let Some(word) = word else { return Ok(Product::Spot) };
     Product::parse(word).ok_or(format!("product {word:?} is neither \"spot\" nor \"futures\""))
 }
 
-/// Returns the key of an account, by default of the first one.
-fn key(account: Option<&str>) -> Result<&'static Key, String> {
-    let account = account.unwrap_or(ACCOUNT);
-    let known = || ACCOUNTS.map(|identity| identity.account).join(", ");
-    Key::of_account(account)
-        .ok_or_else(|| format!("unknown account {account:?}; the accounts are {}", known()))
-}
-
-/// Removes a field that is not an order parameter of the exchange.
-fn take_word(order: &mut Value, name: &str) -> Result<Option<String>, String> {
-    match order.as_object_mut().and_then(|order| order.remove(name)) {
-        None | Some(Value::Null) => Ok(None),
-        Some(Value::String(word)) => Ok(Some(word)),
-        Some(other) => Err(format!("{name} {other} is not a string")),
-    }
-}
-
-fn read<'a, T: Deserialize<'a>>(body: &'a str) -> Result<T, String> {
+pub(super) fn read<'a, T: Deserialize<'a>>(body: &'a str) -> Result<T, String> {
     let body = if body.trim().is_empty() { "{}" } else { body };
     serde_json::from_str(body).map_err(|error| error.to_string())
 }
@@ -142,55 +131,26 @@ impl Venue {
         json!({"forgotten": self.faults.disarm(name)})
     }
 
-    /// Fills a resting order, with the market maker as the other side.
-    pub fn fill(&mut self, body: &str) -> Result<Value, String> {
-        let wanted: Fill = read(body)?;
-        let product = product(wanted.product.as_deref())?;
-        let account = key(wanted.account.as_deref())?.account;
-        let found = self.engine(product).open_orders(&wanted.symbol).find(|order| {
-            let by_id = wanted.order_id.is_none_or(|id| id == order.id);
-            let by_name = wanted.client_order_id.as_ref().is_none_or(|id| *id == order.client_order_id);
-            order.account == account && by_id && by_name
-        });
-        if wanted.order_id.is_none() && wanted.client_order_id.is_none() {
-            return Err("missing order_id or client_order_id of the order to fill".into());
-        }
-        let order = found.ok_or("no such open order on this account and symbol")?;
-        if !order.is_working {
-            return Err("the order is not in the book: its stop price has not been reached".into());
-        }
-        let quantity = match &wanted.quantity {
-            Some(text) => amount::parse(text).ok_or(format!("quantity {text:?} is not an amount"))?,
-            None => order.remaining(),
-        };
-        if quantity.is_zero() || quantity > order.remaining() {
-            return Err(format!("quantity must be above 0 and at most {}", amount::show(order.remaining())));
-        }
-        let command = Command::Fill { symbol: wanted.symbol, order_id: order.id, quantity };
-        let outcome = self.command(product, command).map_err(|rejection| rejection.to_string())?;
-        Ok(shown_order(product, &outcome.orders[0]))
+    /// Sets what the network blocks, for one address or for all.
+    pub fn set_firewall(&mut self, body: &str) -> Result<Value, String> {
+        let Firewall { address, block } = read(body)?;
+        self.network.send_modify(|network| network.set_block(address, block));
+        Ok(json!({"block": block}))
     }
 
-    /// Places an order for an account without a client. The parameters are those of `POST /api/v3/order`, but without signature,
-    /// timestamp and order limits.
-    pub fn place_manual_order(&mut self, body: &str) -> Result<Value, String> {
-        let mut body: Value = read(body)?;
-        let product = product(take_word(&mut body, "product")?.as_deref())?;
-        let key = key(take_word(&mut body, "account")?.as_deref())?;
-        let params = Params::from_json(Some(&body)).map_err(|refusal| refusal.msg)?;
-        let visitor = RequestContext { product, params: &params, key: Some(key), session: None };
-        let operation = match product {
-            Product::Spot => Operation::PlaceOrder,
-            Product::Futures => Operation::Futures(Act::PlaceOrder),
-        };
-        let handled = run(self, operation, &visitor);
-        handled.and_then(|handled| handled.finish(self)).map_err(|refusal| refusal.msg)
+    /// Sets the spot order counts of an account, as if another program had placed orders.
+    pub fn set_order_count(&mut self, body: &str) -> Result<Value, String> {
+        let OrderCount { account, per_10_seconds, per_day } = read(body)?;
+        let account = self.key_of_account(account.as_deref())?.account;
+        self.spot.usage.set_orders(account, self.now_ms, [per_10_seconds, per_day]);
+        let [per_10_seconds, per_day] = self.order_counts(Product::Spot, account);
+        Ok(json!({"per_10_seconds": per_10_seconds, "per_day": per_day}))
     }
 
     pub fn deposit(&mut self, body: &str) -> Result<Value, String> {
         let Deposit { product: word, account, asset, amount } = read(body)?;
         let product = product(word.as_deref())?;
-        let account = key(account.as_deref())?.account;
+        let account = self.key_of_account(account.as_deref())?.account;
         let parsed = match amount.strip_prefix('-') {
             Some(positive) => amount::parse(positive).map(|amount| -amount),
             None => amount::parse(&amount),
@@ -216,7 +176,7 @@ impl Venue {
     /// Sets the trading status of symbols.
     pub fn halt(&mut self, body: &str) -> Result<Value, String> {
         let Halt { product: word, symbol, status } = read(body)?;
-        let no_such = format!("unknown status {status:?}; use TRADING, HALT, BREAK or CANCEL_ONLY");
+        let no_such = format!("unknown status {status:?}; use TRADING, HALT, BREAK, CANCEL_ONLY or DELISTED");
         let status = SymbolStatus::parse(&status).ok_or(no_such)?;
         let products = match (&word, &symbol) {
             (None, None) => PRODUCTS.to_vec(),
@@ -224,27 +184,34 @@ impl Venue {
         };
         for product in products {
             for symbol in self.symbols_named(product, symbol.as_deref())? {
+                if status == SymbolStatus::Delisted {
+                    let command = Command::ExpireAll { symbol: symbol.clone() };
+                    self.command(product, command).map_err(|rejection| rejection.to_string())?;
+                }
                 let command = Command::SetStatus { symbol, status };
                 self.command(product, command).map_err(|rejection| rejection.to_string())?;
             }
         }
         let shown = |segment: &Segment| {
-            let symbols = segment.engine.symbols();
+            let symbols = segment.engine.all_symbols();
             let shown = symbols.map(|(symbol, status)| (symbol.name.clone(), json!(status.as_str())));
             serde_json::Map::from_iter(shown)
         };
         Ok(json!({"symbols": shown(&self.spot), "futures_symbols": shown(&self.futures)}))
     }
 
-    fn symbols_named(&self, product: Product, symbol: Option<&str>) -> Result<Vec<String>, String> {
-        let engine = self.engine(product);
-        let Some(symbol) = symbol else {
-            return Ok(engine.symbols().map(|(symbol, _)| symbol.name.clone()).collect());
-        };
-        match engine.symbol(symbol) {
-            Some(symbol) => Ok(vec![symbol.name.clone()]),
-            None => Err(format!("unknown symbol {symbol:?}")),
-        }
+    /// Returns the name of one symbol, or of all. Includes delisted ones.
+    pub(super) fn symbols_named(
+        &self,
+        product: Product,
+        wanted: Option<&str>,
+    ) -> Result<BTreeSet<String>, String> {
+        let mut names = self.engine(product).all_symbols().map(|(symbol, _)| symbol.name.clone());
+        let Some(wanted) = wanted else { return Ok(names.collect()) };
+        names
+            .find(|name| name == wanted)
+            .map(|name| [name].into())
+            .ok_or(format!("unknown symbol {wanted:?}"))
     }
 
     /// Starts or ends maintenance, during which the exchange answers only status requests.
@@ -268,7 +235,7 @@ impl Venue {
         Ok(json!({"maintenance": on}))
     }
 
-    /// Changes query lags, clock, quoting and limits.
+    /// Changes the network, query lags, clock, quoting and limits.
     pub fn change_settings(&mut self, body: &str) -> Result<Value, String> {
         let settings: Settings = read(body)?;
         let pong_timeout_ms = settings.pong_timeout_ms.unwrap_or(self.pong_timeout_ms);
@@ -278,6 +245,10 @@ impl Venue {
             ));
         }
         self.pong_timeout_ms = pong_timeout_ms;
+        self.network.send_modify(|network| {
+            network.round_trip_ms = settings.round_trip_ms.unwrap_or(network.round_trip_ms);
+            network.requires_length = settings.require_content_length.unwrap_or(network.requires_length);
+        });
         for product in PRODUCTS {
             let Segment { memory, database, .. } = self.segment_mut(product);
             memory.lag_ms = settings.memory_lag_ms.map_or(memory.lag_ms, i64::from);
@@ -311,8 +282,15 @@ impl Venue {
             allowance.orders_per_10_seconds = orders_10s.unwrap_or(allowance.orders_per_10_seconds);
             allowance.orders_per_longer = orders_longer.unwrap_or(allowance.orders_per_longer);
         }
+        Ok(self.settings())
+    }
+
+    fn settings(&self) -> Value {
+        let network = self.network.borrow();
         let (spot, futures) = (self.allowance(Product::Spot), self.allowance(Product::Futures));
-        Ok(json!({
+        json!({
+            "round_trip_ms": network.round_trip_ms,
+            "require_content_length": network.requires_length,
             "memory_lag_ms": self.spot.memory.lag_ms,
             "database_lag_ms": self.spot.database.lag_ms,
             "clock_skew_ms": self.skew_ms,
@@ -325,6 +303,6 @@ impl Venue {
             "futures_weight_per_minute": futures.weight_per_minute,
             "futures_orders_per_10_seconds": futures.orders_per_10_seconds,
             "futures_orders_per_minute": futures.orders_per_longer,
-        }))
+        })
     }
 }

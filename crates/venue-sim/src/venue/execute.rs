@@ -11,7 +11,6 @@ use serde_json::Value;
 
 use super::Venue;
 use super::call::{Call, RequestContext};
-use super::key::key_of;
 use super::reply::{RawAnswer, Reply};
 use crate::api::{EngineStep, Handled, Security, is_path, run};
 use crate::fault::{EngineDelay, RequestAct};
@@ -54,11 +53,14 @@ impl Venue {
         self.advance(now_ms);
         let is_banned = self.segment(call.product).usage.is_banned(&call.address, self.now_ms);
         self.ledger.requests_while_banned += u64::from(is_banned);
+        if call.door.is_some() {
+            *self.ledger.counts.entry(call.name.clone()).or_default() += 1;
+        }
+        let account = self.account_of(call);
         // A banned address always gets the answer of the ban; a fault must not replace it.
-        let met = if is_banned { None } else { self.faults.meet_request(&call.facts()) };
+        let met = if is_banned { None } else { self.faults.meet_request(&call.facts(account)) };
         let (name, act) = met.map_or((None, None), |(name, act)| (Some(name), Some(act)));
         let is_of_orders = call.door.is_some_and(|door| door.operation.is_of_orders());
-        let account = self.account_of(call);
         let number = is_of_orders.then(|| self.ledger.arrived(call.row(self.now_ms, account, name)));
         Arrival { arrived_ms: self.now_ms, number, act }
     }
@@ -171,9 +173,12 @@ impl Venue {
         let params = call.params.as_ref().map_err(Clone::clone)?;
         let key = match door.security {
             Security::Anybody | Security::Session => None,
-            Security::Keyed => Some(key_of(call)?),
+            Security::Keyed => Some(self.key_of(call)?),
             Security::Signed => Some(self.authenticate(arrival.arrived_ms, call, door, params)?),
         };
+        if let Some(key) = key {
+            key.permit(door.operation)?;
+        }
         let sent = params.names().count();
         let read = params.names().filter(|name| door.reads(name)).count();
         if read < sent {

@@ -1,6 +1,6 @@
 //! The read side of the control API: the accounts with their keys, and the ledger of what really happened.
 //!
-//! `server/control.rs` calls it for `GET /identity` and `GET /ledger`. Nothing can fail here.
+//! `server/control.rs` calls it for `GET /identity`, `GET /usage` and `GET /ledger`. Nothing can fail here.
 
 use std::collections::BTreeMap;
 
@@ -20,12 +20,17 @@ impl Venue {
             segment.engine.symbols().map(|(symbol, _)| symbol.name.clone()).collect::<Vec<_>>()
         };
         let mut identity = json!({
-            "accounts": ACCOUNTS.map(|identity| shown_identity(&identity)),
+            "accounts": self.accounts.iter().map(shown_identity).collect::<Value>(),
             "symbols": names(&self.spot),
             "futures_symbols": names(&self.futures),
         });
         extend(&mut identity, shown_identity(&ACCOUNTS[0]));
         identity
+    }
+
+    /// Returns the spot request weight of all addresses and the number of requests by endpoint, both since the start.
+    pub fn usage(&self) -> Value {
+        json!({"weight": self.spot.usage.weight_total, "requests": self.ledger.counts})
     }
 
     /// Returns every order request, order, trade and balance, whatever the callers were told.
@@ -41,7 +46,7 @@ impl Venue {
         extend(&mut ledger, self.truth(Product::Spot));
         let mut futures = self.truth(Product::Futures);
         futures["positions"] = json!({ACCOUNT: shown_positions(&self.futures.engine, ACCOUNT)});
-        for identity in ACCOUNTS {
+        for identity in &self.accounts {
             futures["accounts"][identity.account]["positions"] =
                 shown_positions(&self.futures.engine, identity.account);
         }
@@ -54,7 +59,7 @@ impl Venue {
         let Segment { truth, engine, .. } = self.segment(product);
         let order = |order: &Order| with_account(shown_order(product, order), &order.account);
         let fill = |fill: &Fill| with_account(shown_fill(product, fill), &fill.account);
-        let accounts = ACCOUNTS.map(|identity| {
+        let accounts = self.accounts.iter().map(|identity| {
             let balances = shown_balances(engine, identity.account);
             (identity.account.to_owned(), json!({"balances": balances}))
         });

@@ -4,46 +4,64 @@
 //! handler runs. Example: with a `recvWindow` of 5,000 ms, a request with the timestamp 12:00:00.000 is valid until 12:00:05.000.
 //! A timestamp 1,000 ms or more ahead of the exchange's clock is refused.
 
+use serde::Deserialize;
+use serde_json::{Value, json};
+
 use super::Venue;
 use super::call::Call;
+use super::control::read;
 use crate::api::{Endpoint, Operation};
-use crate::identity::{ACCOUNTS, Identity};
+use crate::identity::{ACCOUNT, Identity};
 use crate::limits::{AHEAD_MS_MAX, RECEIVE_WINDOW_MS_DEFAULT, RECEIVE_WINDOW_MS_MAX};
 use crate::params::Params;
 use crate::refusal::Refusal;
 use crate::signature::Scheme;
 
 /// An API key.
-#[derive(Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Key {
     pub(crate) api_key: &'static str,
     pub(crate) account: &'static str,
     pub(crate) uid: u64,
     pub(crate) scheme: Scheme,
+    permission: Permission,
 }
 
-/// All keys, two for each account.
-static KEYS: [Key; 2 * ACCOUNTS.len()] = [
-    Key::hmac(&ACCOUNTS[0]),
-    Key::ed25519(&ACCOUNTS[0]),
-    Key::hmac(&ACCOUNTS[1]),
-    Key::ed25519(&ACCOUNTS[1]),
-];
+/// The requests that a key may send.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "snake_case")]
+enum Permission {
+    Trade,
+    /// Queries and the user data stream only, as for a new key at Binance.
+    ReadOnly,
+    Revoked,
+}
+
+/// The body of `POST /keys`.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct KeyChange {
+    account: Option<String>,
+    /// Both keys of the account by default.
+    api_key: Option<String>,
+    permission: Permission,
+}
 
 impl Key {
-    const fn hmac(of: &Identity) -> Key {
-        let scheme = Scheme::Hmac(of.secret);
-        Key { api_key: of.api_key, account: of.account, uid: of.uid, scheme }
+    /// Returns the two keys of an account.
+    pub(super) fn both(of: &Identity) -> [Key; 2] {
+        let Identity { account, uid, .. } = *of;
+        [(of.api_key, Scheme::Hmac(of.secret)), (of.ed25519_api_key, Scheme::Ed25519(of.ed25519_public_key))]
+            .map(|(api_key, scheme)| Key { api_key, account, uid, scheme, permission: Permission::Trade })
     }
 
-    const fn ed25519(of: &Identity) -> Key {
-        let scheme = Scheme::Ed25519(of.ed25519_public_key);
-        Key { api_key: of.ed25519_api_key, account: of.account, uid: of.uid, scheme }
-    }
-
-    /// Returns a key of an account, for orders that the operator places without one.
-    pub(crate) fn of_account(account: &str) -> Option<&'static Key> {
-        KEYS.iter().find(|key| key.account == account)
+    /// Refuses an operation that the key has no permission for. Binance gives the same answer as to an unknown key.
+    pub(super) fn permit(&self, operation: Operation) -> Result<(), Refusal> {
+        match self.permission {
+            Permission::Trade => Ok(()),
+            Permission::ReadOnly if !operation.needs_trade_permission() => Ok(()),
+            Permission::ReadOnly | Permission::Revoked => Err(Refusal::unknown_api_key()),
+        }
     }
 }
 
@@ -56,11 +74,11 @@ impl Venue {
         call: &Call,
         door: &Endpoint,
         params: &Params,
-    ) -> Result<&'static Key, Refusal> {
+    ) -> Result<Key, Refusal> {
         let by_logon = self.logged_on(call, params).filter(|_| door.operation != Operation::Logon);
         let key = match by_logon {
             Some(key) => key,
-            None => key_of(call)?,
+            None => self.key_of(call)?,
         };
         let timestamp_ms = params.time_ms("timestamp")?.ok_or_else(|| Refusal::missing("timestamp"))?;
         let window_ms = receive_window_ms(params)?;
@@ -77,31 +95,57 @@ impl Venue {
     }
 
     /// Returns the key of the session's logon, if the request itself has no key and no signature.
-    fn logged_on(&self, call: &Call, params: &Params) -> Option<&'static Key> {
+    fn logged_on(&self, call: &Call, params: &Params) -> Option<Key> {
         if params.raw("apiKey").is_some() || params.raw("signature").is_some() {
             return None;
         }
         let logon = self.sessions.get(call.session?)?.logon.as_ref()?;
-        KEYS.iter().find(|key| key.api_key == logon.api_key)
+        self.keys.iter().copied().find(|key| key.api_key == logon.api_key)
     }
 
     /// Returns the account of the request's API key or of its session's logon.
     pub(super) fn account_of(&self, call: &Call) -> Option<&'static str> {
         let by_logon = call.params.as_ref().ok().and_then(|params| self.logged_on(call, params));
-        by_logon.or_else(|| key_of(call).ok()).map(|key| key.account)
+        by_logon.or_else(|| self.key_of(call).ok()).map(|key| key.account)
     }
-}
 
-pub(super) fn key_of(call: &Call) -> Result<&'static Key, Refusal> {
-    let api_key = match (&call.api_key, call.session) {
-        (Some(api_key), _) => api_key,
-        (None, Some(_)) => return Err(Refusal::missing("apiKey")),
-        (None, None) => return Err(Refusal::bad_api_key()),
-    };
-    if api_key.is_empty() || !api_key.bytes().all(|byte| byte.is_ascii_alphanumeric()) {
-        return Err(Refusal::bad_api_key());
+    pub(super) fn key_of(&self, call: &Call) -> Result<Key, Refusal> {
+        let api_key = match (&call.api_key, call.session) {
+            (Some(api_key), _) => api_key,
+            (None, Some(_)) => return Err(Refusal::missing("apiKey")),
+            (None, None) => return Err(Refusal::bad_api_key()),
+        };
+        if api_key.is_empty() || !api_key.bytes().all(|byte| byte.is_ascii_alphanumeric()) {
+            return Err(Refusal::bad_api_key());
+        }
+        self.keys.iter().copied().find(|key| key.api_key == api_key).ok_or_else(Refusal::unknown_api_key)
     }
-    KEYS.iter().find(|key| key.api_key == api_key).ok_or_else(Refusal::unknown_api_key)
+
+    /// Returns a key of the account that a request of the control API names, by default of the first one.
+    pub(super) fn key_of_account(&self, account: Option<&str>) -> Result<Key, String> {
+        let account = account.unwrap_or(ACCOUNT);
+        self.keys.iter().copied().find(|key| key.account == account).ok_or_else(|| {
+            let known: Vec<&str> = self.accounts.iter().map(|identity| identity.account).collect();
+            format!("unknown account {account:?}; the accounts are {}", known.join(", "))
+        })
+    }
+
+    /// Sets the permission of an account's keys, and returns these keys.
+    pub fn change_keys(&mut self, body: &str) -> Result<Value, String> {
+        let KeyChange { account, api_key, permission } = read(body)?;
+        let account = self.key_of_account(account.as_deref())?.account;
+        let mut changed = Vec::new();
+        for key in self.keys.iter_mut().filter(|key| key.account == account) {
+            if api_key.as_ref().is_none_or(|api_key| api_key == key.api_key) {
+                key.permission = permission;
+                changed.push(key.api_key);
+            }
+        }
+        if changed.is_empty() {
+            return Err(format!("account {account} has no such API key; GET /identity lists its keys"));
+        }
+        Ok(json!({"api_keys": changed}))
+    }
 }
 
 /// Returns the receive window in milliseconds, rounded down.

@@ -9,6 +9,7 @@ mod control;
 mod execute;
 mod feed;
 mod inspection;
+mod intervention;
 mod key;
 mod listen_key;
 mod reply;
@@ -20,6 +21,7 @@ mod stream;
 use std::time::Duration;
 
 use serde_json::json;
+use tokio::sync::watch;
 
 pub use call::Call;
 pub(crate) use call::RequestContext;
@@ -34,16 +36,18 @@ pub(crate) use session::{Logon, Subscription};
 use crate::candle::Candles;
 use crate::engine::{Command, Engine, NewOrder, Outcome, Product, Rejection, UnknownSymbol};
 use crate::fault::Faults;
-use crate::identity::{DEPOSITS, FUTURES_DEPOSITS};
+use crate::identity::{ACCOUNTS, DEPOSITS, FUTURES_DEPOSITS, Identity};
 use crate::journal::RestoredState;
 use crate::ledger::Ledger;
 use crate::limits::PONG_TIMEOUT_MS;
 use crate::market_maker::Quoting;
+use crate::network::Network;
 use crate::random::Random;
 use crate::rate::RateLimits;
 use crate::refusal::Refusal;
 use crate::view::View;
 use execute::LateRequests;
+use key::Key;
 use listen_key::ListenKeys;
 use segment::{Audience, Segment};
 
@@ -52,6 +56,10 @@ use segment::{Audience, Segment};
 pub struct Options {
     /// The seed of the market maker's prices, generated client order ids, and faults with a probability.
     pub seed: u64,
+    /// See [`accounts`](crate::identity::accounts).
+    pub accounts: Vec<Identity>,
+    /// The time that a request and its answer spend in the network, half of it each.
+    pub round_trip_ms: u32,
     pub spot: MarketConfig,
     pub futures: MarketConfig,
     /// The market maker's parameters; `None` for no market maker.
@@ -68,6 +76,8 @@ impl Default for Options {
     fn default() -> Options {
         Options {
             seed: 0,
+            accounts: ACCOUNTS.to_vec(),
+            round_trip_ms: 0,
             spot: MarketConfig::spot(),
             futures: MarketConfig::futures(),
             quoting: Some(Quoting::default()),
@@ -110,6 +120,11 @@ pub struct Venue {
     now_ms: i64,
     /// How far the exchange's clock is ahead of the caller's.
     skew_ms: i64,
+    accounts: Vec<Identity>,
+    keys: Vec<Key>,
+    network: watch::Sender<Network>,
+    /// Whether the journal still has orders that were wiped.
+    is_wiped: bool,
     in_maintenance: bool,
     allows_self_trades: bool,
     pong_timeout_ms: u32,
@@ -144,6 +159,10 @@ impl Venue {
             seed,
             now_ms,
             skew_ms: 0,
+            accounts: options.accounts.clone(),
+            keys: options.accounts.iter().flat_map(Key::both).collect(),
+            network: watch::Sender::new(Network::new(options.round_trip_ms)),
+            is_wiped: false,
             in_maintenance: false,
             allows_self_trades: options.allow_self_trades,
             pong_timeout_ms: PONG_TIMEOUT_MS,
@@ -151,16 +170,16 @@ impl Venue {
             faults: Faults::new(Stream::Faults.chance(seed)),
             ledger: Ledger::default(),
             begun_ms: now_ms,
-            spot: Segment::new(Product::Spot, options.spot, lags_ms),
-            futures: Segment::new(Product::Futures, options.futures, lags_ms),
+            spot: Segment::new(Product::Spot, options.spot, &options.accounts, lags_ms),
+            futures: Segment::new(Product::Futures, options.futures, &options.accounts, lags_ms),
             sessions: session::Sessions::default(),
             listen_keys: ListenKeys::new(Stream::ListenKeys.chance(seed)),
             late: LateRequests::default(),
         };
         venue.spot.resume(&kept.spot)?;
         venue.futures.resume(&kept.futures)?;
-        venue.spot.endow(now_ms, &DEPOSITS);
-        venue.futures.endow(now_ms, &FUTURES_DEPOSITS);
+        venue.spot.endow(now_ms, &options.accounts, &DEPOSITS);
+        venue.futures.endow(now_ms, &options.accounts, &FUTURES_DEPOSITS);
         if let Some(quoting) = options.quoting {
             venue.quote(quoting);
             venue.spot.resume_house(&kept.spot);
@@ -191,6 +210,11 @@ impl Venue {
             let Segment { feed, engine, .. } = self.segment_mut(product);
             feed.tell_depths(own_ms, engine);
         }
+    }
+
+    /// Returns the network in front of the exchange, which the control API can change.
+    pub fn network(&self) -> watch::Receiver<Network> {
+        self.network.subscribe()
     }
 
     pub(crate) fn segment(&self, product: Product) -> &Segment {

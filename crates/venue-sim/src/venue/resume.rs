@@ -14,6 +14,11 @@ impl Venue {
         }
     }
 
+    /// Returns whether orders were wiped since the last call. No line can remove an order, so the journal must be rewritten.
+    pub(crate) fn take_wiped(&mut self) -> bool {
+        std::mem::take(&mut self.is_wiped)
+    }
+
     /// Returns the changes since the last call; `None` if there are none.
     pub(crate) fn take_changes(&mut self) -> Option<Line> {
         let [spot, futures] = PRODUCTS.map(|product| {

@@ -4,6 +4,7 @@
 //! and limits. The clock, the faults and the API keys are shared. If a journal names an unknown symbol, the exchange does not
 //! start.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use rust_decimal::Decimal;
@@ -15,7 +16,7 @@ use super::stream::UserStream;
 use crate::candle::Candles;
 use crate::engine::{Command, Commission, Engine, Event, Order, Product, Symbol, UnknownSymbol};
 use crate::fault::Faults;
-use crate::identity::ACCOUNTS;
+use crate::identity::Identity;
 use crate::journal::{Recorder, RestoredMarket};
 use crate::market_maker::{MarketMaker, Quoting, cancel_quotes};
 use crate::random::Random;
@@ -71,9 +72,14 @@ pub(crate) struct Segment {
 }
 
 impl Segment {
-    pub(crate) fn new(product: Product, listing: MarketConfig, lags_ms: [i64; 2]) -> Segment {
+    pub(crate) fn new(
+        product: Product,
+        listing: MarketConfig,
+        accounts: &[Identity],
+        lags_ms: [i64; 2],
+    ) -> Segment {
         let [memory_lag_ms, database_lag_ms] = lags_ms;
-        let accounts = ACCOUNTS.map(|identity| identity.account);
+        let accounts: Vec<&str> = accounts.iter().map(|identity| identity.account).collect();
         Segment {
             engine: Engine::new(product, listing.symbols, &accounts, listing.commission),
             house: None,
@@ -107,8 +113,8 @@ impl Segment {
     }
 
     /// Pays the initial deposits into each new account. Queries show them at once, whatever their lag.
-    pub(crate) fn endow(&mut self, now_ms: i64, deposits: &[(&str, i64)]) {
-        for identity in ACCOUNTS {
+    pub(crate) fn endow(&mut self, now_ms: i64, accounts: &[Identity], deposits: &[(&str, i64)]) {
+        for identity in accounts {
             if self.truth.holdings(identity.account).is_some() {
                 continue;
             }
@@ -119,7 +125,25 @@ impl Segment {
                 self.engine.apply(now_ms, deposit).expect("deposits are always accepted");
             }
         }
-        for event in self.engine.take_events() {
+        self.learn_silently();
+    }
+
+    /// Removes all orders and trades of these symbols without an event, and unlocks their balances.
+    pub(crate) fn wipe(&mut self, now_ms: i64, symbols: &BTreeSet<String>) {
+        for symbol in symbols.iter().cloned() {
+            self.engine
+                .apply(now_ms, Command::ExpireAll { symbol })
+                .expect("the caller has checked the symbol");
+        }
+        self.learn_silently();
+        self.truth.wipe(symbols);
+        self.memory.wipe(symbols);
+        self.database.wipe(symbols);
+    }
+
+    /// Publishes the engine's events to queries without their lag, and to no stream.
+    fn learn_silently(&mut self) {
+        for event in self.engine.take_events().into_iter().filter(|event| !is_of_house(event)) {
             let event = Arc::new(event);
             self.truth.learn(&event);
             self.memory.tell(i64::MIN / 2, &event);
@@ -153,12 +177,13 @@ impl Segment {
     /// Advances the time. `told_ms` is the caller's clock, `now_ms` the exchange's own.
     pub(crate) fn advance(&mut self, told_ms: i64, now_ms: i64) {
         self.engine.apply(now_ms, Command::Elapse).expect("the clock can always advance");
-        if !self.house.as_mut().is_some_and(|house| house.is_due(told_ms)) {
+        let Some(house) = &mut self.house else { return };
+        if !house.is_due(told_ms) {
             return;
         }
-        for symbol in self.symbols() {
-            let quotes = self.house.as_mut().map(|house| house.quotes(&symbol)).unwrap_or_default();
-            for command in quotes {
+        let all: Vec<&Symbol> = self.engine.symbols().map(|(symbol, _)| symbol).collect();
+        for symbol in house.next_symbols(&all) {
+            for command in house.quotes(&symbol) {
                 // A closed market refuses the quotes. The first time there is also nothing to cancel.
                 let _refused = self.engine.apply(now_ms, command);
             }

@@ -35,6 +35,7 @@ pub(crate) enum Operation {
     OpenOrders,
     AllOrders,
     MyTrades,
+    MyAllocations,
     Account,
     OrderCount,
     Commission,
@@ -63,6 +64,11 @@ impl Operation {
                 | Operation::CancelReplace
                 | Operation::CancelOpenOrders
         ) || matches!(self, Operation::Futures(act) if act.is_of_orders())
+    }
+
+    /// Returns whether a read-only key is refused.
+    pub(crate) fn needs_trade_permission(self) -> bool {
+        self.is_of_orders() || matches!(self, Operation::TestOrder | Operation::Futures(Act::TestOrder))
     }
 
     /// Returns whether only a refused request has weight (change log of Binance Spot, 2026-03-27).

@@ -110,6 +110,14 @@ pub(super) const DOORS: &[Endpoint] = &[
     door(Operation::AllOrders, get("/api/v3/allOrders"), Some("allOrders"), Signed, 20, ROWS),
     door(Operation::MyTrades, get("/api/v3/myTrades"), Some("myTrades"), Signed, 20, ROWS),
     door(
+        Operation::MyAllocations,
+        get("/api/v3/myAllocations"),
+        Some("myAllocations"),
+        Signed,
+        20,
+        &["symbol", "orderId", "startTime", "endTime", "fromAllocationId", "limit"],
+    ),
+    door(
         Operation::Account,
         get("/api/v3/account"),
         Some("account.status"),

@@ -1,0 +1,181 @@
+//! The operations of the control API on orders: what the market, a person or the exchange does behind a client's back.
+//!
+//! `server/control.rs` calls one of them for each request, with its JSON body. An invalid body returns an error text and changes
+//! nothing.
+
+use rust_decimal::Decimal;
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+use super::control::{product, read};
+use super::{RequestContext, Venue};
+use crate::amount::{self, show};
+use crate::api::{Act, Operation, run, shown_order};
+use crate::engine::{Command, Order, Product};
+use crate::params::Params;
+
+/// The fields of a body that name an open order.
+#[derive(Debug, Deserialize)]
+struct Target {
+    product: Option<String>,
+    account: Option<String>,
+    symbol: String,
+    order_id: Option<u64>,
+    client_order_id: Option<String>,
+}
+
+/// The body of `POST /fill`.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Fill {
+    #[serde(flatten)]
+    target: Target,
+    /// The remaining quantity by default.
+    quantity: Option<String>,
+    /// Makes the fill an allocation of smart order routing.
+    #[serde(default)]
+    sor: bool,
+}
+
+/// The body of `POST /amend`.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Amend {
+    #[serde(flatten)]
+    target: Target,
+    quantity: String,
+    /// A generated one by default.
+    new_client_order_id: Option<String>,
+}
+
+/// The body of `POST /expire`.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Expire {
+    #[serde(flatten)]
+    target: Target,
+}
+
+/// The body of `POST /wipe`.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Wipe {
+    /// All spot symbols by default.
+    symbol: Option<String>,
+    /// Uses the ids of the wiped orders and trades again.
+    #[serde(default)]
+    restart_ids: bool,
+}
+
+impl Venue {
+    /// Places an order for an account without a client. The parameters are those of `POST /api/v3/order`, but without signature
+    /// and timestamp.
+    pub fn place_manual_order(&mut self, body: &str) -> Result<Value, String> {
+        let mut body: Value = read(body)?;
+        let product = product(take_word(&mut body, "product")?.as_deref())?;
+        let key = self.key_of_account(take_word(&mut body, "account")?.as_deref())?;
+        let params = Params::from_json(Some(&body)).map_err(|refusal| refusal.msg)?;
+        let visitor = RequestContext { product, params: &params, key: Some(key), session: None };
+        let operation = match product {
+            Product::Spot => Operation::PlaceOrder,
+            Product::Futures => Operation::Futures(Act::PlaceOrder),
+        };
+        let handled = run(self, operation, &visitor);
+        handled.and_then(|handled| handled.finish(self)).map_err(|refusal| refusal.msg)
+    }
+
+    /// Fills a resting order, with the market maker as the other side.
+    pub fn fill(&mut self, body: &str) -> Result<Value, String> {
+        let Fill { target, quantity, sor } = read(body)?;
+        let (product, order) = self.resting_order(&target)?;
+        let quantity = quantity.as_deref().map_or(Ok(order.remaining()), parse_quantity)?;
+        if quantity.is_zero() || quantity > order.remaining() {
+            return Err(format!("quantity must be above 0 and at most {}", show(order.remaining())));
+        }
+        let (symbol, order_id) = (target.symbol, order.id);
+        let command = match (sor, product) {
+            (false, _) => Command::Fill { symbol, order_id, quantity },
+            (true, Product::Spot) => Command::Allocate { symbol, order_id, quantity },
+            (true, Product::Futures) => return Err("only spot has smart order routing".into()),
+        };
+        self.change_order(product, command)
+    }
+
+    /// Reduces a resting spot order and gives it a new client order id, as `order/amend/keepPriority` does at Binance.
+    pub fn amend(&mut self, body: &str) -> Result<Value, String> {
+        let Amend { target, quantity, new_client_order_id } = read(body)?;
+        let (Product::Spot, order) = self.resting_order(&target)? else {
+            return Err("only spot orders can be amended".into());
+        };
+        let quantity = parse_quantity(&quantity)?;
+        if quantity <= order.executed || quantity >= order.quantity {
+            let (executed, ordered) = (show(order.executed), show(order.quantity));
+            return Err(format!("quantity must be above {executed} and below {ordered}"));
+        }
+        let (symbol, order_id) = (target.symbol, order.id);
+        let client_order_id = new_client_order_id.unwrap_or_else(|| self.draw_client_order_id());
+        self.change_order(Product::Spot, Command::Amend { symbol, order_id, quantity, client_order_id })
+    }
+
+    /// Expires one open order.
+    pub fn expire(&mut self, body: &str) -> Result<Value, String> {
+        let Expire { target } = read(body)?;
+        let (product, order) = self.open_order(&target)?;
+        self.change_order(product, Command::Expire { symbol: target.symbol, order_id: order.id })
+    }
+
+    /// Removes all spot orders and trades without an event, as a reset of Binance's test network does. Balances stay.
+    pub fn wipe(&mut self, body: &str) -> Result<Value, String> {
+        let Wipe { symbol, restart_ids } = read(body)?;
+        let symbols = self.symbols_named(Product::Spot, symbol.as_deref())?;
+        self.spot.wipe(self.now_ms, &symbols);
+        self.is_wiped = true;
+        if restart_ids {
+            for symbol in symbols.iter().cloned() {
+                self.command(Product::Spot, Command::RestartIds { symbol }).expect("the symbol exists");
+            }
+        }
+        Ok(json!({"symbols": symbols}))
+    }
+
+    fn resting_order(&self, target: &Target) -> Result<(Product, &Order), String> {
+        let (product, order) = self.open_order(target)?;
+        if !order.is_working {
+            return Err("the order is not in the book: its stop price has not been reached".into());
+        }
+        Ok((product, order))
+    }
+
+    fn open_order(&self, target: &Target) -> Result<(Product, &Order), String> {
+        let product = product(target.product.as_deref())?;
+        let account = self.key_of_account(target.account.as_deref())?.account;
+        if target.order_id.is_none() && target.client_order_id.is_none() {
+            return Err("missing order_id or client_order_id of the order".into());
+        }
+        let found = self.engine(product).open_orders(&target.symbol).find(|order| {
+            let by_id = target.order_id.is_none_or(|id| id == order.id);
+            let by_name = target.client_order_id.as_ref().is_none_or(|id| *id == order.client_order_id);
+            order.account == account && by_id && by_name
+        });
+        Ok((product, found.ok_or("no such open order on this account and symbol")?))
+    }
+
+    /// Executes a command on one order, and returns that order.
+    fn change_order(&mut self, product: Product, command: Command) -> Result<Value, String> {
+        let outcome = self.command(product, command).map_err(|rejection| rejection.to_string())?;
+        Ok(shown_order(product, &outcome.orders[0]))
+    }
+}
+
+fn parse_quantity(text: &str) -> Result<Decimal, String> {
+    amount::parse(text).ok_or(format!("quantity {text:?} is not an amount"))
+}
+
+/// Removes a field that is not an order parameter of the exchange.
+fn take_word(order: &mut Value, name: &str) -> Result<Option<String>, String> {
+    match order.as_object_mut().and_then(|order| order.remove(name)) {
+        None | Some(Value::Null) => Ok(None),
+        Some(Value::String(word)) => Ok(Some(word)),
+        Some(other) => Err(format!("{name} {other} is not a string")),
+    }
+}
