@@ -7,7 +7,7 @@
 //!   redis-server);
 //! - mutual exclusion: [`exclusive_bots`] (programs under a lease), [`contest`] (locks of Redis libraries), [`bots`] and [`trades`]
 //!   (the bots of the README, and whether one traded without the lease), [`self_checked`] (client programs that judge themselves);
-//! - orders: [`order_desk`], [`operator`], [`trading`] (many orders), [`gateway`] (whether log and exchange agree),
+//! - orders: [`order_desk`], [`operator`], [`trader`], [`trading`] (many orders), [`gateway`] (whether log and exchange agree),
 //!   [`relay`] (when an order reaches the exchange);
 //! - faults: [`stall`] (a slow disk), [`power`] (power cuts), [`processors`] (scarce processors);
 //! - recordings of released builds: [`replay`] (sends their requests), [`recorded`] (compares the replies);
@@ -49,6 +49,7 @@ pub mod rng;
 pub mod self_checked;
 pub mod stall;
 pub mod suite;
+pub mod trader;
 pub mod trades;
 pub mod trading;
 pub mod wait;

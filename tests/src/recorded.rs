@@ -15,6 +15,21 @@ pub enum Rule {
     Code,
 }
 
+impl Rule {
+    /// Returns the rule for the `reason` of an order or a refusal. Later builds may reword why an order was denied, and may explain
+    /// one that was denied without a reason or is quarantined.
+    pub fn of_reason(object: &Value) -> Self {
+        let is_quarantined =
+            object["flags"].as_array().is_some_and(|flags| flags.contains(&"quarantined".into()));
+        match object["status"].as_str() {
+            _ if is_quarantined => Self::Present,
+            Some("DENIED") if object["reason"].is_null() => Self::Present,
+            Some("DENIED") => Self::Code,
+            _ => Self::Equal,
+        }
+    }
+}
+
 /// Returns where a present answer breaks the promise of a recorded one, or `None`. `rule` gets an object and the key of its field.
 pub fn difference(present: &Value, recorded: &Value, rule: &dyn Fn(&Value, &str) -> Rule) -> Option<String> {
     match (present, recorded) {

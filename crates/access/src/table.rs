@@ -51,6 +51,9 @@ pub fn permission(method: Method) -> Permission {
         | Method::AccessVerifyAudits => Operate,
         Method::ConfigApply => Administer,
 
+        // Both use request weight at the exchange, which trading needs.
+        Method::VenueSymbols | Method::VenueCheck => Operate,
+
         // Every client can ask for the nodes and the leader, as a load balancer can.
         Method::ClusterStatus | Method::ClusterMembers | Method::ClusterWatch => Connect,
         Method::ClusterHistory | Method::ClusterUpgradeStatus => Read,

@@ -10,8 +10,6 @@ use std::time::Duration;
 
 use consensus::{AdminError, Build, Change, Contact, Member, Reading, Replica, Role};
 use domain::Audit;
-use domain::orders::TermAndTime;
-use domain::state::GatewayAccount;
 use domain::trading::{Phase, SwitchNote};
 use domain::{AccountId, Cause, NodeId, State, Tenure, Token, VenueId};
 use tokio::sync::mpsc;
@@ -23,8 +21,10 @@ use wire::v1::{self, cluster_service_server::ClusterService};
 use crate::call::{local_header, read_state};
 use crate::config::is_unlogged;
 use crate::config::switch::{breaker_state, standing_switches};
+use crate::gateway::gateway_accounts;
 use crate::limits::{QUORUM_WAIT_MAX, WATCH_BUFFER};
 use crate::refusal::{Reason, from_admin, from_read, reason_of};
+use crate::venue::LocalVenues;
 
 /// Returns the wall-clock time in milliseconds since 1970, for audit records.
 pub type WallClock = Arc<dyn Fn() -> i64 + Send + Sync>;
@@ -36,6 +36,8 @@ pub struct LocalFacts {
     pub exchange_clocks: Vec<(VenueId, i64)>,
     /// Accounts that this node could not trade on if it led, with the reason.
     pub key_faults: BTreeMap<AccountId, String>,
+    pub ways: Vec<v1::Way>,
+    pub notes: Vec<v1::TradingNote>,
     pub certificates: Vec<v1::Certificate>,
     /// Listeners beyond loopback that also serve clients without TLS.
     pub optional_tls: Vec<&'static str>,
@@ -45,6 +47,11 @@ pub struct LocalFacts {
 pub trait LocalNode: Send + Sync {
     /// Returns the facts as they are now.
     fn facts(&self) -> LocalFacts;
+
+    /// Returns the exchanges in the file of the node.
+    fn venues(&self) -> Option<&dyn LocalVenues> {
+        None
+    }
 
     /// Loads the certificates from their files. After an error the old ones stay in use.
     fn reload_certificates(&self) -> Result<(), String> {
@@ -85,7 +92,8 @@ impl Cluster {
             let switches = &state.trading().switches;
             (gateway_accounts(&state, status.term), standing_breakers(&state), standing_switches(switches))
         };
-        let LocalFacts { exchange_clocks, key_faults, certificates, optional_tls } = self.local.facts();
+        let LocalFacts { exchange_clocks, key_faults, ways, notes, certificates, optional_tls } =
+            self.local.facts();
         let clock =
             |(venue, ahead_ms): (VenueId, i64)| v1::ExchangeClock { venue: venue.to_string(), ahead_ms };
         let key_fault =
@@ -103,6 +111,8 @@ impl Cluster {
             modes,
             exchange_clocks: exchange_clocks.into_iter().map(clock).collect(),
             key_faults: key_faults.into_iter().map(key_fault).collect(),
+            ways,
+            notes,
             certificates,
             optional_tls: optional_tls.into_iter().map(str::to_owned).collect(),
             clocks: status
@@ -169,16 +179,6 @@ fn differences(before: &Contact, after: &Contact) -> String {
     let lines =
         changed.map(|((field, before), (_, after))| format!("{field} {} → {}", shown(before), shown(after)));
     lines.collect::<Vec<_>>().join(", ")
-}
-
-fn gateway_accounts(state: &State, term: u64) -> Vec<v1::GatewayAccount> {
-    let accounts = state.gateway_accounts(TermAndTime { term, now: state.now() });
-    let account = |it: GatewayAccount| v1::GatewayAccount {
-        account: it.id.to_string(),
-        reconciled: it.is_reconciled,
-        unresolved: u32::try_from(it.unresolved).unwrap_or(u32::MAX),
-    };
-    accounts.into_iter().map(account).collect()
 }
 
 fn standing_breakers(state: &State) -> Vec<v1::StandingBreaker> {

@@ -12,12 +12,14 @@ pub mod cluster;
 pub mod config;
 mod connection;
 mod faults;
+mod gateway;
 pub mod lease;
 pub mod limits;
 pub mod order;
 mod page;
 pub mod refusal;
 pub mod server;
+pub mod venue;
 
 pub use self::access::{AccessControl, Guarded};
 pub use backup::Backups;

@@ -72,6 +72,15 @@ pub const STREAMING_CALLS_PER_CONNECTION_MAX: usize = 1024;
 /// Maximum number of messages that a watcher has not received yet. It needs few, because each shows the newest state.
 pub const WATCH_BUFFER: usize = 16;
 
+/// Pause of a watch for each fill beyond the first 128 of an order that it has sent: a tenth of a second for the largest order.
+/// Converting a fill takes a small part of that, so a watcher cannot keep the state locked during a burst of fills.
+pub const WATCH_PAUSE_PER_FILL: Duration = Duration::from_micros(10);
+pub const WATCH_FILLS_UNPACED: usize = 128;
+
+/// Maximum number of fills of an order in the reply to a write, which can show twenty orders. An order with more is shown without
+/// its fills, so that a bot that reports them one by one does not receive all of them each time.
+pub const REPLY_FILLS_MAX: usize = 1024;
+
 /// Longest wait for a quorum round that a status call can request.
 pub const QUORUM_WAIT_MAX: Duration = Duration::from_secs(3);
 
@@ -85,3 +94,6 @@ pub const REFUSAL_BYTES_MAX: usize = 2 * 1024;
 
 /// Maximum size of a history file in a restore. Nodes write no larger one.
 pub const HISTORY_FILE_BYTES_MAX: usize = 128 * 1024 * 1024;
+
+/// Time in which a leader without a way to an exchange opens its circuit breaker again after a reset. It checks every 250 ms.
+pub const BREAKER_REOPEN_WAIT: Duration = Duration::from_millis(750);

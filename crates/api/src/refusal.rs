@@ -26,7 +26,7 @@ const ORDER_ID: &str = "order_id";
 
 /// Returns a refusal with several messages: joined in the status message, and one by one in a
 /// `google.rpc.PreconditionFailure`.
-pub(crate) fn status_of_all(reason: Reason, messages: &[String]) -> Status {
+pub fn status_of_all(reason: Reason, messages: &[String]) -> Status {
     let mut details = ErrorDetails::with_error_info(reason.name(), DOMAIN, HashMap::new());
     let (told, left) = fitting_messages(messages.iter().map(|message| (reason.name(), message.clone())));
     for (name, message) in &told {

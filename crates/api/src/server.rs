@@ -21,6 +21,7 @@ use wire::v1::cluster_service_server::ClusterServiceServer;
 use wire::v1::config_service_server::ConfigServiceServer;
 use wire::v1::lease_service_server::LeaseServiceServer;
 use wire::v1::order_service_server::OrderServiceServer;
+use wire::v1::venue_service_server::VenueServiceServer;
 
 use crate::access::login::LoginLayer;
 use crate::access::{AccessControl, Guarded};
@@ -35,6 +36,7 @@ use crate::limits::{
     STREAMS_PER_CONNECTION_MAX,
 };
 use crate::order::Orders;
+use crate::venue::Venues;
 
 /// Pseudo-service of the standard health protocol. It is serving while this node believes that it leads.
 pub const LEADER_SERVICE: &str = "leader";
@@ -100,6 +102,8 @@ async fn serve_all(
     let access = AccessControl::new(replica.clone(), gate.clone(), wall_ms.clone());
     let access = AccessServiceServer::new(access);
     let backups = BackupServiceServer::new(Backups::new(replica.clone(), wall_ms.clone()));
+    let venues = Venues { replica: replica.clone(), gate: gate.clone(), local: local.clone() };
+    let venues = VenueServiceServer::new(venues);
     let cluster = Cluster::new(replica.clone(), wall_ms, local);
     let cluster = ClusterServiceServer::new(Guarded::new(cluster, gate.clone(), replica));
     let bounds = BoundsLayer::new(&[
@@ -124,6 +128,7 @@ async fn serve_all(
         .add_service(access.max_decoding_message_size(REQUEST_BYTES_MAX))
         .add_service(cluster.max_decoding_message_size(REQUEST_BYTES_MAX))
         .add_service(backups.max_decoding_message_size(REQUEST_BYTES_MAX))
+        .add_service(venues.max_decoding_message_size(REQUEST_BYTES_MAX))
         .serve_with_incoming_shutdown(incoming.map(|socket| socket.map(Connection::new)), stop)
         .await;
     follow.abort();
@@ -143,8 +148,9 @@ async fn update_health(replica: Replica, health: tonic_health::server::HealthRep
         <AccessServiceServer<AccessControl> as NamedService>::NAME,
         // This service also answers while it is reported as unhealthy, so that operators can find out why.
         <ClusterServiceServer<Cluster> as NamedService>::NAME,
-        // The same holds for backups, which need no quorum.
+        // The same holds for backups and checks of venues, which need no quorum.
         <BackupServiceServer<Backups> as NamedService>::NAME,
+        <VenueServiceServer<Venues> as NamedService>::NAME,
     ];
     let mut standing = replica.watch_standing();
     let mut told = None;

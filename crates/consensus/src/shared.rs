@@ -9,9 +9,10 @@ use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
-use domain::{Access, Digest, Integrity, LogTime, NodeId, State};
+use domain::{Access, Digest, Integrity, LogTime, NodeId, State, VenueId};
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
+use tokio::time::Instant;
 use wire::peer;
 
 use crate::address_overrides::AddressOverrides;
@@ -81,6 +82,8 @@ pub(crate) struct Shared {
     /// Milliseconds by which the wall clocks of other members are ahead of this node's; empty unless it leads.
     pub(crate) clocks: watch::Sender<BTreeMap<NodeId, i64>>,
     pub(crate) space: VoterSpace,
+    /// The exchanges that answered the last probe of this node, with the time of the answer.
+    pub(crate) exchanges: Mutex<BTreeMap<VenueId, Instant>>,
     /// Log time at which the next key expires or the next held order must be denied.
     pub(crate) next_end: watch::Sender<Option<LogTime>>,
     /// The latest checkpoint applied here, and the digest of the state just before it.
@@ -147,6 +150,7 @@ impl Shared {
             voters_up: watch::Sender::default(),
             clocks: watch::Sender::default(),
             space: VoterSpace::default(),
+            exchanges: Mutex::default(),
             next_end: watch::Sender::default(),
             checkpoint: watch::Sender::default(),
             clock: LogClock::new(environment.clock.clone()),

@@ -1,35 +1,47 @@
 //! The circuit breaker of an exchange: derives the exchange's health from its answers, and records each change of
 //! phase.
 //!
-//! An open breaker takes effect on this node at once, and on every node as soon as the log has it. It closes only
-//! through the log.
+//! A change that holds requests back takes effect on this node at once, and on every node as soon as the log has it. The
+//! breaker closes only through the log.
 //!
-//! Each file that sends requests to the exchange first asks here whether it may, and then reports the answer.
-//! `controller.rs` also starts a task for each exchange, which checks the breaker every 250 ms. A change that could not
-//! be logged is proposed again every 100 ms.
+//! The adapter asks here before each request and reports each answer, so a rate limit or a ban is logged whichever
+//! request of whichever node meets it. Failures count only at the leader, and only after the retries of a query. A change
+//! that could not be logged is proposed again every 100 ms.
 
-use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::time::Duration;
 
-use consensus::ProposeError;
-use domain::Audit;
-use domain::trading::breaker::venue_failures::{Call, DueStep, VenueCallResult, VenueFailures};
+use consensus::{ProposeError, Replica};
+use domain::limits::NOTE_TEXT_BYTES_MAX;
+use domain::trading::breaker::venue_failures::{Call, VenueCallResult, VenueFailures};
 use domain::trading::command::{TradingAction, TradingAnswer};
 use domain::trading::{Breaker, BreakerTransition, Phase};
-use domain::{AccountId, Action, Answer, LogTime, Serial, Stamp};
-use tokio::time::timeout;
-use venue::{NotSentReason, Signal};
+use domain::{Action, Answer, Audit, LogTime, Serial, VenueId, level};
+use parking_lot::Mutex;
+use tokio::sync::Notify;
+use tokio::time::{Instant, timeout};
+pub(crate) use venue::Purpose;
+use venue::{Breaker as _, NotSentReason, Signal};
 
-use crate::controller::{AccountHandle, Controller};
+use crate::account::AccountHandle;
+use crate::cancel_probe::CancelProbe;
+use crate::controller::Controller;
 use crate::limits::{PROPOSE_PAUSE, ROUND_PAUSE};
 use crate::site::SharedExchange;
 
+pub(crate) struct CircuitBreaker {
+    replica: Replica,
+    venue: VenueId,
+    seen: Mutex<Observations>,
+    pub(crate) cancels: CancelProbe,
+    wake: Notify,
+}
+
 /// Observations of an exchange since the log last changed its breaker.
 #[derive(Default)]
-pub(crate) struct Observations {
-    watch: VenueFailures,
-    /// Accounts whose key the exchange refused at the last request.
-    unauthorized: BTreeSet<AccountId>,
+struct Observations {
+    failures: VenueFailures,
+    /// The cause of the last failure or refused key.
+    cause: String,
     /// A change of the breaker that is not in the log yet.
     pending: Option<Pending>,
 }
@@ -39,182 +51,206 @@ struct Pending {
     /// Serial of the breaker's last change, on which this one is based.
     expected: Serial,
     turn: BreakerTransition,
+    until: Instant,
     reason: String,
 }
 
-/// Purpose of a request. It decides which phases of the breaker hold the request back.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Purpose {
-    Order,
-    Cancel,
-    Question,
-}
-
 impl Controller {
-    /// Rejects a request that the exchange does not want now.
+    /// Rejects a request that the exchange does not want now. Has no side effects.
     pub(crate) fn admit(&self, site: &SharedExchange, purpose: Purpose) -> Result<(), NotSentReason> {
-        let pending = site.seen.lock().pending.as_ref().map(|pending| pending.turn.phase);
-        let logged = {
-            let state = self.0.replica.local();
-            let now = self.0.replica.stamp().map_or_else(|| state.now(), |stamp| stamp.time);
-            let breaker = state.trading().breakers.get(&site.venue);
-            // The reasons against an order already include the logged phase.
-            breaker.filter(|it| it.phase == Phase::Banned || it.stops_authorized(now)).map(|it| it.phase)
-        };
-        for phase in pending.into_iter().chain(logged) {
-            let is_kept_back = match phase {
-                Phase::Closed | Phase::HalfOpen => false,
-                Phase::Banned => true,
-                Phase::Throttled => purpose != Purpose::Cancel,
-                Phase::Open | Phase::Unauthorized => purpose == Purpose::Order,
-            };
-            if is_kept_back {
-                return Err(NotSentReason(format!(
-                    "the circuit breaker of {} is {}",
-                    site.venue,
-                    phase.as_str()
-                )));
-            }
-        }
-        Ok(())
+        site.breaker.admit(purpose)
     }
 
-    /// Updates the breaker with what an answer shows about the exchange.
+    /// Counts the result of a call for the health of its account and its exchange.
     pub(crate) fn record_health(&self, desk: &AccountHandle, call: Call, signal: Signal) {
+        let site = &desk.site;
+        let closes_alone = self.0.replica.local().level() >= level::CLOSURES;
+        let cause = site.breaker.seen.lock().cause.clone();
+        desk.observe(signal, &cause);
+        let is_refused = |id| self.0.accounts[id].faults.lock().key.is_some();
+        let has_no_key_left = !closes_alone && site.accounts.iter().all(is_refused);
         let seen = match signal {
-            Signal::None => return,
-            Signal::Healthy => VenueCallResult::Well,
-            Signal::ClockWrong => {
-                desk.site.wake();
+            // The adapter has reported a pause already.
+            Signal::None | Signal::Throttled(_) | Signal::Blocked(_) | Signal::Banned(_) => return,
+            Signal::Failing => {
+                site.way.doubt();
+                VenueCallResult::Failed
+            }
+            Signal::Unauthorized if has_no_key_left => VenueCallResult::Unauthorized,
+            Signal::Healthy | Signal::ClockWrong | Signal::OrderCount(_) | Signal::Unauthorized => {
                 VenueCallResult::Well
             }
-            Signal::Failing => VenueCallResult::Failed,
-            Signal::Throttled(pause) => VenueCallResult::Throttled { pause_ms: pause.as_millis() as u64 },
-            Signal::Banned(pause) => VenueCallResult::Banned { pause_ms: pause.as_millis() as u64 },
-            Signal::Unauthorized => VenueCallResult::Unauthorized,
         };
-        {
-            let mut sight = desk.site.seen.lock();
-            if seen == VenueCallResult::Unauthorized {
-                sight.unauthorized.insert(desk.account.clone());
-                // A refused key of one account says nothing about the others.
-                if sight.unauthorized != desk.site.accounts {
-                    return;
-                }
-            } else {
-                sight.unauthorized.remove(&desk.account);
-            }
+        site.breaker.count(call, seen);
+    }
+}
+
+impl venue::Breaker for CircuitBreaker {
+    fn admit(&self, purpose: Purpose) -> Result<(), NotSentReason> {
+        let holds_back = |phase, is_over: bool| match (phase, purpose) {
+            (Phase::Closed | Phase::HalfOpen, _) => false,
+            (Phase::Open | Phase::Unauthorized, _) => purpose == Purpose::Order,
+            (Phase::Throttled, Purpose::Cancel) => !is_over && self.cancels.backs_off(),
+            (Phase::Throttled, _) | (Phase::Banned, Purpose::Probe | Purpose::Cancel) => !is_over,
+            (Phase::Banned, _) => true,
+        };
+        self.find_phase(holds_back).map_or(Ok(()), |(phase, reason)| {
+            Err(NotSentReason(format!(
+                "the circuit breaker of {} is {}: {reason}",
+                self.venue,
+                phase.as_str()
+            )))
+        })
+    }
+
+    fn observe(&self, purpose: Purpose, signal: Signal, cause: &str) {
+        let pause = |phase, pause| {
+            self.decide(cause, |failures, now, breaker| failures.pause(now, phase, millis(pause), breaker));
+        };
+        match signal {
+            Signal::Banned(time) => pause(Phase::Banned, time),
+            // The firewall may be this node's own. `way.rs` then reports the node, and the others go on.
+            Signal::Blocked(_) if purpose == Purpose::Probe || !self.leads() => {}
+            Signal::Throttled(time) | Signal::Blocked(time) => pause(Phase::Throttled, time),
+            Signal::Failing | Signal::Unauthorized => cause.clone_into(&mut self.seen.lock().cause),
+            Signal::Healthy | Signal::ClockWrong | Signal::OrderCount(_) | Signal::None => {}
         }
-        self.note(&desk.site, call, seen);
-    }
-
-    /// Changes the breaker's phase if this observation requires it.
-    pub(crate) fn note(&self, site: &SharedExchange, call: Call, seen: VenueCallResult) {
-        let (now, breaker) = self.logged_breaker(site);
-        let mut sight = site.seen.lock();
-        if let Some(turn) = sight.watch.record(now, call, seen, breaker.as_ref()) {
-            sight.hold(turn, breaker.as_ref(), format!("{call:?} {seen:?}").to_lowercase());
-            site.wake();
+        if purpose == Purpose::Cancel && self.is_throttled() {
+            self.cancels.observe(signal);
         }
     }
+}
 
-    fn logged_breaker(&self, site: &SharedExchange) -> (LogTime, Option<Breaker>) {
-        let state = self.0.replica.local();
-        let now = self.0.replica.stamp().map_or_else(|| state.now(), |stamp| stamp.time);
-        (now, state.trading().breakers.get(&site.venue).cloned())
+impl CircuitBreaker {
+    pub(crate) fn new(replica: Replica, venue: VenueId) -> Self {
+        Self { replica, venue, seen: Mutex::default(), cancels: CancelProbe::default(), wake: Notify::new() }
     }
 
-    /// Measures the clock of an exchange and updates its breaker, for the life of the node.
-    pub(crate) async fn run_breaker(self, site: Arc<SharedExchange>) {
+    /// Logs the changes of the breaker, and ends the phases that end by themselves, for the life of the node.
+    pub(crate) async fn run(&self) {
         loop {
-            let is_logged = self.log_turn(&site).await;
-            if let Some(stamp) = self.0.replica.stamp() {
-                self.update_breaker(&site, stamp).await;
+            if self.leads() {
+                self.decide("its time has passed", VenueFailures::due);
             }
-            let pause = if is_logged { ROUND_PAUSE } else { PROPOSE_PAUSE };
-            let _ = timeout(pause, site.woken()).await;
+            if !self.is_throttled() {
+                self.cancels.reset();
+            }
+            if self.log_turn().await {
+                let _ = timeout(ROUND_PAUSE, self.wake.notified()).await;
+            } else {
+                tokio::time::sleep(PROPOSE_PAUSE).await;
+            }
         }
     }
 
-    async fn update_breaker(&self, site: &SharedExchange, stamp: Stamp) {
-        if !self.trades_at(&site.venue) {
+    pub(crate) fn is_throttled(&self) -> bool {
+        self.find_phase(|phase, is_over| phase == Phase::Throttled && !is_over).is_some()
+    }
+
+    /// Returns whether an answered probe would end the phase.
+    pub(crate) fn awaits_probe(&self) -> bool {
+        let (now, breaker) = self.logged();
+        breaker.is_some_and(|breaker| breaker.awaits_probe(now))
+    }
+
+    /// Changes the phase if `decide` returns a change for the log time and the logged breaker.
+    pub(crate) fn decide(
+        &self,
+        reason: &str,
+        decide: impl FnOnce(&mut VenueFailures, LogTime, Option<&Breaker>) -> Option<BreakerTransition>,
+    ) {
+        let (now, breaker) = self.logged();
+        let mut seen = self.seen.lock();
+        let Some(turn) = decide(&mut seen.failures, now, breaker.as_ref()) else { return };
+        seen.hold(Pending {
+            expected: breaker.map_or(Serial(0), |breaker| breaker.note.serial),
+            turn,
+            until: Instant::now() + Duration::from_millis(turn.pause_ms),
+            reason: reason[..reason.floor_char_boundary(NOTE_TEXT_BYTES_MAX)].to_owned(),
+        });
+        self.wake.notify_one();
+    }
+
+    fn count(&self, call: Call, result: VenueCallResult) {
+        if !self.leads() {
             return;
         }
-        let (now, breaker) = self.logged_breaker(site);
-        let due = site.seen.lock().watch.due(now, breaker.as_ref());
-        match (due, breaker) {
-            (DueStep::Turn(turn), breaker) => {
-                let reason = "nothing failed while it was half-open".to_owned();
-                site.seen.lock().hold(turn, breaker.as_ref(), reason);
-                site.wake();
-            }
-            (DueStep::Question, Some(breaker)) => {
-                let answered = site.exchange.measure_clock().await;
-                let mut sight = site.seen.lock();
-                let reason = match &answered {
-                    Ok(()) => "the exchange answers again".to_owned(),
-                    Err(error) => error.message.clone(),
-                };
-                if let Some(turn) = sight.watch.probed(now, answered.is_ok(), &breaker) {
-                    sight.hold(turn, Some(&breaker), reason);
-                    site.wake();
-                }
-            }
-            _ if self.admit(site, Purpose::Question).is_ok() => site.measure_clock(stamp.term).await,
-            _ => {}
+        let cause = (result != VenueCallResult::Well).then(|| self.seen.lock().cause.clone());
+        let reason = cause.as_deref().unwrap_or("the trial orders were answered");
+        self.decide(reason, |failures, now, breaker| failures.record(now, call, result, breaker));
+    }
+
+    /// Returns the pending or the logged phase with its reason, if `is_meant` accepts it and whether its pause is over.
+    fn find_phase(&self, is_meant: impl Fn(Phase, bool) -> bool) -> Option<(Phase, String)> {
+        // The pending change is read first: it is removed only after the log has it.
+        let pending = self.seen.lock().pending.clone();
+        if let Some(pending) = pending.filter(|it| is_meant(it.turn.phase, it.until <= Instant::now())) {
+            return Some((pending.turn.phase, pending.reason));
         }
+        let (now, breaker) = self.logged();
+        breaker.filter(|it| is_meant(it.phase, it.until <= now)).map(|it| (it.phase, it.note.reason))
+    }
+
+    fn logged(&self) -> (LogTime, Option<Breaker>) {
+        let stamp = self.replica.stamp();
+        let state = self.replica.local();
+        (
+            stamp.map_or_else(|| state.now(), |stamp| stamp.time),
+            state.trading().breakers.get(&self.venue).cloned(),
+        )
+    }
+
+    fn leads(&self) -> bool {
+        self.replica.stamp().is_some()
     }
 
     /// Records the pending change. Returns whether the log has everything that this node knows of the breaker.
-    async fn log_turn(&self, site: &SharedExchange) -> bool {
-        let Some(pending) = site.seen.lock().pending.clone() else { return true };
-        let Pending { expected, turn, reason } = pending.clone();
+    async fn log_turn(&self) -> bool {
+        let Some(pending) = self.seen.lock().pending.clone() else { return true };
+        let Pending { expected, turn, until, reason } = pending.clone();
+        let left_ms = || millis(until.saturating_duration_since(Instant::now()));
+        let phase = turn.phase.as_str();
         let audit = Box::new(Audit {
-            wall_ms: site.exchange.now_ms().unwrap_or_default(),
-            actor: format!("node {}", self.0.replica.node()),
-            action: format!("breaker {}", turn.phase.as_str()),
-            subject: site.venue.to_string(),
-            reason,
+            wall_ms: self.replica.wall_ms(),
+            actor: format!("node {}", self.replica.node()),
+            action: format!("breaker {phase}"),
+            subject: self.venue.to_string(),
+            reason: reason.clone(),
         });
-        let turned = TradingAction::TurnBreaker { venue: site.venue.clone(), expected, turn, audit };
-        let results = self.0.replica.propose(vec![Action::Trading(Box::new(turned))]).await;
-        let next = match results.into_iter().next() {
-            Some(Ok(outcome)) => match &outcome.answer {
-                Answer::Trading(answer) if **answer == TradingAnswer::Stale => self.adapt(site, &pending),
-                _ => {
-                    let phase = turn.phase.as_str();
-                    tracing::warn!(venue = %site.venue, phase, "the circuit breaker of the exchange has changed");
-                    None
-                }
-            },
-            // This node obeys the exchange all the same; the others cannot read the change yet.
-            Some(Err(ProposeError::LevelTooLow { .. } | ProposeError::OutOfService)) | None => None,
-            Some(Err(_)) => Some(pending.clone()),
+        let turn = BreakerTransition { pause_ms: left_ms(), ..turn };
+        let turned = TradingAction::TurnBreaker { venue: self.venue.clone(), expected, turn, audit };
+        let result = self.replica.propose(vec![Action::Trading(Box::new(turned))]).await.pop();
+        let is_stale =
+            |answer: &Answer| matches!(answer, Answer::Trading(it) if **it == TradingAnswer::Stale);
+        let next = match result {
+            Some(Ok(outcome)) if !is_stale(&outcome.answer) => {
+                tracing::warn!(venue = %self.venue, phase, reason, "the circuit breaker of the exchange has changed");
+                None
+            }
+            // A pause of the exchange holds whatever else was decided, and also if the log cannot take it.
+            _ if pending.pause().is_some() => {
+                let (now, breaker) = self.logged();
+                let turn = self.seen.lock().failures.pause(now, turn.phase, left_ms(), breaker.as_ref());
+                let expected = breaker.map_or(Serial(0), |breaker| breaker.note.serial);
+                turn.map(|turn| Pending { expected, turn, until, reason })
+            }
+            Some(Ok(_) | Err(ProposeError::LevelTooLow { .. } | ProposeError::OutOfService)) | None => None,
+            Some(Err(_)) => self.leads().then(|| pending.clone()),
         };
-        site.seen.lock().settle(&pending, next)
-    }
-
-    /// Decides a change again, based on the breaker that the log has now; `None` if it is not needed any more. A ban by
-    /// the exchange holds, whatever was decided meanwhile.
-    fn adapt(&self, site: &SharedExchange, pending: &Pending) -> Option<Pending> {
-        let (now, breaker) = self.logged_breaker(site);
-        let BreakerTransition { phase, pause_ms, .. } = pending.turn;
-        let is_known = breaker.as_ref().is_some_and(|it| it.phase == phase && it.until >= now);
-        let is_needed = phase == Phase::Banned && !is_known && pause_ms > 0;
-        is_needed.then(|| Pending { expected: serial_of(breaker.as_ref()), ..pending.clone() })
+        self.seen.lock().settle(&pending, next)
     }
 }
 
 impl Observations {
-    /// Keeps a change until it is in the log. A ban replaces any other change that is not there yet.
-    fn hold(&mut self, turn: BreakerTransition, breaker: Option<&Breaker>, reason: String) {
-        if self.pending.is_none() || turn.phase == Phase::Banned {
-            self.pending = Some(Pending { expected: serial_of(breaker), turn, reason });
+    /// Keeps a change until it is in the log. Only a stricter pause replaces a change that is not there yet.
+    fn hold(&mut self, new: Pending) {
+        if self.pending.as_ref().is_none_or(|held| new.pause() > held.pause()) {
+            self.pending = Some(new);
         }
     }
 
-    /// Replaces the proposed change with `next`, unless a more urgent one has replaced it meanwhile. Returns whether
-    /// nothing is left to record.
+    /// Replaces the proposed change with `next`, unless a stricter one has replaced it. Returns whether nothing is left
+    /// to record.
     fn settle(&mut self, proposed: &Pending, next: Option<Pending>) -> bool {
         if self.pending.as_ref() == Some(proposed) {
             self.pending = next;
@@ -223,27 +259,38 @@ impl Observations {
     }
 }
 
-fn serial_of(breaker: Option<&Breaker>) -> Serial {
-    breaker.map_or(Serial(0), |breaker| breaker.note.serial)
+impl Pending {
+    /// Returns the pause that the exchange has demanded, if this is one. A stricter pause is greater.
+    fn pause(&self) -> Option<(Phase, Instant)> {
+        matches!(self.turn.phase, Phase::Throttled | Phase::Banned).then_some((self.turn.phase, self.until))
+    }
+}
+
+/// Rounds up, so that no pause ends early.
+fn millis(pause: Duration) -> u64 {
+    pause.as_micros().div_ceil(1_000) as u64
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    fn turn(phase: Phase) -> BreakerTransition {
-        BreakerTransition { phase, pause_ms: 1, openings: 1 }
-    }
-
     #[test]
-    fn ban_during_another_change_comes_next() {
-        let mut sight = Observations::default();
-        sight.hold(turn(Phase::Open), None, "failures".into());
-        let proposed = sight.pending.clone().expect("it is held");
-        sight.hold(turn(Phase::Banned), None, "418".into());
-        assert!(!sight.settle(&proposed, None));
-        let ban = sight.pending.clone().expect("it is held");
-        assert_eq!(ban.turn.phase, Phase::Banned);
-        assert!(sight.settle(&ban, None));
+    fn stricter_pause_replaces_pending_change() {
+        let change = |(phase, pause_ms)| Pending {
+            expected: Serial(0),
+            turn: BreakerTransition { phase, pause_ms, openings: 1 },
+            until: Instant::now() + Duration::from_millis(pause_ms),
+            reason: String::new(),
+        };
+        let rising =
+            [(Phase::Open, 300_000), (Phase::Throttled, 1), (Phase::Throttled, 60_000), (Phase::Banned, 1)];
+        for pair in rising.map(change).windows(2) {
+            let (milder, stricter) = (&pair[0], &pair[1]);
+            let mut seen = Observations::default();
+            [milder, stricter, milder].into_iter().for_each(|it| seen.hold(it.clone()));
+            assert!(!seen.settle(milder, None));
+            assert!(seen.settle(stricter, None));
+        }
     }
 }

@@ -1,51 +1,99 @@
-//! Rate limit for this node's questions to one exchange. `site.rs` asks it before each question. A question for which
-//! there is no room is not sent, and a later round asks it again.
+//! Rate limit for this node's queries to one exchange. `site.rs` asks it before each query. A query for which there is no room
+//! is not sent, and a later round tries again.
 //!
-//! Exchanges count the requests of an address, whatever account they are about, and block an address that asks too
-//! much. Orders and cancels are never held back here. Questions stay below a line that rises through the exchange's
-//! minute, so that a burst leaves something for later. Together with everything else that the exchange has counted,
-//! they leave the rest of its limit free.
-//!
-//! Example: at a limit of 6,000 a minute, questions may use 1,200 at once, 3,300 by the middle of the minute, and 5,400
-//! by its end.
+//! Exchanges count the requests of an address, whatever account they are about, and block an address that asks too much. Orders
+//! and cancels are never held back here. Each [`Priority`] may fill the minute's limit up to its own share, counting everything
+//! that the address has used. So work that can wait leaves room for a take-over at any second of the minute.
 
+use parking_lot::Mutex;
 use venue::WeightBudget;
 
-use crate::limits::{WEIGHT_AT_ONCE_PERCENT, WEIGHT_SHARE_PERCENT};
+use crate::limits::{
+    WEIGHT_AT_ONCE_PERCENT, WEIGHT_BACKGROUND_PERCENT, WEIGHT_COMPARISON_PERCENT, WEIGHT_ROUTINE_PERCENT,
+    WEIGHT_SWEEP_PERCENT, WEIGHT_TAKE_OVER_PERCENT, WEIGHT_URGENT_PERCENT,
+};
 
 const MINUTE_MS: i64 = 60_000;
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Priority {
+    /// Nothing suggests a change.
+    Sweep,
+    /// The log is probably complete, and no order waits.
+    Background,
+    /// Comparisons of accounts that trade. Those of many accounts must not keep a closed symbol waiting.
+    Comparison,
+    /// Repeated and numerous queries. Their share rises through the minute, so that a burst leaves something for later.
+    Routine,
+    /// Symbols in use that differ, prices, and new keys.
+    Urgent,
+    /// The whole account waits.
+    TakeOver,
+}
+
 #[derive(Default)]
-pub(crate) struct Budget {
+pub(crate) struct Budget(Mutex<Spent>);
+
+#[derive(Default)]
+struct Spent {
     /// The present minute, by the exchange's clock.
     minute: i64,
-    /// Forecast cost of this node's questions in that minute.
-    own: u32,
-    /// Cost that the exchange had counted when it last answered.
-    counted: u32,
-    /// Forecast cost of this node's questions since then.
-    uncounted: u32,
+    /// Forecast cost of this node's routine queries in that minute.
+    routine: u64,
+    /// Forecast cost of the queries that the exchange's count may not contain yet.
+    in_flight: u64,
+}
+
+/// Weight of a query in flight. Drop it after the answer, which has the exchange's own count.
+pub(crate) struct Reservation<'a> {
+    budget: &'a Budget,
+    cost: u64,
 }
 
 impl Budget {
-    /// Reserves the cost of a question, and returns whether there was room for it.
-    pub(crate) fn admits(&mut self, cost: u32, now_ms: i64, allowance: WeightBudget) -> bool {
+    pub(crate) fn reserve(
+        &self,
+        cost: u64,
+        priority: Priority,
+        now_ms: i64,
+        allowance: WeightBudget,
+    ) -> Option<Reservation<'_>> {
         let (minute, into_ms) = (now_ms.div_euclid(MINUTE_MS), now_ms.rem_euclid(MINUTE_MS));
-        if self.minute != minute {
-            *self = Self { minute, ..Self::default() };
-        }
-        if self.counted != allowance.used {
-            (self.counted, self.uncounted) = (allowance.used, 0);
+        let mut spent = self.0.lock();
+        if spent.minute != minute {
+            (spent.minute, spent.routine) = (minute, 0);
         }
         let part = |percent: u64| u64::from(allowance.weight_per_minute) * percent / 100;
-        let (at_once, most) = (part(WEIGHT_AT_ONCE_PERCENT), part(WEIGHT_SHARE_PERCENT));
-        let line = at_once + (most - at_once) * into_ms.cast_unsigned() / MINUTE_MS.cast_unsigned();
-        let (own, all) = (self.own.saturating_add(cost), self.counted.saturating_add(self.uncounted + cost));
-        let is_admitted = u64::from(own) <= line && u64::from(all) <= most;
-        if is_admitted {
-            (self.own, self.uncounted) = (own, self.uncounted + cost);
+        let share = part(priority.percent());
+        if u64::from(allowance.used) + spent.in_flight + cost > share {
+            return None;
         }
-        is_admitted
+        if priority == Priority::Routine {
+            let at_once = part(WEIGHT_AT_ONCE_PERCENT);
+            let line = at_once + (share - at_once) * into_ms.cast_unsigned() / MINUTE_MS.cast_unsigned();
+            spent.routine = Some(spent.routine + cost).filter(|routine| *routine <= line)?;
+        }
+        spent.in_flight += cost;
+        Some(Reservation { budget: self, cost })
+    }
+}
+
+impl Priority {
+    fn percent(self) -> u64 {
+        match self {
+            Self::Sweep => WEIGHT_SWEEP_PERCENT,
+            Self::Background => WEIGHT_BACKGROUND_PERCENT,
+            Self::Comparison => WEIGHT_COMPARISON_PERCENT,
+            Self::Routine => WEIGHT_ROUTINE_PERCENT,
+            Self::Urgent => WEIGHT_URGENT_PERCENT,
+            Self::TakeOver => WEIGHT_TAKE_OVER_PERCENT,
+        }
+    }
+}
+
+impl Drop for Reservation<'_> {
+    fn drop(&mut self) {
+        self.budget.0.lock().in_flight -= self.cost;
     }
 }
 
@@ -53,24 +101,34 @@ impl Budget {
 mod tests {
     use super::*;
 
-    /// Returns how many questions of this cost are admitted at once.
-    fn admitted(budget: &mut Budget, cost: u32, now_ms: i64, used: u32) -> u32 {
+    /// Returns how many queries of weight 20 are admitted at once.
+    fn admitted(budget: &Budget, priority: Priority, now_ms: i64, used: u32) -> usize {
         let allowance = WeightBudget { weight_per_minute: 6_000, used };
-        (0..).take_while(|_| budget.admits(cost, now_ms, allowance)).count() as u32
+        Vec::from_iter(std::iter::from_fn(|| budget.reserve(20, priority, now_ms, allowance))).len()
     }
 
     #[test]
-    fn burst_leaves_something_for_the_rest_of_the_minute() {
-        let mut budget = Budget::default();
-        assert_eq!(admitted(&mut budget, 4, 60_000, 0), 300);
-        assert_eq!(admitted(&mut budget, 4, 61_000, 1_200), 17, "70 of weight in a second");
-        assert_eq!(admitted(&mut budget, 4, 120_000, 0), 300, "a new minute");
+    fn routine_burst_leaves_room_for_later() {
+        let budget = Budget::default();
+        assert_eq!(admitted(&budget, Priority::Routine, 60_000, 0), 60);
+        assert_eq!(admitted(&budget, Priority::Routine, 62_000, 1_200), 7, "70 of weight in a second");
+        assert_eq!(admitted(&budget, Priority::Routine, 120_000, 0), 60, "a new minute");
     }
 
     #[test]
-    fn count_of_the_exchange_goes_before_the_forecast() {
-        let mut budget = Budget::default();
-        assert_eq!(admitted(&mut budget, 80, 60_000, 5_200), 2);
-        assert_eq!(admitted(&mut budget, 80, 119_000, 5_360), 0, "others ask from the same address");
+    fn each_priority_stops_at_its_share() {
+        use Priority::{Background, Comparison, Routine, Sweep, TakeOver, Urgent};
+        for (priority, share) in [
+            (Sweep, 1_500),
+            (Background, 3_000),
+            (Comparison, 3_900),
+            (Routine, 5_400),
+            (Urgent, 5_700),
+            (TakeOver, 5_820),
+        ] {
+            let budget = Budget::default();
+            assert_eq!(admitted(&budget, priority, 60_000, share - 40), 2, "{priority:?}");
+            assert_eq!(admitted(&budget, priority, 60_000, share - 19), 0, "{priority:?}");
+        }
     }
 }

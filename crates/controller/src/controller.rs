@@ -1,27 +1,27 @@
-//! Life cycle of the controller: standby until this node leads, then one reconciler and one event listener for each
-//! account, until another node leads.
+//! Life cycle of the controller: standby until this node leads, then one reconciler for each account, until
+//! another node leads.
 //!
 //! The `tenure` binary starts it once. Orders without an answer when this node stops or is deposed are resolved by the
 //! next leader.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use consensus::environment::Spawn;
 use consensus::{Authorized, Replica};
-use domain::orders::id::OrderId;
+use domain::orders::order::TermAndTime;
 use domain::trading::account::AccountMode;
-use domain::{AccountId, VenueId};
-use futures_util::future::{join, join_all};
-use parking_lot::Mutex;
-use tokio::sync::{Notify, mpsc};
-use tokio::time::timeout;
+use domain::trading::command::TradingAction;
+use domain::{AccountId, Audit, VenueId, level};
+use futures_util::future::{join, join_all, join3};
+use tokio::sync::mpsc;
+use tokio::time::{sleep, timeout};
 use venue::Exchange;
 
+use crate::account::{AccountHandle, missing_key};
 use crate::in_flight::InFlight;
-use crate::limits::ANSWER_TIMEOUT;
-use crate::reconciler::Reconciler;
+use crate::limits::{ANSWER_TIMEOUT, ROUND_PAUSE};
+use crate::rules::Rules;
 use crate::site::SharedExchange;
 
 /// An account for which this node has an API key.
@@ -76,43 +76,21 @@ pub(crate) struct Inner {
     pub(crate) spawn: Arc<dyn Spawn>,
     pub(crate) observer: Observer,
     pub(crate) accounts: BTreeMap<AccountId, Arc<AccountHandle>>,
-    sites: Vec<Arc<SharedExchange>>,
+    pub(crate) sites: Vec<Arc<SharedExchange>>,
     pub(crate) placing: InFlight,
     pub(crate) canceling: InFlight,
 }
 
-/// An account, with the signals that wake its reconciler.
-pub(crate) struct AccountHandle {
-    pub(crate) account: AccountId,
-    pub(crate) site: Arc<SharedExchange>,
-    pub(crate) exchange: Arc<dyn Exchange>,
-    /// Orders whose status at the exchange may differ from the one in the log.
-    pub(crate) suspects: Mutex<BTreeSet<OrderId>>,
-    pub(crate) wake_reconciler: Notify,
-    /// The last term in which the key was confirmed to belong to the account.
-    pub(crate) identified: AtomicU64,
-    /// Whether events may have been missed, so that open orders must be compared at once.
-    pub(crate) has_gap: AtomicBool,
-}
-
-impl AccountHandle {
-    /// Makes the reconciler ask about an order at once.
-    pub(crate) fn suspect(&self, order: OrderId) {
-        self.suspects.lock().insert(order);
-        self.wake_reconciler.notify_one();
-    }
-
-    /// Makes the reconciler compare open orders at once.
-    pub(crate) fn compare(&self) {
-        self.has_gap.store(true, Ordering::Relaxed);
-        self.wake_reconciler.notify_one();
-    }
-}
-
 impl Controller {
-    /// Takes over the sending of orders from `replica`. Must be called once for each replica. Everything runs in tasks
-    /// of `spawn`.
-    pub fn start(replica: Replica, spawn: Arc<dyn Spawn>, accounts: Accounts, observer: Observer) -> Self {
+    /// Takes over the sending of orders from `replica`. Must be called once for each replica. Orders are sent in tasks
+    /// of `spawn`. Long answers are parsed and compared in tasks of `background`, which should not share Raft's thread.
+    pub fn start(
+        replica: Replica,
+        spawn: Arc<dyn Spawn>,
+        background: &dyn Spawn,
+        accounts: Accounts,
+        observer: Observer,
+    ) -> Self {
         let (clocks, proposed) = (accounts.clone(), observer.clone());
         let exchange_ms = move |account: &AccountId| {
             let now_ms = clocks.get(account)?.exchange.now_ms();
@@ -120,19 +98,9 @@ impl Controller {
             now_ms
         };
         let authorized = replica.act(Arc::new(exchange_ms));
-        let sites = SharedExchange::all(&accounts);
+        let sites = SharedExchange::all(&accounts, &replica);
         let desk = |(account, Account { venue, exchange }): (AccountId, Account)| {
-            let site = sites[&venue].clone();
-            let desk = AccountHandle {
-                account,
-                site,
-                exchange,
-                suspects: Mutex::default(),
-                wake_reconciler: Notify::new(),
-                identified: AtomicU64::default(),
-                has_gap: AtomicBool::default(),
-            };
-            (desk.account.clone(), Arc::new(desk))
+            (account.clone(), Arc::new(AccountHandle::new(account, sites[&venue].clone(), exchange)))
         };
         let accounts = accounts.into_iter().map(desk).collect();
         let sites: Vec<Arc<SharedExchange>> = sites.into_values().collect();
@@ -149,10 +117,11 @@ impl Controller {
         let controller = Self(Arc::new(inner));
         spawn.task("orders", Box::pin(controller.clone().send_all(authorized)));
         for site in sites {
-            spawn.task("market prices", Box::pin(controller.clone().follow_prices(site.clone())));
-            spawn.task("exchange", Box::pin(controller.clone().run_breaker(site)));
+            background.task("market prices", Box::pin(controller.clone().follow_prices(site.clone())));
+            spawn.task("exchange", Box::pin(controller.clone().watch_way(site.clone())));
+            spawn.task("circuit breaker", Box::pin(async move { site.breaker.run().await }));
         }
-        spawn.task("reconciliation", Box::pin(controller.clone().run()));
+        background.task("reconciliation", Box::pin(controller.clone().run()));
         controller
     }
 
@@ -176,15 +145,44 @@ impl Controller {
             let term = self.wait_for_leadership().await;
             tracing::info!(term, accounts = self.0.accounts.len(), "taking over the accounts");
             self.0.sites.iter().for_each(|site| site.wake());
-            let mut reconcilers = Vec::new();
-            for (id, desk) in &self.0.accounts {
-                let reconciler = Reconciler::new(self.clone(), id.clone(), desk.clone(), term);
-                reconcilers.push(join(reconciler.run(), self.listen(desk, term)));
-            }
+            let accounts =
+                self.0.accounts.values().map(|it| join(self.reconcile(it, term), self.repeat_cancels(it)));
+            let rules = self.0.sites.iter().map(|site| self.follow_rules(site, term));
             tokio::select! {
+                biased;
                 () = self.wait_until_deposed(term) => tracing::info!(term, "another node takes over the accounts"),
-                _ = join_all(reconcilers) => self.wait_until_deposed(term).await,
+                _ = join3(join_all(accounts), join_all(rules), self.close_accounts_without_key(term)) => {}
             }
+            self.0.sites.iter().for_each(|site| site.rules.send_modify(Rules::clear));
+        }
+    }
+
+    /// Logs the cause for gateway accounts that this node's file does not have at their venue. They have no reconciler.
+    async fn close_accounts_without_key(&self, term: u64) {
+        loop {
+            let closing = {
+                let state = self.0.replica.local();
+                let (trading, closure) = (state.trading(), Some(missing_key()));
+                let unserved = trading.configuration.accounts().filter(|it| {
+                    state.level() >= level::CLOSURES
+                        && it.mode == AccountMode::Gateway
+                        && self.0.accounts.get(&it.id).is_none_or(|handle| handle.site.venue != it.venue)
+                        && trading
+                            .reconciled
+                            .closures
+                            .get(&it.id)
+                            .is_none_or(|logged| logged.account != closure)
+                });
+                let close = |account| TradingAction::SetClosure {
+                    account,
+                    symbol: None,
+                    closure: closure.clone(),
+                    term,
+                };
+                unserved.map(|it| close(it.id.clone())).collect()
+            };
+            self.propose_trading(closing).await;
+            sleep(ROUND_PAUSE).await;
         }
     }
 
@@ -221,6 +219,17 @@ impl Controller {
 
     pub(crate) fn leads_in(&self, term: u64) -> bool {
         self.0.replica.stamp().is_some_and(|stamp| stamp.term == term)
+    }
+
+    pub(crate) fn present(&self, term: u64) -> TermAndTime {
+        let replica = &self.0.replica;
+        TermAndTime { term, now: replica.stamp().map_or_else(|| replica.local().now(), |stamp| stamp.time) }
+    }
+
+    /// Creates the audit record of an act of this node.
+    pub(crate) fn audit(&self, action: &str, subject: String, reason: &str) -> Audit {
+        let (wall_ms, actor) = (self.0.replica.wall_ms(), format!("node {}", self.0.replica.node()));
+        Audit { wall_ms, actor, action: action.into(), subject, reason: reason.into() }
     }
 
     /// Waits for the answers that are pending, for a planned stop. The next leader resolves orders that have none by

@@ -4,8 +4,8 @@
 use domain::orders::order::{Order, TermAndTime};
 use venue::NotSentReason;
 
-use crate::breaker::Purpose;
-use crate::controller::{AccountHandle, Controller};
+use crate::account::AccountHandle;
+use crate::controller::Controller;
 use crate::limits::WINDOW_LEFT_MIN;
 
 impl Controller {
@@ -26,10 +26,19 @@ impl Controller {
         }
         // This holds whatever the desk's file says: the cluster sends nothing for an account whose orders it does not
         // know.
-        if !self.0.replica.local().trading().reconciled.is_in(&desk.account, term) {
+        let (is_reconciled, logged) = {
+            let state = self.0.replica.local();
+            (
+                state.trading().reconciled.is_in(&desk.account, term),
+                state.trading().account_closure(&desk.account),
+            )
+        };
+        if let Some(closure) = logged.or_else(|| desk.closure_after(None)) {
+            return refuse(closure.to_string());
+        }
+        if !is_reconciled || !desk.is_taken_over(term) {
             return refuse("the account is not reconciled".into());
         }
-        self.admit(&desk.site, Purpose::Order)?;
         let present = TermAndTime { term, now: stamp.time };
         let reasons = self.0.replica.local().reasons_against_sending(order, present);
         if !reasons.is_empty() {

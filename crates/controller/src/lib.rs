@@ -2,33 +2,43 @@
 //! each account with its exchange after every change of leadership.
 //!
 //! ```text
-//! standby ──elected──▶ taking over: each account is reconciled by itself ──▶ active ──deposed──▶ standby
+//! standby ──elected──▶ taking over: each account and symbol opens by itself ──▶ active ──deposed──▶ standby
 //! ```
 //!
 //! An order is sent at most once. After that, only evidence from the exchange changes its status, and the leader keeps
 //! asking until there is some. Reports of the exchange are proposed until the log has them, also by a node that no
 //! longer leads.
 //!
-//! Modules in reading order: [`controller`] (standby and take-over), `sending` and `in_flight` (orders and cancels),
-//! `gate` (the last check before the first byte); `site` (one exchange with its clock), `budget` (rate limit of
-//! requests), `breaker` (circuit breaker), `prices` (market prices); `reconciler` (one account in one term) with its
-//! `ledger` (identity of the account, and all its trades), `inquiry` (orders to ask about), `listener` (events of the
-//! exchange), `recorder` (reports to the log); `keys` (whether a node that does not lead could trade); [`limits`].
+//! | modules, in reading order | subject |
+//! |---|---|
+//! | [`controller`], [`account`], [`site`] | standby and take-over; one account; one exchange with its clock |
+//! | [`sending`], [`gate`], [`in_flight`] | orders and cancels, and the last check before the first byte |
+//! | [`cancels`], [`cancel_probe`] | cancels that are repeated, and those in a pause |
+//! | [`reconciler`], [`recorder`], [`budget`] | one account in one term; reports to the log; the rate limit of queries |
+//! | [`breaker`], [`way`], [`keys`] | the circuit breaker; whether this node reaches the exchange, and could trade |
+//! | [`prices`], [`rules`], [`notes`] | market prices; rules of symbols; observations for `tenure status` |
+//! | [`limits`] | every limit, with its reason |
 
+mod account;
 mod breaker;
 mod budget;
+mod cancel_probe;
+mod cancels;
 pub mod controller;
 mod gate;
 mod in_flight;
-mod inquiry;
 mod keys;
 pub mod limits;
-mod listener;
+mod notes;
 mod prices;
 mod reconciler;
 mod recorder;
+mod rules;
 mod sending;
 mod site;
+mod way;
 
 pub use controller::{Account, Accounts, Controller, Observer, Step};
-pub use keys::Keys;
+pub use keys::{Keys, NewKey};
+pub use notes::Note;
+pub use way::WayStatus;

@@ -8,28 +8,47 @@ use std::time::Duration;
 /// Pause between two checks for orders whose outcome is unknown. A check costs no request if there are none.
 pub const ROUND_PAUSE: Duration = Duration::from_millis(250);
 
-/// Pause between two checks until an account is reconciled: nobody can trade on it meanwhile.
+/// Pause between two checks whether the exchange may be queried: a take-over waits for that.
 pub const TAKE_OVER_PAUSE: Duration = Duration::from_millis(20);
 
-/// Interval between two comparisons of open orders although nothing seems to be wrong: streams and answers get lost
-/// unnoticed.
-pub const LIST_INTERVAL: Duration = Duration::from_secs(10);
+/// Time for which the first comparison waits for the event stream: four round trips to a distant exchange.
+pub const SUBSCRIBE_WAIT: Duration = Duration::from_millis(400);
 
-/// Interval between two comparisons while the outcome of an order is unknown: one list answers for many orders.
-pub const LIST_INTERVAL_IN_DOUBT: Duration = Duration::from_secs(2);
+/// Time for which an account waits for symbols that differ, before it opens without them. Most reads end sooner, and a bot that
+/// waits for the account then meets no closed symbol.
+pub const OPENING_GRACE: Duration = Duration::from_millis(500);
 
-/// Share of an address's rate limit up to which this node asks questions. Everything that the exchange has counted for
-/// the address is included, also requests of other programs there. An address that uses all of its limit can send no
-/// orders until the minute ends. The rest is for orders that are refused and for forecasts that were too low.
-pub const WEIGHT_SHARE_PERCENT: u64 = 90;
+/// Interval between two comparisons of open orders and balances while events arrive: single ones get lost unnoticed.
+pub const COMPARE_INTERVAL: Duration = Duration::from_secs(30);
 
-/// Share of the rate limit that questions may use at the beginning of a minute. It rises evenly to
-/// [`WEIGHT_SHARE_PERCENT`].
+/// The same without an event stream.
+pub const COMPARE_INTERVAL_POLLING: Duration = Duration::from_secs(10);
+
+/// The same while at least [`ORDERS_IN_DOUBT_MIN`] orders are unknown: one comparison then weighs less than their queries.
+pub const COMPARE_INTERVAL_IN_DOUBT: Duration = Duration::from_secs(2);
+pub const ORDERS_IN_DOUBT_MIN: usize = 25;
+
+/// Share of an address's rate limit up to which idle symbols are swept. Each share includes all that the exchange has counted
+/// for the address, also requests of other programs there.
+pub const WEIGHT_SWEEP_PERCENT: u64 = 25;
+
+/// Share for reads that no order waits for. It leaves room to read 50 symbols with their orders after a failover.
+pub const WEIGHT_BACKGROUND_PERCENT: u64 = 50;
+
+/// Share for comparisons of accounts that trade.
+pub const WEIGHT_COMPARISON_PERCENT: u64 = 65;
+
+/// Share for routine queries at the beginning of a minute. It rises evenly to [`WEIGHT_ROUTINE_PERCENT`].
 pub const WEIGHT_AT_ONCE_PERCENT: u64 = 20;
+pub const WEIGHT_ROUTINE_PERCENT: u64 = 90;
 
-/// Maximum share of the rate limit for all lists of open orders together: they are expensive, and must leave room for
-/// questions about single orders.
-pub const WEIGHT_OF_LISTS_PERCENT: u64 = 50;
+/// Shares for reads that a symbol in use, or a whole account, waits for. The rest is for orders and for forecasts that were too
+/// low: an address that uses all of its limit can send no orders until the minute ends.
+pub const WEIGHT_URGENT_PERCENT: u64 = 95;
+pub const WEIGHT_TAKE_OVER_PERCENT: u64 = 97;
+
+/// Part of the rate limit that all regular comparisons use at most. Beyond 10 accounts at Binance their interval grows.
+pub const COMPARISON_LOAD_PERCENT: u64 = 34;
 
 /// Pause before events are subscribed to again. It doubles each time. Binance allows 300 connections in 5 minutes.
 pub const SUBSCRIBE_PAUSE: Duration = Duration::from_millis(500);
@@ -38,31 +57,65 @@ pub const SUBSCRIBE_PAUSE_MAX: Duration = Duration::from_secs(60);
 /// Maximum number of events in a batch. A batch has the events that arrived while the last one was recorded.
 pub const EVENTS_PER_BATCH_MAX: usize = 256;
 
-/// Interval between two reads of a symbol's trades although nothing seems to be missing. Only orders that others place
-/// by hand are found so late.
-pub const TRADES_INTERVAL: Duration = Duration::from_secs(60);
+/// Maximum number of reports that are compared under one lock of the state, or proposed at once. Raft waits for each such step.
+pub const REPORTS_PER_STEP_MAX: usize = 128;
 
-/// Pause before a key that belongs to another account is checked again: an operator may have corrected it.
-pub const FOREIGN_KEY_INTERVAL: Duration = Duration::from_secs(10);
+/// Symbols of one account that are read at once.
+pub const SYMBOL_READS_MAX: usize = 8;
+
+/// Pause between two reads of idle symbols at one exchange. They use 400 of weight in a minute at Binance, of 6,000.
+pub const SWEEP_PAUSE: Duration = Duration::from_secs(3);
+
+/// Time after a read of a symbol in which the sweep skips it.
+pub const SWEEP_AGE_MIN: Duration = Duration::from_secs(50);
+
+/// Delay of the first read of the symbols' rules, whose long answer must not slow a take-over, and the interval after that.
+pub const RULES_DELAY: Duration = Duration::from_secs(2);
+pub const RULES_INTERVAL: Duration = Duration::from_secs(30);
+
+/// The interval while the exchange refuses cancels of resting orders: a halt may have begun or ended.
+pub const RULES_INTERVAL_IN_DOUBT: Duration = Duration::from_secs(5);
+
+/// Symbols of a venue whose differing rules `tenure status` lists. It counts the others.
+pub const RULE_NOTES_MAX: usize = 20;
+
+/// Interval between two checks of the leader's key while the exchange refuses it: its account is closed until then.
+pub const REFUSED_KEY_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Time from the start of a node that does not lead to the first check of its keys, and the interval after that.
 pub const KEY_CHECK_DELAY: Duration = Duration::from_secs(5);
 pub const KEY_INTERVAL: Duration = Duration::from_secs(300);
 
-/// Interval between two measurements of the exchange's clock.
-pub const CLOCK_INTERVAL: Duration = Duration::from_secs(30);
+/// Pause before a key that failed its check is checked again: an operator may have given it the permission.
+pub const KEY_INTERVAL_REFUSED: Duration = Duration::from_secs(30);
+
+/// Interval between two probes of a node's way to an exchange. Three nodes use 36 of weight in a minute, of 6,000.
+pub const PROBE_INTERVAL: Duration = Duration::from_secs(5);
+
+/// The same for a leader whose way is lost: trading resumes with the first answer.
+pub const PROBE_INTERVAL_LOST: Duration = Duration::from_millis(500);
+
+/// The same after a 403: the exchange's firewall may count requests.
+pub const PROBE_INTERVAL_BLOCKED: Duration = Duration::from_secs(30);
+
+/// Consecutive failed probes at which a way is lost. Fewer may only have met dead connections.
+pub const PROBE_FAILURES_MAX: u32 = 3;
+
+/// Time without the exchange after which a leader looks for a successor. Each follower has probed its way by then.
+pub const HAND_OVER_DELAY: Duration = Duration::from_secs(6);
+
+/// Minimum time between two hand-overs for a lost way: each one interrupts all clients.
+pub const HAND_OVER_COOLDOWN: Duration = Duration::from_secs(60);
 
 /// Interval between two requests for market prices. They use 48 of weight in a minute at Binance, of 6,000.
 pub const PRICE_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Pause after a question that failed, before the next one to that exchange.
+/// Pause before a query that failed, or that left fills missing, is repeated. It doubles each time.
 pub const RETRY_PAUSE: Duration = Duration::from_millis(500);
-
-/// Pause between two questions about an order that the exchange shows, while its trades are missing.
-pub const ASK_INTERVAL: Duration = Duration::from_secs(1);
+pub const RETRY_PAUSE_MAX: Duration = Duration::from_secs(5);
 
 /// Pause between two questions about an order that a person must look at.
-pub const QUARANTINE_INTERVAL: Duration = Duration::from_secs(60);
+pub const ASK_INTERVAL_MAX: Duration = Duration::from_secs(60);
 
 /// Questions about single orders in flight for one account.
 pub const QUESTIONS_MAX: usize = 8;

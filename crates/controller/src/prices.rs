@@ -6,16 +6,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::time::Duration;
 
 use domain::trading::MarketPrice;
-use domain::trading::breaker::venue_failures::{Call, VenueCallResult};
 use domain::trading::command::TradingAction;
 use domain::{Action, Decimal, Symbol, level};
 use tokio::time::sleep;
-use venue::{Prices, ReadError, ReadKind, Signal};
+use venue::{Prices, ReadError, ReadKind};
 
 use crate::breaker::Purpose;
+use crate::budget::Priority;
 use crate::controller::Controller;
 use crate::limits::{PRICE_INTERVAL, ROUND_PAUSE};
 use crate::site::SharedExchange;
@@ -49,31 +48,18 @@ impl Controller {
             return None;
         }
         let tolerances = self.price_tolerances(site);
-        if tolerances.is_empty() || !site.affords(ReadKind::Prices) {
+        if tolerances.is_empty() {
             return None;
         }
+        let _reservation = site.reserve(&[ReadKind::Prices], Priority::Urgent)?;
         let symbols: BTreeSet<Symbol> = tolerances.keys().cloned().collect();
         Some(match site.exchange.prices(&symbols).await {
             Ok(prices) => {
                 self.record_prices(site, &tolerances, prices).await;
                 Ok(())
             }
-            Err(error) => {
-                // A pause applies to every request. Other errors say nothing about orders: trading goes on without
-                // market prices.
-                let pause_ms = |pause: Duration| pause.as_millis() as u64;
-                let seen = match error.signal {
-                    Signal::Throttled(pause) => {
-                        Some(VenueCallResult::Throttled { pause_ms: pause_ms(pause) })
-                    }
-                    Signal::Banned(pause) => Some(VenueCallResult::Banned { pause_ms: pause_ms(pause) }),
-                    _ => None,
-                };
-                if let Some(seen) = seen {
-                    self.note(site, Call::Question, seen);
-                }
-                Err(error)
-            }
+            // It does not count for the circuit breaker: trading goes on without market prices.
+            Err(error) => Err(error),
         })
     }
 

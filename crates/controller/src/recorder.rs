@@ -1,40 +1,74 @@
 //! Records reports of an exchange in the log, and retries until the log has them.
 //!
-//! `sending.rs`, `reconciler.rs`, `ledger.rs` and `listener.rs` pass it each answer and event. A proposal that fails is
-//! repeated every 100 ms. A report that this node can never record is skipped and logged as an error. The next
-//! comparison with the exchange finds it again.
+//! `sending.rs` and the reconciler pass it each answer and event. A proposal that fails is repeated every 100 ms. A report that
+//! the log does not take from this node is logged as an error, and a later read of the exchange finds it again. Long lists are
+//! compared and proposed in parts, so that Raft never waits long.
 
 use consensus::ProposeError;
-use domain::Action;
-use domain::orders::command::OrderAction;
+use domain::orders::command::{OrderAction, OrderAnswer};
+use domain::orders::reason::Reason;
 use domain::orders::report::Report;
+use domain::trading::command::{TradingAction, TradingAnswer};
+use domain::{Action, Answer, Outcome};
 use tokio::time::sleep;
 
 use crate::controller::Controller;
-use crate::limits::PROPOSE_PAUSE;
+use crate::limits::{PROPOSE_PAUSE, REPORTS_PER_STEP_MAX};
 
 impl Controller {
-    /// Proposes reports until the log has them, whichever node leads. Skips those that the log knows already, and those
-    /// that it will never accept from this node.
-    pub(crate) async fn record(&self, mut reports: Vec<Report>) {
-        {
-            let state = self.0.replica.local();
-            reports.retain(|report| state.is_news(report));
-        }
+    /// Proposes the reports that are news until the log has them, whichever node leads. Returns false if it had to skip one.
+    pub(crate) async fn record(&self, reports: Vec<Report>) -> bool {
         let action = |report: &Report| Action::Order(Box::new(OrderAction::Report(report.clone())));
-        let mut parts = vec![reports];
-        while let Some(part) = parts.pop().filter(|part| !part.is_empty()) {
+        let mut parts: Vec<Vec<Report>> =
+            self.news(reports).chunks(REPORTS_PER_STEP_MAX).rev().map(Vec::from).collect();
+        let mut is_complete = true;
+        while let Some(part) = parts.pop() {
             let results = self.0.replica.propose(part.iter().map(action).collect()).await;
+            if results.iter().flatten().any(is_store_full) {
+                tracing::error!(account = %part[0].account, "cannot record an external order: the order store is full");
+                is_complete = false;
+            }
+            let failed = results.iter().filter(|result| result.is_err()).count();
             match unlogged(part, results) {
                 UnrecordedReports::Halves(first, second) => parts.extend([second, first]),
-                UnrecordedReports::Again(part) if part.is_empty() => {}
                 UnrecordedReports::Again(part) => {
-                    parts.push(part);
-                    sleep(PROPOSE_PAUSE).await;
+                    is_complete &= part.len() >= failed;
+                    if !part.is_empty() {
+                        parts.push(part);
+                        sleep(PROPOSE_PAUSE).await;
+                    }
                 }
             }
         }
+        is_complete
     }
+
+    /// Returns the reports that would change the state.
+    pub(crate) fn news(&self, reports: Vec<Report>) -> Vec<Report> {
+        let (mut reports, mut news) = (reports.into_iter(), Vec::new());
+        while reports.len() > 0 {
+            let state = self.0.replica.local();
+            news.extend(reports.by_ref().take(REPORTS_PER_STEP_MAX).filter(|report| state.is_news(report)));
+        }
+        news
+    }
+
+    /// Proposes commands once, and returns whether the log has accepted all of them.
+    pub(crate) async fn propose_trading(&self, actions: Vec<TradingAction>) -> bool {
+        let is_accepted = |it: Outcome| matches!(it.answer, Answer::Trading(it) if matches!(*it, TradingAnswer::Switched(_)));
+        for part in actions.chunks(REPORTS_PER_STEP_MAX) {
+            let part = part.iter().map(|action| Action::Trading(Box::new(action.clone()))).collect();
+            if !self.0.replica.propose(part).await.into_iter().all(|result| result.is_ok_and(is_accepted)) {
+                return false;
+            }
+        }
+        true
+    }
+}
+
+fn is_store_full(outcome: &Outcome) -> bool {
+    let Answer::Order(answer) = &outcome.answer else { return false };
+    matches!(&**answer, OrderAnswer::Refused { reasons } if reasons.contains(&Reason::Full))
 }
 
 /// Reports that the log does not have yet.

@@ -7,16 +7,15 @@
 use domain::orders::command::OrderAnswer;
 use domain::orders::id::OrderId;
 use domain::orders::order::{Order, Sender};
-use domain::orders::report::{CancelOutcome, Fact, Report, ReportSource};
+use domain::orders::report::{CancelOutcome, Fact, Report, ReportSource, Text};
 use domain::orders::table::Row;
 use domain::trading::breaker::venue_failures::Call;
-use domain::{Serial, State};
+use domain::{Serial, State, level};
 use venue::{Answer, OrderRef, Outcome, Placement, Signal};
 
-use crate::breaker::Purpose;
-use crate::controller::{AccountHandle, Controller, Step};
+use crate::account::{AccountHandle, missing_key};
+use crate::controller::{Controller, Step};
 use crate::in_flight::InFlightGuard;
-use crate::inquiry::is_at_exchange;
 
 impl Controller {
     /// Starts the request that an answer of the log authorises.
@@ -58,8 +57,7 @@ impl Controller {
     async fn place(&self, term: u64, id: OrderId, _ticket: InFlightGuard) {
         let Some(order) = self.cluster_order(id) else { return };
         let Some(desk) = self.0.accounts.get(order.account()) else {
-            tracing::error!(order = %id, account = %order.account(), "not sent: this node has no key for the account");
-            return self.record(vec![cluster_report(&order, Fact::NotSent)]).await;
+            return self.record_placement(&order, without_key()).await;
         };
         let Some(placement) = self.placement(&order) else { return };
         let gate = || {
@@ -70,9 +68,30 @@ impl Controller {
         let Answer { outcome, signal } = desk.exchange.place(&placement, &gate).await;
         (self.0.observer)(Step::Answered);
         self.record_health(desk, Call::Order, signal);
-        self.record(placement_reports(&order, outcome)).await;
+        self.record_placement(&order, outcome).await;
         (self.0.observer)(Step::Recorded);
         desk.wake_reconciler_on_failure(signal);
+    }
+
+    /// Records the outcome of a new order.
+    async fn record_placement(&self, order: &Order, outcome: Outcome) {
+        let reports = match outcome {
+            Outcome::NotSent(why) => {
+                tracing::warn!(order = %order.id, why = why.0, "not sent");
+                let keeps_cause = self.0.replica.local().level() >= level::RESOLUTIONS;
+                vec![cluster_report(
+                    order,
+                    if keeps_cause { Fact::Withheld(Text::new(&why.0)) } else { Fact::NotSent },
+                )]
+            }
+            Outcome::Refused(why) => vec![cluster_report(order, Fact::Refused(why))],
+            Outcome::Accepted(reports) => reports,
+            Outcome::Unknown(cause) => {
+                tracing::warn!(order = %order.id, %cause, "unknown whether the exchange has the order; asking the exchange");
+                vec![cluster_report(order, Fact::Unknown(cause))]
+            }
+        };
+        self.record(reports).await;
     }
 
     fn placement(&self, order: &Order) -> Option<Placement> {
@@ -85,7 +104,10 @@ impl Controller {
     /// Sends a cancel once the answer to the order itself has come.
     async fn cancel(&self, term: u64, id: OrderId, attempt: Serial, _ticket: InFlightGuard) {
         self.0.placing.answered(id).await;
-        let Some(order) = self.order(id).filter(|order| is_at_exchange(order)) else { return };
+        let Some(order) = self.order(id).filter(|order| order.is_external() || order.authorization.is_some())
+        else {
+            return;
+        };
         let name = order_ref(&self.0.replica.local(), &order);
         let Some(desk) = self.0.accounts.get(order.account()) else { return };
         // A bot cancels the orders of its account itself.
@@ -93,10 +115,13 @@ impl Controller {
             return;
         }
         let gate = || match self.leads_in(term) {
-            true => self.admit(&desk.site, Purpose::Cancel),
+            true => Ok(()),
             false => Err(venue::NotSentReason("this node no longer leads".into())),
         };
+        let breaker = &desk.site.breaker;
+        let probe = breaker.cancels.turn(|| self.leads_in(term) && breaker.is_throttled()).await;
         let Answer { outcome, signal } = desk.exchange.cancel(&name, attempt, &gate).await;
+        drop(probe);
         self.record_health(desk, Call::Cancel, signal);
         self.record_cancel(desk, &order, attempt, outcome).await;
         desk.wake_reconciler_on_failure(signal);
@@ -129,7 +154,7 @@ impl Controller {
         let Some((old, order)) = self.order(canceled).zip(self.cluster_order(new)) else { return };
         let Some(attempt) = old.cancels.last().copied() else { return };
         let Some((desk, placement)) = self.0.accounts.get(order.account()).zip(self.placement(&order)) else {
-            return self.record(vec![cluster_report(&order, Fact::NotSent)]).await;
+            return self.record_placement(&order, without_key()).await;
         };
         let name = order_ref(&self.0.replica.local(), &old);
         let gate = || {
@@ -140,9 +165,12 @@ impl Controller {
         let replaced = desk.exchange.replace(&name, attempt, &placement, &gate).await;
         (self.0.observer)(Step::Answered);
         self.record_health(desk, Call::Order, replaced.signal);
-        self.record(placement_reports(&order, replaced.order)).await;
+        self.record_placement(&order, replaced.order).await;
         (self.0.observer)(Step::Recorded);
-        if let Outcome::NotSent(_) = replaced.cancel {
+        // A limit that refuses the request as a whole need not refuse the cancel alone.
+        let is_limited =
+            matches!(replaced.signal, Signal::OrderCount(_) | Signal::Throttled(_) | Signal::Blocked(_));
+        if let (Outcome::NotSent(_), _) | (Outcome::Refused(_), true) = (&replaced.cancel, is_limited) {
             return self.cancel(term, canceled, attempt, tickets.0).await;
         }
         self.record_cancel(desk, &old, attempt, replaced.cancel).await;
@@ -150,27 +178,15 @@ impl Controller {
     }
 }
 
-/// Converts the answer to a new order into reports for the log.
-fn placement_reports(order: &Order, outcome: Outcome) -> Vec<Report> {
-    match outcome {
-        Outcome::NotSent(why) => {
-            tracing::warn!(order = %order.id, why = why.0, "not sent");
-            vec![cluster_report(order, Fact::NotSent)]
-        }
-        Outcome::Refused(why) => vec![cluster_report(order, Fact::Refused(why))],
-        Outcome::Accepted(reports) => reports,
-        Outcome::Unknown(cause) => {
-            tracing::warn!(order = %order.id, %cause, "unknown whether the exchange has the order; asking the exchange");
-            vec![cluster_report(order, Fact::Unknown(cause))]
-        }
-    }
+fn without_key() -> Outcome {
+    Outcome::NotSent(venue::NotSentReason(missing_key().to_string()))
 }
 
 impl AccountHandle {
     /// Wakes the reconciler after a failure, so that it asks about the order at once.
     fn wake_reconciler_on_failure(&self, signal: Signal) {
         if signal == Signal::Failing {
-            self.wake_reconciler.notify_one();
+            self.wake();
         }
     }
 }
@@ -180,8 +196,14 @@ pub(crate) fn cluster_report(order: &Order, fact: Fact) -> Report {
     Report::of(order, ReportSource::Venue, fact)
 }
 
-/// Returns the names by which the exchange knows an order.
+/// Returns the names by which the exchange knows an order. An exchange that was reset gives its ids to new orders, so an id
+/// that may mean another order is left out.
 pub(crate) fn order_ref(state: &State, order: &Order) -> OrderRef {
     let client_order_id = state.client_order_id(order);
-    OrderRef { symbol: order.symbol().clone(), client_order_id, venue_order_id: order.venue_order_id() }
+    let symbol = order.symbol().clone();
+    let venue_order_id = order.venue_order_id().filter(|id| {
+        let claims = state.orders().claiming(&(order.account().clone(), symbol.clone(), id.clone())).count();
+        client_order_id.is_none() || (claims == 1 && !order.flags().forgotten)
+    });
+    OrderRef { symbol, client_order_id, venue_order_id }
 }

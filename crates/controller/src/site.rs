@@ -1,22 +1,24 @@
 //! One exchange, as all accounts of this node share it: its clock, its rate limit and its circuit breaker.
 //!
 //! `controller.rs` creates it when the node starts. A new leader first measures the clock, and asks the exchange
-//! nothing else before. A measurement that fails is repeated in the next round.
+//! nothing else before. The same holds after a pause or an outage.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
+use consensus::Replica;
 use domain::{AccountId, VenueId};
-use parking_lot::Mutex;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, watch};
 use venue::{Exchange, ReadKind};
 
-use crate::breaker::Observations;
-use crate::budget::Budget;
+use crate::breaker::CircuitBreaker;
+use crate::budget::{Budget, Priority, Reservation};
 use crate::controller::{Account, Accounts};
-use crate::limits::{CLOCK_INTERVAL, WEIGHT_OF_LISTS_PERCENT};
+use crate::limits::COMPARISON_LOAD_PERCENT;
+use crate::rules::Rules;
+use crate::way::Way;
 
 pub(crate) struct SharedExchange {
     pub(crate) venue: VenueId,
@@ -24,32 +26,40 @@ pub(crate) struct SharedExchange {
     pub(crate) exchange: Arc<dyn Exchange>,
     /// The accounts that this node has keys for.
     pub(crate) accounts: BTreeSet<AccountId>,
-    pub(crate) seen: Mutex<Observations>,
+    pub(crate) breaker: Arc<CircuitBreaker>,
+    pub(crate) way: Way,
+    pub(crate) rules: watch::Sender<Rules>,
+    /// Whether refused cancels suggest a halt, or wait for its end.
+    pub(crate) are_rules_doubted: AtomicBool,
     /// The term in which the clock was last measured.
     timed: AtomicU64,
-    budget: Mutex<Budget>,
+    budget: Budget,
     wake: Notify,
 }
 
 impl SharedExchange {
-    pub(crate) fn all(accounts: &Accounts) -> BTreeMap<VenueId, Arc<Self>> {
+    pub(crate) fn all(accounts: &Accounts, replica: &Replica) -> BTreeMap<VenueId, Arc<Self>> {
         let mut sites = BTreeMap::new();
         for (id, Account { venue, exchange }) in accounts {
             let site = sites.entry(venue.clone()).or_insert_with(|| Self {
                 venue: venue.clone(),
                 exchange: exchange.clone(),
                 accounts: BTreeSet::new(),
-                seen: Mutex::default(),
+                breaker: Arc::new(CircuitBreaker::new(replica.clone(), venue.clone())),
+                way: Way::default(),
+                rules: watch::Sender::default(),
+                are_rules_doubted: AtomicBool::default(),
                 timed: AtomicU64::default(),
-                budget: Mutex::default(),
+                budget: Budget::default(),
                 wake: Notify::new(),
             });
             site.accounts.insert(id.clone());
+            exchange.obey(Arc::<CircuitBreaker>::downgrade(&site.breaker));
         }
         sites.into_iter().map(|(venue, site)| (venue, Arc::new(site))).collect()
     }
 
-    /// Starts a measurement of the clock and a check of the circuit breaker now.
+    /// Starts a probe now, if one is due.
     pub(crate) fn wake(&self) {
         self.wake.notify_one();
     }
@@ -63,33 +73,24 @@ impl SharedExchange {
         self.timed.load(Ordering::Relaxed) == term && self.exchange.now_ms().is_some()
     }
 
-    /// Measures the clock, if that is due.
-    pub(crate) async fn measure_clock(&self, term: u64) {
-        // The age is that of the exchange's own clock, which also counts while this machine is suspended.
-        let is_fresh = self.exchange.clock_age().is_some_and(|age| age < CLOCK_INTERVAL);
-        if is_fresh && self.is_timed(term) {
-            return;
-        }
-        match self.exchange.measure_clock().await {
-            Ok(()) => self.timed.store(term, Ordering::Relaxed),
-            Err(error) => {
-                tracing::warn!(venue = %self.venue, %error, "cannot measure the clock of the exchange")
-            }
-        }
+    /// Sets the term in which a probe was answered; `None` makes all queries wait for the next answered probe.
+    pub(crate) fn set_timed(&self, term: Option<u64>) {
+        self.timed.store(term.unwrap_or_default(), Ordering::Relaxed);
     }
 
-    /// Reserves the cost of a question in the rate limit, and returns whether there was room for it.
-    pub(crate) fn affords(&self, ask: ReadKind<'_>) -> bool {
-        let (cost, allowance) = (self.exchange.cost(ask), self.exchange.allowance());
-        self.exchange.now_ms().is_some_and(|now_ms| self.budget.lock().admits(cost, now_ms, allowance))
+    /// Reserves the weight of queries in the rate limit; `None` if there is no room for them.
+    pub(crate) fn reserve(&self, reads: &[ReadKind<'_>], priority: Priority) -> Option<Reservation<'_>> {
+        self.budget.reserve(self.cost(reads), priority, self.exchange.now_ms()?, self.exchange.allowance())
     }
 
-    /// Returns the interval between two lists of an account's open orders. The lists of all accounts together must
-    /// leave room for other questions.
-    pub(crate) fn list_interval(&self, least: Duration) -> Duration {
-        let cost = u64::from(self.exchange.cost(ReadKind::OpenOrders)) * self.accounts.len() as u64;
+    /// Returns the shortest interval at which all accounts can repeat these queries, and still leave room for others.
+    pub(crate) fn shortest_interval(&self, reads: &[ReadKind<'_>]) -> Duration {
         let per_minute =
-            u64::from(self.exchange.allowance().weight_per_minute) * WEIGHT_OF_LISTS_PERCENT / 100;
-        least.max(Duration::from_millis(60_000 * cost / per_minute.max(1)))
+            u64::from(self.exchange.allowance().weight_per_minute) * COMPARISON_LOAD_PERCENT / 100;
+        Duration::from_millis(60_000 * self.cost(reads) * self.accounts.len() as u64 / per_minute.max(1))
+    }
+
+    fn cost(&self, reads: &[ReadKind<'_>]) -> u64 {
+        reads.iter().map(|read| u64::from(self.exchange.cost(*read))).sum()
     }
 }

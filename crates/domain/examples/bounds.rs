@@ -11,6 +11,8 @@
 //! orders           open orders
 //! filled           orders with one fill that are not in the history yet
 //! tombstones       tombstones of orders that have moved to the history
+//! fills            time of a fill while one order grows, and of the check of a known fact
+//! records          time for which the state store blocks `apply` each second, with fills in this many symbols
 //! ```
 
 #![expect(clippy::disallowed_types, reason = "it measures time, and no node runs it")]
@@ -25,7 +27,7 @@ use domain::limits::{
 use domain::orders::command::{OrderAction, OrderAnswer, Submit};
 use domain::orders::fill::{Commission, Fill, FillKey};
 use domain::orders::order::Sender;
-use domain::orders::report::{OrderName, Report, ReportSource, Weight};
+use domain::orders::report::{OrderName, Report, ReportSource, Terms, Weight};
 use domain::orders::{Fact, Intent, OrderId, OrderType, Side as OrderSide, Tag, TimeInForce};
 use domain::trading::Draft;
 use domain::trading::account::{Account, AccountMode};
@@ -34,8 +36,8 @@ use domain::trading::limits::Limits;
 use domain::trading::strategy::Strategy;
 use domain::trading::venue::{Instrument, Venue};
 use domain::{
-    Action, Alteration, Answer, Command, ExpireCondition, Expiry, IdempotencyKey, Key, LeaseName, ListChange,
-    LogTime, Position, RequestId, SetCondition, Side, Stamp, State, Token,
+    Action, Alteration, Answer, Command, ExpireCondition, Expiry, FeatureLevel, IdempotencyKey, Key,
+    LeaseName, ListChange, LogTime, Position, RequestId, SetCondition, Side, Stamp, State, Token,
 };
 
 /// Number of commands with the same timestamp, as in a log entry under load.
@@ -43,9 +45,9 @@ const BATCH: usize = 500;
 
 fn main() {
     let mut arguments = std::env::args().skip(1);
-    let kind = arguments
-        .next()
-        .expect("the first argument is leases, counts, keys, lists, orders, filled or tombstones");
+    let kind = arguments.next().expect(
+        "the first argument is leases, counts, keys, lists, orders, filled, tombstones, fills or records",
+    );
     let rows = arguments
         .next()
         .and_then(|rows| rows.parse().ok())
@@ -53,6 +55,8 @@ fn main() {
     match kind.as_str() {
         "lists" => long_lists(rows),
         "orders" | "filled" | "tombstones" => trade(&kind, rows),
+        "fills" => fills(rows),
+        "records" => records(rows),
         kind => measure(kind, rows),
     }
 }
@@ -155,7 +159,7 @@ fn trade(kind: &str, rows: usize) {
     let (most, round) =
         if kind == "tombstones" { (TOMBSTONES_MAX - 2000, 1000) } else { (ORDERS_MAX, ORDERS_MAX) };
     let rows = rows.min(most);
-    let mut desk = Desk::open();
+    let mut desk = Desk::open(draft());
     if kind == "tombstones" {
         desk.trade(rows..rows + round, true);
         desk.a_day_passes();
@@ -173,6 +177,59 @@ fn trade(kind: &str, rows: usize) {
     println!("  memory: {} bytes per order; apply: {each:?} per order", grown / rows);
 }
 
+/// Prints the mean time of a fill for each tenth of the fills of one order.
+fn fills(count: usize) {
+    let mut desk = Desk::open(draft());
+    desk.trade(0..1, false);
+    let order = desk.state.orders().iter().next().expect("it was authorised").id;
+    let known = filled(0, order);
+    let (key, fill) = &known.trades()[0];
+    let step = count.div_ceil(10);
+    for first in (0..count).step_by(step) {
+        let began = Instant::now();
+        for number in first..first + step {
+            let key = FillKey { trade: name(&number.to_string()), ..key.clone() };
+            desk.report(Report { fact: Fact::Trades(vec![(key, fill.clone())]), ..known.clone() });
+        }
+        println!("from fill {first}: {:?} per fill", began.elapsed() / step as u32);
+    }
+    let known = Report { fact: Fact::Acknowledged, ..known };
+    desk.report(known.clone());
+    let began = Instant::now();
+    assert!(!(0..count).any(|_| desk.state.is_news(&known)));
+    println!("check of a known fact: {:?}", began.elapsed() / count as u32);
+}
+
+/// Prints the time of an order, and of taking the changes, with a position in each symbol of three accounts.
+fn records(symbols: usize) {
+    let mut draft = draft();
+    let instrument = draft.venues[0].symbols[&name("BTCUSDT")].clone();
+    draft.venues[0].symbols.extend((1..symbols).map(|it| (name(&format!("A{it}USDT")), instrument.clone())));
+    let others = ["second", "third"].map(|id| Account { id: name(id), ..draft.accounts[0].clone() });
+    draft.accounts.extend(others);
+    let mut desk = Desk::open(draft.clone());
+    let terms =
+        Terms { side: OrderSide::Buy, order_type: None, time_in_force: None, quantity: None, price: None };
+    let ours = filled(0, OrderId(desk.state.serial()));
+    let order = OrderName::Venue(ours.trades()[0].0.venue_order_id.clone());
+    let external = Report { order, by: ReportSource::Venue, terms: Some(terms), ..ours };
+    for account in &draft.accounts {
+        for symbol in draft.venues[0].symbols.keys() {
+            desk.report(Report { account: account.id.clone(), symbol: symbol.clone(), ..external.clone() });
+        }
+    }
+    desk.state.track_changes(false);
+    let began = Instant::now();
+    desk.trade(0..BATCH, false);
+    let positions = desk.state.trading().counters.positions.len();
+    println!("{positions} positions; apply: {:?} per order", began.elapsed() / BATCH as u32);
+    let began = Instant::now();
+    let _changes = desk.state.take_changes();
+    let copied = began.elapsed();
+    std::hint::black_box(desk.state.digest());
+    println!("  state store: changes taken in {copied:?}, digest in {:?}", began.elapsed() - copied);
+}
+
 struct Desk {
     state: State,
     index: u64,
@@ -181,7 +238,7 @@ struct Desk {
 }
 
 impl Desk {
-    fn open() -> Self {
+    fn open(draft: Draft) -> Self {
         let (state, now) = (State::default(), LogTime::ZERO);
         let mut desk = Self { state, index: 0, now, token: Token::from_u64(0).expect("0 is a valid token") };
         let audit = Box::new(Audit {
@@ -191,9 +248,10 @@ impl Desk {
             subject: String::new(),
             reason: String::new(),
         });
+        desk.apply(Action::RaiseLevel { level: FeatureLevel::NEWEST, audit: audit.clone() });
         desk.apply(Action::Trading(Box::new(TradingAction::Configure {
             expected: None,
-            draft: draft(),
+            draft,
             tag: Tag::of(1),
             audit,
         })));
@@ -224,9 +282,13 @@ impl Desk {
             let Answer::Order(answer) = answer else { unreachable!("an order is answered") };
             let OrderAnswer::Authorized { order, .. } = *answer else { panic!("{answer:?}") };
             if is_filled {
-                self.apply(Action::Order(Box::new(OrderAction::Report(filled(number, order)))));
+                self.report(filled(number, order));
             }
         }
+    }
+
+    fn report(&mut self, report: Report) {
+        self.apply(Action::Order(Box::new(OrderAction::Report(report))));
     }
 
     fn a_day_passes(&mut self) {

@@ -40,6 +40,8 @@ pub struct Changes {
     /// Users and their rights; `None` if they have not changed.
     pub access: Option<Arc<Access>>,
     pub orders: Vec<(OrderId, Option<Row>)>,
+    /// Estimated memory of the largest removed order, which bounds its size in the copy.
+    pub removed_order_bytes_max: usize,
     pub tombstones: Vec<(StrategyKey, Option<Tombstone>)>,
     /// Image without rows: all other parts of the state.
     pub single: Image,
@@ -125,6 +127,7 @@ impl From<Image> for Changes {
             trading: Some(trading),
             access: Some(access),
             orders: orders.into_iter().map(|row| (row.id, Some(row))).collect(),
+            removed_order_bytes_max: 0,
             tombstones: tombstones.into_iter().map(|(key, row)| (key, Some(row))).collect(),
             single: image,
             counts,

@@ -67,6 +67,15 @@ impl Decimal {
         self.0.checked_add(other.0).map(Self)
     }
 
+    /// Adds two numbers. Returns `None` if the sum does not fit with all their decimal places.
+    pub(crate) fn plus_unrounded(self, other: Self) -> Option<Self> {
+        let sum = self.plus(other)?;
+        if sum.is_zero() {
+            return Some(Self::ZERO);
+        }
+        (sum.0.scale() >= self.0.scale().max(other.0.scale())).then_some(sum)
+    }
+
     /// Subtracts `other`. Returns `None` on overflow (96 bits).
     pub fn minus(self, other: Self) -> Option<Self> {
         self.0.checked_sub(other.0).map(Self)

@@ -22,14 +22,15 @@ use std::fmt;
 pub struct FeatureLevel(pub u32);
 
 /// First version of the program that can read each level.
-const FIRST_VERSIONS: [(FeatureLevel, &str); 2] = [(FeatureLevel(3), "0.1.0"), (FeatureLevel(4), "0.2.0")];
+const FIRST_VERSIONS: [(FeatureLevel, &str); 3] =
+    [(FeatureLevel(3), "0.1.0"), (FeatureLevel(4), "0.2.0"), (FeatureLevel(5), "0.3.0")];
 
 impl FeatureLevel {
     /// Level of a group that never recorded one, and of a node whose build does not know levels.
     pub const UNRECORDED: Self = Self(3);
 
     /// Newest level that this build can read.
-    pub const NEWEST: Self = Self(4);
+    pub const NEWEST: Self = Self(5);
 
     /// Returns the oldest version that can read this level, or `None` for a level that this build does not know: the data itself
     /// names its version then.
@@ -71,8 +72,26 @@ pub const CHANGES_HAVE_WALL_TIME: FeatureLevel = FeatureLevel(4);
 /// From this level on, a transaction can have 2,048 actions instead of 1,024.
 pub const LONG_TRANSACTIONS: FeatureLevel = FeatureLevel(4);
 
+/// From this level on, single symbols and accounts are closed with a cause, and a take-over compares balances with a baseline.
+pub const CLOSURES: FeatureLevel = FeatureLevel(5);
+
+/// From this level on, a symbol outside the desk has a cursor of trades too, so that no trade counts twice once it is added.
+pub const CURSORS_OF_ALL_SYMBOLS: FeatureLevel = FeatureLevel(5);
+
 /// From this level on, the log keeps the ledger of each account: its number at the venue, and the last trade read.
 pub const LEDGERS: FeatureLevel = FeatureLevel(4);
+
+/// From this level on, an order keeps 10,000 fills instead of 1,024, and their digest is a sum that is updated fill by fill.
+pub const MANY_FILLS: FeatureLevel = FeatureLevel(5);
+
+/// From this level on, an order records why it was not sent, that its venue has forgotten it, and how an operator resolved it.
+pub const RESOLUTIONS: FeatureLevel = FeatureLevel(5);
+
+/// From this level on, a cancel counts towards a message rate, but is never refused for it.
+pub const CANCELS_PASS_RATE: FeatureLevel = FeatureLevel(5);
+
+/// From this level on, symbols and assets can have characters beyond ASCII.
+pub const UNICODE_NAMES: FeatureLevel = FeatureLevel(5);
 
 impl Default for FeatureLevel {
     fn default() -> Self {

@@ -118,9 +118,16 @@ pub const REPORT_TEXT_BYTES_MAX: usize = 256;
 /// Maximum number of trades in one report. A venue's answer with more trades is split into several reports.
 pub const TRADES_PER_REPORT_MAX: usize = 128;
 
-/// Maximum number of fills kept for an order. A sweep through a deep book makes some hundred. An order with more fills is
-/// quarantined, because its sums are incomplete.
-pub const FILLS_PER_ORDER_MAX: usize = 1024;
+/// Maximum number of fills kept for an order. A large order that rests for a day makes some thousand, and 10,000 with the longest
+/// names still fit the 4 MiB that gRPC clients accept. An order with more is quarantined, and only their quantity is kept.
+pub const FILLS_PER_ORDER_MAX: usize = 10_000;
+
+/// The same limit below the feature level [`MANY_FILLS`](crate::level::MANY_FILLS).
+pub const FILLS_PER_ORDER_MAX_BEFORE: usize = 1024;
+
+/// Time after its window in which an order that the cluster sent can still appear at the venue: 10 s in the matching engine, 10 s
+/// of read lag, and 2 s for a second query. An operator cannot declare the order absent earlier.
+pub const ABSENCE_DELAY_MS: u64 = 22_000;
 
 /// Maximum number of venue order ids kept for one order. A second one is already a contradiction; some more help to resolve it.
 pub const VENUE_ORDER_IDS_MAX: usize = 8;
@@ -236,6 +243,13 @@ pub const HOLDS_ENDED_PER_COMMAND_MAX: usize = 256;
 /// Maximum time for which an order can be held.
 pub const HOLD_MS_MAX: u64 = 60 * 60 * 1000;
 
+/// Maximum length of the details of a closure: an exchange's error message and its context.
+pub const CLOSURE_DETAIL_BYTES_MAX: usize = 256;
+
+/// Maximum number of assets in the baseline of an account: twice the symbols of the largest desk. A symbol whose base asset has
+/// no room is read at each take-over.
+pub const BASELINE_ASSETS_MAX: usize = 2 * INSTRUMENTS_MAX;
+
 /// Memory of a reason in a stored answer.
 pub const REASON_BYTES: usize = 96;
 
@@ -247,8 +261,11 @@ pub const ORDER_ANSWER_BYTES_MAX: usize = 60 * REASON_BYTES;
 pub const REPORT_ANSWER_BYTES_MAX: usize = 8 * REASON_BYTES;
 
 /// Size that a trading record counts for in a command: at least its encoded size without the name of its lease and without lists
-/// of names, which are counted separately. An instrument counts as two.
+/// of names, which are counted separately.
 pub const RECORD_BYTES: usize = 320;
+
+/// Size that an instrument counts for besides its names and numbers: their framing, and its order types.
+pub const INSTRUMENT_BYTES: usize = 40;
 
 /// The circuit breaker of a venue opens when this percentage of its calls has failed within the window, if there were at least
 /// this many calls; or after this many failures in a row, for a desk that trades little.

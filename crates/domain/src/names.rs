@@ -5,6 +5,7 @@
 //! the process, because the entry cannot be applied.
 
 use std::fmt;
+use std::ops::RangeInclusive;
 use std::str::FromStr;
 use std::sync::Arc;
 
@@ -13,21 +14,25 @@ use crate::limits::{KEY_BYTES_MAX, NAME_BYTES_MAX};
 
 /// Error for a text that is not a valid name.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct InvalidName;
+pub struct InvalidName(Alphabet);
 
 impl fmt::Display for InvalidName {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "invalid name: use 1 to {NAME_BYTES_MAX} letters, digits and the characters . _ : / -")
+        write!(f, "invalid name: use 1 to {NAME_BYTES_MAX} letters, digits and the characters . _ : / -")?;
+        match self.0 {
+            Alphabet::Ascii => Ok(()),
+            Alphabet::Unicode => {
+                write!(f, ", or up to {NAME_BYTES_MAX} bytes with visible characters beyond ASCII")
+            }
+        }
     }
 }
 
 impl std::error::Error for InvalidName {}
 
 macro_rules! names {
-    ($($(#[$doc:meta])+ $name:ident;)+) => {
+    ($alphabet:expr; $($(#[$doc:meta])+ $name:ident;)+) => {
         $($(#[$doc])+
-        ///
-        /// 1 to [`NAME_BYTES_MAX`] letters, digits and any of `.`, `_`, `:`, `/`, `-`.
         #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
         pub struct $name(Arc<str>);
 
@@ -41,7 +46,7 @@ macro_rules! names {
             type Err = InvalidName;
 
             fn from_str(text: &str) -> Result<Self, InvalidName> {
-                if is_name(text) { Ok(Self(text.into())) } else { Err(InvalidName) }
+                if $alphabet.spells(text) { Ok(Self(text.into())) } else { Err(InvalidName($alphabet)) }
             }
         }
 
@@ -60,6 +65,7 @@ macro_rules! names {
 }
 
 names! {
+    Alphabet::Ascii;
     /// Name of an exchange, chosen by the desk.
     VenueId;
     /// Name of an account at one venue, chosen by the desk.
@@ -72,10 +78,6 @@ names! {
     AlgorithmId;
     /// Name of the person responsible for an order. Regulation requires it.
     TraderId;
-    /// Trading symbol, as the venue spells it.
-    Symbol;
-    /// Currency, coin or contract that a symbol consists of.
-    Asset;
     /// Kind of adapter that connects to a venue.
     VenueKind;
     /// Order id assigned by the venue.
@@ -89,9 +91,70 @@ names! {
     UserName;
 }
 
-fn is_name(text: &str) -> bool {
-    let fits = (1..=NAME_BYTES_MAX).contains(&text.len());
-    fits && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"._:/-".contains(&byte))
+names! {
+    Alphabet::Unicode;
+    /// Trading symbol, as the venue spells it.
+    Symbol;
+    /// Currency, coin or contract that a symbol consists of.
+    Asset;
+}
+
+/// Characters of a name, which has 1 to [`NAME_BYTES_MAX`] bytes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Alphabet {
+    /// Letters, digits and any of `.`, `_`, `:`, `/`, `-`.
+    Ascii,
+    /// Those, and all characters beyond ASCII that are not [`INVISIBLE`].
+    Unicode,
+}
+
+/// Control, space, bidirectional and zero-width characters beyond ASCII, with which a name could pass for another or garble a line
+/// of output. The list is part of the format of the log. The tables of `char` are not used: they change with the compiler.
+const INVISIBLE: [RangeInclusive<char>; 19] = [
+    '\u{80}'..='\u{a0}',       // controls, no-break space
+    '\u{ad}'..='\u{ad}',       // soft hyphen
+    '\u{34f}'..='\u{34f}',     // grapheme joiner
+    '\u{61c}'..='\u{61c}',     // Arabic letter mark
+    '\u{115f}'..='\u{1160}',   // Hangul fillers
+    '\u{1680}'..='\u{1680}',   // Ogham space
+    '\u{17b4}'..='\u{17b5}',   // Khmer inherent vowels
+    '\u{180b}'..='\u{180f}',   // Mongolian selectors and separator
+    '\u{2000}'..='\u{200f}',   // spaces, joiners, direction marks
+    '\u{2028}'..='\u{202f}',   // line separators, direction overrides, narrow space
+    '\u{205f}'..='\u{206f}',   // mathematical space, invisible operators, direction isolates
+    '\u{2800}'..='\u{2800}',   // blank Braille pattern
+    '\u{3000}'..='\u{3000}',   // ideographic space
+    '\u{3164}'..='\u{3164}',   // Hangul filler
+    '\u{fe00}'..='\u{fe0f}',   // variation selectors
+    '\u{feff}'..='\u{feff}',   // byte order mark
+    '\u{ffa0}'..='\u{ffa0}',   // half-width Hangul filler
+    '\u{fff0}'..='\u{ffff}',   // annotations, replacement characters
+    '\u{e0000}'..='\u{e0fff}', // tags, variation selectors
+];
+
+impl Alphabet {
+    fn spells(self, text: &str) -> bool {
+        (1..=NAME_BYTES_MAX).contains(&text.len()) && text.chars().all(|character| self.has(character))
+    }
+
+    fn has(self, character: char) -> bool {
+        if character.is_ascii() {
+            return character.is_ascii_alphanumeric() || "._:/-".contains(character);
+        }
+        self == Self::Unicode && !INVISIBLE.iter().any(|range| range.contains(&character))
+    }
+}
+
+impl Symbol {
+    pub fn is_ascii(&self) -> bool {
+        self.0.is_ascii()
+    }
+}
+
+impl Asset {
+    pub fn is_ascii(&self) -> bool {
+        self.0.is_ascii()
+    }
 }
 
 impl OrderKey {
@@ -153,8 +216,27 @@ mod tests {
         for name in ["BTCUSDT", "BTC-PERP", "BTC/USDT", "desk:1.a_b", &"x".repeat(NAME_BYTES_MAX)] {
             assert_eq!(name.parse::<Symbol>().unwrap().as_str(), name);
         }
-        for text in ["", " ", "a b", "é", "a\n", &"x".repeat(NAME_BYTES_MAX + 1)] {
-            assert_eq!(text.parse::<Symbol>(), Err(InvalidName), "{text:?}");
+        for text in ["", " ", "a b", "a\n", &"x".repeat(NAME_BYTES_MAX + 1)] {
+            assert!(text.parse::<Symbol>().is_err(), "{text:?}");
+        }
+    }
+
+    #[test]
+    fn only_symbols_and_assets_exceed_ascii() {
+        let longest = "é".repeat(NAME_BYTES_MAX / 2);
+        for name in ["币安人生USDT", "１２３４５６", &longest] {
+            assert!(name.parse::<Symbol>().is_ok() && name.parse::<Asset>().is_ok(), "{name}");
+            assert!(name.parse::<AccountId>().is_err() && name.parse::<OrderKey>().is_err(), "{name}");
+        }
+        assert!(format!("{longest}x").parse::<Symbol>().is_err());
+    }
+
+    #[test]
+    fn invisible_characters_are_refused() {
+        let blank = (char::MIN..=char::MAX).filter(|it| it.is_control() || it.is_whitespace());
+        let directions = ('\u{202a}'..='\u{202e}').chain('\u{2066}'..='\u{2069}');
+        for character in blank.chain(directions).chain(['\u{61c}', '\u{200b}', '\u{200e}', '\u{200f}']) {
+            assert!(format!("A{character}B").parse::<Symbol>().is_err(), "{character:?}");
         }
     }
 

@@ -8,6 +8,7 @@ mod gateway;
 mod orders;
 mod reads;
 mod reports;
+mod resolve;
 mod sending;
 mod snapshot;
 mod trading;
@@ -81,6 +82,7 @@ struct TradingTouched {
     configuration: bool,
     /// Switches, counters, reconciled accounts.
     records: bool,
+    removed_order_bytes_max: usize,
 }
 
 impl State {
@@ -201,6 +203,7 @@ impl State {
                 OrderAction::Cancel(cancel) => self.cancel_order(at, cancel)?,
                 OrderAction::Replace(replace) => self.replace_order(at, replace)?,
                 OrderAction::Report(report) => self.report_order(&report)?,
+                OrderAction::Resolve { order, audit } => self.resolve_order(at, order, *audit)?,
             },
             Action::Trading(action) => self.trading_action(at, *action)?,
             Action::Access(action) => self.access_action(at, *action)?,

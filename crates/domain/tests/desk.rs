@@ -149,19 +149,18 @@ impl TestDesk {
             side: order.intent.side,
             quantity,
             price,
-            venue_ms: 1,
-            trade: name(&format!("{number}-{}", order.executions.len())),
         }
     }
 
-    pub(crate) fn fill(&mut self, number: u64, execution: Execution) {
+    pub(crate) fn fill(&mut self, number: u64, execution: Execution, venue_ms: i64, trade: Option<&str>) {
+        let trade = name(trade.unwrap_or(&format!("{number}-{}", self.orders[&number].executions.len())));
         self.changed(number, |order| {
             order.filled = order.filled.plus(execution.quantity).expect("small enough");
             order.executions.push(execution.clone());
         });
         let Trading { counters, configuration, .. } = &mut self.trading;
         counters.fill(configuration, &execution);
-        let Execution { account, symbol, price, venue_ms, trade, .. } = execution;
+        let Execution { account, symbol, price, .. } = execution;
         counters.observe(configuration, (&account, &symbol), LastTrade { venue_ms, trade, price });
     }
 

@@ -11,9 +11,10 @@ use domain::orders::reason::{Mode, Reason, Scope};
 use domain::orders::report::{Fact, OrderName, ReportSource, Weight};
 use domain::orders::tombstone::Tombstone;
 use domain::orders::{Intent, Order, OrderId, Report};
+use domain::trading::closure::{Closure, ClosureCause};
 use domain::trading::command::TradingAnswer;
 use domain::trading::counters::{LastTrade, NotionalKey};
-use domain::trading::ledger::{Ledger, Ledgers};
+use domain::trading::ledger::{Baseline, Ledger, Ledgers};
 use domain::trading::reconciled::Reconciled;
 use domain::trading::{
     Breaker, Configuration, Counters, Day, Draft, LimitKey, MarketPrice, MarketPrices, Owner, Phase,
@@ -92,7 +93,8 @@ fn breakers() -> BTreeMap<VenueId, Breaker> {
 }
 
 fn ledgers() -> Ledgers {
-    let ledger = Ledger { number: Some(name("7")), read_to: [(name("BTCUSDT"), name("t2"))].into() };
+    let ledger =
+        Ledger { number: Some(name("7")), read_to: [(name("BTCUSDT"), name("t2"))].into(), baseline: None };
     Ledgers([(name("main"), ledger)].into())
 }
 
@@ -115,7 +117,15 @@ fn breaker(image: &mut Image) -> &mut Breaker {
 }
 
 fn reconciled() -> Reconciled {
-    Reconciled { terms: [(name("main"), 106)].into() }
+    Reconciled { terms: [(name("main"), 106)].into(), ..Reconciled::default() }
+}
+
+fn set_baseline(image: &mut Image, opened_ms: i64, asset: &str, value: &str) {
+    ledger(image).baseline = Some(Baseline { opened_ms, assets: [(name(asset), name(value))].into() }.into());
+}
+
+fn close(image: &mut Image, symbol: Option<&str>, closure: Closure) {
+    image.trading.reconciled.closures.entry(name("main")).or_default().set(symbol.map(name), Some(closure));
 }
 
 fn limit_key() -> LimitKey {
@@ -154,7 +164,13 @@ fn authorized() -> Order {
     order.cancels = [Serial(32)].into();
     order.valuation =
         Some(Valuation { price: decimal("100"), contract_size: Decimal::ONE, quote: name("USDT") });
-    order.report(&report(Fact::Acknowledged), Weight::Hint, Serial(33), LogTime::from_ms(125));
+    order.report(
+        &report(Fact::Acknowledged),
+        Weight::Hint,
+        Serial(33),
+        LogTime::from_ms(125),
+        domain::FeatureLevel::NEWEST,
+    );
     order
 }
 
@@ -247,6 +263,15 @@ pub(crate) const CHANGES: &[Change] = &[
         let ledger = ledger(image).clone();
         image.trading.ledgers.0 = [(name("spare"), ledger)].into();
     }),
+    ("baseline", |image| set_baseline(image, 1, "BTC", "1")),
+    ("baseline, time", |image| set_baseline(image, 2, "BTC", "1")),
+    ("baseline, asset", |image| set_baseline(image, 1, "ETH", "1")),
+    ("baseline, value", |image| set_baseline(image, 1, "BTC", "2")),
+    ("closure", |image| close(image, None, Closure::new(ClosureCause::Key, ""))),
+    ("closure, symbol", |image| close(image, Some("BTCUSDT"), Closure::new(ClosureCause::Key, ""))),
+    ("closure, cause", |image| close(image, None, Closure::new(ClosureCause::Halted, ""))),
+    ("closure, detail", |image| close(image, None, Closure::new(ClosureCause::Key, "revoked"))),
+    ("closure, end", |image| close(image, None, Closure::new(ClosureCause::Key, "").until(Some(1)))),
     ("ledger, number", |image| ledger(image).number = None),
     ("ledger, read to", |image| ledger(image).read_to.clear()),
     ("ledger, read to another", |image| ledger(image).read_to = [(name("BTCUSDT"), name("t3"))].into()),
@@ -446,11 +471,11 @@ pub(crate) fn no_field_is_forgotten(image: Image) {
     if let Some(Configured { tag: _, configuration: _ }) = configured {}
     let TradingRecords { switches, reconciled, counters, breakers, ledgers, market_prices } = trading;
     for (_, MarketPrice { price: _, venue_ms: _ }) in market_prices.0 {}
-    for (_, Ledger { number: _, read_to: _ }) in ledgers.0 {}
+    for (_, Ledger { number: _, read_to: _, baseline: _ }) in ledgers.0 {}
     for (_, Breaker { phase: _, since: _, until: _, openings: _, trials: _, note: _ }) in breakers {}
     let Switches { kills, modes: _, breakers: _ } = switches;
     for (_, SwitchNote { actor: _, reason: _, serial: _, wall_ms: _ }) in kills {}
-    let Reconciled { terms: _ } = reconciled;
+    let Reconciled { terms: _, closures: _ } = reconciled;
     let Counters { positions, clocks, day: Day(_), notionals, last_trades } = counters;
     for (PositionKey { account: _, symbol: _, strategy: _ }, _) in positions {}
     for (LimitKey { owner: _, symbol: _ }, _) in clocks {}
@@ -465,6 +490,9 @@ pub(crate) fn no_field_is_forgotten(image: Image) {
             cancels: _,
             venue: _,
             hints: _,
+            joined_fills: _,
+            presence: _,
+            resolution: _,
             revision: _,
             updated_at: _,
             updated_ms: _,

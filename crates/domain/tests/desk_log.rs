@@ -15,13 +15,16 @@
 //! | `buy Q SYMBOL [at P] [FIELD=V…]`, `sell …`, `replace KEY buy …` | submits an order, as in `tests/trading.rs`; the token is that of the lease unless `token=N`; also `hold=TIME`, `wall=MS`, `mode=direct` |
 //! | `cancel KEY [lease=L] [token=N] [mode=M]`, `cancel KEY by=NAME` | requests a cancel under a lease, or as an operator |
 //! | `venue KEY FACT…`, `bot KEY FACT…` | reports a fact, as in `tests/orders.rs`; `as=client` names the order by its client order id. Without KEY, `as=venue` names it by the venue order id `id=V`, and `client=TEXT` by a client order id of any cluster; `account=A`, `symbol=S` report it for another account or symbol |
+//! | `resolve KEY` | resolves an order as an operator |
 //! | `kill SCOPE [NAME]`, `unkill …`, `mode SCOPE [NAME] MODE`, `breaker VENUE open\|closed`, each with `reason=TEXT` | changes a switch |
 //! | `learn ACCOUNT number N`, `learn ACCOUNT read SYMBOL TRADE` | records the account's number at its venue, or the last trade read |
+//! | `learn ACCOUNT baseline MS ASSET VALUE` | records an asset of the baseline |
+//! | `closure ACCOUNT CAUSE\|none [symbol=S] [term=N]` | closes or opens an account, or a symbol of it |
 //! | `price VENUE SYMBOL PRICE [ms=TIME]` | records the market price of a venue, with the venue's time |
 //! | `tenure clock=MS` | records the wall clock of the present leader |
 //! | `reconcile ACCOUNT [term=N]`, `roll DAY`, `tick` | records a reconciliation, begins a day, advances log time |
 //! | `members NODE…`, `checkpoint`, `digest NODE HEX`, `raise LEVEL`, `epoch` | changes the group, compares digests, raises the feature level, begins an epoch |
-//! | `limit …`, `venues …`, `symbol …`, `account …`, `strategy …`, `twice`, `drop …` | changes the draft, as in `tests/trading.rs`; `limit` also applies it |
+//! | `limit …`, `venues …`, `kind KIND`, `symbol …`, `account …`, `strategy …`, `twice`, `drop …` | changes the draft, as in `tests/trading.rs`; `limit` also applies it |
 //! | `configure [tag=TAG]` | applies the draft as the configuration |
 //! | `multi`, then commands, then `exec` | runs the commands as a transaction |
 //! | `show`, `show changes\|counters\|open\|history\|keys\|ledgers\|switches` | prints the orders, or other records |
@@ -39,8 +42,8 @@ use domain::orders::{Fact, Order, OrderId, Report};
 use domain::trading::account::AccountMode;
 use domain::trading::command::{TradingAction, TradingAnswer};
 use domain::trading::{
-    Breaker, BreakerTransition, Day, Ledger, LedgerEntry, LimitKey, MarketPrice, Owner, Phase, PositionKey,
-    Revision,
+    Baseline, Breaker, BreakerTransition, Closure, ClosureCause, Day, Ledger, LedgerEntry, LimitKey,
+    MarketPrice, Owner, Phase, PositionKey, Revision,
 };
 use domain::{
     Action, Answer, Cause, Command, Epoch, EpochShare, FeatureLevel, HistoryEvent, Lease, LogTime, NodeId,
@@ -59,6 +62,7 @@ scripts! { Script, "tests/desk_log",
     breaker
     cancels
     change_of_leader
+    closures
     configure
     denied
     external
@@ -72,6 +76,10 @@ scripts! { Script, "tests/desk_log",
     reference_price
     replace
     reports
+    resolve_fills
+    resolve_forgotten
+    resolve_quarantined
+    resolve_unknown
     sums
     switches
     trusted_bots
@@ -137,7 +145,7 @@ impl Runner for Script {
                 self.queue = Some(Vec::new());
                 String::new()
             }
-            "venues" | "symbol" | "account" | "strategy" | "twice" | "drop" | "offset" => {
+            "venues" | "kind" | "symbol" | "account" | "strategy" | "twice" | "drop" | "offset" => {
                 let what = if command.name == "venues" { "venue" } else { &command.name };
                 self.book.draft(what, &mut args)?;
                 String::new()
@@ -268,6 +276,11 @@ impl Script {
                 Action::Order(Box::new(OrderAction::Replace(Replace { cancel, submit })))
             }
             "cancel" => Action::Order(Box::new(OrderAction::Cancel(self.cancel(args)?))),
+            "resolve" => {
+                let order = self.order(args)?;
+                let audit = audit("ann", command, &order.to_string(), "checked");
+                Action::Order(Box::new(OrderAction::Resolve { order, audit }))
+            }
             "venue" => Action::Order(Box::new(OrderAction::Report(self.report(ReportSource::Venue, args)?))),
             "bot" => Action::Order(Box::new(OrderAction::Report(self.report(ReportSource::Bot, args)?))),
             "limit" => {
@@ -375,6 +388,10 @@ impl Script {
                 let account = name(next(args)?);
                 let entry = match next(args)? {
                     "number" => LedgerEntry::Number(name(next(args)?)),
+                    "baseline" => LedgerEntry::Baseline(Baseline {
+                        opened_ms: next(args)?.parse()?,
+                        assets: [(name(next(args)?), name(next(args)?))].into(),
+                    }),
                     "read" => LedgerEntry::ReadTo { symbol: name(next(args)?), trade: name(next(args)?) },
                     other => return Err(format!("unknown argument: {other}").into()),
                 };
@@ -389,6 +406,18 @@ impl Script {
                 let account = name(next(args)?);
                 let term = args.take_key("term").map(number).transpose()?.unwrap_or(self.at.term);
                 TradingAction::RecordReconciled { account, term }
+            }
+            "closure" => {
+                let (account, word) = (name(next(args)?), next(args)?);
+                let cause = ClosureCause::ALL.into_iter().find(|cause| cause.as_str() == word);
+                let closure = cause.map(|cause| Closure::new(cause, "detail"));
+                let term = args.take_key("term").map(number).transpose()?.unwrap_or(self.at.term);
+                TradingAction::SetClosure {
+                    account,
+                    symbol: args.take_key("symbol").map(name),
+                    closure,
+                    term,
+                }
             }
             "roll" => TradingAction::RollDay(Day(next(args)?.parse()?)),
             other => return Err(format!("there is no command {other}").into()),
@@ -446,7 +475,7 @@ impl Script {
             OrderAction::Submit(submit) | OrderAction::Replace(Replace { submit, .. }) => {
                 Some(submit.intent.key.as_str().to_owned())
             }
-            OrderAction::Cancel(_) | OrderAction::Report(_) => None,
+            OrderAction::Cancel(_) | OrderAction::Report(_) | OrderAction::Resolve { .. } => None,
         };
         let known = match answer {
             OrderAnswer::Authorized { order, .. }
@@ -544,8 +573,13 @@ impl Script {
                 }
             }
             Some("ledgers") => {
-                for (account, Ledger { number, read_to }) in &self.state.trading().ledgers.0 {
+                for (account, Ledger { number, read_to, baseline }) in &self.state.trading().ledgers.0 {
                     lines.push(format!("{account}: number {number:?}, read to {read_to:?}"));
+                    lines.extend(
+                        baseline
+                            .iter()
+                            .map(|it| format!("    opened at {} with {:?}", it.opened_ms, it.assets)),
+                    );
                 }
             }
             Some("switches") => {

@@ -14,14 +14,14 @@ use domain::orders::report::OrderName;
 use domain::orders::report::Weight;
 use domain::orders::table::Row;
 use domain::orders::tombstone::{StrategyKey, Tombstone};
-use domain::orders::{Filter, Intent, Order, OrderId, Report, Side, Status};
+use domain::orders::{Fact, Filter, Intent, Order, OrderId, Report, Side, Status};
 use domain::trading::account::AccountMode;
 use domain::trading::command::TradingAction;
 use domain::trading::limits::{Limits, MessageRate};
 use domain::trading::{Counters, Day, Draft, Subject};
 use domain::{
-    Action, Answer, Changes, Command, Digest, Guard, LogTime, Position, Serial, Stamp, State, Token,
-    VenueOrderId,
+    Action, Answer, Changes, Command, Digest, FeatureLevel, Guard, LogTime, Position, Serial, Stamp, State,
+    Token, VenueOrderId,
 };
 use proptest::collection::vec;
 use proptest::prelude::*;
@@ -246,6 +246,13 @@ impl Log {
                 holder: b"bot".as_slice().into(),
                 token: None,
             },
+            39..=40 => Action::RaiseLevel { level: FeatureLevel::NEWEST, audit: audit() },
+            41..=43 => order(OrderAction::Resolve { order: id(), audit: audit() }),
+            44 => order(OrderAction::Report(Report {
+                order: OrderName::Id(id()),
+                fact: Fact::Forgotten,
+                ..report.clone()
+            })),
             _ => {
                 let actions = parts.iter().map(|part| self.action(part)).collect();
                 let guard = Guard::Key { key: lease_name("desk").key(), as_of: self.state.serial() };
@@ -283,7 +290,7 @@ struct Step {
 
 fn step() -> impl Strategy<Value = Step> {
     let times = select(vec![0, 0, 0, 0, 0, 0, 1, 1, 1000, 3000, 60_000, 86_400_000]);
-    let alone = (0..39_u8, any::<[u8; 8]>(), report(ANYONE), times, prop::bool::weighted(0.03));
+    let alone = (0..45_u8, any::<[u8; 8]>(), report(ANYONE), times, prop::bool::weighted(0.03));
     let alone = alone.prop_map(|(kind, words, report, ms, is_new_term)| Step {
         kind,
         words,
@@ -294,7 +301,7 @@ fn step() -> impl Strategy<Value = Step> {
     });
     let alone = alone.boxed();
     (alone.clone(), prop::bool::weighted(0.1), vec(alone, 0..5)).prop_map(|(alone, is_transaction, parts)| {
-        if is_transaction { Step { kind: 39, parts, ..alone } } else { alone }
+        if is_transaction { Step { kind: 45, parts, ..alone } } else { alone }
     })
 }
 
@@ -349,9 +356,11 @@ proptest! {
     fn sums_do_not_depend_on_report_order(
         reports in vec((report(ANYONE), any::<bool>()), 1..8),
         places in vec(any::<Index>(), 8..12),
+        level in select(vec![FeatureLevel::UNRECORDED, FeatureLevel::NEWEST]),
     ) {
         let mut logs = [Log::new(Limits::default()), Log::new(Limits::default())];
         for log in &mut logs {
+            log.apply(Action::RaiseLevel { level, audit: audit() });
             for (key, side) in [("a", Side::Buy), ("b", Side::Sell)] {
                 let intent = Intent { key: name(key), side, token: log.token(), ..intent() };
                 let submit = Submit { intent, sender: Sender::Cluster, hold_ms: 0, wall_ms: None };

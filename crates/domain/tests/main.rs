@@ -28,6 +28,7 @@ mod desk_log;
 mod desk_properties;
 mod digest;
 mod log;
+mod many_fills;
 mod order_properties;
 mod orders;
 mod properties;

@@ -1,15 +1,16 @@
 //! Property tests of an order's reports: the result must not depend on their order or on repetitions.
 
 use domain::orders::fill::Commission;
+use domain::orders::fills::JoinedFills;
 use domain::orders::order::Sender;
 use domain::orders::report::{
     CancelOutcome, OrderName, Rejection, ReportSource, Terms, Text, UnknownCause, VenueStatus, Weight,
 };
 use domain::orders::{
     Authorization, Evidence, Fact, Fill, FillKey, Intent, Order, OrderId, OrderType, Report, Side, Status,
-    TermAndTime,
+    TermAndTime, status,
 };
-use domain::{Decimal, Epoch, LeaseName, LogTime, Serial, Token};
+use domain::{Decimal, Epoch, FeatureLevel, LeaseName, LogTime, Serial, Token};
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::Index;
@@ -22,6 +23,7 @@ const REPORTS_MAX: usize = 7;
 const CANCELS: [u64; 2] = [3, 4];
 const OTHER_CANCEL: u64 = 9;
 
+const LEVEL: FeatureLevel = FeatureLevel::NEWEST;
 const NOW: LogTime = LogTime::from_ms(1000);
 const PRESENT: TermAndTime = TermAndTime { term: 1, now: NOW };
 
@@ -132,7 +134,10 @@ impl Choices {
             3 => Fact::Refused(self.rejection()),
             4 => Fact::Unknown(self.of(&UnknownCause::ALL)),
             5 => Fact::Absent,
-            6 => Fact::NotSent,
+            6 => self
+                .of(&[None, Some("killed"), Some("late")])
+                .map(Text::new)
+                .map_or(Fact::NotSent, Fact::Withheld),
             _ => self.cancel(),
         }
     }
@@ -185,8 +190,10 @@ fn after(reports: &[Report]) -> Order {
     for (serial, report) in (10..).zip(reports) {
         assert_eq!(report.faults(), []);
         let before = (order.venue.clone(), order.hints.clone());
-        let is_new = order.report(report, Weight::Hint, Serial(serial), NOW);
+        let is_news = order.is_news(report, LEVEL);
+        let is_new = order.report(report, Weight::Hint, Serial(serial), NOW, LEVEL);
         assert_eq!(is_new, (&before.0, &before.1) != (&order.venue, &order.hints));
+        assert!(report.by == ReportSource::Bot || is_news == is_new);
         assert_eq!(order.revision == Serial(serial), is_new);
     }
     order
@@ -214,7 +221,7 @@ proptest! {
         other in vec(report(ANYONE), 0..4),
     ) {
         let of = |reports: &[Report]| reports.iter().fold(Evidence::default(), |mut evidence, report| {
-            evidence.merge(report);
+            evidence.join(&Evidence::of(report, LEVEL));
             evidence
         });
         let (mut forth, mut back) = (of(&mine), of(&other));
@@ -232,13 +239,13 @@ proptest! {
         let mut trades = 0;
         let mut order = order();
         for report in &reports {
-            order.report(report, Weight::Hint, Serial(10), NOW);
+            order.report(report, Weight::Hint, Serial(10), NOW, LEVEL);
             let (evidence, flags, status) = (order.evidence(), order.flags(), order.status(PRESENT));
             lived |= evidence.is_alive();
             let dead = [Status::Rejected, Status::NeverPlaced, Status::Denied, Status::SubmitUnknown];
             prop_assert!(!lived || !dead.contains(&status), "{status} after it lived");
-            prop_assert!(evidence.fills.by_key.len() >= trades, "no fill is ever lost");
-            trades = evidence.fills.by_key.len();
+            prop_assert!(evidence.fills.len() >= trades, "no fill is ever lost");
+            trades = evidence.fills.len();
             if order.is_settled() {
                 prop_assert!(status.is_terminal() && !flags.quarantined && !flags.fills_pending);
                 let Evidence { fills, .. } = &order.venue;
@@ -246,6 +253,41 @@ proptest! {
                 prop_assert_eq!(order.filled_quantity(), net, "every part of it is a fill of the venue's");
             }
         }
+    }
+
+    #[test]
+    fn resolution_ends_every_difference(
+        reports in vec(report(ANYONE), 1..=REPORTS_MAX),
+        is_forgotten: bool,
+        is_gateway: bool,
+    ) {
+        let mut order = after(&reports);
+        let sender = if is_gateway { Sender::Cluster } else { Sender::Bot };
+        order.authorization = order.authorization.map(|it| Authorization { sender, ..it });
+        if is_forgotten {
+            let report = Report::of(&order, ReportSource::Venue, Fact::Forgotten);
+            order.report(&report, Weight::Hint, Serial(20), NOW, LEVEL);
+        }
+        let later = TermAndTime { now: NOW.plus_ms(60_000), ..PRESENT };
+        let filled = order.filled_quantity();
+        let is_resolved = order.resolve(Text::new("checked"), Serial(21), later).is_ok();
+        prop_assert!(!order.is_unresolved(later));
+        prop_assert!(!is_gateway || !status::is_unresolved(&order, &order.venue, later));
+        prop_assert_eq!(order.filled_quantity(), filled);
+        if is_resolved {
+            prop_assert_eq!(order.settled_at.is_some(), order.cancel(Serial(22), later).is_err());
+        }
+    }
+
+    /// A node that has restarted computes sums and the union of both sides at once, the others fill by fill.
+    #[test]
+    fn running_sums_equal_restored_ones(reports in vec(report(ANYONE), 1..=3 * REPORTS_MAX)) {
+        let order = after(&reports);
+        let restored = Order { joined_fills: JoinedFills::default(), ..order.clone() };
+        prop_assert_eq!(shown(&restored), shown(&order));
+        let fills = &order.evidence().fills;
+        let trades = fills.iter().filter(|(_, fill)| !fill.is_bust);
+        prop_assert_eq!(fills.traded(), trades.fold(Decimal::ZERO, |sum, (_, it)| sum.saturating_plus(it.quantity)));
     }
 
     #[test]

@@ -30,7 +30,7 @@ use domain::orders::{
     Authorization, Evidence, Fact, Fill, FillKey, Intent, Order, OrderId, OrderRequest, OrderType, Reason,
     Report, Side, TermAndTime, TimeInForce,
 };
-use domain::{Decimal, Epoch, LeaseName, LogTime, Serial, Token, VenueOrderId};
+use domain::{Decimal, Epoch, FeatureLevel, LeaseName, LogTime, Serial, Token, VenueOrderId};
 use goldenscript::{ArgumentConsumer, Runner};
 
 use crate::words::{Result, milliseconds, number, seconds, time};
@@ -188,13 +188,14 @@ impl Script {
         };
         assert_eq!(report.faults(), []);
         let Some(order) = &mut self.order else {
-            self.order = Order::external(OrderId(self.serial), &report, self.present.now);
+            self.order =
+                Order::external(OrderId(self.serial), &report, self.present.now, FeatureLevel::NEWEST);
             return Ok(String::new());
         };
         assert!(order.matches(&report));
-        let is_new = order.report(&report, self.bots, self.serial, self.present.now);
+        let is_new = order.report(&report, self.bots, self.serial, self.present.now, FeatureLevel::NEWEST);
         assert!(
-            !order.report(&report, self.bots, self.serial, self.present.now),
+            !order.report(&report, self.bots, self.serial, self.present.now, FeatureLevel::NEWEST),
             "said again, it is not new"
         );
         Ok(if is_new { "" } else { "nothing new; " }.to_owned())
@@ -281,7 +282,7 @@ fn said(evidence: &Evidence) -> Vec<String> {
         let quantity = terms.quantity.map_or("?".to_owned(), |quantity| quantity.to_string());
         format!("terms {} {quantity}", terms.side.as_str())
     }));
-    said.extend(fills.by_key.iter().map(|(key, fill)| {
+    said.extend(fills.iter().map(|(key, fill)| {
         let what = if fill.is_bust { "bust" } else { "trade" };
         let fee = fill
             .commission
@@ -328,6 +329,8 @@ pub(crate) fn fact(args: &mut ArgumentConsumer<'_>, id: Option<&VenueOrderId>) -
         }
         "absent" => Fact::Absent,
         "notsent" => Fact::NotSent,
+        "withheld" => Fact::Withheld(Text::new(args.next_pos().ok_or("why?")?)),
+        "forgotten" => Fact::Forgotten,
         "cancel" => {
             let cancel = Serial(number(args.next_pos().ok_or("which cancel?")?)?);
             let outcome = match args.next_pos().ok_or("what became of it?")? {

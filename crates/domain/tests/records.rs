@@ -241,13 +241,12 @@ fn execution(number: u64) -> Execution {
             Decimal::from(number).times(decimal("1000000000000000")).expect("small enough")
         },
         price: Decimal::from(number + 1),
-        venue_ms: i64::try_from(number / 3).expect("small enough"),
-        trade: name(&format!("t{number}")),
     }
 }
 
-fn observe(counters: &mut Counters, configuration: &Configuration, execution: &Execution) {
-    let Execution { account, symbol, price, venue_ms, trade, .. } = execution.clone();
+fn observe(counters: &mut Counters, configuration: &Configuration, number: u64) {
+    let Execution { account, symbol, price, .. } = execution(number);
+    let (venue_ms, trade) = ((number / 3).cast_signed(), name(&format!("t{number}")));
     counters.observe(configuration, (&account, &symbol), LastTrade { venue_ms, trade, price });
 }
 
@@ -279,7 +278,7 @@ fn every_record_changes_the_digest() {
         |it| it.reconciled.record(name("main"), 1),
         |it| it.counters.roll(Day(1)),
         |it| it.counters.fill(&it.configuration, &execution(1)),
-        |it| observe(&mut it.counters, &it.configuration, &execution(1)),
+        |it| observe(&mut it.counters, &it.configuration, 1),
     ];
     let mut own = Trading::default();
     own.configure(full()).unwrap();
@@ -313,9 +312,9 @@ proptest! {
             let mut counters = Counters::default();
             for number in numbers {
                 counters.fill(&configuration, &execution(*number));
-                observe(&mut counters, &configuration, &execution(*number));
+                observe(&mut counters, &configuration, *number);
                 // A repeated report does not change the last price.
-                observe(&mut counters, &configuration, &execution(*number));
+                observe(&mut counters, &configuration, *number);
             }
             counters
         };

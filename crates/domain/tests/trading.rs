@@ -230,12 +230,9 @@ impl Script {
                 let quantity: Decimal = args.next_pos().ok_or("how many?")?.parse()?;
                 let price = args.next_pos().filter(|at| *at == "at").and_then(|_| args.next_pos());
                 let order = number(word)?;
-                let mut execution = desk.execution(order, quantity, price.ok_or("at which price?")?.parse()?);
-                if let Some(ms) = args.take_key("ms") {
-                    execution.venue_ms = ms.parse()?;
-                }
-                args.take_key("trade").into_iter().for_each(|trade| execution.trade = name(trade));
-                desk.fill(order, execution);
+                let execution = desk.execution(order, quantity, price.ok_or("at which price?")?.parse()?);
+                let venue_ms = args.take_key("ms").map_or(Ok(1), str::parse)?;
+                desk.fill(order, execution, venue_ms, args.take_key("trade"));
             }
             "bust" | "unfill" => {
                 let executions = &desk.orders[&number(word)?].executions;
@@ -291,6 +288,7 @@ impl Script {
                 draft.strategies.retain(|it| it.id.as_str() != word);
             }
             "venue" => draft.venues.push(Venue { id: name(word), kind: name("sim"), symbols: [].into() }),
+            "kind" => draft.venues[0].kind = name(word),
             "symbol" => return self.symbol(word, args),
             "account" => return self.account(word, args),
             _ => return self.strategy(word, args),

@@ -99,6 +99,10 @@ bugs! {
     ListedByVenueName = "listed-by-venue-name",
     /// The filled quantity of an order is recorded as a trade of its own.
     CumulativeAsTrade = "cumulative-as-trade",
+    /// A symbol opens after a take-over although one of its orders was filled unseen.
+    OpenedUnseen = "opened-unseen",
+    /// An order without an answer is repeated at the fallback URL.
+    RepeatedAtFallback = "repeated-at-fallback",
 
     // Forwarding of commands.
     /// A repeated command gets a new id.

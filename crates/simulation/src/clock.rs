@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use consensus::environment::Clock;
 
 /// Unix time in milliseconds at the start of a run.
-const EPOCH_MS: i64 = 1_700_000_000_000;
+pub(crate) const EPOCH_MS: i64 = 1_700_000_000_000;
 
 /// Returns the elapsed time of the simulation in nanoseconds.
 pub(crate) fn now_ns() -> u64 {

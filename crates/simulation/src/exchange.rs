@@ -1,38 +1,46 @@
 //! The simulated exchange `venue-sim` on a turmoil host of its own, served over its real endpoints.
 //!
 //! No fault of the cluster concerns this host. It has failures of its own, which its simulated operator sets
-//! (`clients/orders/operator.rs`).
+//! (`clients/orders/operator.rs` and `incidents.rs`).
 
 use std::io;
 use std::sync::Arc;
 
-use futures_util::StreamExt;
+use futures_util::{StreamExt, stream};
 use turmoil::Sim;
 use turmoil::net::TcpStream;
+use venue_sim::engine::Symbol;
 use venue_sim::{Connection, Options, Quoting};
 
 use crate::clock::true_ms;
+use crate::plan::Exchange;
 use crate::world::{accept, listen, place};
 
 pub(crate) const HOST: &str = "exchange";
 pub(crate) const PORT: u16 = 7900;
 pub(crate) const CONTROL_PORT: u16 = 7901;
+pub(crate) const FALLBACK_PORT: u16 = 7902;
+
+/// Order limit of an account. Only an incident reaches it.
+pub(crate) const ORDERS_PER_10_SECONDS: u32 = 1000;
 
 /// Maximum price move a second, in basis points: enough that the price reaches orders that rest near it.
 const PRICE_STEP: u32 = 5;
 
 /// Adds a host for the exchange and starts it.
-pub(crate) fn install(sim: &mut Sim<'_>, seed: u64) {
-    sim.host(HOST, move || live(seed));
+pub(crate) fn install(sim: &mut Sim<'_>, seed: u64, plan: Exchange) {
+    sim.host(HOST, move || live(seed, plan));
 }
 
-async fn live(seed: u64) -> turmoil::Result {
+async fn live(seed: u64, plan: Exchange) -> turmoil::Result {
     let quoting = Some(Quoting { levels: 3, step: PRICE_STEP, ..Quoting::default() });
-    let mut options = Options { seed, quoting, ..Options::default() };
+    let mut options = Options { seed, quoting, round_trip_ms: plan.round_trip_ms, ..Options::default() };
+    options.spot.symbols = Symbol::many(plan.symbols);
     // A banned client would stop trading and prove nothing, so the request limits are never reached.
     options.spot.allowance.weight_per_minute = u32::MAX;
-    options.spot.allowance.orders_per_10_seconds = 1000;
-    let exchange = accept(listen(PORT).await?).map(connection);
+    options.spot.allowance.orders_per_10_seconds = ORDERS_PER_10_SECONDS;
+    let exchange =
+        stream::select(accept(listen(PORT).await?), accept(listen(FALLBACK_PORT).await?)).map(connection);
     let control = accept(listen(CONTROL_PORT).await?).map(connection);
     venue_sim::serve(options, Arc::new(true_ms), exchange, control, std::future::pending()).await?;
     Ok(())

@@ -16,10 +16,10 @@ use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use turmoil::net::TcpStream;
 use venue::binance::{self, ApiKey, Site};
-use venue::{Connect, Endpoint, Socket};
+use venue::{Connect, Endpoint, Endpoints, Socket};
 use venue_sim::identity::{ACCOUNTS, Identity};
 
-use crate::exchange::{HOST, PORT};
+use crate::exchange::{FALLBACK_PORT, HOST, PORT};
 use crate::world::Node;
 
 /// Second account of the exchange. The first belongs to the traders who send their orders themselves.
@@ -28,23 +28,32 @@ pub(crate) const IDENTITY: Identity = ACCOUNTS[1];
 /// Name of the exchange in the desk's configuration.
 pub(crate) const VENUE: &str = "sim";
 
-/// First bytes of a request for a new order.
-const NEW_ORDER: &[u8] = b"POST /api/v3/order";
+/// First bytes of a request for a new order. A test order is none.
+const NEW_ORDER: [&[u8]; 2] = [b"POST /api/v3/order?", b"POST /api/v3/order/cancelReplace?"];
 
 /// Number of bytes that are sent before the process stops in the middle of a request.
 const FIRST_BYTES: usize = 1;
 
 /// Starts the controller of a node that has just started. Its tasks end with the host.
 pub(crate) fn control(node: &Arc<Node>, replica: &Replica, spawn: Arc<dyn Spawn>) -> Controller {
-    let endpoint = Endpoint { host: HOST.into(), port: PORT, is_encrypted: false };
+    let at = |port| Endpoint { host: HOST.into(), port, is_encrypted: false };
+    let has_fallback = node.plan.trading.is_some_and(|trading| trading.exchange.has_fallback);
+    let fallbacks = Vec::from_iter(has_fallback.then(|| at(FALLBACK_PORT)));
+    let endpoints = Endpoints { primary: at(PORT), fallbacks, events: None };
     let steady = node.clone();
     let steady_ms = Arc::new(move || steady.clock.monotonic_ns() / 1_000_000);
-    let site = Site::new(endpoint, Arc::new(Network(node.trap.clone())), steady_ms);
+    let site = Site::new(endpoints, Arc::new(Network(node.trap.clone())), steady_ms);
     let key = ApiKey::new(IDENTITY.api_key, IDENTITY.secret).expect("the exchange's own key is valid");
     let id: domain::AccountId = IDENTITY.account.parse().expect("the name is valid");
     let adapter = binance::Account::new(id.clone(), key, Arc::new(site));
     let account = Account { venue: VENUE.parse().expect("the name is valid"), exchange: Arc::new(adapter) };
-    Controller::start(replica.clone(), spawn, Accounts::from([(id, account)]), Arc::new(|_| ()))
+    Controller::start(
+        replica.clone(),
+        spawn.clone(),
+        &*spawn,
+        Accounts::from([(id, account)]),
+        Arc::new(|_| ()),
+    )
 }
 
 /// Point at which a process stops while it sends an order.
@@ -142,7 +151,8 @@ impl AsyncWrite for Line {
         if self.is_stopped {
             return Poll::Pending;
         }
-        let boundary = bytes.starts_with(NEW_ORDER).then(|| *self.trap.boundary.lock()).flatten();
+        let is_order = NEW_ORDER.iter().any(|start| bytes.starts_with(start));
+        let boundary = is_order.then(|| *self.trap.boundary.lock()).flatten();
         let bytes = match boundary {
             Some(Boundary::Committed) => {
                 self.stop();

@@ -10,7 +10,7 @@
 //! Modules in reading order: [`plan`] (what a seed determines), [`run`] (one run, from plan to verdict), `world` (the
 //! nodes) with their `clock` and `disk`, `exchange` (the simulated exchange), `gateway` (sends orders from the elected
 //! node), `nemesis` (fault injection), `replacement` (replaces a lost member), `clients` (the load and its recorded
-//! answers), `invariants` (checked between steps), [`judge`] (checkers of the recorded history).
+//! answers), `invariants` and `openings` (checked between steps), [`judge`] (checkers of the recorded history).
 
 mod clients;
 mod clock;
@@ -20,6 +20,7 @@ mod gateway;
 mod invariants;
 pub mod judge;
 mod nemesis;
+mod openings;
 pub mod plan;
 mod replacement;
 pub mod run;

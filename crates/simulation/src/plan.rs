@@ -120,6 +120,67 @@ pub struct Trading {
     pub position_max: &'static str,
     /// Whether the elected node sends the orders of a second account. Without it nobody does.
     pub has_gateway: bool,
+    pub exchange: Exchange,
+}
+
+/// Size, distance and failures of the exchange.
+#[derive(Clone, Copy, Debug)]
+pub struct Exchange {
+    /// Number of symbols of the desk. Traders use the first four.
+    pub symbols: usize,
+    pub round_trip_ms: u32,
+    /// Whether the nodes have a fallback URL.
+    pub has_fallback: bool,
+    /// Incidents that recur in a run with a gateway.
+    pub incidents: [Incident; 3],
+    pub lasting: Option<LastingFault>,
+}
+
+/// Event at the exchange that concerns the gateway account for some seconds at most.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Incident {
+    SlowNetwork,
+    CutConnections,
+    RestrictedLocation,
+    RefusedStream,
+    LostEvents,
+    OrderCount,
+    ReadOnlyKey,
+    RevokedKey,
+    Halt,
+    Delisting,
+    Amendment,
+    RoutedFill,
+}
+
+impl Incident {
+    const ALL: [Self; 12] = [
+        Self::SlowNetwork,
+        Self::CutConnections,
+        Self::RestrictedLocation,
+        Self::RefusedStream,
+        Self::LostEvents,
+        Self::OrderCount,
+        Self::ReadOnlyKey,
+        Self::RevokedKey,
+        Self::Halt,
+        Self::Delisting,
+        Self::Amendment,
+        Self::RoutedFill,
+    ];
+}
+
+/// Fault of [`LastingFault::SYMBOL`] that never ends.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum LastingFault {
+    Halted,
+    Delisted,
+    /// The exchange forgets all orders and trades.
+    Wiped,
+}
+
+impl LastingFault {
+    pub const SYMBOL: &str = "A0004USDT";
 }
 
 /// Spare hosts for members that are added later.
@@ -175,7 +236,21 @@ impl Trading {
             open_orders_max: random.random_range(5..=20),
             position_max: *["0.02", "0.05", "0.2"].choose(random).expect("it is not empty"),
             has_gateway: random.random_ratio(2, 3),
+            exchange: Exchange::draw(random),
         };
         is_there.then_some(trading)
+    }
+}
+
+impl Exchange {
+    fn draw(random: &mut StdRng) -> Self {
+        let lasting = [LastingFault::Halted, LastingFault::Delisted, LastingFault::Wiped];
+        Self {
+            symbols: *[4, 12, 40].choose(random).expect("it is not empty"),
+            round_trip_ms: *[0, 20, 80, 250].choose(random).expect("it is not empty"),
+            has_fallback: random.random_ratio(2, 3),
+            incidents: Incident::ALL.sample_array(random).expect("there are more than three"),
+            lasting: lasting.choose(random).copied().filter(|_| random.random()),
+        }
     }
 }

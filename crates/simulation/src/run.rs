@@ -16,11 +16,13 @@ use rand::{RngExt, SeedableRng};
 use turmoil::{Builder, Sim};
 
 use crate::clients::{Clients, Phase, RESOLVED_WITHIN, trace};
+use crate::clock::EPOCH_MS;
 use crate::exchange;
 use crate::invariants::Invariants;
 use crate::judge::orders::{self, Figures};
 use crate::judge::{judge, messages};
 use crate::nemesis::Nemesis;
+use crate::openings::Openings;
 use crate::plan::{Plan, SPARES};
 use crate::world::{Node, NodeRequest, Place, founder, host};
 
@@ -32,6 +34,10 @@ const LOOK_EVERY: Duration = Duration::from_millis(10);
 
 /// Timeout for starting the nodes, and again for founding the cluster. There are no faults yet.
 const FOUNDED_WITHIN: Duration = Duration::from_secs(10);
+
+/// Time after the last fault within which every symbol must open: the longest pause between two questions about an
+/// order, and the proof that it was never placed.
+const OPEN_WITHIN: Duration = Duration::from_secs(90);
 
 /// Result of a run.
 #[derive(Debug)]
@@ -48,6 +54,8 @@ struct Run {
     nemesis: Nemesis,
     clients: Clients,
     invariants: Invariants,
+    /// Set in a run with a gateway.
+    openings: Option<Openings>,
     looked: Duration,
 }
 
@@ -73,11 +81,12 @@ pub fn run(plan: Plan) -> Result<Report> {
     }
     let clients = Clients::start(&plan, &mut sim, &mut random);
     let nemesis = Nemesis::new(plan.clone(), StdRng::seed_from_u64(random.random()), nodes.clone());
-    if plan.trading.is_some() {
-        exchange::install(&mut sim, plan.seed);
+    if let Some(trading) = plan.trading {
+        exchange::install(&mut sim, plan.seed, trading.exchange);
     }
+    let openings = plan.trading.filter(|it| it.has_gateway).map(|it| Openings::new(it.exchange));
     let invariants = Invariants::default();
-    Run { plan, sim, nodes, nemesis, clients, invariants, looked: Duration::ZERO }.go()
+    Run { plan, sim, nodes, nemesis, clients, invariants, openings, looked: Duration::ZERO }.go()
 }
 
 impl Run {
@@ -97,6 +106,7 @@ impl Run {
                 self.standing()
             ));
         }
+        trouble.extend(self.wait_for_symbols("healing")?);
         // Every node must have kept the data on its own disk.
         self.nemesis.cut_all_power(&mut self.sim);
         if !self.steps_until(self.plan.liveness, |run| run.is_whole())? {
@@ -107,6 +117,7 @@ impl Run {
             ));
         }
         self.clients.enter(Phase::LastLook);
+        trouble.extend(self.wait_for_symbols("a power cut")?);
         let settling = if self.plan.has_gateway() { RESOLVED_WITHIN } else { Duration::ZERO };
         let last_look = self.plan.liveness + settling;
         if !self.steps_until(last_look, |run| run.clients.are_done())? {
@@ -128,6 +139,13 @@ impl Run {
             ));
         }
         Ok(())
+    }
+
+    /// Waits until every symbol is open, or is listed with the cause of its lasting fault. Returns the violation otherwise.
+    fn wait_for_symbols(&mut self, after: &str) -> Result<Option<String>> {
+        let closure = |run: &Self| run.openings.as_ref()?.unexplained_closure();
+        self.steps_until(OPEN_WITHIN, |run| closure(run).is_none())?;
+        Ok(closure(self).map(|closure| format!("{OPEN_WITHIN:?} after {after} {closure}")))
     }
 
     fn steps(&mut self, time: Duration) -> Result<()> {
@@ -159,9 +177,13 @@ impl Run {
     }
 
     fn look(&mut self) {
+        let previous_ms = EPOCH_MS + self.sim.elapsed().saturating_sub(LOOK_EVERY).as_millis() as i64;
         for (id, node) in &self.nodes {
             if let Some(replica) = node.replica() {
                 self.invariants.look(*id, &replica);
+                if let Some(openings) = &mut self.openings {
+                    openings.observe(&replica, previous_ms);
+                }
             }
         }
     }
@@ -226,6 +248,7 @@ impl Run {
         violations.extend(messages::examine(&talk).iter().map(ToString::to_string));
         let mut orders = self.clients.orders();
         if let Some((record, _)) = &mut orders {
+            record.openings = self.openings.iter().flat_map(Openings::all).collect();
             record.terms = self.terms_of_orders();
             record.leaders = self.invariants.leaders().map(|(term, place)| (term, host(place))).collect();
         }

@@ -50,7 +50,7 @@ pub(crate) struct Node {
     pub(crate) directory: Directory,
     pub(crate) sync_time: Arc<SyncTime>,
     pub(crate) trap: Arc<Trap>,
-    plan: Arc<Plan>,
+    pub(crate) plan: Arc<Plan>,
     random: Mutex<StdRng>,
     life: Mutex<NodeProcess>,
 }

@@ -18,6 +18,7 @@ use crate::command::switch::{BreakerCommand, KillSwitchCommand, ModeCommand};
 use crate::command::token::TokenCommand;
 use crate::command::upgrade::UpgradeCommand;
 use crate::command::user::UserCommand;
+use crate::command::venue::VenueCommand;
 use crate::dev::Dev;
 use crate::doctor::Doctor;
 use crate::exec::{Exec, Guard};
@@ -148,6 +149,9 @@ pub enum Command {
     /// Help with the migration from a Redis server.
     #[command(subcommand)]
     Redis(Redis),
+    /// Check whether the nodes can trade at their exchanges.
+    #[command(subcommand)]
+    Venue(VenueCommand),
     /// Run a simulated exchange with the wire format of Binance Spot.
     VenueSim(VenueSim),
     /// Measure throughput and latency under load.

@@ -233,7 +233,7 @@ pub fn endpoint(address: &str) -> Result<Endpoint, Failure> {
 
 /// Whether the connection could not be made, so that the request never left this process. `UNAVAILABLE` alone does not prove
 /// that: a proxy also returns it for a call that may have run.
-fn unreachable(status: &Status) -> bool {
+pub fn unreachable(status: &Status) -> bool {
     let first = std::error::Error::source(status);
     std::iter::successors(first, |error| error.source()).any(|error| error.is::<ConnectError>())
 }
@@ -260,6 +260,7 @@ fn is_of_this_node(status: &Status) -> bool {
                 | Reason::UnknownUser
                 | Reason::LoginRequired
                 | Reason::AccessDenied
+                | Reason::BreakerOpen
                 | Reason::Full
                 | Reason::StaleRevision
         )

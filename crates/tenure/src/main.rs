@@ -17,6 +17,7 @@ mod documented;
 mod exchanges;
 mod exec;
 mod failure;
+mod inspector;
 mod logging;
 mod node;
 mod output;

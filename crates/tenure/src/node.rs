@@ -72,7 +72,7 @@ async fn serve(config: Config, file: &Path) -> Result<()> {
 
     tokio::select! {
         stopped = world::wait_for_signal() => stopped?,
-        reloading = reload(file, &security) => reloading?,
+        reloading = reload(file, &security, &servers) => reloading?,
         () = systemd::report_role(&replica) => unreachable!("the report never ends"),
     }
     tracing::info!("draining");
@@ -81,17 +81,18 @@ async fn serve(config: Config, file: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Reloads the log filter and the certificates on each SIGHUP. All other settings need a restart.
-async fn reload(file: &Path, security: &Security) -> std::io::Result<()> {
+/// Reloads the log filter, the certificates and the API keys on each SIGHUP. All other settings need a restart.
+async fn reload(file: &Path, security: &Security, servers: &Servers) -> std::io::Result<()> {
     let mut hangup = signal(SignalKind::hangup())?;
     while hangup.recv().await.is_some() {
         security.refresh();
         match Config::load(file) {
             Ok(config) => {
                 logging::set(config.node.log.as_deref());
+                servers.reload_keys(&config);
                 tracing::info!(
                     filter = config.node.log,
-                    "reloaded node.log; new certificates take effect if they are right; other settings need a restart"
+                    "reloaded node.log; new certificates and API keys take effect if they are right; other settings need a restart"
                 );
             }
             Err(error) => {

@@ -103,6 +103,7 @@ pub async fn start(
     clock: TestClock,
     connect: Arc<dyn Connect>,
     index: Box<dyn HistoryIndex>,
+    newest_level: FeatureLevel,
 ) -> Replica {
     let environment = Environment {
         clock: Arc::new(clock),
@@ -115,7 +116,7 @@ pub async fn start(
         timeouts: Timeouts::LAN,
         snapshot_entries: 10_000,
         snapshot_bytes: 64 * 1024 * 1024,
-        newest_level: FeatureLevel::NEWEST,
+        newest_level,
         version: "0.0.0-test".into(),
         pid: 4711,
     };

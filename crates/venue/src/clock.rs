@@ -1,7 +1,7 @@
 //! The exchange's clock, estimated: this node's steady clock plus a measured offset.
 //!
-//! The controller has it measured every 30 s (`binance/site.rs`). Orders, cancels and queries carry this time as their timestamp.
-//! Without a recent measurement there is no time, and signed requests are not sent. The wall clock of this machine is never used.
+//! The controller has it measured every 5 s (`binance/site.rs`). Orders, cancels and queries carry this time as their timestamp.
+//! Without a recent measurement no signed request is sent, except cancels. The wall clock of this machine is never used.
 //!
 //! Example: `GET /time` leaves at 1,000 ms, and the answer "5,000,000 ms" arrives at 1,040 ms. The exchange read its clock
 //! somewhere in between, so at 1,020 ms its time was 5,000,000 ms, with an error of at most 20 ms.
@@ -24,9 +24,10 @@ pub struct ExchangeClock {
 #[derive(Clone, Copy, Debug, Default)]
 struct ClockState {
     reading: Option<Reading>,
-    /// Steady time of the last answer with the exchange's time; `None` after the exchange has rejected a timestamp. The reading
-    /// can be older, because a more exact one is kept.
-    checked_ms: Option<u64>,
+    /// Steady time of the last answer with the exchange's time. The reading can be older, because a more exact one is kept.
+    checked_ms: u64,
+    /// Whether there is a reading, and the exchange has rejected no timestamp since the last answer.
+    is_trusted: bool,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -56,16 +57,20 @@ impl ExchangeClock {
 
     /// Returns the exchange's time in milliseconds since 1970; `None` if it was never measured, or too long ago.
     pub fn now_ms(&self) -> Option<i64> {
-        let now = self.steady_ms();
+        let age_ms = self.steady_ms().saturating_sub(self.known.lock().checked_ms);
+        self.estimate_ms().filter(|_| age_ms <= CLOCK_AGE_MAX.as_millis() as u64)
+    }
+
+    /// Returns the exchange's time by the last measurement, however old that is.
+    pub fn estimate_ms(&self) -> Option<i64> {
         let Reading { exchange_ms, measured_ms, .. } = self.known.lock().reading?;
-        let age_ms = now.saturating_sub(measured_ms);
-        (age_ms <= CLOCK_AGE_MAX.as_millis() as u64).then(|| exchange_ms.saturating_add_unsigned(age_ms))
+        Some(exchange_ms.saturating_add_unsigned(self.steady_ms().saturating_sub(measured_ms)))
     }
 
     /// Returns the time since the last measurement; `None` if there was none, or if the exchange has rejected a timestamp since.
     pub fn age(&self) -> Option<Duration> {
-        let checked_ms = self.known.lock().checked_ms?;
-        Some(Duration::from_millis(self.steady_ms().saturating_sub(checked_ms)))
+        let ClockState { checked_ms, is_trusted, .. } = *self.known.lock();
+        is_trusted.then(|| Duration::from_millis(self.steady_ms().saturating_sub(checked_ms)))
     }
 
     /// Records an answer that has just arrived, with its round trip. Keeps the older reading if it is more exact, agrees with the
@@ -75,7 +80,7 @@ impl ExchangeClock {
         let measured_ms = now.saturating_sub(round_trip_ms / 2);
         let new = Reading { exchange_ms, measured_ms, error_ms: round_trip_ms / 2 + 1 };
         let mut known = self.known.lock();
-        let trusted = known.reading.filter(|_| known.checked_ms.is_some());
+        let trusted = known.reading.filter(|_| known.is_trusted);
         let is_better = trusted.is_none_or(|old| {
             let expected_ms = old.exchange_ms + new.measured_ms.cast_signed() - old.measured_ms.cast_signed();
             let old_error_ms = old.error_at(now);
@@ -84,13 +89,13 @@ impl ExchangeClock {
         if is_better {
             known.reading = Some(new);
         }
-        known.checked_ms = Some(now);
+        (known.checked_ms, known.is_trusted) = (now, true);
     }
 
     /// Marks the reading as doubtful after the exchange has rejected a timestamp. The reading stays in use until the next answer
     /// replaces it: without a timestamp not even a cancel could be sent, and a wrong timestamp is only refused.
     pub fn mark_doubtful(&self) {
-        self.known.lock().checked_ms = None;
+        self.known.lock().is_trusted = false;
     }
 }
 
@@ -161,6 +166,17 @@ mod tests {
         bench.measure(5_000, 40);
         bench.now_ms.fetch_add(7, Ordering::Relaxed);
         assert_eq!(bench.clock.age(), Some(Duration::from_millis(7)), "although the older reading is kept");
+    }
+
+    #[test]
+    fn slower_answers_keep_reading_alive() {
+        let bench = bench();
+        bench.measure(5_000, 20);
+        for _ in 0..40 {
+            bench.now_ms.fetch_add(30_000, Ordering::Relaxed);
+            bench.measure(5_000, 270);
+            assert_eq!(bench.ahead_ms(), Some(5_000));
+        }
     }
 
     #[test]

@@ -1,17 +1,21 @@
 //! Connections to an exchange. This crate opens no sockets: the binary passes in a [`Connect`], and tests pass in one that leads
 //! to the simulated exchange.
 //!
-//! `pool.rs` and `binance/events.rs` call it for each new connection. If none opens, the request was certainly not sent.
+//! `ways.rs` calls it for each new connection. If none opens, the request was certainly not sent.
 //! [`Endpoint`] parses the configured address of an exchange. It rejects any with a user, a path or a query, and the node does
 //! not start.
 
 use std::fmt;
 use std::io;
 use std::str::FromStr;
+use std::time::Duration;
 
+use futures_util::StreamExt;
 use futures_util::future::BoxFuture;
+use futures_util::stream::FuturesUnordered;
 use hyper::Uri;
 use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::time::sleep;
 
 /// A connection to an exchange, encrypted if the endpoint demands it.
 pub trait Socket: AsyncRead + AsyncWrite + Send + Unpin + 'static {}
@@ -20,6 +24,29 @@ impl<T: AsyncRead + AsyncWrite + Send + Unpin + 'static> Socket for T {}
 /// Opens connections. The implementation sets TCP_NODELAY and checks certificates.
 pub trait Connect: Send + Sync + 'static {
     fn connect(&self, to: Endpoint) -> BoxFuture<'static, io::Result<Box<dyn Socket>>>;
+}
+
+/// Returns the first connection that opens. Each attempt starts when an earlier one has failed, or at the latest `delay` after
+/// the one before it. The error has the causes of all.
+pub async fn first_to_connect<T>(
+    attempts: Vec<impl Future<Output = io::Result<T>>>,
+    delay: Duration,
+) -> io::Result<T> {
+    let (mut queued, mut running, mut causes) = (attempts.into_iter(), FuturesUnordered::new(), Vec::new());
+    loop {
+        running.extend(queued.next());
+        tokio::select! {
+            biased;
+            ended = running.next() => match ended {
+                Some(Ok(connection)) => return Ok(connection),
+                Some(Err(error)) => causes.push(error.to_string()),
+                None => break,
+            },
+            () = sleep(delay), if queued.len() > 0 => {}
+        }
+    }
+    causes.dedup();
+    Err(io::Error::other(causes.join("; ")))
 }
 
 /// The address of an exchange: `https://HOST[:PORT]`, or `http://…` for a simulated one.

@@ -1,24 +1,28 @@
 //! The exchange interface: one trait, [`Exchange`], with the calls that the elected node makes for one account.
 //!
 //! The controller calls it; `binance::Account` implements it. A request that changes something is sent at most once, never again
-//! after a timeout: its outcome is [`Outcome::Unknown`], and [`Exchange::resolve`] then finds out what happened to the order. A
+//! after a timeout: its outcome is [`Outcome::Unknown`], and [`Queries::resolve`] then finds out what happened to the order. A
 //! read that fails returns [`ReadError`] and has changed nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Weak;
 use std::time::Duration;
 
-use domain::orders::fill::{Fill, FillKey};
 use domain::orders::id::ClientOrderId;
 use domain::orders::intent::Intent;
 use domain::orders::report::{Rejection, Report, UnknownCause};
-use domain::{AccountNumber, Decimal, Serial, Symbol, TradeId, VenueOrderId};
+use domain::{Decimal, Serial, Symbol, VenueOrderId};
 use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
+
+use crate::breaker::Breaker;
+use crate::connect::Endpoint;
+use crate::queries::{Queries, ReadKind};
 
 /// One account at an exchange.
 ///
 /// Calls that change something take a [`Gate`] and run it right before the first byte leaves.
-pub trait Exchange: Send + Sync + 'static {
+pub trait Exchange: Queries {
     /// Sends a new order, at most once.
     fn place<'a>(&'a self, placement: &'a Placement, gate: &'a Gate<'a>) -> BoxFuture<'a, Answer>;
 
@@ -40,31 +44,25 @@ pub trait Exchange: Send + Sync + 'static {
         gate: &'a Gate<'a>,
     ) -> BoxFuture<'a, ReplaceAnswer>;
 
-    /// Finds out whether an order with an unknown outcome exists, and its state. The adapter decides how to ask, and what proves
-    /// that the order was never placed.
-    fn resolve<'a>(&'a self, question: &'a OrderQuery) -> BoxFuture<'a, Result<Resolution, ReadError>>;
-
-    /// Returns every open order of the account, including those that other programs or people placed.
-    fn open_orders(&self) -> BoxFuture<'_, Result<Vec<Report>, ReadError>>;
-
-    /// Returns the exchange's own account number for the API key.
-    fn number(&self) -> BoxFuture<'_, Result<AccountNumber, ReadError>>;
-
-    /// Returns every trade of the account in `symbol` after `after`, including trades of orders that others placed. Without
-    /// `after` it returns no trades, only the id of the newest one.
-    fn trades<'a>(
-        &'a self,
-        symbol: &'a Symbol,
-        after: Option<&'a TradeId>,
-    ) -> BoxFuture<'a, Result<Trades, ReadError>>;
-
     /// Returns the last market price of each symbol that the exchange has one for. Prices are the same for all accounts.
     fn prices<'a>(&'a self, symbols: &'a BTreeSet<Symbol>) -> BoxFuture<'a, Result<Prices, ReadError>>;
 
     /// Subscribes to the order events of the account, including orders that others placed.
     fn events(&self) -> BoxFuture<'_, Result<Events, ReadError>>;
 
-    /// Measures the offset to the exchange's clock.
+    /// Returns whether this node has an API key for the account. Without one, no signed request is sent.
+    fn has_key(&self) -> bool;
+
+    /// Checks that the API key may trade, and places nothing. Fails with [`Signal::Unauthorized`] if it is revoked or read-only.
+    fn check_key<'a>(&'a self, symbol: &'a Symbol) -> BoxFuture<'a, Result<(), ReadError>>;
+
+    /// Puts the requests of all accounts at this exchange under a circuit breaker. Without one, every request is sent.
+    fn obey(&self, breaker: Weak<dyn Breaker>);
+
+    /// Returns the address to which requests go now: the exchange's URL, or a fallback.
+    fn endpoint(&self) -> Endpoint;
+
+    /// Measures the offset to the exchange's clock, with one request. Regular calls also keep connections open.
     fn measure_clock(&self) -> BoxFuture<'_, Result<(), ReadError>>;
 
     /// Returns the exchange's time in milliseconds since 1970; `None` without a recent clock measurement.
@@ -111,47 +109,12 @@ pub struct OrderRef {
     pub venue_order_id: Option<VenueOrderId>,
 }
 
-/// A query for an order with an unknown outcome, see [`Exchange::resolve`].
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct OrderQuery {
-    pub order: OrderRef,
-    /// The exchange's time after which it no longer accepts the order; `None` if the order certainly reached the exchange.
-    pub deadline_ms: Option<i64>,
-    /// The filled quantity whose trades are already known.
-    pub known_fills: Decimal,
-    /// The exchange's time of the first valid "not found", as [`Resolution::NotYet`] returned it.
-    pub not_found_ms: Option<i64>,
-}
-
-/// Trades of an account, oldest first.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Trades {
-    pub fills: Vec<(FillKey, Fill)>,
-    /// The id of the newest trade read. If the account has no trades, it is a start value and not the id of a trade.
-    pub read_to: TradeId,
-}
-
 /// Last market prices, all above zero.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Prices {
     /// The exchange's time at the query, in milliseconds since 1970.
     pub asked_ms: i64,
     pub by_symbol: BTreeMap<Symbol, Decimal>,
-}
-
-/// A query whose request weight [`Exchange::cost`] estimates.
-#[derive(Clone, Copy, Debug)]
-pub enum ReadKind<'a> {
-    /// See [`Exchange::resolve`].
-    Order(&'a OrderQuery),
-    /// See [`Exchange::open_orders`].
-    OpenOrders,
-    /// See [`Exchange::number`].
-    Number,
-    /// See [`Exchange::trades`].
-    Trades,
-    /// See [`Exchange::prices`].
-    Prices,
 }
 
 /// The rate limit of an address: request weight per minute of the exchange's clock, in the exchange's own unit.
@@ -194,10 +157,15 @@ pub enum Outcome {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Signal {
     Healthy,
-    /// The exchange failed, or did not answer.
+    /// The exchange failed, did not answer, or took no connection.
     Failing,
     /// Too many requests: send none for this long.
     Throttled(Duration),
+    /// A firewall refused the request, the exchange's or one on this node's way: send none for this long.
+    Blocked(Duration),
+    /// The account has reached its count of orders: send no new order of this account for this long. Also comes with an accepted
+    /// order.
+    OrderCount(Duration),
     /// This address is banned: send no request at all for this long, because each one lengthens the ban.
     Banned(Duration),
     /// The API key is unknown, or lacks the permission.
@@ -206,28 +174,6 @@ pub enum Signal {
     ClockWrong,
     /// No request was sent.
     None,
-}
-
-/// The result of [`Exchange::resolve`].
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum Resolution {
-    /// The exchange has the order, or had it.
-    Found(Vec<Report>),
-    /// The exchange never had the order, and no longer accepts it.
-    Absent(AbsenceProof),
-    /// Nothing is proven yet. Ask again after `ask_after`, and pass `not_found_ms` back in the next [`OrderQuery`].
-    NotYet { ask_after: Duration, not_found_ms: Option<i64> },
-    /// The order is too old: the exchange no longer keeps it. A person must decide.
-    BeyondMemory,
-}
-
-/// The proof that an order was never placed: exchange times in milliseconds since 1970.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct AbsenceProof {
-    /// After this time the order could neither be accepted nor still be missing from a query.
-    pub settled_ms: i64,
-    /// The times of two "not found" answers after `settled_ms`.
-    pub not_found_ms: [i64; 2],
 }
 
 /// A query that failed. It has changed nothing at the exchange.

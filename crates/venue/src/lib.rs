@@ -2,10 +2,11 @@
 //!
 //! The controller calls an adapter, which sends what it is given and reports the exchange's answer. An adapter never decides
 //! whether an order may be sent, and never sends a request that changes something twice. If the answer is lost, the outcome is
-//! [`Outcome::Unknown`], and [`Exchange::resolve`] queries the exchange for the order.
+//! [`Outcome::Unknown`], and [`Queries::resolve`] queries the exchange for the order.
 //!
-//! Read in this order: [`exchange`] (the trait and its results), [`connect`] and [`clock`] (connections, which the caller passes
-//! in, and the exchange's time), `pool` (connections that never resend), [`binance`] (Binance Spot), [`limits`].
+//! Read in this order: [`exchange`] (the trait and its results), [`queries`] (reads for reconciliation), [`connect`] and
+//! [`clock`] (connections, which the caller passes in, and the exchange's time), [`breaker`] (which requests may leave), [`ways`]
+//! and [`proxy`] (fallback URLs, tunnels), `pool` (connections that never resend), [`binance`] (Binance Spot), [`limits`].
 //!
 //! # How other exchanges fit the trait
 //!
@@ -20,15 +21,25 @@
 //! | Bybit | "accepted" only means received: the result comes on the stream | `place` returns [`Outcome::Accepted`] without a status |
 
 pub mod binance;
+pub mod breaker;
 pub mod clock;
 pub mod connect;
 pub mod exchange;
 pub mod limits;
 mod pool;
+pub mod proxy;
+pub mod queries;
+pub mod ways;
 
+pub use breaker::{Breaker, Purpose};
 pub use clock::ExchangeClock;
 pub use connect::{Connect, Endpoint, Socket};
 pub use exchange::{
-    AbsenceProof, Answer, Events, Exchange, Gate, NotSentReason, OrderQuery, OrderRef, Outcome, Placement,
-    Prices, ReadError, ReadKind, ReplaceAnswer, Resolution, Signal, Trades, WeightBudget,
+    Answer, Events, Exchange, Gate, NotSentReason, OrderRef, Outcome, Placement, Prices, ReadError,
+    ReplaceAnswer, Signal, WeightBudget,
 };
+pub use queries::{
+    AbsenceProof, Holdings, OrderLookup, OrderQuery, Queries, ReadKind, Resolution, SymbolRules, Trade,
+    Trades, TradesFrom,
+};
+pub use ways::Endpoints;

@@ -8,14 +8,29 @@ use std::time::Duration;
 /// Timeout for opening a connection. After it, most orders would be too old.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
+/// Time after which the next IP address of a host is tried beside one that is silent.
+pub const NEXT_ADDRESS_DELAY: Duration = Duration::from_millis(250);
+
+/// Time after which the next URL is tried beside one that is silent. It covers DNS, TCP and TLS.
+pub const NEXT_URL_DELAY: Duration = Duration::from_millis(750);
+
+/// Maximum size of a proxy's answer to `CONNECT`: a status line and a few headers.
+pub const PROXY_REPLY_BYTES_MAX: usize = 8 << 10;
+
 /// Timeout for an order. Binance waits up to 10 s for its engine and then says so; the rest is for the network.
 pub const CHANGE_TIMEOUT: Duration = Duration::from_secs(11);
 
 /// Timeout for a cancel. A cancel may be sent again, so a lost one must not block its connection for as long as an order does.
 pub const CANCEL_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Timeout for a query. It is short because callers repeat queries.
+/// Longest silence before and within the answer to a query. It is short because callers repeat queries.
 pub const READ_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Timeout for an answer to a query that keeps arriving: 200,000 open orders at 10 Mbit/s.
+pub const DOWNLOAD_TIMEOUT: Duration = Duration::from_secs(120);
+
+/// Timeout for the query of the exchange's time. A slower answer is too inexact for the window of an order.
+pub const CLOCK_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Retries of a query without an answer. The first waits for [`READ_RETRY_PAUSE`], the next ones for longer.
 pub const READ_RETRIES: usize = 3;
@@ -28,11 +43,14 @@ pub const ORDER_CONNECTIONS: usize = 32;
 pub const CANCEL_CONNECTIONS: usize = 8;
 
 /// Connections for queries.
-pub const READ_CONNECTIONS: usize = 8;
+pub const READ_CONNECTIONS: usize = 16;
 
 /// Idle connections are not reused after this time. Servers and middleboxes close connections that were silent for about a
 /// minute, and a request on such a connection might be lost.
 pub const IDLE_MAX: Duration = Duration::from_secs(30);
+
+/// Idle time after which a connection for orders or cancels carries the next clock query, so that it stays open.
+pub const KEEP_ALIVE_AFTER: Duration = Duration::from_secs(12);
 
 /// Rows in a page of orders or trades: the most that Binance returns at once.
 pub const PAGE_ROWS: usize = 1_000;
@@ -49,14 +67,17 @@ pub const EVENTS_SILENCE_MAX: Duration = Duration::from_secs(50);
 /// Maximum size of an event. An order event takes 1 KiB, an event with balances a few.
 pub const EVENT_BYTES_MAX: usize = 256 << 10;
 
-/// Maximum size of an answer. A thousand orders or trades take some 600 KiB.
+/// Maximum size of the answer to an order or a cancel. A thousand fills take some 150 KiB.
 pub const REPLY_BYTES_MAX: usize = 8 << 20;
 
-/// Lifetime of a clock measurement. The clock is measured every 30 s.
+/// Maximum size of the answer to a query. 200,000 open orders take some 120 MiB.
+pub const DOWNLOAD_BYTES_MAX: usize = 192 << 20;
+
+/// Lifetime of an order limit that a refusal has named. The exchange may raise it without notice.
+pub const ORDER_LIMIT_AGE_MAX: Duration = Duration::from_secs(3_600);
+
+/// Lifetime of a clock measurement, from the last answer that agreed with it. Cancels use an older one too.
 pub const CLOCK_AGE_MAX: Duration = Duration::from_secs(300);
 
 /// Maximum drift between two clocks, in parts per million. Quartz clocks stay below 100.
 pub const CLOCK_DRIFT_PPM: u64 = 200;
-
-/// Requests in one clock measurement; the fastest answer is used.
-pub const CLOCK_SAMPLES: usize = 3;

@@ -14,21 +14,22 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use domain::orders::report::UnknownCause;
-use http_body_util::{BodyExt, Empty, Limited};
+use http_body_util::{BodyExt, Empty};
 use hyper::body::Incoming;
 use hyper::client::conn::http1::{self, SendRequest};
-use hyper::header::{AsHeaderName, HeaderMap};
+use hyper::header::{AsHeaderName, HOST, HeaderMap};
 use hyper::{Request, Response};
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, timeout};
 
-use crate::connect::{Connect, Endpoint, Socket};
-use crate::exchange::NotSentReason;
-use crate::limits::{CONNECT_TIMEOUT, IDLE_MAX, REPLY_BYTES_MAX};
+use crate::connect::Socket;
+use crate::exchange::{NotSentReason, Outcome, Signal};
+use crate::limits::{CONNECT_TIMEOUT, IDLE_MAX, KEEP_ALIVE_AFTER};
+use crate::ways::{Way, Ways};
 
-type Body = Empty<Bytes>;
+pub(crate) type Body = Empty<Bytes>;
 
 type Connection = http1::Connection<TokioIo<Box<dyn Socket>>, Body>;
 
@@ -47,80 +48,139 @@ pub(crate) struct Reply {
 pub(crate) enum Failure {
     /// No byte of the request left this process.
     NotSent(NotSentReason),
+    /// No connection could be opened, so no byte left either.
+    Unreachable(NotSentReason),
     /// The exchange may have executed the request.
     Unknown(UnknownCause),
+    /// The answer exceeds [`ReplyLimits::bytes`].
+    TooLarge,
+}
+
+impl Failure {
+    pub(crate) fn signal(&self) -> Signal {
+        match self {
+            Self::NotSent(_) => Signal::None,
+            Self::Unreachable(_) | Self::Unknown(_) => Signal::Failing,
+            Self::TooLarge => Signal::Healthy,
+        }
+    }
+
+    /// Returns the outcome of a request that changes something.
+    pub(crate) fn outcome(&self) -> Outcome {
+        match self {
+            Self::NotSent(why) | Self::Unreachable(why) => Outcome::NotSent(why.clone()),
+            Self::Unknown(cause) => Outcome::Unknown(*cause),
+            Self::TooLarge => Outcome::Unknown(UnknownCause::NotUnderstood),
+        }
+    }
+}
+
+/// The limits of one answer.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ReplyLimits {
+    /// Longest time without a byte.
+    pub(crate) silence: Duration,
+    pub(crate) total: Duration,
+    pub(crate) bytes: usize,
 }
 
 /// A fixed number of connections to one exchange. They open on demand and stay open.
 pub(crate) struct ConnectionPool {
-    endpoint: Endpoint,
-    connect: Arc<dyn Connect>,
+    ways: Arc<Ways>,
+    count: usize,
     permits: Semaphore,
     idle: Mutex<Vec<PooledConnection>>,
 }
 
 struct PooledConnection {
+    way: Way,
     sender: SendRequest<Body>,
     connection: Pin<Box<Connection>>,
     idle_since: Instant,
 }
 
 impl ConnectionPool {
-    pub(crate) fn new(endpoint: Endpoint, connect: Arc<dyn Connect>, count: usize) -> Self {
-        Self { endpoint, connect, permits: Semaphore::new(count), idle: Mutex::default() }
+    pub(crate) fn new(ways: Arc<Ways>, count: usize) -> Self {
+        Self { ways, count, permits: Semaphore::new(count), idle: Mutex::default() }
     }
 
-    /// Sends the request that `make` returns, once. `make` runs when a connection is open, right before the first byte.
+    /// Sends the request that `make` returns, once. `make` runs when a connection is open, right before the first byte. Also
+    /// returns the way of that connection, if there was one.
     pub(crate) async fn send(
         &self,
         make: impl FnOnce() -> Result<Request<Body>, NotSentReason>,
-        limit: Duration,
+        limits: ReplyLimits,
+    ) -> (Option<Way>, Result<Reply, Failure>) {
+        let Ok(Ok(_permit)) = timeout(CONNECT_TIMEOUT, self.permits.acquire()).await else {
+            let why = format!(
+                "connection limit reached: all {} connections wait for answers of the exchange",
+                self.count
+            );
+            return (None, Err(Failure::NotSent(NotSentReason(why))));
+        };
+        let opened = match self.reuse_connection().await {
+            Some(lane) => Ok(lane),
+            None => self.open_connection().await,
+        };
+        match opened {
+            Ok(lane) => (Some(lane.way), self.send_on(lane, make, limits).await),
+            Err(error) => (None, Err(Failure::Unreachable(NotSentReason(error.to_string())))),
+        }
+    }
+
+    /// Returns whether a request is needed to have a connection open for the next one.
+    pub(crate) fn needs_keep_alive(&self) -> bool {
+        let is_unused = self.permits.available_permits() == self.count;
+        is_unused && self.idle.lock().last().is_none_or(|lane| lane.idle_since.elapsed() >= KEEP_ALIVE_AFTER)
+    }
+
+    async fn send_on(
+        &self,
+        mut lane: PooledConnection,
+        make: impl FnOnce() -> Result<Request<Body>, NotSentReason>,
+        limits: ReplyLimits,
     ) -> Result<Reply, Failure> {
-        let kept = |why: String| Failure::NotSent(NotSentReason(why));
-        let room = timeout(CONNECT_TIMEOUT, self.permits.acquire()).await;
-        let Ok(Ok(_room)) = room else {
-            return Err(kept(format!(
-                "connection limit reached: every connection to {} waits for an answer",
-                self.endpoint
-            )));
-        };
-        let mut lane = match self.reuse_connection().await {
-            Some(lane) => lane,
-            None => {
-                self.open_connection().await.map_err(|error| kept(format!("{}: {error}", self.endpoint)))?
+        let PooledConnection { way, sender, connection, .. } = &mut lane;
+        let host = self.ways.endpoint(*way).to_string().parse().expect("the host of a URL fits a header");
+        let mut request = make().map_err(Failure::NotSent)?;
+        request.headers_mut().insert(HOST, host);
+        let (reply, is_open) =
+            drive(connection, within(limits.total, exchange(sender, request, limits))).await;
+        let reply = reply.flatten();
+        match reply {
+            Ok(_) if is_open => {
+                self.idle.lock().push(PooledConnection { idle_since: Instant::now(), ..lane })
             }
-        };
-        let request = make().map_err(Failure::NotSent)?;
-        let PooledConnection { sender, connection, .. } = &mut lane;
-        let exchanged = timeout(limit, drive(connection, exchange(sender, request))).await;
-        let (reply, is_open) = exchanged.map_err(|_| Failure::Unknown(UnknownCause::Timeout))?;
-        if is_open && reply.is_ok() {
-            lane.idle_since = Instant::now();
-            self.idle.lock().push(lane);
+            // The connections that were idle all this time may be as dead, and each would cost another request.
+            Err(Failure::Unknown(UnknownCause::Timeout)) => {
+                self.idle.lock().retain(|lane| lane.idle_since.elapsed() < limits.silence);
+            }
+            _ => {}
         }
         reply
     }
 
-    /// Returns an idle connection that the exchange has not closed and that is not too old.
+    /// Returns an idle connection on the way in use that the exchange has not closed and that is not too old.
     async fn reuse_connection(&self) -> Option<PooledConnection> {
         loop {
             let mut lane = self.idle.lock().pop()?;
-            let connection = lane.connection.as_mut();
-            let is_closed = poll_once(connection).await;
-            if !is_closed && lane.sender.is_ready() && lane.idle_since.elapsed() < IDLE_MAX {
+            let is_open = !poll_once(lane.connection.as_mut()).await && lane.sender.is_ready();
+            if is_open && lane.way == self.ways.in_use() && lane.idle_since.elapsed() < IDLE_MAX {
                 return Some(lane);
             }
         }
     }
 
     async fn open_connection(&self) -> std::io::Result<PooledConnection> {
-        let connect = async {
-            let socket = self.connect.connect(self.endpoint.clone()).await?;
-            http1::handshake(TokioIo::new(socket)).await.map_err(std::io::Error::other)
-        };
-        let (sender, connection) = timeout(CONNECT_TIMEOUT, connect).await??;
-        Ok(PooledConnection { sender, connection: Box::pin(connection), idle_since: Instant::now() })
+        let (way, socket) = self.ways.open().await?;
+        let (sender, connection) =
+            http1::handshake(TokioIo::new(socket)).await.map_err(std::io::Error::other)?;
+        Ok(PooledConnection { way, sender, connection: Box::pin(connection), idle_since: Instant::now() })
     }
+}
+
+async fn within<T>(limit: Duration, work: impl Future<Output = T>) -> Result<T, Failure> {
+    timeout(limit, work).await.map_err(|_| Failure::Unknown(UnknownCause::Timeout))
 }
 
 /// Returns whether a future is complete, without waiting for it.
@@ -141,20 +201,30 @@ async fn drive<T>(connection: &mut (impl Future + Unpin), work: impl Future<Outp
     }
 }
 
-async fn exchange(sender: &mut SendRequest<Body>, request: Request<Body>) -> Result<Reply, Failure> {
+async fn exchange(
+    sender: &mut SendRequest<Body>,
+    request: Request<Body>,
+    limits: ReplyLimits,
+) -> Result<Reply, Failure> {
     let sent = Instant::now();
-    let response: Response<Incoming> =
-        sender.try_send_request(request).await.map_err(|mut error| match error.take_message() {
-            Some(_) => Failure::NotSent(NotSentReason(format!(
-                "the connection was closed before the request was sent: {}",
-                error.error()
-            ))),
-            None => Failure::Unknown(UnknownCause::Reset),
-        })?;
-    let (head, body) = response.into_parts();
-    let body = Limited::new(body, REPLY_BYTES_MAX).collect().await;
-    let body = body.map_err(|_| Failure::Unknown(UnknownCause::Reset))?.to_bytes();
-    Ok(Reply { status: head.status.as_u16(), headers: head.headers, body, took: sent.elapsed() })
+    let response = within(limits.silence, sender.try_send_request(request)).await?;
+    let response: Response<Incoming> = response.map_err(|mut error| match error.take_message() {
+        Some(_) => Failure::NotSent(NotSentReason(format!(
+            "the connection was closed before the request was sent: {}",
+            error.error()
+        ))),
+        None => Failure::Unknown(UnknownCause::Reset),
+    })?;
+    let (head, mut incoming) = response.into_parts();
+    let mut body = Vec::new();
+    while let Some(frame) = within(limits.silence, incoming.frame()).await? {
+        let data = frame.map_err(|_| Failure::Unknown(UnknownCause::Reset))?.into_data().unwrap_or_default();
+        if body.len() + data.len() > limits.bytes {
+            return Err(Failure::TooLarge);
+        }
+        body.extend_from_slice(&data);
+    }
+    Ok(Reply { status: head.status.as_u16(), headers: head.headers, body: body.into(), took: sent.elapsed() })
 }
 
 impl Reply {

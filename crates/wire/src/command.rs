@@ -17,7 +17,7 @@ use crate::log::command as kind;
 use crate::order::{parse_stored, tag_of};
 use crate::record::{audit_of, report_digest, u128_bytes};
 use crate::trading::records::{mode_of, subject_of};
-use crate::trading::{breaker, ledger, market};
+use crate::trading::{breaker, closure, ledger, market};
 use crate::{DecodeError, access, log};
 
 impl From<&domain::Command> for log::Command {
@@ -248,6 +248,7 @@ impl TryFrom<kind::Action> for Action {
             kind::Action::CancelOrder(cancel) => order(OrderAction::Cancel(cancel.try_into()?)),
             kind::Action::ReplaceOrder(replace) => order(OrderAction::Replace(replace.try_into()?)),
             kind::Action::ReportOrder(report) => order(OrderAction::Report(report.try_into()?)),
+            kind::Action::ResolveOrder(resolve) => order(resolve.try_into()?),
 
             kind::Action::Configure(log::Configure { configuration, tag, audit, expected }) => {
                 trading(TradingAction::Configure {
@@ -280,6 +281,7 @@ impl TryFrom<kind::Action> for Action {
             }
             kind::Action::TurnBreaker(turn) => trading(breaker::action_of(turn)?),
             kind::Action::RecordLedger(record) => trading(ledger::action_of(record)?),
+            kind::Action::SetClosure(set) => trading(closure::action_of(set)?),
             kind::Action::RecordPrice(price) => trading(market::action_of(price)?),
             kind::Action::RecordReconciled(log::RecordReconciled { account, term }) => {
                 let account = parse_stored("RecordReconciled.account", &account)?;
@@ -341,6 +343,9 @@ fn order_kind(action: &OrderAction) -> kind::Action {
         OrderAction::Cancel(cancel) => kind::Action::CancelOrder(cancel.into()),
         OrderAction::Replace(replace) => kind::Action::ReplaceOrder(replace.into()),
         OrderAction::Report(report) => kind::Action::ReportOrder(report.into()),
+        OrderAction::Resolve { order, audit } => {
+            kind::Action::ResolveOrder(log::ResolveOrder { order: order.0.0, audit: Some((&**audit).into()) })
+        }
     }
 }
 
@@ -387,6 +392,14 @@ fn trading_kind(action: &TradingAction) -> kind::Action {
         }
         TradingAction::RecordPrice { venue, symbol, price } => {
             kind::Action::RecordPrice(market::message(venue, symbol, price))
+        }
+        TradingAction::SetClosure { account, symbol, closure, term } => {
+            kind::Action::SetClosure(log::SetClosure {
+                account: account.to_string(),
+                symbol: symbol.as_ref().map(ToString::to_string),
+                closure: closure.as_ref().map(Into::into),
+                term: *term,
+            })
         }
         TradingAction::RecordReconciled { account, term } => {
             kind::Action::RecordReconciled(log::RecordReconciled {

@@ -28,6 +28,7 @@ mod sorted_rows;
 mod streaming;
 pub mod trading;
 mod transaction;
+mod unicode_names;
 mod value;
 
 pub use error::DecodeError;

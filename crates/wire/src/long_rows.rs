@@ -21,6 +21,13 @@ pub(crate) const PART_BYTES: usize = 60 * 1024;
 /// Number of parts up to which old ones are deleted: twice the most that a row was ever seen to need.
 pub(crate) const PARTS_MAX: u32 = 64;
 
+/// Returns the most parts that any version of an order has had, from its estimated memory. The estimate is above the encoded
+/// size, and the margin covers texts that were replaced by shorter ones.
+pub(crate) fn order_parts_max(order_bytes: usize) -> u32 {
+    u32::try_from((order_bytes + PART_BYTES / 2).div_ceil(PART_BYTES))
+        .expect("a row is no longer than memory")
+}
+
 pub(crate) fn configuration_parts(configured: &Configured) -> impl Iterator<Item = LongRow> + use<> {
     parts(LongRowKind::Configuration, 0, configuration_row(configured).encode_to_vec())
 }

@@ -4,11 +4,15 @@
 //! node cannot decode must stop the node: it must never be skipped.
 
 use bytes::Bytes;
+use domain::orders::Fact;
+use domain::orders::command::OrderAction;
+use domain::trading::LedgerEntry;
 use domain::trading::command::TradingAction;
 use domain::{Action, Command, FeatureLevel, LogTime, Stamp};
 use prost::Message;
 
 use crate::error::{decode_message, required_field};
+use crate::unicode_names::has_unicode_name;
 use crate::{DecodeError, level, log};
 
 /// Newest entry format that this build reads. It equals its newest [`FeatureLevel`]. Each entry is written in the oldest format
@@ -20,6 +24,7 @@ use crate::{DecodeError, level, log};
 /// | 2 | transactions, copies of keys, element changes, Pub/Sub messages, scripts | |
 /// | 3 | orders, desk configuration, trading controls | 0.1.0 |
 /// | 4 | feature levels, automatic circuit breakers, account ledgers, market prices, token epochs, users | 0.2.0 |
+/// | 5 | resolved orders, closed symbols and accounts, futures accounts, symbols and assets beyond ASCII | 0.3.0 |
 ///
 /// A released format never changes: new kinds of entries get the next number.
 pub const FORMAT_VERSION: u32 = FeatureLevel::NEWEST.0;
@@ -65,9 +70,22 @@ fn version(payload: &Payload) -> u32 {
     }
 }
 
+fn is_order_of_level_5(action: &OrderAction) -> bool {
+    match action {
+        OrderAction::Report(report) => matches!(report.fact, Fact::Withheld(_) | Fact::Forgotten),
+        OrderAction::Resolve { .. } => true,
+        OrderAction::Submit(_) | OrderAction::Cancel(_) | OrderAction::Replace(_) => false,
+    }
+}
+
 fn is_of_level_4(action: &TradingAction) -> bool {
     use TradingAction::{RecordLedger, RecordPrice, TurnBreaker};
     matches!(action, TurnBreaker { .. } | RecordLedger { .. } | RecordPrice { .. })
+}
+
+fn is_of_level_5(action: &TradingAction) -> bool {
+    use TradingAction::{RecordLedger, SetClosure};
+    matches!(action, SetClosure { .. } | RecordLedger { entry: LedgerEntry::Baseline(_), .. })
 }
 
 /// Returns the oldest format that can represent the action with all fields that are set in it.
@@ -75,6 +93,9 @@ pub(crate) fn format_of(action: &Action) -> u32 {
     match action {
         // A build that cannot read the new level must stop at this entry, and not at a later one.
         Action::RaiseLevel { level, .. } => level.0.max(4),
+        _ if has_unicode_name(action) => 5,
+        Action::Order(order) if is_order_of_level_5(order) => 5,
+        Action::Trading(trading) if is_of_level_5(trading) => 5,
         Action::Trading(trading) if is_of_level_4(trading) => 4,
         Action::BeginEpoch { .. } | Action::Access(_) => 4,
         Action::Order(_) | Action::Trading(_) => 3,

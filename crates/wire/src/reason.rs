@@ -65,7 +65,7 @@ reasons! {
     Killed = "KILLED", FailedPrecondition, "A kill switch is engaged.";
     Mode = "MODE", FailedPrecondition, "The trading mode does not allow the order or the cancel.";
     BreakerOpen = "BREAKER_OPEN", FailedPrecondition, "The circuit breaker of the exchange is open.";
-    Unreconciled = "UNRECONCILED", FailedPrecondition, "The account was not reconciled with the exchange since the last change of leader.";
+    Unreconciled = "UNRECONCILED", FailedPrecondition, "The account or the symbol is not reconciled with the exchange, or is closed for the cause in the message.";
     DuplicateKey = "DUPLICATE_KEY", AlreadyExists, "Another order has this key, with other content.";
     KeyExpired = "KEY_EXPIRED", FailedPrecondition, "The timestamp in the key is more than two days old.";
     WrongLease = "WRONG_LEASE", FailedPrecondition, "The account and strategy trade under another lease.";
@@ -118,7 +118,7 @@ impl From<&OrderReason> for Reason {
             OrderReason::Killed(_) => Self::Killed,
             OrderReason::Mode(..) => Self::Mode,
             OrderReason::BreakerOpen => Self::BreakerOpen,
-            OrderReason::Unreconciled => Self::Unreconciled,
+            OrderReason::Unreconciled | OrderReason::Closed(_) => Self::Unreconciled,
             OrderReason::NodesDiffer => Self::NodesDiffer,
             OrderReason::Limit { .. }
             | OrderReason::Collar { .. }

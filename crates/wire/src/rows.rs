@@ -11,7 +11,9 @@ use prost::Message;
 use crate::image::{head, key_row, outcome_row, script_row};
 use crate::log;
 use crate::log::row::Row;
-use crate::long_rows::{PARTS_MAX, access_parts, configuration_parts, order_parts, trading_parts};
+use crate::long_rows::{
+    PARTS_MAX, access_parts, configuration_parts, order_parts, order_parts_max, trading_parts,
+};
 use crate::order::row::tombstone_row;
 
 const HEAD: &str = "head";
@@ -74,7 +76,7 @@ pub fn encode_changes(changes: &Changes, digest: Digest) -> impl Iterator<Item =
     let scripts = changes.scripts.iter().map(|(sha, script)| {
         stored(SCRIPTS, sha.as_bytes().into(), script.as_ref().map(|script| Row::Script(script_row(script))))
     });
-    // There are no old parts if everything is written from scratch, and the parts of an order never become fewer.
+    // There are no old parts if everything is written from scratch.
     let old_parts = if changes.everything { 0 } else { PARTS_MAX };
     let configured = changes.configured.iter();
     let configured =
@@ -82,8 +84,8 @@ pub fn encode_changes(changes: &Changes, digest: Digest) -> impl Iterator<Item =
     let trading = changes.trading.iter();
     let trading = trading.flat_map(move |it| long(TRADING, 0, trading_parts(it), old_parts));
     let orders = changes.orders.iter().flat_map(|(id, order)| match order {
-        Some(order) => long(ORDERS, id.0.0, order_parts(order), 0),
-        None => long(ORDERS, id.0.0, std::iter::empty(), PARTS_MAX),
+        Some(order) => long(ORDERS, id.0.0, order_parts(order), order_parts_max(order.bytes())),
+        None => long(ORDERS, id.0.0, std::iter::empty(), order_parts_max(changes.removed_order_bytes_max)),
     });
     let access = changes.access.iter().flat_map(move |it| long(ACCESS, 0, access_parts(it), old_parts));
     let tombstones = changes.tombstones.iter().map(|(key, row)| {

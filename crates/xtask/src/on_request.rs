@@ -22,7 +22,7 @@ const ORDERS_MAX: u64 = 200_000;
 const GATEWAY_KILLS_MAX: u64 = 200;
 
 /// Commit of the last release, whose nodes must agree with those of this build.
-const RELEASED: &str = "0d7e9bc";
+const RELEASED: &str = "2736104";
 
 /// Maximum number of power cuts: several hours.
 const POWER_CUTS_MAX: u64 = 5000;

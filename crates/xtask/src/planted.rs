@@ -25,13 +25,18 @@ const FIRST_SEED: u64 = 1;
 /// Maximum number of seeds for a bug; one that takes more would go unnoticed.
 const PLANTED_SEEDS_MAX: u64 = 200;
 
-/// Number of bugs that every test run searches for, and the last seed that may find one of them.
-const COMMON_ONES: usize = 6;
-const COMMON_SEED_MAX: u64 = 3;
-
-/// Maximum number of seeds in a test run. A known seed can miss its bug after a change of the simulation or of the
-/// code; then one of the next seeds is as good.
-const KNOWN_SEEDS_MAX: u64 = 20;
+/// Bugs that every test run searches for, from all subsystems. Many seeds find each of them. Any change of timing can make a
+/// known seed miss its bug; the search then goes on with the next seeds.
+const COMMON: [Bug; 8] = [
+    Bug::AckBeforeSync,
+    Bug::StateStoreTrusted,
+    Bug::OwnTimeBase,
+    Bug::EndNotProlonged,
+    Bug::LateFillIgnored,
+    Bug::SignedAtSending,
+    Bug::OpenedUnseen,
+    Bug::RepeatedAtFallback,
+];
 
 /// Maximum length of the violation in the file.
 const RULE_CHARS_MAX: usize = 120;
@@ -53,7 +58,7 @@ pub(crate) fn search(name: Option<&str>) -> Result<bool> {
     let mut known = known()?;
     let mut missed = Vec::new();
     for bug in &bugs {
-        match look_for(&program, *bug, FIRST_SEED, PLANTED_SEEDS_MAX)? {
+        match look_for(&program, *bug, FIRST_SEED)? {
             Some(found) => {
                 say(*bug, &found);
                 known.insert(bug.name().to_owned(), (found.seed, found.rule));
@@ -62,10 +67,10 @@ pub(crate) fn search(name: Option<&str>) -> Result<bool> {
         }
         keep(&known)?;
     }
-    Ok(sum_up(bugs.len(), &missed, PLANTED_SEEDS_MAX))
+    Ok(sum_up(bugs.len(), &missed))
 }
 
-/// Checks for every test run that some easy bugs are found by their known seeds.
+/// Checks for every test run that the [`COMMON`] bugs are found, from their known seeds on.
 pub(crate) fn check_common_bugs() -> Result<bool> {
     let known = known()?;
     let bugs = Bug::ALL;
@@ -73,25 +78,17 @@ pub(crate) fn check_common_bugs() -> Result<bool> {
     ensure!(unknown.is_none(), "{KNOWN} has no seed for {unknown:?}; run `cargo xtask sim --planted`");
     let program = sim::build()?;
     let mut missed = Vec::new();
-    let common: Vec<Bug> =
-        bugs.iter().copied().filter(|bug| known[bug.name()].0 < FIRST_SEED + COMMON_SEED_MAX).collect();
-    ensure!(
-        common.len() >= COMMON_ONES,
-        "{KNOWN}: the first seeds find too few bugs; run `cargo xtask sim --planted`"
-    );
-    // Chosen evenly from the list, which is ordered by subsystem.
-    let some = (0..COMMON_ONES).map(|at| common[at * common.len() / COMMON_ONES]);
-    for bug in some {
-        match look_for(&program, bug, known[bug.name()].0, KNOWN_SEEDS_MAX)? {
+    for bug in COMMON {
+        match look_for(&program, bug, known[bug.name()].0)? {
             Some(found) => say(bug, &found),
             None => missed.push(bug),
         }
     }
-    Ok(sum_up(COMMON_ONES, &missed, KNOWN_SEEDS_MAX))
+    Ok(sum_up(COMMON.len(), &missed))
 }
 
-/// Returns the smallest of the `max` seeds from `first` on that finds the bug.
-fn look_for(program: &Path, bug: Bug, first: u64, max: u64) -> Result<Option<FoundBug>> {
+/// Returns the smallest seed from `first` on that finds the bug.
+fn look_for(program: &Path, bug: Bug, first: u64) -> Result<Option<FoundBug>> {
     // Next seed, and the smallest one that found the bug.
     let progress = Mutex::new((first, None::<FoundBug>));
     let look = || -> Result<()> {
@@ -99,7 +96,7 @@ fn look_for(program: &Path, bug: Bug, first: u64, max: u64) -> Result<Option<Fou
             let seed = {
                 let mut progress = progress.lock().unwrap_or_else(PoisonError::into_inner);
                 let (next, found) = &mut *progress;
-                if *next >= first + max || found.is_some() {
+                if *next >= first + PLANTED_SEEDS_MAX || found.is_some() {
                     return Ok(());
                 }
                 *next += 1;
@@ -135,9 +132,9 @@ fn say(bug: Bug, found: &FoundBug) {
     println!("{:<26} {:>4} seeds, seed {:>4}: {}", bug.name(), found.seeds, found.seed, found.rule);
 }
 
-fn sum_up(count: usize, missed: &[Bug], max: u64) -> bool {
+fn sum_up(count: usize, missed: &[Bug]) -> bool {
     for bug in missed {
-        println!("{:<26} not found within {max} seeds", bug.name());
+        println!("{:<26} not found within {PLANTED_SEEDS_MAX} seeds", bug.name());
     }
     println!("{} of {count} planted bugs found", count - missed.len());
     missed.is_empty()

@@ -19,7 +19,7 @@ const OURS: [(&str, &[&str]); 21] = [
     ("backup", &["domain", "wire", "store"]),
     ("access", &["domain", "wire", "consensus"]),
     ("venue", &["domain", "planted"]),
-    ("controller", &["domain", "consensus", "venue"]),
+    ("controller", &["domain", "consensus", "venue", "planted"]),
     // Pure mechanism: it knows no other crate.
     ("lua", &[]),
     ("tls", &[]),
@@ -81,7 +81,7 @@ const THEIRS: [(&str, &[&str]); 14] = [
     ("mlua", &["lua"]),
     ("axum", &["tenure-http", "venue-sim"]),
     ("rcgen", &["tls"]),
-    ("clap", &["tenure"]),
+    ("clap", &["tenure", "bench"]),
     ("opentelemetry", &["tenure"]),
     ("prometheus", &["tenure"]),
     ("tracing-subscriber", &["tenure", "simulation"]),

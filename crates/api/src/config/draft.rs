@@ -210,7 +210,12 @@ pub(super) fn to_wire(draft: &Draft) -> v1::Configuration {
 }
 
 fn venue_to_wire(venue: &Venue) -> v1::Venue {
-    let symbols = venue.symbols.iter().map(|(symbol, it)| v1::Instrument {
+    let symbols = venue.symbols.iter().map(|(symbol, it)| instrument_to_wire(symbol, it));
+    v1::Venue { id: venue.id.to_string(), kind: venue.kind.to_string(), symbols: symbols.collect() }
+}
+
+pub fn instrument_to_wire(symbol: &Symbol, it: &Instrument) -> v1::Instrument {
+    v1::Instrument {
         symbol: symbol.to_string(),
         base: it.base.to_string(),
         quote: it.quote.to_string(),
@@ -222,8 +227,7 @@ fn venue_to_wire(venue: &Venue) -> v1::Venue {
         order_types: it.order_types.iter().map(|it| order_type_to_wire(*it).into()).collect(),
         reference_price: text(it.reference_price),
         contract_size: Some(it.contract_size.to_string()),
-    });
-    v1::Venue { id: venue.id.to_string(), kind: venue.kind.to_string(), symbols: symbols.collect() }
+    }
 }
 
 fn account_to_wire(account: &Account) -> v1::Account {

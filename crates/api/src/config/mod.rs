@@ -22,6 +22,8 @@ use crate::refusal::{Reason, from_archive, from_read, reason_of, status_of_all};
 mod draft;
 pub(crate) mod switch;
 
+pub use draft::instrument_to_wire;
+
 #[derive(Clone)]
 pub struct Config {
     replica: Replica,
@@ -244,9 +246,15 @@ impl ConfigService for Config {
         let reason = if forced_open { cut(reason) } else { require_reason(reason)? };
         let action = if forced_open { "breaker trip" } else { "breaker reset" };
         let audit = self.audit(action, venue.to_string(), reason);
-        let set = TradingAction::SetBreaker { venue, forced_open, audit };
+        let was_unreachable =
+            self.replica.local().trading().breakers.get(&venue).is_some_and(|it| it.is_unreachable());
+        let set = TradingAction::SetBreaker { venue: venue.clone(), forced_open, audit };
         let (header, changed) = self.switch(&request_id, set).await?;
-        Ok(Response::new(v1::SetBreakerResponse { header: Some(header), changed }))
+        let state = match forced_open {
+            true => v1::BreakerState::ForcedOpen,
+            false => switch::state_after_reset(&self.replica, &venue, was_unreachable).await,
+        };
+        Ok(Response::new(v1::SetBreakerResponse { header: Some(header), changed, state: state.into() }))
     }
 
     async fn switches(

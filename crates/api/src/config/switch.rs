@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use consensus::AuditRecord;
+use consensus::{AuditRecord, Replica};
 use domain::Audit;
 use domain::orders::reason::{Mode, Scope};
 use domain::trading::{Breaker, Phase, Subject, SwitchNote, Switches, Trading};
@@ -14,6 +14,7 @@ use tonic::Status;
 use wire::v1;
 
 use crate::faults::RequestErrors;
+use crate::limits::BREAKER_REOPEN_WAIT;
 use crate::refusal::Reason;
 
 /// Maximum number of traders that a warning lists.
@@ -97,6 +98,24 @@ fn turned(venue: &VenueId, breaker: &Breaker, now: LogTime) -> v1::TurnedBreaker
     let turn = switch(Subject::Venue(venue.clone()), Mode::Normal, breaker.note.clone());
     let retry_after_ms = breaker.stops_new(now).then(|| breaker.retry_after_ms(now)).flatten();
     v1::TurnedBreaker { state: breaker_state(Some(breaker.phase)).into(), turn: Some(turn), retry_after_ms }
+}
+
+/// Returns the state that holds after a reset of the venue's breaker.
+pub(super) async fn state_after_reset(
+    replica: &Replica,
+    venue: &VenueId,
+    was_unreachable: bool,
+) -> v1::BreakerState {
+    if was_unreachable {
+        tokio::time::sleep(BREAKER_REOPEN_WAIT).await;
+    }
+    // The reset is committed, so a failed read must not fail the request.
+    if replica.read().await.is_err() {
+        return v1::BreakerState::Unspecified;
+    }
+    let state = replica.local();
+    let standing = state.trading().standing_breakers().find(|(id, ..)| *id == venue);
+    standing.map_or(v1::BreakerState::Closed, |(_, phase, _)| breaker_state(phase))
 }
 
 /// Converts the state of a circuit breaker. `None` means that a person has forced it open.

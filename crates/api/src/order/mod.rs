@@ -213,7 +213,7 @@ fn find(state: &State, name: &OrderRef) -> Option<Found> {
 /// Returns an order from memory, or what its tombstone has if it is in the history.
 fn order(view: View<'_>, id: OrderId, key: Option<&StrategyKey>) -> v1::Order {
     if let Some(order) = view.state.orders().get(id) {
-        return view.order(order);
+        return view.reply(order);
     }
     let tombstone = key.and_then(|key| Some((key, view.state.orders().tombstone(key)?)));
     match tombstone.filter(|(_, tombstone)| tombstone.order == id) {

@@ -1,23 +1,25 @@
-//! Closes an unresolved order on the word of an operator, when no exchange reports it any more.
+//! Resolves an order on the word of an operator (`domain/src/orders/resolution.rs`).
 //!
-//! `mod.rs` calls it for `Resolve`, which `tenure reconcile resolve` sends. It refuses a request without a reason, and an order
-//! whose state is known. If only the reason could be recorded, the order stays unresolved, and the operator can try again.
+//! `mod.rs` calls it for `Resolve`, which `tenure reconcile resolve` sends. It refuses a request without a reason, an order whose
+//! state is known, and a gateway order that can still appear at the exchange. Below the feature level of resolutions it can only
+//! report that the exchange does not have the order.
 
-use domain::Audit;
-use domain::orders::command::OrderAction;
+use std::time::Duration;
+
+use domain::orders::command::{OrderAction, OrderAnswer};
 use domain::orders::id::OrderId;
-use domain::orders::order::Order;
+use domain::orders::order::{Order, TermAndTime};
 use domain::orders::report::{Fact, Report, ReportSource, VenueStatus};
-use domain::orders::status::is_unresolved;
-use domain::{Action, Serial};
+use domain::orders::resolution::{Obstacle, Verdict};
+use domain::{Action, Answer, Audit, Outcome, level};
 use tonic::Status;
 use wire::v1;
 
-use crate::call::{header, propose};
+use crate::call::{header, propose, reused_request_id};
 use crate::order::request::OrderRef;
 use crate::order::view::View;
-use crate::order::{Found, Orders, order};
-use crate::refusal::Reason;
+use crate::order::{Found, Orders, action, order};
+use crate::refusal::{Reason, with_retry_time};
 
 impl Orders {
     pub(super) async fn resolve_order(
@@ -27,42 +29,86 @@ impl Orders {
         let v1::ResolveRequest { order_id, reason, request_id } = request;
         let v1::Reason { actor, text } = reason.unwrap_or_default();
         if text.trim().is_empty() {
-            return Err(Reason::Invalid
-                .status("reason: missing; say how you know that the exchange does not have the order"));
+            return Err(Reason::Invalid.status("reason: missing; say what the exchange shows of the order"));
         }
         let Found { row, .. } = self.find_or_refuse(&OrderRef::id(order_id)).await?;
-        let id = OrderId(Serial(order_id));
-        let is_open = |view: View<'_>| {
-            let known = view.state.orders().get(id);
-            known.is_some_and(|row| is_unresolved(row, &row.venue, view.present))
-        };
-        if !self.read(is_open).await?.1 {
-            return Err(Reason::OrderState
-                .status(format!("order {id} is not unresolved: its state at the exchange is known")));
-        }
-        let audit = Audit {
+        let (id, key) = (row.id, row.strategy_key());
+        let audit = Box::new(Audit {
             wall_ms: (self.wall_ms)(),
             actor,
             action: "order resolve".into(),
             subject: id.to_string(),
             reason: text,
+        });
+        let current =
+            |view: View<'_>| (view.state.orders().get(id).cloned(), view.present, view.state.level());
+        let (_, (current, present, level)) = self.read(current).await?;
+        let row = current.unwrap_or(row);
+        let outcome = if level >= level::RESOLUTIONS {
+            self.propose_resolution(&row, present, audit, &request_id).await?
+        } else {
+            let report = closing_report(&row, present)?;
+            // Record the reason first, so that no order is closed without one in the history.
+            propose(&self.replica, &[], Action::Audit(audit)).await?;
+            propose(&self.replica, &request_id, action(OrderAction::Report(report))).await?
         };
-        // Record the reason first, so that no order is closed without one in the history.
-        propose(&self.replica, &[], Action::Audit(Box::new(audit))).await?;
-        let told = Action::Order(Box::new(OrderAction::Report(absence_report(&row))));
-        let outcome = propose(&self.replica, &request_id, told).await?;
-        let key = row.strategy_key();
         let order = self.show(&outcome, |view| order(view, id, key.as_ref())).await?;
         Ok(v1::ResolveResponse { header: Some(header(&self.replica, &outcome)), order: Some(order) })
+    }
+
+    /// Proposes the resolution even if the order has an obstacle: the request may be the repetition of one that succeeded.
+    async fn propose_resolution(
+        &self,
+        order: &Order,
+        present: TermAndTime,
+        audit: Box<Audit>,
+        request_id: &[u8],
+    ) -> Result<Outcome, Status> {
+        let resolve = action(OrderAction::Resolve { order: order.id, audit });
+        let outcome = propose(&self.replica, request_id, resolve).await?;
+        let Answer::Order(answer) = &outcome.answer else { return Err(reused_request_id()) };
+        match (&**answer, order.verdict(present)) {
+            (OrderAnswer::Reported { order: id }, _) if *id == order.id => Ok(outcome),
+            (OrderAnswer::Refused { .. }, Err(obstacle)) => Err(refusal(order.id, obstacle)),
+            (OrderAnswer::Refused { .. }, Ok(_)) => {
+                let message =
+                    format!("order {} has just changed; check it, and send a new request", order.id);
+                Err(Reason::OrderState.status(message))
+            }
+            _ => Err(reused_request_id()),
+        }
     }
 }
 
 /// Returns the report that the exchange does not have the order: no longer, or never had it.
-fn absence_report(order: &Order) -> Report {
-    let cumulative = order.venue.fills.traded();
-    let fact = match order.venue.is_alive() {
-        true => Fact::Status { status: VenueStatus::Canceled, cumulative },
-        false => Fact::Absent,
+fn closing_report(order: &Order, present: TermAndTime) -> Result<Report, Status> {
+    let Order { id, venue, .. } = order;
+    let canceled = Fact::Status { status: VenueStatus::Canceled, cumulative: venue.fills.traded() };
+    let lacks_only_final_quantity =
+        venue.ends.canceled && venue.final_quantity.is_none() && venue.missing().is_zero();
+    let fact = match order.verdict(present).map_err(|obstacle| refusal(*id, obstacle))? {
+        Verdict::Absent => Fact::Absent,
+        Verdict::Gone => canceled,
+        Verdict::KeepsStatus if lacks_only_final_quantity => canceled,
+        Verdict::KeepsStatus => {
+            return Err(Reason::Refused.status(format!(
+                "order {id} lacks fills or is quarantined, and resolving that needs feature level {}; \
+                 upgrade all nodes, then run `tenure upgrade finish`",
+                level::RESOLUTIONS
+            )));
+        }
     };
-    Report::of(order, ReportSource::Venue, fact)
+    Ok(Report::of(order, ReportSource::Venue, fact))
+}
+
+fn refusal(id: OrderId, obstacle: Obstacle) -> Status {
+    match obstacle {
+        Obstacle::NotUnresolved => Reason::OrderState
+            .status(format!("order {id} is not unresolved: its state at the exchange is known")),
+        Obstacle::TooEarly { wait_ms } => {
+            let message =
+                format!("order {id} can still appear at the exchange, and cannot be declared absent yet");
+            with_retry_time(&Reason::OrderState.status(message), Duration::from_millis(wait_ms))
+        }
+    }
 }

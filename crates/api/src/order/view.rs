@@ -1,6 +1,7 @@
 //! Converts orders to the protobuf message that clients see. `mod.rs`, `get.rs`, `page.rs` and `watch.rs` call it for each order.
 //! Nothing can fail here, and an unknown value stays empty.
 
+use domain::limits::FILLS_PER_ORDER_MAX;
 use domain::orders::command::Signing;
 use domain::orders::evidence::Evidence;
 use domain::orders::fill::{Commission, Fill, FillKey};
@@ -15,10 +16,14 @@ use domain::trading::Configuration;
 use domain::{AccountId, LogTime, Made, State, WallClockOffset};
 use wire::v1;
 
+use crate::limits::REPLY_FILLS_MAX;
 use crate::order::enums::{order_type_to_wire, side_to_wire, status_to_wire, time_in_force_to_wire};
 
 /// Flag of an order whose status or filled quantity only a bot has reported, not the exchange.
 const UNCONFIRMED: &str = "unconfirmed";
+
+/// Flag of an order that has more fills than the message lists.
+const FILLS_OMITTED: &str = "fills_omitted";
 
 /// A consistent view of the state, from which orders are converted.
 #[derive(Clone, Copy)]
@@ -38,8 +43,19 @@ pub(super) struct Grant {
 }
 
 impl View<'_> {
-    /// Converts an order. Every field is named, so that a new one does not compile until clients can see it.
+    /// Converts an order with its fills.
     pub(super) fn order(self, order: &Order) -> v1::Order {
+        self.with_fills(order, FILLS_PER_ORDER_MAX)
+    }
+
+    /// Converts an order for the reply to a write, which omits a long list of fills.
+    pub(super) fn reply(self, order: &Order) -> v1::Order {
+        let fills = order.evidence().fills.len();
+        self.with_fills(order, if fills <= REPLY_FILLS_MAX { fills } else { 0 })
+    }
+
+    /// Converts an order. Every field is named, so that a new one does not compile until clients can see it.
+    fn with_fills(self, order: &Order, fills_max: usize) -> v1::Order {
         let evidence = order.evidence();
         let requested = order.intent().map_or_else(|| described_by_venue(&evidence), requested_by_bot);
         let v1::NewOrder {
@@ -78,7 +94,7 @@ impl View<'_> {
             stop_price,
             reduce_only,
             status: status_to_wire(order.status(self.present)).into(),
-            flags: self.flags(order, &evidence),
+            flags: self.flags(order, &evidence, fills_max),
             reason: reason(order, &evidence),
             filled_quantity: evidence.filled().to_string(),
             venue_order_id: evidence.venue_order_ids.first().map(ToString::to_string),
@@ -87,7 +103,7 @@ impl View<'_> {
             authorized_serial: order.authorization.map(|authorization| authorization.serial.0),
             serial: order.revision.0,
             updated_at_ms: updated_ms(order).unwrap_or_else(|| self.wall_zero.wall_ms(order.updated_at)),
-            fills: evidence.fills.by_key.iter().map(fill).collect(),
+            fills: evidence.fills.iter().take(fills_max).map(fill).collect(),
             timestamp_ms: order.authorization.map(|authorization| authorization.wall_ms),
             window_ms: order.authorization.map(|authorization| authorization.window_ms),
             submitted_at_ms: order.submitted_ms(),
@@ -102,10 +118,12 @@ impl View<'_> {
         shown
     }
 
-    fn flags(self, order: &Order, evidence: &Evidence) -> Vec<String> {
+    fn flags(self, order: &Order, evidence: &Evidence, fills_max: usize) -> Vec<String> {
         let said = |by: &Evidence| (status::status(order, by, self.present), by.filled());
         let unconfirmed = (said(evidence) != said(&order.venue)).then_some(UNCONFIRMED);
-        status::flags(order, evidence).words().chain(unconfirmed).map(str::to_owned).collect()
+        let omitted =
+            (evidence.fills.len() > fills_max || evidence.fills.overflow.is_some()).then_some(FILLS_OMITTED);
+        status::flags(order, evidence).words().chain(unconfirmed).chain(omitted).map(str::to_owned).collect()
     }
 }
 
@@ -210,7 +228,7 @@ fn described_by_venue(evidence: &Evidence) -> v1::NewOrder {
     }
 }
 
-/// Returns why the order was denied, refused or closed, or why it is unknown whether it was sent.
+/// Returns why the order was denied, refused or closed, why it is unresolved, or why an operator resolved it.
 fn reason(order: &Order, evidence: &Evidence) -> Option<String> {
     let said = |rejection: &Rejection| {
         let texts = [&rejection.code, &rejection.message].map(Text::as_str);
@@ -222,11 +240,31 @@ fn reason(order: &Order, evidence: &Evidence) -> Option<String> {
         Denial::Refused(reasons) => joined(reasons),
     });
     let unknown = || evidence.unknown.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
-    denial
+    let not_sent = || match evidence.withheld.as_ref().filter(|cause| !cause.as_str().is_empty()) {
+        Some(cause) => cause.to_string(),
+        None => "not sent: its sender withheld it, and recorded no cause".to_owned(),
+    };
+    let resolved = order.resolution.as_ref().map(|it| format!("resolved by an operator: {}", it.reason));
+    difference(order, evidence)
+        .or(resolved)
+        .or(denial)
         .or_else(|| evidence.refused.as_ref().or(evidence.ends.rejected.as_ref()).map(said))
         .or_else(|| evidence.ends.expired.as_ref().map(ToString::to_string))
+        .or_else(|| evidence.not_sent.then(not_sent))
         .or_else(|| Some(unknown()))
         .filter(|reason| !reason.is_empty())
+}
+
+/// Returns the difference between the log and the exchange that an operator must look into.
+fn difference(order: &Order, evidence: &Evidence) -> Option<String> {
+    let Flags { forgotten, quarantined, .. } = status::flags(order, evidence);
+    if forgotten {
+        return Some("the exchange no longer finds this order".to_owned());
+    }
+    quarantined.then(|| {
+        let contradictions: Vec<_> = order.contradictions().iter().map(|it| it.as_str()).collect();
+        format!("quarantined: {}", contradictions.join("; "))
+    })
 }
 
 fn joined(reasons: &[Reason]) -> String {

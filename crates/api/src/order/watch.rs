@@ -4,6 +4,8 @@
 //! `mod.rs` calls it for `Watch`, and each watch runs in a task of its own. It ends with an error for the client if this node
 //! drains, finds no quorum or cannot read the history. The client can then resume at another node.
 
+use std::time::Duration;
+
 use consensus::Reading;
 use consensus::archive::{ArchiveError, HistoryExtent};
 use domain::Serial;
@@ -14,7 +16,7 @@ use tonic::Status;
 use wire::v1;
 
 use super::Orders;
-use crate::limits::WATCH_BUFFER;
+use crate::limits::{WATCH_BUFFER, WATCH_FILLS_UNPACED, WATCH_PAUSE_PER_FILL};
 use crate::order::page::{changes, filter_of_watch};
 use crate::refusal::{Reason, from_archive, from_read};
 
@@ -104,6 +106,7 @@ impl Watcher {
             Ok(seen) => seen,
             Err(error) => return self.end(from_archive(&error)).await,
         };
+        let pause = pause_after(&orders);
         let mut orders = orders.into_iter().peekable();
         while let Some(order) = orders.next() {
             let is_last = orders.peek().is_none_or(|next| next.serial != order.serial);
@@ -113,6 +116,9 @@ impl Watcher {
             self.tx.send(Ok(told)).await.map_err(|_| StreamClosed)?;
         }
         self.after = more_after.unwrap_or(Serial(header.serial));
+        if !pause.is_zero() {
+            tokio::time::sleep(pause).await;
+        }
         Ok(more_after.is_some())
     }
 
@@ -144,5 +150,23 @@ impl Watcher {
     async fn end<T>(&self, why: Status) -> Result<T, StreamClosed> {
         let _ = self.tx.send(Err(why)).await;
         Err(StreamClosed)
+    }
+}
+
+/// Returns the pause after a page. A message repeats all fills of its order, so a burst of fills must share messages.
+fn pause_after(orders: &[v1::Order]) -> Duration {
+    let fills: usize = orders.iter().map(|order| order.fills.len().saturating_sub(WATCH_FILLS_UNPACED)).sum();
+    WATCH_PAUSE_PER_FILL * u32::try_from(fills).unwrap_or(u32::MAX)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_long_orders_pause_a_watch() {
+        let order = |fills| v1::Order { fills: vec![v1::Fill::default(); fills], ..v1::Order::default() };
+        assert_eq!(pause_after(&vec![order(WATCH_FILLS_UNPACED); 2]), Duration::ZERO);
+        assert_eq!(pause_after(&vec![order(WATCH_FILLS_UNPACED + 1); 2]), 2 * WATCH_PAUSE_PER_FILL);
     }
 }

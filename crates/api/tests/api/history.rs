@@ -98,7 +98,7 @@ impl World {
     }
 
     /// Applies a command, so that due orders move to the history.
-    async fn tick(&self) {
+    pub(crate) async fn tick(&self) {
         let key = Key::new(0, b"tick".as_slice());
         let (condition, expiry) = (SetCondition::Always, Expiry::Never);
         let set = Action::Set { key, value: (*b"").into(), condition, expiry, previous: false };

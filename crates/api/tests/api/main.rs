@@ -6,9 +6,11 @@
 mod audits;
 mod config;
 mod history;
+mod many_fills;
 mod orders;
 mod refusals;
 mod reports;
+mod resolve;
 mod server;
 mod watches;
 mod world;

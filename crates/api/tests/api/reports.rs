@@ -56,7 +56,11 @@ async fn reported_facts_set_order_status() {
     let world = World::new().await;
     type Change = fn(&mut v1::OrderReport);
     let says: [(Change, v1::OrderStatus, Option<&str>); 5] = [
-        (|it| it.not_sent = true, v1::OrderStatus::Denied, None),
+        (
+            |it| it.not_sent = true,
+            v1::OrderStatus::Denied,
+            Some("not sent: its sender withheld it, and recorded no cause"),
+        ),
         (|it| it.unknown = v1::UnknownCause::Timeout.into(), v1::OrderStatus::SubmitUnknown, Some("timeout")),
         (
             |it| {

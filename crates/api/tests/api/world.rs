@@ -6,10 +6,12 @@ use std::time::Duration;
 
 use api::Orders;
 use consensus::Replica;
-use domain::orders::Tag;
+use domain::orders::command::OrderAction;
+use domain::orders::report::ReportSource;
+use domain::orders::{Fact, OrderId, Report, Tag};
 use domain::trading::Draft;
 use domain::trading::command::{TradingAction, TradingAnswer};
-use domain::{Action, Answer, Key};
+use domain::{Action, Answer, FeatureLevel, Key, Serial};
 use store::{FaultyDisk, HistoryIndex, MemoryIndex};
 use testing::desk::{audit, draft, name};
 use testing::node::{self, NoPeers, TestClock, WALL_MS, member, wait_for_active};
@@ -32,8 +34,17 @@ impl World {
 
     /// Like [`World::new`], with this index of the history.
     pub(crate) async fn with_index(index: Box<dyn HistoryIndex>) -> Self {
+        Self::found(index, FeatureLevel::NEWEST).await
+    }
+
+    /// Like [`World::new`], at this feature level.
+    pub(crate) async fn at_level(level: FeatureLevel) -> Self {
+        Self::found(Box::<MemoryIndex>::default(), level).await
+    }
+
+    async fn found(index: Box<dyn HistoryIndex>, level: FeatureLevel) -> Self {
         let clock = TestClock::default();
-        let replica = start(clock.clone(), index).await;
+        let replica = start(clock.clone(), index, level).await;
         replica.init(&[member(1)]).await.unwrap();
         wait_for_active(&replica).await;
         let orders = Orders::new(replica.clone(), Arc::new(|| WALL_MS));
@@ -146,6 +157,13 @@ impl World {
         self.orders.list(Request::new(request)).await.unwrap().into_inner()
     }
 
+    /// Logs a fact as the elected node does when the exchange has answered.
+    pub(crate) async fn venue_reports(&self, order_id: u64, fact: Fact) {
+        let row = self.replica.local().orders().get(OrderId(Serial(order_id))).cloned().unwrap();
+        self.run(Action::Order(Box::new(OrderAction::Report(Report::of(&row, ReportSource::Venue, fact)))))
+            .await;
+    }
+
     pub(crate) async fn report(&self, reports: Vec<v1::OrderReport>) -> Result<v1::ReportResponse, Status> {
         let request = v1::ReportRequest { reports, ..Default::default() };
         self.orders.report(Request::new(request)).await.map(Response::into_inner)
@@ -154,9 +172,9 @@ impl World {
 
 /// Starts a node that does not belong to a cluster yet.
 pub(crate) async fn unfounded() -> Replica {
-    start(TestClock::default(), Box::<MemoryIndex>::default()).await
+    start(TestClock::default(), Box::<MemoryIndex>::default(), FeatureLevel::NEWEST).await
 }
 
-async fn start(clock: TestClock, index: Box<dyn HistoryIndex>) -> Replica {
-    node::start(1, &FaultyDisk::new(1), clock, Arc::new(NoPeers), index).await
+async fn start(clock: TestClock, index: Box<dyn HistoryIndex>, level: FeatureLevel) -> Replica {
+    node::start(1, &FaultyDisk::new(1), clock, Arc::new(NoPeers), index, level).await
 }

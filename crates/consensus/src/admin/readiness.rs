@@ -1,5 +1,5 @@
 //! Asks members about themselves: whether they can be relied on, before a change of the group that would need them; how
-//! full their disks are; and how far their clocks differ (clock skew).
+//! full their disks are; which exchanges they reach; and how far their clocks differ (clock skew).
 //!
 //! `admin.rs` asks before it promotes or removes a voter, `moving.rs` before it changes an address, and `hand_over.rs`
 //! before it offers leadership. `replica.rs` starts the survey of disks and clocks, which runs every 5 s. A member that
@@ -8,10 +8,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use domain::NodeId;
+use domain::{NodeId, VenueId};
 use futures_util::future::join_all;
 use openraft::async_runtime::watch::WatchReceiver;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, timeout};
 use tonic::Code;
 use wire::peer;
 
@@ -30,6 +30,7 @@ pub(super) struct Readiness {
     pub(super) ahead_ms: Option<i64>,
     /// Whether its disk is below its reserve; `None`: it does not say.
     pub(super) is_disk_low: Option<bool>,
+    exchanges: Vec<peer::ReachedExchange>,
 }
 
 impl Admin {
@@ -63,6 +64,28 @@ impl Admin {
         self.leads() && !is_member && self.shared.state.read().members().known.contains(&node)
     }
 
+    pub(crate) fn reached_exchanges(&self) -> Vec<peer::ReachedExchange> {
+        let reached = |(venue, at): (&VenueId, &Instant)| peer::ReachedExchange {
+            venue: venue.to_string(),
+            age_ms: at.elapsed().as_millis() as u64,
+        };
+        self.shared.exchanges.lock().iter().map(reached).collect()
+    }
+
+    /// See [`Replica::voter_reaching`](crate::Replica::voter_reaching).
+    pub(crate) async fn voter_reaching(&self, venue: &VenueId, since: Instant) -> Option<NodeId> {
+        let (own, lost_ms) = (self.reached_exchanges(), since.elapsed().as_millis() as u64);
+        let ask = async |member: Member| {
+            let Readiness { unfit, is_disk_low, exchanges, .. } = self.ask_readiness(&member).await?;
+            let age_ms = |venue: &str| exchanges.iter().find(|it| it.venue == venue).map(|it| it.age_ms);
+            let reaches_more =
+                age_ms(venue.as_str())? < lost_ms && own.iter().all(|it| age_ms(&it.venue).is_some());
+            (reaches_more && unfit.is_none() && is_disk_low != Some(true)).then_some(member.id)
+        };
+        let others = self.members().into_iter().filter(|it| it.voter && it.id != self.shared.node);
+        join_all(others.map(ask)).await.into_iter().flatten().next()
+    }
+
     pub(super) async fn ask_readiness(&self, member: &Member) -> Option<Readiness> {
         let mut client =
             self.shared.channels.client(member.id, &member.peer, ConnectionPurpose::Commands).ok()?;
@@ -71,15 +94,16 @@ impl Admin {
         let asked_ms = clock.wall_ms();
         match timeout(DESCRIBE_WAIT, client.describe_readiness(request)).await.ok()? {
             Ok(response) => {
-                let peer::DescribeReadinessResponse { unfit, wall_ms, disk_low, .. } = response.into_inner();
+                let peer::DescribeReadinessResponse { unfit, wall_ms, disk_low, exchanges, .. } =
+                    response.into_inner();
                 // The member answered half way between the request and now.
                 let ahead_ms = wall_ms - (asked_ms + clock.wall_ms()) / 2;
                 let unfit = Some(unfit).filter(|it| !it.is_empty());
-                Some(Readiness { unfit, ahead_ms: Some(ahead_ms), is_disk_low: disk_low })
+                Some(Readiness { unfit, ahead_ms: Some(ahead_ms), is_disk_low: disk_low, exchanges })
             }
             // The member runs an earlier build, and refuses leadership itself if it has to.
             Err(status) if status.code() == Code::Unimplemented => {
-                Some(Readiness { unfit: None, ahead_ms: None, is_disk_low: None })
+                Some(Readiness { unfit: None, ahead_ms: None, is_disk_low: None, exchanges: Vec::new() })
             }
             Err(status) => {
                 tracing::debug!(node = %member.id, %status, "a member did not report whether it is ready");

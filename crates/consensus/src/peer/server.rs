@@ -285,8 +285,17 @@ impl PeerService for Peer {
         let (term, matching) = self.admin.matching(from);
         let removed = self.admin.has_removed(from);
         let disk_low = Some(self.shared.space.is_low(self.shared.node));
-        let told =
-            peer::DescribeReadinessResponse { unfit, wall_ms, durable, matching, term, removed, disk_low };
+        let exchanges = self.admin.reached_exchanges();
+        let told = peer::DescribeReadinessResponse {
+            unfit,
+            wall_ms,
+            durable,
+            matching,
+            term,
+            removed,
+            disk_low,
+            exchanges,
+        };
         Ok(Response::new(told))
     }
 

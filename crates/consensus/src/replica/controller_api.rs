@@ -3,8 +3,9 @@
 //! `controller.rs` in `controller` registers itself once, at the start of the node; a second registration panics. The
 //! controller asks for the term before each request to an exchange, and gets none while this node does not lead.
 
-use domain::Stamp;
+use domain::{NodeId, Stamp, VenueId};
 use tokio::sync::mpsc;
+use tokio::time::Instant;
 
 use super::Replica;
 use crate::authorized::{Authorized, ExchangeTime};
@@ -20,5 +21,25 @@ impl Replica {
     /// while this node does not lead, or before its clock runs.
     pub fn stamp(&self) -> Option<Stamp> {
         self.shared.clock.stamp()
+    }
+
+    /// Returns this node's wall clock, in milliseconds since 1970.
+    pub fn wall_ms(&self) -> i64 {
+        self.shared.environment.clock.wall_ms()
+    }
+
+    /// Notes whether an exchange has just answered this node, for [`Self::voter_reaching`] at the leader.
+    pub fn set_exchange_reached(&self, venue: &VenueId, is_reached: bool) {
+        let mut exchanges = self.shared.exchanges.lock();
+        match is_reached {
+            true => exchanges.insert(venue.clone(), Instant::now()),
+            false => exchanges.remove(venue),
+        };
+    }
+
+    /// Returns another voter that would lead, that `venue` has answered after `since`, and that also reaches every
+    /// exchange that this node reaches.
+    pub async fn voter_reaching(&self, venue: &VenueId, since: Instant) -> Option<NodeId> {
+        self.admin.voter_reaching(venue, since).await
     }
 }

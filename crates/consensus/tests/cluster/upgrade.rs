@@ -32,9 +32,15 @@ async fn new_group_starts_at_newest_common_level() {
 
 #[tokio::test(start_paused = true)]
 async fn level_waits_for_last_upgraded_node() {
+    for old in OLD.0..NEWEST.0 {
+        upgrade_from(FeatureLevel(old)).await;
+    }
+}
+
+async fn upgrade_from(old: FeatureLevel) {
     let mut world = World::new();
     world.snapshot_entries = 20;
-    world.levels = (1..=3).map(|id| (id, OLD)).collect();
+    world.levels = (1..=3).map(|id| (id, old)).collect();
     world.found(3).await;
     for id in [1, 2] {
         world.stop(id).await;
@@ -42,17 +48,17 @@ async fn level_waits_for_last_upgraded_node() {
         world.start(id).await;
         world.leader().await;
     }
-    let refused = finish(&world, 1).await.unwrap_err();
+    let refused = finish(&world, 1).await.expect_err("a node is old");
     assert!(
-        refused.to_string().contains("node 3 (node3) runs test, which reads feature level 3"),
+        refused.to_string().contains(&format!("node 3 (node3) runs test, which reads feature level {old}")),
         "{refused}"
     );
 
     world.stop(3).await;
     world.leader().await;
-    let refused = finish(&world, 1).await.unwrap_err();
+    let refused = finish(&world, 1).await.expect_err("a node is down");
     assert!(refused.to_string().contains("node 3 (node3) does not answer"), "{refused}");
-    assert_eq!(level(&world, 1), OLD);
+    assert_eq!(level(&world, 1), old);
 
     world.levels.remove(&3);
     world.start(3).await;

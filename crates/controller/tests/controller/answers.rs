@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::desk::Desk;
+use crate::symbols::within;
 
 /// Returns faults that lose the answer to a new order, each with whether the order was executed.
 fn lost_answers() -> Vec<(Value, bool)> {
@@ -65,7 +66,7 @@ async fn lose_answers(sender: Sender) {
         assert_eq!(status.is_some(), *is_executed, "{act} {sender:?}: {status:?}");
     }
     assert!(begun.elapsed() < Duration::from_secs(30), "{sender:?}: {:?}", begun.elapsed());
-    desk.reconciled().await;
+    within(1, "the symbol opens", async || desk.is_all_open().await).await;
     desk.buy().await;
 }
 

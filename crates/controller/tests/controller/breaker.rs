@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use crate::desk::{Desk, refused};
+use crate::symbols::within;
 
 /// Makes new orders fail, and nothing else, until the faults are removed.
 async fn fail_orders(desk: &Desk) {
@@ -38,7 +39,7 @@ async fn breaker_stops_orders_until_recovery() {
     desk.until(resting, &[Status::Canceled]).await;
 
     desk.kill_leader().await;
-    desk.reconciled().await;
+    within(30, "the failed orders are resolved", async || desk.is_all_open().await).await;
     let submission = desk.submission();
     assert_eq!(refused(&desk.propose(submission).await), [Reason::BreakerOpen], "after a failover");
 
@@ -59,6 +60,7 @@ async fn no_node_sends_anything_during_a_ban() {
     let order = desk.buy().await;
     desk.until(order, &[Status::Rejected]).await;
     desk.until_phase(Phase::Banned).await;
+    assert_eq!(desk.requests_while_banned().await, 0);
     sleep(Duration::from_secs(40)).await;
     desk.kill_leader().await;
     sleep(Duration::from_secs(70)).await;

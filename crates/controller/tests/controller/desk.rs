@@ -1,11 +1,11 @@
 //! Test desk: three nodes and one gateway account, at a simulated exchange on which nobody else trades.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use consensus::Replica;
 use controller::{Account, Accounts, Controller};
 use domain::orders::command::{Authority, Cancel, OrderAction, OrderAnswer, Replace, Submit};
 use domain::orders::order::{Sender, TermAndTime};
@@ -22,12 +22,14 @@ use domain::{Action, Answer, Decimal, LeaseName, Serial, Token};
 use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{Instant, sleep, timeout};
-use venue::binance::{self, ApiKey, Site};
-use venue::{Connect, Endpoint, Socket};
+use venue::Endpoint;
+use venue::binance::{self, ApiKey, KeySlot, Site};
 use venue_sim::Options;
+use venue_sim::engine::Symbol;
 use venue_sim::identity::{ACCOUNTS, Identity};
 use venue_sim::memory::Memory;
 
+use crate::lines::{Line, Lines};
 use crate::world::{World, audit, key};
 
 /// A Monday noon, some hours before the wall clocks of the nodes.
@@ -39,8 +41,11 @@ const RESOLVED_WITHIN: Duration = Duration::from_secs(60);
 pub(crate) struct Desk {
     pub(crate) world: World,
     exchange: Memory,
+    lines: Arc<Lines>,
+    pub(crate) gateways: BTreeMap<u64, Gateway>,
     token: Token,
     keys: u64,
+    symbols: usize,
     /// Milliseconds for which the machines of the nodes were suspended. Their steady clocks count them, their timers do
     /// not.
     suspended_ms: Arc<AtomicU64>,
@@ -48,13 +53,11 @@ pub(crate) struct Desk {
     pub(crate) identity: Identity,
 }
 
-struct Cable(Memory);
-
-impl Connect for Cable {
-    fn connect(&self, _: Endpoint) -> futures_util::future::BoxFuture<'static, io::Result<Box<dyn Socket>>> {
-        let socket = self.0.connect("nodes");
-        Box::pin(async move { Ok(Box::new(socket) as Box<dyn Socket>) })
-    }
+/// The controller of a node, with the parts of its adapter.
+pub(crate) struct Gateway {
+    pub(crate) controller: Controller,
+    pub(crate) site: Arc<Site>,
+    pub(crate) key: KeySlot,
 }
 
 pub(crate) fn name<T: std::str::FromStr<Err: std::fmt::Debug>>(text: &str) -> T {
@@ -69,16 +72,37 @@ impl Desk {
 
     /// Returns a desk that is open for orders, at an exchange with these settings.
     pub(crate) async fn open_at(settings: Value) -> Self {
-        let world = World::founded(3).await;
+        Self::open_in(World::founded(3).await, settings, 1).await
+    }
+
+    /// Returns a desk that is open for orders, in a cluster at an older feature level.
+    pub(crate) async fn open_at_level(level: u32) -> Self {
+        let mut world = World::new();
+        world.levels = (1..=3).map(|node| (node, domain::FeatureLevel(level))).collect();
+        world.found(3).await;
+        Self::open_in(world, json!({}), 1).await
+    }
+
+    /// Returns a desk that is open for orders in this many symbols.
+    pub(crate) async fn with_symbols(count: usize) -> Self {
+        Self::open_in(World::founded(3).await, json!({}), count).await
+    }
+
+    async fn open_in(world: World, settings: Value, symbols: usize) -> Self {
         let begun = Instant::now();
         let clock = Arc::new(move || NOON_MS + begun.elapsed().as_millis() as i64);
-        let (exchange, run) = Memory::new(Options { quoting: None, ..Options::default() }, clock);
+        let mut options = Options { quoting: None, ..Options::default() };
+        options.spot.symbols = Symbol::many(symbols.max(2));
+        let (exchange, run) = Memory::new(options, clock);
         tokio::spawn(run);
         let mut desk = Self {
             world,
+            lines: Lines::new(exchange.clone()),
+            gateways: BTreeMap::new(),
             exchange,
             token: Token::from_u64(1).expect("a token"),
             keys: 0,
+            symbols,
             suspended_ms: Arc::default(),
             identity: ACCOUNTS[0],
         };
@@ -99,7 +123,7 @@ impl Desk {
 
     /// Applies the initial configuration with this change.
     pub(crate) async fn configure(&self, change: impl FnOnce(&mut Draft)) {
-        let mut draft = draft();
+        let mut draft = draft(self.symbols);
         change(&mut draft);
         let (tag, audit) = (Tag::of(7), Box::new(audit()));
         let configure = TradingAction::Configure { draft, expected: None, tag, audit };
@@ -109,24 +133,37 @@ impl Desk {
     }
 
     /// Starts the controller of a node that was just started.
-    pub(crate) fn control(&self, node: u64) {
-        let (replica, spawn) = (self.world.replica(node).clone(), self.world.spawner(node));
-        Controller::start(replica, spawn, self.accounts(), Arc::new(|_| ()));
-    }
-
-    /// The accounts of a node, with the key of `identity`.
-    pub(crate) fn accounts(&self) -> Accounts {
+    fn control(&mut self, node: u64) {
         let (steady, suspended_ms) = (Instant::now(), self.suspended_ms.clone());
         let steady_ms =
             Arc::new(move || steady.elapsed().as_millis() as u64 + suspended_ms.load(Ordering::Relaxed));
-        let site = Site::new(name("http://sim"), Arc::new(Cable(self.exchange.clone())), steady_ms);
-        let key = ApiKey::new(self.identity.api_key, self.identity.secret).expect("a key");
-        let adapter = binance::Account::new(name("main"), key, Arc::new(site));
-        let account = Account { venue: name("sim"), exchange: Arc::new(adapter) };
-        Accounts::from([(name("main"), account)])
+        let endpoint: Endpoint = name(&format!("http://from{node}"));
+        let site = Arc::new(Site::new(endpoint, self.lines.clone(), steady_ms));
+        let key =
+            ApiKey::new(self.identity.api_key, self.identity.secret).map(KeySlot::from).unwrap_or_default();
+        let exchange = Arc::new(binance::Account::new(name("main"), key.clone(), site.clone()));
+        let accounts = Accounts::from([(name("main"), Account { venue: name("sim"), exchange })]);
+        let (replica, spawn) = (self.world.replica(node).clone(), self.world.spawner(node));
+        let controller = Controller::start(replica, spawn.clone(), &*spawn, accounts, Arc::new(|_| ()));
+        self.gateways.insert(node, Gateway { controller, site, key });
+    }
+
+    /// Changes the lines between these nodes and the exchange.
+    pub(crate) async fn set_lines(&self, nodes: impl IntoIterator<Item = u64>, line: Line) {
+        for node in nodes {
+            self.lines.set(&format!("from{node}"), line).await;
+        }
+    }
+
+    /// Places an order, and waits until it is open at the exchange.
+    pub(crate) async fn rest(&mut self) -> OrderId {
+        let order = self.buy().await;
+        self.until(order, &[Status::Open]).await;
+        order
     }
 
     pub(crate) async fn restart(&mut self, node: u64) {
+        self.gateways.remove(&node);
         self.world.start(node).await;
         self.control(node);
     }
@@ -136,6 +173,16 @@ impl Desk {
         let leader = self.world.leader().await;
         self.world.kill(leader).await;
         leader
+    }
+
+    /// Returns the node that leads in the newest term. It makes no quorum round, which would be most of the cost of polling.
+    pub(crate) async fn leading(&self) -> &Replica {
+        let terms =
+            self.world.nodes.keys().filter_map(|id| Some((self.world.replica(*id).stamp()?.term, *id)));
+        match terms.max() {
+            Some((_, node)) => self.world.replica(node),
+            None => self.world.replica(self.world.leader().await),
+        }
     }
 
     pub(crate) fn any_node(&self) -> u64 {
@@ -151,7 +198,7 @@ impl Desk {
         let begun = Instant::now();
         let open = async {
             loop {
-                let replica = self.world.replica(self.world.leader().await);
+                let replica = self.leading().await;
                 let term = replica.stamp().map_or(0, |stamp| stamp.term);
                 let is_open = replica.local().trading().reconciled.is_in(&name("main"), term);
                 if is_open {
@@ -209,7 +256,7 @@ impl Desk {
 
     /// Returns the number of orders with an unknown outcome.
     pub(crate) async fn unresolved(&self) -> usize {
-        let replica = self.world.replica(self.world.leader().await);
+        let replica = self.leading().await;
         let state = replica.local();
         let present = TermAndTime { term: replica.stamp().map_or(0, |stamp| stamp.term), now: state.now() };
         let rows = state.orders().before(OrderId(Serial(u64::MAX)), |standing| !standing.is_settled);
@@ -226,7 +273,7 @@ impl Desk {
 
     /// Returns the status of the order at the leader.
     pub(crate) async fn status(&self, order: OrderId) -> Status {
-        let replica = self.world.replica(self.world.leader().await);
+        let replica = self.leading().await;
         let state = replica.local();
         let present = TermAndTime { term: replica.stamp().map_or(0, |stamp| stamp.term), now: state.now() };
         state.orders().get(order).expect("it was recorded").status(present)
@@ -234,9 +281,9 @@ impl Desk {
 
     /// Returns the number of trades of the order in the log.
     pub(crate) async fn fills(&self, order: OrderId) -> usize {
-        let replica = self.world.replica(self.world.leader().await);
+        let replica = self.leading().await;
         let state = replica.local();
-        state.orders().get(order).expect("it was recorded").venue.fills.by_key.len()
+        state.orders().get(order).expect("it was recorded").venue.fills.len()
     }
 
     /// Waits until the order has one of these statuses, and returns the time that took.
@@ -253,7 +300,7 @@ impl Desk {
 
     /// Returns the phase of the exchange's circuit breaker at the leader.
     pub(crate) async fn phase(&self) -> Option<Phase> {
-        let replica = self.world.replica(self.world.leader().await);
+        let replica = self.leading().await;
         replica.local().trading().breakers.get(&name("sim")).map(|it| it.phase)
     }
 
@@ -304,7 +351,7 @@ impl Desk {
         self.operate("POST", "/fill", json!({"symbol": "BTCUSDT", "client_order_id": client_order_id})).await;
     }
 
-    fn client_order_id(&self, order: OrderId) -> String {
+    pub(crate) fn client_order_id(&self, order: OrderId) -> String {
         let state = self.world.replica(self.any_node()).local();
         let row = state.orders().get(order).expect("it was recorded");
         state.client_order_id(row).expect("it has a name").to_string()
@@ -348,7 +395,7 @@ pub(crate) fn authorized(answer: &Answer) -> OrderId {
     }
 }
 
-fn draft() -> Draft {
+fn draft(symbols: usize) -> Draft {
     let instrument = Instrument {
         base: name("BTC"),
         quote: name("USDT"),
@@ -380,7 +427,15 @@ fn draft() -> Draft {
         limits: Limits::default(),
         symbol_limits: BTreeMap::new(),
     };
-    let symbols = BTreeMap::from([(name("BTCUSDT"), instrument)]);
+    let listed = Symbol::many(symbols.max(2)).into_iter().take(symbols);
+    let symbols = listed
+        .map(|it| {
+            (
+                name(&it.name),
+                Instrument { base: name(it.name.trim_end_matches("USDT")), ..instrument.clone() },
+            )
+        })
+        .collect();
     Draft {
         venues: vec![Venue { id: name("sim"), kind: name("binance-spot"), symbols }],
         accounts: vec![account],

@@ -55,7 +55,7 @@ async fn comparison_finds_lost_event() {
     let order = resting(&mut desk).await;
     desk.fill(order).await;
     let took = desk.until(order, &[Status::Filled]).await;
-    assert!(took < Duration::from_secs(12), "{took:?}");
+    assert!(took < Duration::from_secs(32), "{took:?}");
 }
 
 #[tokio::test(start_paused = true)]

@@ -6,6 +6,7 @@ use domain::orders::Status;
 use serde_json::json;
 
 use crate::desk::Desk;
+use crate::symbols::within;
 
 #[tokio::test(start_paused = true)]
 async fn account_opens_soon_after_failover() {
@@ -93,6 +94,6 @@ async fn leader_resolves_200_unknown_orders() {
     }
     assert_eq!(desk.unresolved().await, 200);
     desk.kill_leader().await;
-    let took = desk.reconciled().await;
-    assert!(took < Duration::from_secs(30), "{took:?}");
+    within(30, "the symbol opens", async || desk.is_all_open().await).await;
+    assert_eq!(desk.unresolved().await, 0);
 }

@@ -1,33 +1,113 @@
-//! Invalid API keys are reported before their node leads.
+//! Invalid API keys are reported before their node leads, and new keys are checked before their use.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use controller::{Accounts, Keys};
+use controller::limits::KEY_INTERVAL_REFUSED;
+use controller::{Keys, NewKey};
+use domain::trading::Phase;
+use serde_json::json;
 use tokio::time::sleep;
-use venue_sim::identity::ACCOUNTS;
+use venue::binance::{Account, ApiKey};
+use venue_sim::identity::{ACCOUNTS, Identity};
 
-use crate::desk::Desk;
+use crate::desk::{Desk, Gateway, name};
 
 /// Longer than the time to the first check.
-const LOOKED: Duration = Duration::from_secs(10);
+const CHECKED: Duration = Duration::from_secs(6);
+
+/// Starts a follower again with the key of `identity`, and lets it check the key.
+async fn follower_with(desk: &mut Desk, identity: Identity) -> (u64, Keys) {
+    let follower = 1 + desk.world.leader().await % 3;
+    desk.identity = identity;
+    desk.world.kill(follower).await;
+    desk.restart(follower).await;
+    let keys = Keys::watch(desk.gateways[&follower].controller.clone());
+    sleep(CHECKED).await;
+    (follower, keys)
+}
+
+/// Offers the key of `identity`, and returns whether it is in use then.
+async fn offer(keys: &Keys, gateway: &Gateway, identity: Identity) -> bool {
+    let key = ApiKey::new(identity.api_key, identity.secret).expect("a key");
+    let exchange = Arc::new(Account::new(name("main"), key.clone(), gateway.site.clone()));
+    let (slot, new) = (gateway.key.clone(), key.clone());
+    keys.offer([(name("main"), NewKey { exchange, adopt: Box::new(move || slot.set(new)) })].into());
+    sleep(Duration::from_secs(1)).await;
+    gateway.key.holds(&key)
+}
+
+fn fault(keys: &Keys) -> String {
+    keys.faults().into_values().collect()
+}
 
 #[tokio::test(start_paused = true)]
-async fn follower_reports_invalid_keys() {
-    let mut desk = Desk::open().await;
-    let follower = 1 + desk.world.leader().await % 3;
-    let watch = |accounts| {
-        Keys::watch(desk.world.replica(follower).clone(), &*desk.world.spawner(follower), accounts)
-    };
-    let (right, missing) = (watch(desk.accounts()), watch(Accounts::new()));
-    sleep(LOOKED).await;
-    assert!(right.faults().is_empty(), "{:?}", right.faults());
-    let fault = missing.faults().into_values().next().expect("no key is a fault");
-    assert!(fault.contains("no key"), "{fault}");
+async fn invalid_key_is_reported_until_replaced() {
+    let (unreadable, wrong) =
+        (Identity { secret: "", ..ACCOUNTS[0] }, Identity { secret: "x", ..ACCOUNTS[0] });
+    for (identity, cause) in [(unreadable, "no key"), (wrong, "-1022"), (ACCOUNTS[1], "belongs to account")] {
+        let mut desk = Desk::open().await;
+        let (follower, keys) = follower_with(&mut desk, identity).await;
+        assert!(fault(&keys).contains(cause), "{}", fault(&keys));
+        assert!(offer(&keys, &desk.gateways[&follower], ACCOUNTS[0]).await);
+        assert_eq!(fault(&keys), "");
+    }
+}
 
-    desk.identity = ACCOUNTS[1];
-    let keys =
-        Keys::watch(desk.world.replica(follower).clone(), &*desk.world.spawner(follower), desk.accounts());
-    sleep(LOOKED).await;
-    let fault = keys.faults().into_values().next().expect("the key is another account's");
-    assert!(fault.contains("belongs to account"), "{fault}");
+#[tokio::test(start_paused = true)]
+async fn read_only_key_is_reported() {
+    let mut desk = Desk::open().await;
+    desk.operate("POST", "/keys", json!({"permission": "read_only"})).await;
+    let (_, keys) = follower_with(&mut desk, ACCOUNTS[0]).await;
+    assert!(fault(&keys).contains("-2015"), "{}", fault(&keys));
+    desk.operate("POST", "/keys", json!({"permission": "trade"})).await;
+    sleep(KEY_INTERVAL_REFUSED).await;
+    assert_eq!(fault(&keys), "");
+}
+
+#[tokio::test(start_paused = true)]
+async fn invalid_new_key_is_never_used() {
+    let mut desk = Desk::open().await;
+    let leader = desk.world.leader().await;
+    let keys = Keys::watch(desk.gateways[&leader].controller.clone());
+    for identity in [ACCOUNTS[1], Identity { secret: "x", ..ACCOUNTS[0] }] {
+        assert!(!offer(&keys, &desk.gateways[&leader], identity).await);
+        assert!(fault(&keys).contains("new key is not used"), "{}", fault(&keys));
+        desk.rest().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn new_key_ends_failed_authentication() {
+    let mut desk = Desk::open_at_level(4).await;
+    let gateway = &desk.gateways[&desk.world.leader().await];
+    gateway.key.set(ApiKey::new("revoked", "x").expect("a key"));
+    desk.until_phase(Phase::Unauthorized).await;
+    assert!(offer(&Keys::watch(gateway.controller.clone()), gateway, ACCOUNTS[0]).await);
+    desk.reconciled().await;
+    desk.rest().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn idle_checks_use_little_weight() {
+    let desk = Desk::open().await;
+    desk.gateways.values().for_each(|gateway| drop(Keys::watch(gateway.controller.clone())));
+    sleep(Duration::from_secs(20)).await;
+    let usage = desk.operate("GET", "/usage", json!(null)).await;
+    let count = |request: &str| usage["requests"][request].as_u64().expect("it was sent");
+    let weight = count("GET /api/v3/time") + count("POST /api/v3/order/test");
+    assert!((12..20).contains(&weight), "{usage}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn key_check_waits_for_request_weight() {
+    let mut desk = Desk::open().await;
+    // Each weighs 80. Beyond two thirds of the limit the leader does not compare either.
+    for _ in 0..50 {
+        desk.ask_beside("/api/v3/ticker/24hr").await;
+    }
+    let before = desk.queries("account").await;
+    follower_with(&mut desk, ACCOUNTS[0]).await;
+    sleep(CHECKED).await;
+    assert_eq!(desk.queries("account").await, before);
 }

@@ -2,14 +2,21 @@
 
 mod answers;
 mod breaker;
+mod closures;
 mod desk;
 mod events;
 mod failover;
 mod keys;
 mod ledger;
+#[path = "../../../venue/tests/venue/lines.rs"]
+mod lines;
+mod pauses;
 mod prices;
 mod replace;
 mod rules;
+mod symbols;
+mod take_over;
+mod ways;
 #[allow(dead_code, unreachable_pub, reason = "the same world as in the tests of `consensus`")]
 #[path = "../../../consensus/tests/cluster/world.rs"]
 mod world;

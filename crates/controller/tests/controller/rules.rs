@@ -50,6 +50,7 @@ async fn refused_cancel_shows_the_fill() {
     let mut desk = Desk::open().await;
     let order = desk.buy().await;
     desk.until(order, &[Status::Open]).await;
+    desk.lose_events().await;
     desk.fill(order).await;
     desk.cancel(order).await;
     let took = desk.until(order, &[Status::Filled]).await;

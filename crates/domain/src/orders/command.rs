@@ -23,6 +23,11 @@ pub enum OrderAction {
     Replace(Replace),
     /// Adds a report to the evidence of an order. A repetition is harmless.
     Report(Report),
+    /// Resolves an order on the word of an operator.
+    Resolve {
+        order: OrderId,
+        audit: Box<Audit>,
+    },
 }
 
 /// Records an order and authorises it.
@@ -85,7 +90,7 @@ pub enum OrderAnswer {
     Denied { order: OrderId, reasons: Vec<Reason> },
     /// The command is refused, and nothing is recorded.
     Refused { reasons: Vec<Reason> },
-    /// The report was added, or was known.
+    /// The report or the resolution was added, or the report was known.
     Reported { order: OrderId },
 }
 
@@ -106,7 +111,7 @@ impl OrderAction {
             Self::Submit(Submit { wall_ms, .. })
             | Self::Cancel(Cancel { wall_ms, .. })
             | Self::Replace(Replace { submit: Submit { wall_ms, .. }, .. }) => *wall_ms = Some(now_ms),
-            Self::Report(_) => {}
+            Self::Report(_) | Self::Resolve { .. } => {}
         }
     }
 
@@ -131,7 +136,9 @@ impl OrderAction {
             Self::Cancel(Cancel { by: Authority::Lease { lease, .. }, .. }) => {
                 lease.as_str().len() + FIXED_BYTES
             }
-            Self::Cancel(Cancel { by: Authority::Operator(audit), .. }) => audit.bytes() + FIXED_BYTES,
+            Self::Cancel(Cancel { by: Authority::Operator(audit), .. }) | Self::Resolve { audit, .. } => {
+                audit.bytes() + FIXED_BYTES
+            }
             Self::Report(report) => report.bytes(),
         }
     }
@@ -140,13 +147,13 @@ impl OrderAction {
     pub(crate) fn answer_bytes_max(&self) -> usize {
         match self {
             Self::Submit(_) | Self::Cancel(_) | Self::Replace(_) => ORDER_ANSWER_BYTES_MAX,
-            Self::Report(_) => REPORT_ANSWER_BYTES_MAX,
+            Self::Report(_) | Self::Resolve { .. } => REPORT_ANSWER_BYTES_MAX,
         }
     }
 
     /// Returns whether the command frees space rather than uses it.
     pub fn frees(&self) -> bool {
-        matches!(self, Self::Cancel(_) | Self::Report(_))
+        matches!(self, Self::Cancel(_) | Self::Report(_) | Self::Resolve { .. })
     }
 }
 
@@ -155,7 +162,9 @@ impl OrderAnswer {
     pub(crate) fn bytes(&self) -> usize {
         match self {
             Self::Held { reasons, .. } | Self::Denied { reasons, .. } | Self::Refused { reasons } => {
-                reasons.len() * REASON_BYTES
+                let text =
+                    |it: &Reason| if let Reason::Closed(closure) = it { closure.detail().len() } else { 0 };
+                reasons.iter().map(|reason| REASON_BYTES + text(reason)).sum()
             }
             _ => 0,
         }

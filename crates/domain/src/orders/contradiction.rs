@@ -10,7 +10,7 @@ use crate::orders::order::Order;
 use crate::orders::report::UnknownCause;
 use crate::words::words;
 
-/// Contradiction between the reports about an order.
+/// Contradiction between the reports about an order. Digests contain its position: add new ones at the end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Contradiction {
     /// The venue had an order that it refused.
@@ -27,12 +27,14 @@ pub enum Contradiction {
     /// The venue reported the order as filled, and also as canceled or expired with less than its quantity.
     FilledAndEndedShort,
     TwoVenueOrderIds,
-    /// A fill was reported with different values, or there are more fills than are kept.
+    /// A fill was reported with different values, or there are more fills than the listed layout keeps.
     FillsDiffer,
     /// More was busted than was traded.
     BustedBeyondFilled,
     /// The venue has the order on the other side.
     OtherSide,
+    /// There are more fills than an order keeps.
+    TooManyFills,
 }
 
 words! {
@@ -48,6 +50,7 @@ words! {
         FillsDiffer => "fills that differ",
         BustedBeyondFilled => "busted beyond what was filled",
         OtherSide => "the other side",
+        TooManyFills => "more fills than an order keeps",
     }
 }
 
@@ -62,9 +65,24 @@ impl Order {
 }
 
 impl Contradiction {
-    /// Returns every contradiction in this evidence, and between it and the authorisation of the order.
+    /// Returns every contradiction in this evidence, and between it and the authorisation of the order, that no operator has
+    /// accepted.
     pub fn all_in(order: &Order, evidence: &Evidence) -> Vec<Self> {
-        Self::ALL.into_iter().filter(|it| it.is_in(order, evidence)).collect()
+        let accepted = |it: &Self| order.resolution.as_ref()?.accepted.get(it).copied();
+        let open =
+            Self::counted_in(order, evidence).filter(|(it, instances)| accepted(it) < Some(*instances));
+        open.map(|(it, _)| it).collect()
+    }
+
+    /// Returns every contradiction with the number of its instances, which grows when the same kind occurs again.
+    pub(super) fn counted_in(order: &Order, evidence: &Evidence) -> impl Iterator<Item = (Self, u64)> {
+        let instances = |it| match it {
+            Self::TwoVenueOrderIds => evidence.venue_order_ids.len(),
+            Self::FillsDiffer => evidence.fills.disputed(),
+            Self::BustedBeyondFilled => evidence.fills.busts(),
+            _ => 1,
+        };
+        Self::ALL.into_iter().filter(|it| it.is_in(order, evidence)).map(move |it| (it, instances(it) as u64))
     }
 
     fn is_in(self, order: &Order, evidence: &Evidence) -> bool {
@@ -87,6 +105,7 @@ impl Contradiction {
             }
             Self::TwoVenueOrderIds => evidence.venue_order_ids.len() > 1,
             Self::FillsDiffer => fills.conflict,
+            Self::TooManyFills => fills.overflow.is_some(),
             Self::BustedBeyondFilled => fills.busted() > evidence.filled_ever().max(Decimal::ZERO),
             Self::OtherSide => {
                 let said = evidence.terms.as_ref().map(|(_, terms)| terms.side);

@@ -11,12 +11,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::digest::Feed;
 use crate::limits::{CANCELS_PER_ORDER_MAX, VENUE_ORDER_IDS_MAX};
-use crate::orders::fill::Fills;
+use crate::orders::fills::{Fills, Layout};
 use crate::orders::join::{either, greatest, least, union};
 use crate::orders::report::{
     CancelOutcome, Fact, OrderName, Rejection, Report, Terms, Text, UnknownCause, VenueStatus,
 };
-use crate::{Decimal, Digest, Serial, VenueOrderId};
+use crate::{Decimal, Digest, FeatureLevel, Serial, VenueOrderId};
 
 /// Evidence of one side about an order.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -33,6 +33,8 @@ pub struct Evidence {
     pub absent: bool,
     /// The sender says that it never began to send the order.
     pub not_sent: bool,
+    /// Least of the reported causes for which it was not sent.
+    pub withheld: Option<Text>,
     pub ends: Ends,
     /// Greatest quantity that was reported as filled.
     pub cumulative: Option<Decimal>,
@@ -70,7 +72,7 @@ pub struct CancelEvidence {
 
 impl Evidence {
     /// Returns the evidence of a single report.
-    pub fn of(report: &Report) -> Self {
+    pub fn of(report: &Report, level: FeatureLevel) -> Self {
         let Report { order, venue_ms, venue_order_id, terms, fact, .. } = report;
         let mut evidence = Self {
             venue_order_ids: venue_order_id.iter().cloned().collect(),
@@ -81,11 +83,11 @@ impl Evidence {
         if let OrderName::Venue(id) = order {
             evidence.venue_order_ids.insert(id.clone());
         }
-        evidence.learn(fact);
+        evidence.learn(fact, level);
         evidence
     }
 
-    fn learn(&mut self, fact: &Fact) {
+    fn learn(&mut self, fact: &Fact, level: FeatureLevel) {
         match fact {
             Fact::Acknowledged => self.acknowledged = true,
             Fact::Status { status, cumulative } => {
@@ -93,6 +95,7 @@ impl Evidence {
                 self.apply_status(status, *cumulative);
             }
             Fact::Trades(trades) => {
+                self.fills.layout = Layout::at(level);
                 for (key, fill) in trades {
                     self.fills.add(key, fill);
                     let ids = BTreeSet::from([key.venue_order_id.clone()]);
@@ -103,6 +106,9 @@ impl Evidence {
             Fact::Unknown(cause) => self.unknown = BTreeSet::from([*cause]),
             Fact::Absent => self.absent = true,
             Fact::NotSent => self.not_sent = true,
+            Fact::Withheld(cause) => (self.not_sent, self.withheld) = (true, Some(cause.clone())),
+            // A later report takes it back, so it is not evidence: the order keeps it as its `Presence`.
+            Fact::Forgotten => {}
             Fact::Cancel { cancel, outcome } => {
                 self.ends.canceled = *outcome == CancelOutcome::Done;
                 self.cancels = BTreeMap::from([(*cancel, CancelEvidence::of(outcome))]);
@@ -123,13 +129,12 @@ impl Evidence {
         }
     }
 
-    /// Adds a report. Returns whether anything was new.
-    pub fn merge(&mut self, report: &Report) -> bool {
-        self.join(&Self::of(report))
-    }
-
     /// Adds the evidence of `other`. Returns whether anything was new.
     pub fn join(&mut self, other: &Self) -> bool {
+        self.join_without_fills(other) | self.fills.join(&other.fills)
+    }
+
+    pub(super) fn join_without_fills(&mut self, other: &Self) -> bool {
         [
             either(&mut self.acknowledged, other.acknowledged),
             union(&mut self.venue_order_ids, &other.venue_order_ids, VENUE_ORDER_IDS_MAX),
@@ -137,12 +142,12 @@ impl Evidence {
             union(&mut self.unknown, &other.unknown, UnknownCause::ALL.len()),
             either(&mut self.absent, other.absent),
             either(&mut self.not_sent, other.not_sent),
+            least(&mut self.withheld, &other.withheld),
             self.ends.join(&other.ends),
             greatest(&mut self.cumulative, &other.cumulative),
             greatest(&mut self.final_quantity, &other.final_quantity),
             greatest(&mut self.terms, &other.terms),
             greatest(&mut self.venue_ms, &other.venue_ms),
-            self.fills.join(&other.fills),
             self.join_cancels(&other.cancels),
         ]
         .contains(&true)
@@ -167,7 +172,7 @@ impl Evidence {
     /// Returns whether the venue had the order: it accepted it, traded it, or closed it other than by a rejection.
     pub fn is_alive(&self) -> bool {
         self.acknowledged
-            || !self.fills.by_key.is_empty()
+            || !self.fills.is_empty()
             || self.cumulative.is_some_and(Decimal::is_positive)
             || self.ends.is_of_a_live_order()
     }
@@ -185,6 +190,11 @@ impl Evidence {
     /// Returns the filled quantity, including busted trades.
     pub(super) fn filled_ever(&self) -> Decimal {
         self.cumulative.unwrap_or_default().max(self.fills.traded())
+    }
+
+    /// Returns the quantity that was reported as filled, and whose fills are missing.
+    pub fn missing(&self) -> Decimal {
+        self.filled_ever().saturating_minus(self.fills.traded())
     }
 
     /// Returns the digest of every field.
@@ -225,6 +235,10 @@ impl Evidence {
             feed.u64(serial.0).u64((*unknown).into()).u64((*done).into());
             feed_rejection(feed, refused);
         }
+        // Evidence from before this field existed keeps its digest.
+        if let Some(cause) = &self.withheld {
+            feed.bytes(b"withheld").bytes(cause.as_str().as_bytes());
+        }
     }
 
     /// Returns an estimate of the memory that its texts, fills and cancels take.
@@ -233,8 +247,8 @@ impl Evidence {
         let rejections = rejections.chain(self.cancels.values().map(|cancel| &cancel.refused)).flatten();
         let texts = rejections.map(|why| why.code.as_str().len() + why.message.as_str().len());
         let ids = self.venue_order_ids.iter().map(|id| id.as_str().len());
-        let expired = self.ends.expired.as_ref().map_or(0, |reason| reason.as_str().len());
-        texts.sum::<usize>() + ids.sum::<usize>() + expired + self.fills.bytes()
+        let reasons = self.ends.expired.iter().chain(&self.withheld).map(|reason| reason.as_str().len());
+        texts.chain(ids).chain(reasons).sum::<usize>() + self.fills.bytes()
     }
 }
 

@@ -3,18 +3,23 @@
 //! * Requests: [`id`] names an order, [`intent`] says what it shall trade, [`command`] carries it through the log, [`reason`]
 //!   says why it is rejected (`reason_digest` has the frozen words for its digest), [`transition`] lists the requests that each
 //!   status allows.
-//! * Reports: [`report`] is one fact from a venue or a bot, [`fill`] one trade, [`evidence`] the sum of all reports.
+//! * Reports: [`report`] is one fact from a venue or a bot, [`fill`] one trade, [`fills`] all trades of an order (kept in a
+//!   `fill_map`), [`evidence`] the sum of all reports.
 //! * Orders: [`order`] is the record, [`status`] derives its status from the evidence, [`contradiction`] finds reports that
-//!   cannot all be true.
+//!   cannot all be true, [`resolution`] is an operator's decision about it, [`booking`] what it counts for in limits.
 //! * Storage: [`table`] holds the orders in memory, [`tombstone`] the keys of archived ones, [`filter`] selects orders for a
 //!   list.
 //!
 //! Requests may be rejected. A report about a known order is rejected only for an invalid field, never because it comes late.
 
+pub mod booking;
+pub mod by_account;
 pub mod command;
 pub mod contradiction;
 pub mod evidence;
 pub mod fill;
+mod fill_map;
+pub mod fills;
 pub mod filter;
 pub mod id;
 pub mod intent;
@@ -24,6 +29,7 @@ mod order_digest;
 pub mod reason;
 mod reason_digest;
 pub mod report;
+pub mod resolution;
 pub mod status;
 pub mod table;
 pub mod tombstone;

@@ -10,22 +10,24 @@ use planted::Bug;
 use crate::limits::{CANCEL_BYTES, CANCELS_PER_ORDER_MAX, ORDER_BYTES};
 use crate::orders::contradiction::Contradiction;
 use crate::orders::evidence::{CancelEvidence, Evidence};
+use crate::orders::fills::JoinedFills;
 use crate::orders::id::OrderId;
 use crate::orders::intent::{Intent, Side};
 use crate::orders::reason::Reason;
 use crate::orders::report::{Report, Weight};
+use crate::orders::resolution::{Presence, Resolution};
 use crate::orders::status::{self, Flags, Status};
 use crate::orders::tombstone::StrategyKey;
 use crate::orders::transition::{self, OrderRequest};
-use crate::trading::exposure::OrderExposure;
 use crate::trading::venue::Valuation;
-use crate::{AccountId, Decimal, Epoch, LogTime, Serial, Symbol, VenueOrderId};
+use crate::{AccountId, Decimal, Epoch, FeatureLevel, LogTime, Serial, Symbol, VenueOrderId};
 
 /// Record of one order, with these invariants:
 ///
 /// * An authorisation is never withdrawn. Only an order with an intent is authorised, and only once.
 /// * A denied order was never authorised.
-/// * Evidence only grows, with one exception: `adopt` drops the proof of absence of an order that the venue shows after all.
+/// * Evidence only grows, with two exceptions: `adopt` drops the proof of absence of an order that the venue shows after all,
+///   and `resolve` drops the doubt about a cancel.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Order {
     pub id: OrderId,
@@ -38,6 +40,10 @@ pub struct Order {
     pub venue: Evidence,
     /// Reports of bots that the account does not trust.
     pub hints: Evidence,
+    pub joined_fills: JoinedFills,
+    pub presence: Presence,
+    /// Last decision of an operator about the order.
+    pub resolution: Option<Box<Resolution>>,
     /// Serial of its last change.
     pub revision: Serial,
     pub updated_at: LogTime,
@@ -114,15 +120,15 @@ impl Order {
 
     /// Creates an external order from a venue's report. Returns `None` unless the report shows that the order exists or existed:
     /// one that was refused, or is not found, need not be remembered.
-    pub fn external(id: OrderId, report: &Report, at: LogTime) -> Option<Self> {
+    pub fn external(id: OrderId, report: &Report, at: LogTime, level: FeatureLevel) -> Option<Self> {
         let Report { account, symbol, .. } = report;
         let origin = Origin::External { account: account.clone(), symbol: symbol.clone() };
         let mut order = Self { recorded_ms: report.venue_ms, ..Self::new(id, origin, at) };
-        order.report(report, Weight::Evidence, id.0, at);
+        order.report(report, Weight::Evidence, id.0, at, level);
         order.venue.is_alive().then_some(order)
     }
 
-    fn new(id: OrderId, origin: Origin, at: LogTime) -> Self {
+    pub(super) fn new(id: OrderId, origin: Origin, at: LogTime) -> Self {
         Self {
             id,
             origin,
@@ -131,6 +137,9 @@ impl Order {
             cancels: BTreeSet::new(),
             venue: Evidence::default(),
             hints: Evidence::default(),
+            joined_fills: JoinedFills::default(),
+            presence: Presence::default(),
+            resolution: None,
             revision: id.0,
             updated_at: at,
             updated_ms: None,
@@ -185,11 +194,10 @@ impl Order {
     /// canceled. One of the cluster that only a bot reports at the venue cannot be replaced: it may still be on its way.
     pub fn status_after(&self, request: OrderRequest, present: TermAndTime) -> Result<Status, Reason> {
         let status = self.status(present);
-        let is_ours = self.authorization.is_some_and(|it| it.sender == Sender::Cluster);
         let by_venue = match request {
             OrderRequest::Submit => false,
             OrderRequest::Cancel => status.is_terminal(),
-            OrderRequest::Replace => is_ours && !status.is_terminal(),
+            OrderRequest::Replace => self.is_sent_by(Sender::Cluster) && !status.is_terminal(),
         };
         let status = if by_venue { status::status(self, &self.venue, present) } else { status };
         transition::next(status, request).ok_or(Reason::NotInState)
@@ -197,21 +205,40 @@ impl Order {
 
     /// Adds a report to the evidence. Returns whether anything was new. `bots` is the weight of reports by bots. The outcome of a
     /// cancel that was not authorised here counts only for what it says about the order.
-    pub fn report(&mut self, report: &Report, bots: Weight, serial: Serial, at: LogTime) -> bool {
+    pub fn report(
+        &mut self,
+        report: &Report,
+        bots: Weight,
+        serial: Serial,
+        at: LogTime,
+        level: FeatureLevel,
+    ) -> bool {
         if planted::is_active(Bug::LateFillIgnored) && status::end(self, &self.venue).is_some() {
             return false;
         }
-        let mut said = Evidence::of(report);
-        said.cancels.retain(|cancel, _| self.cancels.contains(cancel));
-        let evidence = match report.weight(bots) {
-            Weight::Evidence => &mut self.venue,
-            Weight::Hint => &mut self.hints,
+        let said = self.evidence_in(report, level);
+        let changed = match report.weight(bots) {
+            Weight::Evidence => self.update_presence(&report.fact) | self.venue.join(&said),
+            Weight::Hint => self.hints.join(&said),
         };
-        let changed = evidence.join(&said);
         if changed {
+            self.reopen_resolution();
+            self.joined_fills.update(&self.venue.fills, &self.hints.fills, &said.fills);
             self.changed(serial, at);
         }
         changed
+    }
+
+    /// Returns whether a report of the venue would change the order.
+    pub fn is_news(&self, report: &Report, level: FeatureLevel) -> bool {
+        self.presence_after(&report.fact) != self.presence
+            || self.venue.clone().join(&self.evidence_in(report, level))
+    }
+
+    fn evidence_in(&self, report: &Report, level: FeatureLevel) -> Evidence {
+        let mut said = Evidence::of(report, level);
+        said.cancels.retain(|cancel, _| self.cancels.contains(cancel));
+        said
     }
 
     /// Replaces the intent by that of a repeated submission: the same key, perhaps another lease.
@@ -236,7 +263,8 @@ impl Order {
             return Cow::Borrowed(&self.venue);
         }
         let mut joined = self.venue.clone();
-        joined.join(&self.hints);
+        joined.join_without_fills(&self.hints);
+        joined.fills = self.joined_fills.get(&self.venue.fills, &self.hints.fills);
         Cow::Owned(joined)
     }
 
@@ -260,11 +288,12 @@ impl Order {
 
     /// Returns whether no more reports are expected: the venue closed the order or it was never authorised, all its fills are
     /// here, no bot reported more than the venue confirms, and no reports of the venue or of bots contradict each other.
+    /// Differences that an operator has resolved do not count.
     pub fn is_settled(&self) -> bool {
         let evidence = self.evidence();
         status::is_complete(self, &self.venue)
             && status::is_complete(self, &evidence)
-            && evidence.filled() == self.venue.filled()
+            && (evidence.filled() == self.venue.filled() || self.is_resolved_as_closed())
     }
 
     /// Returns the intent; `None` for an external order.
@@ -278,6 +307,10 @@ impl Order {
     /// Returns the idempotency key; `None` for an external order.
     pub fn strategy_key(&self) -> Option<StrategyKey> {
         self.intent().map(Intent::strategy_key)
+    }
+
+    pub(super) fn is_sent_by(&self, sender: Sender) -> bool {
+        self.authorization.is_some_and(|authorization| authorization.sender == sender)
     }
 
     pub fn is_external(&self) -> bool {
@@ -339,27 +372,6 @@ impl Order {
         })
     }
 
-    /// Returns the order's exposure while it may still be filled, or while some of its fills are missing; `None` if it has none.
-    pub fn exposure(&self) -> Option<OrderExposure<'_>> {
-        if self.authorization.is_none() && !self.is_external() {
-            return None;
-        }
-        let evidence = self.evidence();
-        let is_open = status::end(self, &self.venue).is_none();
-        let missing = evidence.filled_ever().saturating_minus(evidence.fills.traded());
-        let remaining = self.open_quantity().unwrap_or_default().saturating_plus(missing.max(Decimal::ZERO));
-        let working = OrderExposure {
-            account: self.account(),
-            strategy: self.intent().map(|intent| &intent.strategy),
-            symbol: self.symbol(),
-            side: self.side()?,
-            remaining,
-            is_open,
-            valuation: self.valuation.as_ref(),
-        };
-        (is_open || remaining.is_positive()).then_some(working)
-    }
-
     /// Returns the average price of the known fills; `None` without any.
     pub fn average_price(&self) -> Option<Decimal> {
         self.evidence().fills.average_price()
@@ -389,7 +401,8 @@ impl Order {
             Origin::External { account, symbol } => account.as_str().len() + symbol.as_str().len(),
         };
         let evidence = self.venue.bytes() + self.hints.bytes();
-        ORDER_BYTES + texts + self.cancels.len() * CANCEL_BYTES + evidence
+        let reason = self.resolution.as_ref().map_or(0, |resolution| resolution.reason.as_str().len());
+        ORDER_BYTES + texts + reason + self.cancels.len() * CANCEL_BYTES + evidence
     }
 }
 
@@ -397,131 +410,5 @@ impl Authorization {
     /// Returns the time by the venue's clock after which the venue no longer accepts the order, in milliseconds since 1970.
     pub fn not_after_ms(&self) -> i64 {
         self.wall_ms.saturating_add_unsigned(self.window_ms)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::Digest;
-    use crate::limits::FILL_BYTES;
-    use crate::orders::fill::{Commission, Fill, FillKey};
-    use crate::orders::report::{Rejection, Terms, Text, UnknownCause};
-
-    fn external() -> Order {
-        let origin = Origin::External { account: "a".parse().unwrap(), symbol: "BTCUSDT".parse().unwrap() };
-        Order::new(OrderId(Serial(1)), origin, LogTime::ZERO)
-    }
-
-    fn rejection() -> Option<Rejection> {
-        Some(Rejection { code: Text::new("1"), message: Text::new("no") })
-    }
-
-    fn terms() -> Terms {
-        Terms { side: Side::Buy, order_type: None, time_in_force: None, quantity: None, price: None }
-    }
-
-    fn fill(order: &mut Order) -> &mut Fill {
-        let key = FillKey { trade: "t".parse().unwrap(), venue_order_id: "v".parse().unwrap() };
-        order.venue.fills.by_key.entry(key).or_insert(Fill {
-            quantity: Decimal::ONE,
-            price: Decimal::ONE,
-            is_bust: false,
-            commission: None,
-            maker: None,
-            venue_ms: None,
-        })
-    }
-
-    fn cancel(order: &mut Order) -> &mut CancelEvidence {
-        order.venue.cancels.entry(Serial(2)).or_default()
-    }
-
-    fn authorization() -> Authorization {
-        let (at, sender) = (LogTime::ZERO, Sender::Cluster);
-        Authorization { serial: Serial(2), term: 1, at, sender, wall_ms: 0, window_ms: 1 }
-    }
-
-    #[test]
-    fn every_change_changes_digest() {
-        let changes: [fn(&mut Order); 49] = [
-            |_| (),
-            |it| it.id.0.0 += 1,
-            |it| it.revision.0 += 1,
-            |it| it.updated_at = LogTime::MAX,
-            |it| it.settled_at = Some(LogTime::ZERO),
-            |it| it.recorded_ms = Some(0),
-            |it| it.recorded_ms = Some(1),
-            |it| it.updated_ms = Some(0),
-            |it| it.updated_ms = Some(1),
-            |it| it.denial = Some(Denial::Withdrawn),
-            |it| it.denial = Some(Denial::Refused(vec![])),
-            |it| it.denial = Some(Denial::Refused(vec![Reason::Full])),
-            |it| _ = it.cancels.insert(Serial(2)),
-            |it| it.authorization = Some(authorization()),
-            |it| it.authorization = Some(Authorization { serial: Serial(3), ..authorization() }),
-            |it| it.authorization = Some(Authorization { term: 2, ..authorization() }),
-            |it| it.authorization = Some(Authorization { at: LogTime::MAX, ..authorization() }),
-            |it| it.authorization = Some(Authorization { sender: Sender::Bot, ..authorization() }),
-            |it| it.authorization = Some(Authorization { wall_ms: 1, ..authorization() }),
-            |it| it.authorization = Some(Authorization { window_ms: 2, ..authorization() }),
-            |it| it.hints.acknowledged = true,
-            |it| it.venue.acknowledged = true,
-            |it| _ = it.venue.venue_order_ids.insert("v".parse().unwrap()),
-            |it| it.venue.refused = rejection(),
-            |it| it.venue.ends.rejected = rejection(),
-            |it| _ = it.venue.unknown.insert(UnknownCause::Timeout),
-            |it| _ = it.venue.unknown.insert(UnknownCause::Reset),
-            |it| it.venue.absent = true,
-            |it| it.venue.not_sent = true,
-            |it| it.venue.ends.filled = true,
-            |it| it.venue.ends.canceled = true,
-            |it| it.venue.ends.expired = Some(Text::default()),
-            |it| it.venue.cumulative = Some(Decimal::ZERO),
-            |it| it.venue.final_quantity = Some(Decimal::ZERO),
-            |it| it.venue.venue_ms = Some(0),
-            |it| it.venue.terms = Some((None, terms())),
-            |it| it.venue.terms = Some((Some(0), terms())),
-            |it| it.venue.terms = Some((None, Terms { side: Side::Sell, ..terms() })),
-            |it| it.venue.terms = Some((None, Terms { price: Some(Decimal::ONE), ..terms() })),
-            |it| it.venue.fills.conflict = true,
-            |it| _ = fill(it),
-            |it| fill(it).is_bust = true,
-            |it| fill(it).maker = Some(false),
-            |it| fill(it).venue_ms = Some(0),
-            |it| {
-                let commission = Commission { amount: Decimal::ONE, asset: "BNB".parse().unwrap() };
-                fill(it).commission = Some(commission);
-            },
-            |it| _ = cancel(it),
-            |it| cancel(it).unknown = true,
-            |it| cancel(it).done = true,
-            |it| cancel(it).refused = rejection(),
-        ];
-        let digests: BTreeSet<Digest> = changes
-            .iter()
-            .map(|change| {
-                let mut order = external();
-                change(&mut order);
-                order.digest()
-            })
-            .collect();
-        assert_eq!(digests.len(), changes.len());
-    }
-
-    #[test]
-    fn estimated_bytes_cover_real_size() {
-        let row = |bytes: usize| bytes * 3 / 2;
-        let head = 2 * size_of::<usize>();
-        assert!(ORDER_BYTES >= size_of::<(Order, Intent)>() + 8 * head);
-        assert!(FILL_BYTES >= row(size_of::<(FillKey, Fill)>()) + 3 * head);
-        assert!(CANCEL_BYTES >= row(size_of::<Serial>()) + 2 * row(size_of::<(Serial, CancelEvidence)>()));
-
-        let mut order = external();
-        let before = order.bytes();
-        fill(&mut order);
-        assert_eq!(order.bytes(), before + FILL_BYTES + "t".len() + "v".len());
-        order.cancels.insert(Serial(2));
-        assert_eq!(order.bytes(), before + FILL_BYTES + 2 + CANCEL_BYTES);
     }
 }

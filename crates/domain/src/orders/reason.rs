@@ -10,6 +10,7 @@ use std::fmt;
 
 use crate::limits::MARKET_PRICE_AGE_MS_MAX;
 use crate::orders::id::OrderId;
+use crate::trading::closure::Closure;
 use crate::words::words;
 use crate::{Decimal, LeaseName, Token};
 
@@ -38,6 +39,8 @@ pub enum Reason {
     BreakerOpen,
     /// The account has not been reconciled in the current term.
     Unreconciled,
+    /// The account, or the order's symbol on it, takes no new orders.
+    Closed(Closure),
     /// The states of nodes differ, and no majority decides which one is right.
     NodesDiffer,
     /// A limit would be exceeded.
@@ -194,7 +197,7 @@ impl Reason {
             Self::Killed(_) => "KILLED",
             Self::Mode(..) => "MODE",
             Self::BreakerOpen => "BREAKER_OPEN",
-            Self::Unreconciled => "UNRECONCILED",
+            Self::Unreconciled | Self::Closed(_) => "UNRECONCILED",
             Self::NodesDiffer => "NODES_DIFFER",
             Self::Limit { .. }
             | Self::Collar { .. }
@@ -217,6 +220,7 @@ impl Reason {
                 | Self::Mode(..)
                 | Self::BreakerOpen
                 | Self::Unreconciled
+                | Self::Closed(_)
                 | Self::NodesDiffer
                 | Self::Limit { .. }
                 | Self::Collar { .. }
@@ -238,7 +242,12 @@ impl Reason {
     pub fn is_temporary(&self) -> bool {
         matches!(
             self,
-            Self::Killed(_) | Self::Mode(..) | Self::BreakerOpen | Self::Unreconciled | Self::NodesDiffer
+            Self::Killed(_)
+                | Self::Mode(..)
+                | Self::BreakerOpen
+                | Self::Unreconciled
+                | Self::Closed(_)
+                | Self::NodesDiffer
         )
     }
 }
@@ -263,6 +272,7 @@ impl fmt::Display for Reason {
                 f.write_str("nodes hold different states, and no majority agrees: run `tenure status`")
             }
             Self::Unreconciled => f.write_str("the account has not been reconciled since the last leader election"),
+            Self::Closed(closure) => write!(f, "{closure}: {}", closure.cause.remedy()),
             Self::Limit { limit: Limit::PriceCollar, scope, allowed, found } => write_collar(f, *scope, *allowed, *found),
             Self::Limit { limit, scope, allowed, found } => write!(f, "{limit} of {scope} exceeded: {found}, limit {allowed}"),
             Self::Collar { scope, allowed, found, reference } => {

@@ -50,6 +50,9 @@ fn write_reason(reason: &Reason, f: &mut String) -> fmt::Result {
         Reason::Unreconciled => {
             f.write_str("the account has not been reconciled since the last change of leadership")
         }
+        Reason::Closed(closure) => {
+            write!(f, "closed: {}, {}, {:?}", closure.cause, closure.detail(), closure.until_ms)
+        }
         Reason::Limit { limit, scope, allowed, found } => {
             write!(f, "{limit} of {scope}: {found}, and {allowed} is allowed")
         }

@@ -88,6 +88,10 @@ pub enum Fact {
     Absent,
     /// The sender never began to send the order, and will not.
     NotSent,
+    /// Same as [`Fact::NotSent`], with the cause.
+    Withheld(Text),
+    /// The venue no longer finds an open order that it once showed. Holds until the venue shows the order again.
+    Forgotten,
     /// Outcome of the cancel that was authorised under this serial.
     Cancel { cancel: Serial, outcome: CancelOutcome },
 }
@@ -195,7 +199,9 @@ impl Report {
         let rejection = |why: &Rejection| why.code.as_str().len() + why.message.as_str().len();
         let fact = match &self.fact {
             Fact::Trades(trades) => trades.iter().map(|(key, fill)| fill.told_bytes(key)).sum(),
-            Fact::Status { status: VenueStatus::Expired(reason), .. } => reason.as_str().len(),
+            Fact::Status { status: VenueStatus::Expired(reason), .. } | Fact::Withheld(reason) => {
+                reason.as_str().len()
+            }
             Fact::Status { status: VenueStatus::Rejected(why), .. }
             | Fact::Refused(why)
             | Fact::Cancel { outcome: CancelOutcome::Refused(why), .. } => rejection(why),
@@ -209,8 +215,20 @@ impl Report {
     /// Returns every id that the report has for the order at its venue.
     pub fn venue_order_ids(&self) -> impl Iterator<Item = &VenueOrderId> {
         let named = if let OrderName::Venue(id) = &self.order { Some(id) } else { None };
-        let trades = if let Fact::Trades(trades) = &self.fact { &trades[..] } else { &[] };
-        named.into_iter().chain(&self.venue_order_id).chain(trades.iter().map(|(key, _)| &key.venue_order_id))
+        named
+            .into_iter()
+            .chain(&self.venue_order_id)
+            .chain(self.trades().iter().map(|(key, _)| &key.venue_order_id))
+    }
+
+    pub fn trades(&self) -> &[(FillKey, Fill)] {
+        if let Fact::Trades(trades) = &self.fact { trades } else { &[] }
+    }
+
+    /// Returns whether its symbol and its assets are ASCII.
+    pub fn has_ascii_names(&self) -> bool {
+        let mut commissions = self.trades().iter().filter_map(|(_, fill)| fill.commission.as_ref());
+        self.symbol.is_ascii() && commissions.all(|commission| commission.asset.is_ascii())
     }
 
     /// Returns the weight of the report. `bots` is the weight that the account gives to reports of its bots.

@@ -30,6 +30,7 @@
 use crate::orders::contradiction::Contradiction;
 use crate::orders::evidence::Evidence;
 use crate::orders::order::{Authorization, Order, Sender, TermAndTime};
+use crate::orders::resolution::Presence;
 use crate::words::words;
 
 /// Status of an order.
@@ -104,6 +105,10 @@ pub struct Flags {
     pub quarantined: bool,
     /// More was filled than the quantity of the order.
     pub overfilled: bool,
+    /// The venue no longer finds the order, which is open by its last report.
+    pub forgotten: bool,
+    /// An operator has resolved the order.
+    pub resolved: bool,
     /// The order is in the history, and no longer in memory.
     pub archived: bool,
 }
@@ -111,12 +116,14 @@ pub struct Flags {
 impl Flags {
     /// Returns the names of the set flags, as the API spells them.
     pub fn words(self) -> impl Iterator<Item = &'static str> {
-        let Self { external, fills_pending, quarantined, overfilled, archived } = self;
+        let Self { external, fills_pending, quarantined, overfilled, forgotten, resolved, archived } = self;
         [
             (external, "external"),
             (fills_pending, "fills_pending"),
             (quarantined, "quarantined"),
             (overfilled, "overfilled"),
+            (forgotten, "forgotten"),
+            (resolved, "resolved"),
             (archived, "archived"),
         ]
         .into_iter()
@@ -150,11 +157,15 @@ fn is_submission_unknown(order: &Order, evidence: &Evidence, present: TermAndTim
 
 /// Returns whether the outcome at the venue is unknown by this evidence, in this term and at this time, so that an operator
 /// must look into it. Any of these is enough: the venue may or may not have the order, or may or may not have carried out its
-/// last cancel; fills are missing; reports contradict each other.
+/// last cancel; it has forgotten the order; fills are missing; reports contradict each other.
 pub fn is_unresolved(order: &Order, evidence: &Evidence, present: TermAndTime) -> bool {
-    let Flags { fills_pending, quarantined, .. } = flags(order, evidence);
+    let Flags { fills_pending, quarantined, forgotten, .. } = flags(order, evidence);
     let is_cancel_unknown = || end(order, evidence).is_none() && order.is_cancel_unknown(evidence);
-    fills_pending || quarantined || is_submission_unknown(order, evidence, present) || is_cancel_unknown()
+    fills_pending
+        || quarantined
+        || forgotten
+        || is_submission_unknown(order, evidence, present)
+        || is_cancel_unknown()
 }
 
 /// Returns the terminal status that this evidence gives, which depends neither on the term nor on the time.
@@ -167,7 +178,7 @@ pub(super) fn end(order: &Order, evidence: &Evidence) -> Option<Status> {
     } else if evidence.ends.expired.is_some() {
         Some(Status::Expired)
     } else if evidence.is_alive() {
-        None
+        (order.presence == Presence::Gone).then_some(Status::Canceled)
     } else if evidence.is_rejected() {
         Some(Status::Rejected)
     } else if evidence.absent {
@@ -187,6 +198,8 @@ pub fn flags(order: &Order, evidence: &Evidence) -> Flags {
         fills_pending: are_fills_pending(order, evidence),
         quarantined: !Contradiction::all_in(order, evidence).is_empty(),
         overfilled: quantity.is_some_and(|quantity| evidence.filled() > quantity),
+        forgotten: order.presence == Presence::Forgotten && !order.is_closed_by_venue(),
+        resolved: order.resolution.is_some(),
         archived: false,
     }
 }
@@ -198,7 +211,8 @@ pub(super) fn is_complete(order: &Order, evidence: &Evidence) -> bool {
 }
 
 /// Returns whether fills are missing: more is reported as filled than the fills add up to; or the order is closed and its final
-/// quantity is unknown; or it is reported as filled, and less than its quantity is known.
+/// quantity is unknown; or it is reported as filled, and less than its quantity is known. Fills that an operator has given up
+/// on are not missing.
 fn are_fills_pending(order: &Order, evidence: &Evidence) -> bool {
     let ever = evidence.filled_ever();
     let is_short = order.quantity(evidence).is_none_or(|quantity| ever < quantity);
@@ -207,7 +221,14 @@ fn are_fills_pending(order: &Order, evidence: &Evidence) -> bool {
         Some(Status::Canceled | Status::Expired) => evidence.final_quantity.is_none(),
         _ => false,
     };
-    ever > evidence.fills.traded() || awaited
+    match &order.resolution {
+        None => ever > evidence.fills.traded() || awaited,
+        // A bot's word that the order is closed does not bring its final quantity any nearer.
+        Some(resolution) => {
+            evidence.missing() > resolution.missing
+                || awaited && !resolution.is_closed && order.is_closed_by_venue()
+        }
+    }
 }
 
 impl Authorization {

@@ -13,6 +13,7 @@ use std::sync::Arc;
 
 use crate::change_tracker::ChangeTracker;
 use crate::digest::{Feed, Sum};
+use crate::orders::by_account::{AccountOrders, SymbolOrders};
 use crate::orders::id::OrderId;
 use crate::orders::order::Order;
 use crate::orders::status::{self, Status};
@@ -50,6 +51,7 @@ pub struct Orders {
     by_settled: BTreeSet<(LogTime, OrderId)>,
     by_standing: BTreeMap<Standing, BTreeMap<OrderId, Row>>,
     by_hold: BTreeSet<(LogTime, OrderId)>,
+    by_account: BTreeMap<AccountId, AccountOrders>,
     sum: Sum,
     pub(crate) touched: ChangeTracker<OrderId>,
     pub(crate) tombstones: Tombstones,
@@ -82,6 +84,22 @@ impl Orders {
         self.by_revision.range(after).filter_map(|(_, id)| self.rows.get(id))
     }
 
+    /// Returns the orders of an account that are unresolved, that wait for the venue's answer, or that are being canceled.
+    pub fn pending(&self, account: &AccountId) -> impl Iterator<Item = &Row> {
+        self.by_account.get(account).into_iter().flat_map(|it| &it.pending).filter_map(|id| self.rows.get(id))
+    }
+
+    /// Returns the symbols in which an account has orders in memory.
+    pub fn symbols_in_use(&self, account: &AccountId) -> impl Iterator<Item = (&Symbol, &SymbolOrders)> {
+        self.by_account.get(account).into_iter().flat_map(|it| &it.symbols)
+    }
+
+    /// Returns whether the venue has shown an order, and not closed it.
+    pub fn is_resting(&self, order: &Order) -> bool {
+        let symbol = self.by_account.get(order.account()).and_then(|it| it.symbols.get(order.symbol()));
+        symbol.is_some_and(|it| it.resting.contains(&order.id))
+    }
+
     pub fn by_key(&self, key: &StrategyKey) -> Option<&Row> {
         self.rows.get(self.by_key.get(key)?)
     }
@@ -89,9 +107,13 @@ impl Orders {
     /// Returns an order by its name at the venue. If two orders claim the same name, returns the older one: no snapshot holds
     /// which of them claimed it first.
     pub fn by_venue_order_id(&self, name: &VenueName) -> Option<&Row> {
-        let first = (name.clone(), OrderId(Serial(0)));
-        let (found, id) = self.by_venue_order_id.range(first..).next()?;
-        self.rows.get(id).filter(|_| found == name)
+        self.claiming(name).next()
+    }
+
+    /// Returns all orders with this name at the venue, the oldest first. A venue that was reset uses names again.
+    pub fn claiming(&self, name: &VenueName) -> impl Iterator<Item = &Row> + use<'_> {
+        let [first, last] = [0, u64::MAX].map(|serial| (name.clone(), OrderId(Serial(serial))));
+        self.by_venue_order_id.range(first..=last).filter_map(|(_, id)| self.rows.get(id))
     }
 
     /// Returns the tombstone of an archived order by its key.
@@ -146,6 +168,7 @@ impl Orders {
         self.by_revision.insert((order.revision, order.id));
         self.by_settled.extend(order.settled_at.map(|at| (at, order.id)));
         self.by_standing.entry(Standing::of(order)).or_default().insert(order.id, order.clone());
+        self.by_account.entry(order.account().clone()).or_default().add(order);
         self.by_hold.extend(order.held_until.map(|until| (until, order.id)));
         if let Some(key) = order.strategy_key() {
             let before = self.by_key.insert(key, order.id);
@@ -162,6 +185,7 @@ impl Orders {
         self.by_revision.remove(&(order.revision, order.id));
         order.settled_at.map(|at| self.by_settled.remove(&(at, order.id)));
         self.by_standing.get_mut(&Standing::of(order)).map(|rows| rows.remove(&order.id));
+        self.by_account.entry(order.account().clone()).or_default().remove(order);
         order.held_until.map(|until| self.by_hold.remove(&(until, order.id)));
         if let Some(key) = order.strategy_key() {
             self.by_key.remove(&key);

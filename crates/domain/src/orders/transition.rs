@@ -57,7 +57,7 @@ mod tests {
     use crate::orders::report::{
         CancelOutcome, Fact, Rejection, Report, ReportSource, Text, UnknownCause, VenueStatus, Weight,
     };
-    use crate::{Decimal, Epoch, LeaseName, LogTime, Serial, Token};
+    use crate::{Decimal, Epoch, FeatureLevel, LeaseName, LogTime, Serial, Token};
 
     const NOW: LogTime = LogTime::from_ms(1000);
     const PRESENT: TermAndTime = TermAndTime { term: 1, now: NOW };
@@ -130,7 +130,7 @@ mod tests {
 
     fn take_in(order: &mut Order, fact: Fact) {
         let report = Report::of(order, ReportSource::Venue, fact);
-        order.report(&report, Weight::Hint, Serial(10), NOW);
+        order.report(&report, Weight::Hint, Serial(10), NOW, FeatureLevel::NEWEST);
     }
 
     fn intent() -> Intent {

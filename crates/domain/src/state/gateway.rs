@@ -4,12 +4,12 @@
 //! can fail here. The count of unresolved orders stops at its limit.
 
 use super::State;
+use crate::AccountId;
 use crate::limits::UNRESOLVED_COUNT_MAX;
-use crate::orders::id::OrderId;
 use crate::orders::order::TermAndTime;
 use crate::orders::status::is_unresolved;
 use crate::trading::account::AccountMode;
-use crate::{AccountId, Serial};
+use crate::trading::closure::Closures;
 
 /// Status of an account of mode `gateway`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -17,6 +17,7 @@ pub struct GatewayAccount {
     pub id: AccountId,
     /// Whether the account takes orders in the current term.
     pub is_reconciled: bool,
+    pub closures: Closures,
     /// Number of orders whose state at the exchange is unknown; [`UNRESOLVED_COUNT_MAX`] means that many or more.
     pub unresolved: usize,
 }
@@ -24,18 +25,22 @@ pub struct GatewayAccount {
 impl State {
     pub fn gateway_accounts(&self, present: TermAndTime) -> Vec<GatewayAccount> {
         let accounts = self.trading.configuration.accounts().filter(|it| it.mode == AccountMode::Gateway);
-        let account = |id: &AccountId| GatewayAccount {
-            id: id.clone(),
-            is_reconciled: self.trading.reconciled.is_in(id, present.term),
-            unresolved: self.count_unresolved(id, present),
+        let reconciled = &self.trading.reconciled;
+        let account = |id: &AccountId| {
+            let logged = reconciled.closures.get(id).cloned().unwrap_or_default();
+            let closures = Closures { account: self.trading.account_closure(id), ..logged };
+            GatewayAccount {
+                id: id.clone(),
+                is_reconciled: reconciled.is_in(id, present.term) && closures.account.is_none(),
+                closures,
+                unresolved: self.count_unresolved(id, present),
+            }
         };
         accounts.map(|it| account(&it.id)).collect()
     }
 
     fn count_unresolved(&self, account: &AccountId, present: TermAndTime) -> usize {
-        let rows = self.orders.before(OrderId(Serial(u64::MAX)), |standing| !standing.is_settled);
-        let unresolved =
-            rows.filter(|row| row.account() == account && is_unresolved(row, &row.venue, present));
+        let unresolved = self.orders.pending(account).filter(|row| is_unresolved(row, &row.venue, present));
         unresolved.take(UNRESOLVED_COUNT_MAX).count()
     }
 }

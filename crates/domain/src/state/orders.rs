@@ -1,7 +1,7 @@
 //! Applies requests about orders (submit, cancel, replace), and keeps keys, limits, positions and history in step with them.
 //!
-//! Every order changes in one function, [`State::put_order`], so that every sum over orders matches them. A rejected request
-//! leaves the orders as they are.
+//! Every order changes in one function, [`State::put_order_with`], so that every sum over orders matches them. A rejected
+//! request leaves the orders as they are.
 //!
 //! `State::apply` calls it for each request, and with each timestamp for held and settled orders that are due. The API returns
 //! the reasons of a rejection to the bot (`api/src/refusal.rs`).
@@ -15,6 +15,7 @@ use crate::limits::{
     SETTLED_ORDERS_MAX, TOMBSTONES_MAX,
 };
 use crate::orders::command::{Authority, Cancel, OrderAnswer, Replace, Signing, Submit};
+use crate::orders::fill::{Fill, FillKey};
 use crate::orders::id::{ClientOrderId, OrderId};
 use crate::orders::intent::Intent;
 use crate::orders::order::{Authorization, Denial, Order, Sender, TermAndTime};
@@ -341,8 +342,13 @@ impl State {
 
 // Changes of orders.
 impl State {
-    /// Inserts or changes an order. Every change of an order goes through here.
-    pub(super) fn put_order(&mut self, mut after: Order) {
+    /// Inserts or changes an order whose fills stay as they are.
+    pub(super) fn put_order(&mut self, after: Order) {
+        self.put_order_with(after, &[]);
+    }
+
+    /// Inserts or changes an order, to which `trades` were added. Every change of an order goes through here.
+    pub(super) fn put_order_with(&mut self, mut after: Order, trades: &[(FillKey, Fill)]) {
         let before = self.orders.get(after.id).cloned();
         let wall_ms = |clock: TermClock| clock.wall_zero.wall_ms(after.updated_at);
         after.updated_ms = after.updated_ms.or_else(|| self.term_clock.map(wall_ms));
@@ -351,7 +357,7 @@ impl State {
         }
         self.exposures.add_order(&after);
         let Self { trading, .. } = self;
-        trading.counters.change_order(&trading.configuration, before.as_deref(), &after);
+        trading.counters.change_order(&trading.configuration, before.as_deref(), &after, trades);
         self.trading_touched.records = true;
         self.orders.put(Row::new(after));
     }
@@ -360,6 +366,8 @@ impl State {
     fn take_order(&mut self, id: OrderId) -> Row {
         let row = self.orders.remove(id).expect("the order is in the table");
         self.exposures.remove_order(&row);
+        let largest = &mut self.trading_touched.removed_order_bytes_max;
+        *largest = row.bytes().max(*largest);
         row
     }
 

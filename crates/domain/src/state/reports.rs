@@ -32,11 +32,11 @@ impl State {
             Some(mut order) => {
                 let (id, bots) = (order.id, self.weight_of_bots(&order));
                 weight = report.weight(bots);
-                if order.report(report, bots, self.serial, self.now) {
+                if order.report(report, bots, self.serial, self.now, self.level) {
                     if self.level() >= level::SHOWN_IS_NOT_ABSENT {
                         order.adopt();
                     }
-                    self.put_order(order);
+                    self.put_order_with(order, report.trades());
                 }
                 OrderAnswer::Reported { order: id }
             }
@@ -63,7 +63,7 @@ impl State {
     fn report_of_external(&mut self, report: &Report) -> OrderAnswer {
         let external = self
             .may_be_external(report)
-            .then(|| Order::external(OrderId(self.serial), report, self.now))
+            .then(|| Order::external(OrderId(self.serial), report, self.now, self.level))
             .flatten();
         match external {
             None => OrderAnswer::Refused { reasons: vec![Reason::Unknown(Field::Order)] },
@@ -72,7 +72,7 @@ impl State {
             }
             Some(order) => {
                 let id = order.id;
-                self.put_order(order);
+                self.put_order_with(order, report.trades());
                 OrderAnswer::Reported { order: id }
             }
         }
@@ -90,7 +90,7 @@ impl State {
     }
 
     /// Finds the order of a report by the name in the report, or by the venue's id, and only on its account and in its symbol.
-    pub(super) fn find_reported(&self, report: &Report) -> Option<&Row> {
+    pub fn find_reported(&self, report: &Report) -> Option<&Row> {
         let named = match &report.order {
             OrderName::Id(id) => self.orders.get(*id),
             OrderName::Client(client) => self.by_client_order_id(*client),

@@ -4,9 +4,10 @@
 //! is dropped (`controller/src/recorder.rs`).
 
 use super::State;
+use crate::level;
 use crate::orders::order::{Order, Sender, TermAndTime};
 use crate::orders::reason::Reason;
-use crate::orders::report::{Report, Weight};
+use crate::orders::report::Report;
 use crate::trading::account::AccountMode;
 use crate::trading::check;
 
@@ -39,10 +40,9 @@ impl State {
     }
 
     /// Returns whether a report by an exchange would change anything, so that known facts are not logged again.
+    /// A report with a name that the feature level does not allow yet cannot be logged, and is no news.
     pub fn is_news(&self, report: &Report) -> bool {
-        match self.find_reported(report) {
-            Some(row) => (**row).clone().report(report, Weight::Evidence, self.serial, self.now),
-            None => true,
-        }
+        let can_be_logged = self.level >= level::UNICODE_NAMES || report.has_ascii_names();
+        can_be_logged && self.find_reported(report).is_none_or(|order| order.is_news(report, self.level))
     }
 }

@@ -174,7 +174,8 @@ impl State {
         self.scripts.touched.track(everything);
         self.orders.touched.track(everything);
         self.orders.tombstones.touched.track(everything);
-        self.trading_touched = TradingTouched { configuration: everything, records: everything };
+        self.trading_touched =
+            TradingTouched { configuration: everything, records: everything, removed_order_bytes_max: 0 };
         self.access_touched = everything;
     }
 
@@ -189,7 +190,7 @@ impl State {
         self.scripts.touched.add_to(&mut extent);
         self.orders.touched.add_to(&mut extent);
         self.orders.tombstones.touched.add_to(&mut extent);
-        let TradingTouched { configuration, records } = self.trading_touched;
+        let TradingTouched { configuration, records, .. } = self.trading_touched;
         extent.rows += usize::from(configuration) + usize::from(records) + usize::from(self.access_touched);
         extent
     }
@@ -220,6 +221,7 @@ impl State {
             trading,
             access,
             orders: rows(orders.touched.take(), |id| orders.get(*id).cloned()),
+            removed_order_bytes_max: touched.removed_order_bytes_max,
             tombstones: rows(orders.tombstones.touched.take(), |key| orders.tombstones.get(key).cloned()),
             counts: RowCounts {
                 keys: keys.len(),

@@ -36,7 +36,7 @@ impl State {
             }
             TradingAction::RecordLedger { account, entry } => {
                 let Trading { ledgers, configuration, .. } = &mut self.trading;
-                ledgers.record(configuration, account, entry)
+                ledgers.record(configuration, account, entry, self.level)
             }
             TradingAction::RecordPrice { venue, symbol, price } => {
                 let Trading { market_prices, configuration, .. } = &mut self.trading;
@@ -51,6 +51,15 @@ impl State {
                 } else {
                     self.trading.reconciled.record(account, term);
                     TradingAnswer::Switched(SwitchResult::Changed)
+                }
+            }
+            TradingAction::SetClosure { term, .. } if term != at.term => TradingAnswer::Stale,
+            TradingAction::SetClosure { account, symbol, closure, .. } => {
+                let Trading { reconciled, configuration, .. } = &mut self.trading;
+                match reconciled.set_closure(configuration, (account, symbol), closure) {
+                    Some(true) => TradingAnswer::Switched(SwitchResult::Changed),
+                    Some(false) => TradingAnswer::Switched(SwitchResult::Unchanged),
+                    None => TradingAnswer::Unknown,
                 }
             }
             TradingAction::RollDay(day) => {
@@ -89,6 +98,9 @@ impl State {
                 if self.level >= level::DESK_BEGINS_WELL {
                     self.trading.forget_older_prices(&before);
                     self.trading.begin_first_day(audit.wall_ms);
+                }
+                if self.level < level::CURSORS_OF_ALL_SYMBOLS {
+                    self.trading.ledgers.drop_removed_symbols(&self.trading.configuration);
                 }
                 self.tag.get_or_insert(tag);
                 self.trading_touched.configuration = true;
@@ -152,9 +164,10 @@ impl State {
         if forced_open {
             return Ok(TradingAnswer::Switched(self.trading.switches.force_open(venue, note)));
         }
+        let resumes = self.trading.reconciled.end_order_pauses(&self.trading.configuration, &venue);
         let closes = self.trading.close_breaker(&venue);
         let released = self.trading.switches.close(&venue);
-        Ok(TradingAnswer::Switched(if closes { SwitchResult::Changed } else { released }))
+        Ok(TradingAnswer::Switched(if closes || resumes { SwitchResult::Changed } else { released }))
     }
 
     fn turn_breaker(

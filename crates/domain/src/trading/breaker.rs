@@ -2,11 +2,14 @@
 //!
 //! ```text
 //! closed ──failures──▶ open ──pause over, probe answered──▶ half-open ──trial orders answered──▶ closed
-//!    └──too many requests──▶ throttled, banned         any failure ──▶ open, for longer
+//!    │                                                       any failure ──▶ open, for longer
+//!    ├──no way to the venue──▶ open without a pause ──probe answered──▶ closed
+//!    ├──429, 403──▶ throttled ──pause over──▶ closed
+//!    └──418──▶ banned ──pause over, probe answered──▶ half-open
 //! ```
 //!
 //! Example: five failed orders in a row open it for about 30 s. If the venue then answers a probe, three trial orders pass; once
-//! all three are answered, the breaker closes. If not, it stays open for another 60 s, then 120 s, at most 300 s.
+//! all three are answered, the breaker closes. If one fails, it opens for 60 s, then 120 s, at most 300 s.
 //!
 //! The log holds the phase, so that it survives a change of leadership. Only the elected node counts the answers that lead to it,
 //! in [`venue_failures`]. Cancels pass in every phase except a ban, during which nothing is sent.
@@ -32,7 +35,7 @@ pub enum Phase {
     HalfOpen,
     /// No requests at all: each one would lengthen the ban.
     Banned,
-    /// No orders: the venue rejects the API key. Only a person ends this phase.
+    /// No orders: the venue rejects the API key. A reset or a new key ends this phase.
     Unauthorized,
 }
 
@@ -94,6 +97,16 @@ impl Breaker {
             Phase::Throttled => now < self.until,
             Phase::Open | Phase::Banned | Phase::Unauthorized => true,
         }
+    }
+
+    /// Returns whether the phase ends as soon as the venue answers a probe.
+    pub fn awaits_probe(&self, now: LogTime) -> bool {
+        matches!(self.phase, Phase::Open | Phase::Banned) && now >= self.until
+    }
+
+    /// Returns whether the breaker is open because the leader has no way to the venue. Only then has it no pause.
+    pub fn is_unreachable(&self) -> bool {
+        self.phase == Phase::Open && self.until == self.since
     }
 
     /// Returns how long a client should wait before it retries a rejected order; `None` if only a person can end the phase.

@@ -8,12 +8,12 @@
 //! | condition | order | order that reduces a position | cancel |
 //! |---|---|---|---|
 //! | wrong lease, free lease, wrong token | refused | refused | refused |
-//! | kill switch, breaker open, not reconciled | refused | refused | passes |
+//! | kill switch, breaker open, account or symbol closed | refused | refused | passes |
+//! | symbol closed for an unresolved order | refused | passes | passes |
 //! | mode reduce-only | refused | passes | passes |
 //! | mode cancel-only | refused | refused | passes |
 //! | mode halted | refused | refused | refused |
-//! | message rate | refused | refused | refused |
-//! | other limits | refused | refused | passes |
+//! | limits | refused | refused | passes |
 //!
 //! These cancels are those of bots. Cancels by an operator or by the cluster itself need no lease and are not checked: the orders
 //! of a halted desk can still be canceled.
@@ -32,7 +32,7 @@ use crate::trading::scope::Subject;
 use crate::trading::strategy::Strategy;
 use crate::trading::total::Total;
 use crate::trading::venue::{Instrument, Valuation};
-use crate::{Decimal, FeatureLevel, Lease, LeaseName, LogTime, Token};
+use crate::{Decimal, FeatureLevel, Lease, LeaseName, LogTime, Token, level};
 
 mod limits;
 
@@ -125,14 +125,16 @@ impl Desk<'_> {
         let mut reasons = Vec::from_iter(fenced(records, &intent.lease, intent.token, request));
         reasons.extend(check_account_mode(records, request));
         let breaker_stops = |breaker: &Breaker| breaker.stops_authorized(request.now);
-        reasons.extend(self.stopped(records, intent, request.term, Decimal::ZERO, breaker_stops));
+        reasons.extend(self.stopped(records, intent, request, Decimal::ZERO, breaker_stops));
         reasons
     }
 
     /// Checks a cancel. Returns every reason against it. Does not check whether the order's status allows a cancel.
     pub fn cancel(&self, cancel: &CheckedCancel<'_>, request: &CheckContext<'_>) -> Result<(), Vec<Reason>> {
         let mut reasons = self.cancelling(cancel, request);
-        reasons.extend(self.check_message_rate(cancel.order, RequestCost::CANCEL, request.now));
+        if request.level < level::CANCELS_PASS_RATE {
+            reasons.extend(self.check_message_rate(cancel.order, RequestCost::CANCEL, request.now));
+        }
         if reasons.is_empty() { Ok(()) } else { Err(reasons) }
     }
 
@@ -167,7 +169,7 @@ impl Desk<'_> {
         reasons.extend(check_account_mode(records, request));
         reasons.extend(records.instrument.into_iter().flat_map(|instrument| instrument.faults(intent)));
         let breaker_stops = |breaker: &Breaker| breaker.stops_new(request.now);
-        reasons.extend(self.stopped(records, intent, request.term, intent.quantity, breaker_stops));
+        reasons.extend(self.stopped(records, intent, request, intent.quantity, breaker_stops));
         reasons.extend(self.check_message_rate(intent, weight, request.now));
         reasons.extend(self.too_many(intent, weight));
         reasons.extend(self.repeated(intent, request.now));
@@ -207,7 +209,7 @@ impl Desk<'_> {
         &self,
         records: ConfiguredRecords<'_>,
         intent: &Intent,
-        term: u64,
+        request: &CheckContext<'_>,
         new: Decimal,
         breaker_stops: impl Fn(&Breaker) -> bool,
     ) -> Vec<Reason> {
@@ -221,14 +223,34 @@ impl Desk<'_> {
             if is_forced || self.trading.breakers.get(&account.venue).is_some_and(breaker_stops) {
                 reasons.push(Reason::BreakerOpen);
             }
-            if account.reconciliation && !self.trading.reconciled.is_in(&account.id, term) {
-                reasons.push(Reason::Unreconciled);
-            }
+            reasons.extend(self.closed(account, intent, reduces, request));
         }
         if intent.reduce_only && !reduces {
             reasons.push(Reason::Invalid(Field::ReduceOnly, Fault::WouldNotReduce));
         }
         reasons
+    }
+
+    /// Returns the reason why the account, or else the order's symbol, is not open.
+    fn closed(
+        &self,
+        account: &Account,
+        intent: &Intent,
+        reduces: bool,
+        request: &CheckContext<'_>,
+    ) -> Option<Reason> {
+        let reconciled = &self.trading.reconciled;
+        if request.level >= level::CLOSURES
+            && let Some(closure) = self.trading.account_closure(&account.id)
+        {
+            return Some(Reason::Closed(closure));
+        }
+        if account.reconciliation && !reconciled.is_in(&account.id, request.term) {
+            return Some(Reason::Unreconciled);
+        }
+        let closure = reconciled.closures.get(&account.id)?.symbols.get(&intent.symbol)?;
+        let passes = reduces && closure.cause.allows_reducing();
+        (!passes).then(|| Reason::Closed(closure.clone()))
     }
 
     fn modes(&self, records: ConfiguredRecords<'_>, intent: &Intent) -> Vec<Reason> {

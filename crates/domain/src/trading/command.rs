@@ -5,10 +5,11 @@
 
 use crate::Audit;
 use crate::digest::Feed;
-use crate::limits::{ELEMENT_BYTES, NAME_BYTES_MAX};
+use crate::limits::{CLOSURE_DETAIL_BYTES_MAX, ELEMENT_BYTES, NAME_BYTES_MAX};
 use crate::orders::id::Tag;
 use crate::orders::reason::Mode;
 use crate::trading::breaker::{BreakerTransition, Phase};
+use crate::trading::closure::Closure;
 use crate::trading::configuration::{Day, Draft, Problem, Revision};
 use crate::trading::ledger::LedgerEntry;
 use crate::trading::market::MarketPrice;
@@ -37,6 +38,8 @@ pub enum TradingAction {
     RecordPrice { venue: VenueId, symbol: Symbol, price: MarketPrice },
     /// Records that an account was reconciled with its venue in this term.
     RecordReconciled { account: AccountId, term: u64 },
+    /// Closes or opens a symbol of a gateway account, or without `symbol` the account. Applies only in this term.
+    SetClosure { account: AccountId, symbol: Option<Symbol>, closure: Option<Closure>, term: u64 },
     /// Begins a trading day.
     RollDay(Day),
 }
@@ -75,6 +78,7 @@ impl TradingAction {
             | Self::RecordLedger { .. }
             | Self::RecordPrice { .. }
             | Self::RecordReconciled { .. }
+            | Self::SetClosure { .. }
             | Self::RollDay(_) => false,
         }
     }
@@ -87,6 +91,10 @@ impl TradingAction {
             | Self::SetMode { audit, .. }
             | Self::SetBreaker { audit, .. }
             | Self::TurnBreaker { audit, .. } => 2 * NAME_BYTES_MAX + audit.bytes(),
+            Self::RecordLedger { entry: LedgerEntry::Baseline(baseline), .. } => {
+                (1 + baseline.assets.len()) * 2 * NAME_BYTES_MAX
+            }
+            Self::SetClosure { .. } => 3 * NAME_BYTES_MAX + CLOSURE_DETAIL_BYTES_MAX,
             Self::RecordLedger { .. } | Self::RecordPrice { .. } => 3 * NAME_BYTES_MAX,
             Self::RecordReconciled { account, .. } => account.as_str().len(),
             Self::RollDay(_) => 0,

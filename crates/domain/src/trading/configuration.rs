@@ -35,7 +35,10 @@ impl Draft {
     /// Returns an upper bound of the encoded size.
     pub(crate) fn bytes(&self) -> usize {
         let limits = |by_symbol: &BTreeMap<Symbol, Limits>| (1 + by_symbol.len()) * RECORD_BYTES;
-        let venues = self.venues.iter().map(|venue| (1 + venue.symbols.len()) * 2 * RECORD_BYTES);
+        let venues = self.venues.iter().map(|venue| {
+            let symbols = venue.symbols.iter().map(|(symbol, it)| symbol.as_str().len() + it.bytes());
+            RECORD_BYTES + symbols.sum::<usize>()
+        });
         let accounts = self.accounts.iter().map(|account| {
             let lease = account.lease.as_ref().map_or(0, |lease| lease.as_str().len());
             RECORD_BYTES + lease + limits(&account.symbol_limits)

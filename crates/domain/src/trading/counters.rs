@@ -5,12 +5,12 @@
 //! greatest. `State` must count each fill once; it passes the difference between two versions of an order. `state/orders.rs` does
 //! so whenever an order changes, and the pre-trade check reads the counters. Nothing can fail here.
 
-use std::borrow::Cow;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use crate::digest::Feed;
-use crate::orders::evidence::Evidence;
+use crate::orders::booking::Booking;
 use crate::orders::fill::{Fill, FillKey};
+use crate::orders::fills::{Fills, Layout};
 use crate::orders::intent::Side;
 use crate::orders::order::Order;
 use crate::trading::configuration::{Configuration, Day};
@@ -61,8 +61,6 @@ pub struct Execution {
     pub side: Side,
     pub quantity: Decimal,
     pub price: Decimal,
-    pub venue_ms: i64,
-    pub trade: TradeId,
 }
 
 /// Counters of a desk. Sums do not know their summands: a fill that was counted must not be counted again.
@@ -113,26 +111,26 @@ impl Counters {
         self.change_position(execution, Total::minus);
     }
 
-    /// Counts the difference between two versions of an order: new fills, and fills that others have replaced. Nothing counts
-    /// while the side of the order is unknown.
+    /// Counts the difference between two versions of an order: new fills, fills that others have replaced, and its booking.
+    /// `trades` were reported in between. Nothing counts while the side of the order is unknown.
     pub(crate) fn change_order(
         &mut self,
         configuration: &Configuration,
         before: Option<&Order>,
         after: &Order,
+        trades: &[(FillKey, Fill)],
     ) {
         let (old, new) = (before.map(Executions::of).unwrap_or_default(), Executions::of(after));
-        for (key, fill) in old.but_for(&new) {
-            let execution = old.execution(key, fill);
-            if fill.is_bust {
+        let keys = old.changed_keys(&new, trades);
+        for (execution, is_bust) in old.but_for(&new, &keys) {
+            if is_bust {
                 self.change_position(&execution, Total::plus);
             } else {
                 self.unfill(configuration, &execution);
             }
         }
-        for (key, fill) in new.but_for(&old) {
-            let execution = new.execution(key, fill);
-            if fill.is_bust {
+        for (execution, is_bust) in new.but_for(&old, &keys) {
+            if is_bust {
                 self.bust(&execution);
             } else {
                 self.fill(configuration, &execution);
@@ -282,41 +280,49 @@ impl Counters {
 #[derive(Default)]
 struct Executions<'a> {
     order: Option<(&'a Order, Side)>,
-    fills: Option<Cow<'a, Evidence>>,
+    fills: Fills,
+    booking: Option<Booking>,
 }
 
 impl<'a> Executions<'a> {
     fn of(order: &'a Order) -> Self {
-        let side = order.side();
-        Self { order: side.map(|side| (order, side)), fills: side.map(|_| order.evidence()) }
+        let Some(side) = order.side() else { return Self::default() };
+        Self { order: Some((order, side)), fills: order.evidence().fills.clone(), booking: order.booking() }
     }
 
-    /// Returns the fills that `other` does not have, or has with different values.
-    fn but_for<'b>(&'b self, other: &'b Self) -> impl Iterator<Item = (&'b FillKey, &'b Fill)> {
-        let is_same_way = self.side() == other.side();
-        let fills = self.fills.as_deref().map(|evidence| &evidence.fills.by_key);
-        let others = other.fills.as_deref().map(|evidence| &evidence.fills.by_key);
-        let is_there = move |key: &FillKey, fill: &Fill| {
-            is_same_way && others.is_some_and(|others| others.get(key) == Some(fill))
-        };
-        fills.into_iter().flatten().filter(move |(key, fill)| !is_there(key, fill))
+    /// Returns the keys of the fills that may count differently after `trades` were added.
+    fn changed_keys<'b>(&'b self, after: &'b Self, trades: &'b [(FillKey, Fill)]) -> BTreeSet<&'b FillKey> {
+        // In the listed layout, a new fill can displace any other.
+        let are_others_kept = trades.is_empty() || self.fills.layout == Layout::Summed;
+        if are_others_kept && self.side() == after.side() {
+            trades.iter().map(|(key, _)| key).collect()
+        } else {
+            self.fills.iter().chain(after.fills.iter()).map(|(key, _)| key).collect()
+        }
     }
 
-    fn side(&self) -> Option<Side> {
-        self.order.map(|(_, side)| side)
-    }
-
-    fn execution(&self, key: &FillKey, fill: &Fill) -> Execution {
-        let (order, side) = self.order.expect("only an order with a side has executions");
-        Execution {
+    /// Returns the booking and the fills among `keys` that `other` does not have with the same values, and whether each is a bust.
+    fn but_for(&self, other: &Self, keys: &BTreeSet<&FillKey>) -> Vec<(Execution, bool)> {
+        let Some((order, side)) = self.order else { return Vec::new() };
+        let execution = |quantity, price| Execution {
             account: order.account().clone(),
             strategy: order.intent().map(|intent| intent.strategy.clone()),
             symbol: order.symbol().clone(),
             side,
-            quantity: fill.quantity,
-            price: fill.price,
-            venue_ms: fill.venue_ms.unwrap_or_default(),
-            trade: key.trade.clone(),
-        }
+            quantity,
+            price,
+        };
+        let has_turned = self.side() != other.side();
+        let differing =
+            |key| self.fills.get(key).filter(|fill| has_turned || other.fills.get(key) != Some(fill));
+        let fills = keys.iter().copied().filter_map(differing);
+        let booking = self.booking.filter(|_| has_turned || self.booking != other.booking);
+        let booked =
+            booking.map(|it| (execution(it.quantity.absolute(), it.price), !it.quantity.is_positive()));
+        fills.map(|fill| (execution(fill.quantity, fill.price), fill.is_bust)).chain(booked).collect()
+    }
+
+    fn side(&self) -> Option<Side> {
+        self.order.map(|(_, side)| side)
     }
 }

@@ -1,15 +1,18 @@
-//! Ledger of an account: its number at the venue, and the trade up to which the log is complete.
+//! Ledger of an account: its number at the venue, the trade up to which the log is complete, and its baseline.
 //!
-//! The elected node records both while it reconciles an account. A fact that contradicts a known one is ignored, so that an API
+//! The elected node records them while it reconciles an account. A fact that contradicts a known one is ignored, so that an API
 //! key of another account is never traded with.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use crate::digest::Feed;
+use crate::limits::BASELINE_ASSETS_MAX;
 use crate::trading::command::TradingAnswer;
 use crate::trading::configuration::Configuration;
 use crate::trading::switch::SwitchResult;
-use crate::{AccountId, AccountNumber, Symbol, TradeId};
+use crate::trading::total::Total;
+use crate::{AccountId, AccountNumber, Asset, FeatureLevel, Symbol, TradeId, level};
 
 /// Facts that the venue has reported about one account.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -18,6 +21,20 @@ pub struct Ledger {
     pub number: Option<AccountNumber>,
     /// Last trade of each symbol up to which the log has every trade, also those of orders placed by hand.
     pub read_to: BTreeMap<Symbol, TradeId>,
+    /// Shared with snapshots: it is large, and seldom changes.
+    pub baseline: Option<Arc<Baseline>>,
+}
+
+/// The holdings of an account apart from its logged trades.
+///
+/// Example: an account holds 5 BTC when it first opens, and then buys 1. Its baseline stays at 5. A balance of 6 is as logged.
+/// Any other balance means a trade that the log lacks, a fee or a transfer.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Baseline {
+    /// Venue's time at which the account first opened, in milliseconds since 1970. A symbol without a cursor is read from here.
+    pub opened_ms: i64,
+    /// Balance of each asset, less the positions in the symbols that have it as their base.
+    pub assets: BTreeMap<Asset, Total>,
 }
 
 /// Fact that the elected node has learned about an account.
@@ -27,6 +44,8 @@ pub enum LedgerEntry {
     Number(AccountNumber),
     /// Last trade of a complete list that has been logged.
     ReadTo { symbol: Symbol, trade: TradeId },
+    /// New values for some assets of the baseline. The first time of opening counts.
+    Baseline(Baseline),
 }
 
 /// Ledgers of all accounts that the cluster sends orders for.
@@ -43,6 +62,10 @@ impl Ledgers {
         self.0.get(account)?.number.as_ref()
     }
 
+    pub fn baseline(&self, account: &AccountId) -> Option<&Arc<Baseline>> {
+        self.0.get(account)?.baseline.as_ref()
+    }
+
     /// Records a fact about an account, unless it contradicts a known one: the first number of an account counts, and two
     /// accounts of a venue have different numbers.
     pub(crate) fn record(
@@ -50,6 +73,7 @@ impl Ledgers {
         configuration: &Configuration,
         account: AccountId,
         entry: LedgerEntry,
+        level: FeatureLevel,
     ) -> TradingAnswer {
         let venue_of = |id: &AccountId| configuration.account(id).map(|it| &it.venue);
         let Some(venue) = venue_of(&account) else { return TradingAnswer::Unknown };
@@ -65,24 +89,41 @@ impl Ledgers {
                 is_new
             }
             LedgerEntry::ReadTo { symbol, trade } => {
-                if !configuration.venue(venue).is_some_and(|it| it.symbols.contains_key(&symbol)) {
+                if level < level::CURSORS_OF_ALL_SYMBOLS && configuration.instrument(venue, &symbol).is_none()
+                {
                     return TradingAnswer::Unknown;
                 }
                 let read_to = &mut self.0.entry(account).or_default().read_to;
                 read_to.insert(symbol, trade.clone()) != Some(trade)
             }
+            LedgerEntry::Baseline(Baseline { opened_ms, assets }) => {
+                let known = &mut self.0.entry(account).or_default().baseline;
+                let mut is_new = known.is_none();
+                let first = || Arc::new(Baseline { opened_ms, assets: BTreeMap::new() });
+                let known = &mut Arc::make_mut(known.get_or_insert_with(first)).assets;
+                for (asset, value) in assets {
+                    if known.len() < BASELINE_ASSETS_MAX || known.contains_key(&asset) {
+                        is_new |= known.insert(asset, value) != Some(value);
+                    }
+                }
+                is_new
+            }
         };
         TradingAnswer::Switched(if is_new { SwitchResult::Changed } else { SwitchResult::Unchanged })
     }
 
-    /// Drops ledgers of accounts that were removed or moved to another venue, and entries of symbols that were removed.
+    /// Drops ledgers of accounts that were removed or moved to another venue.
     pub(crate) fn configured(&mut self, old: &Configuration, new: &Configuration) {
-        self.0.retain(|id, ledger| {
-            let Some(account) = new.account(id) else { return false };
-            let venue = new.venue(&account.venue);
-            ledger.read_to.retain(|symbol, _| venue.is_some_and(|it| it.symbols.contains_key(symbol)));
-            old.account(id).is_some_and(|it| it.venue == account.venue)
+        self.0.retain(|id, _| {
+            old.account(id).zip(new.account(id)).is_some_and(|(old, new)| old.venue == new.venue)
         });
+    }
+
+    pub(crate) fn drop_removed_symbols(&mut self, configuration: &Configuration) {
+        for (id, ledger) in &mut self.0 {
+            let venue = configuration.account(id).and_then(|it| configuration.venue(&it.venue));
+            ledger.read_to.retain(|symbol, _| venue.is_some_and(|it| it.symbols.contains_key(symbol)));
+        }
     }
 
     pub(crate) fn feed(&self, feed: &mut Feed) {
@@ -91,12 +132,18 @@ impl Ledgers {
             return;
         }
         feed.bytes(b"ledgers").u64(self.0.len() as u64);
-        for (account, Ledger { number, read_to }) in &self.0 {
+        for (account, Ledger { number, read_to, baseline }) in &self.0 {
             feed.bytes(account.as_str().as_bytes());
             feed.bytes(number.as_ref().map_or("", AccountNumber::as_str).as_bytes());
             feed.u64(read_to.len() as u64);
             for (symbol, trade) in read_to {
                 feed.bytes(symbol.as_str().as_bytes()).bytes(trade.as_str().as_bytes());
+            }
+            if let Some(Baseline { opened_ms, assets }) = baseline.as_deref() {
+                feed.bytes(b"baseline").i64(*opened_ms).u64(assets.len() as u64);
+                for (asset, value) in assets {
+                    value.feed(feed.bytes(asset.as_str().as_bytes()));
+                }
             }
         }
     }

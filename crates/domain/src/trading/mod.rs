@@ -5,7 +5,7 @@
 //!   whole, [`diff`] compares two configurations.
 //! * Stops: [`switch`] has kill switches, trading modes and breakers that people force open; [`breaker`] opens by itself.
 //! * State at the venue: [`ledger`] has account numbers and complete trade lists, [`reconciled`] the accounts that were compared
-//!   with their venue.
+//!   with their venue, [`closure`] the causes for which an account or a symbol takes no orders.
 //! * Counters: [`total`] sums exactly, [`scope`] says what counts together, [`rate`] limits messages, [`counters`] has trades,
 //!   [`market`] the reference prices, [`exposure`] the open orders.
 //! * Decision: [`records`] holds all replicated records, [`command`] changes them, [`check`] decides whether an order may be sent.
@@ -15,6 +15,7 @@
 pub mod account;
 pub mod breaker;
 pub mod check;
+pub mod closure;
 pub mod command;
 pub mod configuration;
 pub mod counters;
@@ -34,10 +35,11 @@ pub mod venue;
 
 pub use breaker::{Breaker, BreakerTransition, Phase};
 pub use check::{CheckContext, CheckedCancel, Desk};
+pub use closure::{Closure, ClosureCause, Closures};
 pub use configuration::{Configuration, Day, Draft, Problem, Revision};
 pub use counters::{Counters, Execution, PositionKey};
 pub use exposure::{Exposures, OrderExposure};
-pub use ledger::{Ledger, LedgerEntry, Ledgers};
+pub use ledger::{Baseline, Ledger, LedgerEntry, Ledgers};
 pub use market::{MarketPrice, MarketPrices};
 pub use records::Trading;
 pub use scope::{LimitKey, Owner, Subject};

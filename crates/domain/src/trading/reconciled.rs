@@ -1,19 +1,24 @@
 //! Reconciled accounts: their orders and trades were compared with the venue in the current term. An account that must be
 //! reconciled takes no orders before.
 //!
-//! `controller/src/reconciler.rs` proposes a record after each successful comparison, and `state/trading.rs` stores it here.
+//! The reconciler first closes the symbols that differ, then proposes the record, and `state/trading.rs` stores it here.
 //! Without it, the pre-trade check refuses an order with `Reason::Unreconciled`.
 
 use std::collections::BTreeMap;
 
-use crate::AccountId;
 use crate::digest::Feed;
+use crate::trading::account::AccountMode;
+use crate::trading::closure::{Closure, ClosureCause, Closures};
+use crate::trading::configuration::Configuration;
+use crate::{AccountId, Symbol, VenueId};
 
 /// Last term in which each account was reconciled. A change of leadership is a new term: every account must then be reconciled
 /// again.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Reconciled {
     pub terms: BTreeMap<AccountId, u64>,
+    /// Closures of gateway accounts; never empty ones. They outlast a term: the next leader corrects them.
+    pub closures: BTreeMap<AccountId, Closures>,
 }
 
 impl Reconciled {
@@ -33,10 +38,56 @@ impl Reconciled {
         self.terms.retain(|account, _| kept(account));
     }
 
+    /// Sets or removes a closure, and returns whether it has changed; `None` if the desk has no such gateway account or symbol.
+    pub(crate) fn set_closure(
+        &mut self,
+        configuration: &Configuration,
+        (account, symbol): (AccountId, Option<Symbol>),
+        closure: Option<Closure>,
+    ) -> Option<bool> {
+        let venue = gateway_venue(configuration, &account)?;
+        if let Some(symbol) = &symbol {
+            configuration.instrument(venue, symbol)?;
+        }
+        let is_changed = self.closures.entry(account).or_default().set(symbol, closure);
+        self.closures.retain(|_, closures| !closures.is_empty());
+        Some(is_changed)
+    }
+
+    /// Ends the pauses for the order count of all accounts at a venue. Returns whether there was one.
+    pub(crate) fn end_order_pauses(&mut self, configuration: &Configuration, venue: &VenueId) -> bool {
+        let mut has_ended = false;
+        self.closures.retain(|id, closures| {
+            let is_there = gateway_venue(configuration, id) == Some(venue);
+            has_ended |=
+                closures.account.take_if(|it| is_there && it.cause == ClosureCause::OrderCount).is_some();
+            !closures.is_empty()
+        });
+        has_ended
+    }
+
+    /// Drops the closures of removed symbols, and of accounts that are no longer gateway accounts of the same venue.
+    pub(crate) fn drop_unconfigured(&mut self, old: &Configuration, new: &Configuration) {
+        self.closures.retain(|id, closures| {
+            let Some(venue) = gateway_venue(new, id) else { return false };
+            closures.symbols.retain(|symbol, _| new.instrument(venue, symbol).is_some());
+            gateway_venue(old, id) == Some(venue) && !closures.is_empty()
+        });
+    }
+
     pub(crate) fn feed(&self, feed: &mut Feed) {
         feed.u64(self.terms.len() as u64);
         for (account, term) in &self.terms {
             feed.bytes(account.as_str().as_bytes()).u64(*term);
         }
+        // Builds without closures compute the same digest while there is none.
+        for (account, closures) in &self.closures {
+            closures.feed(feed.bytes(b"closures").bytes(account.as_str().as_bytes()));
+        }
     }
+}
+
+/// Returns the venue of an account whose orders the cluster sends.
+pub(super) fn gateway_venue<'a>(configuration: &'a Configuration, id: &AccountId) -> Option<&'a VenueId> {
+    configuration.account(id).filter(|it| it.mode == AccountMode::Gateway).map(|it| &it.venue)
 }

@@ -9,13 +9,14 @@ use crate::digest::Feed;
 use crate::orders::reason::Mode;
 use crate::trading::breaker::{Breaker, Phase};
 use crate::trading::check::Desk;
+use crate::trading::closure::{Closure, ClosureCause};
 use crate::trading::configuration::{Configuration, Day, Draft, Problem};
 use crate::trading::counters::Counters;
 use crate::trading::diff::Change;
 use crate::trading::exposure::Exposures;
 use crate::trading::ledger::Ledgers;
 use crate::trading::market::MarketPrices;
-use crate::trading::reconciled::Reconciled;
+use crate::trading::reconciled::{Reconciled, gateway_venue};
 use crate::trading::scope::Subject;
 use crate::trading::switch::{SwitchNote, Switches};
 use crate::{AccountId, Digest, LogTime, Symbol, VenueId};
@@ -44,6 +45,7 @@ impl Trading {
         let old = &self.configuration;
         let venue = |of: &Configuration, id: &AccountId| of.account(id).map(|account| account.venue.clone());
         self.reconciled.retain(|id| new.account(id).is_some() && venue(old, id) == venue(&new, id));
+        self.reconciled.drop_unconfigured(old, &new);
         self.breakers.retain(|id, _| new.venue(id).is_some());
         self.ledgers.configured(old, &new);
         self.counters.drop_unconfigured(&new);
@@ -100,6 +102,15 @@ impl Trading {
         let is_forced_open = self.switches.breakers.contains_key(venue);
         let breaker = self.breakers.get(venue).filter(|it| !is_forced_open && it.stops_new(now))?;
         breaker.retry_after_ms(now)
+    }
+
+    /// Returns the closure of a whole gateway account.
+    pub fn account_closure(&self, account: &AccountId) -> Option<Closure> {
+        let kind = &self.configuration.venue(gateway_venue(&self.configuration, account)?)?.kind;
+        if kind.names_futures() {
+            return Some(Closure::new(ClosureCause::Futures, kind.as_str()));
+        }
+        self.reconciled.closures.get(account)?.account.clone()
     }
 
     /// Returns the trading mode that holds for an account: the strictest of the modes that cover it, and at least cancel-only while

@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::digest::Feed;
+use crate::limits::INSTRUMENT_BYTES;
 use crate::orders::intent::{Intent, OrderType};
 use crate::orders::reason::{Fault, Field, Reason};
 use crate::trading::total::Total;
@@ -48,6 +49,18 @@ pub struct Valuation {
     pub price: Decimal,
     pub contract_size: Decimal,
     pub quote: Asset,
+}
+
+impl VenueKind {
+    /// The only kind that has an adapter.
+    pub const BINANCE_SPOT: &str = "binance-spot";
+
+    /// Returns whether the name means a market for derivatives. The pre-trade check uses it, so a change needs a feature level.
+    pub fn names_futures(&self) -> bool {
+        const PARTS: [&str; 8] = ["future", "perp", "usdm", "usd-m", "coinm", "coin-m", "fapi", "dapi"];
+        let name = self.as_str().to_ascii_lowercase();
+        PARTS.iter().any(|part| name.contains(part))
+    }
 }
 
 impl Valuation {
@@ -106,6 +119,14 @@ impl Instrument {
             say(Field::Notional, Fault::BelowMinimum { minimum: self.notional_min });
         }
         faults
+    }
+
+    /// Returns an upper bound of the encoded size, without the text of its symbol.
+    pub(crate) fn bytes(&self) -> usize {
+        let Self { tick, step, quantity_min, quantity_max, notional_min, contract_size, .. } = self;
+        let numbers = [tick, step, quantity_min, quantity_max, notional_min, contract_size].into_iter();
+        let digits: usize = numbers.chain(&self.reference_price).map(|it| it.to_string().len()).sum();
+        INSTRUMENT_BYTES + self.base.as_str().len() + self.quote.as_str().len() + digits
     }
 
     pub fn valuation(&self, price: Decimal) -> Valuation {

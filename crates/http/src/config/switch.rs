@@ -194,10 +194,6 @@ pub fn breaker_word(state: v1::BreakerState) -> String {
     state.as_str_name().trim_start_matches("BREAKER_STATE_").to_ascii_lowercase()
 }
 
-pub fn breaker_state(is_forced_open: bool) -> &'static str {
-    if is_forced_open { "forced_open" } else { "closed" }
-}
-
 fn scope_of(switch: &v1::Switch) -> String {
     Scope(switch.subject.clone().unwrap_or_default()).to_string()
 }
@@ -224,8 +220,20 @@ pub struct SwitchedMode {
 #[derive(Debug, Serialize)]
 pub struct SwitchedBreaker {
     pub venue: String,
-    pub state: &'static str,
+    pub state: String,
     pub changed: bool,
+}
+
+impl SwitchedBreaker {
+    pub fn new(venue: String, forced_open: bool, response: &v1::SetBreakerResponse) -> Self {
+        // Nodes before 0.3.0 report no state.
+        let state = match response.state() {
+            v1::BreakerState::Unspecified if forced_open => v1::BreakerState::ForcedOpen,
+            v1::BreakerState::Unspecified => v1::BreakerState::Closed,
+            state => state,
+        };
+        Self { venue, state: breaker_word(state), changed: response.changed }
+    }
 }
 
 #[derive(Deserialize)]
@@ -341,10 +349,9 @@ async fn set_breaker<C: ConfigService>(
 ) -> Result<Response, Refusal> {
     let (reason, request_id) = why.into_wire()?;
     let request = v1::SetBreakerRequest { venue: venue.clone(), forced_open, reason, request_id };
-    let v1::SetBreakerResponse { header, changed } =
-        config.set_breaker(Request::new(request)).await?.into_inner();
-    let switched = SwitchedBreaker { venue, state: breaker_state(forced_open), changed };
-    Ok((headers(header), Json(switched)).into_response())
+    let response = config.set_breaker(Request::new(request)).await?.into_inner();
+    let switched = SwitchedBreaker::new(venue, forced_open, &response);
+    Ok((headers(response.header), Json(switched)).into_response())
 }
 
 #[cfg(test)]

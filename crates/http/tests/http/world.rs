@@ -76,7 +76,15 @@ pub(crate) async fn start(id: u64, network: &Network, disk: &FaultyDisk) -> Node
 
 pub(crate) async fn start_guarded(id: u64, network: &Network, disk: &FaultyDisk, gate: access::Gate) -> Node {
     let index = Box::<MemoryIndex>::default();
-    let replica = node::start(id, disk, TestClock::default(), Arc::new(network.clone()), index).await;
+    let replica = node::start(
+        id,
+        disk,
+        TestClock::default(),
+        Arc::new(network.clone()),
+        index,
+        domain::FeatureLevel::NEWEST,
+    )
+    .await;
 
     let (stop, stopped) = watch::channel(false);
     let peers = (replica.clone(), network.listen(&format!("peer{id}")), until(stopped.clone()));

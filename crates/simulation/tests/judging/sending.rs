@@ -2,7 +2,7 @@
 
 use rust_decimal::Decimal;
 use simulation::judge::History;
-use simulation::judge::orders::record::{Listing, OrderView, VenueOrder, VenueRequest};
+use simulation::judge::orders::record::{Listing, Opening, OrderView, VenueOrder, VenueRequest, VenueTrade};
 use simulation::judge::orders::{DeskConfiguration, Gateway, OrderRule, Record, examine};
 
 const TERM: u64 = 3;
@@ -129,4 +129,28 @@ fn unknown_outcome_must_not_last() {
 fn live_order_must_not_show_closed() {
     let ended = |record: &mut Record| _ = record.ends[0].1.insert(12, shown("NEVER_PLACED"));
     assert_eq!(broken(&desk(false), ended), [OrderRule::NotTheTruth]);
+}
+
+#[test]
+fn symbol_must_not_open_unseen() {
+    let opened = |logged, at_ms| {
+        broken(&desk(false), |record| {
+            record.ledger.trades.push(VenueTrade {
+                client_order_id: "q12".into(),
+                quantity: Decimal::ONE,
+                at_ms,
+            });
+            let traded = [(12, logged)].into();
+            record.openings.push(Opening {
+                term: TERM + 1,
+                symbol: "BTCUSDT".into(),
+                before_term_ms: 2000,
+                traded,
+            });
+        })
+    };
+    assert_eq!(opened(Some(Decimal::ONE), 1999), []);
+    assert_eq!(opened(Some(Decimal::ZERO), 2000), []);
+    assert_eq!(opened(Some(Decimal::ZERO), 1999), [OrderRule::OpenedEarly]);
+    assert_eq!(opened(None, 2000), [OrderRule::OpenedEarly]);
 }

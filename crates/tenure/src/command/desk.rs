@@ -15,6 +15,7 @@ use wire::v1;
 
 use super::confirmed;
 use super::desk_file::{self, DeskFile};
+use super::desk_symbols::{self, Symbols};
 use super::lease::request_id;
 use crate::args::Why;
 use crate::client::Client;
@@ -29,6 +30,8 @@ pub enum DeskCommand {
     Show,
     /// Print an annotated example with every key. It works with `tenure dev`.
     Schema,
+    /// Print the trading rules that an exchange publishes for its symbols, as tables for the desk file.
+    Symbols(Symbols),
 }
 
 /// The older names of `tenure desk …` and `tenure node check`.
@@ -69,6 +72,7 @@ pub async fn run(client: &Client, command: DeskCommand, format: Format) -> Resul
     match command {
         DeskCommand::Apply(arguments) => apply(client, arguments, format).await,
         DeskCommand::Show => show(client, format).await,
+        DeskCommand::Symbols(arguments) => desk_symbols::run(client, arguments, format).await,
         DeskCommand::Schema => unreachable!("it asks no node"),
     }
 }

@@ -21,7 +21,7 @@ const NEXT: &str = "tenure desk schema";
 
 /// Venue kinds that have an adapter. The cluster accepts others, so that a desk can be configured before the adapter is
 /// installed.
-const KINDS: [&str; 1] = ["binance-spot"];
+const KINDS: [&str; 1] = [domain::VenueKind::BINANCE_SPOT];
 
 /// Prefix of the first line that `tenure desk show` prints.
 const REVISION: &str = "# revision ";

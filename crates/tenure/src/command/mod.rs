@@ -8,6 +8,8 @@ mod check;
 mod cluster;
 pub mod desk;
 mod desk_file;
+mod desk_symbols;
+mod finding;
 pub mod history;
 pub mod lease;
 mod node_check;
@@ -22,6 +24,7 @@ mod tls_only;
 pub mod token;
 pub mod upgrade;
 pub mod user;
+pub mod venue;
 
 use std::io::{IsTerminal, Write};
 
@@ -103,6 +106,7 @@ async fn run_remote(args: Args) -> Result<()> {
         Command::User(command) => user::run(&client, command, format).await,
         Command::Token(command) => token::run(&client, command, format).await,
         Command::Reconcile(command) => reconcile::run(&client, command, format).await,
+        Command::Venue(command) => venue::run(&client, command, format).await,
         Command::Bench(bench) => bench::run(&client, bench, format).await,
         Command::Dev(_)
         | Command::Node(_)

@@ -11,14 +11,14 @@ use std::path::Path;
 use std::time::SystemTime;
 
 use anyhow::Result;
-use serde::Serialize;
 use tls::CertificateInfo;
 
 use super::cert::Remaining;
 use super::desk_file::DeskFile;
+use super::finding::{self, Finding, Level};
 use crate::config::{Config, ConfigError};
 use crate::failure::{Exit, Failure};
-use crate::output::{Format, Table};
+use crate::output::Format;
 use crate::security::Security;
 
 pub fn run(file: &Path) -> Result<()> {
@@ -45,43 +45,6 @@ fn load(file: &Path) -> Result<Config> {
     Ok(config)
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "lowercase")]
-enum Level {
-    Ok,
-    /// The cluster would work, but not as well as it should.
-    Warning,
-    Critical,
-}
-
-/// The result of one check.
-#[derive(Debug, Serialize)]
-struct Finding {
-    /// The name of the node, or its address if it does not answer.
-    node: String,
-    check: &'static str,
-    status: Level,
-    message: String,
-    /// The remedy. Empty: none is needed.
-    next: String,
-}
-
-impl Finding {
-    fn ok(node: &str, check: &'static str, message: impl Into<String>) -> Self {
-        Self::new(node, check, Level::Ok, message, "")
-    }
-
-    fn new(
-        node: &str,
-        check: &'static str,
-        status: Level,
-        message: impl Into<String>,
-        next: impl Into<String>,
-    ) -> Self {
-        Self { node: node.into(), check, status, message: message.into(), next: next.into() }
-    }
-}
-
 /// Checks this machine and the nodes at the endpoints, and prints all findings. Fails if one of them is critical.
 pub async fn run_with_peers(file: &Path, endpoints: &[String], format: Format) -> Result<()> {
     let config = load(file)?;
@@ -98,16 +61,7 @@ pub async fn run_with_peers(file: &Path, endpoints: &[String], format: Format) -
     let security = Security::open(&config)?;
     findings.extend(security.certificates().iter().map(|it| check_certificate(&name, it)));
     findings.extend(peers::check(&config, security, endpoints).await);
-
-    format.many(&findings, table)?;
-    let failed = findings.iter().filter(|finding| finding.status == Level::Critical).count();
-    if failed > 0 {
-        let message = format!("{failed} of {} checks failed", findings.len());
-        return Err(
-            Failure::new(Exit::Error, "CHECK_FAILED", message, "correct them, and run this again").into()
-        );
-    }
-    Ok(())
+    finding::report(&findings, format)
 }
 
 fn check_certificate(name: &str, certificate: &CertificateInfo) -> Finding {
@@ -119,14 +73,4 @@ fn check_certificate(name: &str, certificate: &CertificateInfo) -> Finding {
         Some(_) => Level::Critical,
     };
     Finding::new(name, "certificate", level, message, next)
-}
-
-fn table(findings: &[Finding]) -> Table {
-    let mut table = Table::with_head(&["node", "check", "status", "message"]);
-    for Finding { node, check, status, message, next } in findings {
-        let status = format!("{status:?}").to_lowercase();
-        let separator = if next.is_empty() { "" } else { "; " };
-        table.row([node.clone(), (*check).into(), status, format!("{message}{separator}{next}")]);
-    }
-    table
 }

@@ -19,10 +19,10 @@ const ORDERS_NAMED_MAX: u32 = 10;
 
 #[derive(Subcommand, Debug)]
 pub enum ReconcileCommand {
-    /// Show for each account whether it takes orders, and which of its orders have an unknown outcome.
+    /// Show for each account whether it takes orders, which symbols are closed and why, and which of its orders have an unknown outcome.
     Status,
-    /// Close an order that the exchange no longer reports. Check at the exchange first: it must not have the order, and all its
-    /// fills must be recorded here.
+    /// Resolve an order after you have checked it at the exchange. An unknown or forgotten order is closed, the quantity of
+    /// missing fills is booked, and a quarantine ends.
     Resolve {
         /// Order id, as `tenure order unresolved` shows it.
         order: u64,
@@ -43,7 +43,9 @@ pub async fn run(client: &Client, command: ReconcileCommand, format: Format) -> 
     match command {
         ReconcileCommand::Status => show(client, format).await,
         ReconcileCommand::Resolve { order, why } => {
-            let question = format!("Confirm that the exchange does not have order {order}?");
+            let question = format!(
+                "Resolve order {order}? If it is unknown or forgotten, the exchange must not have it."
+            );
             let reason = Some(confirmed(why, &question)?);
             let request = v1::ResolveRequest { order_id: order, reason, request_id: request_id() };
             let call = async |channel| Client::orders(channel).resolve(request.clone()).await;
@@ -63,12 +65,26 @@ async fn show(client: &Client, format: Format) -> Result<()> {
         accounts.push(Account { account, orders });
     }
     Ok(format.many(&accounts, |accounts| {
-        let mut table = Table::with_head(&["account", "takes_orders", "unresolved", "orders"]);
+        let mut table = Table::with_head(&["account", "takes_orders", "unresolved", "orders", "closed"]);
         for Account { account, orders } in accounts {
             let takes_orders = if account.reconciled { "yes" } else { "no" };
             let orders: Vec<String> = orders.iter().map(ToString::to_string).collect();
             let unresolved = account.unresolved.to_string();
-            table.row([account.account.clone(), takes_orders.to_owned(), unresolved, orders.join(" ")]);
+            let whole = account.closed.iter().map(|it| it.cause.clone());
+            let symbols =
+                account.closed_symbols.iter().map(|it| format!("{}: {}", it.symbol, it.closure.cause));
+            let mut closed = whole.chain(symbols);
+            let first = closed.next().unwrap_or_default();
+            table.row([
+                account.account.clone(),
+                takes_orders.to_owned(),
+                unresolved,
+                orders.join(" "),
+                first,
+            ]);
+            for further in closed {
+                table.row(["", "", "", "", &further]);
+            }
         }
         table
     })?)

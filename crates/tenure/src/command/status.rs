@@ -423,6 +423,9 @@ fn table(cluster: &Cluster) -> Table {
         }
         text += &problems.to_string();
     }
+    for note in &cluster.trading.notes {
+        text += &format!("note: {}; see `{}`\n", note.what, note.next);
+    }
     let mut all = Table::default();
     for line in text.lines() {
         all.row([line]);

@@ -84,8 +84,8 @@ pub enum BreakerCommand {
         #[command(flatten)]
         why: Why,
     },
-    /// Close the breaker, whether an operator or the cluster has opened it, except while the venue bans the cluster. Afterwards it
-    /// opens and closes automatically again.
+    /// Close the breaker, whether an operator or the cluster has opened it, except while the venue bans the cluster or cannot be
+    /// reached. Afterwards it opens and closes automatically again.
     Reset {
         /// Name of the venue.
         venue: String,
@@ -179,9 +179,11 @@ pub async fn breaker(client: &Client, command: BreakerCommand, format: Format) -
     let request = v1::SetBreakerRequest { venue, forced_open, reason, request_id: request_id() };
     let call = async |channel| Client::config(channel).set_breaker(request.clone()).await;
     let response = if forced_open { client.call_any(call).await? } else { client.call(call).await? };
-    let state = switch::breaker_state(forced_open);
-    let switched = SwitchedBreaker { venue: request.venue, state, changed: response.changed };
-    print(format, &switched, &switched.venue, switched.state, switched.changed)
+    let switched = SwitchedBreaker::new(request.venue, forced_open, &response);
+    if !forced_open && switched.state != "closed" {
+        eprintln!("warning: a reset ends neither a ban nor an outage; `tenure breaker list` shows the cause");
+    }
+    print(format, &switched, &switched.venue, &switched.state, switched.changed)
 }
 
 /// Prints the new state, and `, unchanged` if it is the old one.

@@ -4,7 +4,7 @@
 //! A real exchange needs `live = true`, so that nobody trades with real money by mistake.
 //!
 //! `config.rs` checks these settings whenever it loads the file, and a node does not start with a wrong one. `exchanges.rs` reads
-//! the keys when the node starts. It skips an account whose key cannot be read.
+//! the keys when the node starts, and at each SIGHUP.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -12,10 +12,15 @@ use std::path::PathBuf;
 
 use domain::{AccountId, VenueId};
 use serde::Deserialize;
-use venue::Endpoint;
+use venue::{Endpoint, Endpoints};
 
-/// Test exchanges on public hosts. Orders there use no real money.
-const TEST_HOSTS: [&str; 2] = ["testnet.binance.vision", "demo-api.binance.com"];
+/// Public test exchanges, each with its hosts for requests and events. Orders there use no real money.
+const TEST_HOSTS: [[&str; 2]; 2] = [
+    ["testnet.binance.vision", "ws-api.testnet.binance.vision"],
+    ["demo-api.binance.com", "demo-ws-api.binance.com"],
+];
+
+const EVENTS_URL: &str = "events_url";
 
 /// Environment variable in which systemd names the directory of a service's credentials.
 const CREDENTIALS_DIRECTORY: &str = "CREDENTIALS_DIRECTORY";
@@ -26,6 +31,15 @@ const CREDENTIALS_DIRECTORY: &str = "CREDENTIALS_DIRECTORY";
 pub struct Venue {
     /// `https://HOST`, or `http://127.0.0.1:PORT` for the simulated exchange.
     pub url: String,
+    /// Other URLs of the same exchange, for when `url` fails.
+    #[serde(default)]
+    pub fallback_urls: Vec<String>,
+    /// `wss://HOST[:PORT]` of the event stream. Default: derived from the other URLs.
+    pub events_url: Option<String>,
+    /// `http://HOST:PORT` of a proxy for all connections to the exchange.
+    pub proxy: Option<String>,
+    /// `USER:PASSWORD` for the proxy.
+    pub proxy_login: Option<Secret>,
     /// Must be true to trade with real money.
     #[serde(default)]
     pub live: bool,
@@ -73,30 +87,72 @@ impl Secret {
 }
 
 impl Venue {
-    pub fn endpoint(&self) -> Result<Endpoint, venue::connect::InvalidEndpoint> {
-        self.url.parse()
+    /// Returns the addresses of the exchange. The error begins with the name of the setting.
+    pub fn endpoints(&self) -> Result<Endpoints, String> {
+        let primary = self.endpoint("url", &self.url)?;
+        let other = |setting: &str, url: &str| {
+            let endpoint = self.endpoint(setting, url)?;
+            if test_network(&endpoint) != test_network(&primary) {
+                return Err(format!(
+                    "{setting} = {url:?} is another exchange than url; correct or remove it"
+                ));
+            }
+            Ok(endpoint)
+        };
+        let fallbacks = self.fallback_urls.iter().map(|url| other("fallback_urls", url));
+        let fallbacks = fallbacks.collect::<Result<_, _>>()?;
+        let events = self.events_url.as_ref().map(|url| other(EVENTS_URL, url)).transpose()?;
+        Ok(Endpoints { primary, fallbacks, events })
     }
 
-    fn check(&self) -> Result<(), String> {
-        let endpoint = self.endpoint().map_err(|error| format!("url = {:?} {error}", self.url))?;
-        let is_here = endpoint.host == "localhost"
-            || endpoint.host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback());
-        if !is_here && !endpoint.is_encrypted {
-            return Err(format!("url = {:?} is not encrypted; use https://", self.url));
-        }
-        let is_real = !is_here && !TEST_HOSTS.contains(&endpoint.host.as_str());
-        match (is_real, self.live) {
-            (true, false) => Err(format!(
-                "url = {:?} may be a real exchange; to trade there with real money, set live = true",
-                self.url
-            )),
-            (false, true) => Err(format!(
-                "live = true, but {:?} is a test exchange; remove live or correct the url",
-                self.url
-            )),
-            _ => Ok(()),
+    /// Returns the address of the proxy. The error does not repeat the setting, which may contain a password.
+    pub fn proxy(&self) -> Result<Option<Endpoint>, String> {
+        match self.proxy.as_deref().map(str::parse::<Endpoint>) {
+            None if self.proxy_login.is_some() => {
+                Err("proxy_login is set without a proxy; set proxy or remove it".into())
+            }
+            None => Ok(None),
+            Some(Ok(proxy)) if !proxy.is_encrypted => Ok(Some(proxy)),
+            Some(_) => {
+                Err("proxy must be http://HOST:PORT; a user and password belong in proxy_login".into())
+            }
         }
     }
+
+    fn endpoint(&self, setting: &str, url: &str) -> Result<Endpoint, String> {
+        let (endpoint, scheme) = match url.strip_prefix("ws").filter(|_| setting == EVENTS_URL) {
+            Some(rest) => (
+                format!("http{rest}")
+                    .parse()
+                    .map_err(|_| "must be wss://HOST[:PORT], without user, path or query".to_owned()),
+                "wss",
+            ),
+            None => (url.parse::<Endpoint>().map_err(|error| error.to_string()), "https"),
+        };
+        let endpoint = endpoint.map_err(|error| format!("{setting} = {url:?} {error}"))?;
+        if !is_loopback(&endpoint) && !endpoint.is_encrypted {
+            return Err(format!("{setting} = {url:?} is not encrypted; use {scheme}://"));
+        }
+        let is_real = !is_loopback(&endpoint) && test_network(&endpoint).is_none();
+        match (is_real, self.live) {
+            (true, false) => Err(format!(
+                "{setting} = {url:?} may be a real exchange; to trade there with real money, set live = true"
+            )),
+            (false, true) => Err(format!(
+                "live = true, but {url:?} is a test exchange; remove live or correct the {setting}"
+            )),
+            _ => Ok(endpoint),
+        }
+    }
+}
+
+fn is_loopback(Endpoint { host, .. }: &Endpoint) -> bool {
+    host == "localhost" || host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback())
+}
+
+/// Returns the place of the endpoint's exchange in [`TEST_HOSTS`].
+fn test_network(endpoint: &Endpoint) -> Option<usize> {
+    TEST_HOSTS.iter().position(|hosts| hosts.contains(&endpoint.host.as_str()))
 }
 
 /// Checks all venues and accounts. The error begins with the name of the setting.
@@ -106,7 +162,7 @@ pub(super) fn check(
 ) -> Result<(), String> {
     for (id, venue) in venues {
         id.parse::<VenueId>().map_err(|error| format!("venues.{id}: {error}"))?;
-        venue.check().map_err(|error| format!("venues.{id}.{error}"))?;
+        venue.endpoints().and(venue.proxy()).map_err(|error| format!("venues.{id}.{error}"))?;
     }
     for (id, account) in accounts {
         id.parse::<AccountId>().map_err(|error| format!("accounts.{id}: {error}"))?;
@@ -138,6 +194,30 @@ mod tests {
         assert!(venue("url = \"http://api.binance.com\"\nlive = true").unwrap_err().contains("https"));
         assert!(venue("url = \"http://127.0.0.1:7900\"\nlive = true").unwrap_err().contains("test exchange"));
         assert!(venue("url = \"api.binance.com\"").unwrap_err().contains("venues.x.url"));
+    }
+
+    #[test]
+    fn every_way_is_checked_like_url() {
+        let venue = |rest: &str| {
+            parse(&format!("[venues.x]\nurl = 'https://testnet.binance.vision'\n{rest}")).map(drop)
+        };
+        assert_eq!(
+            venue("events_url = 'wss://ws-api.testnet.binance.vision:9443'\nproxy = 'http://proxy:3128'"),
+            Ok(())
+        );
+        for (setting, advice) in [
+            ("fallback_urls = ['https://api1.binance.com']", "live = true"),
+            ("fallback_urls = ['https://demo-api.binance.com']", "another exchange"),
+            ("fallback_urls = ['http://testnet.binance.vision']", "use https://"),
+            ("events_url = 'ws://ws-api.testnet.binance.vision'", "use wss://"),
+            ("events_url = 'wss://ws-api.testnet.binance.vision/ws-api/v3'", "wss://HOST"),
+            ("proxy = 'https://proxy'", "http://HOST:PORT"),
+            ("proxy = 'http://ann:hidden@proxy'", "proxy_login"),
+            ("proxy_login = { env = 'LOGIN' }", "without a proxy"),
+        ] {
+            let error = venue(setting).unwrap_err();
+            assert!(error.contains(advice) && !error.contains("hidden"), "{setting}: {error}");
+        }
     }
 
     #[test]

@@ -62,7 +62,7 @@ impl Sockets {
 }
 
 /// Starts a thread with its own runtime for work that takes long, or must be done while the main thread is busy.
-fn start_runtime(name: &str) -> Result<Handle> {
+pub(super) fn start_runtime(name: &str) -> Result<Handle> {
     let runtime = Builder::new_current_thread().enable_all().build()?;
     let handle = runtime.handle().clone();
     let thread = std::thread::Builder::new().name(name.into());

@@ -20,12 +20,13 @@ use tokio::runtime::Handle;
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-use super::listeners::Listeners;
+use super::listeners::{Listeners, start_runtime};
 use super::local_socket;
 use super::this_node::ThisNode;
 use crate::config::{Config, ConfigError, Listener};
 use crate::descriptors::ClientLimits;
-use crate::exchanges;
+use crate::exchanges::Exchanges;
+use crate::inspector::Inspector;
 use crate::security::Security;
 use crate::telemetry::{OrderSteps, RespMetrics, Telemetry};
 use crate::world::{self, accept_any, accept_secured};
@@ -53,6 +54,8 @@ impl Passwords {
 pub struct Servers {
     replica: Replica,
     controller: Controller,
+    exchanges: Arc<Exchanges>,
+    api_keys: Keys,
     redis: redis::Server<Replica>,
     sentinel: redis::Server<Replica>,
     /// The ends of the servers for clients.
@@ -79,9 +82,11 @@ impl Servers {
             counted.count(step);
             crash_test(step);
         });
-        let accounts = exchanges::open(config)?;
-        let keys = Keys::watch(replica.clone(), &*spawn, accounts.clone());
-        let controller = Controller::start(replica.clone(), spawn, accounts, observer);
+        let exchanges = Arc::new(Exchanges::open(config)?);
+        let background = world::spawn(start_runtime("reconciliation")?);
+        let controller =
+            Controller::start(replica.clone(), spawn, &*background, exchanges.accounts(), observer);
+        let api_keys = Keys::watch(controller.clone());
 
         let acceptor = |listener| security.acceptor(listener, &listeners.handshake_runtime);
         let (stop_clients, stopped) = watch::channel(false);
@@ -92,7 +97,12 @@ impl Servers {
             tokio::spawn(async move { replica.serve_peers(incoming, until(peers_stopped)).await })
         };
         let wall_ms: api::cluster::WallClock = Arc::new(world::wall_ms);
-        let local = Arc::new(ThisNode { controller: controller.clone(), keys, security: security.clone() });
+        let local = Arc::new(ThisNode {
+            controller: controller.clone(),
+            keys: api_keys.clone(),
+            inspector: Inspector::new(config, exchanges.clone(), Some(replica.clone())),
+            security: security.clone(),
+        });
         let environment = world::environment(Handle::current(), Dialer::plain());
         let gate = Gate::new(&replica, &environment, config.access.without_login.clone());
         let api = tokio::spawn(api::serve_guarded(
@@ -132,6 +142,8 @@ impl Servers {
         Ok(Self {
             replica,
             controller,
+            exchanges,
+            api_keys,
             redis,
             sentinel,
             clients_served: vec![ended(api), ended(local_api), ended(http), redis_served, sentinel_served],
@@ -139,6 +151,11 @@ impl Servers {
             stop_clients,
             stop_peers,
         })
+    }
+
+    /// Reads the API keys again. Each new one is used as soon as the exchange has confirmed it.
+    pub fn reload_keys(&self, config: &Config) {
+        self.api_keys.offer(self.exchanges.new_keys(config));
     }
 
     /// Transfers leadership first, so that the new leader answers the pending requests. Then closes the listeners, each after its

@@ -7,7 +7,7 @@ use domain::NodeId;
 use opentelemetry::KeyValue;
 
 use super::listeners::{HTTP, REDIS};
-use super::{Instrument, atomic, counter, flag, gauge, labelled, one, optional};
+use super::{Instrument, atomic, by_way, counter, flag, gauge, labelled, one, optional};
 
 /// All metrics except the histogram of sync times. A new listener adds a table here and its counters to [`ScrapeData`](super::ScrapeData).
 pub(super) const CATALOGUE: &[&[Instrument]] =
@@ -255,6 +255,11 @@ const ORDERS: &[Instrument] = &[
         |seen| labelled("account", seen.accounts.iter().map(|it| (&it.id, it.is_reconciled.into()))),
     ),
     gauge(
+        "tenure_account_symbols_closed",
+        "Symbols of this gateway account that take no new orders.",
+        |seen| labelled("account", seen.accounts.iter().map(|it| (&it.id, it.closures.symbols.len() as u64))),
+    ),
+    gauge(
         "tenure_account_orders_unresolved",
         "Orders of this gateway account with an unknown state at the exchange. 1000 means 1000 or more.",
         |seen| labelled("account", seen.accounts.iter().map(|it| (&it.id, it.unresolved as u64))),
@@ -270,6 +275,19 @@ const ORDERS: &[Instrument] = &[
     gauge("tenure_modes_restricted", "Number of trading modes other than normal.", |seen| {
         one(seen.modes as u64)
     }),
+    gauge("tenure_venue_reachable", "1 if this node has a way to this exchange, else 0.", |seen| {
+        by_way(seen, |way| u32::from(way.fault.is_none()))
+    }),
+    gauge(
+        "tenure_venue_request_weight_used",
+        "Request weight that this node's address has used in the current minute, by the last answer of this exchange.",
+        |seen| by_way(seen, |way| way.weight_used),
+    ),
+    gauge(
+        "tenure_venue_request_weight_limit",
+        "Request weight that this exchange allows an address in a minute.",
+        |seen| by_way(seen, |way| way.weight_per_minute),
+    ),
     gauge(
         "tenure_venue_clock_difference_seconds",
         "Difference between the clock of this exchange and this node's wall clock, positive if the exchange's is ahead. Only on nodes that have asked for its time.",

@@ -240,6 +240,11 @@ fn one(value: u64) -> Samples {
     vec![(Vec::new(), value as f64)]
 }
 
+fn by_way(seen: &ScrapeData, value: fn(&wire::v1::Way) -> u32) -> Samples {
+    let ways = seen.local.ways.iter();
+    ways.map(|way| (vec![KeyValue::new("venue", way.venue.clone())], value(way).into())).collect()
+}
+
 fn flag(value: bool) -> Samples {
     one(value.into())
 }

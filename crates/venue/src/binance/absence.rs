@@ -14,13 +14,13 @@ use std::time::Duration;
 
 use planted::Bug;
 
-use crate::exchange::{AbsenceProof, OrderQuery, Resolution};
+use crate::queries::{AbsenceProof, OrderQuery, Resolution};
 
 /// Time that Binance waits for its engine. An order can appear this long after its window.
 const ENGINE_DELAY_MS: i64 = 10_000;
 
 /// Maximum lag of queries behind the engine.
-const READ_LAG_MS: i64 = 10_000;
+pub(super) const READ_LAG_MS: i64 = 10_000;
 
 /// Minimum time between the two "not found" answers.
 const SECOND_LOOK_MS: i64 = 2_000;

@@ -6,94 +6,105 @@
 //! trades. Queries are retried.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use domain::orders::report::{CancelOutcome, Fact, Report, UnknownCause};
-use domain::{AccountId, AccountNumber, Decimal, Serial, Symbol, TradeId};
+use domain::{AccountId, Serial, Symbol};
 use futures_util::future::BoxFuture;
 use hyper::Method;
 use planted::Bug;
-use serde::Deserialize;
-use serde::de::DeserializeOwned;
 
-use super::absence::{self, Absence};
 use super::events;
-use super::message::{InvalidMessage, OrderMessage, TradeMessage, misname};
+use super::message::{InvalidMessage, OrderMessage};
+use super::order_count::OrderLimits;
 use super::refusal::Refusal;
-use super::signature::{ApiKey, query};
-use super::site::{Site, Urgency, invalid_answer, read};
+use super::signature::{KeySlot, query};
+use super::site::{Site, request};
 use super::weight;
+use crate::breaker::{Breaker, Purpose};
+use crate::connect::Endpoint;
 use crate::exchange::{
-    AbsenceProof, Answer, Events, Exchange, Gate, NotSentReason, OrderQuery, OrderRef, Outcome, Placement,
-    Prices, ReadError, ReadKind, ReplaceAnswer, Resolution, Signal, Trades, WeightBudget,
+    Answer, Events, Exchange, Gate, NotSentReason, OrderRef, Outcome, Placement, Prices, ReadError,
+    ReplaceAnswer, Signal, WeightBudget,
 };
-use crate::limits::{CANCEL_TIMEOUT, CHANGE_TIMEOUT, PAGE_ROWS, PAGES_MAX};
 use crate::pool::{Failure, Reply};
+use crate::queries::ReadKind;
 
-const ORDER: &str = "/api/v3/order";
-const OPEN_ORDERS: &str = "/api/v3/openOrders";
-const ALL_ORDERS: &str = "/api/v3/allOrders";
-pub(super) const TRADES: &str = "/api/v3/myTrades";
+pub(super) const ORDER: &str = "/api/v3/order";
+const TEST_ORDER: &str = "/api/v3/order/test";
 
 /// The window of cancels and queries. A late one does no harm and is repeated.
 const WINDOW_MS: u64 = 5_000;
 
-/// "Order does not exist."
-const NO_SUCH_ORDER: i64 = -2013;
-
-/// "Order was canceled or expired with no executed qty over 90 days ago and has been archived."
-const ARCHIVED: i64 = -2026;
-
-/// How long before the deadline of an order its first trade can be: the longest window that Binance accepts.
-const WINDOW_MS_MAX: i64 = 60_000;
-
 /// An account at Binance Spot.
 pub struct Account {
     pub(super) id: AccountId,
-    pub(super) key: ApiKey,
+    pub(super) key: KeySlot,
     pub(super) site: Arc<Site>,
+    order_limits: OrderLimits,
 }
 
 impl Account {
-    pub fn new(id: AccountId, key: ApiKey, site: Arc<Site>) -> Self {
-        Self { id, key, site }
+    pub fn new(id: AccountId, key: impl Into<KeySlot>, site: Arc<Site>) -> Self {
+        Self { id, key: key.into(), site, order_limits: OrderLimits::default() }
     }
 
     async fn send_order(&self, placement: &Placement, gate: &Gate<'_>) -> Answer {
         let make = || {
-            self.site.admit(Urgency::Normal)?;
             let mut query = new_order(placement);
             if planted::is_active(Bug::SignedAtSending) {
                 let timestamp_ms = self.now_ms().unwrap_or(placement.timestamp_ms);
                 query = new_order(&Placement { timestamp_ms, ..placement.clone() });
             }
-            let request = self.site.request(Method::POST, ORDER, &query, Some(&self.key))?;
+            let request = request(Method::POST, ORDER, &query, Some(&self.key))?;
             gate()?;
             Ok(request)
         };
-        let mut sent = self.site.orders.send(make, CHANGE_TIMEOUT).await;
-        if planted::is_active(Bug::ResentWithoutAnswer) && matches!(sent, Err(Failure::Unknown(_))) {
-            sent = self.site.orders.send(make, CHANGE_TIMEOUT).await;
+        let way = self.site.ways.in_use();
+        let mut sent = self.site.send(Purpose::Order, make).await;
+        let repeats = planted::is_active(Bug::ResentWithoutAnswer)
+            || (planted::is_active(Bug::RepeatedAtFallback) && self.site.ways.in_use() != way);
+        if repeats && matches!(sent, Err(Failure::Unknown(_))) {
+            sent = self.site.send(Purpose::Order, make).await;
         }
         self.answer(sent, |message| message.reports(&self.id))
     }
 
     async fn send_cancel(&self, order: &OrderRef, attempt: Serial, gate: &Gate<'_>) -> Answer {
+        // In a pause nothing else measures the clock. A doubtful reading is better than none.
+        if self.site.clock.age().is_none()
+            && let Err(ReadError { message, signal }) = self.site.measure_clock(Purpose::Cancel).await
+            && self.site.clock.estimate_ms().is_none()
+        {
+            return Answer { outcome: Outcome::NotSent(NotSentReason(message)), signal };
+        }
         let make = || {
-            self.site.admit(Urgency::Cancel)?;
-            let query = self.query_of(order)?;
-            let request = self.site.request(Method::DELETE, ORDER, &query, Some(&self.key))?;
+            let query = with_timestamp(identify(order)?, self.site.clock.estimate_ms())?;
+            let request = request(Method::DELETE, ORDER, &query, Some(&self.key))?;
             gate()?;
             Ok(request)
         };
-        let sent = self.site.cancels.send(make, CANCEL_TIMEOUT).await;
+        let sent = self.site.send(Purpose::Cancel, make).await;
         self.answer(sent, |message| {
             let done = Fact::Cancel { cancel: attempt, outcome: CancelOutcome::Done };
             let mut reports = message.reports(&self.id)?;
             reports.push(message.report(&self.id, done)?);
             Ok(reports)
         })
+    }
+
+    /// Sends a test order. Binance checks the key first, so a refusal of the order's terms shows that the key may trade.
+    async fn send_test_order(&self, symbol: &Symbol) -> Result<(), ReadError> {
+        let terms = [("symbol", symbol.as_str()), ("side", "BUY"), ("type", "MARKET"), ("quantity", "1")];
+        let terms = terms.map(|(name, value)| (name, value.to_owned())).to_vec();
+        let make = || request(Method::POST, TEST_ORDER, &self.timed(terms)?, Some(&self.key));
+        match Refusal::of(&self.site.ask_once(Purpose::Question, make).await?) {
+            Some(refusal) if !matches!(refusal.signal(), Signal::Healthy | Signal::OrderCount(_)) => {
+                Err(refusal.into())
+            }
+            _ => Ok(()),
+        }
     }
 
     /// Classifies the answer to a request that changes something. `reports` reads the result.
@@ -104,166 +115,56 @@ impl Account {
     ) -> Answer {
         let reply = match sent {
             Ok(reply) => reply,
-            Err(Failure::NotSent(why)) => {
-                return Answer { outcome: Outcome::NotSent(why), signal: Signal::None };
-            }
-            Err(Failure::Unknown(cause)) => {
-                return Answer { outcome: Outcome::Unknown(cause), signal: Signal::Failing };
-            }
+            Err(failure) => return Answer { outcome: failure.outcome(), signal: failure.signal() },
         };
-        self.site.record_weight(&reply);
+        let now_ms = self.site.clock.estimate_ms().unwrap_or_default();
         if let Some(refusal) = Refusal::of(&reply) {
-            let signal = refusal.signal();
-            self.site.apply_signal(signal);
+            self.order_limits.learn(&refusal.message(), now_ms);
             let outcome = match refusal.unknown_cause() {
                 Some(cause) => Outcome::Unknown(cause),
                 None => Outcome::Refused(refusal.rejection()),
             };
-            return Answer { outcome, signal };
+            return Answer { outcome, signal: refusal.signal() };
         }
         let read = serde_json::from_slice(&reply.body).map_err(|_| InvalidMessage);
         let outcome = match read.and_then(|message: OrderMessage| reports(&message)) {
             Ok(reports) => Outcome::Accepted(reports),
             Err(InvalidMessage) => Outcome::Unknown(UnknownCause::NotUnderstood),
         };
-        Answer { outcome, signal: Signal::Healthy }
+        let signal = self.order_limits.pause(&reply, now_ms).map_or(Signal::Healthy, Signal::OrderCount);
+        Answer { outcome, signal }
     }
 
     /// Returns the signed parameters of a query for the order, with the exchange's current time.
-    fn query_of(&self, order: &OrderRef) -> Result<String, NotSentReason> {
-        let mut parameters = vec![("symbol", order.symbol.to_string())];
-        match (&order.client_order_id, &order.venue_order_id) {
-            (Some(client), _) => parameters.push(("origClientOrderId", client.to_string())),
-            (None, Some(venue)) => parameters.push(("orderId", venue.to_string())),
-            (None, None) => return Err(NotSentReason("the order has no id that the exchange knows".into())),
-        }
-        self.timed(parameters)
+    pub(super) fn query_of(&self, order: &OrderRef) -> Result<String, NotSentReason> {
+        self.timed(identify(order)?)
     }
 
-    fn timed(&self, mut parameters: Vec<(&str, String)>) -> Result<String, NotSentReason> {
-        let now_ms = self.site.clock.now_ms();
-        let now_ms = now_ms.ok_or_else(|| {
-            NotSentReason("the exchange's time is unknown: its clock was not measured lately".into())
-        })?;
-        parameters.extend([("recvWindow", WINDOW_MS.to_string()), ("timestamp", now_ms.to_string())]);
-        Ok(query(&parameters))
+    fn timed(&self, parameters: Vec<(&str, String)>) -> Result<String, NotSentReason> {
+        with_timestamp(parameters, self.site.clock.now_ms())
     }
 
     pub(super) async fn ask(&self, path: &str, parameters: Vec<(&str, String)>) -> Result<Reply, ReadError> {
         self.site.ask(path, &|| self.timed(parameters.clone()), Some(&self.key)).await
     }
+}
 
-    /// Reads a list from its oldest row on, over all its pages. `first` is the parameter that sets the start. Each further page
-    /// starts at the id after the last one, in the parameter `next`.
-    pub(super) async fn list<T: DeserializeOwned>(
-        &self,
-        path: &str,
-        filter: &[(&str, String)],
-        first: (&str, String),
-        next: &str,
-        id: impl Fn(&T) -> u64,
-    ) -> Result<Vec<T>, ReadError> {
-        let (mut rows, mut from) = (Vec::new(), first);
-        for _ in 0..PAGES_MAX {
-            let mut parameters = filter.to_vec();
-            parameters.extend([from, ("limit", PAGE_ROWS.to_string())]);
-            let page: Vec<T> = read(&self.ask(path, parameters).await?)?;
-            let is_last = page.len() < PAGE_ROWS;
-            rows.extend(page);
-            let Some(last) = rows.last().filter(|_| !is_last) else { return Ok(rows) };
-            from = (next, id(last).saturating_add(1).to_string());
-        }
-        Err(invalid_answer(&format!("{path} has more than {PAGES_MAX} pages")))
-    }
+/// Returns the parameters that name an order. The exchange's id goes first: an amendment changes the client order id.
+fn identify(order: &OrderRef) -> Result<Vec<(&'static str, String)>, NotSentReason> {
+    let id = match (&order.venue_order_id, &order.client_order_id) {
+        (Some(venue), _) => ("orderId", venue.to_string()),
+        (None, Some(client)) => ("origClientOrderId", client.to_string()),
+        (None, None) => return Err(NotSentReason("the order has no id that the exchange knows".into())),
+    };
+    Ok(vec![("symbol", order.symbol.to_string()), id])
+}
 
-    async fn find(&self, question: &OrderQuery) -> Result<Resolution, ReadError> {
-        let ask = || self.query_of(&question.order);
-        let reply = self.site.ask(ORDER, &ask, Some(&self.key)).await?;
-        let answered_ms = self.site.clock.now_ms().unwrap_or_default();
-        let asked_ms = answered_ms.saturating_sub_unsigned(reply.took.as_millis() as u64);
-        match Refusal::of(&reply) {
-            None => self.report_order(&read(&reply)?, question.known_fills).await.map(Resolution::Found),
-            Some(refusal) if refusal.has_code(ARCHIVED) => Ok(Resolution::BeyondMemory),
-            Some(refusal) if refusal.has_code(NO_SUCH_ORDER) => match absence::judge(question, asked_ms) {
-                Absence::Unproven { ask_after_ms, not_found_ms } => {
-                    Ok(absence::not_yet(ask_after_ms, not_found_ms))
-                }
-                Absence::Proven(proof) => self.search_order_lists(question, proof).await,
-            },
-            Some(refusal) => Err(ReadError { message: refusal.message(), signal: refusal.signal() }),
-        }
-    }
-
-    /// Reports an order with its trades. Queries the trades only if some are missing.
-    async fn report_order(
-        &self,
-        message: &OrderMessage,
-        known_fills: Decimal,
-    ) -> Result<Vec<Report>, ReadError> {
-        let wrong = |InvalidMessage| invalid_answer("invalid order");
-        let mut reports = message.reports(&self.id).map_err(wrong)?;
-        if message.executed().map_err(wrong)? > known_fills {
-            let id = message.venue_order_id().map_err(wrong)?;
-            let of_order = [("symbol", reports[0].symbol.to_string()), ("orderId", id.to_string())];
-            let first = ("fromId", "0".to_owned());
-            let trades = self.list(TRADES, &of_order, first, "fromId", TradeMessage::id).await?;
-            reports.extend(message.trades(&self.id, &trades).map_err(wrong)?);
-        }
-        Ok(reports)
-    }
-
-    /// Searches the open orders, the recent orders and the orders of recent trades for the client order id. The order is absent
-    /// only if none of them has it.
-    async fn search_order_lists(
-        &self,
-        question: &OrderQuery,
-        proof: AbsenceProof,
-    ) -> Result<Resolution, ReadError> {
-        let OrderRef { symbol, client_order_id, .. } = &question.order;
-        let is_meant = |message: &&OrderMessage| message.client_order_id() == *client_order_id;
-        let of_symbol = [("symbol", symbol.to_string())];
-        let open: Vec<OrderMessage> = read(&self.ask(OPEN_ORDERS, of_symbol.to_vec()).await?)?;
-        if let Some(message) = open.iter().find(is_meant) {
-            return self.report_order(message, question.known_fills).await.map(Resolution::Found);
-        }
-        let since_ms = question.deadline_ms.unwrap_or_default().saturating_sub(WINDOW_MS_MAX);
-        let since = || ("startTime", since_ms.to_string());
-        let id = |message: &OrderMessage| message.order_id;
-        let placed = self.list(ALL_ORDERS, &of_symbol, since(), "orderId", id).await?;
-        if let Some(message) = placed.iter().find(is_meant) {
-            return self.report_order(message, question.known_fills).await.map(Resolution::Found);
-        }
-        let trades = self.list(TRADES, &of_symbol, since(), "fromId", TradeMessage::id).await?;
-        let placed: BTreeSet<u64> = placed.iter().map(|message| message.order_id).collect();
-        // These are orders placed earlier, and any that the list of orders does not show yet.
-        let others: BTreeSet<u64> = trades.iter().map(|trade| trade.order_id).collect();
-        for id in others.difference(&placed) {
-            let message: OrderMessage =
-                read(&self.ask(ORDER, [&of_symbol[..], &[("orderId", id.to_string())]].concat()).await?)?;
-            if is_meant(&&message) {
-                return self.report_order(&message, question.known_fills).await.map(Resolution::Found);
-            }
-        }
-        Ok(Resolution::Absent(proof))
-    }
-
-    async fn list_open_orders(&self) -> Result<Vec<Report>, ReadError> {
-        let open: Vec<serde_json::Value> = read(&self.ask(OPEN_ORDERS, Vec::new()).await?)?;
-        let mut reports = Vec::new();
-        for order in open {
-            let message = OrderMessage::deserialize(&order).map_err(|_| InvalidMessage);
-            match message.and_then(|message| message.reports(&self.id)) {
-                Ok(of_order) => reports.extend(of_order),
-                // People also trade on the account, with order types and symbols that this program does not know. One such order
-                // must not hide the others.
-                Err(InvalidMessage) => {
-                    tracing::warn!(account = %self.id, %order, "skipped an open order that cannot be parsed");
-                }
-            }
-        }
-        misname(&mut reports);
-        Ok(reports)
-    }
+fn with_timestamp(mut parameters: Vec<(&str, String)>, now_ms: Option<i64>) -> Result<String, NotSentReason> {
+    let now_ms = now_ms.ok_or_else(|| {
+        NotSentReason("the exchange's time is unknown: its clock was not measured lately".into())
+    })?;
+    parameters.extend([("recvWindow", WINDOW_MS.to_string()), ("timestamp", now_ms.to_string())]);
+    Ok(query(&parameters))
 }
 
 /// Returns the parameters of a new order: the authorised values, to the digit, with the timestamp of the authorisation.
@@ -314,26 +215,6 @@ impl Exchange for Account {
         Box::pin(self.send_replacement(canceled, attempt, placement, gate))
     }
 
-    fn resolve<'a>(&'a self, question: &'a OrderQuery) -> BoxFuture<'a, Result<Resolution, ReadError>> {
-        Box::pin(self.find(question))
-    }
-
-    fn open_orders(&self) -> BoxFuture<'_, Result<Vec<Report>, ReadError>> {
-        Box::pin(self.list_open_orders())
-    }
-
-    fn number(&self) -> BoxFuture<'_, Result<AccountNumber, ReadError>> {
-        Box::pin(self.read_number())
-    }
-
-    fn trades<'a>(
-        &'a self,
-        symbol: &'a Symbol,
-        after: Option<&'a TradeId>,
-    ) -> BoxFuture<'a, Result<Trades, ReadError>> {
-        Box::pin(self.read_trades(symbol, after))
-    }
-
     fn prices<'a>(&'a self, symbols: &'a BTreeSet<Symbol>) -> BoxFuture<'a, Result<Prices, ReadError>> {
         Box::pin(self.site.read_prices(symbols))
     }
@@ -342,8 +223,24 @@ impl Exchange for Account {
         Box::pin(events::subscribe(&self.site, self.id.clone(), &self.key))
     }
 
+    fn has_key(&self) -> bool {
+        self.key.get().is_ok()
+    }
+
+    fn check_key<'a>(&'a self, symbol: &'a Symbol) -> BoxFuture<'a, Result<(), ReadError>> {
+        Box::pin(self.send_test_order(symbol))
+    }
+
+    fn obey(&self, breaker: Weak<dyn Breaker>) {
+        self.site.obey(breaker);
+    }
+
+    fn endpoint(&self) -> Endpoint {
+        self.site.ways.endpoint(self.site.ways.in_use()).clone()
+    }
+
     fn measure_clock(&self) -> BoxFuture<'_, Result<(), ReadError>> {
-        Box::pin(self.site.measure_clock())
+        Box::pin(self.site.measure_clock(Purpose::Probe))
     }
 
     fn now_ms(&self) -> Option<i64> {

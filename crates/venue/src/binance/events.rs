@@ -15,23 +15,29 @@ use serde::Deserialize;
 use serde_json::{Value, json};
 use tokio::time::timeout;
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
-use tokio_tungstenite::tungstenite::{Error, Message};
+use tokio_tungstenite::tungstenite::{ClientRequestBuilder, Error, Message};
 use tokio_tungstenite::{WebSocketStream, client_async_with_config};
 
 use super::message::{ExecutionReport, InvalidMessage};
 use super::refusal::{ApiError, Refusal};
-use super::signature::ApiKey;
-use super::site::{Site, Urgency};
+use super::signature::{ApiKey, KeySlot};
+use super::site::{AGENT, Site};
+use crate::breaker::Purpose;
 use crate::connect::{Endpoint, Socket};
-use crate::exchange::{Events, NotSentReason, ReadError, Signal};
+use crate::exchange::{Events, ReadError, Signal};
 use crate::limits::{EVENT_BYTES_MAX, EVENTS_SILENCE_MAX, READ_TIMEOUT};
 use crate::pool::Reply;
 
 const PATH: &str = "/ws-api/v3";
 
 /// Hosts that serve only REST, each with the host of its WebSocket API. Any other host is assumed to serve both.
-const HOSTS: [(&str, &str); 3] = [
+const HOSTS: [(&str, &str); 8] = [
     ("api.binance.com", "ws-api.binance.com"),
+    ("api-gcp.binance.com", "ws-api.binance.com"),
+    ("api1.binance.com", "ws-api.binance.com"),
+    ("api2.binance.com", "ws-api.binance.com"),
+    ("api3.binance.com", "ws-api.binance.com"),
+    ("api4.binance.com", "ws-api.binance.com"),
     ("testnet.binance.vision", "ws-api.testnet.binance.vision"),
     ("demo-api.binance.com", "demo-ws-api.binance.com"),
 ];
@@ -44,22 +50,28 @@ pub(super) fn endpoint(rest: &Endpoint) -> Endpoint {
     Endpoint { host: host.to_owned(), ..rest.clone() }
 }
 
-pub(super) async fn subscribe(site: &Site, account: AccountId, key: &ApiKey) -> Result<Events, ReadError> {
-    let opened = timeout(READ_TIMEOUT, open(site, key)).await;
-    let connection = opened.unwrap_or_else(|elapsed| Err(lost(&elapsed)))?;
+pub(super) async fn subscribe(site: &Site, account: AccountId, key: &KeySlot) -> Result<Events, ReadError> {
+    let key = site.admit(Purpose::Question).and_then(|()| key.get()).map_err(|why| lost(&why.0))?;
+    let (way, socket) = site.events.open().await.map_err(|error| lost(&error))?;
+    let opened = timeout(READ_TIMEOUT, open(site, site.events.endpoint(way), socket, &key)).await;
+    let opened = opened.unwrap_or_else(|elapsed| Err(lost(&elapsed)));
+    let connection = opened.inspect_err(|_| site.events.leave(way))?;
     Ok(try_unfold((connection, account), next).boxed())
 }
 
-async fn open(site: &Site, key: &ApiKey) -> Result<Connection, ReadError> {
-    let kept = |NotSentReason(message)| ReadError { message, signal: Signal::None };
-    site.admit(Urgency::Normal).map_err(kept)?;
-    let socket = site.connect.connect(site.events.clone()).await.map_err(|error| lost(&error))?;
+async fn open(
+    site: &Site,
+    to: &Endpoint,
+    socket: Box<dyn Socket>,
+    key: &ApiKey,
+) -> Result<Connection, ReadError> {
     let config = WebSocketConfig::default()
         .max_message_size(Some(EVENT_BYTES_MAX))
         .max_frame_size(Some(EVENT_BYTES_MAX));
     // The socket is already encrypted if the endpoint demands it, so the URL is always `ws`.
-    let url = format!("ws://{}{PATH}", site.events);
-    let opened = client_async_with_config(url, socket, Some(config)).await;
+    let url = format!("ws://{to}{PATH}").parse().map_err(|error| lost(&error))?;
+    let upgrade = ClientRequestBuilder::new(url).with_header("User-Agent", AGENT);
+    let opened = client_async_with_config(upgrade, socket, Some(config)).await;
     let (mut connection, _) = opened.map_err(|error| match error {
         Error::Http(response) => {
             let (head, body) = response.into_parts();
@@ -73,9 +85,8 @@ async fn open(site: &Site, key: &ApiKey) -> Result<Connection, ReadError> {
         error => lost(&error),
     })?;
     let now_ms = site.clock.now_ms();
-    let now_ms = now_ms.ok_or_else(|| {
-        kept(NotSentReason("the exchange's time is unknown: its clock was not measured lately".into()))
-    })?;
+    let now_ms =
+        now_ms.ok_or_else(|| lost(&"the exchange's time is unknown: its clock was not measured lately"))?;
     // The signature covers the parameters in alphabetical order.
     let signature = key.signature(&format!("apiKey={}&timestamp={now_ms}", key.id()));
     let params = json!({"apiKey": key.id(), "timestamp": now_ms, "signature": signature});
@@ -109,9 +120,14 @@ fn weight_per_minute(limits: &Value) -> Option<u32> {
     limits.as_array()?.iter().find(is_meant)?["limit"].as_u64()?.try_into().ok()
 }
 
+/// Reports a refused subscription. Rate limits and bans hold for REST too. A firewall or a failure at this other host does not.
 fn refused(site: &Site, refusal: &Refusal) -> ReadError {
-    site.apply_signal(refusal.signal());
-    ReadError { message: refusal.message(), signal: refusal.signal() }
+    let (signal, message) = (refusal.signal(), refusal.message());
+    if matches!(signal, Signal::Blocked(_) | Signal::Failing) {
+        return lost(&message);
+    }
+    site.observe(Purpose::Question, signal, &message);
+    ReadError { message, signal }
 }
 
 /// Returns an error without a health signal: the health of the exchange is judged by its answers to requests.
@@ -166,6 +182,7 @@ mod tests {
     fn known_hosts_have_separate_event_endpoints() {
         let events = |rest: &str| endpoint(&rest.parse().expect("an address")).to_string();
         assert_eq!(events("https://testnet.binance.vision"), "ws-api.testnet.binance.vision:443");
+        assert_eq!(events("https://api3.binance.com"), "ws-api.binance.com:443");
         assert_eq!(events("http://127.0.0.1:7900"), "127.0.0.1:7900");
     }
 }

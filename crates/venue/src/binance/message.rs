@@ -14,6 +14,8 @@ use domain::{AccountId, Decimal, Symbol, VenueOrderId};
 use planted::Bug;
 use serde::Deserialize;
 
+use crate::queries::{Holdings, Trade};
+
 /// The reason reported for an order that expired without one. It sorts after the exchange's own reasons, which are in capitals,
 /// so that a later answer with the real reason replaces it.
 const NO_REASON: &str = "unspecified";
@@ -46,6 +48,9 @@ pub(super) struct OrderMessage {
     update_time: Option<i64>,
     #[serde(default)]
     fills: Vec<OrderFill>,
+    /// Whether smart order routing placed it. Its fills can then be allocations instead of trades.
+    #[serde(default)]
+    pub(super) used_sor: bool,
 }
 
 /// A fill in the answer to a new order.
@@ -59,17 +64,20 @@ struct OrderFill {
     commission_asset: String,
 }
 
-/// A trade in the list of trades.
+/// A row in the list of trades, or in that of allocations.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct TradeMessage {
+    #[serde(alias = "allocationId")]
     id: i64,
+    allocation_type: Option<String>,
     pub(super) order_id: u64,
     price: String,
     qty: String,
     commission: String,
     commission_asset: String,
-    time: i64,
+    pub(super) time: i64,
+    is_buyer: Option<bool>,
     is_maker: bool,
 }
 
@@ -122,10 +130,31 @@ pub(super) struct ExecutionReport {
     is_maker: bool,
 }
 
-/// The account number, from the answer about an account.
-#[derive(Clone, Copy, Debug, Deserialize)]
+/// The answer about an account.
+#[derive(Clone, Debug, Deserialize)]
 pub(super) struct AccountMessage {
-    pub(super) uid: u64,
+    uid: u64,
+    #[serde(default)]
+    balances: Vec<BalanceMessage>,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+struct BalanceMessage {
+    asset: String,
+    free: String,
+    locked: String,
+}
+
+impl AccountMessage {
+    /// Leaves out balances that cannot be parsed: they are unknown.
+    pub(super) fn holdings(&self) -> Result<Holdings, InvalidMessage> {
+        let balance = |it: &BalanceMessage| {
+            let (free, locked) = (Decimal::exact(&it.free).ok()?, Decimal::exact(&it.locked).ok()?);
+            Some((it.asset.parse().ok()?, free.plus(locked)?))
+        };
+        let balances = self.balances.iter().filter_map(balance).collect();
+        Ok(Holdings { number: parse(&self.uid.to_string())?, balances })
+    }
 }
 
 /// The last price of a symbol.
@@ -279,12 +308,14 @@ impl ExecutionReport {
         let trade = self.commission_asset.filter(|_| self.execution == "TRADE" && self.trade_id >= 0);
         let trade = trade.map(|commission_asset| TradeMessage {
             id: self.trade_id,
+            allocation_type: None,
             order_id: self.order_id,
             price: self.last_price,
             qty: self.last_qty,
             commission: self.commission,
             commission_asset,
             time: self.time,
+            is_buyer: None,
             is_maker: self.is_maker,
         });
         let order = OrderMessage {
@@ -304,6 +335,7 @@ impl ExecutionReport {
             transact_time: Some(self.time),
             update_time: None,
             fills: Vec::new(),
+            used_sor: false,
         };
         let mut reports = order.reports(account)?;
         reports.extend(order.trades(account, trade.as_slice())?);
@@ -331,8 +363,17 @@ impl TradeMessage {
         parse(&self.order_id.to_string())
     }
 
-    pub(super) fn fill(&self) -> Result<(FillKey, Fill), InvalidMessage> {
-        let key = FillKey { trade: parse(&self.id.to_string())?, venue_order_id: self.venue_order_id()? };
+    pub(super) fn trade(&self) -> Result<Trade, InvalidMessage> {
+        let (key, fill) = self.fill()?;
+        let side = self.is_buyer.map(|is_buyer| if is_buyer { Side::Buy } else { Side::Sell });
+        Ok(Trade { key, fill, side })
+    }
+
+    fn fill(&self) -> Result<(FillKey, Fill), InvalidMessage> {
+        // Allocations are numbered apart from trades.
+        let kind = if self.allocation_type.is_some() { "allocation-" } else { "" };
+        let key =
+            FillKey { trade: parse(&format!("{kind}{}", self.id))?, venue_order_id: self.venue_order_id()? };
         let commission = commission(&self.commission, &self.commission_asset)?;
         let (quantity, price) = (parse(&self.qty)?, parse(&self.price)?);
         let (maker, venue_ms) = (Some(self.is_maker), Some(self.time));

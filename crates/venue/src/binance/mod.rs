@@ -4,21 +4,26 @@
 //! sends a new order once and learns its outcome by queries.
 //!
 //! Read in this order: [`site`] (connections, clock and rate limits, shared by all accounts of a node), [`account`] (the
-//! adapter), [`absence`] (the proof that an order was never placed), [`events`] (order events), [`refusal`] (classification of
-//! errors), [`price`] (market prices), [`message`] (the JSON), [`signature`] (API keys), [`weight`] (request weight).
+//! adapter), [`queries`] (balances, orders and trades), [`resolution`] (one unknown order), [`symbols`] (their rules),
+//! [`absence`] (the proof that an order was never placed), [`events`] (order events), [`refusal`] (classification of
+//! errors), [`price`] (market prices), [`message`] (the JSON), [`signature`] (API keys), [`weight`] (request weight),
+//! [`order_count`] (an account's limit of orders).
 
 mod absence;
 mod account;
 mod events;
-mod ledger;
 mod message;
+mod order_count;
 mod price;
+mod queries;
 mod refusal;
 mod replacement;
+mod resolution;
 mod signature;
 mod site;
+mod symbols;
 mod weight;
 
 pub use account::Account;
-pub use signature::{ApiKey, InvalidKey};
+pub use signature::{ApiKey, InvalidKey, KeySlot};
 pub use site::Site;

@@ -8,8 +8,10 @@
 //! | 408, any 5xx, -1000, -1001, -1006, -1007 | unknown | failing |
 //! | 3xx, or nothing that can be read | unknown | failing |
 //! | "Duplicate order sent." | unknown: an order of this name is there | healthy |
-//! | 429, -1003, -1015 | refused | throttled until `Retry-After` |
-//! | 418, 403 | refused | banned until `Retry-After` |
+//! | -1015 | refused | healthy; the account places no orders until `Retry-After` |
+//! | any other 429, -1003 | refused | throttled until `Retry-After` |
+//! | 403 | refused | blocked by a firewall |
+//! | 418 | refused | banned until `Retry-After` |
 //! | -1002, -1022, -2014, -2015 | refused | the key does not work |
 //! | -1021 | refused | the clock must be measured |
 //! | any other 4xx with a code | refused | healthy |
@@ -20,11 +22,17 @@ use domain::orders::report::{Rejection, Text, UnknownCause};
 use hyper::header::RETRY_AFTER;
 use serde::Deserialize;
 
-use crate::exchange::Signal;
+use crate::exchange::{ReadError, Signal};
 use crate::pool::Reply;
 
 /// Pause after a 429 without `Retry-After`: the limits are counted per minute.
 const THROTTLED: Duration = Duration::from_secs(60);
+
+/// Pause after -1015 without `Retry-After`: the shortest interval in which orders are counted.
+const ORDER_COUNT: Duration = Duration::from_secs(10);
+
+/// Longest pause, whatever `Retry-After` says: the length of the longest ban.
+const PAUSE_MAX: Duration = Duration::from_secs(3 * 24 * 3_600);
 
 /// Pause after a 418 without `Retry-After`: the length of the shortest ban.
 const BANNED: Duration = Duration::from_secs(120);
@@ -82,11 +90,13 @@ impl Refusal {
     }
 
     pub(super) fn signal(&self) -> Signal {
-        let pause = |default| self.retry_after.unwrap_or(default);
+        let pause = |default| self.retry_after.unwrap_or(default).min(PAUSE_MAX);
         match (self.status, self.code()) {
             (418, _) => Signal::Banned(pause(BANNED)),
-            (403, _) => Signal::Banned(pause(BLOCKED)),
-            (429, _) | (_, -1003 | -1015) => Signal::Throttled(pause(THROTTLED)),
+            (403, _) => Signal::Blocked(pause(BLOCKED)),
+            // A cancel-replace has the -1015 in its second half.
+            (_, -1015) | (429, -2021 | -2022) => Signal::OrderCount(pause(ORDER_COUNT)),
+            (429, _) | (_, -1003) => Signal::Throttled(pause(THROTTLED)),
             (_, -1002 | -1022 | -2014 | -2015) => Signal::Unauthorized,
             (_, -1021) => Signal::ClockWrong,
             (400..=499, code) if code != 0 && self.unknown_cause() != Some(UnknownCause::ServerError) => {
@@ -107,7 +117,14 @@ impl Refusal {
     /// Returns the error message for people.
     pub(super) fn message(&self) -> String {
         let Rejection { code, message } = self.rejection();
+        let code = if self.has_code(0) { format!("HTTP {}", self.status) } else { code.to_string() };
         format!("the exchange answered {code} {message}").trim_end().to_owned()
+    }
+}
+
+impl From<Refusal> for ReadError {
+    fn from(refusal: Refusal) -> Self {
+        Self { message: refusal.message(), signal: refusal.signal() }
     }
 }
 
@@ -151,6 +168,10 @@ mod tests {
     fn pause_follows_retry_after_or_default() {
         assert_eq!(refusal(429, "").signal(), Signal::Throttled(THROTTLED));
         assert_eq!(refusal(418, "").signal(), Signal::Banned(BANNED));
+        assert_eq!(refusal(403, "").signal(), Signal::Blocked(BLOCKED));
+        assert_eq!(refusal(429, "{\"code\":-1015}").signal(), Signal::OrderCount(ORDER_COUNT));
+        let endless = Refusal { retry_after: Some(Duration::MAX), ..refusal(418, "") };
+        assert_eq!(endless.signal(), Signal::Banned(PAUSE_MAX));
         let retry_after = Some(Duration::from_secs(7));
         assert_eq!(
             Refusal { retry_after, ..refusal(418, "") }.signal(),

@@ -13,10 +13,10 @@ use serde_json::Value;
 use super::account::{Account, new_order};
 use super::message::{InvalidMessage, OrderMessage};
 use super::signature::query;
-use super::site::Urgency;
+use super::site::request;
+use crate::breaker::Purpose;
 use crate::exchange::{Gate, NotSentReason, OrderRef, Outcome, Placement, ReplaceAnswer, Signal};
-use crate::limits::CHANGE_TIMEOUT;
-use crate::pool::{Failure, Reply};
+use crate::pool::Reply;
 
 const CANCEL_REPLACE: &str = "/api/v3/order/cancelReplace";
 
@@ -56,9 +56,9 @@ impl CancelReplaceResult {
 
 /// Returns the parameters that name the order to cancel and prevent a new order if that fails.
 fn condition(canceled: &OrderRef) -> Result<String, NotSentReason> {
-    let (name, id) = match (&canceled.client_order_id, &canceled.venue_order_id) {
-        (Some(client), _) => ("cancelOrigClientOrderId", client.to_string()),
-        (None, Some(venue)) => ("cancelOrderId", venue.to_string()),
+    let (name, id) = match (&canceled.venue_order_id, &canceled.client_order_id) {
+        (Some(venue), _) => ("cancelOrderId", venue.to_string()),
+        (None, Some(client)) => ("cancelOrigClientOrderId", client.to_string()),
         (None, None) => return Err(NotSentReason("the order has no id that the exchange knows".into())),
     };
     Ok(query(&[("cancelReplaceMode", "STOP_ON_FAILURE".to_owned()), (name, id)]))
@@ -73,20 +73,17 @@ impl Account {
         gate: &Gate<'_>,
     ) -> ReplaceAnswer {
         let make = || {
-            self.site.admit(Urgency::Normal)?;
             let query = [new_order(placement), condition(canceled)?].join("&");
-            let request = self.site.request(Method::POST, CANCEL_REPLACE, &query, Some(&self.key))?;
+            let request = request(Method::POST, CANCEL_REPLACE, &query, Some(&self.key))?;
             gate()?;
             Ok(request)
         };
         let both =
             |outcome: Outcome, signal| ReplaceAnswer { cancel: outcome.clone(), order: outcome, signal };
-        let reply = match self.site.orders.send(make, CHANGE_TIMEOUT).await {
+        let reply = match self.site.send(Purpose::Order, make).await {
             Ok(reply) => reply,
-            Err(Failure::NotSent(why)) => return both(Outcome::NotSent(why), Signal::None),
-            Err(Failure::Unknown(cause)) => return both(Outcome::Unknown(cause), Signal::Failing),
+            Err(failure) => return both(failure.outcome(), failure.signal()),
         };
-        self.site.record_weight(&reply);
         let Some(halves) = CancelReplaceResult::of(&reply) else {
             let answer = self.answer(Ok(reply), |_| Err(InvalidMessage));
             return both(answer.outcome, answer.signal);

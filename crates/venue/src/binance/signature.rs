@@ -5,24 +5,30 @@
 //! must never appear in logs.
 
 use std::fmt;
+use std::sync::Arc;
 
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use ed25519_dalek::pkcs8::DecodePrivateKey;
 use ed25519_dalek::{Signer, SigningKey};
 use hmac::{Hmac, KeyInit, Mac};
+use parking_lot::Mutex;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use sha2::Sha256;
+
+use crate::exchange::NotSentReason;
 
 /// All characters except those that RFC 3986 calls unreserved.
 const RESERVED: AsciiSet = NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
 
 /// An API key with its secret. The `Debug` output shows neither.
+#[derive(Clone, PartialEq, Eq)]
 pub struct ApiKey {
     id: String,
     secret: Secret,
 }
 
+#[derive(Clone, PartialEq, Eq)]
 enum Secret {
     Hmac(String),
     Ed25519(Box<SigningKey>),
@@ -42,7 +48,8 @@ pub enum InvalidKey {
 impl ApiKey {
     /// Parses a key. `secret` is the secret of an HMAC key, or the PEM private key of an Ed25519 key.
     pub fn new(id: &str, secret: &str) -> Result<Self, InvalidKey> {
-        let (id, secret) = (id.trim(), secret.trim());
+        // Editors on Windows begin a file with a byte order mark.
+        let [id, secret] = [id, secret].map(|text| text.trim_start_matches('\u{feff}').trim());
         if id.is_empty() || !id.bytes().all(|byte| byte.is_ascii_graphic()) {
             return Err(InvalidKey::Id);
         }
@@ -85,6 +92,31 @@ impl fmt::Debug for ApiKey {
     }
 }
 
+/// The key that an account uses now, if it has one. Clones share it, so that it can be replaced while the node runs.
+#[derive(Clone, Debug, Default)]
+pub struct KeySlot(Arc<Mutex<Option<Arc<ApiKey>>>>);
+
+impl KeySlot {
+    pub fn set(&self, key: ApiKey) {
+        *self.0.lock() = Some(Arc::new(key));
+    }
+
+    pub fn holds(&self, key: &ApiKey) -> bool {
+        self.0.lock().as_deref() == Some(key)
+    }
+
+    pub(super) fn get(&self) -> Result<Arc<ApiKey>, NotSentReason> {
+        let missing = || NotSentReason("this node could not read the account's API key".into());
+        self.0.lock().clone().ok_or_else(missing)
+    }
+}
+
+impl From<ApiKey> for KeySlot {
+    fn from(key: ApiKey) -> Self {
+        Self(Arc::new(Mutex::new(Some(Arc::new(key)))))
+    }
+}
+
 /// Returns a query string: `name=value` pairs, joined with `&`.
 pub(super) fn query(parameters: &[(&str, String)]) -> String {
     let pairs = parameters.iter().map(|(name, value)| format!("{name}={}", encode(value)));
@@ -122,6 +154,12 @@ mod tests {
         assert_eq!(wrong("a", "-----BEGIN PRIVATE KEY-----\nx\n-----END PRIVATE KEY-----"), InvalidKey::Pem);
         let key = format!("{:?}", ApiKey::new("visible", "hidden").unwrap());
         assert!(!key.contains("visible") && !key.contains("hidden"), "{key}");
+    }
+
+    #[test]
+    fn byte_order_mark_is_ignored() {
+        let saved = ApiKey::new("\u{feff}id\r\n", "\u{feff}secret\r\n").unwrap();
+        assert_eq!((saved.id(), saved.sign("a")), ("id", ApiKey::new("id", "secret").unwrap().sign("a")));
     }
 
     #[test]

@@ -1,33 +1,33 @@
 //! Binance as seen from one address: connections, clock and rate limits, shared by all accounts of a node.
 //!
-//! `tenure/src/exchanges.rs` creates it when the node starts. Binance limits requests by address, so one throttled or banned
-//! account pauses all of them. During a ban no request leaves, because each one lengthens the ban; while Binance only throttles,
-//! cancels still pass. Queries are retried up to [`READ_RETRIES`] times. Requests that change something are not sent from here
-//! and are never retried.
+//! `tenure/src/exchanges.rs` creates it when the node starts. Every REST request passes [`Site::send`], which asks the circuit
+//! breaker before it and reports to the breaker after it. Queries are retried up to [`READ_RETRIES`] times. Requests that change
+//! something are never retried.
 
-use std::sync::Arc;
-use std::time::Duration;
+use std::sync::{Arc, OnceLock, Weak};
 
 use backon::{ExponentialBuilder, Retryable};
-use bytes::Bytes;
-use http_body_util::Empty;
-use hyper::header::HOST;
+use hyper::header::{CONTENT_LENGTH, USER_AGENT};
 use hyper::{Method, Request};
-use parking_lot::Mutex;
 
 use super::events;
 use super::message::TimeMessage;
 use super::refusal::Refusal;
-use super::signature::ApiKey;
+use super::signature::KeySlot;
 use super::weight::WeightCounter;
+use crate::breaker::{Breaker, Purpose};
 use crate::clock::{ExchangeClock, SteadyClock};
-use crate::connect::{Connect, Endpoint};
+use crate::connect::Connect;
 use crate::exchange::{NotSentReason, ReadError, Signal, WeightBudget};
 use crate::limits::{
-    CANCEL_CONNECTIONS, CLOCK_SAMPLES, ORDER_CONNECTIONS, READ_CONNECTIONS, READ_RETRIES, READ_RETRY_PAUSE,
-    READ_TIMEOUT,
+    CANCEL_CONNECTIONS, CANCEL_TIMEOUT, CHANGE_TIMEOUT, CLOCK_TIMEOUT, DOWNLOAD_BYTES_MAX, DOWNLOAD_TIMEOUT,
+    ORDER_CONNECTIONS, READ_CONNECTIONS, READ_RETRIES, READ_RETRY_PAUSE, READ_TIMEOUT, REPLY_BYTES_MAX,
 };
-use crate::pool::{ConnectionPool, Failure, Reply};
+use crate::pool::{Body, ConnectionPool, Failure, Reply, ReplyLimits};
+use crate::ways::{Endpoints, Ways};
+
+/// The `User-Agent` of all requests. Some firewalls refuse requests without one.
+pub(super) const AGENT: &str = concat!("tenure/", env!("CARGO_PKG_VERSION"));
 
 /// The header with the request weight that this address has used in the current minute.
 const USED_WEIGHT: &str = "x-mbx-used-weight-1m";
@@ -37,83 +37,57 @@ pub(super) type Query<'a> = dyn Fn() -> Result<String, NotSentReason> + Send + S
 
 /// One exchange as seen from one address.
 pub struct Site {
-    host: String,
-    pub(super) connect: Arc<dyn Connect>,
-    /// The endpoint of the event stream.
-    pub(super) events: Endpoint,
-    pub(super) orders: ConnectionPool,
-    pub(super) cancels: ConnectionPool,
-    pub(super) reads: ConnectionPool,
+    pub(super) ways: Arc<Ways>,
+    /// The ways to the event stream.
+    pub(super) events: Ways,
+    orders: ConnectionPool,
+    cancels: ConnectionPool,
+    reads: ConnectionPool,
     pub(super) clock: ExchangeClock,
-    pause: Mutex<Pause>,
+    breaker: OnceLock<Weak<dyn Breaker>>,
     pub(super) count: WeightCounter,
 }
 
-/// Steady times until which the exchange wants no requests.
-#[derive(Clone, Copy, Debug, Default)]
-struct Pause {
-    /// Holds back new orders and queries.
-    throttled_until_ms: u64,
-    /// Holds back every request, because a request during a ban lengthens it.
-    banned_until_ms: u64,
-}
-
-/// The urgency of a request, which decides whether a pause holds it back.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Urgency {
-    /// New orders and queries.
-    Normal,
-    /// Cancels. They pass while the exchange only throttles.
-    Cancel,
-}
-
 impl Site {
-    pub fn new(endpoint: Endpoint, connect: Arc<dyn Connect>, steady_ms: SteadyClock) -> Self {
-        let lanes = |count| ConnectionPool::new(endpoint.clone(), connect.clone(), count);
+    pub fn new(endpoints: impl Into<Endpoints>, connect: Arc<dyn Connect>, steady_ms: SteadyClock) -> Self {
+        let Endpoints { primary, fallbacks, events } = endpoints.into();
+        let rest = [vec![primary], fallbacks].concat();
+        let mut events = events.map_or_else(|| rest.iter().map(events::endpoint).collect(), |it| vec![it]);
+        events.dedup();
+        let ways = Arc::new(Ways::new(rest, connect.clone()));
         Self {
-            host: endpoint.to_string(),
-            events: events::endpoint(&endpoint),
-            orders: lanes(ORDER_CONNECTIONS),
-            cancels: lanes(CANCEL_CONNECTIONS),
-            reads: lanes(READ_CONNECTIONS),
-            connect,
+            events: Ways::new(events, connect),
+            orders: ConnectionPool::new(ways.clone(), ORDER_CONNECTIONS),
+            cancels: ConnectionPool::new(ways.clone(), CANCEL_CONNECTIONS),
+            reads: ConnectionPool::new(ways.clone(), READ_CONNECTIONS),
+            ways,
             clock: ExchangeClock::new(steady_ms),
-            pause: Mutex::default(),
+            breaker: OnceLock::new(),
             count: WeightCounter::default(),
         }
     }
 
-    /// Rejects a request while the exchange has banned this address, and all but cancels while it throttles.
-    pub(super) fn admit(&self, urgency: Urgency) -> Result<(), NotSentReason> {
-        let Pause { throttled_until_ms, banned_until_ms } = *self.pause.lock();
-        let (until_ms, what) = match urgency {
-            Urgency::Normal if throttled_until_ms > banned_until_ms => (throttled_until_ms, "throttles"),
-            _ => (banned_until_ms, "has banned"),
-        };
-        match until_ms.saturating_sub(self.clock.steady_ms()) {
-            0 => Ok(()),
-            left_ms => {
-                Err(NotSentReason(format!("{} {what} this address for another {left_ms} ms", self.host)))
-            }
-        }
+    pub fn breaker(&self) -> Option<Arc<dyn Breaker>> {
+        self.breaker.get().and_then(Weak::upgrade)
     }
 
-    /// Applies the signal of an answer: starts a pause, or marks the clock as doubtful.
-    pub(super) fn apply_signal(&self, signal: Signal) {
-        let until = |pause: Duration| self.clock.steady_ms().saturating_add(pause.as_millis() as u64);
-        let mut pause = self.pause.lock();
-        match signal {
-            Signal::Throttled(time) => pause.throttled_until_ms = pause.throttled_until_ms.max(until(time)),
-            Signal::Banned(time) => pause.banned_until_ms = pause.banned_until_ms.max(until(time)),
-            Signal::ClockWrong => self.clock.mark_doubtful(),
-            Signal::Healthy | Signal::Failing | Signal::Unauthorized | Signal::None => {}
-        }
+    /// See [`Exchange::obey`](crate::Exchange::obey).
+    pub fn obey(&self, breaker: Weak<dyn Breaker>) {
+        self.breaker.get_or_init(|| breaker);
     }
 
-    /// Records the used request weight from the headers of an answer.
-    pub(super) fn record_weight(&self, reply: &Reply) {
-        if let Some((used, now_ms)) = reply.number(USED_WEIGHT).zip(self.clock.now_ms()) {
-            self.count.learn(now_ms, used);
+    /// Rejects a request that the circuit breaker holds back.
+    pub(super) fn admit(&self, purpose: Purpose) -> Result<(), NotSentReason> {
+        self.breaker().map_or(Ok(()), |breaker| breaker.admit(purpose))
+    }
+
+    /// Passes the result of a request to the clock and the circuit breaker.
+    pub(super) fn observe(&self, purpose: Purpose, signal: Signal, cause: &str) {
+        if signal == Signal::ClockWrong {
+            self.clock.mark_doubtful();
+        }
+        if let Some(breaker) = self.breaker() {
+            breaker.observe(purpose, signal, cause);
         }
     }
 
@@ -122,81 +96,141 @@ impl Site {
         WeightBudget { weight_per_minute: self.count.per_minute(), used }
     }
 
-    /// Builds a request without a body, signed if there is a key.
-    pub(super) fn request(
-        &self,
-        method: Method,
-        path: &str,
-        query: &str,
-        key: Option<&ApiKey>,
-    ) -> Result<Request<Empty<Bytes>>, NotSentReason> {
-        let query = key.map_or_else(|| query.to_owned(), |key| key.sign(query));
-        let target = if query.is_empty() { path.to_owned() } else { format!("{path}?{query}") };
-        let mut request = Request::builder().method(method).uri(target).header(HOST, &self.host);
-        if let Some(key) = key {
-            request = request.header("x-mbx-apikey", key.id());
-        }
-        request
-            .body(Empty::new())
-            .map_err(|error| NotSentReason(format!("cannot build the HTTP request: {error}")))
-    }
-
     /// Sends a query and returns the answer, whatever its status. Retries after a failure of the exchange, which is safe because
     /// a query changes nothing.
     pub(super) async fn ask(
         &self,
         path: &str,
         query: &Query<'_>,
-        key: Option<&ApiKey>,
+        key: Option<&KeySlot>,
     ) -> Result<Reply, ReadError> {
         let again =
             ExponentialBuilder::default().with_min_delay(READ_RETRY_PAUSE).with_max_times(READ_RETRIES);
-        let ask = || self.ask_once(path, query, key);
+        let ask = || self.ask_once(Purpose::Question, || request(Method::GET, path, &query()?, key));
         ask.retry(again).when(|error: &ReadError| error.signal == Signal::Failing).await
     }
 
-    async fn ask_once(
+    /// Sends a request that changes nothing. Returns any answer that is not a failure of the exchange.
+    pub(super) async fn ask_once(
         &self,
-        path: &str,
-        query: &Query<'_>,
-        key: Option<&ApiKey>,
+        purpose: Purpose,
+        make: impl FnOnce() -> Result<Request<Body>, NotSentReason>,
     ) -> Result<Reply, ReadError> {
-        let make = || {
-            self.admit(Urgency::Normal)?;
-            self.request(Method::GET, path, &query()?, key)
-        };
-        let reply = self.reads.send(make, READ_TIMEOUT).await.map_err(|failure| match failure {
-            Failure::NotSent(NotSentReason(message)) => ReadError { message, signal: Signal::None },
-            Failure::Unknown(cause) => {
-                let message = format!("{} did not answer {path}: {cause}", self.host);
-                ReadError { message, signal: Signal::Failing }
-            }
-        })?;
-        self.record_weight(&reply);
-        let Some(refusal) = Refusal::of(&reply) else { return Ok(reply) };
-        let signal = refusal.signal();
-        self.apply_signal(signal);
-        if signal == Signal::Failing {
-            Err(ReadError { message: refusal.message(), signal })
-        } else {
-            Ok(reply)
+        let reply = self.send(purpose, make).await.map_err(|failure| describe(purpose, &failure))?;
+        match Refusal::of(&reply) {
+            Some(refusal) if refusal.signal() == Signal::Failing => Err(refusal.into()),
+            _ => Ok(reply),
         }
     }
 
-    pub(super) async fn measure_clock(&self) -> Result<(), ReadError> {
-        for _ in 0..CLOCK_SAMPLES {
-            let reply = self.ask("/api/v3/time", &|| Ok(String::new()), None).await?;
-            let TimeMessage { server_time } = read(&reply)?;
-            self.clock.learn(server_time, reply.took);
-        }
+    /// See [`Exchange::now_ms`](crate::Exchange::now_ms).
+    pub fn now_ms(&self) -> Option<i64> {
+        self.clock.now_ms()
+    }
+
+    pub async fn measure_clock(&self, purpose: Purpose) -> Result<(), ReadError> {
+        let reply = self.ask_once(purpose, || request(Method::GET, "/api/v3/time", "", None)).await?;
+        let TimeMessage { server_time } = read(&reply)?;
+        self.clock.learn(server_time, reply.took);
+        // Before the first measurement, the weight of an answer belongs to no known minute.
+        self.record_weight(&reply);
         Ok(())
     }
+
+    /// Sends the request that `make` returns, at most once, unless the circuit breaker holds it back.
+    pub(super) async fn send(
+        &self,
+        purpose: Purpose,
+        make: impl FnOnce() -> Result<Request<Body>, NotSentReason>,
+    ) -> Result<Reply, Failure> {
+        // Asked twice: a pause opens no connections, and one may begin while the request waits for its connection.
+        self.admit(purpose).map_err(Failure::NotSent)?;
+        let make = || self.admit(purpose).and_then(|()| make());
+        let (way, sent) = self.pool(purpose).send(make, reply_limits(purpose)).await;
+        let error = match &sent {
+            Ok(reply) => {
+                self.record_weight(reply);
+                Refusal::of(reply).map(ReadError::from)
+            }
+            Err(failure) => Some(describe(purpose, failure)),
+        };
+        let (signal, cause) = error.map_or((Signal::Healthy, String::new()), |it| (it.signal, it.message));
+        if let (Some(way), Signal::Failing) = (way, signal) {
+            self.ways.leave(way);
+        }
+        self.observe(purpose, signal, &cause);
+        sent
+    }
+
+    fn pool(&self, purpose: Purpose) -> &ConnectionPool {
+        match purpose {
+            Purpose::Order => &self.orders,
+            Purpose::Cancel => &self.cancels,
+            // The first order or cancel after a quiet time must not pay for DNS, TCP and TLS.
+            Purpose::Probe if self.orders.needs_keep_alive() => &self.orders,
+            Purpose::Probe if self.cancels.needs_keep_alive() => &self.cancels,
+            Purpose::Probe | Purpose::Question => &self.reads,
+        }
+    }
+
+    /// Records the used request weight from the headers of an answer.
+    fn record_weight(&self, reply: &Reply) {
+        if let Some((used, now_ms)) = reply.number(USED_WEIGHT).zip(self.clock.now_ms()) {
+            self.count.learn(now_ms.saturating_sub_unsigned(reply.took.as_millis() as u64), now_ms, used);
+        }
+    }
+}
+
+/// Builds a request without a body, signed if there is a key.
+pub(super) fn request(
+    method: Method,
+    path: &str,
+    query: &str,
+    key: Option<&KeySlot>,
+) -> Result<Request<Body>, NotSentReason> {
+    let key = key.map(KeySlot::get).transpose()?;
+    let query = key.as_ref().map_or_else(|| query.to_owned(), |key| key.sign(query));
+    let target = if query.is_empty() { path.to_owned() } else { format!("{path}?{query}") };
+    let mut request = Request::builder().method(&method).uri(target).header(USER_AGENT, AGENT);
+    if method == Method::POST {
+        // Some load balancers answer 411 without it.
+        request = request.header(CONTENT_LENGTH, 0);
+    }
+    if let Some(key) = key {
+        request = request.header("x-mbx-apikey", key.id());
+    }
+    request
+        .body(Body::new())
+        .map_err(|error| NotSentReason(format!("cannot build the HTTP request: {error}")))
+}
+
+fn reply_limits(purpose: Purpose) -> ReplyLimits {
+    let short = |total| ReplyLimits { silence: total, total, bytes: REPLY_BYTES_MAX };
+    match purpose {
+        Purpose::Order => short(CHANGE_TIMEOUT),
+        Purpose::Cancel => short(CANCEL_TIMEOUT),
+        Purpose::Probe => short(CLOCK_TIMEOUT),
+        Purpose::Question => {
+            ReplyLimits { silence: READ_TIMEOUT, total: DOWNLOAD_TIMEOUT, bytes: DOWNLOAD_BYTES_MAX }
+        }
+    }
+}
+
+fn describe(purpose: Purpose, failure: &Failure) -> ReadError {
+    let message = match failure {
+        Failure::NotSent(why) | Failure::Unreachable(why) => why.0.clone(),
+        Failure::Unknown(cause) => format!("the exchange did not answer: {cause}"),
+        Failure::TooLarge => {
+            format!("the exchange's answer exceeds the limit of {} MiB", reply_limits(purpose).bytes >> 20)
+        }
+    };
+    ReadError { message, signal: failure.signal() }
 }
 
 /// Parses the result in an answer.
 pub(super) fn read<T: serde::de::DeserializeOwned>(reply: &Reply) -> Result<T, ReadError> {
     if let Some(refusal) = Refusal::of(reply) {
-        return Err(ReadError { message: refusal.message(), signal: refusal.signal() });
+        return Err(refusal.into());
     }
     serde_json::from_slice(&reply.body).map_err(|error| invalid_answer(&error.to_string()))
 }

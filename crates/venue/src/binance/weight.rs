@@ -6,7 +6,7 @@
 
 use parking_lot::Mutex;
 
-use crate::exchange::{OrderQuery, ReadKind};
+use crate::queries::{OrderQuery, ReadKind};
 
 /// The default limit of an address per minute, until Binance reports another.
 const PER_MINUTE: u32 = 6_000;
@@ -20,6 +20,10 @@ const ACCOUNT: u32 = 20;
 const TRADES: u32 = 20;
 const TRADES_OF_ORDER: u32 = 5;
 const PRICES: u32 = 4;
+const EXCHANGE_INFO: u32 = 20;
+
+/// Number of orders up to which single queries weigh no more than a page.
+pub(super) const SINGLE_LOOKUPS_MAX: usize = (ALL_ORDERS / ORDER) as usize;
 
 const MINUTE_MS: i64 = 60_000;
 
@@ -27,7 +31,9 @@ const MINUTE_MS: i64 = 60_000;
 pub(super) fn cost(ask: ReadKind<'_>) -> u32 {
     match ask {
         ReadKind::OpenOrders => OPEN_ORDERS,
-        ReadKind::Number => ACCOUNT,
+        ReadKind::Holdings => ACCOUNT,
+        ReadKind::Orders(count) => ORDER * count.min(SINGLE_LOOKUPS_MAX) as u32,
+        ReadKind::SymbolRules => EXCHANGE_INFO,
         ReadKind::Trades => TRADES,
         ReadKind::Prices => PRICES,
         // The order did reach the exchange, so the query is for missing trades.
@@ -46,14 +52,15 @@ pub(super) struct WeightCounter(Mutex<WeightCount>);
 
 #[derive(Clone, Copy)]
 struct WeightCount {
-    minute: i64,
+    /// The exchange's time at which the answer with `used` arrived.
+    answered_ms: i64,
     used: u32,
     per_minute: u32,
 }
 
 impl Default for WeightCount {
     fn default() -> Self {
-        Self { minute: 0, used: 0, per_minute: PER_MINUTE }
+        Self { answered_ms: 0, used: 0, per_minute: PER_MINUTE }
     }
 }
 
@@ -66,18 +73,24 @@ impl WeightCounter {
         self.0.lock().per_minute
     }
 
-    /// Records the used weight from an answer. Answers can overtake each other, so the highest value of a minute holds.
-    pub(super) fn learn(&self, now_ms: i64, used: u32) {
-        let minute = now_ms.div_euclid(MINUTE_MS);
-        let mut told = self.0.lock();
-        let before = if told.minute == minute { told.used } else { 0 };
-        *told = WeightCount { minute, used: used.max(before), ..*told };
+    /// Records the used weight from an answer. Answers to concurrent requests can overtake each other, so their highest value
+    /// holds. A later request corrects it: an answer that arrives early in a minute can have the count of the last one.
+    pub(super) fn learn(&self, sent_ms: i64, answered_ms: i64, used: u32) {
+        let mut count = self.0.lock();
+        if sent_ms > count.answered_ms || used >= count.used_at(answered_ms) {
+            *count = WeightCount { answered_ms, used, ..*count };
+        }
     }
 
     /// Returns the weight used in the current minute, as the latest answers reported it.
     pub(super) fn used(&self, now_ms: i64) -> u32 {
-        let told = *self.0.lock();
-        if told.minute == now_ms.div_euclid(MINUTE_MS) { told.used } else { 0 }
+        self.0.lock().used_at(now_ms)
+    }
+}
+
+impl WeightCount {
+    fn used_at(&self, now_ms: i64) -> u32 {
+        if self.answered_ms.div_euclid(MINUTE_MS) == now_ms.div_euclid(MINUTE_MS) { self.used } else { 0 }
     }
 }
 
@@ -88,11 +101,17 @@ mod tests {
     #[test]
     fn highest_count_holds_until_minute_ends() {
         let count = WeightCounter::default();
-        count.learn(61_000, 500);
-        count.learn(62_000, 480);
+        count.learn(60_900, 61_000, 500);
+        count.learn(60_800, 62_000, 480);
         assert_eq!(count.used(119_999), 500);
         assert_eq!(count.used(120_000), 0);
-        count.learn(120_000, 4);
-        assert_eq!(count.used(120_000), 4);
+    }
+
+    #[test]
+    fn count_of_last_minute_is_corrected() {
+        let count = WeightCounter::default();
+        count.learn(119_950, 120_030, 5_800);
+        count.learn(120_040, 120_120, 4);
+        assert_eq!(count.used(120_120), 4);
     }
 }

@@ -139,19 +139,12 @@ async fn cancel_passes_after_a_wrong_timestamp() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn ban_stops_every_request() {
+async fn cancel_passes_after_clock_has_expired() {
     let world = World::new().await;
     let order = world.limit_buy(1);
     world.account.place(&order, OPEN).await;
-    world
-        .fault("POST", json!({"answer": {"signal": "banned", "executed": false, "retry_after_s": 120}}))
-        .await;
-    let answer = world.account.place(&world.limit_buy(2), OPEN).await;
-    assert_eq!(answer.signal, Signal::Banned(std::time::Duration::from_secs(120)));
-    let order = named(&order);
-    let cancel = || world.account.cancel(&order, domain::Serial(1), OPEN);
-    assert!(matches!(cancel().await.outcome, Outcome::NotSent(_)));
-    assert!(world.account.open_orders().await.is_err());
-    tokio::time::advance(std::time::Duration::from_secs(121)).await;
-    assert!(matches!(cancel().await.outcome, Outcome::Accepted(_)));
+    tokio::time::sleep(venue::limits::CLOCK_AGE_MAX * 2).await;
+    assert_eq!(world.account.now_ms(), None);
+    let answer = world.account.cancel(&named(&order), domain::Serial(1), OPEN).await;
+    assert!(matches!(answer.outcome, Outcome::Accepted(_)), "{answer:?}");
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use domain::orders::report::{Fact, VenueStatus};
 use serde_json::json;
 use tokio::time::{Instant, sleep};
-use venue::{Exchange, Outcome, Placement, Resolution};
+use venue::{Exchange, Outcome, Placement, Queries, Resolution};
 
 use crate::world::{FOREIGN_SYMBOL, OPEN, World, client, named, question};
 

@@ -1,20 +1,20 @@
 //! The fixture: a simulated exchange in memory, an adapter connected to it, and the exchange's control API.
 
-use std::io;
 use std::sync::Arc;
 
 use domain::orders::id::{ClientOrderId, OrderId, Tag};
 use domain::orders::intent::{Intent, OrderType, Side, TimeInForce};
 use domain::{Decimal, Epoch, LeaseName, Serial, Token};
-use futures_util::future::BoxFuture;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 use venue::binance::{Account, ApiKey, Site};
-use venue::{Connect, Endpoint, Exchange, Gate, OrderQuery, OrderRef, Placement, Socket};
+use venue::{Endpoints, Exchange, Gate, OrderQuery, OrderRef, Placement};
 use venue_sim::Options;
 use venue_sim::engine::Symbol;
 use venue_sim::identity::{API_KEY, SECRET};
 use venue_sim::memory::Memory;
+
+use crate::lines::Lines;
 
 /// The exchange's time at the start of each test.
 const NOON_MS: i64 = 1_700_000_000_000;
@@ -27,21 +27,17 @@ pub(crate) const FOREIGN_SYMBOL: &str = "币安人生USDT";
 
 pub(crate) struct World {
     exchange: Memory,
+    pub(crate) lines: Arc<Lines>,
     pub(crate) account: Account,
-}
-
-struct Door(Memory);
-
-impl Connect for Door {
-    fn connect(&self, _: Endpoint) -> BoxFuture<'static, io::Result<Box<dyn Socket>>> {
-        let socket = self.0.connect("node");
-        Box::pin(async move { Ok(Box::new(socket) as Box<dyn Socket>) })
-    }
 }
 
 impl World {
     /// Starts an exchange without a market maker, and an adapter that has measured its clock.
     pub(crate) async fn new() -> Self {
+        Self::at(name::<venue::Endpoint>("http://sim").into()).await
+    }
+
+    pub(crate) async fn at(endpoints: Endpoints) -> Self {
         let begun = Instant::now();
         let clock = Arc::new(move || NOON_MS + begun.elapsed().as_millis() as i64);
         let mut options = Options { quoting: None, ..Options::default() };
@@ -49,11 +45,12 @@ impl World {
         let (exchange, run) = Memory::new(options, clock);
         tokio::spawn(run);
         let steady_ms = Arc::new(move || begun.elapsed().as_millis() as u64);
-        let site = Site::new(name("http://sim"), Arc::new(Door(exchange.clone())), steady_ms);
+        let lines = Lines::new(exchange.clone());
+        let site = Site::new(endpoints, lines.clone(), steady_ms);
         let key = ApiKey::new(API_KEY, SECRET).expect("a key");
         let account = Account::new(name("sim"), key, Arc::new(site));
         account.measure_clock().await.expect("the exchange answers");
-        Self { exchange, account }
+        Self { exchange, lines, account }
     }
 
     pub(crate) async fn operate(&self, method: &str, path: &str, body: Value) -> Value {

@@ -2,9 +2,11 @@
 //! of refusals ([`reason`]).
 
 pub mod answer;
+mod fills;
 pub mod reason;
 pub mod report;
 pub mod request;
+mod resolution;
 pub mod row;
 
 use std::str::FromStr;

@@ -90,6 +90,8 @@ impl From<&Fact> for log::report::Fact {
             Fact::Unknown(cause) => Self::Unknown(log::UnknownCause::from(*cause).into()),
             Fact::Absent => Self::Absent(log::Absent {}),
             Fact::NotSent => Self::NotSent(log::NotSent {}),
+            Fact::Withheld(cause) => Self::Withheld(cause.to_string()),
+            Fact::Forgotten => Self::Forgotten(log::Plain {}),
             Fact::Cancel { cancel, outcome } => {
                 use log::cancel_fact::Outcome;
                 let outcome = match outcome {
@@ -123,6 +125,8 @@ impl TryFrom<log::report::Fact> for Fact {
             }
             Kind::Absent(log::Absent {}) => Self::Absent,
             Kind::NotSent(log::NotSent {}) => Self::NotSent,
+            Kind::Withheld(cause) => Self::Withheld(Text::new(&cause)),
+            Kind::Forgotten(log::Plain {}) => Self::Forgotten,
             Kind::Cancel(log::CancelFact { cancel, outcome }) => {
                 use log::cancel_fact::Outcome;
                 let outcome = match required_field("CancelFact.outcome", outcome)? {

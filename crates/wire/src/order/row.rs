@@ -4,7 +4,7 @@
 //! [`DecodeError`]; `error.rs` says what follows.
 
 use domain::orders::evidence::{CancelEvidence, Ends, Evidence};
-use domain::orders::fill::Fills;
+use domain::orders::fills::JoinedFills;
 use domain::orders::order::{Authorization, Denial, Order, Origin};
 use domain::orders::report::{Terms, Text};
 use domain::orders::tombstone::{StrategyKey, Tombstone};
@@ -13,8 +13,9 @@ use domain::{Digest, LogTime, Serial};
 
 use crate::error::{enum_of, required_field, u128_of};
 use crate::image::epoch_of;
+use crate::order::fills::{fills_of, summed_fills};
 use crate::order::reason::{PLAIN, reasons_of};
-use crate::order::report::{trade, trade_of};
+use crate::order::report::trade;
 use crate::order::{decimal_of, decimal_option_of, decimal_text, order_of, parse_stored};
 use crate::record::u128_bytes;
 use crate::sorted_rows::{ascending_map, ascending_set};
@@ -31,6 +32,9 @@ impl From<&Order> for log::OrderRow {
             cancels,
             venue,
             hints,
+            joined_fills: _,
+            presence,
+            resolution,
             revision,
             updated_at,
             settled_at,
@@ -56,6 +60,8 @@ impl From<&Order> for log::OrderRow {
             cancels: cancels.iter().map(|cancel| cancel.0).collect(),
             venue: said(venue),
             hints: said(hints),
+            presence: log::Presence::from(*presence).into(),
+            resolution: resolution.as_deref().map(Into::into),
             revision: revision.0,
             updated_at_ns: updated_at.as_ns(),
             settled_at_ns: settled_at.map(LogTime::as_ns),
@@ -81,6 +87,8 @@ impl TryFrom<log::OrderRow> for Order {
             cancels,
             venue,
             hints,
+            presence,
+            resolution,
             revision,
             updated_at_ns,
             settled_at_ns,
@@ -107,6 +115,9 @@ impl TryFrom<log::OrderRow> for Order {
             cancels: ascending_set("OrderRow.cancels", cancels.into_iter().map(|cancel| Ok(Serial(cancel))))?,
             venue: evidence(venue)?.unwrap_or_default(),
             hints: evidence(hints)?.unwrap_or_default(),
+            joined_fills: JoinedFills::default(),
+            presence: enum_of::<log::Presence>("OrderRow.presence", presence)?.into(),
+            resolution: resolution.map(TryInto::try_into).transpose()?.map(Box::new),
             revision: Serial(revision),
             updated_at: LogTime::from_ns(updated_at_ns),
             settled_at: time(settled_at_ns),
@@ -197,6 +208,7 @@ impl From<&Evidence> for log::Evidence {
             unknown,
             absent,
             not_sent,
+            withheld,
             ends,
             cumulative,
             final_quantity,
@@ -212,6 +224,7 @@ impl From<&Evidence> for log::Evidence {
             unknown: unknown.iter().map(|cause| log::UnknownCause::from(*cause).into()).collect(),
             absent: *absent,
             not_sent: *not_sent,
+            withheld: withheld.as_ref().map(ToString::to_string),
             filled: ends.filled,
             canceled: ends.canceled,
             expired: ends.expired.as_ref().map(ToString::to_string),
@@ -221,8 +234,9 @@ impl From<&Evidence> for log::Evidence {
             terms: terms.as_ref().map(|(_, terms)| terms.into()),
             terms_venue_ms: terms.as_ref().and_then(|(venue_ms, _)| *venue_ms),
             venue_ms: *venue_ms,
-            fills: fills.by_key.iter().map(|(key, fill)| trade(key, fill)).collect(),
+            fills: fills.iter().map(|(key, fill)| trade(key, fill)).collect(),
             fills_conflict: fills.conflict,
+            summed_fills: summed_fills(fills),
             cancels: cancels.iter().map(|(cancel, evidence)| cancel_row(*cancel, evidence)).collect(),
         }
     }
@@ -248,6 +262,7 @@ impl TryFrom<log::Evidence> for Evidence {
             unknown: ascending_set("Evidence.unknown", unknown)?,
             absent: row.absent,
             not_sent: row.not_sent,
+            withheld: row.withheld.as_deref().map(Text::new),
             ends: Ends {
                 filled: row.filled,
                 canceled: row.canceled,
@@ -258,10 +273,7 @@ impl TryFrom<log::Evidence> for Evidence {
             final_quantity: decimal_option_of("Evidence.final_quantity", row.final_quantity)?,
             terms: terms.map(|terms| (row.terms_venue_ms, terms)),
             venue_ms: row.venue_ms,
-            fills: Fills {
-                by_key: ascending_map("Evidence.fills", row.fills.into_iter().map(trade_of))?,
-                conflict: row.fills_conflict,
-            },
+            fills: fills_of(row.fills, row.fills_conflict, row.summed_fills)?,
             cancels: ascending_map("Evidence.cancels", row.cancels.into_iter().map(cancel_of))?,
         })
     }

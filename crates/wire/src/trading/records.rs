@@ -17,6 +17,7 @@ use crate::error::{enum_of, required_field};
 use crate::order::{decimal_of, decimal_text, parse_stored, parse_stored_option};
 use crate::sorted_rows::ascending_map;
 use crate::trading::breaker::{breaker_of, breaker_row};
+use crate::trading::closure::{closure_rows, closures_of};
 use crate::trading::ledger::{ledger_rows, ledgers_of};
 use crate::trading::market::{price_rows, prices_of};
 use crate::{DecodeError, log};
@@ -151,6 +152,7 @@ pub(crate) fn trading_row(records: &TradingRecords) -> log::TradingRow {
             })
             .collect(),
         turned_breakers: turned.iter().map(breaker_row).collect(),
+        closures: closure_rows(&reconciled.closures),
         ledgers: ledger_rows(ledgers),
         market_prices: price_rows(market_prices),
     }
@@ -175,7 +177,10 @@ pub(crate) fn trading_of(row: log::TradingRow) -> Result<TradingRecords, DecodeE
     let terms = row.reconciled.into_iter().map(|log::RecordReconciled { account, term }| {
         Ok((parse_stored("RecordReconciled.account", &account)?, term))
     });
-    let reconciled = Reconciled { terms: ascending_map("TradingRow.reconciled", terms)? };
+    let reconciled = Reconciled {
+        terms: ascending_map("TradingRow.reconciled", terms)?,
+        closures: closures_of(row.closures)?,
+    };
     let positions = row.positions.into_iter().map(|row| {
         let key = PositionKey {
             account: parse_stored("PositionRow.account", &row.account)?,

@@ -5,10 +5,12 @@ use std::collections::BTreeMap;
 use domain::Audit;
 use domain::image::{Configured, TradingRecords};
 use domain::orders::evidence::{CancelEvidence, Ends, Evidence};
-use domain::orders::fill::{Commission, Fill, FillKey, Fills};
+use domain::orders::fill::{Commission, Fill, FillKey};
+use domain::orders::fills::{Fills, JoinedFills};
 use domain::orders::order::{Authorization, Order, Origin, Sender};
 use domain::orders::report::Weight;
 use domain::orders::report::{Rejection, Terms, Text, UnknownCause};
+use domain::orders::resolution::Presence;
 use domain::orders::tombstone::{StrategyKey, Tombstone};
 use domain::orders::{Intent, OrderId, OrderType, Side, Tag, TimeInForce};
 use domain::trading::account::{Account, AccountMode};
@@ -99,9 +101,11 @@ pub(crate) fn trade() -> (FillKey, Fill) {
     (key, fill)
 }
 
-/// Returns evidence in which every field is set.
+/// Returns evidence in which every field of format 3 is set.
 pub(crate) fn evidence() -> Evidence {
     let cancel = CancelEvidence { unknown: true, refused: Some(rejection()), done: true };
+    let mut fills = Fills::from_iter([trade()]);
+    fills.conflict = true;
     Evidence {
         acknowledged: true,
         venue_order_ids: [name("v1"), name("v2")].into(),
@@ -109,6 +113,7 @@ pub(crate) fn evidence() -> Evidence {
         unknown: [UnknownCause::Timeout, UnknownCause::SenderLost].into(),
         absent: true,
         not_sent: true,
+        withheld: None,
         ends: Ends {
             filled: true,
             canceled: true,
@@ -119,7 +124,7 @@ pub(crate) fn evidence() -> Evidence {
         final_quantity: Some(number("0.50")),
         terms: Some((Some(6), terms())),
         venue_ms: Some(8),
-        fills: Fills { by_key: [trade()].into(), conflict: true },
+        fills,
         cancels: [(Serial(5), cancel)].into(),
     }
 }
@@ -140,6 +145,9 @@ pub(crate) fn order() -> Order {
         cancels: [Serial(5), Serial(6)].into(),
         venue: evidence(),
         hints: Evidence::default(),
+        joined_fills: JoinedFills::default(),
+        presence: Presence::AsReported,
+        resolution: None,
         revision: Serial(7),
         updated_at: LogTime::from_ms(2),
         settled_at: Some(LogTime::from_ms(3)),
@@ -239,7 +247,7 @@ pub(crate) fn trading() -> TradingRecords {
             modes: [(Subject::Symbol(name("BTC")), (Mode::CancelOnly, note()))].into(),
             breakers: [(name("sim"), note())].into(),
         },
-        reconciled: Reconciled { terms: [(name("acc"), 2)].into() },
+        reconciled: Reconciled { terms: [(name("acc"), 2)].into(), ..Reconciled::default() },
         // Empty, because the older formats that this fixture is written in do not have them.
         breakers: BTreeMap::new(),
         ledgers: Ledgers::default(),

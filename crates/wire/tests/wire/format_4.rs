@@ -65,7 +65,8 @@ fn collar() -> Reason {
 }
 
 fn ledgers() -> Ledgers {
-    let ledger = Ledger { number: Some(name("7")), read_to: [(name("BTC"), name("8"))].into() };
+    let ledger =
+        Ledger { number: Some(name("7")), read_to: [(name("BTC"), name("8"))].into(), baseline: None };
     Ledgers([(name("main"), ledger)].into())
 }
 

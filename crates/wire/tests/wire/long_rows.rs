@@ -9,7 +9,8 @@ use domain::image::{Configured, TradingRecords};
 use domain::limits::{FILLS_PER_ORDER_MAX, TRADES_PER_REPORT_MAX};
 use domain::orders::command::OrderAction;
 use domain::orders::evidence::Evidence;
-use domain::orders::fill::{Commission, Fill, FillKey, Fills};
+use domain::orders::fill::{Commission, Fill, FillKey};
+use domain::orders::fills::Fills;
 use domain::orders::order::Origin;
 use domain::orders::report::{OrderName, ReportSource, Terms};
 use domain::orders::{Fact, Intent, Order, OrderId, OrderType, Report, Side, Tag, TimeInForce};
@@ -79,7 +80,7 @@ fn many_fills() -> Fills {
         };
         (key, fill)
     };
-    Fills { by_key: (0..FILLS_PER_ORDER_MAX).map(fill).collect(), conflict: true }
+    (0..FILLS_PER_ORDER_MAX).map(fill).collect()
 }
 
 fn large_order(id: u64) -> Order {
@@ -99,7 +100,7 @@ fn largest_order_fits_blocks_and_store() {
 
     let mut store = Store::default();
     store.apply(&Changes::from(image.clone()));
-    assert!((8..=16).contains(&store.parts_of("orders")), "{} parts", store.parts_of("orders"));
+    assert!((80..=100).contains(&store.parts_of("orders")), "{} parts", store.parts_of("orders"));
     assert_eq!(store.image(), image);
 }
 
@@ -112,7 +113,13 @@ fn removed_order_leaves_no_parts() {
     store.apply(&Changes::from(image));
     let single = Image::default();
     let counts = RowCounts { orders: 1, ..RowCounts::default() };
-    store.apply(&Changes { orders: vec![(large.id, None)], single, counts, ..Changes::default() });
+    store.apply(&Changes {
+        orders: vec![(large.id, None)],
+        removed_order_bytes_max: large.bytes(),
+        single,
+        counts,
+        ..Changes::default()
+    });
     assert_eq!(store.parts_of("orders"), 1);
     assert_eq!(store.image().orders, [small]);
 }
@@ -193,7 +200,8 @@ fn holds_what_it_counts_for(action: Action) {
 #[test]
 fn largest_commands_fit_their_counted_size() {
     let fills = many_fills();
-    let trades = fills.by_key.into_iter().take(TRADES_PER_REPORT_MAX).collect();
+    let trades =
+        fills.iter().take(TRADES_PER_REPORT_MAX).map(|(key, fill)| (key.clone(), fill.clone())).collect();
     let report = Report {
         account: desk::name(&"a".repeat(64)),
         symbol: desk::name(&"s".repeat(64)),

@@ -8,5 +8,6 @@ mod desk;
 mod format;
 mod format_3;
 mod format_4;
+mod format_5_orders;
 mod long_rows;
 mod round_trips;

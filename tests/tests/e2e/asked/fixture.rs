@@ -6,14 +6,16 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use tests::cli::Cli;
+use tests::exchange::Exchange;
 use tests::node::NodeFile;
 use tests::ports::Ports;
 use tests::resp::Connection;
+use tests::trader::{self, Trader};
 use tests::trading::{LogClock, TEST_STOPWATCH};
 use tests::{grpc, suite, wait};
 use wire::v1::StatusRequest;
 
-use super::fixture_desk;
+use super::{fixture_desk, fixture_gateway, fixture_users};
 use crate::beside::formats::{self, Counter, DATA, EXPECTED, Expected, Key, Lease, RecordedReply};
 
 /// Smallest segments, so that a small directory has a file of every kind.
@@ -140,9 +142,11 @@ fn fixture_of_present_format_is_written() {
 /// Writes the directory in two lives of a node: it is killed after its snapshot, started again, and killed while it works.
 async fn write(data: &Path) -> Result<Expected> {
     let ports = Ports::claim()?;
-    let days = LogClock::new(data.parent().context("the data has a place")?)?;
+    let place = data.parent().context("the data has a place")?;
+    let (days, exchange) = (LogClock::new(place)?, Exchange::start().await?);
+    let gateway = trader::settings(&exchange, "sim", &["main"], place).await?;
     let mut file = NodeFile::new(1, data.to_owned(), ports.base + 101);
-    file.settings = format!("{SNAPSHOT_SOON}{SETTINGS}");
+    file.settings = format!("{SNAPSHOT_SOON}{SETTINGS}{gateway}");
     file.environment = vec![(TEST_STOPWATCH.into(), days.file().into())];
     let cli = Cli::new(&[file.api()]);
     let mut expected = Expected::default();
@@ -161,7 +165,10 @@ async fn write(data: &Path) -> Result<Expected> {
     lease(&mut redis, &mut expected, "venue", "carol").await?;
     let desk = expected.leases[0].token;
     fixture_desk::open(&cli).await?;
-    let closed = fixture_desk::trade(&cli, "first", desk).await?;
+    let trader = Trader::begin(exchange, cli.clone()).await?;
+    let mut closed = fixture_desk::trade(&cli, "first", desk).await?;
+    closed.extend(fixture_gateway::trade(&trader).await?);
+    expected.logins = fixture_users::add(&cli, node.file.http_port(), "first").await?;
     days.pass(1)?;
     fixture_desk::archived(&cli, &closed).await?;
     let filler = "x".repeat(FILLER_BYTES);
@@ -185,7 +192,7 @@ async fn write(data: &Path) -> Result<Expected> {
     count_on(&mut redis).await?;
     let mut file = node.kill().await?;
 
-    file.settings = SETTINGS.into();
+    file.settings = format!("{SETTINGS}{gateway}");
     // Log time continues where it was, and orders held at the desk must not expire.
     file.environment.clear();
     let node = file.start().await?;
@@ -196,17 +203,21 @@ async fn write(data: &Path) -> Result<Expected> {
     set(&mut redis, &mut expected, 0, "last", "after the snapshot").await?;
     everything(&mut redis, &mut expected, "second").await?;
     fixture_desk::trade(&cli, "second", desk).await?;
+    fixture_gateway::trade(&trader).await?;
+    expected.logins.extend(fixture_users::add(&cli, node.file.http_port(), "second").await?);
     lease(&mut redis, &mut expected, "late", "dave").await?;
     count_on(&mut redis).await?;
     let count = redis.ask(&["INCR", "orders"]).await?.integer()?;
     expected.counters.push(Counter { key: "orders".into(), count });
     let history = cli.json(&["history"]).await?;
     expected.tenures = history.as_array().context("a history is a list")?.clone();
+    fixture_gateway::lose_order(&trader, "SUBMIT_UNKNOWN").await?;
     for number in 0..UNFINISHED {
         redis.push(&[b"SET", format!("unfinished:{number}").as_bytes(), filler.as_bytes()]);
     }
     redis.flush().await?;
-    let file = node.kill().await?;
+    // Later builds open the directory without the exchange, too.
+    let file = NodeFile { settings: SETTINGS.into(), ..node.kill().await? };
     expected.commands = fixture_desk::printed(file, &cli).await?;
     expected.sealed = names(data, "history")?;
     for directory in ["history", "snap", "wal"] {
@@ -291,6 +302,10 @@ fn names(data: &Path, directory: &str) -> Result<Vec<String>> {
 }
 
 fn pack(data: &Path, archive: &Path) -> Result<()> {
+    // An archive cannot hold the socket, and cannot compress the ballast. A node creates both anew.
+    for name in ["admin.sock", "wal/ballast"] {
+        std::fs::remove_file(data.join(name))?;
+    }
     let mut archive = tar::Builder::new(zstd::Encoder::new(File::create(archive)?, COMPRESSION)?);
     // Without owners and times the archive shows nothing of the machine that made it.
     archive.mode(tar::HeaderMode::Deterministic);

@@ -40,8 +40,17 @@ const REPORTS: [(&str, &str, &str); 11] = [
 const CLOSED: [&str; 5] = ["filled", "canceled", "expired", "rejected", "never-sent"];
 
 /// Commands whose output is recorded.
-const QUESTIONS: [&str; 6] =
-    ["config show", "kill-switch show", "mode show", "breaker list", "order list", "order unresolved"];
+const QUESTIONS: [&str; 9] = [
+    "config show",
+    "kill-switch show",
+    "mode show",
+    "breaker list",
+    "order list",
+    "order unresolved",
+    "breaker history sim",
+    "user list",
+    "token list",
+];
 
 /// Trader whose orders are held by a kill switch.
 const STOPPED: &str = "eve";
@@ -126,7 +135,7 @@ pub(crate) async fn printed(file: NodeFile, cli: &Cli) -> Result<Vec<Printed>> {
     Ok(printed)
 }
 
-async fn run(cli: &Cli, words: &str) -> Result<Value> {
+pub(crate) async fn run(cli: &Cli, words: &str) -> Result<Value> {
     cli.json(&words.split_whitespace().collect::<Vec<_>>()).await
 }
 
@@ -134,7 +143,7 @@ fn number(order: &Value) -> Result<String> {
     Ok(order["order_id"].as_u64().with_context(|| format!("no order: {order}"))?.to_string())
 }
 
-pub(crate) fn copy_all(from: &Path, to: &Path) -> Result<()> {
+fn copy_all(from: &Path, to: &Path) -> Result<()> {
     std::fs::create_dir_all(to)?;
     for entry in std::fs::read_dir(from)? {
         let entry = entry?;

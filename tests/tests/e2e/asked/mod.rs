@@ -5,6 +5,8 @@ mod clients;
 mod differential;
 mod fixture;
 mod fixture_desk;
+mod fixture_gateway;
+mod fixture_users;
 mod gateway;
 mod holders;
 mod orders;

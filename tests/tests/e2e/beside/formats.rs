@@ -14,7 +14,7 @@ use tests::node::{Node, NodeFile};
 use tests::ports::Ports;
 use tests::recorded::{Rule, difference};
 use tests::resp::{Connection, Value as Reply};
-use tests::{figures, suite, wait};
+use tests::{figures, http, suite, wait};
 
 /// Directory of node 1, as a tar file compressed with zstd, because a log is mostly zeros.
 pub(crate) const DATA: &str = "data.tar.zst";
@@ -55,6 +55,40 @@ pub(crate) struct Expected {
     /// Output of operators' commands. Formats before 3 have none.
     #[serde(default)]
     pub(crate) commands: Vec<Printed>,
+    /// Formats before 4 have no users.
+    #[serde(default)]
+    pub(crate) logins: Vec<Login>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Login {
+    pub(crate) user: String,
+    pub(crate) secret: Secret,
+    pub(crate) is_valid: bool,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Secret {
+    Password(String),
+    Token(String),
+}
+
+impl Login {
+    async fn works(&self, node: &NodeFile) -> Result<bool> {
+        match &self.secret {
+            Secret::Password(password) => {
+                let mut redis = Connection::open(node.redis_port()).await?;
+                Ok(redis.call(&["AUTH", &self.user, password]).await?.is_ok())
+            }
+            Secret::Token(token) => {
+                let header = format!("Authorization: Bearer {token}\r\n");
+                let sent = http::send_as(node.http_port(), "GET /api/v1/access", &header, "").await?;
+                let access: Value = serde_json::from_str(&sent.response().await?.body)?;
+                Ok(access["user"]["name"] == self.user)
+            }
+        }
+    }
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -167,9 +201,20 @@ async fn opens(format: &Path, unused: Option<&str>) -> Result<()> {
     // The second start finds what the present build has written into the directory, also after a kill.
     let node = node.kill().await?.start().await?;
     holds(&node, &mut expected).await.context("after a restart of the present build")?;
+    finish_upgrade(&node).await?;
+    let node = node.kill().await?.start().await?;
+    holds(&node, &mut expected).await.context("at the newest feature level")?;
     ensure!(read_all(&data, &expected.sealed)? == sealed, "sealed files changed");
     drop(node);
     suite::keep_on_failure(place);
+    Ok(())
+}
+
+/// Raises the feature level from that of the fixture to the newest, in one step.
+async fn finish_upgrade(node: &Node) -> Result<()> {
+    let finished =
+        Cli::new(&[node.file.api()]).json(&["upgrade", "finish", "--reason", "test", "--yes"]).await?;
+    ensure!(finished["level"] == wire::FORMAT_VERSION, "{finished}");
     Ok(())
 }
 
@@ -203,6 +248,9 @@ async fn holds(node: &Node, expected: &mut Expected) -> Result<()> {
         let found = Printed::run(&cli, command.clone()).await?.json;
         ensure!(holds_all(&found, json), "{command:?} prints {found} instead of {json}");
     }
+    for login in &expected.logins {
+        ensure!(login.works(&node.file).await? == login.is_valid, "{login:?} no longer holds");
+    }
     let name = format!("new:{}", expected.token_max);
     let grant = redis.ask(&["LEASE.ACQUIRE", &name, "holder", "PX", "60000"]).await?;
     let token = grant.array()?[1].integer()?;
@@ -225,11 +273,10 @@ fn as_json(reply: &Reply) -> Result<Value> {
     })
 }
 
-/// Whether an output still has everything that was recorded. Later builds may add fields, and may reword the reason for which an
-/// order was denied.
+/// Whether an output still has everything that was recorded. Later builds may add fields.
 fn holds_all(found: &Value, recorded: &Value) -> bool {
     let rule = |object: &Value, key: &str| match key {
-        "reason" if object["status"] == "DENIED" => Rule::Code,
+        "reason" => Rule::of_reason(object),
         _ => Rule::Equal,
     };
     difference(found, recorded, &rule).is_none()

@@ -54,4 +54,6 @@ mod three_masters;
 mod tls;
 mod trades;
 mod transactions;
+mod venue_check;
 mod watchdog;
+mod ways;

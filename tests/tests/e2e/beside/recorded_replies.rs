@@ -26,9 +26,10 @@ const MEASURED_WITHIN: Duration = Duration::from_secs(20);
 const LAST_METRIC: &str = "tenure_cluster_failure_tolerance ";
 
 /// Keys and headers whose values differ in each run or build: ids, tokens, times, addresses and texts for people.
-const VARYING: &str = "api applied at authorized_serial changes client_order_id cluster_id commands_waiting committed http id last_log \
-     log_bytes message next order_id peer pid purged_index redis remaining_ms retry-after revision sentinel serial snapshot_index \
-     submitted_at tenure-cluster-id tenure-log-index tenure-serial tenure-term term timestamp_ms token updated_at version";
+const VARYING: &str = "api applied at authorized_serial changes client_order_id cluster_id commands_waiting committed http id issued_at \
+     last_log level log_bytes message newest_level next order_id peer pid proof purged_index redis remaining_ms retry-after \
+     retry_after_ms revision sentinel serial snapshot_index submitted_at tenure-cluster-id tenure-log-index tenure-serial tenure-term \
+     term timestamp_ms token updated_at version";
 
 /// Redis commands whose replies contain times, tokens or addresses.
 const MEASURING: &str = "CLIENT EXPIRETIME HELLO LEASE.ACQUIRE LEASE.INFO LEASE.LEADER LEASE.RENEW LEASE.TOKEN PEXPIRETIME PTTL TTL";
@@ -37,13 +38,14 @@ const MEASURING: &str = "CLIENT EXPIRETIME HELLO LEASE.ACQUIRE LEASE.INFO LEASE.
 const INFO: &str = "cluster_enabled loading maxmemory_policy redis_mode redis_version role";
 
 /// Errors that Redis does not have, by a part of their texts in any release. Of all other errors the whole text is a promise.
-const OWN_ERRORS: [&str; 6] = [
+const OWN_ERRORS: [&str; 7] = [
     "No Raft leader",
     "a WATCH before it failed",
     "a script cannot acquire a lease",
     "keys under 'tenure:' are read-only",
     "not allowed between MULTI and EXEC; send it before",
     "the token of a key",
+    "users are the same on all nodes",
 ];
 
 /// Requests to a new group of one node, with their replies.
@@ -154,7 +156,7 @@ fn comparable_checks(text: &str) -> Value {
 
 fn http_rule(object: &Value, key: &str) -> Rule {
     match key {
-        "reason" if object["status"] == "DENIED" => Rule::Code,
+        "reason" => Rule::of_reason(object),
         // Null until the first checkpoint.
         "digest" | "digest_index" => Rule::Present,
         _ if has(VARYING, key) => Rule::Type,

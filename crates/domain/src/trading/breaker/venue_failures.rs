@@ -27,25 +27,8 @@ pub enum VenueCallResult {
     /// The venue answered, whatever the answer was.
     Well,
     Failed,
-    /// The venue accepts no orders for this long.
-    Throttled {
-        pause_ms: u64,
-    },
-    /// The venue accepts no requests at all for this long.
-    Banned {
-        pause_ms: u64,
-    },
     /// The venue rejects every API key of this node.
     Unauthorized,
-}
-
-/// Step that is due because time has passed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum DueStep {
-    Nothing,
-    /// Probe the venue with a harmless query, and pass the result to [`VenueFailures::probed`].
-    Question,
-    Turn(BreakerTransition),
 }
 
 /// Counts the answers of one venue. Only the elected node keeps one. Each change of phase resets it.
@@ -81,51 +64,66 @@ impl VenueFailures {
         breaker: Option<&Breaker>,
     ) -> Option<BreakerTransition> {
         let phase = breaker.map_or(Phase::Closed, |breaker| breaker.phase);
-        let openings = breaker.map_or(0, |breaker| breaker.openings);
-        let pauses_longer = |pause_ms| breaker.is_none_or(|it| it.until < now.plus_ms(pause_ms));
-        let pause = |phase, pause_ms| Some(BreakerTransition { phase, pause_ms, openings });
         let turn = match seen {
-            VenueCallResult::Banned { pause_ms } if phase != Phase::Banned || pauses_longer(pause_ms) => {
-                pause(Phase::Banned, pause_ms)
-            }
-            VenueCallResult::Throttled { pause_ms } => match phase {
-                Phase::Closed | Phase::HalfOpen => pause(Phase::Throttled, pause_ms),
-                Phase::Throttled if pauses_longer(pause_ms) => pause(Phase::Throttled, pause_ms),
-                _ => None,
-            },
-            VenueCallResult::Unauthorized if !matches!(phase, Phase::Unauthorized | Phase::Banned) => {
-                pause(Phase::Unauthorized, 0)
-            }
-            VenueCallResult::Banned { .. } | VenueCallResult::Unauthorized => None,
+            VenueCallResult::Unauthorized => matches!(phase, Phase::Closed | Phase::HalfOpen | Phase::Open)
+                .then(|| turn_to(Phase::Unauthorized, breaker)),
             VenueCallResult::Well => self.well(now, call, phase),
             VenueCallResult::Failed => self.failed(now, call, breaker),
         };
         self.turned(turn)
     }
 
-    /// Returns the step that is due at `now`: a probe after a pause, or the end of a half-open phase that lasts too long.
-    pub fn due(&mut self, now: LogTime, breaker: Option<&Breaker>) -> DueStep {
-        let Some(breaker) = breaker else { return DueStep::Nothing };
-        match breaker.phase {
-            Phase::Open | Phase::Banned if now >= breaker.until => DueStep::Question,
-            // No orders came, or an answer was lost with the node that waited for it.
-            Phase::HalfOpen if now >= breaker.since.plus_ms(TRIAL_MS_MAX) => {
-                self.turned(Some(closed(breaker.openings))).map_or(DueStep::Nothing, DueStep::Turn)
-            }
-            _ => DueStep::Nothing,
-        }
-    }
-
-    /// Handles the result of a probe ([`DueStep::Question`]): a venue that answered gets a few trial orders, any other a longer
-    /// pause.
-    pub fn probed(
+    /// Starts the pause that the venue demands, as [`Phase::Throttled`] or [`Phase::Banned`], unless a stricter one holds.
+    pub fn pause(
         &mut self,
         now: LogTime,
-        is_answered: bool,
-        breaker: &Breaker,
+        phase: Phase,
+        pause_ms: u64,
+        breaker: Option<&Breaker>,
     ) -> Option<BreakerTransition> {
-        let half_open = BreakerTransition { phase: Phase::HalfOpen, pause_ms: 0, openings: breaker.openings };
-        self.turned(Some(if is_answered { half_open } else { open(now, Some(breaker)) }))
+        let is_covered = breaker.is_some_and(|it| match it.phase == phase {
+            true => it.until >= now.plus_ms(pause_ms),
+            false => it.phase == Phase::Banned && it.until > now,
+        });
+        self.turned(
+            (pause_ms > 0 && !is_covered).then(|| BreakerTransition { pause_ms, ..turn_to(phase, breaker) }),
+        )
+    }
+
+    /// Closes a breaker whose phase ends by itself at `now`.
+    pub fn due(&mut self, now: LogTime, breaker: Option<&Breaker>) -> Option<BreakerTransition> {
+        let has_ended = breaker.is_some_and(|it| match it.phase {
+            Phase::Throttled => now >= it.until,
+            // No orders came, or an answer was lost with the node that waited for it.
+            Phase::HalfOpen => now >= it.since.plus_ms(TRIAL_MS_MAX),
+            _ => false,
+        });
+        self.turned(has_ended.then(|| turn_to(Phase::Closed, breaker)))
+    }
+
+    /// Opens the breaker without a pause, because probes fail. That explains earlier failures too, and replaces their pause.
+    pub fn unreachable(&mut self, now: LogTime, breaker: Option<&Breaker>) -> Option<BreakerTransition> {
+        let opens = breaker.is_none_or(|it| match it.phase {
+            Phase::Closed | Phase::HalfOpen => true,
+            Phase::Open => !it.is_unreachable(),
+            Phase::Throttled | Phase::Banned => now >= it.until,
+            Phase::Unauthorized => false,
+        });
+        self.turned(opens.then(|| turn_to(Phase::Open, breaker)))
+    }
+
+    /// Handles an answered probe. It proves that the way is back, but only trial orders prove that orders work again.
+    pub fn answered(&mut self, now: LogTime, breaker: Option<&Breaker>) -> Option<BreakerTransition> {
+        let probed = breaker.filter(|it| it.awaits_probe(now))?;
+        self.turned(Some(turn_to(
+            if probed.is_unreachable() { Phase::Closed } else { Phase::HalfOpen },
+            breaker,
+        )))
+    }
+
+    /// Closes a breaker that refused keys have opened, because a new key works.
+    pub fn authorized(&mut self, _: LogTime, breaker: Option<&Breaker>) -> Option<BreakerTransition> {
+        self.turned((breaker?.phase == Phase::Unauthorized).then(|| turn_to(Phase::Closed, breaker)))
     }
 
     fn well(&mut self, now: LogTime, call: Call, phase: Phase) -> Option<BreakerTransition> {
@@ -134,15 +132,15 @@ impl VenueFailures {
             return None;
         }
         self.answered += 1;
-        (self.answered >= TRIAL_ORDERS).then(|| closed(0))
+        (self.answered >= TRIAL_ORDERS).then(|| turn_to(Phase::Closed, None))
     }
 
     fn failed(&mut self, now: LogTime, call: Call, breaker: Option<&Breaker>) -> Option<BreakerTransition> {
         let is_failing = self.windows[call as usize].count(now, true);
         let opens = match breaker.map_or(Phase::Closed, |breaker| breaker.phase) {
-            Phase::Closed | Phase::Throttled => is_failing,
+            Phase::Closed => is_failing,
             Phase::HalfOpen => true,
-            Phase::Open | Phase::Banned | Phase::Unauthorized => false,
+            Phase::Open | Phase::Throttled | Phase::Banned | Phase::Unauthorized => false,
         };
         opens.then(|| open(now, breaker))
     }
@@ -177,8 +175,9 @@ impl Window {
     }
 }
 
-fn closed(openings: u32) -> BreakerTransition {
-    BreakerTransition { phase: Phase::Closed, pause_ms: 0, openings }
+/// Returns a change without a pause that keeps the count of openings.
+fn turn_to(phase: Phase, last: Option<&Breaker>) -> BreakerTransition {
+    BreakerTransition { phase, pause_ms: 0, openings: last.map_or(0, |last| last.openings) }
 }
 
 /// Opens the breaker for twice as long as the last time, unless the venue has been well for long.
@@ -228,16 +227,27 @@ mod tests {
             (0..times).map(|_| self.see(Call::Order, VenueCallResult::Failed)).last().expect("at least once")
         }
 
-        /// Waits until the pause is over, and answers the probe or not. Returns the length of the pause.
-        fn pause(&mut self, is_answered: bool) -> u64 {
+        fn decide(
+            &mut self,
+            decide: impl FnOnce(&mut VenueFailures, LogTime, Option<&Breaker>) -> Option<BreakerTransition>,
+        ) -> Phase {
+            let now = self.now();
+            let turn = decide(&mut self.watch, now, self.breaker.as_ref());
+            self.turn(turn)
+        }
+
+        fn demand(&mut self, phase: Phase, pause_ms: u64) -> Phase {
+            self.decide(|watch, now, breaker| watch.pause(now, phase, pause_ms, breaker))
+        }
+
+        /// Waits until the pause is over, and answers the probe. Returns the length of the pause.
+        fn pause(&mut self) -> u64 {
             let breaker = self.breaker.clone().expect("it has turned");
             let pause_ms = breaker.until.remaining_ms(self.now());
             self.now_ms += pause_ms - 1;
-            assert_eq!(self.watch.due(self.now(), Some(&breaker)), DueStep::Nothing);
+            assert_eq!(self.decide(VenueFailures::answered), breaker.phase);
             self.now_ms += 1;
-            assert_eq!(self.watch.due(self.now(), Some(&breaker)), DueStep::Question);
-            let turn = self.watch.probed(self.now(), is_answered, &breaker);
-            self.turn(turn);
+            assert_eq!(self.decide(VenueFailures::answered), Phase::HalfOpen);
             pause_ms
         }
     }
@@ -288,11 +298,9 @@ mod tests {
     #[test]
     fn pause_doubles_up_to_limit() {
         let mut bench = Bench::default();
-        bench.fail(5);
-        let pauses: Vec<u64> = (0..6).map(|_| bench.pause(false)).collect();
-        for (pause_ms, expected_ms) in
-            pauses.into_iter().zip([30_000, 60_000, 120_000, 240_000, 300_000, 300_000])
-        {
+        for expected_ms in [30_000, 60_000, 120_000, 240_000, 300_000, 300_000] {
+            bench.fail(5);
+            let pause_ms = bench.pause();
             assert!(
                 pause_ms.abs_diff(expected_ms) <= expected_ms / 10,
                 "{pause_ms} instead of {expected_ms}"
@@ -304,10 +312,10 @@ mod tests {
     fn trial_orders_close_or_reopen_breaker() {
         let mut bench = Bench::default();
         bench.fail(5);
-        bench.pause(true);
+        bench.pause();
         assert_eq!(bench.see(Call::Question, VenueCallResult::Well), Phase::HalfOpen);
         assert_eq!(bench.fail(1), Phase::Open);
-        assert!(bench.pause(true) > 50_000, "twice as long");
+        assert!(bench.pause() > 50_000, "twice as long");
         bench.see(Call::Order, VenueCallResult::Well);
         assert_eq!(bench.see(Call::Order, VenueCallResult::Well), Phase::HalfOpen);
         assert_eq!(bench.see(Call::Order, VenueCallResult::Well), Phase::Closed);
@@ -317,30 +325,45 @@ mod tests {
     fn half_open_closes_without_trades() {
         let mut bench = Bench::default();
         bench.fail(5);
-        bench.pause(true);
+        bench.pause();
         bench.now_ms += TRIAL_MS_MAX;
-        let now = bench.now();
-        let DueStep::Turn(turn) = bench.watch.due(now, bench.breaker.as_ref()) else {
-            panic!("nothing is due")
-        };
-        assert_eq!(turn.phase, Phase::Closed);
-        bench.turn(Some(turn));
+        assert_eq!(bench.decide(VenueFailures::due), Phase::Closed);
         bench.fail(5);
-        assert!(bench.pause(true) > 50_000, "the venue was not well for long enough");
+        assert!(bench.pause() > 50_000, "the venue was not well for long enough");
     }
 
     #[test]
-    fn pause_of_venue_is_kept() {
+    fn only_time_ends_throttling() {
         let mut bench = Bench::default();
-        assert_eq!(
-            bench.see(Call::Question, VenueCallResult::Throttled { pause_ms: 5_000 }),
-            Phase::Throttled
-        );
-        let breaker = bench.breaker.clone().expect("it has turned");
-        assert!(breaker.stops_new(LogTime::from_ms(4_999)) && !breaker.stops_new(LogTime::from_ms(5_000)));
-        assert_eq!(bench.see(Call::Order, VenueCallResult::Banned { pause_ms: 120_000 }), Phase::Banned);
-        assert_eq!(bench.see(Call::Order, VenueCallResult::Throttled { pause_ms: 1 }), Phase::Banned);
-        assert_eq!(bench.see(Call::Cancel, VenueCallResult::Well), Phase::Banned);
-        assert_eq!(bench.pause(true), 120_000);
+        bench.fail(5);
+        assert_eq!(bench.demand(Phase::Throttled, 5_000), Phase::Throttled);
+        bench.demand(Phase::Throttled, 1);
+        bench.fail(5);
+        bench.see(Call::Cancel, VenueCallResult::Unauthorized);
+        bench.decide(VenueFailures::unreachable);
+        bench.now_ms = 4_999;
+        assert_eq!(bench.decide(VenueFailures::due), Phase::Throttled);
+        bench.now_ms = 5_000;
+        assert_eq!(bench.decide(VenueFailures::due), Phase::Closed);
+    }
+
+    #[test]
+    fn nothing_shortens_a_ban() {
+        let mut bench = Bench::default();
+        bench.demand(Phase::Throttled, 300_000);
+        bench.demand(Phase::Banned, 120_000);
+        bench.demand(Phase::Banned, 1);
+        bench.demand(Phase::Throttled, 1);
+        bench.decide(VenueFailures::unreachable);
+        assert_eq!(bench.decide(VenueFailures::authorized), Phase::Banned);
+        assert_eq!(bench.pause(), 120_000);
+    }
+
+    #[test]
+    fn first_answer_ends_an_outage() {
+        let mut bench = Bench::default();
+        bench.fail(5);
+        assert_eq!(bench.decide(VenueFailures::unreachable), Phase::Open);
+        assert_eq!(bench.decide(VenueFailures::answered), Phase::Closed);
     }
 }

@@ -8,7 +8,7 @@ use wire::v1;
 
 use crate::gateway::IDENTITY;
 use crate::judge::orders::record::{
-    Fills, Ledger, Listing, OrderTerms, OrderView, ReportContent, VenueOrder, VenueRequest,
+    Fills, Ledger, Listing, OrderTerms, OrderView, ReportContent, VenueOrder, VenueRequest, VenueTrade,
 };
 use crate::plan::Trading;
 
@@ -19,6 +19,9 @@ pub(super) const ACCOUNT: &str = venue_sim::identity::ACCOUNT;
 const UNSENT: &str = "gate";
 
 pub(super) const VENUE: &str = crate::gateway::VENUE;
+
+/// Prefix that an amendment adds to a client order id.
+pub(super) const AMENDED: &str = "amended-";
 
 /// Returns the gateway account.
 pub(super) fn gateway(plan: &Trading) -> &'static str {
@@ -150,7 +153,7 @@ fn fill_of_shown(trade: &Value) -> v1::Fill {
     let name = if trade["tradeId"].is_null() { &trade["id"] } else { &trade["tradeId"] };
     let order = if trade["orderId"].is_null() { String::new() } else { text(&trade["orderId"]) };
     v1::Fill {
-        trade_id: text(name),
+        trade_id: trade.get("allocationId").map_or_else(|| text(name), |id| format!("allocation-{id}")),
         venue_order_id: order,
         quantity: text(&trade["qty"]),
         price: text(&trade["price"]),
@@ -175,11 +178,17 @@ pub(super) fn ledger(value: &Value) -> (Ledger, Vec<v1::OrderReport>) {
         trades.entry((text(&trade["symbol"]), text(&trade["orderId"]))).or_default().push(trade);
     }
     let (mut ledger, mut reports) = (Ledger::default(), Vec::new());
-    for order in rows("orders") {
+    let requests = rows("requests");
+    for order in rows("orders").into_iter().map(|order| as_placed(order, &requests)) {
         let client_order_id = text(&order["clientOrderId"]);
         let of = trades.remove(&(text(&order["symbol"]), text(&order["orderId"]))).unwrap_or_default();
         let report = report_of_shown(&client_order_id, &order, &of);
         ledger.fills.entry(client_order_id.clone()).or_default().extend(said(&report).fills);
+        ledger.trades.extend(of.iter().map(|trade| VenueTrade {
+            client_order_id: client_order_id.clone(),
+            quantity: number(&text(&trade["qty"])),
+            at_ms: trade["time"].as_i64().unwrap_or_default(),
+        }));
         let account = text(&order["account"]);
         if account == ACCOUNT {
             reports.push(report);
@@ -198,8 +207,20 @@ pub(super) fn ledger(value: &Value) -> (Ledger, Vec<v1::OrderReport>) {
             created_ms: order["time"].as_i64().unwrap_or_default(),
         });
     }
-    ledger.arrived = rows("requests").iter().filter_map(arrived).collect();
+    ledger.arrived = requests.iter().filter_map(arrived).collect();
     (ledger, reports)
+}
+
+/// Restores the client order id and the quantity with which an amended order was placed.
+fn as_placed(mut order: Value, requests: &[Value]) -> Value {
+    let original = order["clientOrderId"].as_str().and_then(|id| id.strip_prefix(AMENDED));
+    let is_placing =
+        |request: &&Value| request["client_order_id"].as_str() == original && !request["quantity"].is_null();
+    if let Some(request) = original.and_then(|_| requests.iter().find(is_placing)) {
+        order["clientOrderId"] = request["client_order_id"].clone();
+        order["origQty"] = request["quantity"].clone();
+    }
+    order
 }
 
 /// Returns the request if it is for a new order with a client order id.

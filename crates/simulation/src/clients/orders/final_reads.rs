@@ -69,7 +69,7 @@ pub(super) async fn look(desk: &Arc<Desk>, mut random: StdRng) {
     let mut ends = Vec::new();
     for (node, host) in hosts {
         let page = async |before| caller.call_at(&host, async |channel| list(channel, before).await).await;
-        ends.push((node, listing(page).await));
+        ends.push((node, desk.resolvable(listing(page).await)));
     }
     let breaker_turned = breaker_turned(&mut caller).await;
     let mut record = desk.record.lock();

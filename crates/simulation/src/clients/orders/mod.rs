@@ -7,6 +7,7 @@ mod caller;
 mod convert;
 mod exchange;
 mod final_reads;
+mod incidents;
 mod operator;
 mod settling;
 mod trader;
@@ -27,7 +28,8 @@ use self::trader::Trader;
 use super::{Client, Phase, READERS, Shared};
 use crate::judge;
 use crate::judge::orders::Record;
-use crate::plan::{Fault, Trading};
+use crate::judge::orders::record::Listing;
+use crate::plan::{Fault, LastingFault, Trading};
 
 /// State that the traders, the operator and the final reads share.
 pub(super) struct Desk {
@@ -97,6 +99,13 @@ impl Desk {
         let work = traders.into_iter().map(|trader| trader.work(phases.clone()));
         tokio::join!(join_all(work), operator.work(phases.clone()));
         final_reads::look(&self, closing).await;
+    }
+
+    /// Removes the orders of a symbol with a lasting fault: the exchange may never show their outcome.
+    fn resolvable(&self, mut listing: Listing) -> Listing {
+        listing
+            .retain(|_, shown| self.plan.exchange.lasting.is_none() || shown.symbol != LastingFault::SYMBOL);
+        listing
     }
 
     /// Marks the work of the desk as done.

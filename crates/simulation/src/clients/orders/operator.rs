@@ -9,14 +9,15 @@ use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 use serde_json::json;
 use tokio::sync::watch;
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 use tonic::transport::Channel;
+use venue_sim::engine::Symbol;
 use wire::v1;
 use wire::v1::config_service_client::ConfigServiceClient;
 
 use super::caller::Caller;
 use super::convert::{ACCOUNT, VENUE, gateway};
-use super::{Alive, Desk, exchange, is_on};
+use super::{Alive, Desk, exchange, incidents, is_on};
 use crate::clients::Phase;
 use crate::clock::now_ns;
 use crate::judge::orders::record::{ActiveSwitches, CallOutcome, Subject, Switch, SwitchKind};
@@ -49,11 +50,13 @@ impl Operator {
         if !is_on(&mut phases).await {
             return;
         }
+        let (desk, healed) = (self.desk.clone(), Instant::now() + self.desk.shared.plan.safety);
         while exchange::control("POST", "/faults", &faults(&self.desk.shared.plan)).await.is_none() {}
         self.configure().await;
         let hand =
             fill_by_hand(self.desk.clone(), phases.clone(), StdRng::seed_from_u64(self.random.random()));
-        tokio::join!(hand, async {
+        let incidents = incidents::cause(&desk, healed, StdRng::seed_from_u64(self.random.random()));
+        tokio::join!(hand, incidents, async {
             while is_on(&mut phases).await {
                 sleep(Duration::from_millis(self.random.random_range(CALM_MS))).await;
                 match self.random.random_range(0..5) {
@@ -219,21 +222,21 @@ fn reason() -> Option<v1::Reason> {
 /// Returns the configuration as a node shows it, with no value left to a default.
 fn configuration(plan: &Trading) -> v1::Configuration {
     let order_types = [v1::OrderType::Limit, v1::OrderType::LimitMaker, v1::OrderType::Market];
-    let instrument = |base: &str, tick: &str, step: &str, price: &str| v1::Instrument {
-        symbol: format!("{base}USDT"),
-        base: base.into(),
-        quote: "USDT".into(),
-        tick: tick.into(),
-        step: step.into(),
-        quantity_min: step.into(),
+    let instrument = |symbol: Symbol| v1::Instrument {
+        symbol: symbol.name,
+        base: symbol.base,
+        quote: symbol.quote,
+        tick: symbol.price.step.to_string(),
+        step: symbol.lot.step.to_string(),
+        quantity_min: symbol.lot.min.to_string(),
         quantity_max: "9000".into(),
         notional_min: "5".into(),
         order_types: order_types.iter().map(|it| (*it).into()).collect(),
-        reference_price: Some(price.into()),
+        reference_price: Some(symbol.opening_price.to_string()),
         contract_size: Some("1".into()),
     };
-    let symbols =
-        vec![instrument("BTC", "0.01", "0.00001", "60000"), instrument("ETH", "0.01", "0.0001", "3000")];
+    let mut symbols: Vec<_> = Symbol::many(plan.exchange.symbols).into_iter().map(instrument).collect();
+    symbols.sort_by(|one, other| one.symbol.cmp(&other.symbol));
     let limits = plan.trusts_traders.then(|| v1::Limits {
         open_orders_max: Some(plan.open_orders_max),
         position_max: Some(plan.position_max.into()),

@@ -26,7 +26,7 @@ pub(super) async fn settle(desk: &Arc<Desk>, caller: &mut Caller) {
     while now_ns() < end_ns {
         if let Some(ledger) = exchange::control("GET", "/ledger", "").await {
             let (ledger, _) = convert::ledger(&ledger);
-            if is_settled(&ledger, &listing_of_all(caller).await, &desk.terms()) {
+            if is_settled(&ledger, &desk.resolvable(listing_of_all(caller).await), &desk.terms()) {
                 return;
             }
         }

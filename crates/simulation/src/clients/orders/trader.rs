@@ -9,12 +9,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rand::rngs::StdRng;
+use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
 use rust_decimal::Decimal;
 use tokio::sync::watch;
 use tokio::time::sleep;
 
 use super::caller::Caller;
+use super::convert::ACCOUNT;
 use super::{Desk, is_on};
 use crate::clients::lease::Leases;
 use crate::clients::redis::Redis;
@@ -31,6 +33,11 @@ const STALL_MS: std::ops::Range<u64> = 500..3500;
 
 /// Maximum number of keys remembered for a repeated request.
 const KEYS_REMEMBERED: usize = 30;
+
+/// Traded symbols, each with its opening price and the decimal places of a quantity. Incidents concern the last two, so
+/// traders do not send orders for them.
+const SYMBOLS: [(&str, i64, u32); 4] =
+    [("BTCUSDT", 60_000, 3), ("ETHUSDT", 3_000, 3), ("A0003USDT", 100, 1), ("A0004USDT", 100, 1)];
 
 pub(super) struct Trader {
     desk: Arc<Desk>,
@@ -161,9 +168,9 @@ impl Trader {
     /// Returns a new random order.
     fn want(&mut self, account: &str, token: u64) -> OrderTerms {
         self.number += 1;
-        let is_bitcoin = self.random.random::<bool>();
+        let symbols = if account == ACCOUNT { &SYMBOLS[..2] } else { &SYMBOLS };
+        let (symbol, middle, places) = *symbols.choose(&mut self.random).expect("it is not empty");
         let is_buy = self.random.random::<bool>();
-        let middle = if is_bitcoin { 60_000 } else { 3_000 };
         let near = middle / 1000 * self.random.random_range(-1..=1_i64);
         let far = if is_buy { middle / 50 } else { -middle / 50 };
         let (order_type, time_in_force, price) = match self.random.random_range(0..20) {
@@ -179,11 +186,11 @@ impl Trader {
             key: format!("{}-{}", self.name, self.number),
             account: account.to_owned(),
             trader: self.name.clone(),
-            symbol: if is_bitcoin { "BTCUSDT" } else { "ETHUSDT" }.to_owned(),
+            symbol: symbol.to_owned(),
             is_buy,
             order_type: order_type.to_owned(),
             time_in_force: time_in_force.to_owned(),
-            quantity: Decimal::new(self.random.random_range(2..=20), 3),
+            quantity: Decimal::new(self.random.random_range(2..=20), places),
             price: price.map(Decimal::from),
             lease: self.lease.clone(),
             token,

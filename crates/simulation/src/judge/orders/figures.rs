@@ -30,6 +30,8 @@ impl Figures {
             ("authorized", all.values().filter(|shown| shown.authorized_serial.is_some()).count()),
             ("entered", ledger.orders.len()),
             ("sent_by_nodes", ledger.arrived.iter().filter(|arrived| arrived.address != "trader").count()),
+            ("incidents", record.incidents),
+            ("openings", record.openings.len()),
             ("fills", ledger.fills.values().map(BTreeMap::len).sum()),
             ("cancels", cancels.iter().filter(|cancel| cancel.got.answer().is_some()).count()),
             ("reports", told.iter().filter(|told| told.got.answer().is_some()).count()),

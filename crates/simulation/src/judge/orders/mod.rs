@@ -4,7 +4,7 @@
 //! Nothing here knows `domain`. Serial, token and evidence of each answer are checked against all other answers. In
 //! reading order: [`record`] (the recorded events), then the checkers, each of which works alone: `names` (a key stands
 //! for one order), `authorization` (authorisation: tokens and switches), `limits`, `durability` (acknowledged data is never lost),
-//! `ledger` (the log against the ledger), `sending` (requests of the elected node).
+//! `ledger` (the log against the ledger), `sending` (requests of the elected node), `opening` (symbols after a take-over).
 //!
 //! A check never accuses on doubt: where an unknown outcome allows two possibilities, it assumes the correct one.
 
@@ -14,6 +14,7 @@ mod figures;
 mod ledger;
 mod limits;
 mod names;
+mod opening;
 pub mod record;
 mod sending;
 
@@ -98,6 +99,8 @@ pub enum OrderRule {
     SentByAnother,
     /// sending: at the end the outcome of an order is unknown.
     Unresolved,
+    /// opening: a symbol took orders before the log had the outcome and the fills of its earlier orders.
+    OpenedEarly,
 }
 
 /// Runs all checkers. `history` shows which tokens were granted.
@@ -108,6 +111,7 @@ pub fn examine(record: &Record, history: &History, desk: &DeskConfiguration) -> 
     wrong.extend(durability::examine(record, desk));
     wrong.extend(ledger::examine(record, desk));
     wrong.extend(desk.gateway.iter().flat_map(|gateway| sending::examine(record, gateway)));
+    wrong.extend(opening::examine(record));
     wrong
 }
 
@@ -138,6 +142,7 @@ impl OrderRule {
             Self::SentLate => "sent too late",
             Self::SentByAnother => "sent by a node that did not lead",
             Self::Unresolved => "unresolved",
+            Self::OpenedEarly => "opened too early",
         }
     }
 }

@@ -26,6 +26,20 @@ pub struct Record {
     pub terms: BTreeMap<u64, u64>,
     /// Address of the leader, by term.
     pub leaders: BTreeMap<u64, String>,
+    pub openings: Vec<Opening>,
+    /// Number of incidents at the exchange.
+    pub incidents: usize,
+}
+
+/// The first moment of a term at which a symbol of the gateway account was seen to take orders.
+#[derive(Clone, Debug)]
+pub struct Opening {
+    pub term: u64,
+    pub symbol: String,
+    /// A time before the term began, by the exchange's clock.
+    pub before_term_ms: i64,
+    /// Sum of the logged fills of each order of an earlier term, by order id; `None` if its outcome was unknown.
+    pub traded: BTreeMap<u64, Option<Decimal>>,
 }
 
 /// Orders by their ids.
@@ -194,7 +208,16 @@ pub type ActiveSwitches = BTreeSet<(SwitchKind, Subject)>;
 pub struct Ledger {
     pub orders: Vec<VenueOrder>,
     pub fills: BTreeMap<String, Fills>,
+    pub trades: Vec<VenueTrade>,
     pub arrived: Vec<VenueRequest>,
+}
+
+/// A fill with its time by the exchange's clock.
+#[derive(Clone, Debug)]
+pub struct VenueTrade {
+    pub client_order_id: String,
+    pub quantity: Decimal,
+    pub at_ms: i64,
 }
 
 /// Request for a new order that reached the exchange, whatever its outcome.

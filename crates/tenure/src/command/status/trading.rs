@@ -9,8 +9,12 @@ use wire::v1;
 
 use super::Problem;
 
-/// Clock difference from an exchange above which the node's time service is probably not working.
-const CLOCK_DIFFERENCE_MAX_MS: u64 = 500;
+mod account;
+mod way;
+
+use crate::exchanges::CLOCK_DIFFERENCE_MAX_MS;
+pub use account::Account;
+use way::Way;
 
 /// The state of trading, as reported by the node that has applied the most.
 #[derive(Serialize)]
@@ -27,15 +31,19 @@ pub struct Trading {
     pub exchange_clocks: Vec<ExchangeClock>,
     /// API keys that do not work at a node, so that it could not trade on the account if it led.
     pub key_faults: Vec<KeyFault>,
+    /// The way of each node to each exchange.
+    pub ways: Vec<Way>,
+    /// Observations of the leader that are no problems: where the desk allows more than the exchange.
+    pub notes: Vec<Note>,
+    /// Observations of the leader that are problems.
+    #[serde(skip)]
+    warnings: Vec<Note>,
 }
 
 #[derive(Serialize)]
-pub struct Account {
-    pub account: String,
-    /// Whether the account is reconciled with its exchange and takes orders.
-    pub reconciled: bool,
-    /// Number of orders whose state at the exchange is unknown.
-    pub unresolved: u32,
+pub struct Note {
+    pub what: String,
+    pub next: String,
 }
 
 #[derive(Serialize)]
@@ -65,28 +73,43 @@ impl Trading {
         let applied = |answer: &&v1::StatusResponse| answer.node.as_ref().map_or(0, |node| node.applied);
         let newest = answers.iter().max_by_key(applied).cloned().unwrap_or_default();
         let v1::StatusResponse { accounts, breakers, kill_switches, modes, .. } = newest;
-        let account = |it: v1::GatewayAccount| {
-            let v1::GatewayAccount { account, reconciled, unresolved } = it;
-            Account { account, reconciled, unresolved }
+        let notes = |is_warning| {
+            let notes =
+                answers.iter().flat_map(|answer| &answer.notes).filter(|it| it.is_warning == is_warning);
+            notes.map(|it| Note { what: it.what.clone(), next: it.next.clone() }).collect()
         };
         let breaker = |it: v1::StandingBreaker| {
             let state = breaker_word(it.state());
             Breaker { venue: it.venue, state, reason: it.reason }
         };
         Self {
-            accounts: accounts.into_iter().map(account).collect(),
+            accounts: accounts.into_iter().map(Account::from).collect(),
             breakers: breakers.into_iter().map(breaker).collect(),
             kill_switches: kill_switches.into_iter().map(KillSwitch::from).collect(),
             modes: modes.into_iter().map(TradingMode::from).collect(),
             exchange_clocks: answers.iter().flat_map(exchange_clocks).collect(),
             key_faults: answers.iter().flat_map(key_faults).collect(),
+            ways: answers.iter().flat_map(Way::all).collect(),
+            notes: notes(false),
+            warnings: notes(true),
         }
     }
 
     pub fn problems(&self) -> Vec<Problem> {
-        let Self { accounts, breakers, kill_switches, modes, exchange_clocks, key_faults } = self;
-        let accounts = accounts.iter().flat_map(Account::problems);
-        let breakers = breakers.iter().map(Breaker::problem);
+        let Self {
+            accounts,
+            breakers,
+            kill_switches,
+            modes,
+            exchange_clocks,
+            key_faults,
+            ways,
+            warnings,
+            notes: _,
+        } = self;
+        let warnings = warnings.iter().map(|it| warning(it.what.clone(), it.next.clone()));
+        let accounts = accounts.iter().flat_map(Account::problems).chain(warnings);
+        let breakers = breakers.iter().map(Breaker::problem).chain(ways.iter().filter_map(Way::problem));
         let kill_switches = kill_switches.iter().map(|it| {
             let what = format!("the kill switch of {} is engaged", it.scope);
             warning(what, format!("tenure kill-switch release --scope {} --reason WHY", it.scope))
@@ -103,7 +126,7 @@ impl Trading {
         });
         let keys = key_faults.iter().map(|KeyFault { node, account, fault }| {
             let what = format!("{node} could not trade on account {account} if it led: {fault}");
-            warning(what, "see \"API keys\" in docs/trading.md".into())
+            warning(what, "see \"API keys\" in docs/exchanges.md".into())
         });
         accounts.chain(breakers).chain(kill_switches).chain(modes).chain(clocks).chain(keys).collect()
     }
@@ -134,23 +157,6 @@ fn exchange_clocks(answer: &v1::StatusResponse) -> Vec<ExchangeClock> {
 
 pub(super) fn warning(what: String, next: String) -> Problem {
     Problem { severity: "warning", what, since: None, next }
-}
-
-impl Account {
-    fn problems(&self) -> Vec<Problem> {
-        let Self { account, reconciled, unresolved } = self;
-        let mut problems = Vec::new();
-        if !reconciled {
-            let what = format!("account {account} takes no orders: it is not reconciled with its exchange");
-            problems
-                .push(warning(what, "read the leader's log, and see \"API keys\" in docs/trading.md".into()));
-        }
-        if *unresolved > 0 {
-            let what = format!("{unresolved} orders of account {account} have an unknown outcome");
-            problems.push(warning(what, format!("tenure order unresolved --account {account}")));
-        }
-        problems
-    }
 }
 
 impl Breaker {

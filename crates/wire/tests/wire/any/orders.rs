@@ -2,9 +2,11 @@
 
 use std::str::FromStr;
 
+use domain::orders::Contradiction;
 use domain::orders::command::{Authority, Cancel, OrderAction, OrderAnswer, Replace, Signing, Submit};
 use domain::orders::evidence::{CancelEvidence, Ends, Evidence};
-use domain::orders::fill::{Commission, Fill, FillKey, Fills};
+use domain::orders::fill::{Commission, Fill, FillKey};
+use domain::orders::fills::{Fills, JoinedFills, KeptFill, Layout, Overflow};
 use domain::orders::id::{ClientOrderId, OrderId, Tag};
 use domain::orders::intent::{Intent, OrderType, Side, TimeInForce};
 use domain::orders::order::{Authorization, Denial, Order, Origin, Sender};
@@ -14,6 +16,7 @@ use domain::orders::reason::{
 use domain::orders::report::{
     CancelOutcome, Fact, OrderName, Rejection, Report, ReportSource, Terms, Text, UnknownCause, VenueStatus,
 };
+use domain::orders::resolution::{Presence, Resolution};
 use domain::orders::tombstone::{StrategyKey, Tombstone};
 use domain::trading::venue::Valuation;
 use domain::{Decimal, Digest, Epoch, LeaseName, Serial};
@@ -137,6 +140,7 @@ pub(crate) fn order_action() -> BoxedStrategy<OrderAction> {
         1 => (order_id(), submit())
             .prop_map(|(cancel, submit)| OrderAction::Replace(Replace { cancel, submit })),
         3 => report().prop_map(OrderAction::Report),
+        1 => (order_id(), audit()).prop_map(|(order, audit)| OrderAction::Resolve { order, audit: Box::new(audit) }),
     ]
     .boxed()
 }
@@ -199,6 +203,8 @@ fn fact() -> BoxedStrategy<Fact> {
         unknown_cause().prop_map(Fact::Unknown),
         Just(Fact::Absent),
         Just(Fact::NotSent),
+        text().prop_map(Fact::Withheld),
+        Just(Fact::Forgotten),
         (serial(), outcome).prop_map(|(cancel, outcome)| Fact::Cancel { cancel, outcome }),
     ]
     .boxed()
@@ -223,19 +229,41 @@ fn fill() -> BoxedStrategy<Fill> {
         .boxed()
 }
 
+fn fills() -> BoxedStrategy<Fills> {
+    let overflow =
+        (name(), decimal(), decimal()).prop_map(|(last, traded, busted)| Overflow { last, traded, busted });
+    (btree_map(fill_key(), (fill(), any::<bool>()), 0..8), any::<[bool; 2]>(), option::of(overflow))
+        .prop_map(|(rows, [conflict, is_summed], overflow)| {
+            let kept = |(fill, is_disputed)| KeptFill { fill, is_disputed: is_disputed && is_summed };
+            let mut fills: Fills = rows.into_iter().map(|(key, row)| (key, kept(row))).collect();
+            fills.conflict = conflict;
+            if is_summed {
+                (fills.layout, fills.overflow) = (Layout::Summed, overflow.map(Box::new));
+            }
+            fills
+        })
+        .boxed()
+}
+
+fn resolution() -> BoxedStrategy<Box<Resolution>> {
+    (text(), decimal(), any::<bool>(), btree_map(select(Contradiction::ALL.to_vec()), any::<u64>(), 0..4))
+        .prop_map(|(reason, missing, is_closed, accepted)| {
+            Box::new(Resolution { reason, missing, is_closed, accepted })
+        })
+        .boxed()
+}
+
 pub(crate) fn evidence() -> BoxedStrategy<Evidence> {
     let ends = (any::<bool>(), any::<bool>(), option::of(text()), option::of(rejection()))
         .prop_map(|(filled, canceled, expired, rejected)| Ends { filled, canceled, expired, rejected });
     let cancel = (any::<bool>(), option::of(rejection()), any::<bool>())
         .prop_map(|(unknown, refused, done)| CancelEvidence { unknown, refused, done });
-    let fills = (btree_map(fill_key(), fill(), 0..8), any::<bool>())
-        .prop_map(|(by_key, conflict)| Fills { by_key, conflict });
     let before = (any::<[bool; 3]>(), option::of(rejection()), btree_set(unknown_cause(), 0..3));
     let numbers = (option::of(decimal()), option::of(decimal()), option::of(any::<i64>()));
     let described = option::of((option::of(any::<i64>()), terms()));
-    let rows = (btree_set(name(), 0..3), fills, btree_map(serial(), cancel, 0..3));
-    (before, ends, numbers, described, rows)
-        .prop_map(|(before, ends, numbers, terms, rows)| {
+    let rows = (btree_set(name(), 0..3), fills(), btree_map(serial(), cancel, 0..3));
+    (before, ends, numbers, described, rows, option::of(text()))
+        .prop_map(|(before, ends, numbers, terms, rows, withheld)| {
             let ([acknowledged, absent, not_sent], refused, unknown) = before;
             let (cumulative, final_quantity, venue_ms) = numbers;
             let (venue_order_ids, fills, cancels) = rows;
@@ -246,6 +274,7 @@ pub(crate) fn evidence() -> BoxedStrategy<Evidence> {
                 unknown,
                 absent,
                 not_sent,
+                withheld,
                 ends,
                 cumulative,
                 final_quantity,
@@ -288,8 +317,10 @@ pub(crate) fn order() -> BoxedStrategy<Order> {
     let hints = prop_oneof![2 => Just(Evidence::default()), 1 => evidence()];
     let stands = (serial(), time(), option::of(time()), option::of(time()), option::of(valuation));
     let wall = (option::of(any::<i64>()), option::of(any::<i64>()));
-    (asked, btree_set(serial(), 0..3), said, hints, stands, wall)
-        .prop_map(|(asked, cancels, venue, hints, stands, (recorded_ms, updated_ms))| {
+    let presence = select(vec![Presence::AsReported, Presence::Forgotten, Presence::Gone]);
+    (asked, btree_set(serial(), 0..3), said, hints, stands, wall, (presence, option::of(resolution())))
+        .prop_map(|(asked, cancels, venue, hints, stands, (recorded_ms, updated_ms), resolved)| {
+            let (presence, resolution) = resolved;
             let (id, origin, authorization, denial, epoch) = asked;
             let (revision, updated_at, settled_at, held_until, valuation) = stands;
             Order {
@@ -300,6 +331,9 @@ pub(crate) fn order() -> BoxedStrategy<Order> {
                 cancels,
                 venue,
                 hints,
+                joined_fills: JoinedFills::default(),
+                presence,
+                resolution,
                 revision,
                 updated_at,
                 settled_at,
@@ -371,6 +405,7 @@ pub(crate) fn reason() -> BoxedStrategy<Reason> {
         4 => select(plain.to_vec()),
         1 => lease_name().prop_map(|expected| Reason::WrongLease { expected }),
         1 => token().prop_map(|current| Reason::Fenced { current }),
+        1 => super::trading::closure().prop_map(Reason::Closed),
         1 => scope().prop_map(Reason::Killed),
         1 => (scope(), select(Mode::ALL.to_vec())).prop_map(|(scope, mode)| Reason::Mode(scope, mode)),
         2 => limit.prop_map(|(limit, scope, allowed, found)| Reason::Limit { limit, scope, allowed, found }),

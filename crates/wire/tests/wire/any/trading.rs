@@ -8,9 +8,11 @@ use domain::orders::reason::Mode;
 use domain::orders::report::Weight;
 use domain::trading::account::{Account, AccountMode};
 use domain::trading::breaker::{Breaker, BreakerTransition, Phase};
+use domain::trading::closure::{Closure, ClosureCause, Closures};
 use domain::trading::command::{TradingAction, TradingAnswer};
 use domain::trading::configuration::{Configuration, Day, Draft, Problem, Revision};
 use domain::trading::counters::{Counters, LastTrade, NotionalKey, PositionKey};
+use domain::trading::ledger::Baseline;
 use domain::trading::ledger::{Ledger, LedgerEntry, Ledgers};
 use domain::trading::limits::{Limits, MessageRate};
 use domain::trading::market::{MarketPrice, MarketPrices};
@@ -240,6 +242,9 @@ pub(super) fn trading_action() -> BoxedStrategy<TradingAction> {
                 TradingAction::TurnBreaker { venue, expected, turn, audit }
             }
         ),
+        (name(), option::of(name()), option::of(closure()), any::<u64>()).prop_map(
+            |(account, symbol, closure, term)| TradingAction::SetClosure { account, symbol, closure, term }
+        ),
         (name(), ledger_entry()).prop_map(|(account, entry)| TradingAction::RecordLedger { account, entry }),
         (name(), name(), market_price())
             .prop_map(|(venue, symbol, price)| { TradingAction::RecordPrice { venue, symbol, price } }),
@@ -283,9 +288,22 @@ fn total() -> impl Strategy<Value = Total> {
 }
 
 fn ledgers() -> BoxedStrategy<Ledgers> {
-    let ledger = (option::of(name()), btree_map(name(), name(), 0..3));
-    let ledger = ledger.prop_map(|(number, read_to)| Ledger { number, read_to });
+    let ledger =
+        (option::of(name()), btree_map(name(), name(), 0..3), option::of(baseline().prop_map_into()));
+    let ledger = ledger.prop_map(|(number, read_to, baseline)| Ledger { number, read_to, baseline });
     btree_map(name(), ledger, 0..3).prop_map(Ledgers).boxed()
+}
+
+fn baseline() -> BoxedStrategy<Baseline> {
+    (any::<i64>(), btree_map(name(), total(), 0..3))
+        .prop_map(|(opened_ms, assets)| Baseline { opened_ms, assets })
+        .boxed()
+}
+
+pub(super) fn closure() -> BoxedStrategy<Closure> {
+    (select(&ClosureCause::ALL), ".{0,20}", any::<Option<i64>>())
+        .prop_map(|(cause, detail, until_ms)| Closure::new(cause, &detail).until(until_ms))
+        .boxed()
 }
 
 fn market_price() -> BoxedStrategy<MarketPrice> {
@@ -294,7 +312,8 @@ fn market_price() -> BoxedStrategy<MarketPrice> {
 
 fn ledger_entry() -> BoxedStrategy<LedgerEntry> {
     let read_to = (name(), name()).prop_map(|(symbol, trade)| LedgerEntry::ReadTo { symbol, trade });
-    prop_oneof![name().prop_map(LedgerEntry::Number), read_to].boxed()
+    prop_oneof![name().prop_map(LedgerEntry::Number), read_to, baseline().prop_map(LedgerEntry::Baseline)]
+        .boxed()
 }
 
 fn breaker() -> BoxedStrategy<Breaker> {
@@ -317,7 +336,10 @@ pub(super) fn trading() -> BoxedStrategy<TradingRecords> {
         btree_map(name::<VenueId>(), note(), 0..2),
     )
         .prop_map(|(kills, modes, breakers)| Switches { kills, modes, breakers });
-    let reconciled = btree_map(name(), any::<u64>(), 0..3).prop_map(|terms| Reconciled { terms });
+    let closures = (option::of(closure()), btree_map(name(), closure(), 1..3))
+        .prop_map(|(account, symbols)| Closures { account, symbols });
+    let reconciled = (btree_map(name(), any::<u64>(), 0..3), btree_map(name(), closures, 0..3))
+        .prop_map(|(terms, closures)| Reconciled { terms, closures });
     let position = (name(), name(), option::of(name())).prop_map(|(account, symbol, strategy)| PositionKey {
         account,
         symbol,

@@ -363,16 +363,16 @@ fn bad_requests() -> Vec<HttpExchange> {
     ]
 }
 
-fn get(request: &str) -> HttpExchange {
+pub(super) fn get(request: &str) -> HttpExchange {
     HttpExchange { request: request.into(), ..HttpExchange::default() }
 }
 
-fn post(path: &str, body: Value) -> HttpExchange {
+pub(super) fn post(path: &str, body: Value) -> HttpExchange {
     HttpExchange { request: format!("POST /api/v1/{path}"), body, ..HttpExchange::default() }
 }
 
 /// Keeps a value of a response under a name, for later requests.
-trait Keep {
+pub(super) trait Keep {
     fn keep(self, name: &str, pointer: &str) -> Self;
 }
 

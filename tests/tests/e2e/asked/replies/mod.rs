@@ -1,7 +1,8 @@
 //! Records the replies of a released build, which later builds must give, too: `cargo xtask replies VERSION`.
 //!
-//! The requests are in `http.rs` and `redis.txt`. A new route or command belongs there before its release.
+//! The requests are in `http.rs`, `administration.rs` and `redis.txt`. A new route or command belongs there before its release.
 
+mod administration;
 mod http;
 
 use std::path::Path;
@@ -29,7 +30,10 @@ fn replies_of_released_build_are_recorded() {
         ensure!(!file.exists(), "{} exists: the recording of a release must not change", file.display());
         let requests = Recording {
             before_init: Conversation { http: http::before_init(), redis: parse(REDIS_BEFORE_INIT)? },
-            active: Conversation { http: http::all(), redis: parse(REDIS)? },
+            active: Conversation {
+                http: [http::all(), administration::all()].concat(),
+                redis: parse(REDIS)?,
+            },
         };
         write(&file, &replay(&requests).await?)
     });

@@ -1,6 +1,10 @@
 //! Rolling upgrade as an operator does it: `cargo xtask upgrade`. Nodes of the last release are replaced one by one, then
 //! rolled back, then upgraded again, and the feature level is raised. Then TLS is switched on and rights are enforced.
+//!
+//! The cluster trades on a gateway account all the while, and meets each change of the new level under leaders of both builds.
 
+mod changes;
+mod desk;
 mod load;
 mod manual;
 mod refusals;
@@ -13,17 +17,23 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use serde_json::json;
 use tests::cli::{Cli, Status};
+use tests::exchange::Exchange;
+use tests::gateway::ACCOUNT;
 use tests::node::{Node, NodeFile};
 use tests::ports::Ports;
 use tests::resp::Connection;
+use tests::trader::{self, RESTING};
 use tests::{figures, grpc, suite, trading, wait};
 use wire::v1::StatusRequest;
 
+use self::changes::Round;
+use self::desk::{Desk, STUCK, VENUE};
 use self::load::Load;
-use super::fixture_desk::copy_all;
 
-/// Small files, and frequent snapshots. A flush leaves an audit record.
-const SETTINGS: &str = "[redis]\nallow_flush = true\n[raft]\nsnapshot_entries = 500\n[log]\nsegment = \"4MiB\"\nretain = \"8MiB\"\nreserve = \"64MiB\"\n";
+/// Small files, and frequent snapshots. A flush leaves an audit record. Elections are slow, so that the chosen node keeps the
+/// lead on a busy machine.
+const SETTINGS: &str = "[redis]\nallow_flush = true\n[raft]\nprofile = \"wan\"\nround_trip = \"100ms\"\nsnapshot_entries = 500\n\
+     [log]\nsegment = \"4MiB\"\nretain = \"8MiB\"\nreserve = \"64MiB\"\n";
 
 /// Time for a change to be seen everywhere: checkpoints are ten seconds apart.
 const SETTLED_WITHIN: Duration = Duration::from_secs(60);
@@ -38,7 +48,7 @@ const FILLER_BYTES: usize = 60_000;
 const AUDITS: usize = 4_100;
 
 /// Commands of the released build that scripts run, and that must go on working against newer nodes.
-const RELEASED_COMMANDS: [&[&str]; 9] = [
+const RELEASED_COMMANDS: [&[&str]; 13] = [
     &["status"],
     &["history"],
     &["member", "list"],
@@ -47,11 +57,18 @@ const RELEASED_COMMANDS: [&[&str]; 9] = [
     &["order", "list", "--limit", "5"],
     &["kill-switch", "show"],
     &["mode", "show"],
+    &["breaker", "list"],
+    &["reconcile", "status"],
+    &["audit", "list"],
+    &["upgrade", "status"],
     &["lease", "acquire", "released", "--holder", "a", "--ttl", "1s"],
 ];
 
 /// First number of the second load's names. The first load does not get that far.
 const SECOND_LOAD: u64 = 1_000_000;
+
+/// Symbols of the exchange: two for the desk, and one more for each round of changes.
+const SYMBOLS: usize = 6;
 
 /// Word in the error of an old build that opens data of a newer one.
 const REFUSES: &str = "newer";
@@ -60,8 +77,11 @@ struct Group {
     nodes: Vec<Node>,
     cli: Cli,
     load: Load,
-    /// Fencing token of the desk's lease.
-    token: u64,
+    desk: Desk,
+    /// Settings of every node.
+    settings: String,
+    /// Rounds of changes so far.
+    rounds: usize,
     released: PathBuf,
 }
 
@@ -69,7 +89,9 @@ struct Group {
 fn nodes_upgrade_one_by_one_under_load() {
     suite::asked("upgrade", "TENURE_RELEASED", |released| async move {
         let (ports, place) = (Ports::claim()?, tempfile::Builder::new().prefix("tenure-e2e-").tempdir()?);
-        let mut group = Group::found(&ports, place.path(), released.into()).await?;
+        let directory = place.path().to_owned();
+        suite::keep_on_failure(place);
+        let mut group = Group::found(&ports, &directory, released.into()).await?;
         let present = suite::binary();
 
         // One node of the new build works with two old ones, as follower and as leader.
@@ -77,12 +99,13 @@ fn nodes_upgrade_one_by_one_under_load() {
         for (round, leader) in [1, 2].into_iter().enumerate() {
             group.lead(leader).await?;
             let port = group.nodes[0].file.first_port;
-            refusals::refuse_everything(&group.cli, port, group.token, round).await?;
+            refusals::refuse_everything(&group.cli, port, group.desk.token, round).await?;
             group.agree().await.context("after refusals")?;
+            group.meet_changes(1).await?;
         }
         let refused = group.cli.run_json(&["upgrade", "finish", "--reason", "too early", "--yes"]).await?;
         let why = refused.expect(6, "REFUSED")?.stderr;
-        ensure!(why.contains("node 2") && why.contains("runs 0.1.0"), "{why}");
+        ensure!(why.contains("node 2") && why.contains("runs 0.2.0"), "{why}");
         // The old leader sends its snapshot and its history to a new node.
         group.replace_far_behind(3, 2, &present).await?;
         group.agree().await?;
@@ -93,9 +116,9 @@ fn nodes_upgrade_one_by_one_under_load() {
         // Rollback, as after a problem with the new version.
         let released = group.released.clone();
         group.replace(3, &released).await?;
-        for leader in [3, 1] {
-            group.lead(leader).await?;
-        }
+        group.lead(3).await?;
+        group.meet_changes(3).await?;
+        group.lead(1).await?;
         group.replace(2, &released).await?;
         group.replace(1, &released).await?;
         group.agree().await?;
@@ -110,42 +133,70 @@ fn nodes_upgrade_one_by_one_under_load() {
         );
         refusals::remove_gateway_account(group.nodes[0].file.first_port).await?;
         let finished = group.cli.json(&["upgrade", "finish", "--reason", "all is well", "--yes"]).await?;
-        ensure!(finished == json!({ "level": 4 }), "{finished}");
-        let status = group.agree().await?;
-        ensure!(status.problems.is_empty(), "{status:?}");
+        ensure!(finished == json!({ "level": wire::FORMAT_VERSION }), "{finished}");
+        group.meet_changes(1).await?;
+        group.desk.trader.wait_for("status", |status| status["problems"] == json!([])).await?;
+        group.run_released_commands().await?;
+        let gateway = group.desk.judge().await?;
 
         let upgraded = group.load.finish().await?;
         group.refuse_old_release().await?;
 
-        group.load = Load::start(ports_of(&group.nodes), group.token, SECOND_LOAD);
-        group.secure(place.path()).await?;
+        group.load = Load::start(ports_of(&group.nodes), group.desk.token, SECOND_LOAD);
+        group.secure(&directory).await?;
         let secured = group.load.finish().await?;
-        suite::keep_on_failure(place);
-        figures::record("upgrade", &json!({ "upgraded": upgraded, "secured": secured }))
+        figures::record("upgrade", &json!({ "upgraded": upgraded, "secured": secured, "gateway": gateway }))
     });
 }
 
 impl Group {
     /// Starts three nodes of the last release under load.
     async fn found(ports: &Ports, place: &Path, released: PathBuf) -> Result<Self> {
+        let exchange = Exchange::start_sized(SYMBOLS, 2, 0).await?;
+        let settings = trader::settings(&exchange, VENUE, &[ACCOUNT, STUCK], place).await? + SETTINGS;
         let mut nodes = Vec::new();
         for id in 1..=3_u16 {
             let first_port = ports.base + 100 * id + 1;
             let mut file = NodeFile::new(id.into(), place.join(format!("node{id}")), first_port);
-            (file.settings, file.binary) = (SETTINGS.into(), released.clone());
+            (file.settings, file.binary) = (settings.clone(), released.clone());
             nodes.push(file.start().await?);
         }
         let cli = Cli::new(&nodes.iter().map(|node| node.file.api()).collect::<Vec<_>>());
         cli.json(&["init"]).await?;
         crate::beside::formats::active(&cli).await?;
         let token = trading::open_desk(nodes[0].file.first_port).await?;
-        Ok(Self { load: Load::start(ports_of(&nodes), token, 0), nodes, cli, token, released })
+        let desk = Desk::open(exchange, &nodes[0].file, token).await?;
+        let load = Load::start(ports_of(&nodes), token, 0);
+        Ok(Self { nodes, cli, load, desk, settings, rounds: 0, released })
     }
 
-    /// Stops a node as an operator does, and starts another build on its data.
+    /// Causes each change of the newest level through a node, and compares the digests.
+    async fn meet_changes(&mut self, through: usize) -> Result<()> {
+        self.rounds += 1;
+        self.desk.turn_to(&self.nodes[through - 1].file);
+        let before = self.cli.json(&["status"]).await?;
+        let leader = self.nodes.iter().find(|node| before["leader"] == node.file.id).context("a leader")?;
+        let (new_build_leads, is_raised) =
+            (leader.file.binary != self.released, before["level"] == wire::FORMAT_VERSION);
+        let what = format!("changes at level {} under {}", before["level"], leader.file.binary.display());
+        eprintln!("{what}");
+        Round { desk: &self.desk, number: self.rounds, new_build_leads, is_raised }
+            .run()
+            .await
+            .context(what)?;
+        let after = self.agree().await?;
+        ensure!(after.leader == Some(leader.file.id), "another node has taken the lead: {after:?}");
+        Ok(())
+    }
+
+    /// Stops a node as an operator does, and starts another build on its data. An order is filled while it is down.
     async fn replace(&mut self, id: u64, binary: &Path) -> Result<()> {
+        let order = self.desk.trader.place(RESTING, "OPEN").await?;
         let file = self.stop(id).await?;
-        self.start(file, binary).await
+        self.desk.turn_to(&self.nodes[0].file);
+        self.desk.trader.fill(order, 2, "0.0005").await?;
+        self.start(file, binary).await?;
+        self.desk.trader.wait_status(order, "FILLED").await.map(drop)
     }
 
     /// Replaces a node that stood still until the leader had purged its log and sealed more history. The new build then needs the
@@ -233,21 +284,17 @@ impl Group {
             if purged {
                 purge(&self.nodes[0].file).await?;
             }
-            let file = self.nodes.remove(0).stop().await?;
             for unused in [None, Some("sled")] {
-                let copy = file.data.with_file_name("copy");
-                copy_all(&file.data, &copy)?;
+                let file = self.stop(1).await?;
                 if let Some(unused) = unused {
-                    std::fs::remove_dir_all(copy.join(unused))?;
+                    std::fs::remove_dir_all(file.data.join(unused))?;
                 }
-                let present = NodeFile { data: copy.clone(), ..file.clone() };
-                let old = NodeFile { binary: self.released.clone(), ..present.clone() };
-                let said = old.refused().await?;
+                let said = NodeFile { binary: self.released.clone(), ..file.clone() }.refused().await?;
                 ensure!(said.contains(REFUSES), "purged {purged}, without {unused:?}: {said}");
-                present.start().await.context("the present build must still open the data")?.stop().await?;
-                std::fs::remove_dir_all(copy)?;
+                self.start(file, &suite::binary())
+                    .await
+                    .context("the present build must still open the data")?;
             }
-            self.nodes.insert(0, file.start().await?);
         }
         Ok(())
     }

@@ -6,7 +6,7 @@ use anyhow::{Context, Result, ensure};
 use tests::authority::Authority;
 use tests::resp::Connection;
 
-use super::{Group, SETTINGS};
+use super::Group;
 
 /// User of the load.
 const BOT: &str = "bot";
@@ -48,7 +48,7 @@ impl Group {
     async fn switch(&mut self, mode: &str, authority: &Authority) -> Result<()> {
         for id in 1..=3 {
             let mut file = self.stop(id).await?;
-            file.settings = authority.settings(id, mode) + SETTINGS;
+            file.settings = authority.settings(id, mode) + &self.settings;
             let binary = file.binary.clone();
             self.start(file, &binary).await.with_context(|| format!("TLS {mode}"))?;
         }

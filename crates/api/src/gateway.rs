@@ -1,0 +1,42 @@
+//! The gateway accounts in a node's status, with their closures. `cluster.rs` calls it. Nothing can fail here.
+
+use std::collections::BTreeMap;
+
+use domain::orders::order::TermAndTime;
+use domain::state::GatewayAccount;
+use domain::trading::Closure;
+use domain::{State, Symbol};
+use wire::v1;
+
+pub(crate) fn gateway_accounts(state: &State, term: u64) -> Vec<v1::GatewayAccount> {
+    let account = |it: GatewayAccount| v1::GatewayAccount {
+        account: it.id.to_string(),
+        reconciled: it.is_reconciled,
+        unresolved: u32::try_from(it.unresolved).unwrap_or(u32::MAX),
+        closure: it.closures.account.as_ref().map(closure_to_wire),
+        closed_symbols: grouped(&it.closures.symbols),
+    };
+    state.gateway_accounts(TermAndTime { term, now: state.now() }).into_iter().map(account).collect()
+}
+
+/// Groups symbols by their closure: thousands can wait for the same thing.
+fn grouped(closed: &BTreeMap<Symbol, Closure>) -> Vec<v1::ClosedSymbols> {
+    let mut groups = BTreeMap::new();
+    for (symbol, closure) in closed {
+        let empty = || v1::ClosedSymbols { closure: Some(closure_to_wire(closure)), symbols: Vec::new() };
+        groups
+            .entry((closure.cause, closure.detail()))
+            .or_insert_with(empty)
+            .symbols
+            .push(symbol.to_string());
+    }
+    groups.into_values().collect()
+}
+
+fn closure_to_wire(closure: &Closure) -> v1::Closure {
+    v1::Closure {
+        code: closure.cause.to_string(),
+        cause: closure.to_string(),
+        next: closure.cause.remedy().into(),
+    }
+}

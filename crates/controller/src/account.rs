@@ -1,0 +1,136 @@
+//! One account at this node: its adapter, its faults, and the signals between sending and reconciliation.
+//!
+//! A fault of an account stops its orders at this node at once (`gate.rs`). The reconciler then logs it, so that every node
+//! refuses them with the cause.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use domain::AccountId;
+use domain::orders::id::OrderId;
+use domain::trading::{Closure, ClosureCause};
+use parking_lot::Mutex;
+use tokio::sync::{Notify, watch};
+use tokio::time::timeout;
+use venue::{Exchange, Signal};
+
+use crate::limits::ROUND_PAUSE;
+use crate::site::SharedExchange;
+
+pub(crate) struct AccountHandle {
+    pub(crate) account: AccountId,
+    pub(crate) site: Arc<SharedExchange>,
+    pub(crate) exchange: Arc<dyn Exchange>,
+    pub(crate) faults: Mutex<Faults>,
+    /// Orders whose status at the exchange may differ from the one in the log.
+    pub(crate) suspects: Mutex<BTreeSet<OrderId>>,
+    /// The term in which the account was taken over with the present key; 0 during a take-over.
+    taken_over: AtomicU64,
+    key_replaced: Notify,
+    wake: watch::Sender<()>,
+}
+
+/// Present faults of an account, as the leader sees them.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Faults {
+    pub(crate) key: Option<Closure>,
+    /// A pause that is not in the log yet.
+    order_count: Option<Closure>,
+    /// Error of the last subscription to events.
+    pub(crate) events: Option<String>,
+    /// Error of the last comparison.
+    pub(crate) comparison: Option<String>,
+}
+
+/// Paces a loop that works for an account.
+pub(crate) struct Rounds(watch::Receiver<()>);
+
+impl Rounds {
+    /// Waits until the account was woken since the last round, and at most [`ROUND_PAUSE`].
+    pub(crate) async fn next(&mut self) {
+        let _ = timeout(ROUND_PAUSE, self.0.changed()).await;
+    }
+}
+
+impl AccountHandle {
+    pub(crate) fn new(account: AccountId, site: Arc<SharedExchange>, exchange: Arc<dyn Exchange>) -> Self {
+        let (faults, suspects, taken_over, key_replaced, wake) = Default::default();
+        Self { account, site, exchange, faults, suspects, taken_over, key_replaced, wake }
+    }
+
+    pub(crate) fn rounds(&self) -> Rounds {
+        Rounds(self.wake.subscribe())
+    }
+
+    /// Starts the next round of every loop of the account at once.
+    pub(crate) fn wake(&self) {
+        self.wake.send_replace(());
+    }
+
+    /// Makes the reconciler ask about an order at once.
+    pub(crate) fn suspect(&self, order: OrderId) {
+        self.suspects.lock().insert(order);
+        self.wake();
+    }
+
+    /// Stops new orders until the account is taken over with the new key, which may belong to another account.
+    pub(crate) fn key_replaced(&self) {
+        self.taken_over.store(0, Ordering::Relaxed);
+        self.key_replaced.notify_one();
+    }
+
+    pub(crate) async fn until_key_replaced(&self) {
+        self.key_replaced.notified().await;
+    }
+
+    pub(crate) fn begin_take_over(&self) {
+        self.taken_over.store(0, Ordering::Relaxed);
+        *self.faults.lock() = Faults::default();
+    }
+
+    pub(crate) fn end_take_over(&self, term: u64) {
+        self.taken_over.store(term, Ordering::Relaxed);
+    }
+
+    pub(crate) fn is_taken_over(&self, term: u64) -> bool {
+        self.taken_over.load(Ordering::Relaxed) == term
+    }
+
+    /// Notes what an answer shows about this account. `cause` is the exchange's refusal.
+    pub(crate) fn observe(&self, signal: Signal, cause: &str) {
+        match signal {
+            Signal::Unauthorized => {
+                _ = self.faults.lock().key.get_or_insert(Closure::new(ClosureCause::Key, cause))
+            }
+            Signal::OrderCount(pause) => {
+                let until_ms = self
+                    .exchange
+                    .now_ms()
+                    .map(|now_ms| now_ms.saturating_add_unsigned(pause.as_millis() as u64));
+                let detail = format!("paused for {} s", pause.as_millis().div_ceil(1_000));
+                self.faults.lock().order_count =
+                    Some(Closure::new(ClosureCause::OrderCount, &detail).until(until_ms));
+            }
+            _ => return,
+        }
+        self.wake();
+    }
+
+    /// Returns the fault that closes the account, given its `logged` closure. Once the log has a pause, only the log keeps it,
+    /// so that an operator can end it there.
+    pub(crate) fn closure_after(&self, logged: Option<&Closure>) -> Option<Closure> {
+        if !self.exchange.has_key() {
+            return Some(missing_key());
+        }
+        let mut faults = self.faults.lock();
+        let logged = logged.filter(|it| it.cause == ClosureCause::OrderCount);
+        faults.order_count.take_if(|it| Some(&*it) == logged);
+        let pause = faults.order_count.as_ref().or(logged).filter(|it| it.until_ms > self.exchange.now_ms());
+        faults.key.as_ref().or(pause).cloned()
+    }
+}
+
+pub(crate) fn missing_key() -> Closure {
+    Closure::new(ClosureCause::Key, "its file names no key that can be read")
+}

@@ -1,0 +1,64 @@
+//! Cancels in a pause after 429 or 403. The exchange may take them all the same, but it bans an address that keeps sending
+//! refused requests. So one cancel probes: if it is answered the others follow, and if it is refused all back off.
+//!
+//! `sending.rs` queues each cancel here, and `breaker.rs` passes in the answers. Example: however many cancels are queued
+//! in a pause of a minute, the exchange refuses five: after 0, 2, 6, 14 and 30 s.
+
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use tokio::sync::{Mutex as Queue, MutexGuard};
+use tokio::time::{Instant, sleep};
+use venue::Signal;
+
+use crate::limits::{CANCEL_INTERVAL, CANCEL_INTERVAL_MAX, ROUND_PAUSE};
+
+#[derive(Default)]
+pub(crate) struct CancelProbe {
+    queue: Queue<()>,
+    state: Mutex<ProbeState>,
+}
+
+#[derive(Default)]
+struct ProbeState {
+    /// Whether the exchange took the last cancel of this pause.
+    passes: bool,
+    backoff: Duration,
+    next_probe: Option<Instant>,
+}
+
+impl CancelProbe {
+    /// Waits until a cancel may leave. Returns a guard if it is the probe: the others wait until that is dropped.
+    pub(crate) async fn turn(&self, is_paused: impl Fn() -> bool) -> Option<MutexGuard<'_, ()>> {
+        if !is_paused() {
+            return None;
+        }
+        let first = self.queue.lock().await;
+        while is_paused() && self.backs_off() {
+            sleep(ROUND_PAUSE).await;
+        }
+        (is_paused() && !self.state.lock().passes).then_some(first)
+    }
+
+    pub(crate) fn backs_off(&self) -> bool {
+        self.state.lock().next_probe.is_some_and(|at| Instant::now() < at)
+    }
+
+    /// Takes the answer to a cancel in a pause. Cancels that left together with a refused one do not count.
+    pub(crate) fn observe(&self, signal: Signal) {
+        if self.backs_off() {
+            return;
+        }
+        let mut state = self.state.lock();
+        state.passes = signal == Signal::Healthy;
+        if let Signal::Throttled(_) | Signal::Blocked(_) = signal {
+            state.backoff = (state.backoff * 2).clamp(CANCEL_INTERVAL, CANCEL_INTERVAL_MAX);
+            state.next_probe = Some(Instant::now() + state.backoff);
+        }
+    }
+
+    /// Forgets a pause that has ended.
+    pub(crate) fn reset(&self) {
+        *self.state.lock() = ProbeState::default();
+    }
+}

@@ -1,0 +1,138 @@
+//! The leader's observations for `tenure status` that are not in the log: missing events, failed comparisons, unknown kinds of
+//! venues, and rules that differ from the desk. Nothing can fail here.
+
+use std::fmt::Display;
+
+use domain::trading::venue::{Instrument, Venue};
+use domain::{AccountId, VenueKind, level};
+
+use crate::account::AccountHandle;
+use crate::controller::Controller;
+use crate::limits::RULE_NOTES_MAX;
+use crate::rules::Rules;
+
+/// An observation, with the operator's next step.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Note {
+    /// Whether health checks report it.
+    pub is_warning: bool,
+    pub what: String,
+    pub next: String,
+}
+
+impl Controller {
+    /// Returns the observations of this node; none unless it leads.
+    pub fn notes(&self) -> Vec<Note> {
+        if self.0.replica.stamp().is_none() {
+            return Vec::new();
+        }
+        let configuration = self.0.replica.local().trading().configuration.clone();
+        let mut notes: Vec<Note> =
+            self.0.accounts.values().flat_map(|it| self.account_warnings(it)).collect();
+        notes.extend(self.0.accounts.keys().filter_map(|account| self.abandoned_orders(account)));
+        for site in &self.0.sites {
+            let Some(venue) = configuration.venue(&site.venue).filter(|it| !it.kind.names_futures()) else {
+                continue;
+            };
+            let (Venue { id, kind, .. }, spot) = (venue, VenueKind::BINANCE_SPOT);
+            if kind.as_str() != spot && site.accounts.iter().any(|account| self.sends_for(account, id)) {
+                let what =
+                    format!("venue {id} has the unknown kind {kind}: its orders are sent as to {spot}");
+                notes.push(Note { is_warning: true, what, next: "correct the kind in the desk file".into() });
+            }
+            notes.extend(rule_notes(venue, &site.rules.borrow()));
+        }
+        notes
+    }
+
+    /// Warns of an account that was removed from the desk while it had open orders.
+    fn abandoned_orders(&self, account: &AccountId) -> Option<Note> {
+        let state = self.0.replica.local();
+        if state.trading().configuration.account(account).is_some() {
+            return None;
+        }
+        let count: usize = state.orders().symbols_in_use(account).map(|(_, it)| it.resting.len()).sum();
+        let what =
+            format!("account {account} was removed with {count} open orders: their fills are not recorded");
+        let next = "add it to the desk file again, and cancel them".into();
+        (count > 0).then_some(Note { is_warning: true, what, next })
+    }
+
+    fn account_warnings(&self, handle: &AccountHandle) -> Vec<Note> {
+        let (account, faults) = (&handle.account, handle.faults.lock().clone());
+        let is_logged = self.0.replica.local().level() >= level::CLOSURES;
+        let warnings = [
+            faults
+                .events
+                .map(|error| format!("account {account} gets no events, and is polled instead: {error}")),
+            faults
+                .comparison
+                .map(|error| format!("account {account} cannot be compared with its exchange: {error}")),
+            handle
+                .closure_after(None)
+                .filter(|_| !is_logged)
+                .map(|it| format!("orders of account {account} are not sent: {it}")),
+        ];
+        let warning = |what| Note { is_warning: true, what, next: "tenure venue check".into() };
+        warnings.into_iter().flatten().map(warning).collect()
+    }
+}
+
+fn rule_notes(venue: &Venue, rules: &Rules) -> Vec<Note> {
+    let id = &venue.id;
+    let note = |what, next| Note { is_warning: false, what, next };
+    let mut differing = venue.symbols.iter().filter_map(|(symbol, desk)| {
+        let excesses = match rules.get(symbol)? {
+            Some(rules) => excesses(desk, rules.instrument.as_ref()?),
+            None => vec!["it is not listed there".to_owned()],
+        };
+        (!excesses.is_empty()).then_some((symbol, excesses))
+    });
+    let mut notes = Vec::new();
+    for (symbol, excesses) in differing.by_ref().take(RULE_NOTES_MAX) {
+        let what = format!("the desk allows orders in {symbol} that {id} refuses: {}", excesses.join(", "));
+        notes.push(note(what, format!("tenure desk symbols {id} {symbol}")));
+    }
+    if let more @ 1.. = differing.count() {
+        notes.push(note(
+            format!("{more} more symbols differ from the rules of {id}"),
+            format!("tenure desk symbols {id}"),
+        ));
+    }
+    notes
+}
+
+/// Returns each setting by which the desk allows more than the exchange, or names another asset.
+fn excesses(desk: &Instrument, exchange: &Instrument) -> Vec<String> {
+    let settings: [(_, &dyn Display, &dyn Display, _); 7] = [
+        ("base", &desk.base, &exchange.base, desk.base == exchange.base),
+        ("quote", &desk.quote, &exchange.quote, desk.quote == exchange.quote),
+        ("tick", &desk.tick, &exchange.tick, desk.tick.is_multiple_of(exchange.tick)),
+        ("step", &desk.step, &exchange.step, desk.step.is_multiple_of(exchange.step)),
+        (
+            "quantity_min",
+            &desk.quantity_min,
+            &exchange.quantity_min,
+            desk.quantity_min >= exchange.quantity_min,
+        ),
+        (
+            "quantity_max",
+            &desk.quantity_max,
+            &exchange.quantity_max,
+            desk.quantity_max <= exchange.quantity_max,
+        ),
+        (
+            "notional_min",
+            &desk.notional_min,
+            &exchange.notional_min,
+            desk.notional_min >= exchange.notional_min,
+        ),
+    ];
+    let wrong = settings.into_iter().filter(|(.., fits)| !fits);
+    let wrong = wrong.map(|(name, ours, theirs, _)| format!("{name} is {ours} and {theirs} there"));
+    let types = desk
+        .order_types
+        .difference(&exchange.order_types)
+        .map(|it| format!("{} is no order type there", it.as_str()));
+    wrong.chain(types).collect()
+}

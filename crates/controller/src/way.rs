@@ -1,0 +1,251 @@
+//! This node's way to an exchange. Every node probes its own with the query for the exchange's time, which also measures
+//! the clock.
+//!
+//! ```text
+//! works ──3 probes in a row fail, or one gets 403──▶ lost ──a probe is answered──▶ works
+//! ```
+//!
+//! `tenure status` names a node whose way is lost. A leader also opens the circuit breaker, and hands leadership to a node
+//! that the exchange has answered since. `controller.rs` starts one task for each exchange with the node.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use consensus::Change;
+use domain::trading::breaker::venue_failures::VenueFailures;
+use domain::{Cause, VenueId};
+use parking_lot::Mutex;
+use tokio::time::{Instant, sleep, timeout};
+use venue::{Endpoint, ReadError, Signal, WeightBudget};
+
+use crate::breaker::Purpose;
+use crate::controller::Controller;
+use crate::limits::{
+    HAND_OVER_COOLDOWN, HAND_OVER_DELAY, PROBE_FAILURES_MAX, PROBE_INTERVAL, PROBE_INTERVAL_BLOCKED,
+    PROBE_INTERVAL_LOST, ROUND_PAUSE,
+};
+use crate::site::SharedExchange;
+
+/// A way of this node, for `tenure status` and the metrics.
+#[derive(Clone, Debug)]
+pub struct WayStatus {
+    pub venue: VenueId,
+    pub endpoint: Endpoint,
+    /// The cause, if the way is lost.
+    pub fault: Option<String>,
+    pub weight: WeightBudget,
+}
+
+#[derive(Default)]
+pub(crate) struct Way(Mutex<WayState>);
+
+#[derive(Default)]
+struct WayState {
+    /// The end of the last probe, and the term if this node led then.
+    probed: Option<(Instant, Option<u64>)>,
+    /// Whether another request has failed since.
+    is_doubted: bool,
+    outage: Option<Outage>,
+}
+
+/// Consecutive probes that failed.
+#[derive(Clone)]
+struct Outage {
+    since: Instant,
+    probes: u32,
+    /// The term, if this node led at the last of them.
+    term: Option<u64>,
+    error: ReadError,
+}
+
+impl Controller {
+    /// Returns the ways that this node has probed, to the exchanges that the desk trades at.
+    pub fn ways(&self) -> Vec<WayStatus> {
+        let status = |site: &Arc<SharedExchange>| WayStatus {
+            venue: site.venue.clone(),
+            endpoint: site.exchange.endpoint(),
+            fault: site.way.loss().map(|outage| outage.error.message),
+            weight: site.exchange.allowance(),
+        };
+        let is_known =
+            |site: &&Arc<SharedExchange>| self.trades_at(&site.venue) && site.way.0.lock().probed.is_some();
+        self.0.sites.iter().filter(is_known).map(status).collect()
+    }
+
+    /// Probes the way to an exchange, for the life of the node.
+    pub(crate) async fn watch_way(self, site: Arc<SharedExchange>) {
+        tokio::join!(self.keep_probing(&site), self.keep_open_while_lost(&site));
+    }
+
+    async fn keep_probing(&self, site: &SharedExchange) {
+        let mut next_hand_over = Instant::now();
+        loop {
+            if self.is_probe_due(site) && self.knows_breaker(site).await {
+                self.probe(site).await;
+            }
+            if Instant::now() >= next_hand_over
+                && let Some(outage) = site.way.loss().filter(|it| self.should_hand_over(site, it))
+            {
+                let has_offered = self.hand_over(site, &outage).await;
+                next_hand_over =
+                    Instant::now() + if has_offered { HAND_OVER_COOLDOWN } else { HAND_OVER_DELAY };
+            }
+            let _ = timeout(ROUND_PAUSE, site.woken()).await;
+        }
+    }
+
+    fn is_probe_due(&self, site: &SharedExchange) -> bool {
+        if !self.trades_at(&site.venue) {
+            self.0.replica.set_exchange_reached(&site.venue, false);
+            return false;
+        }
+        if self.admit(site, Purpose::Probe).is_err() {
+            // After the pause one request goes first, as after an election.
+            site.set_timed(None);
+            return false;
+        }
+        let term = self.0.replica.stamp().map(|stamp| stamp.term);
+        // This age also counts while the machine is suspended.
+        let is_stale = site.exchange.clock_age().is_none_or(|age| age >= PROBE_INTERVAL);
+        let is_awaited = term.is_some_and(|term| !site.is_timed(term) || site.breaker.awaits_probe());
+        site.way.is_due(term, is_stale || is_awaited)
+    }
+
+    /// Returns whether this node has every logged pause. A follower that has just started or is cut off may lack one.
+    async fn knows_breaker(&self, site: &SharedExchange) -> bool {
+        let replica = &self.0.replica;
+        replica.stamp().is_some()
+            || tokio::select! {
+                biased;
+                () = site.woken() => replica.stamp().is_some(),
+                read = replica.read() => read.is_ok(),
+            }
+    }
+
+    async fn probe(&self, site: &SharedExchange) {
+        let term = self.0.replica.stamp().map(|stamp| stamp.term);
+        let answer = site.exchange.measure_clock().await;
+        let is_answered = answer.is_ok();
+        site.way.record(&site.venue, term, answer);
+        let has_key = site.accounts.iter().any(|id| self.0.accounts[id].exchange.has_key());
+        self.0.replica.set_exchange_reached(&site.venue, is_answered && has_key);
+        if is_answered && term.is_some_and(|term| self.leads_in(term)) {
+            site.set_timed(term);
+            site.breaker.decide("the exchange answers again", VenueFailures::answered);
+        } else if site.way.loss().is_some() {
+            site.set_timed(None);
+        }
+    }
+
+    /// Keeps the breaker open while this node leads without a way, also after a reset. Never waits for a probe.
+    async fn keep_open_while_lost(&self, site: &SharedExchange) {
+        loop {
+            if let Some(outage) = site.way.loss()
+                && self.0.replica.stamp().is_some_and(|stamp| outage.term == Some(stamp.term))
+                && self.needs_way(site)
+            {
+                site.breaker.decide(&outage.error.message, VenueFailures::unreachable);
+            }
+            sleep(ROUND_PAUSE).await;
+        }
+    }
+
+    /// Returns whether the cluster sends orders to this exchange. Bots of direct accounts have ways of their own.
+    fn needs_way(&self, site: &SharedExchange) -> bool {
+        site.accounts.iter().any(|account| self.sends_for(account, &site.venue))
+    }
+
+    /// A node that was handed leadership keeps it for the cooldown, so that ways that come and go do not pass it around.
+    fn should_hand_over(&self, site: &SharedExchange, outage: &Outage) -> bool {
+        let replica = &self.0.replica;
+        let tenure = replica.local().tenure().cloned();
+        let may_leave = tenure.is_some_and(|it| {
+            let led = Duration::from_millis(replica.wall_ms().abs_diff(it.wall_ms));
+            self.leads_in(it.term) && (it.cause != Cause::Transfer || led >= HAND_OVER_COOLDOWN)
+        });
+        may_leave && outage.since.elapsed() >= HAND_OVER_DELAY && self.needs_way(site)
+    }
+
+    /// Offers leadership to a node that reaches the exchange. Returns whether there was one.
+    async fn hand_over(&self, site: &SharedExchange, outage: &Outage) -> bool {
+        let replica = &self.0.replica;
+        let Some(successor) = replica.voter_reaching(&site.venue, outage.since).await else { return false };
+        // The exchange may be back for all nodes, and the other one only saw it first.
+        self.probe(site).await;
+        if site.way.loss().is_none() || replica.stamp().is_none() {
+            return false;
+        }
+        let audit = self.audit(
+            "transfer",
+            successor.to_string(),
+            &format!("the leader has no way to {}", site.venue),
+        );
+        match replica.change(Change::Transfer(Some(successor)), audit).await {
+            Ok(_) => {
+                tracing::warn!(venue = %site.venue, %successor, "handed leadership to a node that reaches the exchange")
+            }
+            Err(error) => {
+                tracing::warn!(venue = %site.venue, %successor, %error, "cannot hand leadership over")
+            }
+        }
+        true
+    }
+}
+
+impl Way {
+    /// Makes a probe due, because another request has failed.
+    pub(crate) fn doubt(&self) {
+        self.0.lock().is_doubted = true;
+    }
+
+    fn loss(&self) -> Option<Outage> {
+        self.0.lock().outage.clone().filter(Outage::is_loss)
+    }
+
+    /// Returns whether a probe is due. `term` is the one in which this node leads.
+    fn is_due(&self, term: Option<u64>, is_wanted: bool) -> bool {
+        let state = self.0.lock();
+        let Some((probed, _)) = state.probed.filter(|(_, led)| *led == term) else { return true };
+        let interval = match &state.outage {
+            None => return is_wanted || state.is_doubted,
+            Some(outage) if !outage.is_loss() => return true,
+            Some(outage) if outage.is_blocked() => PROBE_INTERVAL_BLOCKED,
+            Some(_) if term.is_some() => PROBE_INTERVAL_LOST,
+            Some(_) => PROBE_INTERVAL,
+        };
+        probed.elapsed() >= interval
+    }
+
+    /// Records the result of a probe. Only the loss of the way and its return are logged.
+    fn record(&self, venue: &VenueId, term: Option<u64>, answer: Result<(), ReadError>) {
+        let mut state = self.0.lock();
+        let before = state.outage.take();
+        let was_lost = before.as_ref().is_some_and(Outage::is_loss);
+        let outage = match answer {
+            Ok(()) | Err(ReadError { signal: Signal::Throttled(_) | Signal::Banned(_), .. }) => None,
+            Err(ReadError { signal: Signal::None, .. }) => before,
+            Err(error) => {
+                let (since, probes) = before.map_or((Instant::now(), 0), |it| (it.since, it.probes));
+                Some(Outage { since, probes: probes.saturating_add(1), term, error })
+            }
+        };
+        match &outage {
+            Some(it) if it.is_loss() && !was_lost => {
+                tracing::error!(%venue, error = %it.error, "this node has no way to the exchange")
+            }
+            None if was_lost => tracing::info!(%venue, "this node reaches the exchange again"),
+            _ => {}
+        }
+        *state = WayState { probed: Some((Instant::now(), term)), is_doubted: false, outage };
+    }
+}
+
+impl Outage {
+    fn is_loss(&self) -> bool {
+        self.probes >= PROBE_FAILURES_MAX || self.is_blocked()
+    }
+
+    fn is_blocked(&self) -> bool {
+        matches!(self.error.signal, Signal::Blocked(_))
+    }
+}

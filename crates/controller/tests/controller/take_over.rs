@@ -1,0 +1,158 @@
+//! A take-over costs what has changed, and misses nothing that has.
+
+use std::time::Duration;
+
+use domain::orders::{Side, Status};
+use domain::trading::ClosureCause;
+use serde_json::{Value, json};
+use tokio::time::sleep;
+
+use crate::desk::{Desk, authorized, name};
+use crate::symbols::{symbol, within};
+
+#[tokio::test(start_paused = true)]
+async fn unchanged_symbols_open_without_queries() {
+    let mut desk = Desk::with_symbols(domain::limits::INSTRUMENTS_MAX).await;
+    for number in 3..23 {
+        desk.rest_in(&symbol(number)).await;
+    }
+    desk.operate("POST", "/settings", json!({"round_trip_ms": 80})).await;
+    desk.kill_leader().await;
+    let before = desk.queries("myTrades").await;
+    within(3, "all symbols open", async || desk.is_all_open().await).await;
+    assert_eq!(desk.queries("myTrades").await, before);
+    desk.rest_in(&symbol(2048)).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn changed_symbols_are_read_by_pages() {
+    let mut desk = Desk::with_symbols(50).await;
+    let (busy, idle) = (symbol(3), symbol(40));
+    let mut orders = Vec::new();
+    for _ in 0..20 {
+        orders.push(desk.rest_in(&busy).await);
+    }
+    desk.lose_events().await;
+    for (at, order) in orders.iter().enumerate() {
+        desk.end(if at < 8 { "/fill" } else { "/expire" }, &busy, *order).await;
+    }
+    // More than a page, in a symbol that has no cursor yet.
+    for _ in 0..1_010 {
+        desk.trade_by_hand(&idle, false).await;
+    }
+    desk.kill_leader().await;
+    within(5, "all symbols open", async || desk.is_all_open().await).await;
+    assert_eq!((desk.position(&busy).await, desk.position(&idle).await), (name("8"), name("1010")));
+    assert_eq!(desk.status(orders[19]).await, Status::Expired);
+    assert_eq!((desk.queries("order").await, desk.queries("allOrders").await), (0, 3));
+}
+
+#[tokio::test(start_paused = true)]
+async fn lagging_trade_is_read_after_lag() {
+    let mut desk = Desk::with_symbols(50).await;
+    let order = desk.rest_in(&symbol(3)).await;
+    desk.operate("POST", "/settings", json!({"memory_lag_ms": 8_000, "database_lag_ms": 8_000})).await;
+    sleep(Duration::from_secs(12)).await;
+    desk.lose_events().await;
+    desk.end("/fill", &symbol(3), order).await;
+    desk.kill_leader().await;
+    within(15, "the fill is found", async || desk.position(&symbol(3)).await == name("1")).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn changed_balance_has_its_symbol_read() {
+    let mut desk = Desk::with_symbols(100).await;
+    desk.lose_events().await;
+    desk.trade_by_hand(&symbol(50), false).await;
+    within(31, "the trade is found", async || desk.position(&symbol(50)).await == name("1")).await;
+
+    // Its fee has left the balance short of the position. That becomes the baseline.
+    sleep(Duration::from_secs(95)).await;
+    desk.kill_leader().await;
+    let before = desk.queries("myTrades").await;
+    within(3, "all symbols open", async || desk.is_all_open().await).await;
+    assert_eq!(desk.queries("myTrades").await, before);
+}
+
+#[tokio::test(start_paused = true)]
+async fn symbol_without_balance_is_read_first() {
+    let mut desk = Desk::with_symbols(5).await;
+    let odd = symbol(4);
+    desk.configure(|draft| {
+        draft.venues[0].symbols.get_mut(&name(&odd)).expect("a symbol").base = name("UNLISTED")
+    })
+    .await;
+    desk.lose_events().await;
+    desk.trade_by_hand(&odd, false).await;
+    desk.kill_leader().await;
+    within(3, "all symbols open", async || desk.is_all_open().await).await;
+    assert_eq!(desk.position(&odd).await, name("1"));
+
+    desk.trade_by_hand(&odd, false).await;
+    within(15, "the read after the lag", async || desk.position(&odd).await == name("2")).await;
+    // From now on only the sweep reads it.
+    sleep(Duration::from_secs(35)).await;
+    desk.trade_by_hand(&odd, false).await;
+    within(60, "the sweep", async || desk.position(&odd).await == name("3")).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn idle_desk_uses_little_weight() {
+    let desk = Desk::with_symbols(100).await;
+    let weight =
+        async || desk.operate("GET", "/usage", Value::Null).await["weight"].as_u64().expect("a number");
+    let before = weight().await;
+    sleep(Duration::from_secs(60)).await;
+    let used = weight().await - before;
+    assert!((500..1_000).contains(&used), "{used}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn take_over_uses_last_request_weight() {
+    let mut desk = Desk::with_symbols(5).await;
+    let order = desk.rest_in(&symbol(3)).await;
+    desk.lose_events().await;
+    desk.end("/fill", &symbol(3), order).await;
+    // Each weighs 80. With the first take-over, that is nine tenths of the limit.
+    for _ in 0..67 {
+        desk.ask_beside("/api/v3/ticker/24hr").await;
+    }
+    desk.kill_leader().await;
+    within(3, "all symbols open", async || desk.is_all_open().await).await;
+    assert_eq!(desk.fills(order).await, 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn unknown_order_closes_only_its_symbol() {
+    let mut desk = Desk::with_symbols(5).await;
+    let (doubted, other) = (symbol(3), symbol(4));
+    let bought = desk.rest_in(&doubted).await;
+    desk.end("/fill", &doubted, bought).await;
+    desk.until(bought, &[Status::Filled]).await;
+    desk.fault("POST", &json!("drop_request")).await;
+    let lost = authorized(&desk.submit(&doubted, Side::Sell, "0.5").await);
+    desk.until(lost, &[Status::SubmitUnknown]).await;
+    desk.rest_in(&doubted).await;
+
+    desk.kill_leader().await;
+    assert!(desk.reconciled().await < Duration::from_secs(3));
+    desk.rest_in(&other).await;
+    assert_eq!(desk.refusal(&doubted, Side::Buy, "1").await, ClosureCause::UnresolvedOrder);
+    assert_eq!(desk.refusal(&doubted, Side::Sell, "0.6").await, ClosureCause::UnresolvedOrder);
+    let exit = authorized(&desk.submit(&doubted, Side::Sell, "0.5").await);
+    desk.until(exit, &[Status::Open]).await;
+    within(30, "all symbols open", async || desk.is_all_open().await).await;
+    assert_eq!(desk.status(lost).await, Status::NeverPlaced);
+}
+
+#[tokio::test(start_paused = true)]
+async fn below_level_5_account_opens_whole() {
+    let mut desk = Desk::open_at_level(4).await;
+    assert_eq!(desk.queries("myTrades").await, 1);
+    desk.fault("POST", &json!("drop_request")).await;
+    let lost = desk.buy().await;
+    desk.until(lost, &[Status::SubmitUnknown]).await;
+    desk.kill_leader().await;
+    desk.reconciled().await;
+    assert_eq!(desk.status(lost).await, Status::NeverPlaced);
+}

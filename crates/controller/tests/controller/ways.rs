@@ -1,0 +1,95 @@
+//! Nodes lose their way to the exchange: all of them, a follower, or the leader.
+
+use std::time::Duration;
+
+use controller::limits::{HAND_OVER_COOLDOWN, PROBE_INTERVAL};
+use domain::trading::Phase;
+use tokio::time::{Instant, sleep};
+
+use crate::desk::Desk;
+use crate::lines::Line;
+
+/// Each kind of outage, with a word of its cause.
+const OUTAGES: [(Line, &str); 5] = [
+    (Line::Refuses, "refused"),
+    (Line::Silent, "timed out"),
+    (Line::Answers { status: 451, bytes: 0 }, "451"),
+    (Line::Answers { status: 200, bytes: 1 }, "cannot read"),
+    (Line::Answers { status: 403, bytes: 0 }, "403"),
+];
+
+fn fault(desk: &Desk, node: u64) -> Option<String> {
+    desk.gateways[&node].controller.ways().remove(0).fault
+}
+
+/// Waits until another node leads, and returns it.
+async fn successor(desk: &Desk, leader: u64) -> u64 {
+    for _ in 0..1_000 {
+        match desk.world.leader().await {
+            node if node == leader => sleep(Duration::from_millis(100)).await,
+            node => return node,
+        }
+    }
+    panic!("node {leader} does not hand over");
+}
+
+#[tokio::test(start_paused = true)]
+async fn outage_opens_breaker_without_hand_over() {
+    for (line, cause) in &OUTAGES[..3] {
+        let mut desk = Desk::open().await;
+        let leader = desk.world.leader().await;
+        let term = desk.world.replica(leader).status().term;
+        desk.set_lines(1..=3, *line).await;
+        sleep(PROBE_INTERVAL * 4).await;
+        assert_eq!(desk.phase().await, Some(Phase::Open), "{line:?}");
+        assert!(fault(&desk, leader).is_some_and(|it| it.contains(cause)), "{:?}", fault(&desk, leader));
+
+        desk.set_lines(1..=3, Line::Works).await;
+        let back = Instant::now();
+        desk.until_phase(Phase::Closed).await;
+        assert!(back.elapsed() < Duration::from_millis(2_500), "{line:?}: {:?}", back.elapsed());
+        desk.rest().await;
+        assert_eq!(desk.world.replica(leader).status().term, term, "{line:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn follower_without_way_stops_nobody() {
+    let mut desk = Desk::open().await;
+    let follower = 1 + desk.world.leader().await % 3;
+    for (line, cause) in OUTAGES {
+        desk.set_lines([follower], line).await;
+        sleep(PROBE_INTERVAL * 3).await;
+        assert!(fault(&desk, follower).is_some_and(|it| it.contains(cause)), "{line:?}");
+        assert_eq!(desk.phase().await, None, "{line:?}");
+        desk.rest().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn leader_hands_over_to_working_node() {
+    for (line, _) in OUTAGES {
+        let mut desk = Desk::open().await;
+        let leader = desk.world.leader().await;
+        let working = if leader == 3 { 2 } else { 3 };
+        desk.set_lines((1..=3).filter(|node| *node != working), line).await;
+        // This makes a probe due. A 403 to another request would first pause all nodes.
+        desk.suspend(PROBE_INTERVAL);
+        assert_eq!(successor(&desk, leader).await, working, "{line:?}");
+        desk.reconciled().await;
+        desk.until_phase(Phase::Closed).await;
+        desk.rest().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn second_hand_over_waits_for_cooldown() {
+    let desk = Desk::open().await;
+    let first = desk.world.leader().await;
+    desk.set_lines([first], Line::Refuses).await;
+    let second = successor(&desk, first).await;
+    let begun = Instant::now();
+    desk.set_lines([second], Line::Refuses).await;
+    successor(&desk, second).await;
+    assert!(begun.elapsed().abs_diff(HAND_OVER_COOLDOWN) < Duration::from_secs(1), "{:?}", begun.elapsed());
+}

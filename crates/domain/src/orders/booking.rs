@@ -1,0 +1,69 @@
+//! The share of an order in limits besides its kept fills: its exposure, and the quantity that is booked without a fill.
+//!
+//! Both are functions of the order alone. `trading/exposure.rs` and `trading/counters.rs` take back the values from before each
+//! change and count those after it, so a fill that is found late replaces its booking. Nothing can fail here.
+
+use crate::Decimal;
+use crate::orders::evidence::Evidence;
+use crate::orders::order::{Order, Sender};
+use crate::orders::status;
+use crate::trading::exposure::OrderExposure;
+
+/// Executed quantity that counts in positions and notionals although the order keeps no fill for it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Booking {
+    pub quantity: Decimal,
+    /// Estimate for the daily notional; zero if no price is known.
+    pub price: Decimal,
+}
+
+impl Order {
+    /// Returns the order's exposure while it may still be filled, or while some of its fills are missing; `None` if it has none.
+    pub fn exposure(&self) -> Option<OrderExposure<'_>> {
+        if self.authorization.is_none() && !self.is_external() {
+            return None;
+        }
+        let evidence = self.evidence();
+        let is_open = status::end(self, &self.venue).is_none();
+        if !is_open && self.is_resolved_as_closed() {
+            return None;
+        }
+        let missing = evidence.missing().saturating_minus(self.booked_missing(&evidence));
+        let remaining = self.open_quantity().unwrap_or_default().saturating_plus(missing.max(Decimal::ZERO));
+        let working = OrderExposure {
+            account: self.account(),
+            strategy: self.intent().map(|intent| &intent.strategy),
+            symbol: self.symbol(),
+            side: self.side()?,
+            remaining,
+            is_open,
+            valuation: self.valuation.as_ref(),
+        };
+        (is_open || remaining.is_positive()).then_some(working)
+    }
+
+    /// Returns the booking for fills that are beyond the limit of the order, or that an operator has given up on.
+    pub fn booking(&self) -> Option<Booking> {
+        let evidence = self.evidence();
+        let quantity = self.booked_missing(&evidence).saturating_plus(evidence.fills.overflowed());
+        (!quantity.is_zero()).then(|| Booking { quantity, price: self.estimated_price().unwrap_or_default() })
+    }
+
+    /// Returns the price of its valuation, or else its price at the venue, or else that of a fill.
+    pub(crate) fn estimated_price(&self) -> Option<Decimal> {
+        let evidence = self.evidence();
+        let valued = self.valuation.as_ref().map(|valuation| valuation.price);
+        let described = evidence.terms.as_ref().and_then(|(_, terms)| terms.price);
+        let traded = evidence.fills.iter().next_back().map(|(_, fill)| fill.price);
+        valued.or(described).or(traded)
+    }
+
+    /// Returns the part of the missing quantity that is booked.
+    fn booked_missing(&self, joined: &Evidence) -> Decimal {
+        if self.resolution.is_none() && joined.fills.overflow.is_none() {
+            return Decimal::ZERO;
+        }
+        let witness = if self.is_sent_by(Sender::Bot) { joined } else { &self.venue };
+        witness.filled_ever().saturating_minus(joined.fills.traded()).max(Decimal::ZERO)
+    }
+}

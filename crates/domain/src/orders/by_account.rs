@@ -1,0 +1,67 @@
+//! Index of one account's orders, so that reconciliation and metrics never scan all orders.
+//!
+//! `table.rs` keeps it. It is derived from the orders, and no part of a snapshot or of the digest. Nothing can fail here.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::orders::id::OrderId;
+use crate::orders::order::{Order, TermAndTime};
+use crate::orders::status::{self, is_unresolved};
+use crate::{Serial, Symbol};
+
+/// Orders of an account in memory that were authorised, or that the venue has shown.
+#[derive(Clone, Debug, Default)]
+pub struct AccountOrders {
+    /// Orders that are unresolved, that can become so without a report, or that are being canceled.
+    pub(super) pending: BTreeSet<OrderId>,
+    pub(super) symbols: BTreeMap<Symbol, SymbolOrders>,
+}
+
+/// Orders of an account in one symbol.
+#[derive(Clone, Debug, Default)]
+pub struct SymbolOrders {
+    /// Orders that the venue has shown and not closed.
+    pub resting: BTreeSet<OrderId>,
+    /// Serial of the last change of any order.
+    pub changed: Serial,
+    /// Serial of the last change of an order with fills.
+    pub traded: Serial,
+    count: usize,
+}
+
+impl AccountOrders {
+    pub(super) fn add(&mut self, order: &Order) {
+        if !is_indexed(order) {
+            return;
+        }
+        let is_open = status::end(order, &order.venue).is_none();
+        let is_resting = is_open && order.venue.is_alive();
+        // Term and time decide only about orders that the venue has neither shown nor closed.
+        let any_time = TermAndTime { term: 0, now: order.updated_at };
+        let awaits_answer = is_open && !(is_resting && order.cancels.is_empty());
+        if awaits_answer || is_unresolved(order, &order.venue, any_time) {
+            self.pending.insert(order.id);
+        }
+        let symbol = self.symbols.entry(order.symbol().clone()).or_default();
+        symbol.count += 1;
+        symbol.resting.extend(is_resting.then_some(order.id));
+        symbol.changed = symbol.changed.max(order.revision);
+        if order.venue.filled().is_positive() {
+            symbol.traded = symbol.traded.max(order.revision);
+        }
+    }
+
+    pub(super) fn remove(&mut self, order: &Order) {
+        let Some(symbol) = self.symbols.get_mut(order.symbol()).filter(|_| is_indexed(order)) else { return };
+        self.pending.remove(&order.id);
+        symbol.resting.remove(&order.id);
+        symbol.count -= 1;
+        if symbol.count == 0 {
+            self.symbols.remove(order.symbol());
+        }
+    }
+}
+
+fn is_indexed(order: &Order) -> bool {
+    order.authorization.is_some() || order.venue.is_alive()
+}

@@ -1,0 +1,135 @@
+//! Copy-on-write map of fills, with running sums.
+//!
+//! Each change of an order copies the order, hashes it and sums its fills, on Raft's thread. So copies share their fills, and an
+//! insertion updates the sums without reading the other fills. Only `fills.rs` uses the map. Nothing can fail here.
+
+use rpds::RedBlackTreeMapSync;
+
+use crate::Decimal;
+use crate::digest::{Feed, Sum};
+use crate::orders::fill::{Fill, FillKey};
+
+/// Fill as an order keeps it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct KeptFill {
+    pub fill: Fill,
+    /// Whether it was reported with different values.
+    pub is_disputed: bool,
+}
+
+/// Fills by their keys.
+#[derive(Clone, Debug, Default)]
+pub(super) struct FillMap {
+    rows: RedBlackTreeMapSync<FillKey, KeptFill>,
+    traded: Decimal,
+    busted: Decimal,
+    /// Whether a sum of quantities has outgrown its digits. It depends on the order of its summands then, and is not used.
+    is_rounded: bool,
+    busts: usize,
+    disputed: usize,
+    bytes: usize,
+    hashes: Sum,
+}
+
+impl FillMap {
+    pub(super) fn len(&self) -> usize {
+        self.rows.size()
+    }
+
+    pub(super) fn get(&self, key: &FillKey) -> Option<&KeptFill> {
+        self.rows.get(key)
+    }
+
+    pub(super) fn iter(&self) -> impl DoubleEndedIterator<Item = (&FillKey, &KeptFill)> {
+        self.rows.iter()
+    }
+
+    /// Inserts or replaces a fill.
+    pub(super) fn insert(&mut self, key: FillKey, kept: KeptFill) {
+        self.remove(&key);
+        self.add_quantity(kept.fill.is_bust, kept.fill.quantity);
+        self.busts += usize::from(kept.fill.is_bust);
+        self.disputed += usize::from(kept.is_disputed);
+        self.bytes += kept.fill.bytes(&key);
+        self.hashes.add(kept.hash(&key));
+        self.rows.insert_mut(key, kept);
+    }
+
+    /// Removes the fill with the greatest key, and returns that key.
+    pub(super) fn pop_last(&mut self) -> Option<FillKey> {
+        let key = self.rows.last()?.0.clone();
+        self.remove(&key);
+        Some(key)
+    }
+
+    fn remove(&mut self, key: &FillKey) {
+        let Some(kept) = self.rows.get(key).cloned() else { return };
+        self.add_quantity(kept.fill.is_bust, kept.fill.quantity.negated());
+        self.busts -= usize::from(kept.fill.is_bust);
+        self.disputed -= usize::from(kept.is_disputed);
+        self.bytes -= kept.fill.bytes(key);
+        self.hashes.remove(kept.hash(key));
+        self.rows.remove_mut(key);
+    }
+
+    fn add_quantity(&mut self, is_bust: bool, quantity: Decimal) {
+        let sum = if is_bust { &mut self.busted } else { &mut self.traded };
+        match sum.plus_unrounded(quantity) {
+            Some(exact) => *sum = exact,
+            None => self.is_rounded = true,
+        }
+    }
+
+    pub(super) fn traded(&self) -> Decimal {
+        if self.is_rounded { self.sum(|fill| !fill.is_bust) } else { self.traded }
+    }
+
+    pub(super) fn busted(&self) -> Decimal {
+        if self.is_rounded { self.sum(|fill| fill.is_bust) } else { self.busted }
+    }
+
+    /// Sums quantities in the order of the keys, so that a sum too long for its digits is rounded alike on every node.
+    fn sum(&self, counts: impl Fn(&Fill) -> bool) -> Decimal {
+        let counted = self.rows.values().map(|kept| &kept.fill).filter(|fill| counts(fill));
+        counted.fold(Decimal::ZERO, |sum, fill| sum.saturating_plus(fill.quantity))
+    }
+
+    pub(super) fn busts(&self) -> usize {
+        self.busts
+    }
+
+    pub(super) fn disputed(&self) -> usize {
+        self.disputed
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        self.bytes
+    }
+
+    pub(super) fn hash(&self) -> u128 {
+        self.hashes.get()
+    }
+}
+
+impl PartialEq for FillMap {
+    fn eq(&self, other: &Self) -> bool {
+        self.rows == other.rows
+    }
+}
+
+impl Eq for FillMap {}
+
+impl KeptFill {
+    fn hash(&self, key: &FillKey) -> u128 {
+        let mut feed = Feed::new("fill");
+        key.feed(&mut feed);
+        self.fill.feed(&mut feed);
+        feed.u64(self.is_disputed.into()).finish()
+    }
+}
+
+impl From<Fill> for KeptFill {
+    fn from(fill: Fill) -> Self {
+        Self { fill, is_disputed: false }
+    }
+}

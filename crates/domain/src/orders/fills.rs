@@ -1,0 +1,338 @@
+//! The fills of an order, joined from all its reports.
+//!
+//! Up to the limit of an order, the result does not depend on the order of the reports. Contradictory values and fills beyond the
+//! limit quarantine the order. `evidence.rs` adds the fills of each report. Nothing can fail here.
+
+use std::sync::{Arc, OnceLock};
+
+use crate::digest::Feed;
+use crate::limits::{FILLS_PER_ORDER_MAX, FILLS_PER_ORDER_MAX_BEFORE};
+use crate::orders::fill::{Fill, FillKey};
+use crate::orders::fill_map::FillMap;
+pub use crate::orders::fill_map::KeptFill;
+use crate::orders::join::either;
+use crate::{Decimal, Digest, FeatureLevel, TradeId, level};
+
+/// Fills of an order. A copy shares them.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Fills {
+    kept: FillMap,
+    pub layout: Layout,
+    /// Whether a fill was reported with different values.
+    pub conflict: bool,
+    pub overflow: Option<Box<Overflow>>,
+}
+
+/// Rules by which fills are kept and hashed. Stored fills keep their layout, and so their digest, until they change.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Layout {
+    /// Keeps the [`FILLS_PER_ORDER_MAX_BEFORE`] least keys; a further fill is a conflict. The digest reads every fill.
+    #[default]
+    Listed,
+    /// Keeps the first [`FILLS_PER_ORDER_MAX`] fills; further ones are an [`Overflow`]. The digest is a running sum.
+    Summed,
+}
+
+/// Sums of an order that has more fills than are kept.
+///
+/// A fill without a record cannot be recognised when it is reported again. So it counts only if its trade id is above all that
+/// have overflowed: never twice. The cumulative quantity that the venue reports makes up for one that comes out of sequence.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Overflow {
+    pub last: TradeId,
+    /// Quantity of all trades, kept or not.
+    pub traded: Decimal,
+    /// Quantity of all busts, kept or not.
+    pub busted: Decimal,
+}
+
+/// Cache of the union of the venue's fills and those that bots have reported. It is neither stored nor compared.
+#[derive(Clone, Debug, Default)]
+pub struct JoinedFills(OnceLock<Arc<Fills>>);
+
+impl Layout {
+    pub fn at(level: FeatureLevel) -> Self {
+        if level >= level::MANY_FILLS { Self::Summed } else { Self::Listed }
+    }
+}
+
+// Reads.
+impl Fills {
+    pub fn len(&self) -> usize {
+        self.kept.len()
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.len() == 0
+    }
+
+    pub fn get(&self, key: &FillKey) -> Option<&Fill> {
+        self.kept.get(key).map(|kept| &kept.fill)
+    }
+
+    /// Returns whether a fill is known: it is kept, or the overflow has passed its trade id.
+    pub fn contains(&self, key: &FillKey) -> bool {
+        let has_passed = |overflow: &Overflow| sequence(&key.trade) <= sequence(&overflow.last);
+        self.get(key).is_some() || self.overflow.as_deref().is_some_and(has_passed)
+    }
+
+    /// Returns the kept fills in the order of their keys.
+    pub fn iter(&self) -> impl DoubleEndedIterator<Item = (&FillKey, &Fill)> {
+        self.rows().map(|(key, kept)| (key, &kept.fill))
+    }
+
+    /// Returns the kept fills as they are stored.
+    pub fn rows(&self) -> impl DoubleEndedIterator<Item = (&FillKey, &KeptFill)> {
+        self.kept.iter()
+    }
+
+    /// Returns the quantity of all trades, including busted ones.
+    pub fn traded(&self) -> Decimal {
+        self.overflow.iter().map(|overflow| overflow.traded).fold(self.kept.traded(), Decimal::max)
+    }
+
+    /// Returns the busted quantity.
+    pub fn busted(&self) -> Decimal {
+        self.overflow.iter().map(|overflow| overflow.busted).fold(self.kept.busted(), Decimal::max)
+    }
+
+    /// Returns the quantity of the trades that are not kept, less that of the busts that are not kept.
+    pub(super) fn overflowed(&self) -> Decimal {
+        let traded = self.traded().saturating_minus(self.kept.traded());
+        traded.saturating_minus(self.busted().saturating_minus(self.kept.busted()))
+    }
+
+    /// Returns the number of fills that are known to have been reported with different values.
+    pub(super) fn disputed(&self) -> usize {
+        self.kept.disputed()
+    }
+
+    /// Returns the number of kept busts.
+    pub(super) fn busts(&self) -> usize {
+        self.kept.busts()
+    }
+
+    /// Returns the average price, weighted by quantity, of the kept trades that were not busted. Returns `None` without any, or
+    /// if an intermediate result does not fit into 96 bits.
+    pub fn average_price(&self) -> Option<Decimal> {
+        let mut notional = Decimal::ZERO;
+        for (_, fill) in self.iter() {
+            let part = fill.quantity.times(fill.price)?;
+            notional = notional.plus(if fill.is_bust { part.negated() } else { part })?;
+        }
+        let quantity = self.kept.traded().minus(self.kept.busted())?;
+        quantity.is_positive().then(|| notional.divided_by(quantity))?
+    }
+
+    /// Returns the digest of all fills. A tombstone keeps it when the fills are gone.
+    pub fn digest(&self) -> Digest {
+        let mut feed = Feed::new("fills");
+        self.feed(&mut feed);
+        Digest(feed.finish())
+    }
+
+    pub(super) fn feed(&self, feed: &mut Feed) {
+        feed.u64(self.conflict.into()).u64(self.len() as u64);
+        match self.layout {
+            Layout::Listed => self.iter().for_each(|(key, fill)| {
+                key.feed(feed);
+                fill.feed(feed);
+            }),
+            Layout::Summed => _ = feed.bytes(b"summed fills").u128(self.kept.hash()),
+        }
+        if let Some(Overflow { last, traded, busted }) = self.overflow.as_deref() {
+            feed.bytes(b"overflow").bytes(last.as_str().as_bytes());
+            traded.feed(feed);
+            busted.feed(feed);
+        }
+    }
+
+    pub(super) fn bytes(&self) -> usize {
+        self.kept.bytes()
+    }
+}
+
+// Changes.
+impl Fills {
+    /// Adds the kept fills of `other`. Returns whether anything was new.
+    pub fn join(&mut self, other: &Self) -> bool {
+        self.layout = self.layout.max(other.layout);
+        let mut changed = either(&mut self.conflict, other.conflict);
+        let mut rows: Vec<_> = other.rows().collect();
+        rows.sort_by_key(|(key, _)| sequence(&key.trade));
+        for (key, kept) in rows {
+            changed |= self.add_row(key, kept);
+        }
+        changed
+    }
+
+    /// Adds a fill. Returns whether anything was new.
+    pub fn add(&mut self, key: &FillKey, fill: &Fill) -> bool {
+        self.add_row(key, &fill.clone().into())
+    }
+
+    fn add_row(&mut self, key: &FillKey, row: &KeptFill) -> bool {
+        let is_new = self.get(key).is_none();
+        match self.layout {
+            Layout::Summed if is_new && self.len() >= FILLS_PER_ORDER_MAX => {
+                self.add_overflow(key, &row.fill)
+            }
+            Layout::Listed if is_new && self.len() >= FILLS_PER_ORDER_MAX_BEFORE => {
+                self.keep(key, row);
+                let is_kept = self.kept.pop_last().as_ref() != Some(key);
+                either(&mut self.conflict, true) || is_kept
+            }
+            Layout::Summed | Layout::Listed => self.keep(key, row),
+        }
+    }
+
+    /// Adds a fill whatever the limit. Returns whether anything was new.
+    fn keep(&mut self, key: &FillKey, row: &KeptFill) -> bool {
+        let known = self.kept.get(key);
+        let mut joined = known.unwrap_or(row).clone();
+        let conflict = joined.fill.join(&row.fill);
+        joined.is_disputed |= row.is_disputed || conflict && self.layout == Layout::Summed;
+        let changed = known != Some(&joined);
+        if changed {
+            self.kept.insert(key.clone(), joined);
+        }
+        either(&mut self.conflict, conflict) || changed
+    }
+
+    fn add_overflow(&mut self, key: &FillKey, fill: &Fill) -> bool {
+        if self.contains(key) {
+            return false;
+        }
+        let mut overflow = Overflow { last: key.trade.clone(), traded: self.traded(), busted: self.busted() };
+        let sum = if fill.is_bust { &mut overflow.busted } else { &mut overflow.traded };
+        *sum = sum.saturating_plus(fill.quantity);
+        self.overflow = Some(Box::new(overflow));
+        true
+    }
+
+    /// Makes these fills the union of two sides, given that they are so for all keys but `keys`.
+    fn unite<'a>(&mut self, venue: &Self, hints: &Self, keys: impl Iterator<Item = &'a FillKey>) {
+        self.layout = Layout::Summed;
+        self.conflict |= venue.conflict || hints.conflict;
+        for key in keys {
+            let mut sides = [venue, hints].into_iter().filter_map(|side| side.kept.get(key));
+            let Some(first) = sides.next() else { continue };
+            self.kept.insert(key.clone(), first.clone());
+            if let Some(second) = sides.next() {
+                self.keep(key, second);
+            }
+        }
+        // One side may keep what has overflowed on the other, so their sums must not be added.
+        let overflows = venue.overflow.iter().chain(&hints.overflow);
+        self.overflow = overflows.max_by_key(|overflow| overflow.traded).cloned();
+    }
+}
+
+/// Restores stored fills, whatever the limit.
+impl<F: Into<KeptFill>> FromIterator<(FillKey, F)> for Fills {
+    fn from_iter<I: IntoIterator<Item = (FillKey, F)>>(rows: I) -> Self {
+        let mut fills = Self::default();
+        rows.into_iter().for_each(|(key, row)| fills.kept.insert(key, row.into()));
+        fills
+    }
+}
+
+impl JoinedFills {
+    /// Returns the union of the two sides.
+    pub(super) fn get(&self, venue: &Fills, hints: &Fills) -> Fills {
+        if venue.is_empty() || hints.is_empty() {
+            return if venue.is_empty() { hints } else { venue }.clone();
+        }
+        let mut joined = venue.clone();
+        if venue.layout.max(hints.layout) == Layout::Listed {
+            joined.join(hints);
+            return joined;
+        }
+        let cached = self.0.get_or_init(|| {
+            joined.unite(venue, hints, hints.iter().map(|(key, _)| key));
+            Arc::new(joined)
+        });
+        Fills::clone(cached)
+    }
+
+    /// Updates the union after `reported` was added to one of the sides.
+    pub(super) fn update(&mut self, venue: &Fills, hints: &Fills, reported: &Fills) {
+        if let Some(joined) = self.0.get_mut() {
+            Arc::make_mut(joined).unite(venue, hints, reported.iter().map(|(key, _)| key));
+        }
+    }
+}
+
+impl PartialEq for JoinedFills {
+    fn eq(&self, _: &Self) -> bool {
+        true
+    }
+}
+
+impl Eq for JoinedFills {}
+
+/// Returns a key that sorts trade ids as numbers.
+fn sequence(trade: &TradeId) -> (usize, &TradeId) {
+    (trade.as_str().len(), trade)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn key(number: usize) -> FillKey {
+        FillKey { trade: format!("{number:04}").parse().unwrap(), venue_order_id: "v1".parse().unwrap() }
+    }
+
+    fn fill(quantity: &str, price: &str) -> Fill {
+        Fill {
+            quantity: quantity.parse().unwrap(),
+            price: price.parse().unwrap(),
+            is_bust: false,
+            commission: None,
+            maker: None,
+            venue_ms: None,
+        }
+    }
+
+    #[test]
+    fn new_fields_are_added_without_conflict() {
+        let mut fills = Fills::default();
+        assert!(fills.add(&key(1), &fill("1.0", "100")));
+        assert!(!fills.add(&key(1), &fill("1.00", "100")), "the same number");
+        let told = Fill { maker: Some(true), venue_ms: Some(7), ..fill("1", "100") };
+        assert!(fills.add(&key(1), &told));
+        assert!(!fills.add(&key(1), &Fill { venue_ms: Some(8), ..told.clone() }));
+        assert_eq!((fills.get(&key(1)), fills.conflict), (Some(&told), false));
+        assert!(fills.add(&key(1), &Fill { maker: Some(false), ..told }));
+        assert!(fills.conflict);
+    }
+
+    #[test]
+    fn average_price_excludes_busted_trades() {
+        let mut fills = Fills::default();
+        assert_eq!(fills.average_price(), None);
+        fills.add(&key(1), &fill("1", "100"));
+        fills.add(&key(2), &fill("3", "200"));
+        assert_eq!(fills.average_price(), Some("175".parse().unwrap()));
+        fills.add(&key(3), &Fill { is_bust: true, ..fill("3", "200") });
+        assert_eq!(fills.average_price(), Some("100".parse().unwrap()));
+        fills.add(&key(4), &Fill { is_bust: true, ..fill("1", "100") });
+        assert_eq!(fills.average_price(), None);
+        assert_eq!((fills.traded(), fills.busted()), ("4".parse().unwrap(), "4".parse().unwrap()));
+    }
+
+    #[test]
+    fn listed_fills_join_in_any_order() {
+        let numbers = || 0..FILLS_PER_ORDER_MAX_BEFORE + 2;
+        let (mut forth, mut back) = (Fills::default(), Fills::default());
+        // A fill that is not kept differs. It comes first here, and last there.
+        forth.add(&key(FILLS_PER_ORDER_MAX_BEFORE), &fill("2", "1"));
+        numbers().for_each(|number| _ = forth.add(&key(number), &fill("1", "1")));
+        numbers().rev().for_each(|number| _ = back.add(&key(number), &fill("1", "1")));
+        back.add(&key(FILLS_PER_ORDER_MAX_BEFORE), &fill("2", "1"));
+        assert_eq!(forth, back);
+        assert_eq!((forth.len(), forth.conflict), (FILLS_PER_ORDER_MAX_BEFORE, true));
+        assert!(!forth.join(&back));
+    }
+}

@@ -1,0 +1,45 @@
+//! Applies an operator's resolution of an order (`orders/resolution.rs`), together with its audit record.
+//!
+//! `State::apply` calls it. The order is judged as it is now, not as the operator saw it, so a report that came in between is
+//! never overruled. A refused resolution changes nothing.
+
+use super::State;
+use super::orders::refused;
+use crate::orders::command::OrderAnswer;
+use crate::orders::id::OrderId;
+use crate::orders::order::Order;
+use crate::orders::reason::{Field, Reason};
+use crate::orders::report::Text;
+use crate::trading::venue::Valuation;
+use crate::{Answer, Audit, Position, Refusal};
+
+impl State {
+    pub(super) fn resolve_order(
+        &mut self,
+        at: Position,
+        id: OrderId,
+        audit: Audit,
+    ) -> Result<Answer, Refusal> {
+        let Some(mut order) = self.orders.get(id).map(|row| (**row).clone()) else {
+            return Ok(refused(vec![Reason::Unknown(Field::Order)]));
+        };
+        if order.resolve(Text::new(&audit.reason), self.serial, self.present(at)).is_err() {
+            return Ok(refused(vec![Reason::NotInState]));
+        }
+        self.audit(at, audit)?;
+        if order.estimated_price().is_none() {
+            order.valuation = self.market_valuation(&order);
+        }
+        self.put_order(order);
+        Ok(Answer::Order(Box::new(OrderAnswer::Reported { order: id })))
+    }
+
+    /// Returns the valuation by which an order without any price, such as an external market order, is booked.
+    fn market_valuation(&self, order: &Order) -> Option<Valuation> {
+        let configuration = &self.trading.configuration;
+        let venue = &configuration.account(order.account())?.venue;
+        let wall_ms = self.term_clock.map_or(0, |clock| clock.wall_zero.wall_ms(self.now));
+        let market = self.trading.reference_price(venue, order.symbol(), wall_ms)?;
+        Some(configuration.instrument(venue, order.symbol())?.valuation(market.price))
+    }
+}

@@ -1,0 +1,152 @@
+//! Causes the incidents and the lasting fault of a plan, through the exchange's control API.
+//!
+//! They concern only the gateway account: its key, its orders, the addresses of the nodes, and symbols that no trader sends
+//! orders for. The last incident ends about when the nemesis heals the cluster.
+
+use std::ops::Range;
+use std::time::Duration;
+
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom;
+use rand::{RngExt, SeedableRng};
+use serde_json::{Value, json};
+use tokio::time::{Instant, sleep, sleep_until};
+use wire::v1;
+use wire::v1::order_service_client::OrderServiceClient;
+
+use super::convert::AMENDED;
+use super::{Desk, exchange};
+use crate::exchange::ORDERS_PER_10_SECONDS;
+use crate::gateway::IDENTITY;
+use crate::plan::{Incident, LastingFault};
+
+/// Pause between two incidents, and the length of one: most of a run is traded.
+const CALM_MS: Range<u64> = 3_000..12_000;
+const LENGTH_MS: Range<u64> = 500..5_000;
+
+const LAST_FILLS_BEFORE_END: Duration = Duration::from_millis(500);
+
+/// Additional round trip of a slow network.
+const SLOW_MS: u32 = 250;
+
+/// The symbol that is halted or delisted for a while.
+const SYMBOL: &str = "A0003USDT";
+
+/// Maximum number of orders that an incident changes.
+const CHANGED_ORDERS: u32 = 3;
+
+/// Causes incidents until `end`, and the lasting fault at some time before.
+pub(super) async fn cause(desk: &Desk, end: Instant, mut random: StdRng) {
+    if !desk.plan.has_gateway {
+        return;
+    }
+    post("/settings", json!({"require_content_length": true})).await;
+    let lasting_from = end - desk.shared.plan.safety.mul_f64(random.random());
+    let lasting = async {
+        sleep_until(lasting_from).await;
+        let symbol = LastingFault::SYMBOL;
+        match desk.plan.exchange.lasting {
+            Some(LastingFault::Halted) => post("/halt", json!({"symbol": symbol})).await,
+            Some(LastingFault::Delisted) => {
+                post("/halt", json!({"symbol": symbol, "status": "DELISTED"})).await
+            }
+            Some(LastingFault::Wiped) => post("/wipe", json!({"symbol": symbol})).await,
+            None => {}
+        }
+    };
+    tokio::join!(lasting, async {
+        loop {
+            let [calm, length] =
+                [CALM_MS, LENGTH_MS].map(|ms| Duration::from_millis(random.random_range(ms)));
+            if Instant::now() + calm + length > end {
+                return;
+            }
+            sleep(calm).await;
+            let incident = *desk.plan.exchange.incidents.choose(&mut random).expect("it is not empty");
+            tracing::info!(?incident, ?length, "an incident begins at the exchange");
+            desk.record.lock().incidents += 1;
+            begin(desk, incident, &mut random).await;
+            sleep(length).await;
+            end_all(desk).await;
+        }
+    });
+    // The power cut of all nodes follows, so that nearly every run has a take-over with fills to find.
+    sleep_until(end - LAST_FILLS_BEFORE_END).await;
+    fill_unseen(desk, &mut random).await;
+    end_all(desk).await;
+}
+
+async fn begin(desk: &Desk, incident: Incident, random: &mut StdRng) {
+    let account = IDENTITY.account;
+    let (path, body) = match incident {
+        Incident::SlowNetwork => {
+            ("/settings", json!({"round_trip_ms": desk.plan.exchange.round_trip_ms + SLOW_MS}))
+        }
+        Incident::CutConnections => return block_some_nodes(desk, "connections", random).await,
+        Incident::RestrictedLocation => return block_some_nodes(desk, "location", random).await,
+        Incident::RefusedStream => return block_some_nodes(desk, "websockets", random).await,
+        Incident::LostEvents => return fill_unseen(desk, random).await,
+        Incident::OrderCount => {
+            ("/order-count", json!({"account": account, "per_10_seconds": 2 * ORDERS_PER_10_SECONDS}))
+        }
+        Incident::ReadOnlyKey => ("/keys", json!({"account": account, "permission": "read_only"})),
+        Incident::RevokedKey => ("/keys", json!({"account": account, "permission": "revoked"})),
+        Incident::Halt => ("/halt", json!({"symbol": SYMBOL})),
+        Incident::Delisting => ("/halt", json!({"symbol": SYMBOL, "status": "DELISTED"})),
+        Incident::Amendment => {
+            let amend =
+                |id: &str| json!({"quantity": "0.002", "new_client_order_id": format!("{AMENDED}{id}")});
+            return change_orders(desk, random, "/amend", amend).await;
+        }
+        Incident::RoutedFill => return change_orders(desk, random, "/fill", |_| json!({"sor": true})).await,
+    };
+    post(path, body).await;
+}
+
+/// Ends every incident that does not end by itself.
+async fn end_all(desk: &Desk) {
+    post("/settings", json!({"round_trip_ms": desk.plan.exchange.round_trip_ms})).await;
+    post("/firewall", json!({"block": "nothing"})).await;
+    post("/keys", json!({"account": IDENTITY.account, "permission": "trade"})).await;
+    post("/halt", json!({"symbol": SYMBOL, "status": "TRADING"})).await;
+    while exchange::control("DELETE", "/faults?name=incident", "").await.is_none() {}
+}
+
+/// Loses all events from now on, and fills some orders.
+async fn fill_unseen(desk: &Desk, random: &mut StdRng) {
+    let lose = json!({"name": "incident", "on": "event", "count": null, "do": "lose"});
+    post("/faults", json!({"faults": [lose]})).await;
+    change_orders(desk, random, "/fill", |_| json!({})).await;
+}
+
+async fn block_some_nodes(desk: &Desk, block: &str, random: &mut StdRng) {
+    let hosts = desk.shared.hosts.lock().clone();
+    for (_, address) in hosts.iter().filter(|_| random.random_ratio(2, 3)) {
+        post("/firewall", json!({"address": address, "block": block})).await;
+    }
+}
+
+/// Sends a request for each of the latest open orders. `change` returns its further fields for a client order id.
+///
+/// Orders with an unknown outcome are left alone: after an amendment, no id would be left by which the cluster finds them.
+async fn change_orders(desk: &Desk, random: &mut StdRng, path: &str, change: impl Fn(&str) -> Value) {
+    let request = v1::ListOrdersRequest {
+        account: IDENTITY.account.into(),
+        statuses: vec![v1::OrderStatus::Open.into()],
+        limit: CHANGED_ORDERS,
+        ..Default::default()
+    };
+    let list = async |channel| OrderServiceClient::new(channel).list(request.clone()).await;
+    let (_, listed) = desk.caller(StdRng::seed_from_u64(random.random())).call(list).await;
+    for v1::Order { symbol, client_order_id, .. } in listed.answer().iter().flat_map(|page| &page.orders) {
+        let mut body = change(client_order_id);
+        body["account"] = json!(IDENTITY.account);
+        body["symbol"] = json!(symbol);
+        body["client_order_id"] = json!(client_order_id);
+        exchange::control("POST", path, &body.to_string()).await;
+    }
+}
+
+async fn post(path: &str, body: Value) {
+    while exchange::control("POST", path, &body.to_string()).await.is_none() {}
+}

@@ -1,0 +1,94 @@
+//! Watches which symbols of the gateway account take orders. `run` shows it every running node between two steps.
+//!
+//! It records the first opening of each symbol in each term for `judge/orders/opening.rs`, and tells `run` whether anything is
+//! still closed that must be open.
+
+use std::collections::BTreeMap;
+
+use consensus::{Replica, Role};
+use domain::Symbol;
+use domain::orders::order::{Order, TermAndTime};
+use domain::state::GatewayAccount;
+use domain::trading::closure::ClosureCause;
+use rust_decimal::Decimal;
+
+use crate::judge::orders::record::Opening;
+use crate::plan::{Exchange, LastingFault};
+
+pub(crate) struct Openings {
+    symbols: Vec<Symbol>,
+    lasting: Option<LastingFault>,
+    /// For each term, the last time at which no node led in it yet.
+    before_term_ms: BTreeMap<u64, i64>,
+    opened: BTreeMap<(u64, Symbol), Opening>,
+    /// The account as the leader of the newest term last had it.
+    latest: Option<GatewayAccount>,
+}
+
+impl Openings {
+    pub(crate) fn new(plan: Exchange) -> Self {
+        let symbols = venue_sim::engine::Symbol::many(plan.symbols);
+        Self {
+            symbols: symbols.iter().map(|symbol| symbol.name.parse().expect("the name is valid")).collect(),
+            lasting: plan.lasting,
+            before_term_ms: BTreeMap::new(),
+            opened: BTreeMap::new(),
+            latest: None,
+        }
+    }
+
+    /// Observes a node. All nodes were last observed at `previous_ms` or later.
+    pub(crate) fn observe(&mut self, replica: &Replica, previous_ms: i64) {
+        let status = replica.status();
+        let is_deposed = self.before_term_ms.last_key_value().is_some_and(|(term, _)| status.term < *term);
+        if status.role != Role::Leader || is_deposed {
+            return;
+        }
+        let (term, state) = (status.term, replica.local());
+        let before_term_ms = *self.before_term_ms.entry(term).or_insert(previous_ms);
+        let present = TermAndTime { term, now: state.now() };
+        self.latest = state.gateway_accounts(present).pop();
+        let Some(account) = self.latest.as_ref().filter(|account| account.is_reconciled) else { return };
+        for symbol in self.symbols.iter().filter(|symbol| !account.closures.symbols.contains_key(*symbol)) {
+            self.opened.entry((term, symbol.clone())).or_insert_with(|| {
+                let earlier = state.orders().iter().filter(|order| {
+                    let is_earlier = order.authorization.is_some_and(|it| it.term < term);
+                    is_earlier && *order.account() == account.id && order.symbol() == symbol
+                });
+                let traded = earlier.map(|order| (order.id.0.0, traded(order, present))).collect();
+                Opening { term, symbol: symbol.to_string(), before_term_ms, traded }
+            });
+        }
+    }
+
+    /// Returns a closure that no lasting fault explains.
+    pub(crate) fn unexplained_closure(&self) -> Option<String> {
+        let Some(account) = self.latest.as_ref().filter(|account| account.is_reconciled) else {
+            return Some(format!("the gateway account is closed: {:?}", self.latest));
+        };
+        let is_explained = |symbol: &Symbol, cause| {
+            symbol.as_str() == LastingFault::SYMBOL && self.lasting.map(cause_of) == Some(cause)
+        };
+        let (symbol, closure) =
+            account.closures.symbols.iter().find(|(symbol, it)| !is_explained(symbol, it.cause))?;
+        Some(format!("{symbol} is closed: {closure}; the lasting fault is {:?}", self.lasting))
+    }
+
+    pub(crate) fn all(&self) -> impl Iterator<Item = Opening> {
+        self.opened.values().cloned()
+    }
+}
+
+/// Returns the sum of an order's logged fills; `None` if the log does not show whether the exchange has the order.
+fn traded(order: &Order, present: TermAndTime) -> Option<Decimal> {
+    let is_known = order.venue.is_alive() || order.status(present).is_terminal();
+    is_known.then(|| order.venue.fills.traded().to_string().parse().expect("a quantity is a decimal"))
+}
+
+fn cause_of(fault: LastingFault) -> ClosureCause {
+    match fault {
+        LastingFault::Halted => ClosureCause::Halted,
+        LastingFault::Delisted => ClosureCause::UnknownSymbol,
+        LastingFault::Wiped => ClosureCause::UnresolvedOrder,
+    }
+}

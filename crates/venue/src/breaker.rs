@@ -1,0 +1,25 @@
+//! The circuit breaker, as an adapter sees it. The controller implements it.
+//!
+//! An adapter keeps no pause of its own. It asks the breaker right before the first byte of each request, and reports each
+//! result before it sends the next one. So the state that an operator sees and resets is the state that holds.
+
+use crate::exchange::{NotSentReason, Signal};
+
+/// Decides which requests may leave for an exchange.
+pub trait Breaker: Send + Sync + 'static {
+    /// Rejects a request that must not be sent now. Has no side effects.
+    fn admit(&self, purpose: Purpose) -> Result<(), NotSentReason>;
+
+    /// Takes the result of a request. `cause` describes a refusal or a failure for people.
+    fn observe(&self, purpose: Purpose, signal: Signal, cause: &str);
+}
+
+/// Purpose of a request. It decides which phases of the breaker hold the request back.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Purpose {
+    Order,
+    Cancel,
+    Question,
+    /// The query for the exchange's time. It shows whether the exchange answers, and is the first request after a ban.
+    Probe,
+}

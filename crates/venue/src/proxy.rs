@@ -1,0 +1,80 @@
+//! A tunnel through an HTTP proxy, by the method `CONNECT`.
+//!
+//! The binary opens one for each connection to a venue that has a proxy, and starts TLS inside it: the proxy sees neither keys
+//! nor orders. A refusal by the proxy is a failed connection, never an answer of the exchange.
+
+use std::io;
+
+use base64::Engine;
+use base64::engine::general_purpose::STANDARD;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+
+use crate::connect::{Endpoint, Socket};
+use crate::limits::PROXY_REPLY_BYTES_MAX;
+
+/// Turns a connection to a proxy into one to the endpoint. `login` is `USER:PASSWORD`, for basic authentication.
+pub async fn tunnel(proxy: &mut impl Socket, to: &Endpoint, login: Option<&str>) -> io::Result<()> {
+    let login = login.map(|login| format!("Proxy-Authorization: Basic {}\r\n", STANDARD.encode(login)));
+    let request = format!("CONNECT {to} HTTP/1.1\r\nHost: {to}\r\n{}\r\n", login.unwrap_or_default());
+    proxy.write_all(request.as_bytes()).await?;
+    // Byte by byte: whatever follows the head belongs to the tunnel.
+    let mut head = Vec::new();
+    while !head.ends_with(b"\r\n\r\n") {
+        if head.len() == PROXY_REPLY_BYTES_MAX {
+            return Err(io::Error::other(format!(
+                "its answer exceeds the limit of {PROXY_REPLY_BYTES_MAX} bytes"
+            )));
+        }
+        head.push(proxy.read_u8().await?);
+    }
+    let head = String::from_utf8_lossy(&head);
+    let status =
+        head.strip_prefix("HTTP/").and_then(|rest| rest.split_whitespace().nth(1)?.parse::<u16>().ok());
+    match status {
+        Some(200..=299) => Ok(()),
+        Some(407) => Err(io::Error::other("it answered HTTP 407; set or correct proxy_login")),
+        Some(status) => Err(io::Error::other(format!("it refused the tunnel with HTTP {status}"))),
+        None => Err(io::Error::other("its answer is not HTTP")),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Returns the request that a proxy with this answer gets.
+    async fn request(answer: &str, login: Option<&str>) -> Result<String, String> {
+        let (mut near, mut far) = tokio::io::duplex(2 * PROXY_REPLY_BYTES_MAX);
+        far.write_all(answer.as_bytes()).await.unwrap();
+        tunnel(&mut near, &"https://sim".parse().unwrap(), login).await.map_err(|error| error.to_string())?;
+        drop(near);
+        let mut request = String::new();
+        far.read_to_string(&mut request).await.unwrap();
+        Ok(request)
+    }
+
+    #[tokio::test]
+    async fn request_names_endpoint_and_login() {
+        assert_eq!(
+            request("HTTP/1.0 200 OK\r\n\r\n", Some("a:b")).await.unwrap(),
+            "CONNECT sim:443 HTTP/1.1\r\nHost: sim:443\r\nProxy-Authorization: Basic YTpi\r\n\r\n"
+        );
+    }
+
+    #[tokio::test]
+    async fn refusal_names_its_cause() {
+        for (line, cause) in
+            [("HTTP/1.1 403 No", "403"), ("HTTP/1.1 407", "proxy_login"), ("SSH 200", "not HTTP")]
+        {
+            let error = request(&format!("{line}\r\n\r\n"), None).await.unwrap_err();
+            assert!(error.contains(cause), "{error}");
+        }
+    }
+
+    #[tokio::test]
+    async fn answer_is_limited() {
+        let answer = |bytes: usize| format!("{:1$}\r\n\r\n", "HTTP/1.1 200 OK", bytes - 4);
+        assert!(request(&answer(PROXY_REPLY_BYTES_MAX), None).await.is_ok());
+        assert!(request(&answer(PROXY_REPLY_BYTES_MAX + 1), None).await.unwrap_err().contains("limit"));
+    }
+}

@@ -1,0 +1,140 @@
+//! The queries by which an account is reconciled: the trait [`Queries`] and its results.
+//!
+//! The controller calls it; `binance/queries.rs` implements it. A query changes nothing at the exchange, so a failed one can be
+//! repeated. Long lists come a page at a time, and the caller checks the rate limit before each page.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use domain::orders::fill::{Fill, FillKey};
+use domain::orders::intent::Side;
+use domain::orders::report::Report;
+use domain::trading::venue::Instrument;
+use domain::{AccountNumber, Asset, Decimal, Symbol, TradeId, VenueOrderId};
+use futures_util::future::BoxFuture;
+
+use crate::exchange::{OrderRef, ReadError};
+
+/// The pending result of a query.
+pub type Read<'a, T> = BoxFuture<'a, Result<T, ReadError>>;
+
+/// Queries about one account. Their results include orders and trades of other programs and of people.
+pub trait Queries: Send + Sync + 'static {
+    /// Returns the number and the balances of the account that the API key belongs to.
+    fn holdings(&self) -> Read<'_, Holdings>;
+
+    /// Returns every open order.
+    fn open_orders(&self) -> Read<'_, Vec<Report>>;
+
+    /// Returns a page of the trades in a symbol; `None` if the exchange does not know the symbol.
+    fn trades<'a>(&'a self, symbol: &'a Symbol, from: &'a TradesFrom) -> Read<'a, Option<Trades>>;
+
+    /// Looks up as many of these orders as one round trip allows, and at least one.
+    fn orders<'a>(&'a self, symbol: &'a Symbol, ids: &'a BTreeSet<VenueOrderId>) -> Read<'a, OrderLookup>;
+
+    /// Finds out whether an order with an unknown outcome exists, and its state. The adapter decides how to ask, and what proves
+    /// that the order was never placed.
+    fn resolve<'a>(&'a self, question: &'a OrderQuery) -> Read<'a, Resolution>;
+
+    /// Returns the rules of those symbols that the exchange lists; of all its symbols if `symbols` is empty.
+    fn symbol_rules<'a>(&'a self, symbols: &'a BTreeSet<Symbol>) -> Read<'a, BTreeMap<Symbol, SymbolRules>>;
+
+    /// Returns the longest time by which queries lag behind the matching engine.
+    fn read_lag(&self) -> Duration;
+}
+
+/// A query whose request weight [`Exchange::cost`](crate::Exchange::cost) estimates.
+#[derive(Clone, Copy, Debug)]
+pub enum ReadKind<'a> {
+    Holdings,
+    OpenOrders,
+    Trades,
+    /// A lookup of this many orders.
+    Orders(usize),
+    /// See [`Queries::resolve`].
+    Order(&'a OrderQuery),
+    SymbolRules,
+    Prices,
+}
+
+/// The identity and the balances of an account.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Holdings {
+    /// The exchange's own number of the account.
+    pub number: AccountNumber,
+    /// Free and locked together. The balance of a missing asset is unknown, not zero.
+    pub balances: BTreeMap<Asset, Decimal>,
+}
+
+/// The start of a list of trades.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum TradesFrom {
+    /// The trades after this cursor.
+    After(TradeId),
+    /// The trades from this time of the exchange on, in milliseconds since 1970.
+    Time(i64),
+    /// No trades, only a cursor for the later ones.
+    Now,
+}
+
+/// A page of trades, oldest first.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Trades {
+    pub trades: Vec<Trade>,
+    /// The cursor after this page; `None` if the start stays the same.
+    pub read_to: Option<TradeId>,
+    pub has_more: bool,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Trade {
+    pub key: FillKey,
+    pub fill: Fill,
+    pub side: Option<Side>,
+}
+
+/// The status of each order that was looked up, without its trades; `None` if the exchange does not find the order.
+pub type OrderLookup = BTreeMap<VenueOrderId, Option<Report>>;
+
+/// A query for an order with an unknown outcome, see [`Queries::resolve`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct OrderQuery {
+    pub order: OrderRef,
+    /// The exchange's time after which it no longer accepts the order; `None` if the order certainly reached the exchange.
+    pub deadline_ms: Option<i64>,
+    /// The filled quantity whose trades are already known.
+    pub known_fills: Decimal,
+    /// The exchange's time of the first valid "not found", as [`Resolution::NotYet`] returned it.
+    pub not_found_ms: Option<i64>,
+}
+
+/// The result of [`Queries::resolve`].
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Resolution {
+    /// The exchange has the order, or had it.
+    Found(Vec<Report>),
+    /// The exchange never had the order, and no longer accepts it.
+    Absent(AbsenceProof),
+    /// Nothing is proven yet. Ask again after `ask_after`, and pass `not_found_ms` back in the next [`OrderQuery`].
+    NotYet { ask_after: Duration, not_found_ms: Option<i64> },
+    /// The exchange no longer keeps the order: it is too old, or its symbol was removed. A person must decide.
+    BeyondMemory,
+}
+
+/// The proof that an order was never placed: exchange times in milliseconds since 1970.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct AbsenceProof {
+    /// After this time the order could neither be accepted nor still be missing from a query.
+    pub settled_ms: i64,
+    /// The times of two "not found" answers after `settled_ms`.
+    pub not_found_ms: [i64; 2],
+}
+
+/// The rules of a symbol at the exchange.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SymbolRules {
+    /// The exchange's word for the status of a symbol that takes no orders; `None` while it trades.
+    pub halted: Option<String>,
+    /// `None` if the exchange's description is incomplete.
+    pub instrument: Option<Instrument>,
+}

@@ -1,0 +1,76 @@
+//! The network between adapters and the simulated exchange: one line for each host name, which a test can break. The tests of
+//! `controller` use it too.
+
+use std::collections::BTreeMap;
+use std::future::pending;
+use std::io;
+use std::sync::Arc;
+
+use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
+use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, copy_bidirectional, duplex};
+use tokio::sync::watch;
+use venue::{Connect, Endpoint, Socket};
+use venue_sim::memory::Memory;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum Line {
+    #[default]
+    Works,
+    /// Closes its connections, and refuses new ones.
+    Refuses,
+    /// Drops all packets.
+    Silent,
+    /// Answers each request itself, with a body of this size.
+    Answers { status: u16, bytes: usize },
+}
+
+pub(crate) struct Lines {
+    exchange: Memory,
+    by_host: Mutex<BTreeMap<String, watch::Sender<Line>>>,
+    /// The host of each attempt to connect.
+    pub(crate) dialed: Mutex<Vec<String>>,
+}
+
+impl Lines {
+    pub(crate) fn new(exchange: Memory) -> Arc<Self> {
+        Arc::new(Self { exchange, by_host: Mutex::default(), dialed: Mutex::default() })
+    }
+
+    pub(crate) async fn set(&self, host: &str, line: Line) {
+        self.by_host.lock().entry(host.into()).or_default().send_replace(line);
+        // Under paused time this returns when the open connections have seen the change.
+        tokio::time::sleep(std::time::Duration::from_millis(1)).await;
+    }
+}
+
+impl Connect for Lines {
+    fn connect(&self, to: Endpoint) -> BoxFuture<'static, io::Result<Box<dyn Socket>>> {
+        self.dialed.lock().push(to.host.clone());
+        let changes = self.by_host.lock().entry(to.host).or_default().subscribe();
+        let (line, (near, far)) = (*changes.borrow(), duplex(1 << 16));
+        match line {
+            Line::Works => drop(tokio::spawn(carry(far, self.exchange.connect("nodes"), changes))),
+            Line::Refuses => return Box::pin(async { Err(io::ErrorKind::ConnectionRefused.into()) }),
+            Line::Silent => return Box::pin(pending()),
+            Line::Answers { status, bytes } => drop(tokio::spawn(answer(far, status, bytes))),
+        }
+        Box::pin(async { Ok(Box::new(near) as Box<dyn Socket>) })
+    }
+}
+
+async fn carry(mut node: DuplexStream, mut exchange: impl Socket, mut changes: watch::Receiver<Line>) {
+    tokio::select! {
+        biased;
+        _ = changes.changed() => {}
+        _ = copy_bidirectional(&mut node, &mut exchange) => {}
+    }
+    let _ = changes.wait_for(|line| *line != Line::Silent).await;
+}
+
+async fn answer(mut node: DuplexStream, status: u16, bytes: usize) -> io::Result<()> {
+    node.read_u8().await?;
+    let head = format!("HTTP/1.1 {status} \r\nconnection: close\r\ncontent-length: {bytes}\r\n\r\n");
+    node.write_all(head.as_bytes()).await?;
+    node.write_all(&vec![0; bytes]).await
+}

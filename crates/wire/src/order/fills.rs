@@ -1,0 +1,54 @@
+//! Conversions of the fills of a stored order.
+//!
+//! `row.rs` uses them. Invalid data is a [`DecodeError`]; `error.rs` says what follows.
+
+use domain::orders::fills::{Fills, KeptFill, Layout, Overflow};
+
+use crate::order::report::trade_of;
+use crate::order::{decimal_of, decimal_text, parse_stored};
+use crate::sorted_rows::{ascending_map, ascending_set};
+use crate::{DecodeError, log};
+
+/// Returns the fields that only the summed layout has.
+pub(super) fn summed_fills(fills: &Fills) -> Option<log::SummedFills> {
+    let disputed = (0..).zip(fills.rows()).filter_map(|(at, (_, kept))| kept.is_disputed.then_some(at));
+    let overflow = fills.overflow.as_deref().map(Into::into);
+    (fills.layout == Layout::Summed).then(|| log::SummedFills { disputed: disputed.collect(), overflow })
+}
+
+pub(super) fn fills_of(
+    trades: Vec<log::Trade>,
+    conflict: bool,
+    summed: Option<log::SummedFills>,
+) -> Result<Fills, DecodeError> {
+    let layout = if summed.is_some() { Layout::Summed } else { Layout::Listed };
+    let log::SummedFills { disputed, overflow } = summed.unwrap_or_default();
+    let disputed = ascending_set("SummedFills.disputed", disputed.into_iter().map(Ok))?;
+    if disputed.last().is_some_and(|at| *at >= trades.len() as u64) {
+        return Err(DecodeError::new("SummedFills.disputed", "beyond the last fill"));
+    }
+    let rows = (0..).zip(ascending_map("Evidence.fills", trades.into_iter().map(trade_of))?);
+    let mut fills: Fills =
+        rows.map(|(at, (key, fill))| (key, KeptFill { fill, is_disputed: disputed.contains(&at) })).collect();
+    (fills.layout, fills.conflict) = (layout, conflict);
+    fills.overflow = overflow.map(TryInto::try_into).transpose()?.map(Box::new);
+    Ok(fills)
+}
+
+impl From<&Overflow> for log::FillOverflow {
+    fn from(Overflow { last, traded, busted }: &Overflow) -> Self {
+        Self { last: last.to_string(), traded: decimal_text(traded), busted: decimal_text(busted) }
+    }
+}
+
+impl TryFrom<log::FillOverflow> for Overflow {
+    type Error = DecodeError;
+
+    fn try_from(log::FillOverflow { last, traded, busted }: log::FillOverflow) -> Result<Self, DecodeError> {
+        Ok(Self {
+            last: parse_stored("FillOverflow.last", &last)?,
+            traded: decimal_of("FillOverflow.traded", &traded)?,
+            busted: decimal_of("FillOverflow.busted", &busted)?,
+        })
+    }
+}

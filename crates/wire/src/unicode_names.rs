@@ -1,0 +1,46 @@
+//! Finds symbols and assets beyond ASCII in commands that exist in formats before 5, whose readers cannot decode such a name.
+//!
+//! `payload.rs` calls it to choose the format of an entry. Nothing can fail here.
+
+use domain::orders::command::{OrderAction, Replace};
+use domain::trading::command::TradingAction;
+use domain::trading::scope::Subject;
+use domain::trading::{Draft, LedgerEntry};
+use domain::{Action, Symbol};
+
+pub(crate) fn has_unicode_name(action: &Action) -> bool {
+    match action {
+        Action::Order(order) => !is_order_ascii(order),
+        Action::Trading(trading) => !is_trading_ascii(trading),
+        _ => false,
+    }
+}
+
+fn is_order_ascii(action: &OrderAction) -> bool {
+    match action {
+        OrderAction::Submit(submit) | OrderAction::Replace(Replace { submit, .. }) => {
+            submit.intent.symbol.is_ascii()
+        }
+        OrderAction::Report(report) => report.has_ascii_names(),
+        OrderAction::Cancel(_) | OrderAction::Resolve { .. } => true,
+    }
+}
+
+fn is_trading_ascii(action: &TradingAction) -> bool {
+    match action {
+        TradingAction::Configure { draft, .. } => is_draft_ascii(draft),
+        TradingAction::SetKillSwitch { subject: Subject::Symbol(symbol), .. }
+        | TradingAction::SetMode { subject: Subject::Symbol(symbol), .. }
+        | TradingAction::RecordLedger { entry: LedgerEntry::ReadTo { symbol, .. }, .. }
+        | TradingAction::RecordPrice { symbol, .. } => symbol.is_ascii(),
+        _ => true,
+    }
+}
+
+fn is_draft_ascii(Draft { venues, accounts, strategies, .. }: &Draft) -> bool {
+    let mut instruments = venues.iter().flat_map(|venue| &venue.symbols);
+    let of_accounts = accounts.iter().flat_map(|account| account.symbol_limits.keys());
+    let of_strategies = strategies.iter().flat_map(|it| it.symbols.iter().chain(it.symbol_limits.keys()));
+    instruments.all(|(symbol, it)| symbol.is_ascii() && it.base.is_ascii() && it.quote.is_ascii())
+        && of_accounts.chain(of_strategies).all(Symbol::is_ascii)
+}

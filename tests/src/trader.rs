@@ -1,0 +1,147 @@
+//! Trader on the gateway account of nodes that a test starts itself, with a simulated exchange of its own.
+//!
+//! The desk must have the strategy `manual` under the lease of that name.
+
+use std::path::Path;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use serde_json::{Value, json};
+
+use crate::cli::{Cli, CommandResult};
+use crate::exchange::Exchange;
+use crate::gateway::ACCOUNT;
+use crate::{http, wait};
+
+/// Terms of an order that rests in the book.
+pub const RESTING: &str = "--symbol BTCUSDT --side buy --type limit --quantity 0.001 --price 57000";
+
+/// Terms of an order that is filled at once.
+pub const MARKET: &str = "--symbol BTCUSDT --side buy --type market --quantity 0.001";
+
+/// Time for the cluster to learn what the exchange knows. The proof that it never had an order takes 24 s.
+const KNOWN_WITHIN: Duration = Duration::from_secs(90);
+
+pub struct Trader {
+    pub exchange: Exchange,
+    pub cli: Cli,
+    pub account: &'static str,
+    /// Options that name the lease and its fencing token.
+    lease: String,
+    orders: AtomicU64,
+}
+
+/// Returns the settings with which a node trades on accounts of the exchange, and writes their API keys into `directory`.
+pub async fn settings(
+    exchange: &Exchange,
+    venue: &str,
+    accounts: &[&str],
+    directory: &Path,
+) -> Result<String> {
+    let identity: Value = serde_json::from_str(&http::get(exchange.control_port(), "/identity").await?.body)?;
+    let mut settings = format!("[venues.{venue}]\nurl = \"http://{}\"\n", exchange.address());
+    for name in accounts {
+        let mut all = identity["accounts"].as_array().into_iter().flatten();
+        let account = all.find(|it| it["account"] == *name).context("the exchange has the account")?;
+        settings += &format!("[accounts.{name}]\nvenue = {venue:?}\n");
+        for part in ["api_key", "secret"] {
+            let file = directory.join(format!("{part}.{name}"));
+            std::fs::write(&file, account[part].as_str().context("the account has a key")?)?;
+            settings += &format!("{part} = {{ file = {file:?} }}\n");
+        }
+    }
+    Ok(settings)
+}
+
+impl Trader {
+    /// Acquires the lease for longer than any test.
+    pub async fn begin(exchange: Exchange, cli: Cli) -> Result<Self> {
+        let lease = cli.json(&["lease", "acquire", "manual", "--holder", "test", "--ttl", "30days"]).await?;
+        let lease = format!("--lease manual --token {}", lease["token"]);
+        Ok(Self { exchange, cli, account: ACCOUNT, lease, orders: AtomicU64::new(0) })
+    }
+
+    /// Runs a command line with `-o json`.
+    pub async fn attempt(&self, command: &str) -> Result<CommandResult> {
+        self.cli.run_json(&command.split_whitespace().collect::<Vec<_>>()).await
+    }
+
+    /// Runs a command line that must succeed, and returns its output.
+    pub async fn run(&self, command: &str) -> Result<Value> {
+        self.attempt(command).await?.expect(0, "").with_context(|| command.to_owned())?.json()
+    }
+
+    /// Submits an order under a new key.
+    pub async fn submit(&self, terms: &str) -> Result<CommandResult> {
+        let names = format!("--account {} --strategy manual --trader ann", self.account);
+        self.attempt(&format!("order submit {names} {} {} {terms}", self.next_key(), self.lease)).await
+    }
+
+    /// Submits an order as soon as the account takes one, waits until it has this status, and returns its id.
+    pub async fn place(&self, terms: &str, status: &str) -> Result<u64> {
+        let submitted = wait::until(KNOWN_WITHIN, "an account that takes orders", || async {
+            let submitted = self.submit(terms).await?;
+            ensure!(!submitted.stderr.contains("UNRECONCILED"), "{submitted:?}");
+            Ok(Some(submitted))
+        });
+        let order = submitted.await?.json()?["order_id"].as_u64().context("an order has an id")?;
+        self.wait_status(order, status).await?;
+        Ok(order)
+    }
+
+    pub async fn cancel(&self, order: u64) -> Result<CommandResult> {
+        self.attempt(&format!("order cancel {order} {}", self.lease)).await
+    }
+
+    pub async fn replace(&self, order: u64, terms: &str) -> Result<Value> {
+        self.run(&format!("order replace {order} {} {} {terms}", self.next_key(), self.lease)).await
+    }
+
+    pub async fn get(&self, order: u64) -> Result<Value> {
+        self.run(&format!("order get {order}")).await
+    }
+
+    pub async fn wait_status(&self, order: u64, status: &str) -> Result<Value> {
+        self.wait_for(&format!("order get {order}"), |order| order["status"] == status).await
+    }
+
+    /// Repeats a command line until its output meets the condition, and returns that output.
+    pub async fn wait_for(&self, command: &str, condition: impl Fn(&Value) -> bool) -> Result<Value> {
+        wait::until(KNOWN_WITHIN, &format!("another output of `{command}`"), || async {
+            let output = self.run(command).await?;
+            ensure!(condition(&output), "{output}");
+            Ok(Some(output))
+        })
+        .await
+    }
+
+    /// Lets the exchange fill a resting order in `count` trades of `quantity` each.
+    pub async fn fill(&self, order: u64, count: usize, quantity: &str) -> Result<()> {
+        let order = self.get(order).await?;
+        let (symbol, name) = (&order["symbol"], &order["client_order_id"]);
+        let fill =
+            json!({"account": self.account, "symbol": symbol, "client_order_id": name, "quantity": quantity});
+        for _ in 0..count {
+            self.control("/fill", &fill).await?;
+        }
+        Ok(())
+    }
+
+    /// Applies a fault to the next new order.
+    pub async fn fail_next_order(&self, act: Value) -> Result<()> {
+        let fault = json!({"on": "request", "match": {"method": "POST", "path": "/api/v3/order"}, "do": act});
+        self.control("/faults", &json!({ "faults": [fault] })).await
+    }
+
+    /// Sends a request to the control API of the exchange.
+    pub async fn control(&self, path: &str, body: &Value) -> Result<()> {
+        let answer = http::post(self.exchange.control_port(), path, body).await?;
+        ensure!(answer.code == 200, "{path} {body}: {}", answer.body);
+        Ok(())
+    }
+
+    fn next_key(&self) -> String {
+        format!("--key gateway-{}", self.orders.fetch_add(1, Ordering::Relaxed))
+    }
+}

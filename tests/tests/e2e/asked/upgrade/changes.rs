@@ -1,0 +1,236 @@
+//! Causes everything that the newest feature level applies differently (`domain/src/level.rs`).
+//!
+//! Below the level each case must end as in the last release, whichever build leads. The caller then compares the digests. From
+//! the level on, each case must show the new behaviour.
+
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use serde_json::{Value, json};
+use tests::gateway::ACCOUNT;
+use tests::trader::MARKET;
+use tests::wait;
+
+use super::desk::{Desk, STUCK, VENUE, WINDOW_MS, symbol};
+
+/// Number of fills that an order keeps below the level.
+const FILLS_BEFORE: usize = 1_024;
+
+/// Number of fills in one report.
+const FILLS_AT_ONCE: usize = 8;
+
+/// Time from the end of a fault to the next filled order.
+const RESUMED_WITHIN: Duration = Duration::from_secs(90);
+
+/// One pass through all cases.
+pub(super) struct Round<'a> {
+    pub(super) desk: &'a Desk,
+    /// Counts from 1.
+    pub(super) number: usize,
+    pub(super) new_build_leads: bool,
+    pub(super) is_raised: bool,
+}
+
+impl Round<'_> {
+    pub(super) async fn run(&self) -> Result<()> {
+        self.forgotten_order().await.context("a forgotten order")?;
+        self.resolutions().await.context("resolutions")?;
+        self.cancel_beyond_rate().await.context("a cancel at a used-up message rate")?;
+        self.unicode_symbol().await.context("a symbol beyond ASCII")?;
+        self.order_not_sent().await.context("an order that is not sent")?;
+        self.halted_symbol().await.context("a halted symbol")?;
+        self.account_faults().await.context("faults of an account")?;
+        self.futures_kind().await.context("a venue whose kind names futures")?;
+        self.exchange_faults().await.context("faults of the exchange")?;
+        self.many_fills().await.context("many fills")
+    }
+
+    /// Each leader meets the order when it takes over. Below the level it closes the whole account.
+    async fn forgotten_order(&self) -> Result<()> {
+        let Desk { trader, forgotten, .. } = self.desk;
+        self.resume().await?;
+        if !self.is_raised {
+            let order = trader.get(*forgotten).await?;
+            ensure!(order["status"] == "OPEN" && !has_flag(&order, "forgotten"), "{order}");
+            return self.wait_account(STUCK, |it| it["reconciled"] == false).await;
+        }
+        trader.wait_for(&format!("order get {forgotten}"), |order| has_flag(order, "forgotten")).await?;
+        self.wait_account(STUCK, |it| {
+            it["reconciled"] == true && it["closed_symbols"][0]["symbol"] == "ETHUSDT"
+        })
+        .await?;
+        trader.run(&resolve(*forgotten)).await?;
+        self.wait_account(STUCK, |it| it["closed_symbols"] == json!([])).await
+    }
+
+    async fn resolutions(&self) -> Result<()> {
+        let trader = &self.desk.trader;
+        let unknown = self.desk.authorize("east", &format!("unknown-{}", self.number)).await?;
+        trader.run(&format!("order report {unknown} --unknown timeout")).await?;
+        trader.wait_for(&resolve(unknown), |order| order["status"] == "NEVER_PLACED").await?;
+
+        let quarantined = self.desk.authorize("east", &format!("quarantined-{}", self.number)).await?;
+        for report in ["--ended canceled --filled 0", "--ended rejected --code -1"] {
+            trader.run(&format!("order report {quarantined} {report}")).await?;
+        }
+        let resolved = trader.attempt(&resolve(quarantined)).await?;
+        let order = trader.get(quarantined).await?;
+        ensure!(has_flag(&order, "quarantined") != self.is_raised, "{order} after {resolved:?}");
+        Ok(())
+    }
+
+    async fn cancel_beyond_rate(&self) -> Result<()> {
+        let account = format!("rated-{}", self.number);
+        let add_account = |desk: &mut Value| {
+            let limits = json!({"message_rate": {"count": 2, "per_ms": 3_600_000}});
+            desk["accounts"][&account] = json!({"venue": "sim", "mode": "direct", "limits": limits});
+            desk["strategies"]["grid"]["accounts"].as_array_mut().expect("it is a list").push(json!(account));
+        };
+        self.desk.change(add_account).await?;
+        self.desk.authorize(&account, &format!("{account}-first")).await?;
+        let order = self.desk.authorize(&account, &format!("{account}-second")).await?;
+        let cancel = format!("order cancel {order} --lease desk --token {}", self.desk.token);
+        self.desk.trader.attempt(&cancel).await?.expect(if self.is_raised { 0 } else { 8 }, "LIMIT").map(drop)
+    }
+
+    async fn unicode_symbol(&self) -> Result<()> {
+        let changed =
+            self.desk.change(|desk| desk["venues"]["sim"]["symbols"]["币USDT"] = symbol("币")).await;
+        ensure!(changed.is_ok() == self.is_raised, "{changed:?}");
+        Ok(())
+    }
+
+    /// The window of the order passes while it is committed.
+    async fn order_not_sent(&self) -> Result<()> {
+        let set_window =
+            |ms: u64| self.desk.change(move |desk| desk["accounts"][ACCOUNT]["window_ms"] = ms.into());
+        set_window(1).await?;
+        let order =
+            wait::until(RESUMED_WITHIN, "an order that is too late", || self.order_with("DENIED")).await?;
+        ensure!(order["reason"].to_string().contains("window") == self.is_raised, "{order}");
+        set_window(WINDOW_MS).await?;
+        self.resume().await
+    }
+
+    /// The symbol is also added and removed, which concerns its cursor of trades.
+    async fn halted_symbol(&self) -> Result<()> {
+        let (trader, name) = (&self.desk.trader, format!("A{:04}USDT", 2 + self.number));
+        let terms = format!("--symbol {name} --side buy --type market --quantity 0.1");
+        let rules = symbol(name.trim_end_matches("USDT"));
+        self.desk.change(|desk| desk["venues"][VENUE]["symbols"][&name] = rules).await?;
+        trader.place(&terms, "FILLED").await?;
+        trader.control("/halt", &json!({ "symbol": name })).await?;
+        trader.submit(&format!("{terms} --wait acknowledged")).await?;
+        self.wait_account(ACCOUNT, |it| (it["closed_symbols"][0]["symbol"] == name) == self.is_raised)
+            .await?;
+        self.resume().await?;
+        let remove = |desk: &mut Value| {
+            desk["venues"][VENUE]["symbols"].as_object_mut().expect("it is a table").remove(&name);
+        };
+        self.desk.change(remove).await
+    }
+
+    async fn account_faults(&self) -> Result<()> {
+        let trader = &self.desk.trader;
+        let closes_account = async || {
+            trader.place(MARKET, "REJECTED").await?;
+            self.wait_account(ACCOUNT, |it| it["reconciled"] != self.is_raised).await
+        };
+        trader.fail_next_order(refusal("too_many_orders")).await?;
+        closes_account().await?;
+        self.resume().await?;
+
+        let permit =
+            async |what| trader.control("/keys", &json!({"account": ACCOUNT, "permission": what})).await;
+        permit("read_only").await?;
+        closes_account().await?;
+        permit("trade").await?;
+        self.resume().await
+    }
+
+    async fn futures_kind(&self) -> Result<()> {
+        let set_kind =
+            |kind: &'static str| self.desk.change(move |desk| desk["venues"][VENUE]["kind"] = kind.into());
+        set_kind("binance-futures").await?;
+        let submitted = self.desk.trader.submit(MARKET).await?;
+        let is_refused = submitted.stderr.contains("UNRECONCILED") && submitted.stderr.contains("futures");
+        ensure!(is_refused == self.is_raised, "{submitted:?}");
+        set_kind("binance-spot").await?;
+        self.resume().await
+    }
+
+    async fn exchange_faults(&self) -> Result<()> {
+        let trader = &self.desk.trader;
+        let wait_turn = async |phase: &str| {
+            let is_latest = |turns: &Value| turns[0]["action"] == format!("breaker {phase}");
+            trader.wait_for(&format!("breaker history {VENUE}"), is_latest).await
+        };
+        for (signal, phase) in [("too_many_requests", "throttled"), ("banned", "half_open")] {
+            trader.fail_next_order(refusal(signal)).await?;
+            trader.submit(MARKET).await?;
+            wait_turn(phase).await?;
+            self.resume().await?;
+        }
+        trader.control("/firewall", &json!({"block": "connections"})).await?;
+        // The last release does not see this outage.
+        if self.new_build_leads {
+            wait_turn("open").await?;
+        }
+        trader.submit(&format!("{MARKET} --wait acknowledged")).await?;
+        trader.control("/firewall", &json!({"block": "nothing"})).await?;
+        self.resume().await
+    }
+
+    /// All rounds add to one order, so the raised level meets fills that were kept in the old way.
+    async fn many_fills(&self) -> Result<()> {
+        let order = self.desk.authorize("east", "many-fills").await?;
+        let kept =
+            async || anyhow::Ok(self.desk.trader.get(order).await?["fills"].as_array().map_or(0, Vec::len));
+        let reported = FILLS_BEFORE + self.number * FILLS_AT_ONCE;
+        let fill = |trade| json!({"trade_id": format!("{trade:05}"), "quantity": "0.001", "price": "100"});
+        let fills: Vec<Value> = (kept().await?..reported).map(fill).collect();
+        for fills in fills.chunks(FILLS_AT_ONCE) {
+            let report = json!({"order_id": order, "venue_order_id": "many", "fills": fills});
+            self.desk.post("orders/report", &json!({ "reports": [report] })).await?;
+        }
+        let (kept, expected) = (kept().await?, if self.is_raised { reported } else { FILLS_BEFORE });
+        ensure!(kept == expected, "{kept} fills instead of {expected}");
+        Ok(())
+    }
+
+    /// Resets the breaker until an order is filled.
+    async fn resume(&self) -> Result<()> {
+        let filled = wait::until(RESUMED_WITHIN, "a filled order", || async {
+            self.desk.trader.run(&format!("breaker reset {VENUE} --reason test")).await?;
+            self.order_with("FILLED").await
+        });
+        filled.await.map(drop)
+    }
+
+    /// Submits an order, and fails unless it gets this status.
+    async fn order_with(&self, status: &str) -> Result<Option<Value>> {
+        let order = self.desk.trader.submit(&format!("{MARKET} --wait acknowledged")).await?.json()?;
+        ensure!(order["status"] == status, "{order}");
+        Ok(Some(order))
+    }
+
+    async fn wait_account(&self, name: &str, condition: impl Fn(&Value) -> bool) -> Result<()> {
+        let is_met = |accounts: &Value| {
+            accounts.as_array().into_iter().flatten().any(|it| it["account"] == name && condition(it))
+        };
+        self.desk.trader.wait_for("reconcile status", is_met).await.map(drop)
+    }
+}
+
+/// Returns the fault by which the exchange refuses a request and demands a pause.
+fn refusal(signal: &str) -> Value {
+    json!({"answer": {"signal": signal, "retry_after_s": 5, "executed": false}})
+}
+
+fn resolve(order: u64) -> String {
+    format!("reconcile resolve {order} --reason checked --yes")
+}
+
+fn has_flag(order: &Value, flag: &str) -> bool {
+    order["flags"].as_array().is_some_and(|flags| flags.contains(&flag.into()))
+}

@@ -1,0 +1,106 @@
+//! Desk of the upgrade, beside that of the load: gateway accounts at a simulated exchange, and orders that live through all builds.
+
+use anyhow::{Context, Result, ensure};
+use serde_json::{Value, json};
+use tests::cli::Cli;
+use tests::exchange::Exchange;
+use tests::gateway::{self, ACCOUNT, Verdict};
+use tests::http::{self, Response};
+use tests::node::NodeFile;
+use tests::trader::Trader;
+
+pub(super) const VENUE: &str = "spot";
+
+/// Second gateway account. The exchange has forgotten its only order.
+pub(super) const STUCK: &str = "sim";
+
+/// Window of gateway orders, long enough for a busy machine.
+pub(super) const WINDOW_MS: u64 = 5_000;
+
+pub(super) struct Desk {
+    pub(super) trader: Trader,
+    /// HTTP port of the node that gets the requests.
+    port: u16,
+    /// Fencing token of the load's lease, under which direct orders are authorised.
+    pub(super) token: u64,
+    /// The order of [`STUCK`].
+    pub(super) forgotten: u64,
+}
+
+impl Desk {
+    pub(super) async fn open(exchange: Exchange, node: &NodeFile, token: u64) -> Result<Self> {
+        let mut trader = Trader::begin(exchange, Cli::new(&[node.api()])).await?;
+        let port = node.http_port();
+        accepted(&propose(port, add_gateway_accounts).await?)?;
+        trader.account = STUCK;
+        let forgotten = trader
+            .place("--symbol ETHUSDT --side buy --type limit --quantity 0.01 --price 2800", "OPEN")
+            .await?;
+        trader.control("/wipe", &json!({"symbol": "ETHUSDT"})).await?;
+        trader.account = ACCOUNT;
+        Ok(Self { trader, port, token, forgotten })
+    }
+
+    /// Sends all further requests to this node.
+    pub(super) fn turn_to(&mut self, node: &NodeFile) {
+        (self.trader.cli, self.port) = (Cli::new(&[node.api()]), node.http_port());
+    }
+
+    /// Changes the configuration, and fails if that is refused.
+    pub(super) async fn change(&self, change: impl FnOnce(&mut Value)) -> Result<()> {
+        accepted(&propose(self.port, change).await?).map(drop)
+    }
+
+    /// Authorises an order of a direct account, or returns the one that has this key.
+    pub(super) async fn authorize(&self, account: &str, key: &str) -> Result<u64> {
+        let order = json!({
+            "key": key, "account": account, "strategy": "grid", "algorithm": "test", "trader": "ann", "symbol": "BTCUSDT",
+            "side": "BUY", "type": "LIMIT", "quantity": "10", "price": "100", "lease": "desk", "token": self.token,
+        });
+        self.post("orders/authorize", &order).await?["order_id"].as_u64().context("an order has an id")
+    }
+
+    pub(super) async fn post(&self, path: &str, body: &Value) -> Result<Value> {
+        accepted(&http::post(self.port, &format!("/api/v1/{path}"), body).await?)
+    }
+
+    /// Fails unless the log equals the ledger of the exchange, and no order was sent twice.
+    pub(super) async fn judge(&self) -> Result<Verdict> {
+        let orders = self.trader.run(&format!("order list --account {ACCOUNT} --limit 1000")).await?;
+        let orders: Vec<gateway::Order> = serde_json::from_value(orders)?;
+        let ledger = http::get(self.trader.exchange.control_port(), "/ledger").await?;
+        gateway::judge(&orders, &serde_json::from_str(&ledger.body)?)
+    }
+}
+
+/// Returns the rules of a symbol with this base asset.
+pub(super) fn symbol(base: &str) -> Value {
+    json!({
+        "base": base, "quote": "USDT", "tick": "0.01", "step": "0.001", "quantity_min": "0.001", "quantity_max": "100",
+        "notional_min": "5", "order_types": ["LIMIT", "MARKET"],
+    })
+}
+
+fn add_gateway_accounts(desk: &mut Value) {
+    let symbols = json!({"BTCUSDT": symbol("BTC"), "ETHUSDT": symbol("ETH")});
+    desk["venues"][VENUE] = json!({"kind": "binance-spot", "symbols": symbols});
+    for account in [ACCOUNT, STUCK] {
+        desk["accounts"][account] = json!({"venue": VENUE, "mode": "gateway", "window_ms": WINDOW_MS});
+    }
+    desk["strategies"]["manual"] = json!({"accounts": [ACCOUNT, STUCK], "lease": "manual"});
+}
+
+async fn propose(port: u16, change: impl FnOnce(&mut Value)) -> Result<Response> {
+    let mut desk = accepted(&http::get(port, "/api/v1/config").await?)?["configuration"].take();
+    change(&mut desk);
+    let body = json!({"configuration": desk, "reason": "test"}).to_string();
+    http::send_as(port, "PUT /api/v1/config", "Content-Type: application/json\r\n", &body)
+        .await?
+        .response()
+        .await
+}
+
+fn accepted(response: &Response) -> Result<Value> {
+    ensure!(response.code == 200, "{}: {}", response.code, response.body);
+    Ok(serde_json::from_str(&response.body)?)
+}
