@@ -7,6 +7,8 @@
 //! Modules in reading order: [`scenario`] (workloads and goals), [`load`] (clients and their figures), [`tenure`] and
 //! [`etcd`] (the two clusters), [`raw`] and [`machine`] (what they run on), [`cpu`] and [`latency`], [`row`] and
 //! [`report`].
+//!
+//! [`take_over`] is a benchmark of its own, of failovers of a trading desk.
 
 mod cpu;
 mod etcd;
@@ -17,6 +19,7 @@ mod raw;
 mod report;
 mod row;
 mod scenario;
+mod take_over;
 mod tenure;
 
 use std::path::Path;
@@ -24,6 +27,7 @@ use std::process::ExitCode;
 use std::time::{Duration, SystemTime};
 
 use anyhow::{Context, Result, bail, ensure};
+use clap::Parser;
 use tokio::task::LocalSet;
 
 use crate::etcd::Etcd;
@@ -70,7 +74,11 @@ struct Run {
 fn main() -> ExitCode {
     let arguments: Vec<String> = std::env::args().skip(1).collect();
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
-    match bench(&arguments) {
+    let done = match arguments[..] {
+        ["take-over", ..] => take_over::run(take_over::Settings::parse_from(arguments)),
+        _ => bench(&arguments),
+    };
+    match done {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
             eprintln!("bench: {error:#}");

@@ -1,5 +1,5 @@
-//! `cargo xtask bench etcd`: builds and runs the benchmark of Tenure against etcd on this machine. The report goes into
-//! `docs/benchmarks`.
+//! `cargo xtask bench …`: builds and runs a benchmark on this machine. The report of `etcd` goes into `docs/benchmarks`;
+//! `take-over` prints its table.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -27,7 +27,19 @@ pub(crate) fn etcd_trial(scenario: Option<&str>) -> Result<bool> {
     run(ROUNDS_TRIAL, SECONDS_TRIAL, &data(), scenario)
 }
 
+/// Measures failovers of a desk of real size. The benchmark parses its own arguments.
+pub(crate) fn take_over(arguments: &[&str]) -> Result<bool> {
+    succeeds(build()?.arg("take-over").args(arguments).env("TENURE_BENCH_DATA", data()))
+}
+
 fn run(rounds: &str, seconds: &str, reports: &Path, scenario: Option<&str>) -> Result<bool> {
+    let mut bench = build()?;
+    bench.args([rounds, seconds]).arg(data()).arg(reports).args(scenario);
+    succeeds(bench.env("TENURE_ETCD", tools::etcd()?).env("TENURE_COMMIT", commit()?))
+}
+
+/// Builds Tenure and the benchmarks, and returns the command that starts them.
+fn build() -> Result<Command> {
     // Built one at a time: together, Tenure would be built with library features that the other package needs.
     for package in ["tenure", "bench"] {
         if !succeeds(cargo().args(["build", "--release", "--package", package]))? {
@@ -35,10 +47,8 @@ fn run(rounds: &str, seconds: &str, reports: &Path, scenario: Option<&str>) -> R
         }
     }
     let mut bench = Command::new(target().join("release/bench"));
-    bench.args([rounds, seconds]).arg(data()).arg(reports).args(scenario);
-    bench.env("TENURE_BIN", target().join("release/tenure")).env("TENURE_ETCD", tools::etcd()?);
-    bench.env("TENURE_COMMIT", commit()?);
-    succeeds(&mut bench)
+    bench.env("TENURE_BIN", target().join("release/tenure"));
+    Ok(bench)
 }
 
 /// Returns the commit that is built, marked as dirty if there are uncommitted changes.

@@ -59,10 +59,12 @@ cargo xtask gateway [KILLS]             let the cluster send 40 orders for each 
                                         with the exchange's ledger; 50 crashes, 15 minutes
 cargo xtask bench etcd                  compare Tenure with etcd; writes docs/benchmarks; 14 minutes
 cargo xtask bench etcd --trial [NAME]   the same briefly, or one scenario of it; writes to the build directory
+cargo xtask bench take-over [SCENARIO…] [--kills N] [--trial]
+                                        failovers of a desk with hundreds of symbols; prints each figure with its goal; 8 minutes
 cargo xtask demo partition              Redis with Sentinel and Tenure under the same partition; writes docs/partition.svg; 2
                                         minutes, needs namespaces
 cargo xtask upgrade [RELEASED]          upgrade nodes of the last release one by one under load, and back, and finish the
-                                        upgrade; builds the release unless RELEASED is its binary; 5 minutes
+                                        upgrade; builds the release unless RELEASED is its binary; 10 minutes
 cargo xtask dist                        build the Debian package, the archive, the debug information and the SBOM, into target/dist;
                                         15 minutes
 cargo xtask dist --binary PATH          the same with a program that is built already
@@ -134,6 +136,7 @@ fn dispatch(arguments: &[&str]) -> Result<bool> {
         ["bench", "etcd"] => bench::etcd(),
         ["bench", "etcd", "--trial"] => bench::etcd_trial(None),
         ["bench", "etcd", "--trial", name] => bench::etcd_trial(Some(name)),
+        ["bench", "take-over", arguments @ ..] => bench::take_over(arguments),
         ["demo", "partition"] => demo::partition(),
         ["demo", "partition", demo::INSIDE] => demo::inside(),
         ["upgrade"] => on_request::upgrade(None),

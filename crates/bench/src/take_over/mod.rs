@@ -1,0 +1,104 @@
+//! `cargo xtask bench take-over`: how soon a desk of real size trades again after a failover, and what it costs while idle.
+//!
+//! Each scenario of `scenarios` and `volume` has a `desk` of its own: three nodes and a simulated exchange in real processes. It
+//! ends with the `audit` of the log against the exchange's ledger. A failed scenario does not stop the others.
+
+mod audit;
+mod desk;
+mod figure;
+mod orders;
+mod scenarios;
+mod volume;
+
+use std::path::PathBuf;
+
+use anyhow::{Result, ensure};
+use clap::{Parser, ValueEnum, value_parser};
+use futures_util::future::join_all;
+
+use crate::machine::Machine;
+use figure::Figure;
+
+/// Scenarios of one stage run at the same time. One of each pair mostly waits.
+const STAGES: [&[Scenario]; 3] =
+    [&[Scenario::Kills], &[Scenario::Outage, Scenario::Empty], &[Scenario::Idle, Scenario::Volume]];
+
+/// Measure failovers of a desk of real size, and compare the figures with their goals.
+#[derive(Debug, Parser)]
+#[command(bin_name = "cargo xtask bench take-over")]
+pub(crate) struct Settings {
+    /// Scenarios to run. Default: all.
+    scenarios: Vec<Scenario>,
+    /// Number of times that the scenario `kills` kills each leader.
+    #[arg(long, default_value_t = 20, value_parser = value_parser!(u32).range(1..=200))]
+    kills: u32,
+    /// Use a tenth of the orders and trades, to test the benchmark itself.
+    #[arg(long)]
+    trial: bool,
+    /// Directory for the data and the logs of the nodes. Those of a failed scenario are kept.
+    #[arg(long, env = "TENURE_BENCH_DATA")]
+    data: PathBuf,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+enum Scenario {
+    /// Time from a kill to the next accepted order, with 200 and with 2,000 symbols.
+    Kills,
+    /// Time to open all symbols after foreign trades and expiries during an outage.
+    Outage,
+    /// First order and failover of a desk with many symbols and no orders.
+    Empty,
+    /// Request weight of the idle desk.
+    Idle,
+    /// Processor time and failover with up to 20,000 open orders.
+    Volume,
+}
+
+/// Runs the scenarios and prints their figures. Fails if a scenario fails or a figure misses its goal.
+#[tokio::main(flavor = "current_thread")]
+pub(crate) async fn run(settings: Settings) -> Result<()> {
+    tests::suite::unless_stopped(run_stages(settings)).await
+}
+
+async fn run_stages(settings: Settings) -> Result<()> {
+    std::fs::create_dir_all(&settings.data)?;
+    let Machine { processor, cores, file_system, .. } = Machine::describe(&settings.data)?;
+    println!("{processor}, {cores} cores, {file_system}\n\n{}", figure::HEAD);
+    let mut failures = 0;
+    for stage in STAGES {
+        let wanted =
+            stage.iter().filter(|it| settings.scenarios.is_empty() || settings.scenarios.contains(it));
+        let results = join_all(wanted.map(|scenario| scenario.report(&settings))).await;
+        failures += results.iter().filter(|has_passed| !**has_passed).count();
+    }
+    ensure!(failures == 0, "{failures} of the scenarios failed or missed a goal");
+    println!("\nIn each scenario the log equals the ledger, and no order was sent twice.");
+    Ok(())
+}
+
+impl Scenario {
+    /// Runs the scenario and prints its rows. Returns whether it has met its goals.
+    async fn report(self, settings: &Settings) -> bool {
+        let figures = match self {
+            Self::Kills => scenarios::kills(settings).await,
+            Self::Outage => scenarios::outage(settings).await,
+            Self::Empty => scenarios::empty(settings).await,
+            Self::Idle => scenarios::idle(settings).await,
+            Self::Volume => volume::run(settings).await,
+        };
+        match &figures {
+            Ok(figures) => figures.iter().for_each(|figure| println!("{figure}")),
+            Err(error) => {
+                eprintln!("{self:?} failed, see the logs in {}: {error:#}", settings.data.display())
+            }
+        }
+        figures.is_ok_and(|figures| figures.iter().all(Figure::is_met))
+    }
+}
+
+impl Settings {
+    /// Returns the number of orders or trades of this run for that of a full one.
+    fn scaled(&self, full: usize) -> usize {
+        if self.trial { full / 10 } else { full }
+    }
+}

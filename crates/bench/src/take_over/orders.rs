@@ -1,0 +1,104 @@
+//! The orders of a desk: its pairs of account and symbol take turns. Every symbol trades near 100.
+
+use std::cell::Cell;
+use std::convert::Infallible;
+use std::rc::Rc;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use serde_json::{Value, json};
+use tests::http;
+use tokio::time::interval;
+
+use super::desk::Size;
+
+/// Ten orders a second.
+const LOAD_INTERVAL: Duration = Duration::from_millis(100);
+
+/// One in this many orders of the load is filled. It shares no factor with the number of pairs, so all pairs have fills.
+const FILLED_ONE_IN: usize = 7;
+
+/// The number of the first symbol and account that the simulated exchange generates.
+const FIRST_NUMBER: usize = 3;
+
+#[derive(Clone, Copy)]
+pub(super) enum Kind {
+    Resting,
+    Expiring,
+    Filled,
+}
+
+/// A source of orders. Its clones share one counter, so no key is used twice.
+#[derive(Clone)]
+pub(super) struct Orders {
+    size: Size,
+    token: u64,
+    count: Rc<Cell<usize>>,
+}
+
+impl Orders {
+    pub(super) fn new(size: Size, token: u64) -> Self {
+        Self { size, token, count: Rc::default() }
+    }
+
+    pub(super) fn accounts(size: Size) -> Vec<String> {
+        (0..size.accounts).map(account).collect()
+    }
+
+    /// Returns the account and the symbol whose turn it is. The pairs are spread evenly over all symbols.
+    pub(super) fn next_pair(&self) -> (String, String) {
+        let Size { accounts, symbols, pairs, .. } = self.size;
+        let pair = self.count.replace(self.count.get() + 1) % pairs;
+        (account(pair % accounts), format!("{}USDT", asset(pair * symbols / pairs)))
+    }
+
+    /// Returns the body of `POST /api/v1/orders`.
+    pub(super) fn next(&self, kind: Kind) -> Value {
+        let (account, symbol) = self.next_pair();
+        let (time_in_force, price) = match kind {
+            Kind::Resting => ("GTC", "95"),
+            Kind::Expiring => ("IOC", "95"),
+            Kind::Filled => ("IOC", "105"),
+        };
+        json!({
+            "key": format!("{}-{}", wall_ms(SystemTime::now()), self.count.get()), "lease": "bench", "token": self.token,
+            "strategy": "bench", "algorithm": "bench", "trader": "bench", "account": account, "symbol": symbol,
+            "side": "BUY", "type": "LIMIT", "time_in_force": time_in_force, "quantity": "1", "price": price,
+        })
+    }
+
+    /// Submits ten orders a second, without waiting for answers. An order goes to the next node if one does not answer.
+    pub(super) async fn load(self, mut ports: Vec<u16>) -> Infallible {
+        let mut ticks = interval(LOAD_INTERVAL);
+        loop {
+            ticks.tick().await;
+            ports.rotate_left(1);
+            let is_filled = self.count.get().is_multiple_of(FILLED_ONE_IN);
+            let (order, ports) =
+                (self.next(if is_filled { Kind::Filled } else { Kind::Expiring }), ports.clone());
+            tokio::spawn(async move {
+                for port in ports {
+                    if http::post(port, "/api/v1/orders", &order).await.is_ok() {
+                        break;
+                    }
+                }
+            });
+        }
+    }
+}
+
+/// Returns the time at which the order with this key was first submitted.
+pub(super) fn submitted_ms(key: &str) -> Option<u64> {
+    key.split_once('-')?.0.parse().ok()
+}
+
+pub(super) fn wall_ms(time: SystemTime) -> u64 {
+    time.duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as u64
+}
+
+pub(super) fn asset(index: usize) -> String {
+    format!("A{:04}", FIRST_NUMBER + index)
+}
+
+fn account(index: usize) -> String {
+    format!("account{}", FIRST_NUMBER + index)
+}
