@@ -290,7 +290,7 @@ impl Config {
 
     /// Parses and checks the file, except for host names: whether they resolve can change while the file does not.
     fn parse_unresolved(text: &str) -> Result<Self, String> {
-        let config: Self = toml::from_str(text).map_err(|error| error.to_string())?;
+        let config: Self = toml::from_str(text).map_err(|error| exchange::without_secret(text, &error))?;
         config.check()?;
         Ok(config)
     }

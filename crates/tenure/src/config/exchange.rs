@@ -67,6 +67,22 @@ pub enum Secret {
     Env(String),
 }
 
+/// Returns the text of an error in a node's file. It never quotes a line that may have a secret in place of its location.
+pub(super) fn without_secret(file: &str, error: &toml::de::Error) -> String {
+    let line = error.span().map(|span| file.bytes().take(span.start).filter(|it| *it == b'\n').count());
+    let sets =
+        |text: &str, key: &str| text.split('=').rev().skip(1).any(|name| name.trim_end().ends_with(key));
+    let quoted = line.and_then(|it| file.lines().nth(it)).unwrap_or_default();
+    match line.zip(["api_key", "secret", "proxy_login"].into_iter().find(|key| sets(quoted, key))) {
+        Some((line, key)) => format!(
+            "line {} is wrong, and is not shown because it sets {key}: name where the secret is, as in {key} = {{ file = \"PATH\" }}, \
+             or with env or credential",
+            line + 1
+        ),
+        None => error.to_string(),
+    }
+}
+
 impl Secret {
     /// Reads the secret. The error names the location, never the content.
     pub fn read(&self) -> Result<String, String> {
@@ -227,8 +243,10 @@ mod tests {
         assert!(parse(&format!("{venue}[accounts.main]\nvenue = \"sim\"\n{keys}")).is_ok());
         let lost = parse(&format!("[accounts.main]\nvenue = \"sim\"\n{keys}")).unwrap_err();
         assert!(lost.contains("[venues.sim]"), "{lost}");
-        let open =
-            parse(&format!("{venue}[accounts.main]\nvenue = \"sim\"\napi_key = \"abc\"\nsecret = \"def\""));
-        assert!(open.is_err(), "a key itself must not stand in the file");
+        for inline in ["secret = 'hidden'", "api_key = hidden", "secret = { hidden = 1 }", "secret = 'hidden"]
+        {
+            let error = parse(&format!("{venue}[accounts.main]\n{inline}")).unwrap_err();
+            assert!(error.contains("line 7") && !error.contains("hidden"), "{error}");
+        }
     }
 }
