@@ -19,6 +19,9 @@ use super::symbol::{Product, SymbolStatus};
 use super::{Commission, HOUSE, Terms};
 use crate::amount::{add, mul, share, sub};
 
+/// Units of the fee asset that one unit of any quote asset buys: its price is 500.
+const FEE_ASSET_PER_QUOTE: Decimal = Decimal::from_parts(2, 0, 0, false, 3);
+
 /// One market, with the parts of the engine that its orders need.
 pub(crate) struct MarketExecutor<'a> {
     pub(crate) market: &'a mut Market,
@@ -27,6 +30,7 @@ pub(crate) struct MarketExecutor<'a> {
     pub(crate) accounts: &'a mut BTreeMap<String, Account>,
     pub(crate) fees: &'a mut BTreeMap<String, Decimal>,
     pub(crate) commission: Commission,
+    pub(crate) fee_asset: Option<&'a str>,
     pub(crate) report_ids: &'a mut u64,
     pub(crate) events: &'a mut Vec<Event>,
     pub(crate) at_ms: i64,
@@ -239,14 +243,20 @@ impl MarketExecutor<'_> {
         let (paid, got) =
             if is_buyer { (trade.quote, trade.quantity) } else { (trade.quantity, trade.quote) };
         let (pays, gets) = (self.market.pays(order.side), self.market.gets(order.side));
-        let commission = share(got, self.commission.rate(&order.account, is_maker));
+        let rate = self.commission.rate(&order.account, is_maker);
         let account = self.accounts.get_mut(&order.account).expect("an order has an account");
         account.pay_from_locked(pays, paid);
         account.unlock(pays, sub(used, paid));
-        account.receive(gets, sub(got, commission));
-        let gets = gets.to_owned();
-        self.keep(gets.clone(), commission);
-        Fill { commission, commission_asset: gets, ..Fill::of(order, trade, is_maker) }
+        let in_fee_asset =
+            self.fee_asset.map(|asset| (asset, share(trade.quote, rate * FEE_ASSET_PER_QUOTE)));
+        let (asset, commission) = in_fee_asset
+            .filter(|(asset, fee)| !fee.is_zero() && account.of(asset).free >= *fee)
+            .unwrap_or((gets, share(got, rate)));
+        account.receive(gets, got);
+        account.withdraw(asset, commission);
+        let asset = asset.to_owned();
+        self.keep(asset.clone(), commission);
+        Fill { commission, commission_asset: asset, ..Fill::of(order, trade, is_maker) }
     }
 
     /// Applies a futures trade to the account's position, and books realized profit and commission.

@@ -83,6 +83,8 @@ pub struct Engine {
     accounts: BTreeMap<String, Account>,
     fees: BTreeMap<String, Decimal>,
     commission: Commission,
+    /// Asset in which Spot fees are paid while an account has enough of it, as BNB at Binance.
+    pub(crate) fee_asset: Option<String>,
     report_ids: u64,
     events: Vec<Event>,
 }
@@ -99,6 +101,7 @@ impl Engine {
             accounts: accounts.iter().chain(&[HOUSE]).map(named).collect(),
             fees: BTreeMap::new(),
             commission,
+            fee_asset: None,
             report_ids: 0,
             events: Vec::new(),
         }
@@ -302,6 +305,7 @@ impl Engine {
             accounts: &mut self.accounts,
             fees: &mut self.fees,
             commission: self.commission,
+            fee_asset: self.fee_asset.as_deref(),
             report_ids: &mut self.report_ids,
             events: &mut self.events,
             at_ms,

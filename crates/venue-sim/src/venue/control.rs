@@ -88,6 +88,8 @@ struct Settings {
     clock_skew_ms: Option<i32>,
     quoting: Option<bool>,
     allow_self_trades: Option<bool>,
+    /// Empty: fees are paid in the asset that a trade receives.
+    fee_asset: Option<String>,
     pong_timeout_ms: Option<u32>,
     weight_per_minute: Option<u32>,
     orders_per_10_seconds: Option<u32>,
@@ -253,6 +255,9 @@ impl Venue {
             let Segment { memory, database, .. } = self.segment_mut(product);
             memory.lag_ms = settings.memory_lag_ms.map_or(memory.lag_ms, i64::from);
             database.lag_ms = settings.database_lag_ms.map_or(database.lag_ms, i64::from);
+        }
+        if let Some(asset) = &settings.fee_asset {
+            self.spot.engine.fee_asset = Some(asset.clone()).filter(|it| !it.is_empty());
         }
         if let Some(skew_ms) = settings.clock_skew_ms {
             self.now_ms += i64::from(skew_ms) - self.skew_ms;
