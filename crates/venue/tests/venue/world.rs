@@ -22,8 +22,8 @@ const NOON_MS: i64 = 1_700_000_000_000;
 /// The order window in all tests.
 pub(crate) const WINDOW_MS: u64 = 2_000;
 
-/// A symbol with letters that Binance allows and a Tenure cluster does not.
-pub(crate) const FOREIGN_SYMBOL: &str = "币安人生USDT";
+/// A symbol with an invisible character, which no name in a cluster may have.
+pub(crate) const FOREIGN_SYMBOL: &str = "BTC\u{200b}USDT";
 
 pub(crate) struct World {
     exchange: Memory,
