@@ -73,7 +73,10 @@ impl Controller {
             // The adapter has reported a pause already.
             Signal::None | Signal::Throttled(_) | Signal::Blocked(_) | Signal::Banned(_) => return,
             Signal::Failing => {
-                site.way.doubt();
+                // A short outage fails the queries of all accounts at once. The probes judge it, and end it without a pause.
+                if site.way.doubt() && call == Call::Question {
+                    return;
+                }
                 VenueCallResult::Failed
             }
             Signal::Unauthorized if has_no_key_left => VenueCallResult::Unauthorized,
@@ -178,6 +181,10 @@ impl CircuitBreaker {
         let cause = (result != VenueCallResult::Well).then(|| self.seen.lock().cause.clone());
         let reason = cause.as_deref().unwrap_or("the trial orders were answered");
         self.decide(reason, |failures, now, breaker| failures.record(now, call, result, breaker));
+    }
+
+    pub(crate) fn is_open(&self) -> bool {
+        self.find_phase(|phase, _| phase == Phase::Open).is_some()
     }
 
     /// Returns the pending or the logged phase with its reason, if `is_meant` accepts it and whether its pause is over.

@@ -193,9 +193,10 @@ impl Controller {
 }
 
 impl Way {
-    /// Makes a probe due, because another request has failed.
-    pub(crate) fn doubt(&self) {
-        self.0.lock().is_doubted = true;
+    /// Makes a probe due, because another request has failed. Returns whether the way was in doubt already.
+    pub(crate) fn doubt(&self) -> bool {
+        let mut state = self.0.lock();
+        std::mem::replace(&mut state.is_doubted, true) || state.outage.is_some()
     }
 
     fn loss(&self) -> Option<Outage> {
