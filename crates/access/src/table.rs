@@ -43,6 +43,9 @@ pub fn permission(method: Method) -> Permission {
         | Method::OrderReport => Trade,
         Method::OrderResolve => Operate,
 
+        Method::AccountPositions | Method::AccountBalances | Method::AccountReport => Read,
+        Method::AccountAdjustPosition | Method::AccountAcceptFinding => Operate,
+
         Method::ConfigShow | Method::ConfigSwitches => Read,
         Method::ConfigSetKillSwitch
         | Method::ConfigSetMode

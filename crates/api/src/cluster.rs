@@ -18,6 +18,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 use wire::v1::{self, cluster_service_server::ClusterService};
 
+use crate::account::balance::findings;
 use crate::call::{local_header, read_state};
 use crate::config::is_unlogged;
 use crate::config::switch::{breaker_state, standing_switches};
@@ -87,10 +88,15 @@ impl Cluster {
         let status = self.replica.status();
         let me = status.members.iter().find(|member| member.id == status.node);
         let voter = me.is_some_and(|member| member.voter);
-        let (accounts, breakers, (kill_switches, modes)) = {
+        let (accounts, findings, breakers, (kill_switches, modes)) = {
             let state = self.replica.local();
             let switches = &state.trading().switches;
-            (gateway_accounts(&state, status.term), standing_breakers(&state), standing_switches(switches))
+            (
+                gateway_accounts(&state, status.term),
+                findings(state.trading()),
+                standing_breakers(&state),
+                standing_switches(switches),
+            )
         };
         let LocalFacts { exchange_clocks, key_faults, ways, notes, certificates, optional_tls } =
             self.local.facts();
@@ -113,6 +119,7 @@ impl Cluster {
             key_faults: key_faults.into_iter().map(key_fault).collect(),
             ways,
             notes,
+            findings,
             certificates,
             optional_tls: optional_tls.into_iter().map(str::to_owned).collect(),
             clocks: status

@@ -5,6 +5,7 @@
 //! list in [`refusal`].
 
 pub mod access;
+pub mod account;
 pub mod backup;
 mod bounds;
 mod call;
@@ -22,6 +23,7 @@ pub mod server;
 pub mod venue;
 
 pub use self::access::{AccessControl, Guarded};
+pub use account::Accounts;
 pub use backup::Backups;
 pub use cluster::Cluster;
 pub use config::Config;

@@ -97,3 +97,9 @@ pub const HISTORY_FILE_BYTES_MAX: usize = 128 * 1024 * 1024;
 
 /// Time in which a leader without a way to an exchange opens its circuit breaker again after a reset. It checks every 250 ms.
 pub const BREAKER_REOPEN_WAIT: Duration = Duration::from_millis(750);
+
+/// Maximum number of ids in a list of orders that a kill switch cannot cancel.
+pub const NOT_CANCELED_LISTED_MAX: usize = 1_000;
+
+/// Maximum number of orders, symbols or assets that one line of a reconciliation report names. It counts the others.
+pub const REPORT_NAMES_MAX: usize = 10;

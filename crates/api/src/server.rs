@@ -16,6 +16,7 @@ use tokio::time::timeout;
 use tonic::server::NamedService;
 use tonic::transport::Server;
 use wire::v1::access_service_server::AccessServiceServer;
+use wire::v1::account_service_server::AccountServiceServer;
 use wire::v1::backup_service_server::BackupServiceServer;
 use wire::v1::cluster_service_server::ClusterServiceServer;
 use wire::v1::config_service_server::ConfigServiceServer;
@@ -25,6 +26,7 @@ use wire::v1::venue_service_server::VenueServiceServer;
 
 use crate::access::login::LoginLayer;
 use crate::access::{AccessControl, Guarded};
+use crate::account::Accounts;
 use crate::backup::Backups;
 use crate::bounds::BoundsLayer;
 use crate::cluster::{Cluster, LocalNode, WallClock};
@@ -99,6 +101,8 @@ async fn serve_all(
     let orders = OrderServiceServer::new(Guarded::new(orders, gate.clone(), replica.clone()));
     let config = Config::new(replica.clone(), wall_ms.clone());
     let config = ConfigServiceServer::new(Guarded::new(config, gate.clone(), replica.clone()));
+    let accounts = Accounts::new(replica.clone(), wall_ms.clone());
+    let accounts = AccountServiceServer::new(Guarded::new(accounts, gate.clone(), replica.clone()));
     let access = AccessControl::new(replica.clone(), gate.clone(), wall_ms.clone());
     let access = AccessServiceServer::new(access);
     let backups = BackupServiceServer::new(Backups::new(replica.clone(), wall_ms.clone()));
@@ -125,6 +129,7 @@ async fn serve_all(
         .add_service(leases.max_decoding_message_size(REQUEST_BYTES_MAX))
         .add_service(orders.max_decoding_message_size(REQUEST_BYTES_MAX))
         .add_service(config.max_decoding_message_size(REQUEST_BYTES_MAX))
+        .add_service(accounts.max_decoding_message_size(REQUEST_BYTES_MAX))
         .add_service(access.max_decoding_message_size(REQUEST_BYTES_MAX))
         .add_service(cluster.max_decoding_message_size(REQUEST_BYTES_MAX))
         .add_service(backups.max_decoding_message_size(REQUEST_BYTES_MAX))
@@ -145,6 +150,7 @@ async fn update_health(replica: Replica, health: tonic_health::server::HealthRep
         <LeaseServiceServer<Leases> as NamedService>::NAME,
         <ConfigServiceServer<Config> as NamedService>::NAME,
         <OrderServiceServer<Orders> as NamedService>::NAME,
+        <AccountServiceServer<Accounts> as NamedService>::NAME,
         <AccessServiceServer<AccessControl> as NamedService>::NAME,
         // This service also answers while it is reported as unhealthy, so that operators can find out why.
         <ClusterServiceServer<Cluster> as NamedService>::NAME,

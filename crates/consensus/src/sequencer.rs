@@ -9,6 +9,7 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use domain::{Action, Command, NodeId, Outcome};
 use futures_util::StreamExt;
@@ -203,6 +204,7 @@ impl SequencerTask {
             return;
         }
         let wall_ms = self.shared.environment.clock.wall_ms();
+        let majority_ms = wall_ms.saturating_add(self.shared.majority_ahead_ms.load(Ordering::Relaxed));
         let mut commands: Vec<Command> = Vec::new();
         let mut parts: VecDeque<(usize, oneshot::Sender<Verdict>)> = VecDeque::new();
         for submission in submissions {
@@ -211,7 +213,9 @@ impl SequencerTask {
         }
         for command in &mut commands {
             command.action.resolve_wall_clock(wall_ms);
-            command.action.resolve_exchange_clock(&|account| self.shared.actor.exchange_ms(account));
+            command
+                .action
+                .resolve_signing_clock(majority_ms, &|account| self.shared.actor.exchange_ms(account));
         }
         let metrics = self.shared.metrics.clone();
         metrics.entries_proposed.add(1);

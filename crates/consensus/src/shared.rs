@@ -5,7 +5,7 @@
 //! longer leads.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64};
 use std::sync::{Arc, OnceLock};
 
 use bytes::Bytes;
@@ -81,6 +81,8 @@ pub(crate) struct Shared {
     pub(crate) voters_up: watch::Sender<Option<BTreeSet<NodeId>>>,
     /// Milliseconds by which the wall clocks of other members are ahead of this node's; empty unless it leads.
     pub(crate) clocks: watch::Sender<BTreeMap<NodeId, i64>>,
+    /// The same for the majority of the voters, when one last agreed; 0 if this node belongs to it.
+    pub(crate) majority_ahead_ms: AtomicI64,
     pub(crate) space: VoterSpace,
     /// The exchanges that answered the last probe of this node, with the time of the answer.
     pub(crate) exchanges: Mutex<BTreeMap<VenueId, Instant>>,
@@ -149,6 +151,7 @@ impl Shared {
             leadership: watch::Sender::default(),
             voters_up: watch::Sender::default(),
             clocks: watch::Sender::default(),
+            majority_ahead_ms: AtomicI64::default(),
             space: VoterSpace::default(),
             exchanges: Mutex::default(),
             next_end: watch::Sender::default(),

@@ -6,6 +6,7 @@
 //! minute, and at once when the halt ends.
 
 use std::collections::BTreeMap;
+use std::mem::replace;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -21,9 +22,11 @@ use crate::account::AccountHandle;
 use crate::controller::Controller;
 use crate::limits::{CANCEL_INTERVAL, CANCEL_INTERVAL_MAX};
 
-/// The result of the cancels of an order that still rests.
+/// The result of the cancels of an order that is still open.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Attempts {
+    /// The exchange has not shown the order. Only a kill switch repeats such a cancel.
+    Premature,
     Unconfirmed,
     /// A repeated cancel was refused, so the order was not merely filled first.
     Refused,
@@ -33,18 +36,25 @@ enum Attempts {
 impl Controller {
     pub(crate) async fn repeat_cancels(&self, handle: &AccountHandle) {
         let mut rounds = handle.rounds();
-        // For each order the time of its last attempt, and the pause after it.
-        let mut retries: BTreeMap<OrderId, (Instant, Duration)> = BTreeMap::new();
+        // For each order the time of its last attempt, the pause after it, and the result of its first one.
+        let mut retries: BTreeMap<OrderId, (Instant, Duration, Attempts)> = BTreeMap::new();
+        let mut is_lost = false;
         loop {
             let orders = self.uncanceled_orders(handle);
             // The exchange has these orders, whatever happened to the answers, so their cancels need not wait.
-            self.0.placing.settle(&orders.keys().copied().collect());
-            retries.retain(|order, _| orders.contains_key(order));
+            let resting = orders.iter().filter(|(_, attempts)| **attempts != Attempts::Premature);
+            self.0.placing.settle(&resting.map(|(order, _)| *order).collect());
+            // The pauses start anew when the exchange is back, and when it shows an order that it did not know.
+            let is_back = replace(&mut is_lost, handle.site.breaker.is_open()) && !is_lost;
+            retries.retain(|order, (.., was)| {
+                !is_back && orders.get(order).is_some_and(|now| *was != Attempts::Premature || now == was)
+            });
             for (order, attempts) in
                 orders.into_iter().filter(|(order, _)| !self.0.canceling.contains(*order))
             {
-                let (at, pause) = retries.entry(order).or_insert((Instant::now(), Duration::ZERO));
-                if attempts != Attempts::Unconfirmed {
+                let (at, pause, _) =
+                    retries.entry(order).or_insert((Instant::now(), Duration::ZERO, attempts));
+                if matches!(attempts, Attempts::Refused | Attempts::RefusedInHalt) {
                     handle.site.are_rules_doubted.store(true, Ordering::Relaxed);
                 }
                 let wait = match attempts {
@@ -52,7 +62,7 @@ impl Controller {
                         *pause = Duration::ZERO;
                         CANCEL_INTERVAL_MAX
                     }
-                    Attempts::Unconfirmed | Attempts::Refused => *pause,
+                    Attempts::Premature | Attempts::Unconfirmed | Attempts::Refused => *pause,
                 };
                 if at.elapsed() >= wait && self.admit(&handle.site, Purpose::Cancel).is_ok() {
                     (*at, *pause) =
@@ -80,8 +90,13 @@ impl Controller {
             }
         };
         let canceled = state.orders().pending(&handle.account).filter(|it| !it.cancels.is_empty());
-        let resting = canceled.filter(|it| state.orders().is_resting(it) && !it.flags().forgotten);
-        resting.map(|order| (order.id, attempts(order))).collect()
+        let open = canceled.filter(|it| !it.flags().forgotten).filter_map(|order| {
+            match state.orders().is_resting(order) {
+                true => Some((order.id, attempts(order))),
+                false => state.is_in_mass_cancel(order).then_some((order.id, Attempts::Premature)),
+            }
+        });
+        open.collect()
     }
 
     async fn cancel_again(&self, order: OrderId) {

@@ -13,7 +13,7 @@ use domain::orders::order::TermAndTime;
 use domain::trading::account::AccountMode;
 use domain::trading::command::TradingAction;
 use domain::{AccountId, Audit, VenueId, level};
-use futures_util::future::{join, join_all, join3};
+use futures_util::future::{join_all, join3, join4};
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 use venue::Exchange;
@@ -146,12 +146,14 @@ impl Controller {
             tracing::info!(term, accounts = self.0.accounts.len(), "taking over the accounts");
             self.0.sites.iter().for_each(|site| site.wake());
             let accounts =
-                self.0.accounts.values().map(|it| join(self.reconcile(it, term), self.repeat_cancels(it)));
+                self.0.accounts.values().map(|it| {
+                    join3(self.reconcile(it, term), self.repeat_cancels(it), self.cancel_in_mass(it))
+                });
             let rules = self.0.sites.iter().map(|site| self.follow_rules(site, term));
             tokio::select! {
                 biased;
                 () = self.wait_until_deposed(term) => tracing::info!(term, "another node takes over the accounts"),
-                _ = join3(join_all(accounts), join_all(rules), self.close_accounts_without_key(term)) => {}
+                _ = join4(join_all(accounts), join_all(rules), self.close_accounts_without_key(term), self.log_stages()) => {}
             }
             self.0.sites.iter().for_each(|site| site.rules.send_modify(Rules::clear));
         }
@@ -210,6 +212,16 @@ impl Controller {
         let state = self.0.replica.local();
         let account = state.trading().configuration.account(account);
         account.is_some_and(|it| it.mode == AccountMode::Gateway && it.venue == *venue)
+    }
+
+    /// Returns whether the leader reconciles this account at this exchange: a gateway account, or a watched one.
+    pub(crate) fn follows(&self, account: &AccountId, venue: &VenueId) -> bool {
+        let state = self.0.replica.local();
+        state
+            .trading()
+            .configuration
+            .account(account)
+            .is_some_and(|it| it.is_followed() && it.venue == *venue)
     }
 
     /// Returns whether the desk has an account at this exchange, whether the cluster or its bots send the orders.

@@ -24,8 +24,17 @@ impl InFlight {
         InFlightGuard { orders: self.clone(), id }
     }
 
+    pub(crate) fn orders(&self) -> BTreeSet<OrderId> {
+        self.0.borrow().clone()
+    }
+
     pub(crate) fn contains(&self, id: OrderId) -> bool {
         self.0.borrow().contains(&id)
+    }
+
+    /// Waits until an order enters or leaves.
+    pub(crate) async fn changed(&self) {
+        let _ = self.0.subscribe().changed().await;
     }
 
     /// Removes orders whose answer is not needed any more.

@@ -8,7 +8,6 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use domain::trading::account::AccountMode;
 use domain::trading::breaker::venue_failures::VenueFailures;
 use domain::{AccountId, AccountNumber, Symbol, VenueId};
 use parking_lot::Mutex;
@@ -67,7 +66,7 @@ impl Keys {
         let _ = self.offers.send(keys);
     }
 
-    /// Returns the gateway accounts whose key does not work at this node, each with the reason.
+    /// Returns the gateway and watched accounts whose key does not work at this node, each with the reason.
     pub fn faults(&self) -> BTreeMap<AccountId, String> {
         let inner = &self.controller.0;
         // While this node leads, the reconciliation of the account shows whether the key in use works.
@@ -79,8 +78,8 @@ impl Keys {
             _ => Some("its file names no key that can be read".to_owned()),
         };
         let state = inner.replica.local();
-        let gateway = state.trading().configuration.accounts().filter(|it| it.mode == AccountMode::Gateway);
-        gateway.filter_map(|account| Some((account.id.clone(), fault(&account.id)?))).collect()
+        let followed = state.trading().configuration.accounts().filter(|it| it.is_followed());
+        followed.filter_map(|account| Some((account.id.clone(), fault(&account.id)?))).collect()
     }
 
     async fn run(self, mut offered: mpsc::UnboundedReceiver<BTreeMap<AccountId, NewKey>>) {
@@ -108,7 +107,7 @@ impl Keys {
         let replica = &self.controller.0.replica;
         check.next.is_none_or(|at| Instant::now() >= at)
             && (check.new_key.is_some() || replica.stamp().is_none())
-            && self.controller.sends_for(&desk.account, &desk.site.venue)
+            && self.controller.follows(&desk.account, &desk.site.venue)
             // A node that lags may lack a ban, or the number of the account.
             && replica.read().await.is_ok()
     }
@@ -140,11 +139,12 @@ impl Keys {
         }
     }
 
-    /// Returns the fault of a key that belongs to another account. Fails if the key may not trade.
+    /// Returns the fault of a key that belongs to another account. Fails if the key of a gateway account may not trade.
     async fn find_fault(&self, desk: &AccountHandle, check: &mut Check) -> Result<Option<String>, ReadError> {
         let exchange = check.new_key.as_ref().map_or(&desk.exchange, |key| &key.exchange);
         // First, because it is cheap, and a refused key is checked often.
-        if let Some(symbol) = self.any_symbol(&desk.site.venue) {
+        let trades = self.controller.sends_for(&desk.account, &desk.site.venue);
+        if let Some(symbol) = self.any_symbol(&desk.site.venue).filter(|_| trades) {
             exchange.check_key(&symbol).await?;
         }
         let number = match &check.number {

@@ -14,6 +14,7 @@
 //! | [`controller`], [`account`], [`site`] | standby and take-over; one account; one exchange with its clock |
 //! | [`sending`], [`gate`], [`in_flight`] | orders and cancels, and the last check before the first byte |
 //! | [`cancels`], [`cancel_probe`] | cancels that are repeated, and those in a pause |
+//! | [`mass_cancel`] | cancels for a kill switch, and after the loss of a lease |
 //! | [`reconciler`], [`recorder`], [`budget`] | one account in one term; reports to the log; the rate limit of queries |
 //! | [`breaker`], [`way`], [`keys`] | the circuit breaker; whether this node reaches the exchange, and could trade |
 //! | [`prices`], [`rules`], [`notes`] | market prices; rules of symbols; observations for `tenure status` |
@@ -29,6 +30,7 @@ mod gate;
 mod in_flight;
 mod keys;
 pub mod limits;
+mod mass_cancel;
 mod notes;
 mod prices;
 mod reconciler;

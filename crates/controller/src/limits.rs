@@ -21,7 +21,7 @@ pub const OPENING_GRACE: Duration = Duration::from_millis(500);
 /// Interval between two comparisons of open orders and balances while events arrive: single ones get lost unnoticed.
 pub const COMPARE_INTERVAL: Duration = Duration::from_secs(30);
 
-/// The same without an event stream.
+/// The same without an event stream, and while a balance differs and is no finding yet.
 pub const COMPARE_INTERVAL_POLLING: Duration = Duration::from_secs(10);
 
 /// The same while at least [`ORDERS_IN_DOUBT_MIN`] orders are unknown: one comparison then weighs less than their queries.
@@ -124,6 +124,20 @@ pub const QUESTIONS_MAX: usize = 8;
 /// history.
 pub const CANCEL_INTERVAL: Duration = Duration::from_secs(2);
 pub const CANCEL_INTERVAL_MAX: Duration = Duration::from_secs(60);
+
+/// Maximum number of unconfirmed cancels with which a mass cancel goes on: twice the connections for cancels. In an outage the
+/// other orders wait, and cost neither requests nor queries.
+pub const MASS_CANCELS_MAX: usize = 16;
+
+/// Most by which this node's reading of an exchange's clock can be wrong, in milliseconds.
+pub const CLOCK_ERROR_MS: i64 = 500;
+
+/// Symbols that are read for a quote asset whose balance differs, the most recently used. A trade in any other changes its base
+/// asset too, unless another one cancels it out; the sweep then finds both.
+pub const QUOTE_READS_MAX: usize = 20;
+
+/// Longest time for which a difference waits for reads that fail, before it becomes a finding.
+pub const SUSPICION_MAX: Duration = Duration::from_secs(300);
 
 /// Pause before a report that could not be recorded is proposed again.
 pub const PROPOSE_PAUSE: Duration = Duration::from_millis(100);

@@ -1,8 +1,10 @@
 //! The leader's observations for `tenure status` that are not in the log: missing events, failed comparisons, unknown kinds of
 //! venues, and rules that differ from the desk. Nothing can fail here.
 
+use std::collections::BTreeSet;
 use std::fmt::Display;
 
+use domain::trading::Holder;
 use domain::trading::venue::{Instrument, Venue};
 use domain::{AccountId, VenueKind, level};
 
@@ -30,6 +32,7 @@ impl Controller {
         let mut notes: Vec<Note> =
             self.0.accounts.values().flat_map(|it| self.account_warnings(it)).collect();
         notes.extend(self.0.accounts.keys().filter_map(|account| self.abandoned_orders(account)));
+        notes.extend(self.desk_warnings());
         for site in &self.0.sites {
             let Some(venue) = configuration.venue(&site.venue).filter(|it| !it.kind.names_futures()) else {
                 continue;
@@ -43,6 +46,35 @@ impl Controller {
             notes.extend(rule_notes(venue, &site.rules.borrow()));
         }
         notes
+    }
+
+    /// Warns of loss limits that stop trading, and of restored orders that wait for an operator.
+    fn desk_warnings(&self) -> Vec<Note> {
+        let state = self.0.replica.local();
+        let trading = state.trading();
+        let losses = trading.profits.today.iter().filter_map(|(key, day)| {
+            let allowed = trading
+                .configuration
+                .limits(&key.limit)?
+                .daily_loss_max
+                .filter(|it| day.loss() > (*it).into())?;
+            let what = format!(
+                "{} is beyond its daily_loss_max of {allowed} {}: only reducing orders pass",
+                key.limit, key.quote
+            );
+            Some((what, "wait for the next trading day, or raise the limit in the desk file".to_owned()))
+        });
+        let restored = trading.counters.positions.keys().chain(state.exposures().positions());
+        let restored = restored.filter(|key| key.holder == Holder::Restored);
+        let restored =
+            restored.filter(|key| !trading.quantity(key).is_zero() || state.exposures().own(key).orders > 0);
+        let restored = BTreeSet::from_iter(restored.map(|key| &key.account)).into_iter().map(|account| {
+            let what = format!(
+                "account {account} has orders from after the backup, which count for all its strategies"
+            );
+            (what, "tenure reconcile report".to_owned())
+        });
+        losses.chain(restored).map(|(what, next)| Note { is_warning: true, what, next }).collect()
     }
 
     /// Warns of an account that was removed from the desk while it had open orders.
@@ -70,7 +102,7 @@ impl Controller {
                 .map(|error| format!("account {account} cannot be compared with its exchange: {error}")),
             handle
                 .closure_after(None)
-                .filter(|_| !is_logged)
+                .filter(|_| !is_logged && self.sends_for(account, &handle.site.venue))
                 .map(|it| format!("orders of account {account} are not sent: {it}")),
         ];
         let warning = |what| Note { is_warning: true, what, next: "tenure venue check".into() };
@@ -90,7 +122,7 @@ fn rule_notes(venue: &Venue, rules: &Rules) -> Vec<Note> {
     });
     let mut notes = Vec::new();
     for (symbol, excesses) in differing.by_ref().take(RULE_NOTES_MAX) {
-        let what = format!("the desk allows orders in {symbol} that {id} refuses: {}", excesses.join(", "));
+        let what = format!("the desk's {symbol} differs from the rules of {id}: {}", excesses.join(", "));
         notes.push(note(what, format!("tenure desk symbols {id} {symbol}")));
     }
     if let more @ 1.. = differing.count() {

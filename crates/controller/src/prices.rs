@@ -1,5 +1,5 @@
-//! Market prices, which limits are checked against. The elected node asks the exchange, and records a price only if
-//! that makes a difference to the limits. An exchange that does not answer stops nobody: its last price counts until
+//! Market prices, which limits are checked against and positions are valued at. The elected node asks the exchange, and records a price only if
+//! that makes a difference to them. An exchange that does not answer stops nobody: its last price counts until
 //! there is a newer one.
 //!
 //! `controller.rs` starts one task for each exchange with the node. While the node leads, it asks every 5 s.
@@ -7,6 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use domain::limits::POSITION_TOLERANCE_BPS;
 use domain::trading::MarketPrice;
 use domain::trading::command::TradingAction;
 use domain::{Action, Decimal, Symbol, level};
@@ -64,15 +65,29 @@ impl Controller {
     }
 
     fn price_tolerances(&self, site: &SharedExchange) -> BTreeMap<Symbol, u32> {
-        let configuration = {
+        let (configuration, held) = {
             let state = self.0.replica.local();
             if state.level() < level::MARKET_PRICES {
                 // Nodes of older versions could not read the prices.
                 return BTreeMap::new();
             }
-            state.trading().configuration.clone()
+            let trading = state.trading();
+            let is_there = |id| trading.configuration.account(id).is_some_and(|it| it.venue == site.venue);
+            let held = trading
+                .counters
+                .positions
+                .keys()
+                .filter(|it| state.level() >= level::POSITIONS && is_there(&it.account));
+            (trading.configuration.clone(), BTreeSet::from_iter(held.map(|it| it.symbol.clone())))
         };
-        configuration.price_tolerances(&site.venue)
+        let mut tolerances = configuration.price_tolerances(&site.venue);
+        for symbol in
+            held.into_iter().filter(|symbol| configuration.instrument(&site.venue, symbol).is_some())
+        {
+            let tolerance = tolerances.entry(symbol).or_insert(POSITION_TOLERANCE_BPS);
+            *tolerance = POSITION_TOLERANCE_BPS.min(*tolerance);
+        }
+        tolerances
     }
 
     async fn record_prices(&self, site: &SharedExchange, tolerances: &BTreeMap<Symbol, u32>, prices: Prices) {

@@ -7,7 +7,7 @@
 //! | loop | work |
 //! |---|---|
 //! | [`listener`] | records the events of the exchange |
-//! | [`comparison`] | compares open orders and [`balances`] with the log, and marks the [`symbols`] that differ |
+//! | [`comparison`] | compares open orders and [`balances`] with the log, marks the [`symbols`] that differ, and logs findings |
 //! | [`trades`] | reads the marked symbols by pages, and sweeps the idle ones |
 //! | [`inquiry`] | asks about single orders that are still unresolved |
 //! | [`key`] | checks that the API key may trade |
@@ -19,6 +19,7 @@ mod inquiry;
 mod key;
 mod listener;
 mod opening;
+mod statement;
 mod symbols;
 mod trades;
 
@@ -46,6 +47,8 @@ use crate::limits::{RETRY_PAUSE, ROUND_PAUSE, TAKE_OVER_PAUSE};
 struct Reconciler<'a> {
     controller: &'a Controller,
     handle: &'a AccountHandle,
+    /// False for a watched direct account. Nothing is closed there, and its queries do not count for the circuit breaker.
+    is_gateway: bool,
     term: u64,
     /// Serial at which the take-over began. An order that is authorised later closes nothing.
     begun: Serial,
@@ -81,21 +84,24 @@ impl Controller {
     pub(crate) async fn reconcile(&self, handle: &AccountHandle, term: u64) {
         loop {
             handle.begin_take_over();
-            if !self.sends_for(&handle.account, &handle.site.venue) {
+            if !self.follows(&handle.account, &handle.site.venue) {
                 sleep(ROUND_PAUSE).await;
                 continue;
             }
             let begun = self.0.replica.local().serial();
-            let reconciler = Reconciler { controller: self, handle, term, begun, progress: Mutex::default() };
+            let is_gateway = self.sends_for(&handle.account, &handle.site.venue);
+            let reconciler =
+                Reconciler { controller: self, handle, is_gateway, term, begun, progress: Mutex::default() };
             tokio::select! {
                 biased;
                 () = handle.until_key_replaced() => {}
-                () = reconciler.watch_key() => {}
+                () = reconciler.watch_key(), if is_gateway => {}
                 () = reconciler.listen() => {}
                 () = reconciler.keep_comparing() => {}
                 () = reconciler.read_symbols() => {}
                 () = reconciler.inquire() => {}
-                () = reconciler.keep_opening() => {}
+                () = reconciler.keep_opening(), if is_gateway => {}
+                () = reconciler.until_unwatched(), if !is_gateway => {}
             }
         }
     }
@@ -130,6 +136,13 @@ impl Reconciler<'_> {
         }
     }
 
+    async fn until_unwatched(&self) {
+        let (account, venue) = (&self.handle.account, &self.handle.site.venue);
+        while self.controller.follows(account, venue) && !self.controller.sends_for(account, venue) {
+            sleep(ROUND_PAUSE).await;
+        }
+    }
+
     async fn until_compared(&self) {
         let mut rounds = self.handle.rounds();
         while self.progress.lock().compared_at.is_none() {
@@ -148,7 +161,9 @@ impl Reconciler<'_> {
     async fn ask_counted<T>(&self, query: Read<'_, T>) -> Result<T, ReadError> {
         let answer = query.await;
         let signal = answer.as_ref().map_or_else(|error| error.signal, |_| Signal::Healthy);
-        self.controller.record_health(self.handle, Call::Question, signal);
+        if self.is_gateway {
+            self.controller.record_health(self.handle, Call::Question, signal);
+        }
         answer
     }
 

@@ -363,6 +363,8 @@ fn draft() -> Draft {
         window_ms: 2000,
         bot_reports: Weight::Evidence,
         reconciliation: false,
+        watch: false,
+        on_difference: Default::default(),
         limits: Limits::default(),
         symbol_limits: Default::default(),
     };
@@ -370,6 +372,7 @@ fn draft() -> Draft {
         id: name("market-maker"),
         accounts: [name("main-account")].into(),
         lease: LeaseName::new("desk").expect("a name"),
+        cancel_after_lease_loss_ms: None,
         symbols: Default::default(),
         limits: Limits::default(),
         symbol_limits: Default::default(),

@@ -145,14 +145,18 @@ impl Action {
         }
     }
 
-    /// Sets the exchange's time on orders that the cluster itself sends. `exchange_ms` returns it for an account; if it is
-    /// unknown, the leader's wall time stays.
-    pub fn resolve_exchange_clock(&mut self, exchange_ms: &dyn Fn(&AccountId) -> Option<i64>) {
+    /// Sets the time that the sender of an order signs: that of the exchange if the cluster sends the order and `exchange_ms` knows
+    /// it, and else `majority_ms`.
+    pub fn resolve_signing_clock(
+        &mut self,
+        majority_ms: i64,
+        exchange_ms: &dyn Fn(&AccountId) -> Option<i64>,
+    ) {
         match self {
             Self::Transaction { actions, .. } => {
-                actions.iter_mut().for_each(|action| action.resolve_exchange_clock(exchange_ms));
+                actions.iter_mut().for_each(|action| action.resolve_signing_clock(majority_ms, exchange_ms));
             }
-            Self::Order(action) => action.resolve_exchange_clock(exchange_ms),
+            Self::Order(action) => action.resolve_signing_clock(majority_ms, exchange_ms),
             _ => {}
         }
     }

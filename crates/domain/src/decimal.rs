@@ -120,6 +120,12 @@ impl Decimal {
         step.is_positive() && self.0.checked_rem(step.0).is_some_and(|rest| rest.is_zero())
     }
 
+    /// Returns the multiple of `step` that is next to this number towards zero.
+    #[must_use]
+    pub fn rounded_down_to(self, step: Self) -> Self {
+        self.saturating_minus(Self(self.0.checked_rem(step.0).unwrap_or_default()))
+    }
+
     /// Returns `bps` basis points of the number, without trailing zeros: 10,050 bps of 100 are 100.5. Returns `None` on overflow.
     pub(crate) fn basis_points(self, bps: u64) -> Option<Self> {
         let part = self.times(Self(rust_decimal::Decimal::from_i128_with_scale(bps.into(), 4)))?;

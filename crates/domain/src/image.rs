@@ -14,16 +14,18 @@ use crate::orders::Tag;
 use crate::orders::table::Row;
 use crate::orders::tombstone::{StrategyKey, Tombstone};
 use crate::slab::SlabSnapshot;
+use crate::trading::balance::Balances;
 use crate::trading::breaker::Breaker;
 use crate::trading::configuration::Configuration;
 use crate::trading::counters::Counters;
 use crate::trading::ledger::Ledgers;
 use crate::trading::market::MarketPrices;
+use crate::trading::profit::Profits;
 use crate::trading::reconciled::Reconciled;
 use crate::trading::switch::Switches;
 use crate::{
-    Access, Digest, Entry, Epoch, FeatureLevel, Key, LogTime, Members, RequestId, Script, SealedHistory,
-    Serial, Tenure, TermClock, Traces, VenueId,
+    Access, AccountId, Digest, Entry, Epoch, FeatureLevel, Key, LogTime, Members, RequestId, Script,
+    SealedHistory, Serial, Tenure, TermClock, Traces, VenueId,
 };
 
 /// Complete contents of a `State`. [`State::from_image`](crate::State::from_image) is the inverse of
@@ -64,7 +66,8 @@ pub struct Configured {
     pub configuration: Arc<Configuration>,
 }
 
-/// Trading records besides the configuration: switches, reconciliations, counters, circuit breakers, ledgers and market prices.
+/// Trading records besides the configuration: switches, reconciliations, counters, circuit breakers, ledgers, market prices,
+/// profits and balances.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TradingRecords {
     pub switches: Switches,
@@ -73,6 +76,8 @@ pub struct TradingRecords {
     pub breakers: BTreeMap<VenueId, Breaker>,
     pub ledgers: Ledgers,
     pub market_prices: MarketPrices,
+    pub profits: Profits,
+    pub balances: BTreeMap<AccountId, Balances>,
 }
 
 /// Consistent copy of the state, from which an image can be made in the background while `apply` continues.

@@ -72,7 +72,7 @@ pub const CHANGES_HAVE_WALL_TIME: FeatureLevel = FeatureLevel(4);
 /// From this level on, a transaction can have 2,048 actions instead of 1,024.
 pub const LONG_TRANSACTIONS: FeatureLevel = FeatureLevel(4);
 
-/// From this level on, single symbols and accounts are closed with a cause, and a take-over compares balances with a baseline.
+/// From this level on, single symbols and accounts are closed with a cause, and a take-over compares balances with the log.
 pub const CLOSURES: FeatureLevel = FeatureLevel(5);
 
 /// From this level on, a symbol outside the desk has a cursor of trades too, so that no trade counts twice once it is added.
@@ -92,6 +92,21 @@ pub const CANCELS_PASS_RATE: FeatureLevel = FeatureLevel(5);
 
 /// From this level on, symbols and assets can have characters beyond ASCII.
 pub const UNICODE_NAMES: FeatureLevel = FeatureLevel(5);
+
+/// From this level on, fills count with their fees and their cost, and trades by hand lower what a strategy may reduce.
+pub const POSITIONS: FeatureLevel = FeatureLevel(5);
+
+/// From this level on, the log keeps the balances of each account that the leader follows.
+pub const BALANCES: FeatureLevel = FeatureLevel(5);
+
+/// From this level on, an external order keeps its order list, and the client order id that a lost cluster gave it.
+pub const EXTERNAL_ORIGINS: FeatureLevel = FeatureLevel(5);
+
+/// From this level on, the cluster cancels orders by itself: for a kill switch, and after the loss of a lease.
+pub const MASS_CANCELS: FeatureLevel = FeatureLevel(5);
+
+/// From this level on, a bot's report adopts an orphaned order, and a fill without a usable time counts from its arrival.
+pub const BOT_REPORTS_ARE_DATED: FeatureLevel = FeatureLevel(5);
 
 impl Default for FeatureLevel {
     fn default() -> Self {

@@ -246,9 +246,25 @@ pub const HOLD_MS_MAX: u64 = 60 * 60 * 1000;
 /// Maximum length of the details of a closure: an exchange's error message and its context.
 pub const CLOSURE_DETAIL_BYTES_MAX: usize = 256;
 
-/// Maximum number of assets in the baseline of an account: twice the symbols of the largest desk. A symbol whose base asset has
+/// Maximum number of assets whose balance an account keeps: twice the symbols of the largest desk. A symbol whose base asset has
 /// no room is read at each take-over.
-pub const BASELINE_ASSETS_MAX: usize = 2 * INSTRUMENTS_MAX;
+pub const BALANCE_ASSETS_MAX: usize = 2 * INSTRUMENTS_MAX;
+
+/// Number of deposits and withdrawals that an account lists. Older ones stay in its sums.
+pub const TRANSFERS_KEPT: usize = 100;
+
+/// Maximum number of assets in which a position sums fees. Exchanges use three; bots can report any.
+pub const FEE_ASSETS_MAX: usize = 8;
+
+/// Movement of a price, in basis points, after which it is recorded again for a symbol with a position.
+pub const POSITION_TOLERANCE_BPS: u32 = 10;
+
+/// Range of `cancel_after_lease_loss_ms`. The leader looks at leases four times a second.
+pub const LEASE_LOSS_MS_MIN: u64 = 1_000;
+pub const LEASE_LOSS_MS_MAX: u64 = 24 * 60 * 60 * 1000;
+
+/// Earliest usable time of a fill: September 2001. A smaller number is in seconds.
+pub const TRADE_MS_MIN: i64 = 1_000_000_000_000;
 
 /// Memory of a reason in a stored answer.
 pub const REASON_BYTES: usize = 96;

@@ -4,7 +4,9 @@
 //! rejected command is an outcome. The state machine of `consensus` calls it for each committed command; edges only read.
 
 mod access;
+mod accounting;
 mod gateway;
+mod mass_cancel;
 mod orders;
 mod reads;
 mod reports;

@@ -13,7 +13,8 @@ use domain::trading::limits::Limits;
 use domain::trading::strategy::Strategy;
 use domain::trading::venue::{Instrument, Venue};
 use domain::trading::{
-    CheckContext, CheckedCancel, Draft, Execution, Exposures, OrderExposure, SwitchNote, Trading, Valuation,
+    CheckContext, CheckedCancel, Draft, Execution, Exposures, Holder, OrderExposure, PositionKey, SwitchNote,
+    Trading, Valuation,
 };
 use domain::{Decimal, FeatureLevel, Lease, LeaseName, LogTime, Serial, Symbol, Token};
 
@@ -142,14 +143,7 @@ impl TestDesk {
 
     pub(crate) fn execution(&self, number: u64, quantity: Decimal, price: Decimal) -> Execution {
         let order = &self.orders[&number];
-        Execution {
-            account: order.intent.account.clone(),
-            strategy: Some(order.intent.strategy.clone()),
-            symbol: order.intent.symbol.clone(),
-            side: order.intent.side,
-            quantity,
-            price,
-        }
+        Execution { key: order.key(), side: order.intent.side, quantity, price, commission: None }
     }
 
     pub(crate) fn fill(&mut self, number: u64, execution: Execution, venue_ms: i64, trade: Option<&str>) {
@@ -160,7 +154,7 @@ impl TestDesk {
         });
         let Trading { counters, configuration, .. } = &mut self.trading;
         counters.fill(configuration, &execution);
-        let Execution { account, symbol, price, .. } = execution;
+        let Execution { key: PositionKey { account, symbol, .. }, price, .. } = execution;
         counters.observe(configuration, (&account, &symbol), LastTrade { venue_ms, trade, price });
     }
 
@@ -212,12 +206,15 @@ impl TestDesk {
 }
 
 impl Order {
+    fn key(&self) -> PositionKey {
+        let Intent { account, symbol, strategy, .. } = self.intent.clone();
+        PositionKey { account, symbol, holder: Holder::Strategy(strategy) }
+    }
+
     fn working(&self) -> Option<OrderExposure<'_>> {
         let remaining = self.intent.quantity.minus(self.filled).filter(|it| it.is_positive())?;
         (!self.is_closed).then_some(OrderExposure {
-            account: &self.intent.account,
-            strategy: Some(&self.intent.strategy),
-            symbol: &self.intent.symbol,
+            key: self.key(),
             side: self.intent.side,
             remaining,
             is_open: true,
@@ -250,6 +247,8 @@ pub(crate) fn account(id: &str, venue: &str) -> Account {
         window_ms: 2000,
         bot_reports: Weight::Hint,
         reconciliation: true,
+        watch: false,
+        on_difference: Default::default(),
         limits: Limits::default(),
         symbol_limits: BTreeMap::new(),
     }
@@ -260,6 +259,7 @@ pub(crate) fn strategy(id: &str, account: &str, lease: &str) -> Strategy {
         id: name(id),
         accounts: [name(account)].into(),
         lease: lease_name(lease),
+        cancel_after_lease_loss_ms: None,
         symbols: [].into(),
         limits: Limits::default(),
         symbol_limits: BTreeMap::new(),

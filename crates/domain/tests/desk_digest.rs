@@ -11,13 +11,17 @@ use domain::orders::reason::{Mode, Reason, Scope};
 use domain::orders::report::{Fact, OrderName, ReportSource, Weight};
 use domain::orders::tombstone::Tombstone;
 use domain::orders::{Intent, Order, OrderId, Report};
+use domain::trading::Total;
+use domain::trading::balance::{Balance, Balances, Difference, Finding, Transfer};
 use domain::trading::closure::{Closure, ClosureCause};
 use domain::trading::command::TradingAnswer;
 use domain::trading::counters::{LastTrade, NotionalKey};
-use domain::trading::ledger::{Baseline, Ledger, Ledgers};
+use domain::trading::ledger::{Ledger, Ledgers};
+use domain::trading::mass_cancel::{MassCancel, Stage};
+use domain::trading::profit::{DayProfit, PositionSums, Profits};
 use domain::trading::reconciled::Reconciled;
 use domain::trading::{
-    Breaker, Configuration, Counters, Day, Draft, LimitKey, MarketPrice, MarketPrices, Owner, Phase,
+    Breaker, Configuration, Counters, Day, Draft, Holder, LimitKey, MarketPrice, MarketPrices, Owner, Phase,
     PositionKey, Problem, Revision, Subject, SwitchNote, SwitchResult, Switches, Valuation,
 };
 use domain::{Answer, Decimal, Digest, Epoch, HistoryEvent, HistoryRecord, Image, LogTime, Serial, VenueId};
@@ -39,6 +43,8 @@ pub(crate) fn fill(image: &mut Image) {
         breakers: breakers(),
         ledgers: ledgers(),
         market_prices: market_prices(),
+        profits: profits(),
+        balances: [(name("main"), balances())].into(),
     };
     image.orders = [authorized(), held(), settled()].map(Arc::new).into();
     let tombstone = |order, until| Tombstone {
@@ -77,6 +83,7 @@ fn switches() -> Switches {
         kills: [(Subject::All, note(103))].into(),
         modes: [(Subject::Account(name("main")), (Mode::ReduceOnly, note(104)))].into(),
         breakers: [(name("sim"), note(105))].into(),
+        mass_cancels: [(Subject::All, MassCancel::default())].into(),
     }
 }
 
@@ -93,8 +100,7 @@ fn breakers() -> BTreeMap<VenueId, Breaker> {
 }
 
 fn ledgers() -> Ledgers {
-    let ledger =
-        Ledger { number: Some(name("7")), read_to: [(name("BTCUSDT"), name("t2"))].into(), baseline: None };
+    let ledger = Ledger { number: Some(name("7")), read_to: [(name("BTCUSDT"), name("t2"))].into() };
     Ledgers([(name("main"), ledger)].into())
 }
 
@@ -120,8 +126,36 @@ fn reconciled() -> Reconciled {
     Reconciled { terms: [(name("main"), 106)].into(), ..Reconciled::default() }
 }
 
-fn set_baseline(image: &mut Image, opened_ms: i64, asset: &str, value: &str) {
-    ledger(image).baseline = Some(Baseline { opened_ms, assets: [(name(asset), name(value))].into() }.into());
+fn one() -> Total {
+    Decimal::ONE.into()
+}
+
+fn profits() -> Profits {
+    Profits {
+        sums: [(position_key(), PositionSums::at(decimal("147"), one()))].into(),
+        today: [(NotionalKey { limit: limit_key(), quote: name("USDT") }, DayProfit::default())].into(),
+    }
+}
+
+fn balances() -> Balances {
+    let difference = Difference { expected: Total::ZERO, actual: Total::ZERO, since_ms: 148 };
+    Balances {
+        assets: [(name("BTC"), Balance::default())].into(),
+        findings: [(name("BTC"), Finding { id: Serial(149), difference })].into(),
+        ..Balances::default()
+    }
+}
+
+fn first<K, V>(rows: &mut BTreeMap<K, V>) -> &mut V {
+    rows.values_mut().next().expect("there is one")
+}
+
+fn balance(image: &mut Image) -> &mut Balance {
+    first(&mut first(&mut image.trading.balances).assets)
+}
+
+fn finding(image: &mut Image) -> &mut Finding {
+    first(&mut first(&mut image.trading.balances).findings)
 }
 
 fn close(image: &mut Image, symbol: Option<&str>, closure: Closure) {
@@ -133,7 +167,7 @@ fn limit_key() -> LimitKey {
 }
 
 fn position_key() -> PositionKey {
-    PositionKey { account: name("main"), symbol: name("BTCUSDT"), strategy: Some(name("mm")) }
+    PositionKey { account: name("main"), symbol: name("BTCUSDT"), holder: Holder::Strategy(name("mm")) }
 }
 
 fn last_trade() -> LastTrade {
@@ -263,10 +297,39 @@ pub(crate) const CHANGES: &[Change] = &[
         let ledger = ledger(image).clone();
         image.trading.ledgers.0 = [(name("spare"), ledger)].into();
     }),
-    ("baseline", |image| set_baseline(image, 1, "BTC", "1")),
-    ("baseline, time", |image| set_baseline(image, 2, "BTC", "1")),
-    ("baseline, asset", |image| set_baseline(image, 1, "ETH", "1")),
-    ("baseline, value", |image| set_baseline(image, 1, "BTC", "2")),
+    ("sums, cost", |image| first(&mut image.trading.profits.sums).cost = one()),
+    ("sums, price", |image| first(&mut image.trading.profits.sums).price = Decimal::ONE),
+    ("sums, fee", |image| first(&mut image.trading.profits.sums).fees = [(name("BNB"), one())].into()),
+    ("day, profit", |image| first(&mut image.trading.profits.today).now = one()),
+    ("day, lowest", |image| first(&mut image.trading.profits.today).lowest = one()),
+    ("balances, time", |image| first(&mut image.trading.balances).opened_ms = 1),
+    ("balances, provisional", |image| first(&mut image.trading.balances).is_provisional = true),
+    ("balances, transfer", |image| {
+        let transfer = Transfer { venue_ms: 1, asset: name("BTC"), amount: one() };
+        first(&mut image.trading.balances).transfers.insert(transfer);
+    }),
+    ("balance, opening", |image| balance(image).opening = one()),
+    ("balance, fills", |image| balance(image).fills = one()),
+    ("balance, fees", |image| balance(image).fees = one()),
+    ("balance, transfers", |image| balance(image).transfers = one()),
+    ("balance, adjustments", |image| balance(image).adjustments = one()),
+    ("balance, actual", |image| balance(image).actual = one()),
+    ("finding, id", |image| finding(image).id = Serial(1)),
+    ("finding, time", |image| finding(image).difference.since_ms = 1),
+    ("finding, expected", |image| finding(image).difference.expected = one()),
+    ("finding, actual", |image| finding(image).difference.actual = one()),
+    ("mass cancel, stage", |image| first(&mut image.trading.switches.mass_cancels).stage = Stage::Drained),
+    ("mass cancel, open", |image| {
+        first(&mut image.trading.switches.mass_cancels).open =
+            [(name("main"), [OrderId(Serial(31))].into())].into();
+    }),
+    ("mass cancel, canceled", |image| first(&mut image.trading.switches.mass_cancels).canceled = 1),
+    ("mass cancel, filled", |image| first(&mut image.trading.switches.mass_cancels).filled = 1),
+    ("mass cancel, never_placed", |image| first(&mut image.trading.switches.mass_cancels).never_placed = 1),
+    ("position, restored", |image| {
+        let key = position_key().held_by(Holder::Restored);
+        image.trading.counters.positions = [(key, decimal("107").into())].into();
+    }),
     ("closure", |image| close(image, None, Closure::new(ClosureCause::Key, ""))),
     ("closure, symbol", |image| close(image, Some("BTCUSDT"), Closure::new(ClosureCause::Key, ""))),
     ("closure, cause", |image| close(image, None, Closure::new(ClosureCause::Halted, ""))),
@@ -306,7 +369,7 @@ pub(crate) const CHANGES: &[Change] = &[
         image.trading.counters.positions = [(position_key(), decimal("-107").into())].into();
     }),
     ("position, nobody's", |image| {
-        let key = PositionKey { strategy: None, ..position_key() };
+        let key = PositionKey { holder: Holder::ByHand, ..position_key() };
         image.trading.counters.positions = [(key, decimal("107").into())].into();
     }),
     ("clock", |image| image.trading.counters.clocks.clear()),
@@ -469,15 +532,29 @@ pub(crate) fn answers() -> Vec<Answer> {
 pub(crate) fn no_field_is_forgotten(image: Image) {
     let Image { configured, trading, orders, tombstones, .. } = image;
     if let Some(Configured { tag: _, configuration: _ }) = configured {}
-    let TradingRecords { switches, reconciled, counters, breakers, ledgers, market_prices } = trading;
+    let TradingRecords {
+        switches,
+        reconciled,
+        counters,
+        breakers,
+        ledgers,
+        market_prices,
+        profits,
+        balances,
+    } = trading;
+    let Profits { sums, today } = profits;
+    for (_, PositionSums { cost: _, fees: _, price: _ }) in sums {}
+    for (_, DayProfit { now: _, lowest: _ }) in today {}
+    for (_, Balances { opened_ms: _, is_provisional: _, assets: _, findings: _, transfers: _ }) in balances {}
     for (_, MarketPrice { price: _, venue_ms: _ }) in market_prices.0 {}
-    for (_, Ledger { number: _, read_to: _, baseline: _ }) in ledgers.0 {}
+    for (_, Ledger { number: _, read_to: _ }) in ledgers.0 {}
     for (_, Breaker { phase: _, since: _, until: _, openings: _, trials: _, note: _ }) in breakers {}
-    let Switches { kills, modes: _, breakers: _ } = switches;
+    let Switches { kills, modes: _, breakers: _, mass_cancels } = switches;
+    for (_, MassCancel { stage: _, open: _, canceled: _, filled: _, never_placed: _ }) in mass_cancels {}
     for (_, SwitchNote { actor: _, reason: _, serial: _, wall_ms: _ }) in kills {}
     let Reconciled { terms: _, closures: _ } = reconciled;
     let Counters { positions, clocks, day: Day(_), notionals, last_trades } = counters;
-    for (PositionKey { account: _, symbol: _, strategy: _ }, _) in positions {}
+    for (PositionKey { account: _, symbol: _, holder: _ }, _) in positions {}
     for (LimitKey { owner: _, symbol: _ }, _) in clocks {}
     for (NotionalKey { limit: _, quote: _ }, _) in notionals {}
     for (_, LastTrade { venue_ms: _, trade: _, price: _ }) in last_trades {}

@@ -13,12 +13,12 @@
 //! | `at TIME`, `term N` | sets the log time or the term of the following entries |
 //! | `take LEASE HOLDER [ttl=TIME]`, `free LEASE HOLDER` | acquires a lease, releases it |
 //! | `buy Q SYMBOL [at P] [FIELD=V…]`, `sell …`, `replace KEY buy …` | submits an order, as in `tests/trading.rs`; the token is that of the lease unless `token=N`; also `hold=TIME`, `wall=MS`, `mode=direct` |
-//! | `cancel KEY [lease=L] [token=N] [mode=M]`, `cancel KEY by=NAME` | requests a cancel under a lease, or as an operator |
+//! | `cancel KEY [lease=L] [token=N] [mode=M]`, `cancel KEY by=NAME` | requests a cancel under a lease, as an operator, or with `by=cluster` as the leader |
 //! | `venue KEY FACT…`, `bot KEY FACT…` | reports a fact, as in `tests/orders.rs`; `as=client` names the order by its client order id. Without KEY, `as=venue` names it by the venue order id `id=V`, and `client=TEXT` by a client order id of any cluster; `account=A`, `symbol=S` report it for another account or symbol |
 //! | `resolve KEY` | resolves an order as an operator |
 //! | `kill SCOPE [NAME]`, `unkill …`, `mode SCOPE [NAME] MODE`, `breaker VENUE open\|closed`, each with `reason=TEXT` | changes a switch |
 //! | `learn ACCOUNT number N`, `learn ACCOUNT read SYMBOL TRADE` | records the account's number at its venue, or the last trade read |
-//! | `learn ACCOUNT baseline MS ASSET VALUE` | records an asset of the baseline |
+//! | `adjust …`, `balance …`, `accept ID`, `empty SCOPE [NAME]`, `stage SCOPE [NAME] STAGE` | see `desk_accounting.rs` |
 //! | `closure ACCOUNT CAUSE\|none [symbol=S] [term=N]` | closes or opens an account, or a symbol of it |
 //! | `price VENUE SYMBOL PRICE [ms=TIME]` | records the market price of a venue, with the venue's time |
 //! | `tenure clock=MS` | records the wall clock of the present leader |
@@ -42,7 +42,7 @@ use domain::orders::{Fact, Order, OrderId, Report};
 use domain::trading::account::AccountMode;
 use domain::trading::command::{TradingAction, TradingAnswer};
 use domain::trading::{
-    Baseline, Breaker, BreakerTransition, Closure, ClosureCause, Day, Ledger, LedgerEntry, LimitKey,
+    Breaker, BreakerTransition, Closure, ClosureCause, Day, Holder, Ledger, LedgerEntry, LimitKey,
     MarketPrice, Owner, Phase, PositionKey, Revision,
 };
 use domain::{
@@ -53,17 +53,20 @@ use goldenscript::{ArgumentConsumer, Runner};
 
 use crate::desk::{TestDesk, lease_name, name, token};
 use crate::words::{Result, milliseconds, number, seconds, text, time, words};
-use crate::{orders, trading};
+use crate::{desk_accounting, orders, trading};
 
 scripts! { Script, "tests/desk_log",
     absent_then_shown
     archive
+    assigned
+    balances
     batches
     breaker
     cancels
     change_of_leader
     closures
     configure
+    daily_loss
     denied
     external
     holds
@@ -71,8 +74,11 @@ scripts! { Script, "tests/desk_log",
     leases
     ledgers
     market_price
+    mass_cancel
     message_rate
     nodes_differ
+    orphaned
+    positions
     reference_price
     replace
     reports
@@ -80,10 +86,12 @@ scripts! { Script, "tests/desk_log",
     resolve_forgotten
     resolve_quarantined
     resolve_unknown
+    restored
     sums
     switches
     trusted_bots
     two_claims
+    undated_fills
     wall_time_of_changes
 }
 
@@ -315,6 +323,7 @@ impl Script {
     fn cancel(&mut self, args: &mut ArgumentConsumer<'_>) -> Result<Cancel> {
         let order = self.order(args)?;
         let by = match args.take_key("by") {
+            Some("cluster") => Authority::Cluster,
             Some(actor) => Authority::Operator(audit(actor, "cancel", &order.to_string(), "drill")),
             None => {
                 let lease = args.take_key("lease").unwrap_or("desk");
@@ -388,10 +397,6 @@ impl Script {
                 let account = name(next(args)?);
                 let entry = match next(args)? {
                     "number" => LedgerEntry::Number(name(next(args)?)),
-                    "baseline" => LedgerEntry::Baseline(Baseline {
-                        opened_ms: next(args)?.parse()?,
-                        assets: [(name(next(args)?), name(next(args)?))].into(),
-                    }),
                     "read" => LedgerEntry::ReadTo { symbol: name(next(args)?), trade: name(next(args)?) },
                     other => return Err(format!("unknown argument: {other}").into()),
                 };
@@ -420,12 +425,12 @@ impl Script {
                 }
             }
             "roll" => TradingAction::RollDay(Day(next(args)?.parse()?)),
-            other => return Err(format!("there is no command {other}").into()),
+            other => desk_accounting::action(other, args, audit)?,
         })
     }
 }
 
-fn next<'a>(args: &mut ArgumentConsumer<'a>) -> Result<&'a str> {
+pub(crate) fn next<'a>(args: &mut ArgumentConsumer<'a>) -> Result<&'a str> {
     args.next_pos().ok_or_else(|| "an argument is missing".into())
 }
 
@@ -573,13 +578,8 @@ impl Script {
                 }
             }
             Some("ledgers") => {
-                for (account, Ledger { number, read_to, baseline }) in &self.state.trading().ledgers.0 {
+                for (account, Ledger { number, read_to }) in &self.state.trading().ledgers.0 {
                     lines.push(format!("{account}: number {number:?}, read to {read_to:?}"));
-                    lines.extend(
-                        baseline
-                            .iter()
-                            .map(|it| format!("    opened at {} with {:?}", it.opened_ms, it.assets)),
-                    );
                 }
             }
             Some("switches") => {
@@ -598,7 +598,7 @@ impl Script {
                     lines.push(format!("{venue} is {phase} until {until}, trials {trials}"));
                 }
             }
-            Some(other) => return Err(format!("unknown argument: {other}").into()),
+            Some(other) => lines = desk_accounting::show(&self.state, other)?,
         }
         Ok(if lines.is_empty() { "nothing".to_owned() } else { lines.join("\n") })
     }
@@ -616,7 +616,7 @@ impl Script {
                 open.buy, open.sell
             ));
         }
-        let own = PositionKey { account: name("main"), symbol: name("BTCUSDT"), strategy: None };
+        let own = PositionKey { account: name("main"), symbol: name("BTCUSDT"), holder: Holder::ByHand };
         let external = exposures.own(&own);
         lines.push(format!(
             "external: {} orders, buy {}, sell {}",

@@ -23,6 +23,7 @@ macro_rules! scripts {
 
 mod access;
 mod desk;
+mod desk_accounting;
 mod desk_digest;
 mod desk_log;
 mod desk_properties;

@@ -320,6 +320,7 @@ pub(crate) fn fact(args: &mut ArgumentConsumer<'_>, id: Option<&VenueOrderId>) -
             Fact::Status { status: VenueStatus::Rejected(rejection(args)), cumulative: Decimal::ZERO }
         }
         "ack" => Fact::Acknowledged,
+        "listed" => Fact::Listed(args.next_pos().ok_or("in which list?")?.parse()?),
         "trade" | "bust" => Fact::Trades(vec![trade(name == "bust", args, id)?]),
         "refused" => Fact::Refused(rejection(args)),
         "unknown" => {

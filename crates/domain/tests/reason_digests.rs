@@ -56,7 +56,7 @@ fn reasons() -> Vec<(String, Reason)> {
         reasons.extend(Mode::ALL.map(|mode| (format!("mode {scope} {mode}"), Reason::Mode(scope, mode))));
     }
     for scope in LimitScope::ALL {
-        for limit in Limit::ALL {
+        for limit in Limit::ALL.into_iter().filter(|it| *it != Limit::DailyLoss) {
             reasons.push((format!("{limit} {scope}"), Reason::Limit { limit, scope, allowed, found }));
         }
         let rate = Reason::MessageRate { scope, count: 50, per_ms: 10_000, retry_ms: 400 };

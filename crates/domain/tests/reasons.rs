@@ -6,8 +6,10 @@ use domain::Decimal;
 use domain::orders::intent::{Intent, OrderType, Side, TimeInForce};
 use domain::orders::reason::{Fault, Field, Limit, LimitScope, Mode, Reason, Scope};
 use domain::trading::account::AccountMode;
+use domain::trading::counters::NotionalKey;
 use domain::trading::limits::{Limits, MessageRate};
-use domain::trading::{Subject, Switches};
+use domain::trading::profit::DayProfit;
+use domain::trading::{LimitKey, Subject, Switches, Total};
 
 use crate::desk::{TestDesk, decimal, intent, name, note, token};
 
@@ -109,6 +111,7 @@ fn tight() -> Limits {
         message_rate: Some(MessageRate { count: 2, per_ms: 1000 }),
         daily_notional_max: Some(decimal("100")),
         duplicate_window_ms: Some(1000),
+        daily_loss_max: Some(decimal("1")),
     }
 }
 
@@ -221,6 +224,11 @@ fn of_limits(met: &mut Vec<Reason>) {
         met.extend(refusals(&mut desk, &intent()));
         let large = Intent { quantity: decimal("2"), price: Some(decimal("101")), ..intent() };
         met.extend(refusals(&mut desk, &large));
+        let loss = DayProfit { now: Total::from(decimal("2")).negated(), ..DayProfit::default() };
+        for limit in LimitKey::all(&name("main"), Some(&name("mm")), &name("BTCUSDT")) {
+            desk.trading.profits.today.insert(NotionalKey { limit, quote: name("USDT") }, loss);
+        }
+        met.extend(refusals(&mut desk, &intent()));
     }
 }
 

@@ -14,7 +14,9 @@ use domain::trading::account::AccountMode;
 use domain::trading::counters::LastTrade;
 use domain::trading::limits::{Limits, MessageRate};
 use domain::trading::venue::Venue;
-use domain::trading::{Configuration, Counters, Day, Draft, Execution, Subject, Trading};
+use domain::trading::{
+    Configuration, Counters, Day, Draft, Execution, Holder, PositionKey, Subject, Trading,
+};
 use domain::{Decimal, Digest, LogTime, Serial};
 use proptest::prelude::*;
 
@@ -135,6 +137,7 @@ fn full() -> Draft {
         message_rate: Some(MessageRate { count: 6, per_ms: 7 }),
         daily_notional_max: Some(decimal("8")),
         duplicate_window_ms: Some(9),
+        daily_loss_max: None,
     };
     draft.accounts.push(account("alt", "sim"));
     draft.accounts[0].limits = all.clone();
@@ -146,7 +149,7 @@ fn full() -> Draft {
 
 #[test]
 fn every_field_changes_digest_and_diff() {
-    let changes: [fn(&mut Draft); 34] = [
+    let changes: [fn(&mut Draft); 36] = [
         |it| it.day_offset_minutes = 1,
         |it| it.venues[0].kind = name("other"),
         |it| it.venues.push(venue("other", 1)),
@@ -181,6 +184,8 @@ fn every_field_changes_digest_and_diff() {
         |it| it.accounts[0].limits.message_rate = Some(MessageRate { count: 6, per_ms: 8 }),
         |it| it.accounts[0].limits.daily_notional_max = None,
         |it| it.accounts[0].limits.duplicate_window_ms = None,
+        |it| it.accounts[0].limits.daily_loss_max = Some(decimal("10")),
+        |it| it.strategies[0].cancel_after_lease_loss_ms = Some(5000),
     ];
     let digest = |draft: Draft| {
         let mut trading = Trading::default();
@@ -230,9 +235,12 @@ fn symbol(draft: &mut Draft) -> &mut domain::trading::venue::Instrument {
 
 fn execution(number: u64) -> Execution {
     Execution {
-        account: name("main"),
-        strategy: Some(name("mm")),
-        symbol: name("BTCUSDT"),
+        key: PositionKey {
+            account: name("main"),
+            symbol: name("BTCUSDT"),
+            holder: Holder::Strategy(name("mm")),
+        },
+        commission: None,
         side: if number.is_multiple_of(3) { Side::Sell } else { Side::Buy },
         // The smallest and the largest quantities, so that sums with a floating scale would round.
         quantity: if number.is_multiple_of(2) {
@@ -245,7 +253,7 @@ fn execution(number: u64) -> Execution {
 }
 
 fn observe(counters: &mut Counters, configuration: &Configuration, number: u64) {
-    let Execution { account, symbol, price, .. } = execution(number);
+    let Execution { key: PositionKey { account, symbol, .. }, price, .. } = execution(number);
     let (venue_ms, trade) = ((number / 3).cast_signed(), name(&format!("t{number}")));
     counters.observe(configuration, (&account, &symbol), LastTrade { venue_ms, trade, price });
 }

@@ -21,7 +21,7 @@ use std::fmt::Write as _;
 use domain::orders::intent::{Intent, OrderType, Side, TimeInForce};
 use domain::orders::reason::{Mode, Reason};
 use domain::orders::report::Weight;
-use domain::trading::account::AccountMode;
+use domain::trading::account::{AccountMode, OnDifference};
 use domain::trading::limits::{Limits, MessageRate};
 use domain::trading::venue::Venue;
 use domain::trading::{Day, Owner, Subject};
@@ -335,6 +335,10 @@ impl Script {
         if let Some(reports) = args.take_key("bot_reports") {
             it.bot_reports = Weight::ALL.into_iter().find(|it| it.as_str() == reports).ok_or("no word")?;
         }
+        if let Some(word) = args.take_key("on_difference") {
+            it.on_difference =
+                OnDifference::ALL.into_iter().find(|it| it.as_str() == word).ok_or("no word")?;
+        }
         it.lease = args.take_key("lease").map(lease_name).or(it.lease.take());
         it.window_ms = args.take_key("window_ms").map(number).transpose()?.unwrap_or(it.window_ms);
         Ok(())
@@ -355,6 +359,8 @@ impl Script {
             it.symbols = list(symbols).iter().map(|id| name(id)).collect();
         }
         args.take_key("lease").into_iter().for_each(|lease| it.lease = lease_name(lease));
+        it.cancel_after_lease_loss_ms =
+            args.take_key("cancel_after_lease_loss_ms").map(number).transpose()?;
         Ok(())
     }
 
@@ -371,7 +377,7 @@ impl Script {
         let counters = &self.0.trading.counters;
         let mut output = format!("day {}", counters.day.0);
         for (key, position) in &counters.positions {
-            let strategy = key.strategy.as_ref().map_or("nobody here", StrategyId::as_str);
+            let strategy = key.holder.strategy().map_or("nobody here", StrategyId::as_str);
             write!(output, "\n    position of {strategy} on {} in {}: {position}", key.account, key.symbol)?;
         }
         for (key, notional) in &counters.notionals {
@@ -424,6 +430,7 @@ fn limits(args: &mut ArgumentConsumer<'_>) -> Result<Limits> {
     };
     limits.price_collar_bps = args.take_key("price_collar_bps").map(str::parse).transpose()?;
     limits.open_orders_max = args.take_key("open_orders_max").map(str::parse).transpose()?;
+    limits.daily_loss_max = args.take_key("daily_loss_max").map(str::parse).transpose()?;
     limits.duplicate_window_ms = args.take_key("duplicate_window_ms").map(str::parse).transpose()?;
     if let Some(rate) = args.take_key("message_rate") {
         let (count, per_ms) = rate.split_once('/').ok_or("a rate is COUNT/MILLISECONDS")?;

@@ -6,7 +6,7 @@
 //! In reading order:
 //! * [`limits`]: all limits with their reasons;
 //! * `server`: connections; `router`: paths and middleware; `routes`: logins and permissions;
-//! * `health` (`/livez`, `/readyz`), `leadership` (`/leader`, `/active`), `status`, `upgrade`, `lease`, `order`, `config`;
+//! * `health` (`/livez`, `/readyz`), `leadership` (`/leader`, `/active`), `status`, `upgrade`, `lease`, `order`, `config`, `account`;
 //! * `user`, `token` and `enforcement`: users, their rights and their access tokens;
 //! * `input`, `reply` and `refusal`: extractors, response headers and error responses;
 //! * `metrics`: counters of this crate.
@@ -14,6 +14,7 @@
 //! Architecture invariant: an answer says "leader" or "active" only after a quorum round for that very request, and `/livez`
 //! never makes one. There are no cookies and no CORS headers, so no web page of another origin can read an answer or post JSON.
 
+pub mod account;
 mod config;
 mod enforcement;
 mod health;

@@ -16,6 +16,7 @@ use consensus::Replica;
 use tokio::time::timeout;
 use wire::Method;
 use wire::v1::access_service_server::AccessService;
+use wire::v1::account_service_server::AccountService;
 use wire::v1::config_service_server::ConfigService;
 use wire::v1::lease_service_server::LeaseService;
 use wire::v1::order_service_server::OrderService;
@@ -26,19 +27,24 @@ use crate::metrics::Metrics;
 use crate::refusal::Refusal;
 use crate::routes::{Routes, get, post, probe, put};
 use crate::server::{Options, Services};
-use crate::{config, enforcement, health, leadership, lease, order, status, token, upgrade, user};
+use crate::{account, config, enforcement, health, leadership, lease, order, status, token, upgrade, user};
 
 /// Content type of the Prometheus text format.
 const METRICS_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 
-pub(crate) fn router<L, O, C, A>(replica: Replica, services: Services<L, O, C, A>, options: Options) -> Router
+pub(crate) fn router<L, O, C, P, A>(
+    replica: Replica,
+    services: Services<L, O, C, P, A>,
+    options: Options,
+) -> Router
 where
     L: LeaseService,
     O: OrderService<WatchStream: Unpin>,
     C: ConfigService,
+    P: AccountService,
     A: AccessService,
 {
-    let Services { leases, orders, config, access } = services;
+    let Services { leases, orders, config, accounts, access } = services;
     let Options { metrics_text, metrics, gate } = options;
     let metrics_page = move || async move { ([(header::CONTENT_TYPE, METRICS_TYPE)], metrics_text()) };
     let node = Routes::new(&gate)
@@ -83,6 +89,15 @@ where
         .route("/api/v1/breakers/{venue}/trip", post(Method::ConfigSetBreaker, switch::trip::<C>))
         .route("/api/v1/breakers/{venue}/reset", post(Method::ConfigSetBreaker, switch::reset::<C>))
         .with_state(Arc::new(config));
+    let accounts = Routes::new(&gate)
+        .route("/api/v1/positions", get(Method::AccountPositions, account::positions::<P>))
+        .route("/api/v1/positions/adjust", post(Method::AccountAdjustPosition, account::adjust::<P>))
+        .route("/api/v1/balances", get(Method::AccountBalances, account::balances::<P>))
+        .route("/api/v1/transfers", get(Method::AccountBalances, account::transfers::<P>))
+        .route("/api/v1/findings", get(Method::AccountBalances, account::findings::<P>))
+        .route("/api/v1/findings/{id}/accept", post(Method::AccountAcceptFinding, account::accept::<P>))
+        .route("/api/v1/reconciliation", get(Method::AccountReport, account::report::<P>))
+        .with_state(Arc::new(accounts));
     let access = Routes::new(&gate)
         .route("/api/v1/users", get(Method::AccessListUsers, user::list::<A>))
         .route("/api/v1/users", post(Method::AccessAddUser, user::add::<A>))
@@ -101,6 +116,7 @@ where
     node.merge(leases)
         .merge(orders)
         .merge(config)
+        .merge(accounts)
         .merge(access)
         .merge(metrics_route)
         .fallback(no_such_path)

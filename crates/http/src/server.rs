@@ -20,6 +20,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 use wire::v1::access_service_server::AccessService;
+use wire::v1::account_service_server::AccountService;
 use wire::v1::config_service_server::ConfigService;
 use wire::v1::lease_service_server::LeaseService;
 use wire::v1::order_service_server::OrderService;
@@ -42,10 +43,11 @@ pub struct Options {
 
 /// The services behind the routes.
 #[derive(Clone)]
-pub struct Services<L, O, C, A> {
+pub struct Services<L, O, C, P, A> {
     pub leases: L,
     pub orders: O,
     pub config: C,
+    pub accounts: P,
     pub access: A,
 }
 
@@ -55,10 +57,11 @@ pub async fn serve<
     L: LeaseService,
     O: OrderService<WatchStream: Unpin>,
     C: ConfigService,
+    P: AccountService,
     A: AccessService,
 >(
     replica: Replica,
-    services: Services<L, O, C, A>,
+    services: Services<L, O, C, P, A>,
     options: Options,
     mut incoming: impl Stream<Item = io::Result<Accepted>> + Send + Unpin,
     stop: impl Future<Output = ()> + Send,

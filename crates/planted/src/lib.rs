@@ -103,6 +103,10 @@ bugs! {
     OpenedUnseen = "opened-unseen",
     /// An order without an answer is repeated at the fallback URL.
     RepeatedAtFallback = "repeated-at-fallback",
+    /// The fee of a fill is left out of positions and balances.
+    FeeLeftOut = "fee-left-out",
+    /// A fill counts again when a second report adds a field to it.
+    FillCountedTwice = "fill-counted-twice",
 
     // Forwarding of commands.
     /// A repeated command gets a new id.

@@ -10,8 +10,10 @@ use clap::{Parser, Subcommand};
 
 use crate::command::audits::AuditCommand;
 use crate::command::backup::{BackupCommand, Directory};
+use crate::command::balance::BalanceCommand;
 use crate::command::cert::CertCommand;
 use crate::command::desk::{Config, DeskCommand};
+use crate::command::position::PositionCommand;
 use crate::command::reconcile::ReconcileCommand;
 use crate::command::role::RoleCommand;
 use crate::command::switch::{BreakerCommand, KillSwitchCommand, ModeCommand};
@@ -140,7 +142,13 @@ pub enum Command {
     /// Show the roles of users.
     #[command(subcommand)]
     Role(RoleCommand),
-    /// Show the reconciliation of gateway accounts with their exchange, and close orders that the exchange no longer knows.
+    /// Show positions with their profit and limits, and assign quantities to strategies.
+    #[command(subcommand)]
+    Position(PositionCommand),
+    /// Show the balances that the log expects, those of the exchange, and transfers.
+    #[command(subcommand)]
+    Balance(BalanceCommand),
+    /// Show where accounts differ from their exchange, resolve orders, and accept findings.
     #[command(subcommand)]
     Reconcile(ReconcileCommand),
     /// Create an authority, issue certificates for nodes and users, and show when they end.
@@ -149,7 +157,7 @@ pub enum Command {
     /// Help with the migration from a Redis server.
     #[command(subcommand)]
     Redis(Redis),
-    /// Check whether the nodes can trade at their exchanges.
+    /// Check whether the nodes can trade at their exchanges, or cancel all orders without a cluster.
     #[command(subcommand)]
     Venue(VenueCommand),
     /// Run a simulated exchange with the wire format of Binance Spot.

@@ -19,6 +19,7 @@ use tonic::transport::Endpoint;
 use tonic::{Code, ConnectError, Status};
 use wire::v1;
 use wire::v1::access_service_client::AccessServiceClient;
+use wire::v1::account_service_client::AccountServiceClient;
 use wire::v1::cluster_service_client::ClusterServiceClient;
 use wire::v1::config_service_client::ConfigServiceClient;
 use wire::v1::lease_service_client::LeaseServiceClient;
@@ -212,6 +213,11 @@ impl Client {
 
     pub fn orders(channel: Channel) -> OrderServiceClient<Channel> {
         OrderServiceClient::new(channel)
+    }
+
+    /// The list of positions of a large desk exceeds the default limit of an answer.
+    pub fn accounts(channel: Channel) -> AccountServiceClient<Channel> {
+        AccountServiceClient::new(channel).max_decoding_message_size(usize::MAX)
     }
 
     pub fn access(channel: Channel) -> AccessServiceClient<Channel> {

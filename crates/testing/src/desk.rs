@@ -42,6 +42,8 @@ pub fn draft(lease: &str) -> Draft {
         window_ms: 2000,
         bot_reports: Weight::Hint,
         reconciliation: mode.reconciliation_default(),
+        watch: false,
+        on_difference: Default::default(),
         limits: Limits::default(),
         symbol_limits: Default::default(),
     };
@@ -49,6 +51,7 @@ pub fn draft(lease: &str) -> Draft {
         id: name("mm"),
         accounts: [name("bots"), name("desk")].into(),
         lease: LeaseName::new(lease).expect("a name"),
+        cancel_after_lease_loss_ms: None,
         symbols: Default::default(),
         limits: Limits::default(),
         symbol_limits: Default::default(),

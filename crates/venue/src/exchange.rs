@@ -11,6 +11,7 @@ use std::time::Duration;
 use domain::orders::id::ClientOrderId;
 use domain::orders::intent::Intent;
 use domain::orders::report::{Rejection, Report, UnknownCause};
+use domain::trading::balance::Transfer;
 use domain::{Decimal, Serial, Symbol, VenueOrderId};
 use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
@@ -47,7 +48,7 @@ pub trait Exchange: Queries {
     /// Returns the last market price of each symbol that the exchange has one for. Prices are the same for all accounts.
     fn prices<'a>(&'a self, symbols: &'a BTreeSet<Symbol>) -> BoxFuture<'a, Result<Prices, ReadError>>;
 
-    /// Subscribes to the order events of the account, including orders that others placed.
+    /// Subscribes to the transfers and order events of the account, including orders that others placed.
     fn events(&self) -> BoxFuture<'_, Result<Events, ReadError>>;
 
     /// Returns whether this node has an API key for the account. Without one, no signed request is sent.
@@ -79,9 +80,14 @@ pub trait Exchange: Queries {
     fn clock_age(&self) -> Option<Duration>;
 }
 
-/// Order events of an account, in the exchange's order, until the first error. They are an early hint only: any event may be
-/// missing.
-pub type Events = BoxStream<'static, Result<Vec<Report>, ReadError>>;
+/// Events of an account, in the exchange's order, until the first error. They are an early hint only: any event may be missing.
+pub type Events = BoxStream<'static, Result<Event, ReadError>>;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Event {
+    Order(Vec<Report>),
+    Transfer(Transfer),
+}
 
 /// The last check before the first byte of a request leaves the process. If it fails, the request is not sent.
 pub type Gate<'a> = dyn Fn() -> Result<(), NotSentReason> + Send + Sync + 'a;

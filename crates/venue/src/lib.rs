@@ -35,7 +35,7 @@ pub use breaker::{Breaker, Purpose};
 pub use clock::ExchangeClock;
 pub use connect::{Connect, Endpoint, Socket};
 pub use exchange::{
-    Answer, Events, Exchange, Gate, NotSentReason, OrderRef, Outcome, Placement, Prices, ReadError,
+    Answer, Event, Events, Exchange, Gate, NotSentReason, OrderRef, Outcome, Placement, Prices, ReadError,
     ReplaceAnswer, Signal, WeightBudget,
 };
 pub use queries::{

@@ -64,6 +64,8 @@ pub struct Holdings {
     pub number: AccountNumber,
     /// Free and locked together. The balance of a missing asset is unknown, not zero.
     pub balances: BTreeMap<Asset, Decimal>,
+    /// Exchange's time of the last change that the balances show, if it says so.
+    pub updated_ms: Option<i64>,
 }
 
 /// The start of a list of trades.

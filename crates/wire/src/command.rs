@@ -4,7 +4,6 @@
 //! `peer/server.rs`). Invalid data is a [`DecodeError`]; `error.rs` says what follows.
 
 use domain::orders::command::OrderAction;
-use domain::trading::breaker::BreakerTransition;
 use domain::trading::command::TradingAction;
 use domain::trading::configuration::{Day, Revision};
 use domain::{AccessAction, Action, EpochShare, NodeId, Published, Script};
@@ -15,9 +14,10 @@ use crate::key::{bytes_of, database_of, key_of, set_condition_of, set_condition_
 use crate::level::recorded;
 use crate::log::command as kind;
 use crate::order::{parse_stored, tag_of};
-use crate::record::{audit_of, report_digest, u128_bytes};
+use crate::record::{audit_of, report_digest};
+use crate::trading::action::trading_kind;
 use crate::trading::records::{mode_of, subject_of};
-use crate::trading::{breaker, closure, ledger, market};
+use crate::trading::{balance, breaker, closure, ledger, market, mass_cancel, position};
 use crate::{DecodeError, access, log};
 
 impl From<&domain::Command> for log::Command {
@@ -282,6 +282,11 @@ impl TryFrom<kind::Action> for Action {
             kind::Action::TurnBreaker(turn) => trading(breaker::action_of(turn)?),
             kind::Action::RecordLedger(record) => trading(ledger::action_of(record)?),
             kind::Action::SetClosure(set) => trading(closure::action_of(set)?),
+            kind::Action::KillAndCancel(kill) => trading(mass_cancel::beginning_of(kill)?),
+            kind::Action::AdvanceMassCancel(advance) => trading(mass_cancel::advance_of(advance)?),
+            kind::Action::AdjustPosition(adjust) => trading(position::action_of(adjust)?),
+            kind::Action::RecordBalance(record) => trading(balance::action_of(record)?),
+            kind::Action::AcceptFinding(accept) => trading(balance::acceptance_of(accept)?),
             kind::Action::RecordPrice(price) => trading(market::action_of(price)?),
             kind::Action::RecordReconciled(log::RecordReconciled { account, term }) => {
                 let account = parse_stored("RecordReconciled.account", &account)?;
@@ -346,68 +351,6 @@ fn order_kind(action: &OrderAction) -> kind::Action {
         OrderAction::Resolve { order, audit } => {
             kind::Action::ResolveOrder(log::ResolveOrder { order: order.0.0, audit: Some((&**audit).into()) })
         }
-    }
-}
-
-fn trading_kind(action: &TradingAction) -> kind::Action {
-    match action {
-        TradingAction::Configure { draft, expected, tag, audit } => kind::Action::Configure(log::Configure {
-            configuration: Some(draft.into()),
-            expected: expected.map(|Revision(revision)| u128_bytes(revision)),
-            tag: tag.to_string(),
-            audit: Some((&**audit).into()),
-        }),
-        TradingAction::SetKillSwitch { subject, engaged, audit } => {
-            kind::Action::SetKillSwitch(log::SetKillSwitch {
-                subject: Some(subject.into()),
-                engaged: *engaged,
-                audit: Some((&**audit).into()),
-            })
-        }
-        TradingAction::SetMode { subject, mode, audit } => kind::Action::SetMode(log::SetMode {
-            subject: Some(subject.into()),
-            mode: log::TradingMode::from(*mode).into(),
-            audit: Some((&**audit).into()),
-        }),
-        TradingAction::SetBreaker { venue, forced_open, audit } => {
-            kind::Action::SetBreaker(log::SetBreaker {
-                venue: venue.to_string(),
-                forced_open: *forced_open,
-                audit: Some((&**audit).into()),
-            })
-        }
-        TradingAction::TurnBreaker { venue, expected, turn, audit } => {
-            let BreakerTransition { phase, pause_ms, openings } = *turn;
-            kind::Action::TurnBreaker(log::TurnBreaker {
-                venue: venue.to_string(),
-                expected: expected.0,
-                phase: log::BreakerPhase::from(phase).into(),
-                pause_ms,
-                openings,
-                audit: Some((&**audit).into()),
-            })
-        }
-        TradingAction::RecordLedger { account, entry } => {
-            kind::Action::RecordLedger(ledger::message(account, entry))
-        }
-        TradingAction::RecordPrice { venue, symbol, price } => {
-            kind::Action::RecordPrice(market::message(venue, symbol, price))
-        }
-        TradingAction::SetClosure { account, symbol, closure, term } => {
-            kind::Action::SetClosure(log::SetClosure {
-                account: account.to_string(),
-                symbol: symbol.as_ref().map(ToString::to_string),
-                closure: closure.as_ref().map(Into::into),
-                term: *term,
-            })
-        }
-        TradingAction::RecordReconciled { account, term } => {
-            kind::Action::RecordReconciled(log::RecordReconciled {
-                account: account.to_string(),
-                term: *term,
-            })
-        }
-        TradingAction::RollDay(Day(day)) => kind::Action::RollDay(log::RollDay { day: *day }),
     }
 }
 

@@ -235,7 +235,7 @@ impl StateDecoder {
     fn take_whole(&mut self, whole: CompleteRow) -> Result<(), DecodeError> {
         match whole {
             CompleteRow::Configuration(row) => self.image.configured = Some(configured_of(row)?),
-            CompleteRow::Trading(row) => self.image.trading = trading_of(row)?,
+            CompleteRow::Trading(row) => self.image.trading = trading_of(*row)?,
             CompleteRow::Access(row) => self.image.access = Arc::new(row.try_into()?),
             CompleteRow::Order(row) => {
                 let order = Order::try_from(*row)?;

@@ -58,7 +58,7 @@ fn parts(kind: LongRowKind, id: u64, whole: Vec<u8>) -> impl Iterator<Item = Lon
 /// Row that is complete.
 pub(crate) enum CompleteRow {
     Configuration(log::ConfigurationRow),
-    Trading(log::TradingRow),
+    Trading(Box<log::TradingRow>),
     Order(Box<log::OrderRow>),
     Access(log::AccessRow),
 }
@@ -95,7 +95,7 @@ impl LongDecoder {
             LongRowKind::Configuration => {
                 CompleteRow::Configuration(decode_message("ConfigurationRow", &whole)?)
             }
-            LongRowKind::Trading => CompleteRow::Trading(decode_message("TradingRow", &whole)?),
+            LongRowKind::Trading => CompleteRow::Trading(Box::new(decode_message("TradingRow", &whole)?)),
             LongRowKind::Access => CompleteRow::Access(decode_message("AccessRow", &whole)?),
             LongRowKind::Order => {
                 let row: log::OrderRow = decode_message("OrderRow", &whole)?;

@@ -5,8 +5,9 @@
 
 use bytes::Bytes;
 use domain::orders::Fact;
-use domain::orders::command::OrderAction;
-use domain::trading::LedgerEntry;
+use domain::orders::command::{Authority, Cancel, OrderAction};
+use domain::trading::Draft;
+use domain::trading::account::OnDifference;
 use domain::trading::command::TradingAction;
 use domain::{Action, Command, FeatureLevel, LogTime, Stamp};
 use prost::Message;
@@ -24,7 +25,7 @@ use crate::{DecodeError, level, log};
 /// | 2 | transactions, copies of keys, element changes, Pub/Sub messages, scripts | |
 /// | 3 | orders, desk configuration, trading controls | 0.1.0 |
 /// | 4 | feature levels, automatic circuit breakers, account ledgers, market prices, token epochs, users | 0.2.0 |
-/// | 5 | resolved orders, closed symbols and accounts, futures accounts, symbols and assets beyond ASCII | 0.3.0 |
+/// | 5 | resolved orders, closed symbols and accounts, futures accounts, symbols and assets beyond ASCII, balances, adjustments, mass cancels | 0.3.0 |
 ///
 /// A released format never changes: new kinds of entries get the next number.
 pub const FORMAT_VERSION: u32 = FeatureLevel::NEWEST.0;
@@ -72,8 +73,10 @@ fn version(payload: &Payload) -> u32 {
 
 fn is_order_of_level_5(action: &OrderAction) -> bool {
     match action {
-        OrderAction::Report(report) => matches!(report.fact, Fact::Withheld(_) | Fact::Forgotten),
-        OrderAction::Resolve { .. } => true,
+        OrderAction::Report(report) => {
+            matches!(report.fact, Fact::Withheld(_) | Fact::Forgotten | Fact::Listed(_))
+        }
+        OrderAction::Resolve { .. } | OrderAction::Cancel(Cancel { by: Authority::Cluster, .. }) => true,
         OrderAction::Submit(_) | OrderAction::Cancel(_) | OrderAction::Replace(_) => false,
     }
 }
@@ -84,8 +87,29 @@ fn is_of_level_4(action: &TradingAction) -> bool {
 }
 
 fn is_of_level_5(action: &TradingAction) -> bool {
-    use TradingAction::{RecordLedger, SetClosure};
-    matches!(action, SetClosure { .. } | RecordLedger { entry: LedgerEntry::Baseline(_), .. })
+    use TradingAction::{
+        AcceptFinding, AdjustPosition, AdvanceMassCancel, Configure, KillAndCancel, RecordBalance, SetClosure,
+    };
+    match action {
+        Configure { draft, .. } => is_draft_of_level_5(draft),
+        _ => matches!(
+            action,
+            SetClosure { .. }
+                | KillAndCancel { .. }
+                | AdvanceMassCancel { .. }
+                | AdjustPosition { .. }
+                | RecordBalance { .. }
+                | AcceptFinding { .. }
+        ),
+    }
+}
+
+fn is_draft_of_level_5(Draft { accounts, strategies, .. }: &Draft) -> bool {
+    let of_accounts = accounts.iter().flat_map(|it| it.symbol_limits.values().chain([&it.limits]));
+    let of_strategies = strategies.iter().flat_map(|it| it.symbol_limits.values().chain([&it.limits]));
+    of_accounts.chain(of_strategies).any(|limits| limits.daily_loss_max.is_some())
+        || accounts.iter().any(|it| it.watch || it.on_difference != OnDifference::Warn)
+        || strategies.iter().any(|it| it.cancel_after_lease_loss_ms.is_some())
 }
 
 /// Returns the oldest format that can represent the action with all fields that are set in it.

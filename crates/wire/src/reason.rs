@@ -59,7 +59,7 @@ reasons! {
     DiskLow = "DISK_LOW", ResourceExhausted, "The disks of the cluster are almost full. Only renewals and requests that free space pass.";
     OutOfService = "OUT_OF_SERVICE", Unavailable, "The state or the data of this node is faulty.";
     Invalid = "INVALID", InvalidArgument, "The request is malformed.";
-    NotFound = "NOT_FOUND", NotFound, "There is no such member.";
+    NotFound = "NOT_FOUND", NotFound, "There is no such member or finding.";
     Refused = "REFUSED", FailedPrecondition, "The present state does not allow the change.";
     Draining = "DRAINING", Unavailable, "This node is stopping.";
     Killed = "KILLED", FailedPrecondition, "A kill switch is engaged.";

@@ -71,12 +71,15 @@ guarded! {
 }
 
 fn hide_accounts(sight: &Sight, status: &mut v1::StatusResponse) {
-    let v1::StatusResponse { accounts, kill_switches, modes, key_faults, .. } = status;
+    let v1::StatusResponse { accounts, kill_switches, modes, key_faults, findings, notes, .. } = status;
     if sight.has_all_accounts() {
         return;
     }
     let is_own = |account: &str| account.parse().is_ok_and(|account| sight.has_account(&account));
     accounts.retain(|account| is_own(&account.account));
     key_faults.retain(|fault| is_own(&fault.account));
+    findings.retain(|finding| is_own(&finding.account));
+    // Their texts can name any account.
+    notes.clear();
     retain_visible(sight, [kill_switches, modes]);
 }

@@ -84,5 +84,10 @@ pub(super) fn retain_visible<const N: usize>(sight: &access::Sight, switches: [&
     };
     for switches in switches {
         switches.retain(is_visible);
+        // The orders of a wider scope are also those of foreign accounts.
+        let wider = switches
+            .iter_mut()
+            .filter(|it| it.subject.as_ref().is_none_or(|it| it.scope() != v1::Scope::Account));
+        wider.for_each(|switch| switch.mass_cancel = None);
     }
 }

@@ -3,11 +3,12 @@
 //! The crate `access` decides; this module finds out what a request is about. In reading order:
 //! * `login`: logs in each gRPC request, and refuses those for which the role is too low;
 //! * `guard`: [`Guarded`], a service whose requests are checked first; then one file for each service: `lease`, `order`, `config`,
-//!   `cluster`;
+//!   `account`, `cluster`;
 //! * `service`: [`AccessControl`], the service for users.
 //!
 //! `server.rs` wraps all services for gRPC, and `node.rs` of `tenure` does the same for HTTP.
 
+mod account;
 mod cluster;
 mod config;
 mod guard;

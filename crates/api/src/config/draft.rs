@@ -10,7 +10,7 @@ use std::fmt::Display;
 use domain::limits::WINDOW_MS_DEFAULT;
 use domain::orders::report::Weight;
 use domain::trading::Draft;
-use domain::trading::account::{Account, AccountMode};
+use domain::trading::account::{Account, AccountMode, OnDifference};
 use domain::trading::limits::{Limits, MessageRate};
 use domain::trading::strategy::Strategy;
 use domain::trading::venue::{Instrument, Venue};
@@ -95,9 +95,10 @@ fn account(account: &v1::Account, faults: &mut RequestErrors) -> Option<Account>
     let lease = account.lease.as_deref().map(|name| lease(name, faults));
     let limits_of_all = limits(account.limits.as_ref(), faults);
     let symbol_limits = symbol_limits(&at, &account.symbol_limits, faults);
+    faults.set_prefix(&at);
+    faults.known::<v1::OnDifference>("on_difference", account.on_difference);
     let mode = mode?;
     if mode == AccountMode::Gateway {
-        faults.set_prefix(&at);
         // The cluster sends the orders of a gateway account, and the exchange reports their outcome to it.
         if account.trust_bot_reports {
             faults.add_error(
@@ -117,6 +118,12 @@ fn account(account: &v1::Account, faults: &mut RequestErrors) -> Option<Account>
         window_ms: account.window_ms.unwrap_or(WINDOW_MS_DEFAULT),
         bot_reports: if account.trust_bot_reports { Weight::Evidence } else { Weight::Hint },
         reconciliation: account.reconciliation.unwrap_or(mode.reconciliation_default()),
+        watch: account.watch,
+        on_difference: match account.on_difference() {
+            v1::OnDifference::Unspecified => OnDifference::Warn,
+            v1::OnDifference::ReduceOnly => OnDifference::ReduceOnly,
+            v1::OnDifference::CancelOnly => OnDifference::CancelOnly,
+        },
         limits: limits_of_all,
         symbol_limits,
     })
@@ -138,6 +145,7 @@ fn strategy(strategy: &v1::Strategy, faults: &mut RequestErrors) -> Option<Strat
         accounts: accounts?,
         lease: lease?,
         symbols: symbols?,
+        cancel_after_lease_loss_ms: strategy.cancel_after_lease_loss_ms,
         limits: limits_of_all,
         symbol_limits,
     })
@@ -196,6 +204,7 @@ fn limits(limits: Option<&v1::Limits>, faults: &mut RequestErrors) -> Limits {
         open_orders_max: it.open_orders_max,
         message_rate: it.message_rate.map(rate),
         daily_notional_max: faults.optional("daily_notional_max", it.daily_notional_max.as_ref()),
+        daily_loss_max: faults.optional("daily_loss_max", it.daily_loss_max.as_ref()),
         duplicate_window_ms: it.duplicate_window_ms,
     }
 }
@@ -235,6 +244,11 @@ fn account_to_wire(account: &Account) -> v1::Account {
         AccountMode::Gateway => v1::AccountMode::Gateway,
         AccountMode::Direct => v1::AccountMode::Direct,
     };
+    let on_difference = match account.on_difference {
+        OnDifference::Warn => v1::OnDifference::Unspecified,
+        OnDifference::ReduceOnly => v1::OnDifference::ReduceOnly,
+        OnDifference::CancelOnly => v1::OnDifference::CancelOnly,
+    };
     v1::Account {
         id: account.id.to_string(),
         venue: account.venue.to_string(),
@@ -243,6 +257,8 @@ fn account_to_wire(account: &Account) -> v1::Account {
         window_ms: Some(account.window_ms),
         trust_bot_reports: account.bot_reports == Weight::Evidence,
         reconciliation: Some(account.reconciliation),
+        watch: account.watch,
+        on_difference: on_difference.into(),
         limits: Some(limits_to_wire(&account.limits)),
         symbol_limits: symbol_limits_to_wire(&account.symbol_limits),
     }
@@ -254,6 +270,7 @@ fn strategy_to_wire(strategy: &Strategy) -> v1::Strategy {
         accounts: strategy.accounts.iter().map(ToString::to_string).collect(),
         lease: strategy.lease.to_string(),
         symbols: strategy.symbols.iter().map(ToString::to_string).collect(),
+        cancel_after_lease_loss_ms: strategy.cancel_after_lease_loss_ms,
         limits: Some(limits_to_wire(&strategy.limits)),
         symbol_limits: symbol_limits_to_wire(&strategy.symbol_limits),
     }
@@ -277,6 +294,7 @@ fn limits_to_wire(limits: &Limits) -> v1::Limits {
         open_orders_max: limits.open_orders_max,
         message_rate: limits.message_rate.map(rate),
         daily_notional_max: text(limits.daily_notional_max),
+        daily_loss_max: text(limits.daily_loss_max),
         duplicate_window_ms: limits.duplicate_window_ms,
     }
 }

@@ -9,17 +9,18 @@ use domain::orders::id::Tag;
 use domain::orders::reason::Mode;
 use domain::trading::command::{TradingAction, TradingAnswer};
 use domain::trading::{Configuration, Problem, Revision, Subject, SwitchResult};
-use domain::{Action, Answer, Serial, State};
+use domain::{Action, Answer, Serial, State, level};
 use tonic::{Request, Response, Status};
 use wire::v1::{self, config_service_server::ConfigService};
 
-use crate::call::{header, propose, read_state, reused_request_id};
+use crate::call::{has_applied, header, propose, read_state, reused_request_id};
 use crate::cluster::WallClock;
 use crate::faults::RequestErrors;
 use crate::limits::AUDITS_MAX;
 use crate::refusal::{Reason, from_archive, from_read, reason_of, status_of_all};
 
 mod draft;
+mod mass_cancel;
 pub(crate) mod switch;
 
 pub use draft::instrument_to_wire;
@@ -78,7 +79,11 @@ impl Config {
     /// asks the next node.
     async fn engage(&self, request_id: &[u8], set: TradingAction) -> Result<(v1::ReplyHeader, bool), Status> {
         // All trading stops at once, whatever the log does. A part of it cannot be stopped without the log.
-        let is_all = matches!(&set, TradingAction::SetKillSwitch { subject: Subject::All, .. });
+        let is_all = matches!(
+            &set,
+            TradingAction::SetKillSwitch { subject: Subject::All, .. }
+                | TradingAction::KillAndCancel { subject: Subject::All, .. }
+        );
         let at_once = is_all.then(|| self.replica.stop_trading());
         let engaging = self.switch(request_id, set.clone());
         let (switched, late) = self.replica.stop_trading_unless_done(engaging).await;
@@ -195,12 +200,20 @@ impl ConfigService for Config {
         &self,
         request: Request<v1::SetKillSwitchRequest>,
     ) -> Result<Response<v1::SetKillSwitchResponse>, Status> {
-        let v1::SetKillSwitchRequest { subject, engaged, reason, request_id } = request.into_inner();
+        let v1::SetKillSwitchRequest { subject, engaged, reason, request_id, cancel } = request.into_inner();
         let subject = switch::subject(subject)?;
+        if cancel && !engaged {
+            return Err(Reason::Invalid.status("cancel: must not be true when the kill switch is released"));
+        }
         let reason = if engaged { cut(reason) } else { require_reason(reason)? };
         let action = if engaged { "kill-switch engage" } else { "kill-switch release" };
         let audit = self.audit(action, subject.to_string(), reason);
-        let set = TradingAction::SetKillSwitch { subject: subject.clone(), engaged, audit };
+        // An unfinished upgrade must not keep trading from being stopped.
+        let cancels = cancel && self.replica.local().level() >= level::MASS_CANCELS;
+        let set = match cancels {
+            true => TradingAction::KillAndCancel { subject: subject.clone(), audit },
+            false => TradingAction::SetKillSwitch { subject: subject.clone(), engaged, audit },
+        };
         let (header, changed) = if engaged {
             let service = self.clone();
             let engaging = self.replica.finish(async move { service.engage(&request_id, set).await });
@@ -213,7 +226,13 @@ impl ConfigService for Config {
         } else {
             String::new()
         };
-        Ok(Response::new(v1::SetKillSwitchResponse { header: Some(header), changed, warning }))
+        if cancels {
+            has_applied(&self.replica, Serial(header.serial)).await;
+        }
+        let mass_cancel = cancels.then(|| {
+            mass_cancel::progress(&self.replica.local(), &subject).unwrap_or_else(mass_cancel::begun)
+        });
+        Ok(Response::new(v1::SetKillSwitchResponse { header: Some(header), changed, warning, mass_cancel }))
     }
 
     async fn set_mode(
@@ -262,8 +281,7 @@ impl ConfigService for Config {
         _: Request<v1::SwitchesRequest>,
     ) -> Result<Response<v1::SwitchesResponse>, Status> {
         let reading = self.replica.read().await.map_err(from_read)?;
-        let (header, response) =
-            read_state(&self.replica, &reading, |state, now| switch::to_wire(state.trading(), now));
+        let (header, response) = read_state(&self.replica, &reading, switch::to_wire);
         Ok(Response::new(v1::SwitchesResponse { header: Some(header), ..response }))
     }
 

@@ -8,11 +8,12 @@ use std::collections::BTreeSet;
 use consensus::{AuditRecord, Replica};
 use domain::Audit;
 use domain::orders::reason::{Mode, Scope};
-use domain::trading::{Breaker, Phase, Subject, SwitchNote, Switches, Trading};
+use domain::trading::{Breaker, Phase, Subject, SwitchNote, Switches};
 use domain::{LogTime, State, TraderId, VenueId};
 use tonic::Status;
 use wire::v1;
 
+use super::mass_cancel;
 use crate::faults::RequestErrors;
 use crate::limits::BREAKER_REOPEN_WAIT;
 use crate::refusal::Reason;
@@ -73,8 +74,12 @@ pub(super) fn mode(mode: i32) -> Result<Mode, Status> {
 }
 
 /// Converts all switches. `now` is the log time.
-pub(super) fn to_wire(trading: &Trading, now: LogTime) -> v1::SwitchesResponse {
-    let (kill_switches, modes) = standing_switches(&trading.switches);
+pub(super) fn to_wire(state: &State, now: LogTime) -> v1::SwitchesResponse {
+    let trading = state.trading();
+    let (mut kill_switches, modes) = standing_switches(&trading.switches);
+    for (switch, subject) in kill_switches.iter_mut().zip(trading.switches.kills.keys()) {
+        switch.mass_cancel = mass_cancel::progress(state, subject);
+    }
     let breakers = trading.switches.breakers.clone().into_iter();
     let breakers = breakers.map(|(venue, note)| switch(Subject::Venue(venue), Mode::Normal, note));
     v1::SwitchesResponse {
@@ -88,7 +93,7 @@ pub(super) fn to_wire(trading: &Trading, now: LogTime) -> v1::SwitchesResponse {
 
 /// Returns the engaged kill switches, and the modes other than normal.
 pub(crate) fn standing_switches(switches: &Switches) -> (Vec<v1::Switch>, Vec<v1::Switch>) {
-    let Switches { kills, modes, breakers: _ } = switches.clone();
+    let (kills, modes) = (switches.kills.clone(), switches.modes.clone());
     let kills = kills.into_iter().map(|(subject, note)| switch(subject, Mode::Normal, note));
     let modes = modes.into_iter().map(|(subject, (mode, note))| switch(subject, mode, note));
     (kills.collect(), modes.collect())
@@ -146,7 +151,15 @@ fn switch(subject: Subject, mode: Mode, note: SwitchNote) -> v1::Switch {
         Mode::Halted => v1::TradingMode::Halted,
     };
     let subject = Some(subject_to_wire(subject));
-    v1::Switch { subject, mode: mode.into(), actor, reason, serial: serial.0, at_ms: wall_ms }
+    v1::Switch {
+        subject,
+        mode: mode.into(),
+        actor,
+        reason,
+        serial: serial.0,
+        at_ms: wall_ms,
+        mass_cancel: None,
+    }
 }
 
 fn subject_to_wire(subject: Subject) -> v1::Subject {

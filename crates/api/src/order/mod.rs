@@ -87,7 +87,7 @@ impl Orders {
             _ => return Err(reused_request_id()),
         };
         if let Some((reasons, denied)) = refused {
-            return Err(self.refused(&outcome, &intent.account, reasons, denied).await);
+            return Err(self.refused(&outcome, &intent, reasons, denied).await);
         }
         let result = match self.granted(&outcome, answer, sender, &intent) {
             Some(order) => v1::OrderResult { order: Some(order), ..v1::OrderResult::default() },

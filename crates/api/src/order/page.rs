@@ -117,7 +117,8 @@ impl Listing {
     }
 
     fn meets(&self, order: &Order, view: View<'_>) -> bool {
-        self.filter.meets(order, view.present) && (!self.unresolved || order.is_unresolved(view.present))
+        self.filter.meets(order, view.present)
+            && (!self.unresolved || order.is_unresolved(view.present) || view.state.is_orphaned(order))
     }
 }
 

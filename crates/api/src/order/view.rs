@@ -1,10 +1,13 @@
 //! Converts orders to the protobuf message that clients see. `mod.rs`, `get.rs`, `page.rs` and `watch.rs` call it for each order.
 //! Nothing can fail here, and an unknown value stays empty.
 
+use std::collections::{BTreeMap, HashMap};
+
 use domain::limits::FILLS_PER_ORDER_MAX;
 use domain::orders::command::Signing;
 use domain::orders::evidence::Evidence;
 use domain::orders::fill::{Commission, Fill, FillKey};
+use domain::orders::fills::Fills;
 use domain::orders::id::OrderId;
 use domain::orders::intent::Intent;
 use domain::orders::order::{Authorization, Denial, Order, Sender, TermAndTime};
@@ -12,8 +15,8 @@ use domain::orders::reason::Reason;
 use domain::orders::report::{Rejection, Terms, Text};
 use domain::orders::status::{self, Flags};
 use domain::orders::tombstone::{StrategyKey, Tombstone};
-use domain::trading::Configuration;
-use domain::{AccountId, LogTime, Made, State, WallClockOffset};
+use domain::trading::{Configuration, Total};
+use domain::{AccountId, Asset, LogTime, Made, State, WallClockOffset};
 use wire::v1;
 
 use crate::limits::REPLY_FILLS_MAX;
@@ -24,6 +27,12 @@ const UNCONFIRMED: &str = "unconfirmed";
 
 /// Flag of an order that has more fills than the message lists.
 const FILLS_OMITTED: &str = "fills_omitted";
+
+/// Flag of an open order of a direct account whose bot has lost the lease.
+const ORPHANED: &str = "orphaned";
+
+/// Flag of an external order that this cluster placed after the backup from which it was restored.
+const RESTORED: &str = "restored";
 
 /// A consistent view of the state, from which orders are converted.
 #[derive(Clone, Copy)]
@@ -58,6 +67,7 @@ impl View<'_> {
     fn with_fills(self, order: &Order, fills_max: usize) -> v1::Order {
         let evidence = order.evidence();
         let requested = order.intent().map_or_else(|| described_by_venue(&evidence), requested_by_bot);
+        let listed = Some(&evidence.fills).filter(|fills| fills.len() <= fills_max);
         let v1::NewOrder {
             key,
             strategy,
@@ -107,6 +117,8 @@ impl View<'_> {
             timestamp_ms: order.authorization.map(|authorization| authorization.wall_ms),
             window_ms: order.authorization.map(|authorization| authorization.window_ms),
             submitted_at_ms: order.submitted_ms(),
+            average_price: listed.and_then(Fills::average_price).map(|price| Total::from(price).to_string()),
+            fees: listed.map(fees).unwrap_or_default(),
         }
     }
 
@@ -123,7 +135,13 @@ impl View<'_> {
         let unconfirmed = (said(evidence) != said(&order.venue)).then_some(UNCONFIRMED);
         let omitted =
             (evidence.fills.len() > fills_max || evidence.fills.overflow.is_some()).then_some(FILLS_OMITTED);
-        status::flags(order, evidence).words().chain(unconfirmed).chain(omitted).map(str::to_owned).collect()
+        let (orphaned, restored) =
+            (self.state.is_orphaned(order).then_some(ORPHANED), order.restored_id().map(|_| RESTORED));
+        status::flags(order, evidence)
+            .words()
+            .chain([unconfirmed, omitted, orphaned, restored].into_iter().flatten())
+            .map(str::to_owned)
+            .collect()
     }
 }
 
@@ -274,6 +292,18 @@ fn joined(reasons: &[Reason]) -> String {
 pub(super) fn denials(reasons: &[Reason]) -> Vec<v1::Denial> {
     let denial = |reason: &Reason| v1::Denial { reason: reason.code().into(), message: reason.to_string() };
     reasons.iter().map(denial).collect()
+}
+
+/// Returns the sum of the fees in each asset. A bust returns its fee.
+fn fees(fills: &Fills) -> HashMap<String, String> {
+    let mut sums: BTreeMap<&Asset, Total> = BTreeMap::new();
+    for (_, fill) in fills.iter() {
+        if let Some(Commission { amount, asset }) = &fill.commission {
+            let sum = sums.entry(asset).or_default();
+            *sum = sum.plus(if fill.is_bust { amount.negated() } else { *amount }.into());
+        }
+    }
+    sums.into_iter().map(|(asset, sum)| (asset.to_string(), sum.to_string())).collect()
 }
 
 fn fill((key, fill): (&FillKey, &Fill)) -> v1::Fill {

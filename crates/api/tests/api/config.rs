@@ -209,7 +209,13 @@ async fn repeated_switch_runs_once() {
     let world = World::new().await;
     let request = |engaged| {
         let (subject, request_id) = (all(), vec![7; 16].into());
-        Request::new(v1::SetKillSwitchRequest { subject, engaged, reason: reason(), request_id })
+        Request::new(v1::SetKillSwitchRequest {
+            subject,
+            engaged,
+            cancel: false,
+            reason: reason(),
+            request_id,
+        })
     };
     let first = world.config().set_kill_switch(request(true)).await.unwrap().into_inner();
     world.kill(all(), false).await.unwrap();

@@ -150,9 +150,9 @@ fn archived(order: &v1::Order) -> bool {
     order.flags.iter().any(|flag| flag == "archived")
 }
 
-/// Removes the fields that change when an order moves to the history.
+/// Removes the fields that change when an order moves to the history, or its lease expires meanwhile.
 fn unmoved(mut order: v1::Order) -> v1::Order {
-    order.flags.retain(|flag| flag != "archived");
+    order.flags.retain(|flag| flag != "archived" && flag != "orphaned");
     order.updated_at_ms = 0;
     order
 }

@@ -7,6 +7,7 @@
 //! names the silent members.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::Ordering;
 
 use domain::{NodeId, VenueId};
 use futures_util::future::join_all;
@@ -112,7 +113,7 @@ impl Admin {
         }
     }
 
-    /// Asks the other members about their disks, and while this node leads also about their wall clocks.
+    /// Asks the other members about their disks, and about their wall clocks. A follower does so too, because it may lead next.
     pub(crate) async fn survey(self) {
         loop {
             let others = self.members().into_iter().filter(|it| it.id != self.shared.node);
@@ -123,7 +124,12 @@ impl Admin {
             self.shared.space.update(&self.voters(), disks);
             let ahead =
                 |(node, answer): &(NodeId, Option<Readiness>)| Some((*node, answer.as_ref()?.ahead_ms?));
-            self.compare_clocks(answers.iter().filter(|_| self.leads()).filter_map(ahead).collect());
+            let clocks: BTreeMap<NodeId, i64> = answers.iter().filter_map(ahead).collect();
+            let of_voters = self.voters().into_iter().filter_map(|node| clocks.get(&node).copied()).collect();
+            if let Some(ahead_ms) = majority_ahead_ms(of_voters, self.voters().len()) {
+                self.shared.majority_ahead_ms.store(ahead_ms, Ordering::Relaxed);
+            }
+            self.compare_clocks(if self.leads() { clocks } else { BTreeMap::new() });
             sleep(SURVEY_INTERVAL).await;
         }
     }
@@ -160,5 +166,28 @@ impl Admin {
             voters.len(),
             silent.join(" and ")
         )))
+    }
+}
+
+/// Returns by how much the clocks of a majority of the voters are ahead of this node's: 0 if it belongs to that majority, and
+/// `None` if no majority agrees. `others` has the differences of the other voters that have answered.
+fn majority_ahead_ms(others: Vec<i64>, voters: usize) -> Option<i64> {
+    let clocks = [vec![0], others].concat();
+    let agreeing =
+        |ahead_ms: i64| clocks.iter().filter(|it| it.abs_diff(ahead_ms) <= CLOCK_DIFFERENCE_MAX_MS).count();
+    clocks.iter().copied().find(|ahead_ms| agreeing(*ahead_ms) > voters / 2)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_majority_overrules_own_clock() {
+        assert_eq!(majority_ahead_ms(vec![-10_000, -10_020], 3), Some(-10_000));
+        assert_eq!(majority_ahead_ms(vec![10_000, 30], 3), Some(0));
+        assert_eq!(majority_ahead_ms(vec![10_000], 3), None);
+        assert_eq!(majority_ahead_ms(vec![10_000, 20_000], 3), None);
+        assert_eq!(majority_ahead_ms(Vec::new(), 1), Some(0));
     }
 }

@@ -35,6 +35,8 @@ fn account(id: &str, mode: AccountMode) -> Account {
         window_ms: 2_000,
         bot_reports: Weight::Evidence,
         reconciliation: mode.reconciliation_default(),
+        watch: false,
+        on_difference: Default::default(),
         limits: Limits { open_orders_max: Some(3), ..Limits::default() },
         symbol_limits: BTreeMap::new(),
     }
@@ -62,6 +64,7 @@ pub fn draft(day_offset_minutes: i32) -> Draft {
             id: name("maker"),
             accounts: BTreeSet::from([name("direct"), name("gateway")]),
             lease: LeaseName::new("desk").expect("a name"),
+            cancel_after_lease_loss_ms: None,
             symbols: BTreeSet::new(),
             limits: Limits::default(),
             symbol_limits: BTreeMap::new(),

@@ -1,77 +1,301 @@
-//! Decides whether the balance of an asset is as logged, and when a changed one becomes the new baseline.
+//! Compares the balances of an account with the log, and logs a finding for each difference that lasts.
 //!
-//! The *remainder* of an asset is its balance less the logged positions. It equals the [baseline](domain::trading::Baseline)
-//! unless there was a trade that the log lacks, a fee or a transfer. `comparison.rs` has the symbols of any other asset read.
+//! ```text
+//!              no moment of the read lag              its symbols are read after the lag,
+//! agrees ──────────explains it──────────▶ suspect ────and the same difference remains────▶ finding
+//!    ▲──────────────a late fill or transfer───┴────────────────or an operator accepts it──────┘
+//! ```
 //!
-//! A baseline that contained an unlogged trade would hide it from the next leader. So a remainder becomes the baseline only if
-//! it has stayed the same while all symbols of the asset were read, and those reads began after the exchange's read lag.
+//! A suspect is judged by the [`Statement`] that raised it, once the log has every trade up to then. So a fill on its way is never
+//! a finding, and an account that trades all the time gets its findings too. `comparison.rs` has the symbols read.
 
-use std::collections::BTreeMap;
-use std::time::Duration;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
-use domain::Asset;
+use domain::limits::BALANCE_ASSETS_MAX;
+use domain::orders::table::Row;
 use domain::trading::Total;
+use domain::trading::balance::{BalanceEntry, Balances, Difference};
+use domain::trading::command::TradingAction;
+use domain::trading::venue::Venue;
+use domain::{Asset, Symbol, level};
 use tokio::time::Instant;
+use venue::ReadError;
 
-pub(super) type Remainders = BTreeMap<Asset, Total>;
+use super::statement::{Flows, Statement};
+use super::{Reconciler, own_error};
+use crate::limits::{QUOTE_READS_MAX, SUSPICION_MAX};
 
 #[derive(Default)]
-pub(super) struct Balances {
-    pub(super) baseline: Remainders,
-    /// Remainders that differ from the baseline, each with the time when it was first seen.
-    changed: BTreeMap<Asset, (Total, Instant)>,
+pub(super) struct Suspects {
+    assets: BTreeMap<Asset, Suspect>,
+    last: Option<Arc<Statement>>,
+    /// Time after which all symbols must be read before provisional opening balances are confirmed.
+    opening_shown_at: Option<Instant>,
+}
+
+struct Suspect {
+    statement: Arc<Statement>,
+    /// Symbols whose trades may explain it.
+    symbols: Arc<BTreeSet<Symbol>>,
+    /// Exchange's time at which the asset began to differ, and the differences that the statement before could mean.
+    since_ms: i64,
+    earlier: Vec<Total>,
+}
+
+#[derive(Default)]
+pub(super) struct Verdicts {
+    assets: BTreeMap<Asset, Balance>,
+    pub(super) to_read: BTreeSet<Symbol>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Balance {
+    /// Equal to the expected balance with all logged fills, or different by exactly its finding.
     AsLogged,
     Changed,
-    /// The exchange did not list the asset.
+    /// The exchange did not list the asset, or the log has nothing to compare it with.
     Missing,
 }
 
-impl Balances {
-    /// Compares a remainder with the baseline. `read_at`: the start of the oldest among the last reads of the asset's symbols.
-    pub(super) fn compare(
-        &mut self,
-        asset: &Asset,
-        remainder: Option<Total>,
-        read_at: Option<Instant>,
-        read_lag: Duration,
-    ) -> Balance {
-        let seen = self.changed.remove(asset);
-        let Some(remainder) = remainder else { return Balance::Missing };
-        if self.baseline.get(asset) == Some(&remainder) {
-            return Balance::AsLogged;
+/// One statement, and the log at one moment after it.
+struct Comparison<'a> {
+    statement: &'a Arc<Statement>,
+    logged: &'a Balances,
+    flows: &'a Flows,
+}
+
+/// Result for one asset.
+enum Judgement {
+    Agrees,
+    Waits,
+    /// The statement becomes the suspect, after the one that is returned with its differences.
+    Suspect(Option<(i64, Vec<Total>)>),
+    Log(Option<Difference>),
+}
+
+impl Reconciler<'_> {
+    pub(super) async fn compare_balances(
+        &self,
+        venue: &Venue,
+        statement: Statement,
+        suspects: &mut Suspects,
+    ) -> Result<Verdicts, ReadError> {
+        let statement = Arc::new(statement);
+        let last = suspects.last.replace(statement.clone());
+        if !self.has_level(level::BALANCES) {
+            return Ok(Verdicts::of_changes(&statement, last.as_deref()));
         }
-        let since = seen.filter(|(seen, _)| *seen == remainder).map_or_else(Instant::now, |(_, since)| since);
-        if read_at >= Some(since + read_lag) {
-            self.baseline.insert(asset.clone(), remainder);
-            return Balance::AsLogged;
+        self.record_opening(&statement).await?;
+        let (logged, flows) = self.logged_balances(venue, &statement, suspects)?;
+        let comparison = Comparison { statement: &statement, logged: &logged, flows: &flows };
+        let (mut verdicts, mut entries, mut raised) = (Verdicts::default(), Vec::new(), Vec::new());
+        entries.extend(comparison.changed_balances());
+        suspects.assets.retain(|asset, _| statement.balances.contains_key(asset));
+        for asset in statement.balances.keys().filter(|asset| logged.has_room_for(asset)) {
+            let suspect = suspects.assets.get(asset);
+            let judgement = comparison.judge(asset, suspect, |it| self.is_read(it, &mut verdicts.to_read));
+            verdicts.assets.insert(asset.clone(), comparison.verdict(asset, &judgement));
+            match judgement {
+                Judgement::Waits => continue,
+                Judgement::Agrees => {}
+                Judgement::Suspect(before) => raised.push((asset, before)),
+                Judgement::Log(difference) => {
+                    entries.push(BalanceEntry::Difference(asset.clone(), difference))
+                }
+            }
+            suspects.assets.remove(asset);
         }
-        self.changed.insert(asset.clone(), (remainder, since));
-        Balance::Changed
+        let symbols = Arc::new(self.symbols_of(venue, raised.iter().map(|(asset, _)| *asset).collect()));
+        for (asset, before) in raised {
+            let (since_ms, earlier) = before.unwrap_or((statement.asked_ms, Vec::new()));
+            let suspect =
+                Suspect { statement: statement.clone(), symbols: symbols.clone(), since_ms, earlier };
+            suspects.assets.insert(asset.clone(), suspect);
+        }
+        if logged.is_provisional {
+            let shown_at = *suspects.opening_shown_at.get_or_insert(statement.shown_at);
+            let unread = self.unread_since(venue.symbols.keys(), shown_at);
+            entries.extend((unread.is_empty() && suspects.is_empty()).then_some(BalanceEntry::Confirmed));
+            verdicts.assets.values_mut().for_each(|it| *it = Balance::Missing);
+            verdicts.to_read.extend(unread.into_iter().filter(|_| Instant::now() >= shown_at));
+        }
+        self.record_balances(entries).await?;
+        Ok(verdicts)
+    }
+
+    pub(super) async fn record_balances(&self, entries: Vec<BalanceEntry>) -> Result<(), ReadError> {
+        if !self.has_level(level::BALANCES) {
+            return Ok(());
+        }
+        let account = &self.handle.account;
+        let record = |entry| {
+            if let BalanceEntry::Difference(asset, Some(Difference { expected, actual, .. })) = &entry {
+                tracing::warn!(%account, %asset, %expected, %actual, "a balance differs from the log");
+            }
+            TradingAction::RecordBalance { account: account.clone(), entry }
+        };
+        let is_logged = self.controller.propose_trading(entries.into_iter().map(record).collect()).await;
+        is_logged.then_some(()).ok_or_else(|| own_error("the log did not take the account's balances"))
+    }
+
+    /// Logs the opening balances of an account that has none. They are provisional if it has traded before.
+    async fn record_opening(&self, statement: &Statement) -> Result<(), ReadError> {
+        let is_provisional = {
+            let (state, account) = (self.state(), &self.handle.account);
+            if state.trading().balances.contains_key(account) {
+                return Ok(());
+            }
+            let has_cursors = state.trading().ledgers.0.get(account).is_some_and(|it| !it.read_to.is_empty());
+            has_cursors || state.orders().symbols_in_use(account).next().is_some()
+        };
+        let held = statement.balances.iter().filter(|(_, amount)| !amount.is_zero()).take(BALANCE_ASSETS_MAX);
+        let assets = held.map(|(asset, amount)| (asset.clone(), *amount)).collect();
+        self.record_balances(vec![BalanceEntry::Opening {
+            opened_ms: statement.asked_ms,
+            is_provisional,
+            assets,
+        }])
+        .await
+    }
+
+    /// Returns the logged balances, and the fills and transfers among them that this statement or a suspect may lack.
+    fn logged_balances(
+        &self,
+        venue: &Venue,
+        statement: &Statement,
+        suspects: &Suspects,
+    ) -> Result<(Balances, Flows), ReadError> {
+        let from = suspects.assets.values().map(|it| it.statement.from).fold(statement.from, Ord::min);
+        let (state, account) = (self.state(), &self.handle.account);
+        let logged = state
+            .trading()
+            .balances
+            .get(account)
+            .cloned()
+            .ok_or_else(|| own_error("the account was removed"))?;
+        let is_exact = |(asset, actual): (&Asset, &Total)| logged.of(asset).expected() == *actual;
+        if statement.balances.iter().all(is_exact) {
+            return Ok((logged, Flows::default()));
+        }
+        let has_fills = |it: &&Row| !(it.venue.fills.is_empty() && it.hints.fills.is_empty());
+        let orders: Vec<_> = state
+            .orders()
+            .changed_since(from)
+            .filter(has_fills)
+            .filter(|it| it.account() == account)
+            .cloned()
+            .collect();
+        drop(state);
+        let flows = Flows::new(&orders, venue, &logged);
+        Ok((logged, flows))
+    }
+
+    /// Returns whether the log has every trade that a suspect's statement can show. Adds the symbols that are still to be read.
+    fn is_read(&self, suspect: &Suspect, to_read: &mut BTreeSet<Symbol>) -> bool {
+        let Some(age) = Instant::now().checked_duration_since(suspect.statement.shown_at) else {
+            return false;
+        };
+        let unread = self.unread_since(suspect.symbols.iter(), suspect.statement.shown_at);
+        let is_read = unread.is_empty() || age >= SUSPICION_MAX;
+        to_read.extend(unread);
+        is_read
+    }
+
+    fn unread_since<'a>(&self, symbols: impl Iterator<Item = &'a Symbol>, at: Instant) -> Vec<Symbol> {
+        let progress = self.progress.lock();
+        symbols.filter(|it| progress.symbols.get(*it).and_then(|it| it.read_at) < Some(at)).cloned().collect()
+    }
+
+    /// Returns the symbols whose trades may explain a difference in these assets.
+    fn symbols_of(&self, venue: &Venue, assets: BTreeSet<&Asset>) -> BTreeSet<Symbol> {
+        let progress = self.progress.lock();
+        let mut quoted: Vec<_> = venue.symbols.iter().filter(|(_, it)| assets.contains(&it.quote)).collect();
+        quoted.sort_by_cached_key(|(symbol, _)| Reverse(progress.symbols.get(*symbol).map(|it| it.used)));
+        let based = venue.symbols.iter().filter(|(_, it)| assets.contains(&it.base));
+        based.chain(quoted.into_iter().take(QUOTE_READS_MAX)).map(|(symbol, _)| symbol.clone()).collect()
     }
 }
 
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    const LAG: Duration = Duration::from_secs(10);
-
-    #[tokio::test(start_paused = true)]
-    async fn baseline_moves_only_after_late_read() {
-        let (mut balances, begun) = (Balances::default(), Instant::now());
-        let mut compare = |remainder: &str, read_at| {
-            balances.compare(&"BTC".parse().unwrap(), remainder.parse().ok(), read_at, LAG)
+impl Comparison<'_> {
+    fn changed_balances(&self) -> Option<BalanceEntry> {
+        let is_changed = |(asset, actual): &(&Asset, &Total)| {
+            self.logged.of(asset).actual != **actual && self.logged.has_room_for(asset)
         };
-        assert_eq!(compare("0", None), Balance::Changed, "no baseline is not zero");
-        tokio::time::advance(2 * LAG).await;
-        assert_eq!(compare("0", Some(begun + LAG / 2)), Balance::Changed, "the read may have lagged");
-        assert_eq!(compare("0", Some(begun + LAG)), Balance::AsLogged);
-        assert_eq!(compare("1", Some(begun + 2 * LAG)), Balance::Changed);
-        assert_eq!(compare("missing", None), Balance::Missing);
-        assert_eq!(compare("0", None), Balance::AsLogged);
+        let changed = self.statement.balances.iter().filter(is_changed).take(BALANCE_ASSETS_MAX);
+        let changed: BTreeMap<_, _> = changed.map(|(asset, actual)| (asset.clone(), *actual)).collect();
+        (!changed.is_empty()).then_some(BalanceEntry::Actual(changed))
+    }
+
+    fn judge(
+        &self,
+        asset: &Asset,
+        suspect: Option<&Suspect>,
+        is_read: impl FnOnce(&Suspect) -> bool,
+    ) -> Judgement {
+        let (known, expected) = (self.known(asset), self.logged.of(asset).expected());
+        let now = self.statement.differences(asset, expected, self.flows).possible;
+        if now.contains(&known) {
+            return Judgement::Agrees;
+        }
+        if now.contains(&Total::ZERO) {
+            return Judgement::Log(None);
+        }
+        let Some(suspect) = suspect else { return Judgement::Suspect(None) };
+        if !is_read(suspect) {
+            return Judgement::Waits;
+        }
+        let then = suspect.statement.differences(asset, expected, self.flows);
+        if then.possible.contains(&known) || then.possible.contains(&Total::ZERO) {
+            return Judgement::Suspect(None);
+        }
+        // Fills that the exchange has booked in another order leave a difference too, but not the same one twice.
+        let repeated = then.possible.iter().find(|it| now.contains(it) || suspect.earlier.contains(it));
+        let certain = then.possible.first().filter(|_| then.excludes(known) && then.excludes(Total::ZERO));
+        let Some(amount) = repeated.or(certain) else {
+            return Judgement::Suspect(Some((suspect.since_ms, then.possible)));
+        };
+        let actual = suspect.statement.balances[asset];
+        let since_ms = self.logged.findings.get(asset).map_or(suspect.since_ms, |it| it.difference.since_ms);
+        Judgement::Log(Some(Difference { expected: actual.minus(*amount), actual, since_ms }))
+    }
+
+    fn verdict(&self, asset: &Asset, judgement: &Judgement) -> Balance {
+        let known = if let Judgement::Log(it) = judgement {
+            it.map_or(Total::ZERO, Difference::amount)
+        } else {
+            self.known(asset)
+        };
+        let is_exact = self.logged.of(asset).expected().plus(known) == self.statement.balances[asset];
+        if is_exact { Balance::AsLogged } else { Balance::Changed }
+    }
+
+    fn known(&self, asset: &Asset) -> Total {
+        self.logged.findings.get(asset).map_or(Total::ZERO, |it| it.difference.amount())
+    }
+}
+
+impl Suspects {
+    pub(super) fn is_empty(&self) -> bool {
+        self.assets.is_empty()
+    }
+}
+
+impl Verdicts {
+    /// Marks the balances that have changed since the last statement, at a feature level that logs none.
+    fn of_changes(statement: &Statement, last: Option<&Statement>) -> Self {
+        let has_changed = |(asset, actual): &(&Asset, &Total)| {
+            last.is_some_and(|it| it.balances.get(*asset) != Some(actual))
+        };
+        let changed = statement.balances.iter().filter(has_changed);
+        Self {
+            assets: changed.map(|(asset, _)| (asset.clone(), Balance::Changed)).collect(),
+            ..Self::default()
+        }
+    }
+
+    pub(super) fn of(&self, asset: &Asset) -> Balance {
+        self.assets.get(asset).copied().unwrap_or(Balance::Missing)
     }
 }

@@ -7,19 +7,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
 use std::time::Duration;
 
-use domain::limits::BASELINE_ASSETS_MAX;
 use domain::orders::id::OrderId;
 use domain::orders::report::Report;
-use domain::trading::venue::Venue;
-use domain::trading::{Baseline, Closure, ClosureCause, LedgerEntry, Total};
-use domain::{AccountNumber, Asset, Decimal, Symbol, level};
+use domain::trading::venue::{Instrument, Venue};
+use domain::trading::{Closure, ClosureCause, LedgerEntry};
+use domain::{AccountNumber, Symbol, level};
 use futures_util::future::join;
 use planted::Bug;
 use tokio::time::{Instant, sleep, timeout};
-use venue::{Holdings, ReadError, ReadKind, Signal};
+use venue::{ReadError, ReadKind, Signal};
 
-use super::balances::{Balance, Balances, Remainders};
+use super::balances::{Balance, Suspects, Verdicts};
 use super::inquiry::needs_person;
+use super::statement::Statement;
 use super::symbols::SymbolState;
 use super::{Reconciler, Stream, backoff, own_error};
 use crate::budget::Priority;
@@ -44,12 +44,12 @@ impl Reconciler<'_> {
     pub(super) async fn keep_comparing(&self) {
         self.until_subscribed().await;
         let mut rounds = self.handle.rounds();
-        let mut balances = Balances::default();
+        let mut suspects = Suspects::default();
         let mut occasion = Occasion::Gap;
         let mut lag_ends = None;
         loop {
             let revision = self.configuration().revision();
-            occasion = self.compare_until_done(occasion, &mut balances).await;
+            occasion = self.compare_until_done(occasion, &mut suspects).await;
             let compared = Instant::now();
             match occasion {
                 Occasion::Gap => lag_ends = Some(compared + self.handle.exchange.read_lag()),
@@ -63,7 +63,8 @@ impl Reconciler<'_> {
                     break Occasion::Gap;
                 } else if lag_ends.is_some_and(|at| Instant::now() >= at) {
                     break Occasion::AfterLag;
-                } else if compared.elapsed() >= self.interval() || self.configuration().revision() != revision
+                } else if compared.elapsed() >= self.interval(&suspects)
+                    || self.configuration().revision() != revision
                 {
                     break Occasion::Routine;
                 }
@@ -83,9 +84,9 @@ impl Reconciler<'_> {
         let _ = timeout(SUBSCRIBE_WAIT, subscribed).await;
     }
 
-    fn interval(&self) -> Duration {
+    fn interval(&self, suspects: &Suspects) -> Duration {
         let has_events = self.progress.lock().stream == Stream::Up;
-        let least = match (self.has_many_unknown_orders(), has_events) {
+        let least = match (self.has_many_unknown_orders(), has_events && suspects.is_empty()) {
             (true, _) => COMPARE_INTERVAL_IN_DOUBT,
             (false, true) => COMPARE_INTERVAL,
             (false, false) => COMPARE_INTERVAL_POLLING,
@@ -94,7 +95,7 @@ impl Reconciler<'_> {
     }
 
     /// Repeats a comparison until it succeeds. Returns its occasion, which is a gap if there was one by then.
-    async fn compare_until_done(&self, mut occasion: Occasion, balances: &mut Balances) -> Occasion {
+    async fn compare_until_done(&self, mut occasion: Occasion, suspects: &mut Suspects) -> Occasion {
         let mut rounds = self.handle.rounds();
         let is_first = self.progress.lock().compared_at.is_none();
         let priority = if is_first { Priority::TakeOver } else { Priority::Comparison };
@@ -111,7 +112,7 @@ impl Reconciler<'_> {
             if take(&mut self.progress.lock().has_gap) {
                 occasion = Occasion::Gap;
             }
-            let compared = self.compare(occasion, balances).await;
+            let compared = self.compare(occasion, suspects).await;
             drop(reservation);
             self.handle.faults.lock().comparison = compared.as_ref().err().map(ToString::to_string);
             self.handle.wake();
@@ -134,9 +135,10 @@ impl Reconciler<'_> {
         self.progress.lock().obstacle = Some(Closure::new(cause, &error.message));
     }
 
-    async fn compare(&self, occasion: Occasion, balances: &mut Balances) -> Result<(), ReadError> {
+    async fn compare(&self, occasion: Occasion, suspects: &mut Suspects) -> Result<(), ReadError> {
         let exchange = &self.handle.exchange;
         let asked_ms = exchange.now_ms().ok_or_else(|| own_error("the exchange's clock was not measured"))?;
+        let asked = (asked_ms, self.controller.present(self.term).now);
         // Taken before the queries, so that an order that is placed during them cannot seem to be missing.
         let resting: Vec<OrderId> = {
             let state = self.state();
@@ -149,19 +151,16 @@ impl Reconciler<'_> {
         };
         let (holdings, listed) =
             join(self.ask_counted(exchange.holdings()), self.ask_counted(exchange.open_orders())).await;
-        let (Holdings { number, balances: held }, listed) = (holdings?, listed?);
-        self.identify(number).await?;
+        let (holdings, listed) = (holdings?, listed?);
+        self.identify(holdings.number.clone()).await?;
         let configuration = self.configuration();
         let venue =
             configuration.venue(&self.handle.site.venue).ok_or_else(|| own_error("the venue was removed"))?;
-        let remainders = self.remainders(venue, held);
-        if self.progress.lock().compared_at.is_none() {
-            balances.baseline = self.first_baseline(&remainders);
-        }
-        let by_asset = self.compare_balances(venue, &remainders, balances);
-        self.record_baseline(asked_ms, &balances.baseline).await?;
+        let statement =
+            Statement::new(asked, exchange.now_ms().unwrap_or(asked_ms), exchange.read_lag(), holdings);
+        let verdicts = self.compare_balances(venue, statement, suspects).await?;
         let differing = self.compare_orders(resting, listed).await?;
-        self.mark_symbols(occasion, venue, &differing, &by_asset);
+        self.mark_symbols(occasion, venue, &differing, &verdicts);
         Ok(())
     }
 
@@ -214,75 +213,12 @@ impl Reconciler<'_> {
         Ok(differing)
     }
 
-    /// Returns each balance less the logged positions in the asset.
-    fn remainders(&self, venue: &Venue, balances: BTreeMap<Asset, Decimal>) -> Remainders {
-        let mut remainders: Remainders =
-            balances.into_iter().map(|(asset, it)| (asset, Total::from(it))).collect();
-        let state = self.state();
-        for (key, position) in
-            state.trading().counters.positions.iter().filter(|(key, _)| key.account == self.handle.account)
-        {
-            if let Some(remainder) =
-                venue.symbols.get(&key.symbol).and_then(|it| remainders.get_mut(&it.base))
-            {
-                *remainder = remainder.minus(*position);
-            }
-        }
-        remainders
-    }
-
-    /// Returns the logged baseline. For an account that has never opened, it is the present one: earlier trades do not count.
-    fn first_baseline(&self, remainders: &Remainders) -> Remainders {
-        let ledger = self.state().trading().ledgers.0.get(&self.handle.account).cloned().unwrap_or_default();
-        match &ledger.baseline {
-            Some(baseline) => baseline.assets.clone(),
-            None if ledger.read_to.is_empty() && self.has_level(level::CLOSURES) => remainders.clone(),
-            None => Remainders::new(),
-        }
-    }
-
-    fn compare_balances<'a>(
-        &self,
-        venue: &'a Venue,
-        remainders: &Remainders,
-        balances: &mut Balances,
-    ) -> BTreeMap<&'a Asset, Balance> {
-        let progress = self.progress.lock();
-        let mut oldest_reads: BTreeMap<&Asset, Option<Instant>> = BTreeMap::new();
-        for (symbol, instrument) in &venue.symbols {
-            let read_at = progress.symbols.get(symbol).and_then(|it| it.read_at);
-            oldest_reads
-                .entry(&instrument.base)
-                .and_modify(|oldest| *oldest = read_at.min(*oldest))
-                .or_insert(read_at);
-        }
-        let read_lag = self.handle.exchange.read_lag();
-        let compare = |(asset, read_at)| {
-            (asset, balances.compare(asset, remainders.get(asset).copied(), read_at, read_lag))
-        };
-        oldest_reads.into_iter().map(compare).collect()
-    }
-
-    /// Logs the assets whose baseline has changed. The first entry also fixes the time from which trades count.
-    async fn record_baseline(&self, opened_ms: i64, baseline: &Remainders) -> Result<(), ReadError> {
-        let logged = self.state().trading().ledgers.baseline(&self.handle.account).cloned();
-        let changed = baseline
-            .iter()
-            .filter(|(asset, value)| logged.as_ref().and_then(|it| it.assets.get(*asset)) != Some(value));
-        let assets: Remainders =
-            changed.take(BASELINE_ASSETS_MAX).map(|(asset, value)| (asset.clone(), *value)).collect();
-        if !self.has_level(level::CLOSURES) || (logged.is_some() && assets.is_empty()) {
-            return Ok(());
-        }
-        self.record_ledger(LedgerEntry::Baseline(Baseline { opened_ms, assets })).await
-    }
-
     fn mark_symbols(
         &self,
         occasion: Occasion,
         venue: &Venue,
         differing: &BTreeSet<Symbol>,
-        balances: &BTreeMap<&Asset, Balance>,
+        verdicts: &Verdicts,
     ) {
         let logged = self.logged_closures();
         let in_use: BTreeMap<Symbol, _> = {
@@ -295,7 +231,8 @@ impl Reconciler<'_> {
             .symbols
             .retain(|symbol, _| venue.symbols.contains_key(symbol) || in_use.contains_key(symbol));
         for symbol in BTreeSet::from_iter(venue.symbols.keys().chain(in_use.keys())) {
-            let balance = venue.symbols.get(symbol).map_or(Balance::Missing, |it| balances[&it.base]);
+            let instrument = venue.symbols.get(symbol).filter(|it| is_named_after(symbol, it));
+            let balance = instrument.map_or(Balance::Missing, |it| verdicts.of(&it.base));
             let (is_in_use, differs) = (in_use.contains_key(symbol), differing.contains(symbol));
             let is_as_logged =
                 !differs && (balance == Balance::AsLogged || planted::is_active(Bug::OpenedUnseen));
@@ -308,6 +245,7 @@ impl Reconciler<'_> {
             if differs || state.is_unread() || (balance == Balance::Changed && occasion == Occasion::Gap) {
                 state.want(if is_in_use { Priority::Urgent } else { Priority::Routine });
             } else if balance == Balance::Changed
+                || verdicts.to_read.contains(symbol)
                 || has_new_fills
                 || (is_in_use && occasion == Occasion::AfterLag)
             {
@@ -316,4 +254,9 @@ impl Reconciler<'_> {
         }
         progress.compared_at.get_or_insert_with(Instant::now);
     }
+}
+
+/// Returns whether a symbol's name confirms its base asset. With a mistyped one, an unchanged balance proves nothing.
+fn is_named_after(symbol: &Symbol, instrument: &Instrument) -> bool {
+    symbol.as_str().strip_prefix(instrument.base.as_str()) == Some(instrument.quote.as_str())
 }

@@ -1,12 +1,13 @@
 //! Subscribes to an account's events at its exchange, and records them.
 //!
-//! Events bring fills and cancels into the log within milliseconds. They are recorded like any other report, and nothing
+//! Events bring fills, cancels and transfers into the log within milliseconds. They are recorded like any other report, and nothing
 //! depends on one: the comparison finds what was missed, at once after a gap. If the exchange refuses the subscription or ends
 //! it, the listener subscribes again after 0.5 s to 60 s. A refusal stops no trading; `tenure status` warns of it.
 
+use domain::trading::balance::BalanceEntry;
 use futures_util::StreamExt;
 use tokio::time::{Instant, sleep};
-use venue::Events;
+use venue::{Event, Events};
 
 use super::{Reconciler, Stream};
 use crate::limits::{EVENTS_PER_BATCH_MAX, ROUND_PAUSE, SUBSCRIBE_PAUSE, SUBSCRIBE_PAUSE_MAX};
@@ -44,17 +45,20 @@ impl Reconciler<'_> {
         self.until_compared().await;
         let mut events = events.ready_chunks(EVENTS_PER_BATCH_MAX);
         while let Some(events) = events.next().await {
-            let mut reports = Vec::new();
+            let (mut reports, mut transfers) = (Vec::new(), Vec::new());
             for event in events {
                 match event {
-                    Ok(event) => reports.extend(event),
+                    Ok(Event::Order(of_order)) => reports.extend(of_order),
+                    Ok(Event::Transfer(transfer)) => transfers.push(BalanceEntry::Transfer(transfer)),
                     Err(error) => tracing::info!(account = %self.handle.account, %error, "subscribing again"),
                 }
             }
-            if !self.controller.sends_for(&self.handle.account, &self.handle.site.venue) {
+            if !self.controller.follows(&self.handle.account, &self.handle.site.venue) {
                 return;
             }
             self.controller.record(reports).await;
+            // A transfer that the log does not take becomes a finding.
+            let _ = self.record_balances(transfers).await;
         }
     }
 

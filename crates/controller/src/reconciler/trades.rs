@@ -102,7 +102,7 @@ impl Reconciler<'_> {
         let is_of_desk = trading.configuration.instrument(&self.handle.site.venue, symbol).is_some();
         let needed = if is_of_desk { level::LEDGERS } else { level::CURSORS_OF_ALL_SYMBOLS };
         let after = trading.ledgers.read_to(account, symbol).cloned().map(TradesFrom::After);
-        let opened = trading.ledgers.baseline(account).map(|it| TradesFrom::Time(it.opened_ms));
+        let opened = trading.balances.get(account).map(|it| TradesFrom::Time(it.opened_ms));
         (state.level() >= needed).then(|| after.or(opened).unwrap_or(TradesFrom::Now))
     }
 

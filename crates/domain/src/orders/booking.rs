@@ -1,6 +1,6 @@
 //! The share of an order in limits besides its kept fills: its exposure, and the quantity that is booked without a fill.
 //!
-//! Both are functions of the order alone. `trading/exposure.rs` and `trading/counters.rs` take back the values from before each
+//! Both are functions of the order alone. `trading/exposure.rs` and `trading/execution.rs` take back the values from before each
 //! change and count those after it, so a fill that is found late replaces its booking. Nothing can fail here.
 
 use crate::Decimal;
@@ -31,9 +31,7 @@ impl Order {
         let missing = evidence.missing().saturating_minus(self.booked_missing(&evidence));
         let remaining = self.open_quantity().unwrap_or_default().saturating_plus(missing.max(Decimal::ZERO));
         let working = OrderExposure {
-            account: self.account(),
-            strategy: self.intent().map(|intent| &intent.strategy),
-            symbol: self.symbol(),
+            key: self.position_key(),
             side: self.side()?,
             remaining,
             is_open,

@@ -61,6 +61,8 @@ pub enum Authority {
     Lease { lease: LeaseName, token: Token },
     /// A person, who is named in the audit.
     Operator(Box<Audit>),
+    /// The cluster, for a kill switch or a lost lease. Refused if neither holds for the order any more.
+    Cluster,
 }
 
 /// Cancels an order and submits another as one pair: both are authorised, or neither. The new order must have the same account,
@@ -115,8 +117,13 @@ impl OrderAction {
         }
     }
 
-    /// Sets the exchange's time in an order that the cluster signs and sends.
-    pub fn resolve_exchange_clock(&mut self, exchange_ms: &dyn Fn(&AccountId) -> Option<i64>) {
+    /// Sets the time to sign: the exchange's in an order that the cluster sends, and else that of a majority of the nodes.
+    pub fn resolve_signing_clock(
+        &mut self,
+        majority_ms: i64,
+        exchange_ms: &dyn Fn(&AccountId) -> Option<i64>,
+    ) {
+        self.resolve_wall_clock(majority_ms);
         if let Self::Submit(submit) | Self::Replace(Replace { submit, .. }) = self
             && submit.sender == Sender::Cluster
             && let Some(now_ms) = exchange_ms(&submit.intent.account)
@@ -139,6 +146,7 @@ impl OrderAction {
             Self::Cancel(Cancel { by: Authority::Operator(audit), .. }) | Self::Resolve { audit, .. } => {
                 audit.bytes() + FIXED_BYTES
             }
+            Self::Cancel(Cancel { by: Authority::Cluster, .. }) => FIXED_BYTES,
             Self::Report(report) => report.bytes(),
         }
     }

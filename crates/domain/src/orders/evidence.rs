@@ -109,6 +109,8 @@ impl Evidence {
             Fact::Withheld(cause) => (self.not_sent, self.withheld) = (true, Some(cause.clone())),
             // A later report takes it back, so it is not evidence: the order keeps it as its `Presence`.
             Fact::Forgotten => {}
+            // A part of the order's origin.
+            Fact::Listed(_) => {}
             Fact::Cancel { cancel, outcome } => {
                 self.ends.canceled = *outcome == CancelOutcome::Done;
                 self.cancels = BTreeMap::from([(*cancel, CancelEvidence::of(outcome))]);

@@ -17,6 +17,7 @@ pub mod by_account;
 pub mod command;
 pub mod contradiction;
 pub mod evidence;
+mod external;
 pub mod fill;
 mod fill_map;
 pub mod fills;

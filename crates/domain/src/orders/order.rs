@@ -11,7 +11,7 @@ use crate::limits::{CANCEL_BYTES, CANCELS_PER_ORDER_MAX, ORDER_BYTES};
 use crate::orders::contradiction::Contradiction;
 use crate::orders::evidence::{CancelEvidence, Evidence};
 use crate::orders::fills::JoinedFills;
-use crate::orders::id::OrderId;
+use crate::orders::id::{ClientOrderId, OrderId};
 use crate::orders::intent::{Intent, Side};
 use crate::orders::reason::Reason;
 use crate::orders::report::{Report, Weight};
@@ -70,6 +70,10 @@ pub enum Origin {
     External {
         account: AccountId,
         symbol: Symbol,
+        /// Client order id, if this cluster placed the order after the backup from which it was restored.
+        restored: Option<ClientOrderId>,
+        /// Venue's id of its order list, such as an OCO.
+        list: Option<VenueOrderId>,
     },
 }
 
@@ -122,7 +126,8 @@ impl Order {
     /// one that was refused, or is not found, need not be remembered.
     pub fn external(id: OrderId, report: &Report, at: LogTime, level: FeatureLevel) -> Option<Self> {
         let Report { account, symbol, .. } = report;
-        let origin = Origin::External { account: account.clone(), symbol: symbol.clone() };
+        let origin =
+            Origin::External { account: account.clone(), symbol: symbol.clone(), restored: None, list: None };
         let mut order = Self { recorded_ms: report.venue_ms, ..Self::new(id, origin, at) };
         order.report(report, Weight::Evidence, id.0, at, level);
         order.venue.is_alive().then_some(order)
@@ -218,7 +223,9 @@ impl Order {
         }
         let said = self.evidence_in(report, level);
         let changed = match report.weight(bots) {
-            Weight::Evidence => self.update_presence(&report.fact) | self.venue.join(&said),
+            Weight::Evidence => {
+                self.update_presence(&report.fact) | self.join_list(&report.fact) | self.venue.join(&said)
+            }
             Weight::Hint => self.hints.join(&said),
         };
         if changed {
@@ -232,6 +239,7 @@ impl Order {
     /// Returns whether a report of the venue would change the order.
     pub fn is_news(&self, report: &Report, level: FeatureLevel) -> bool {
         self.presence_after(&report.fact) != self.presence
+            || self.lacks_list(&report.fact)
             || self.venue.clone().join(&self.evidence_in(report, level))
     }
 
@@ -246,7 +254,7 @@ impl Order {
         self.origin = Origin::Intent(Box::new(intent));
     }
 
-    pub(super) fn changed(&mut self, serial: Serial, at: LogTime) {
+    pub(crate) fn changed(&mut self, serial: Serial, at: LogTime) {
         self.revision = serial;
         (self.updated_at, self.updated_ms) = (at, None);
         self.settled_at = self.is_settled().then(|| self.settled_at.unwrap_or(at));
@@ -270,6 +278,16 @@ impl Order {
 
     pub fn status(&self, present: TermAndTime) -> Status {
         status::status(self, &self.evidence(), present)
+    }
+
+    /// Returns whether the order is not closed, by the reports of the venue and of bots.
+    pub fn is_open(&self) -> bool {
+        status::end(self, &self.evidence()).is_none()
+    }
+
+    /// Returns the terminal status by the reports that count.
+    pub fn end_at_venue(&self) -> Option<Status> {
+        status::end(self, &self.venue)
     }
 
     pub fn flags(&self) -> Flags {
@@ -309,7 +327,7 @@ impl Order {
         self.intent().map(Intent::strategy_key)
     }
 
-    pub(super) fn is_sent_by(&self, sender: Sender) -> bool {
+    pub(crate) fn is_sent_by(&self, sender: Sender) -> bool {
         self.authorization.is_some_and(|authorization| authorization.sender == sender)
     }
 
@@ -383,7 +401,7 @@ impl Order {
     }
 
     /// Returns whether its last cancel may still be carried out.
-    pub(super) fn is_cancel_pending(&self, evidence: &Evidence) -> bool {
+    pub fn is_cancel_pending(&self, evidence: &Evidence) -> bool {
         let last = self.cancels.last();
         last.is_some_and(|cancel| evidence.cancels.get(cancel).is_none_or(CancelEvidence::is_pending))
     }
@@ -398,7 +416,11 @@ impl Order {
     pub fn bytes(&self) -> usize {
         let texts = match &self.origin {
             Origin::Intent(intent) => intent.text_bytes(),
-            Origin::External { account, symbol } => account.as_str().len() + symbol.as_str().len(),
+            Origin::External { account, symbol, list, .. } => {
+                account.as_str().len()
+                    + symbol.as_str().len()
+                    + list.as_ref().map_or(0, |it| it.as_str().len())
+            }
         };
         let evidence = self.venue.bytes() + self.hints.bytes();
         let reason = self.resolution.as_ref().map_or(0, |resolution| resolution.reason.as_str().len());

@@ -44,8 +44,14 @@ impl Order {
                 feed.bytes(intent.key.as_str().as_bytes());
                 feed.bytes(intent.lease.as_str().as_bytes()).u64(intent.token.as_u64());
             }
-            Origin::External { account, symbol } => {
+            Origin::External { account, symbol, restored, list } => {
                 feed.u64(1).bytes(account.as_str().as_bytes()).bytes(symbol.as_str().as_bytes());
+                if let Some(id) = restored {
+                    feed.bytes(b"restored").bytes(id.to_string().as_bytes());
+                }
+                if let Some(id) = list {
+                    feed.bytes(b"list").bytes(id.as_str().as_bytes());
+                }
             }
         }
         feed.u64(authorization.is_some().into());
@@ -102,7 +108,12 @@ mod tests {
     use crate::{Decimal, Serial};
 
     fn external() -> Order {
-        let origin = Origin::External { account: "a".parse().unwrap(), symbol: "BTCUSDT".parse().unwrap() };
+        let origin = Origin::External {
+            account: "a".parse().unwrap(),
+            symbol: "BTCUSDT".parse().unwrap(),
+            restored: None,
+            list: None,
+        };
         Order::new(OrderId(Serial(1)), origin, LogTime::ZERO)
     }
 

@@ -180,6 +180,8 @@ pub enum Limit {
     OpenOrders,
     /// Notional of a day, including open orders.
     DailyNotional,
+    /// Greatest loss of the day so far.
+    DailyLoss,
 }
 
 impl Reason {
@@ -274,6 +276,10 @@ impl fmt::Display for Reason {
             Self::Unreconciled => f.write_str("the account has not been reconciled since the last leader election"),
             Self::Closed(closure) => write!(f, "{closure}: {}", closure.cause.remedy()),
             Self::Limit { limit: Limit::PriceCollar, scope, allowed, found } => write_collar(f, *scope, *allowed, *found),
+            Self::Limit { limit: Limit::DailyLoss, scope, allowed, found } => write!(
+                f,
+                "daily_loss_max of {scope} exceeded: the loss reached {found}, limit {allowed}; only reducing orders pass until the next trading day"
+            ),
             Self::Limit { limit, scope, allowed, found } => write!(f, "{limit} of {scope} exceeded: {found}, limit {allowed}"),
             Self::Collar { scope, allowed, found, reference } => {
                 write_collar(f, *scope, *allowed, *found)?;
@@ -367,6 +373,7 @@ words! {
         Position => "position_max",
         OpenOrders => "open_orders_max",
         DailyNotional => "daily_notional_max",
+        DailyLoss => "daily_loss_max",
     }
 }
 

@@ -92,6 +92,8 @@ pub enum Fact {
     Withheld(Text),
     /// The venue no longer finds an open order that it once showed. Holds until the venue shows the order again.
     Forgotten,
+    /// The external order is a leg of this order list, such as an OCO.
+    Listed(VenueOrderId),
     /// Outcome of the cancel that was authorised under this serial.
     Cancel { cancel: Serial, outcome: CancelOutcome },
 }
@@ -205,6 +207,7 @@ impl Report {
             Fact::Status { status: VenueStatus::Rejected(why), .. }
             | Fact::Refused(why)
             | Fact::Cancel { outcome: CancelOutcome::Refused(why), .. } => rejection(why),
+            Fact::Listed(id) => id.as_str().len(),
             _ => 0,
         };
         // Names of the order, its terms, numbers, and their framing.

@@ -84,6 +84,12 @@ impl Orders {
         self.by_revision.range(after).filter_map(|(_, id)| self.rows.get(id))
     }
 
+    /// Returns the orders that changed at or after a log time, the last change first.
+    pub fn changed_since(&self, time: LogTime) -> impl Iterator<Item = &Row> {
+        let rows = self.by_revision.iter().rev().filter_map(|(_, id)| self.rows.get(id));
+        rows.take_while(move |row| row.updated_at >= time)
+    }
+
     /// Returns the orders of an account that are unresolved, that wait for the venue's answer, or that are being canceled.
     pub fn pending(&self, account: &AccountId) -> impl Iterator<Item = &Row> {
         self.by_account.get(account).into_iter().flat_map(|it| &it.pending).filter_map(|id| self.rows.get(id))
@@ -92,6 +98,12 @@ impl Orders {
     /// Returns the symbols in which an account has orders in memory.
     pub fn symbols_in_use(&self, account: &AccountId) -> impl Iterator<Item = (&Symbol, &SymbolOrders)> {
         self.by_account.get(account).into_iter().flat_map(|it| &it.symbols)
+    }
+
+    /// Returns the orders in a symbol of an account that the venue has shown, and not closed.
+    pub fn resting(&self, account: &AccountId, symbol: &Symbol) -> impl Iterator<Item = &Row> + use<'_> {
+        let symbol = self.by_account.get(account).and_then(|it| it.symbols.get(symbol));
+        symbol.into_iter().flat_map(|it| &it.resting).filter_map(|id| self.rows.get(id))
     }
 
     /// Returns whether the venue has shown an order, and not closed it.

@@ -7,6 +7,7 @@ use super::State;
 use crate::AccountId;
 use crate::limits::UNRESOLVED_COUNT_MAX;
 use crate::orders::order::TermAndTime;
+use crate::orders::reason::Mode;
 use crate::orders::status::is_unresolved;
 use crate::trading::account::AccountMode;
 use crate::trading::closure::Closures;
@@ -28,7 +29,9 @@ impl State {
         let reconciled = &self.trading.reconciled;
         let account = |id: &AccountId| {
             let logged = reconciled.closures.get(id).cloned().unwrap_or_default();
-            let closures = Closures { account: self.trading.account_closure(id), ..logged };
+            let difference = self.trading.difference_stop(id).filter(|(mode, _)| *mode == Mode::CancelOnly);
+            let account = self.trading.account_closure(id).or(difference.map(|(_, closure)| closure));
+            let closures = Closures { account, ..logged };
             GatewayAccount {
                 id: id.clone(),
                 is_reconciled: reconciled.is_in(id, present.term) && closures.account.is_none(),

@@ -137,7 +137,7 @@ impl State {
     fn check(&self, at: Position, intent: &Intent, sender: Sender, wall_ms: i64) -> Checked {
         let lease = self.lease_of(&intent.lease);
         let request = self.request(at, sender, lease.as_ref(), wall_ms);
-        self.with_agreement(self.trading.desk(&self.exposures).submit(intent, &request))
+        self.with_agreement(self.desk().submit(intent, &request))
     }
 
     /// Rejects the order while the digests of nodes differ and no majority decides: nobody knows then what is authorised.
@@ -237,13 +237,22 @@ impl State {
         by: &Authority,
         wall_ms: i64,
     ) -> Vec<Reason> {
-        let Authority::Lease { lease: name, token } = by else { return Vec::new() };
-        // An external order belongs to no strategy, so no lease covers it.
-        let Some(intent) = order.intent() else { return vec![Reason::NotPermitted(Field::Order)] };
+        let (name, token) = match by {
+            Authority::Lease { lease, token } => (lease, token),
+            Authority::Cluster if !self.must_cancel(order) => {
+                return vec![Reason::NotPermitted(Field::Order)];
+            }
+            Authority::Cluster | Authority::Operator(_) => return Vec::new(),
+        };
         let lease = self.lease_of(name);
         let request = self.request(at, sender, lease.as_ref(), wall_ms);
+        if order.restored_id().is_some() {
+            return self.desk().cancel_restored(order.account(), name, *token, &request);
+        }
+        // An order that was placed by hand belongs to no strategy, so no lease covers it.
+        let Some(intent) = order.intent() else { return vec![Reason::NotPermitted(Field::Order)] };
         let cancel = check::CheckedCancel { order: intent, lease: name, token: *token };
-        self.trading.desk(&self.exposures).cancel(&cancel, &request).err().unwrap_or_default()
+        self.desk().cancel(&cancel, &request).err().unwrap_or_default()
     }
 
     /// Replaces an order: both the cancel and the new order are authorised, or neither. A reason against one is a reason against
@@ -264,7 +273,7 @@ impl State {
         };
         let lease = self.lease_of(&intent.lease);
         let request = self.request(at, sender, lease.as_ref(), wall_ms);
-        let desk = self.trading.desk(&self.exposures);
+        let desk = self.desk();
         let leads_to = canceled.status_after(transition::OrderRequest::Replace, self.present(at));
         let is_withdrawn = leads_to == Ok(Status::Denied);
         let mut checked =
@@ -356,8 +365,8 @@ impl State {
             self.exposures.remove_order(before);
         }
         self.exposures.add_order(&after);
-        let Self { trading, .. } = self;
-        trading.counters.change_order(&trading.configuration, before.as_deref(), &after, trades);
+        self.trading.count_order(before.as_deref(), &after, trades, self.level);
+        self.note_in_mass_cancels(&after);
         self.trading_touched.records = true;
         self.orders.put(Row::new(after));
     }
@@ -410,10 +419,10 @@ impl State {
         self.orders.get(client.order).filter(|row| self.client_order_id(row) == Some(client))
     }
 
-    /// Returns the client order id of an order; `None` for an external order.
+    /// Returns the client order id of an order; `None` for one that was placed by hand.
     pub fn client_order_id(&self, order: &Order) -> Option<ClientOrderId> {
-        let tag = self.tag.filter(|_| !order.is_external())?;
-        Some(ClientOrderId { tag, epoch: order.epoch, order: order.id })
+        let tag = self.tag.filter(|_| !order.is_external());
+        tag.map(|tag| ClientOrderId { tag, epoch: order.epoch, order: order.id }).or(order.restored_id())
     }
 
     fn signing(&self, order: &Order, wall_ms: i64) -> Signing {

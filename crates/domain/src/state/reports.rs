@@ -8,15 +8,15 @@
 
 use super::State;
 use super::orders::refused;
-use crate::limits::ORDERS_MAX;
+use crate::limits::{ORDERS_MAX, TRADE_AHEAD_MS_MAX, TRADE_MS_MIN};
 use crate::orders::OrderId;
 use crate::orders::command::OrderAnswer;
-use crate::orders::order::Order;
+use crate::orders::order::{Order, Origin, Sender};
 use crate::orders::reason::{Field, Reason};
-use crate::orders::report::{Fact, OrderName, Report, ReportSource, Weight};
+use crate::orders::report::{OrderName, Report, ReportSource, Weight};
 use crate::orders::table::Row;
 use crate::trading::counters::LastTrade;
-use crate::{Answer, Refusal, VenueOrderId, level};
+use crate::{Answer, Lease, Refusal, VenueOrderId, level};
 
 impl State {
     /// Applies a report. A report about an unknown order is rejected unless it creates an external one: only a venue knows orders
@@ -27,12 +27,17 @@ impl State {
             return Ok(refused(faults));
         }
         let known = self.find_reported(report).map(|row| (**row).clone());
-        let mut weight = Weight::Evidence;
+        let (mut weight, mut is_news) = (Weight::Evidence, true);
         let answer = match known {
             Some(mut order) => {
                 let (id, bots) = (order.id, self.weight_of_bots(&order));
                 weight = report.weight(bots);
-                if order.report(report, bots, self.serial, self.now, self.level) {
+                let adopts = self.is_dated(report) && self.is_orphaned(&order) && self.has_holder(&order);
+                is_news = order.report(report, bots, self.serial, self.now, self.level);
+                if adopts {
+                    order.changed(self.serial, self.now);
+                }
+                if is_news || adopts {
                     if self.level() >= level::SHOWN_IS_NOT_ABSENT {
                         order.adopt();
                     }
@@ -42,20 +47,62 @@ impl State {
             }
             None => self.report_of_external(report),
         };
-        if let (OrderAnswer::Reported { .. }, Weight::Evidence) = (&answer, weight) {
-            self.observe(report);
+        if let (OrderAnswer::Reported { .. }, Some((_, fill))) = (&answer, report.trades().last()) {
+            if weight == Weight::Evidence {
+                self.observe(report, is_news);
+            }
+            if let Some(venue) =
+                self.trading.configuration.account(&report.account).map(|it| it.venue.clone())
+            {
+                self.revalue(&venue, &report.symbol, is_news.then_some(fill.price));
+            }
         }
         Ok(Answer::Order(Box::new(answer)))
     }
 
+    /// Returns whether nobody follows an open order of a direct account: its bot has lost the lease, and the next holder has not
+    /// reported it.
+    pub fn is_orphaned(&self, order: &Order) -> bool {
+        let Some(intent) = order.intent().filter(|_| order.is_sent_by(Sender::Bot)) else { return false };
+        let is_adopted = |lease: Lease| lease.token == intent.token || order.revision > lease.token.serial();
+        self.level >= level::BOT_REPORTS_ARE_DATED
+            && !self.lease_of(&intent.lease).is_some_and(is_adopted)
+            && self.trading.configuration.account(&intent.account).is_some_and(|it| !it.is_followed())
+            && order.evidence().is_alive()
+            && order.is_open()
+    }
+
+    fn has_holder(&self, order: &Order) -> bool {
+        order.intent().is_some_and(|intent| self.lease_of(&intent.lease).is_some())
+    }
+
+    /// Returns whether the time at which a report arrives counts.
+    fn is_dated(&self, report: &Report) -> bool {
+        report.by == ReportSource::Bot && self.level >= level::BOT_REPORTS_ARE_DATED
+    }
+
     /// Updates last prices from a report, new or not, because the result must not depend on the order of reports. A hint moves no
     /// price that other orders are checked against.
-    fn observe(&mut self, report: &Report) {
-        let Fact::Trades(trades) = &report.fact else { return };
+    ///
+    /// A bot's fill without a time in milliseconds counts from its first arrival. Otherwise it would outlast all later fills, or
+    /// none would count after it.
+    fn observe(&mut self, report: &Report, is_news: bool) {
+        let arrived_ms = self.wall_ms().filter(|_| self.is_dated(report));
         let Self { trading, trading_touched, .. } = self;
-        for (key, fill) in trades.iter().filter(|(_, fill)| !fill.is_bust) {
-            let of = (&report.account, &report.symbol);
-            trading.counters.observe(&trading.configuration, of, LastTrade::of(key, fill));
+        for (key, fill) in report.trades().iter().filter(|(_, fill)| !fill.is_bust) {
+            let mut seen = LastTrade::of(key, fill);
+            if let Some(now_ms) = arrived_ms {
+                let usable = TRADE_MS_MIN..=now_ms.saturating_add(TRADE_AHEAD_MS_MAX);
+                // A build before 0.3.0 may have kept a trade from the future.
+                trading
+                    .counters
+                    .last_trades
+                    .retain(|(_, symbol), it| *symbol != report.symbol || it.venue_ms <= *usable.end());
+                if !usable.contains(&seen.venue_ms) {
+                    seen.venue_ms = if is_news { now_ms } else { i64::MIN };
+                }
+            }
+            trading.counters.observe(&trading.configuration, (&report.account, &report.symbol), seen);
             trading_touched.records = true;
         }
     }
@@ -70,8 +117,14 @@ impl State {
             Some(_) if self.orders.len() >= ORDERS_MAX => {
                 OrderAnswer::Refused { reasons: vec![Reason::Full] }
             }
-            Some(order) => {
+            Some(mut order) => {
                 let id = order.id;
+                if let (Origin::External { restored, .. }, OrderName::Client(client)) =
+                    (&mut order.origin, &report.order)
+                {
+                    *restored = Some(*client)
+                        .filter(|it| self.tag == Some(it.tag) && self.level >= level::EXTERNAL_ORIGINS);
+                }
                 self.put_order_with(order, report.trades());
                 OrderAnswer::Reported { order: id }
             }

@@ -38,7 +38,7 @@ impl State {
     fn market_valuation(&self, order: &Order) -> Option<Valuation> {
         let configuration = &self.trading.configuration;
         let venue = &configuration.account(order.account())?.venue;
-        let wall_ms = self.term_clock.map_or(0, |clock| clock.wall_zero.wall_ms(self.now));
+        let wall_ms = self.wall_ms().unwrap_or_default();
         let market = self.trading.reference_price(venue, order.symbol(), wall_ms)?;
         Some(configuration.instrument(venue, order.symbol())?.valuation(market.price))
     }

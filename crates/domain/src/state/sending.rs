@@ -7,7 +7,7 @@ use super::State;
 use crate::level;
 use crate::orders::order::{Order, Sender, TermAndTime};
 use crate::orders::reason::Reason;
-use crate::orders::report::Report;
+use crate::orders::report::{Fact, Report};
 use crate::trading::account::AccountMode;
 use crate::trading::check;
 
@@ -32,7 +32,7 @@ impl State {
             wall_ms: authorization.wall_ms,
             level: self.level,
         };
-        let mut reasons = self.trading.desk(&self.exposures).send(intent, &request);
+        let mut reasons = self.desk().send(intent, &request);
         if self.checkpoint.is_undecided(&self.members) {
             reasons.push(Reason::NodesDiffer);
         }
@@ -40,9 +40,10 @@ impl State {
     }
 
     /// Returns whether a report by an exchange would change anything, so that known facts are not logged again.
-    /// A report with a name that the feature level does not allow yet cannot be logged, and is no news.
+    /// A report that the feature level does not allow yet cannot be logged, and is no news.
     pub fn is_news(&self, report: &Report) -> bool {
-        let can_be_logged = self.level >= level::UNICODE_NAMES || report.has_ascii_names();
+        let can_be_logged = (self.level >= level::UNICODE_NAMES || report.has_ascii_names())
+            && (self.level >= level::EXTERNAL_ORIGINS || !matches!(report.fact, Fact::Listed(_)));
         can_be_logged && self.find_reported(report).is_none_or(|order| order.is_news(report, self.level))
     }
 }

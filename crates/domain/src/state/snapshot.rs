@@ -96,8 +96,17 @@ impl State {
     }
 
     fn trading_records(&self) -> TradingRecords {
-        let Trading { switches, reconciled, counters, breakers, ledgers, market_prices, configuration: _ } =
-            &self.trading;
+        let Trading {
+            switches,
+            reconciled,
+            counters,
+            breakers,
+            ledgers,
+            market_prices,
+            profits,
+            balances,
+            configuration: _,
+        } = &self.trading;
         TradingRecords {
             switches: switches.clone(),
             reconciled: reconciled.clone(),
@@ -105,6 +114,8 @@ impl State {
             breakers: breakers.clone(),
             ledgers: ledgers.clone(),
             market_prices: market_prices.clone(),
+            profits: profits.clone(),
+            balances: balances.clone(),
         }
     }
 
@@ -137,11 +148,28 @@ impl State {
             state.tag = Some(tag);
             state.trading.configuration = configuration;
         }
-        let TradingRecords { switches, reconciled, counters, breakers, ledgers, market_prices } =
-            image.trading;
+        let TradingRecords {
+            switches,
+            reconciled,
+            counters,
+            breakers,
+            ledgers,
+            market_prices,
+            profits,
+            balances,
+        } = image.trading;
         let configuration = state.trading.configuration;
-        state.trading =
-            Trading { configuration, switches, reconciled, counters, breakers, ledgers, market_prices };
+        state.trading = Trading {
+            configuration,
+            switches,
+            reconciled,
+            counters,
+            breakers,
+            ledgers,
+            market_prices,
+            profits,
+            balances,
+        };
         for order in image.orders {
             state.restore_order(order);
         }

@@ -13,6 +13,7 @@ use crate::orders::reason::Mode;
 use crate::trading::breaker::{Breaker, BreakerTransition};
 use crate::trading::command::{TradingAction, TradingAnswer};
 use crate::trading::configuration::{Draft, Revision};
+use crate::trading::mass_cancel::Stage;
 use crate::trading::records::Trading;
 use crate::trading::scope::Subject;
 use crate::trading::switch::{SwitchNote, SwitchResult};
@@ -27,6 +28,21 @@ impl State {
             TradingAction::SetKillSwitch { subject, engaged, audit } => {
                 self.set_kill_switch(at, subject, engaged, *audit)?
             }
+            TradingAction::KillAndCancel { subject, audit } => {
+                let answer = self.set_kill_switch(at, subject.clone(), true, *audit)?;
+                if self.trading.switches.kills.contains_key(&subject) {
+                    self.begin_mass_cancel(subject);
+                }
+                answer
+            }
+            TradingAction::AdvanceMassCancel { subject, stage, audit } => {
+                self.advance_mass_cancel(at, &subject, stage, *audit)?
+            }
+            TradingAction::AdjustPosition { adjustment, audit } => {
+                self.adjust_position(at, &adjustment, *audit)?
+            }
+            TradingAction::RecordBalance { account, entry } => self.record_balance(account, entry),
+            TradingAction::AcceptFinding { id, audit } => self.accept_finding(at, id, *audit)?,
             TradingAction::SetMode { subject, mode, audit } => self.set_mode(at, subject, mode, *audit)?,
             TradingAction::SetBreaker { venue, forced_open, audit } => {
                 self.set_breaker(at, venue, forced_open, *audit)?
@@ -40,7 +56,9 @@ impl State {
             }
             TradingAction::RecordPrice { venue, symbol, price } => {
                 let Trading { market_prices, configuration, .. } = &mut self.trading;
-                market_prices.record(configuration, (venue, symbol), price)
+                let answer = market_prices.record(configuration, (venue.clone(), symbol.clone()), price);
+                self.revalue(&venue, &symbol, None);
+                answer
             }
             TradingAction::RecordReconciled { account, term } => {
                 if self.trading.configuration.account(&account).is_none() {
@@ -65,6 +83,7 @@ impl State {
             TradingAction::RollDay(day) => {
                 let is_new = day > self.trading.counters.day;
                 self.trading.counters.roll(day);
+                self.trading.profits.today.retain(|_, _| !is_new);
                 TradingAnswer::Switched(if is_new { SwitchResult::Changed } else { SwitchResult::Unchanged })
             }
         };
@@ -128,6 +147,21 @@ impl State {
         let switches = &mut self.trading.switches;
         let switched = if engaged { switches.engage(subject, note) } else { switches.release(&subject) };
         Ok(TradingAnswer::Switched(switched))
+    }
+
+    fn advance_mass_cancel(
+        &mut self,
+        at: Position,
+        subject: &Subject,
+        stage: Stage,
+        audit: Audit,
+    ) -> Result<TradingAnswer, Refusal> {
+        audit.check()?;
+        if !self.trading.switches.mass_cancels.get_mut(subject).is_some_and(|it| it.advance(stage)) {
+            return Ok(TradingAnswer::Stale);
+        }
+        self.audit(at, audit)?;
+        Ok(TradingAnswer::Switched(SwitchResult::Changed))
     }
 
     fn set_mode(

@@ -27,6 +27,9 @@ pub struct Account {
     pub bot_reports: Weight,
     /// Whether the account takes orders only after it was reconciled with its venue in the current term.
     pub reconciliation: bool,
+    /// Whether the leader follows a direct account at its venue, as it does every gateway account.
+    pub watch: bool,
+    pub on_difference: OnDifference,
     pub limits: Limits,
     pub symbol_limits: BTreeMap<Symbol, Limits>,
 }
@@ -40,7 +43,21 @@ pub enum AccountMode {
     Direct,
 }
 
+/// Effect of a finding on the account's trading.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub enum OnDifference {
+    #[default]
+    Warn,
+    ReduceOnly,
+    CancelOnly,
+}
+
 words! {
+    OnDifference {
+        Warn => "warn",
+        ReduceOnly => "reduce-only",
+        CancelOnly => "cancel-only",
+    }
     AccountMode {
         Gateway => "gateway",
         Direct => "direct",
@@ -56,12 +73,32 @@ impl AccountMode {
 }
 
 impl Account {
+    /// Returns whether the leader reconciles the account with its venue.
+    pub fn is_followed(&self) -> bool {
+        self.mode == AccountMode::Gateway || self.watch
+    }
+
     pub(crate) fn feed(&self, feed: &mut Feed) {
-        let Self { id, venue, mode, lease, window_ms, bot_reports, reconciliation, limits, symbol_limits } =
-            self;
+        let Self {
+            id,
+            venue,
+            mode,
+            lease,
+            window_ms,
+            bot_reports,
+            reconciliation,
+            watch,
+            on_difference,
+            limits,
+            symbol_limits,
+        } = self;
         feed.bytes(id.as_str().as_bytes()).bytes(venue.as_str().as_bytes());
         feed.bytes(lease.as_ref().map_or("", LeaseName::as_str).as_bytes());
         feed.u64(*mode as u64).u64(*window_ms).u64(*bot_reports as u64).u64((*reconciliation).into());
         feed_limits(limits, symbol_limits, feed);
+        // An account from before these fields existed keeps its digest.
+        if *watch || *on_difference != OnDifference::Warn {
+            feed.bytes(b"followed").u64((*watch).into()).u64(*on_difference as u64);
+        }
     }
 }

@@ -10,7 +10,8 @@
 //! | wrong lease, free lease, wrong token | refused | refused | refused |
 //! | kill switch, breaker open, account or symbol closed | refused | refused | passes |
 //! | symbol closed for an unresolved order | refused | passes | passes |
-//! | mode reduce-only | refused | passes | passes |
+//! | mode reduce-only, daily loss | refused | passes | passes |
+//! | a finding | by `on_difference` | by `on_difference` | passes |
 //! | mode cancel-only | refused | refused | passes |
 //! | mode halted | refused | refused | refused |
 //! | limits | refused | refused | passes |
@@ -22,21 +23,22 @@ use planted::Bug;
 
 use crate::limits::{KEY_AGE_MS_MAX, KEY_AHEAD_MS_MAX};
 use crate::orders::intent::{Intent, Side};
-use crate::orders::reason::{Fault, Field, Mode, Reason};
+use crate::orders::reason::{Fault, Field, Mode, Reason, Scope};
 use crate::trading::account::{Account, AccountMode};
 use crate::trading::breaker::Breaker;
-use crate::trading::counters::PositionKey;
 use crate::trading::exposure::Exposures;
 use crate::trading::records::Trading;
-use crate::trading::scope::Subject;
+use crate::trading::scope::{Holder, PositionKey, Subject};
 use crate::trading::strategy::Strategy;
 use crate::trading::total::Total;
 use crate::trading::venue::{Instrument, Valuation};
-use crate::{Decimal, FeatureLevel, Lease, LeaseName, LogTime, Token, level};
+use crate::{AccountId, Decimal, FeatureLevel, Lease, LeaseName, LogTime, Token, level};
 
 mod limits;
+mod usage;
 
 use limits::RequestCost;
+pub use usage::Usage;
 
 /// Records that an order is checked against.
 #[derive(Clone, Copy, Debug)]
@@ -138,6 +140,27 @@ impl Desk<'_> {
         if reasons.is_empty() { Ok(()) } else { Err(reasons) }
     }
 
+    /// Returns the reasons against the cancel of a restored order. The holder of any strategy of its account may cancel it.
+    pub fn cancel_restored(
+        &self,
+        account: &AccountId,
+        lease: &LeaseName,
+        token: Token,
+        request: &CheckContext<'_>,
+    ) -> Vec<Reason> {
+        let configuration = &self.trading.configuration;
+        let strategy =
+            configuration.strategies().find(|it| it.lease == *lease && it.accounts.contains(account));
+        if strategy.is_none() {
+            return vec![Reason::NotPermitted(Field::Order)];
+        }
+        let records =
+            ConfiguredRecords { account: configuration.account(account), strategy, instrument: None };
+        let halted = (self.trading.account_mode(account) == Some(Mode::Halted))
+            .then_some(Reason::Mode(Scope::Account, Mode::Halted));
+        fenced(records, lease, token, request).into_iter().chain(halted).collect()
+    }
+
     /// Returns the reasons against a cancel, without the message rate.
     fn cancelling(&self, cancel: &CheckedCancel<'_>, request: &CheckContext<'_>) -> Vec<Reason> {
         let (records, unknown) = self.records(cancel.order);
@@ -179,7 +202,7 @@ impl Desk<'_> {
             let market = self.trading.reference_price(&account.venue, &intent.symbol, request.wall_ms);
             valuation = limits::valuation(intent, instrument, market.map(|market| market.price));
             let reference = limits::reference(intent, market);
-            reasons.extend(self.too_large(intent, reference, valuation.as_ref(), request.level));
+            reasons.extend(self.too_large(intent, instrument, reference, valuation.as_ref(), request.level));
         }
         if reasons.is_empty() { Ok(valuation) } else { Err(reasons) }
     }
@@ -215,7 +238,7 @@ impl Desk<'_> {
     ) -> Vec<Reason> {
         let killed = subjects(records, intent).filter(|it| self.trading.switches.kills.contains_key(it));
         let mut reasons: Vec<Reason> = killed.map(|subject| Reason::Killed(subject.scope())).collect();
-        let reduces = self.reduces(intent, new);
+        let reduces = self.reduces(intent, new, request.level);
         let is_allowed = |reason: &Reason| reduces && matches!(reason, Reason::Mode(_, Mode::ReduceOnly));
         reasons.extend(self.modes(records, intent).into_iter().filter(|reason| !is_allowed(reason)));
         if let Some(account) = records.account {
@@ -248,6 +271,11 @@ impl Desk<'_> {
         if account.reconciliation && !reconciled.is_in(&account.id, request.term) {
             return Some(Reason::Unreconciled);
         }
+        if let Some((mode, closure)) = self.trading.difference_stop(&account.id)
+            && !(reduces && mode == Mode::ReduceOnly)
+        {
+            return Some(Reason::Closed(closure));
+        }
         let closure = reconciled.closures.get(&account.id)?.symbols.get(&intent.symbol)?;
         let passes = reduces && closure.cause.allows_reducing();
         (!passes).then(|| Reason::Closed(closure.clone()))
@@ -261,12 +289,39 @@ impl Desk<'_> {
 
     /// Returns whether an order makes the strategy's position on the account smaller without reversing it, even if every other
     /// open order on the same side is filled, too. Open orders on the other side prove nothing: they may never be filled.
-    fn reduces(&self, intent: &Intent, new: Decimal) -> bool {
+    fn reduces(&self, intent: &Intent, new: Decimal, level: FeatureLevel) -> bool {
+        let (position, open) = self.closable_position(intent, level);
+        open.plus(new.into()) <= position && position > Total::ZERO
+    }
+
+    /// Returns the greatest quantity with which a new order like this one reduces its position.
+    pub fn reducible(&self, intent: &Intent, level: FeatureLevel) -> Total {
+        let (position, open) = self.closable_position(intent, level);
+        position.minus(open).max(Total::ZERO)
+    }
+
+    /// Returns the position that an order on this side would close, and the quantity that is open on the side.
+    ///
+    /// Fees do not lower it unless nothing is left: a bot may sell what it has bought. Unassigned trades against the position do, because they may have
+    /// closed it. Those that would raise it do not count.
+    fn closable_position(&self, intent: &Intent, level: FeatureLevel) -> (Total, Total) {
         let Intent { account, strategy, symbol, side, .. } = intent.clone();
-        let key = PositionKey { account, symbol, strategy: Some(strategy) };
-        let position = self.trading.counters.position(&key);
-        let to_close = if side == Side::Sell { position } else { position.negated() };
-        self.exposures.own(&key).on(side).plus(new.into()) <= to_close && to_close > Total::ZERO
+        let own = PositionKey { account, symbol, holder: Holder::Strategy(strategy) };
+        let closable = |key: &PositionKey| {
+            let signed = |position: Total| if side == Side::Sell { position } else { position.negated() };
+            let net = signed(self.trading.quantity(key));
+            if net.is_zero() { net } else { net.max(signed(self.trading.counters.position(key))) }
+        };
+        let (mut position, mut open) = (closable(&own), self.exposures.own(&own).on(side));
+        if level >= level::POSITIONS && position > Total::ZERO {
+            let [by_hand, restored] = [Holder::ByHand, Holder::Restored].map(|holder| own.held_by(holder));
+            position = [&by_hand, &restored]
+                .map(closable)
+                .into_iter()
+                .fold(position, |sum, it| sum.plus(it.min(Total::ZERO)));
+            open = open.plus(self.exposures.own(&restored).on(side));
+        }
+        (position, open)
     }
 }
 

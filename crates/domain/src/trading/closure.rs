@@ -15,6 +15,7 @@
 //! | the order count is used up | that account | [`ClosureCause::OrderCount`] |
 //! | a key is missing, refused, read-only, or of another account | that account | [`ClosureCause::Key`] |
 //! | the venue's kind names futures | its gateway accounts | [`ClosureCause::Futures`] |
+//! | a balance differs from the log | nothing, or that account by its `on_difference` | [`ClosureCause::Difference`] |
 //! | the event stream is refused | nothing | a warning, and polling |
 //! | a node has no way to the exchange | that node | a leadership transfer |
 //! | the exchange fails, throttles or bans | that exchange | its circuit breaker |
@@ -56,6 +57,7 @@ pub enum ClosureCause {
     OrderCount,
     Key,
     Futures,
+    Difference,
 }
 
 words! {
@@ -68,6 +70,7 @@ words! {
         OrderCount => "order_count",
         Key => "key",
         Futures => "futures",
+        Difference => "difference",
     }
 }
 
@@ -87,6 +90,7 @@ impl ClosureCause {
             Self::OrderCount => "the account has reached its order count at the exchange",
             Self::Key => "the leader has no API key that can trade on the account",
             Self::Futures => "the venue's kind names futures, and the only adapter trades on Spot",
+            Self::Difference => "a balance of the account differs from the exchange's",
         }
     }
 
@@ -102,6 +106,7 @@ impl ClosureCause {
             Self::OrderCount => "wait, or end the pause with `tenure breaker reset VENUE`",
             Self::Key => "store a key that may trade, and send SIGHUP to each node",
             Self::Futures => "set the account's mode to direct, or correct the kind in the desk file",
+            Self::Difference => "see `tenure reconcile findings`, then `tenure reconcile accept`",
         }
     }
 }

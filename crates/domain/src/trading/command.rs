@@ -8,40 +8,120 @@ use crate::digest::Feed;
 use crate::limits::{CLOSURE_DETAIL_BYTES_MAX, ELEMENT_BYTES, NAME_BYTES_MAX};
 use crate::orders::id::Tag;
 use crate::orders::reason::Mode;
+use crate::trading::balance::BalanceEntry;
 use crate::trading::breaker::{BreakerTransition, Phase};
 use crate::trading::closure::Closure;
 use crate::trading::configuration::{Day, Draft, Problem, Revision};
 use crate::trading::ledger::LedgerEntry;
 use crate::trading::market::MarketPrice;
-use crate::trading::scope::Subject;
+use crate::trading::mass_cancel::Stage;
+use crate::trading::scope::{Subject, Unassigned};
 use crate::trading::switch::SwitchResult;
-use crate::{AccountId, Serial, Symbol, VenueId};
+use crate::{AccountId, Decimal, Serial, StrategyId, Symbol, VenueId};
+
+/// Upper bound of a sum as text, with its framing.
+const TOTAL_BYTES: usize = 68;
 
 /// Command on the trading records.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum TradingAction {
     /// Replaces all venues, accounts and strategies. The first tag that is set stays. With an `expected` revision, the command
     /// applies only if it is the current one, so that an operator who saw an older configuration does not overwrite a newer one.
-    Configure { draft: Draft, expected: Option<Revision>, tag: Tag, audit: Box<Audit> },
+    Configure {
+        draft: Draft,
+        expected: Option<Revision>,
+        tag: Tag,
+        audit: Box<Audit>,
+    },
     /// Engages or releases a kill switch. While it is engaged, it rejects every order.
-    SetKillSwitch { subject: Subject, engaged: bool, audit: Box<Audit> },
+    SetKillSwitch {
+        subject: Subject,
+        engaged: bool,
+        audit: Box<Audit>,
+    },
+    /// Engages a kill switch, and has the elected node cancel the open orders of its scope.
+    KillAndCancel {
+        subject: Subject,
+        audit: Box<Audit>,
+    },
+    /// Records that the mass cancel of a kill switch has reached a stage. Sent by the elected node.
+    AdvanceMassCancel {
+        subject: Subject,
+        stage: Stage,
+        audit: Box<Audit>,
+    },
     /// Sets how much trading is allowed. A mode that allows more than the current one needs a reason.
-    SetMode { subject: Subject, mode: Mode, audit: Box<Audit> },
+    SetMode {
+        subject: Subject,
+        mode: Mode,
+        audit: Box<Audit>,
+    },
     /// Forces the circuit breaker of a venue open, or resets it.
-    SetBreaker { venue: VenueId, forced_open: bool, audit: Box<Audit> },
+    SetBreaker {
+        venue: VenueId,
+        forced_open: bool,
+        audit: Box<Audit>,
+    },
     /// Changes the phase of a venue's circuit breaker. Sent by the elected node. Applies only if `expected` is the serial of the
     /// breaker's last change; 0: it has no record.
-    TurnBreaker { venue: VenueId, expected: Serial, turn: BreakerTransition, audit: Box<Audit> },
+    TurnBreaker {
+        venue: VenueId,
+        expected: Serial,
+        turn: BreakerTransition,
+        audit: Box<Audit>,
+    },
     /// Records a fact that the elected node has learned about an account at its venue.
-    RecordLedger { account: AccountId, entry: LedgerEntry },
+    RecordLedger {
+        account: AccountId,
+        entry: LedgerEntry,
+    },
     /// Records the price of a symbol, for which the elected node has asked the venue.
-    RecordPrice { venue: VenueId, symbol: Symbol, price: MarketPrice },
+    RecordPrice {
+        venue: VenueId,
+        symbol: Symbol,
+        price: MarketPrice,
+    },
     /// Records that an account was reconciled with its venue in this term.
-    RecordReconciled { account: AccountId, term: u64 },
+    RecordReconciled {
+        account: AccountId,
+        term: u64,
+    },
     /// Closes or opens a symbol of a gateway account, or without `symbol` the account. Applies only in this term.
-    SetClosure { account: AccountId, symbol: Option<Symbol>, closure: Option<Closure>, term: u64 },
+    SetClosure {
+        account: AccountId,
+        symbol: Option<Symbol>,
+        closure: Option<Closure>,
+        term: u64,
+    },
+    /// Records a fact that the elected node has learned about the balances of an account.
+    RecordBalance {
+        account: AccountId,
+        entry: BalanceEntry,
+    },
+    /// Books the amount of a finding as an adjustment, which ends it.
+    AcceptFinding {
+        id: Serial,
+        audit: Box<Audit>,
+    },
+    AdjustPosition {
+        adjustment: Adjustment,
+        audit: Box<Audit>,
+    },
     /// Begins a trading day.
     RollDay(Day),
+}
+
+/// Move of a quantity between two holders of an account. `None` is its holdings, which are in no position.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Adjustment {
+    pub account: AccountId,
+    pub symbol: Symbol,
+    pub from: Option<Unassigned>,
+    pub to: Option<StrategyId>,
+    /// Added to the position of `to`, and subtracted from that of `from`.
+    pub quantity: Decimal,
+    /// Cost of one unit; `None`: the market price.
+    pub price: Option<Decimal>,
 }
 
 /// Answer to a command on the trading records.
@@ -71,6 +151,7 @@ impl TradingAction {
     pub fn stops(&self) -> bool {
         match self {
             Self::SetKillSwitch { engaged, .. } => *engaged,
+            Self::KillAndCancel { .. } => true,
             Self::SetMode { mode, .. } => *mode != Mode::Normal,
             Self::SetBreaker { forced_open, .. } => *forced_open,
             Self::TurnBreaker { turn, .. } => !matches!(turn.phase, Phase::Closed | Phase::HalfOpen),
@@ -79,6 +160,10 @@ impl TradingAction {
             | Self::RecordPrice { .. }
             | Self::RecordReconciled { .. }
             | Self::SetClosure { .. }
+            | Self::AdvanceMassCancel { .. }
+            | Self::RecordBalance { .. }
+            | Self::AcceptFinding { .. }
+            | Self::AdjustPosition { .. }
             | Self::RollDay(_) => false,
         }
     }
@@ -88,12 +173,18 @@ impl TradingAction {
         match self {
             Self::Configure { draft, audit, .. } => draft.bytes() + size_of::<Revision>() + audit.bytes(),
             Self::SetKillSwitch { audit, .. }
+            | Self::KillAndCancel { audit, .. }
+            | Self::AdvanceMassCancel { audit, .. }
+            | Self::AcceptFinding { audit, .. }
             | Self::SetMode { audit, .. }
             | Self::SetBreaker { audit, .. }
             | Self::TurnBreaker { audit, .. } => 2 * NAME_BYTES_MAX + audit.bytes(),
-            Self::RecordLedger { entry: LedgerEntry::Baseline(baseline), .. } => {
-                (1 + baseline.assets.len()) * 2 * NAME_BYTES_MAX
-            }
+            Self::AdjustPosition { audit, .. } => 7 * NAME_BYTES_MAX + audit.bytes(),
+            Self::RecordBalance {
+                entry: BalanceEntry::Opening { assets, .. } | BalanceEntry::Actual(assets),
+                ..
+            } => 2 * NAME_BYTES_MAX + assets.keys().map(|it| it.as_str().len() + TOTAL_BYTES).sum::<usize>(),
+            Self::RecordBalance { .. } => 3 * NAME_BYTES_MAX + 2 * TOTAL_BYTES,
             Self::SetClosure { .. } => 3 * NAME_BYTES_MAX + CLOSURE_DETAIL_BYTES_MAX,
             Self::RecordLedger { .. } | Self::RecordPrice { .. } => 3 * NAME_BYTES_MAX,
             Self::RecordReconciled { account, .. } => account.as_str().len(),

@@ -13,7 +13,7 @@ use crate::digest::Feed;
 use crate::limits::{NAME_BYTES_MAX, RECORD_BYTES};
 use crate::trading::account::Account;
 use crate::trading::limits::Limits;
-use crate::trading::scope::{LimitKey, Owner, Subject};
+use crate::trading::scope::{Holder, LimitKey, Owner, PositionKey, Subject};
 use crate::trading::strategy::Strategy;
 use crate::trading::venue::{Instrument, Venue};
 use crate::{AccountId, StrategyId, Symbol, VenueId};
@@ -170,6 +170,34 @@ impl Configuration {
 
     pub fn strategies(&self) -> impl Iterator<Item = &Strategy> {
         self.strategies.values()
+    }
+
+    /// Returns the rules of a symbol at the venue of an account.
+    pub fn instrument_of(&self, account: &AccountId, symbol: &Symbol) -> Option<&Instrument> {
+        self.instrument(&self.account(account)?.venue, symbol)
+    }
+
+    /// Returns the rows of an account over all its holders, or of a strategy over the accounts that it may trade on.
+    pub fn rows_of<'a, V>(
+        &self,
+        rows: &'a BTreeMap<PositionKey, V>,
+        owner: &'a Owner,
+        symbol: &'a Symbol,
+    ) -> Vec<&'a V> {
+        match owner {
+            Owner::Account(account) => {
+                PositionKey::rows_in(rows, account, symbol).map(|(_, row)| row).collect()
+            }
+            Owner::Strategy(id) => {
+                let accounts = self.strategy(id).into_iter().flat_map(|strategy| &strategy.accounts);
+                let key = |account: &AccountId| PositionKey {
+                    account: account.clone(),
+                    symbol: symbol.clone(),
+                    holder: Holder::Strategy(id.clone()),
+                };
+                accounts.filter_map(|account| rows.get(&key(account))).collect()
+            }
+        }
     }
 
     pub fn venue(&self, id: &VenueId) -> Option<&Venue> {

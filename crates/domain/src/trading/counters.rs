@@ -5,28 +5,16 @@
 //! greatest. `State` must count each fill once; it passes the difference between two versions of an order. `state/orders.rs` does
 //! so whenever an order changes, and the pre-trade check reads the counters. Nothing can fail here.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 use crate::digest::Feed;
-use crate::orders::booking::Booking;
 use crate::orders::fill::{Fill, FillKey};
-use crate::orders::fills::{Fills, Layout};
-use crate::orders::intent::Side;
-use crate::orders::order::Order;
 use crate::trading::configuration::{Configuration, Day};
+use crate::trading::execution::{Execution, ExecutionChange};
 use crate::trading::exposure::update_or_remove;
-use crate::trading::scope::{LimitKey, Owner};
+use crate::trading::scope::{Holder, LimitKey, Owner, PositionKey};
 use crate::trading::total::Total;
 use crate::{AccountId, Asset, Decimal, LogTime, StrategyId, Symbol, TradeId, VenueId};
-
-/// Key of a position.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct PositionKey {
-    pub account: AccountId,
-    pub symbol: Symbol,
-    /// `None`: the position of external orders, which were not placed through this cluster.
-    pub strategy: Option<StrategyId>,
-}
 
 /// Key of a daily notional: the limit that counts it, and its asset.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -51,22 +39,10 @@ impl LastTrade {
     }
 }
 
-/// Fill of an order, with the fields that the counters need.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Execution {
-    pub account: AccountId,
-    /// `None`: an external order.
-    pub strategy: Option<StrategyId>,
-    pub symbol: Symbol,
-    pub side: Side,
-    pub quantity: Decimal,
-    pub price: Decimal,
-}
-
 /// Counters of a desk. Sums do not know their summands: a fill that was counted must not be counted again.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Counters {
-    /// Quantity bought less quantity sold. Never zero.
+    /// Quantity bought less quantity sold, with the adjustments of operators and before fees. Never zero.
     pub positions: BTreeMap<PositionKey, Total>,
     /// Clock of each rate limit: when the messages so far would be over at an even pace ([`rate`](super::rate)).
     pub clocks: BTreeMap<LimitKey, LogTime>,
@@ -111,34 +87,16 @@ impl Counters {
         self.change_position(execution, Total::minus);
     }
 
-    /// Counts the difference between two versions of an order: new fills, fills that others have replaced, and its booking.
-    /// `trades` were reported in between. Nothing counts while the side of the order is unknown.
-    pub(crate) fn change_order(
-        &mut self,
-        configuration: &Configuration,
-        before: Option<&Order>,
-        after: &Order,
-        trades: &[(FillKey, Fill)],
-    ) {
-        let (old, new) = (before.map(Executions::of).unwrap_or_default(), Executions::of(after));
-        let keys = old.changed_keys(&new, trades);
-        for (execution, is_bust) in old.but_for(&new, &keys) {
-            if is_bust {
-                self.change_position(&execution, Total::plus);
-            } else {
-                self.unfill(configuration, &execution);
-            }
-        }
-        for (execution, is_bust) in new.but_for(&old, &keys) {
-            if is_bust {
-                self.bust(&execution);
-            } else {
-                self.fill(configuration, &execution);
-            }
+    pub(crate) fn count(&mut self, configuration: &Configuration, change: &ExecutionChange) {
+        let ExecutionChange { execution, is_bust, is_undone } = change;
+        match (is_bust, is_undone) {
+            (false, false) => self.fill(configuration, execution),
+            (false, true) => self.unfill(configuration, execution),
+            (true, false) => self.bust(execution),
+            (true, true) => self.change_position(execution, Total::plus),
         }
     }
 
-    /// Corrects a position that is known to be different, by the difference.
     pub fn adjust(&mut self, key: PositionKey, difference: Total) {
         update_or_remove(&mut self.positions, key, |position| position.plus(difference));
     }
@@ -197,21 +155,7 @@ impl Counters {
 
     /// Returns the position of an account over all its strategies, or of a strategy over the accounts that it may trade on.
     pub fn position_of(&self, configuration: &Configuration, owner: &Owner, symbol: &Symbol) -> Total {
-        match owner {
-            Owner::Account(account) => {
-                let first = PositionKey { account: account.clone(), symbol: symbol.clone(), strategy: None };
-                let rows = self.positions.range(first..);
-                let rows = rows.take_while(|(key, _)| key.account == *account && key.symbol == *symbol);
-                rows.fold(Total::ZERO, |sum, (_, position)| sum.plus(*position))
-            }
-            Owner::Strategy(id) => {
-                let accounts = configuration.strategy(id).into_iter().flat_map(|strategy| &strategy.accounts);
-                accounts.fold(Total::ZERO, |sum, account| {
-                    let (account, symbol) = (account.clone(), symbol.clone());
-                    sum.plus(self.position(&PositionKey { account, symbol, strategy: Some(id.clone()) }))
-                })
-            }
-        }
+        configuration.rows_of(&self.positions, owner, symbol).into_iter().copied().sum()
     }
 
     /// Returns the notional traded today, in the asset `quote`.
@@ -227,25 +171,23 @@ impl Counters {
         change: impl Fn(Total, Total) -> Total,
     ) {
         self.change_position(execution, &change);
-        let Execution { account, strategy, symbol, quantity, price, .. } = execution;
-        let venue = configuration.account(account).map(|account| &account.venue);
-        let Some(instrument) = venue.and_then(|venue| configuration.instrument(venue, symbol)) else {
-            return;
-        };
+        let Execution { key: PositionKey { account, symbol, holder }, quantity, price, .. } = execution;
+        let Some(instrument) = configuration.instrument_of(account, symbol) else { return };
         let valuation = instrument.valuation(*price);
-        for limit in LimitKey::all(account, strategy.as_ref(), symbol) {
+        let mut limits = LimitKey::all(account, holder.strategy(), symbol);
+        if *holder == Holder::Restored {
+            let strategies = configuration.strategies().filter(|it| it.accounts.contains(account));
+            let keys = strategies.flat_map(|it| LimitKey::all(account, Some(&it.id), symbol));
+            limits.extend(keys.filter(|key| matches!(key.owner, Owner::Strategy(_))));
+        }
+        for limit in limits {
             let key = NotionalKey { limit, quote: valuation.quote.clone() };
             update_or_remove(&mut self.notionals, key, |sum| change(sum, valuation.notional(*quantity)));
         }
     }
 
     fn change_position(&mut self, execution: &Execution, change: impl Fn(Total, Total) -> Total) {
-        let Execution { account, strategy, symbol, side, quantity, .. } = execution;
-        let quantity = Total::from(*quantity);
-        let bought = if *side == Side::Buy { quantity } else { quantity.negated() };
-        let key =
-            PositionKey { account: account.clone(), symbol: symbol.clone(), strategy: strategy.clone() };
-        update_or_remove(&mut self.positions, key, |position| change(position, bought));
+        update_or_remove(&mut self.positions, execution.key.clone(), |it| change(it, execution.bought()));
     }
 
     pub(crate) fn feed(&self, feed: &mut Feed) {
@@ -254,9 +196,8 @@ impl Counters {
         for len in [positions.len(), clocks.len(), notionals.len(), last_trades.len()] {
             feed.u64(len as u64);
         }
-        for (PositionKey { account, symbol, strategy }, position) in positions {
-            feed.bytes(account.as_str().as_bytes()).bytes(symbol.as_str().as_bytes());
-            feed.bytes(strategy.as_ref().map_or("", StrategyId::as_str).as_bytes());
+        for (key, position) in positions {
+            key.feed(feed);
             position.feed(feed);
         }
         for (key, clock) in clocks {
@@ -273,56 +214,5 @@ impl Counters {
             feed.i64(*venue_ms).bytes(trade.as_str().as_bytes());
             price.feed(feed);
         }
-    }
-}
-
-/// Fills of an order, as the counters use them. Empty while the side of the order is unknown.
-#[derive(Default)]
-struct Executions<'a> {
-    order: Option<(&'a Order, Side)>,
-    fills: Fills,
-    booking: Option<Booking>,
-}
-
-impl<'a> Executions<'a> {
-    fn of(order: &'a Order) -> Self {
-        let Some(side) = order.side() else { return Self::default() };
-        Self { order: Some((order, side)), fills: order.evidence().fills.clone(), booking: order.booking() }
-    }
-
-    /// Returns the keys of the fills that may count differently after `trades` were added.
-    fn changed_keys<'b>(&'b self, after: &'b Self, trades: &'b [(FillKey, Fill)]) -> BTreeSet<&'b FillKey> {
-        // In the listed layout, a new fill can displace any other.
-        let are_others_kept = trades.is_empty() || self.fills.layout == Layout::Summed;
-        if are_others_kept && self.side() == after.side() {
-            trades.iter().map(|(key, _)| key).collect()
-        } else {
-            self.fills.iter().chain(after.fills.iter()).map(|(key, _)| key).collect()
-        }
-    }
-
-    /// Returns the booking and the fills among `keys` that `other` does not have with the same values, and whether each is a bust.
-    fn but_for(&self, other: &Self, keys: &BTreeSet<&FillKey>) -> Vec<(Execution, bool)> {
-        let Some((order, side)) = self.order else { return Vec::new() };
-        let execution = |quantity, price| Execution {
-            account: order.account().clone(),
-            strategy: order.intent().map(|intent| intent.strategy.clone()),
-            symbol: order.symbol().clone(),
-            side,
-            quantity,
-            price,
-        };
-        let has_turned = self.side() != other.side();
-        let differing =
-            |key| self.fills.get(key).filter(|fill| has_turned || other.fills.get(key) != Some(fill));
-        let fills = keys.iter().copied().filter_map(differing);
-        let booking = self.booking.filter(|_| has_turned || self.booking != other.booking);
-        let booked =
-            booking.map(|it| (execution(it.quantity.absolute(), it.price), !it.quantity.is_positive()));
-        fills.map(|fill| (execution(fill.quantity, fill.price), fill.is_bust)).chain(booked).collect()
-    }
-
-    fn side(&self) -> Option<Side> {
-        self.order.map(|(_, side)| side)
     }
 }

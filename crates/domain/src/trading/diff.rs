@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use crate::orders::report::Weight;
-use crate::trading::account::Account;
+use crate::trading::account::{Account, OnDifference};
 use crate::trading::configuration::Configuration;
 use crate::trading::limits::Limits;
 use crate::trading::strategy::Strategy;
@@ -145,15 +145,23 @@ impl Account {
             ("window_ms", window_ms.to_string()),
             ("trust_bot_reports", (*bot_reports == Weight::Evidence).to_string()),
             ("reconciliation", reconciliation.to_string()),
+            ("watch", or_none(self.watch.then_some(true))),
+            ("on_difference", or_none(Some(self.on_difference).filter(|it| *it != OnDifference::Warn))),
         ]
     }
 }
 
 impl Strategy {
     fn fields(&self) -> Fields {
-        let Self { id: _, accounts, lease, symbols, limits: _, symbol_limits: _ } = self;
+        let Self { id: _, accounts, lease, symbols, cancel_after_lease_loss_ms, limits: _, symbol_limits: _ } =
+            self;
         let symbols = if symbols.is_empty() { "all".to_owned() } else { names(symbols) };
-        vec![("accounts", names(accounts)), ("lease", LeaseName::to_string(lease)), ("symbols", symbols)]
+        vec![
+            ("accounts", names(accounts)),
+            ("lease", LeaseName::to_string(lease)),
+            ("symbols", symbols),
+            ("cancel_after_lease_loss_ms", or_none(*cancel_after_lease_loss_ms)),
+        ]
     }
 }
 
@@ -170,6 +178,7 @@ impl Limits {
             ("open_orders_max", or_none(*open_orders_max)),
             ("message_rate", or_none(rate)),
             ("daily_notional_max", or_none(daily_notional_max.map(Decimal::shortest))),
+            ("daily_loss_max", or_none(self.daily_loss_max.map(Decimal::shortest))),
             ("duplicate_window_ms", or_none(*duplicate_window_ms)),
         ]
     }

@@ -11,19 +11,15 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::orders::id::OrderId;
 use crate::orders::intent::Side;
 use crate::orders::order::Order;
-use crate::trading::counters::PositionKey;
-use crate::trading::scope::LimitKey;
+use crate::trading::scope::{Holder, LimitKey, PositionKey};
 use crate::trading::total::Total;
 use crate::trading::venue::Valuation;
-use crate::{AccountId, Asset, Decimal, LogTime, Serial, StrategyId, Symbol};
+use crate::{Asset, Decimal, LogTime, Serial, VenueOrderId};
 
 /// Part of an order that may still be filled, from its authorisation on.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub struct OrderExposure<'a> {
-    pub account: &'a AccountId,
-    /// `None`: an external order, which was not placed through this cluster.
-    pub strategy: Option<&'a StrategyId>,
-    pub symbol: &'a Symbol,
+    pub key: PositionKey,
     pub side: Side,
     /// Quantity that is not in the positions yet: the order's quantity, or the quantity filled once the order is known to be
     /// closed, less the fills that have been counted. Never below zero.
@@ -49,6 +45,10 @@ pub struct OpenTotals {
 pub struct Exposures {
     own: BTreeMap<PositionKey, OpenTotals>,
     open: BTreeMap<LimitKey, OpenTotals>,
+    /// Restored orders alone, by the keys of their account.
+    restored: BTreeMap<LimitKey, OpenTotals>,
+    /// Remaining quantities of the legs of each order list on one side. Only one of them can be filled, so the greatest counts.
+    lists: BTreeMap<(PositionKey, Side, VenueOrderId), BTreeMap<OrderId, Decimal>>,
     notional: BTreeMap<(LimitKey, Asset), Total>,
     /// Orders in memory by their terms and the time of their authorisation, for the duplicate check.
     authorised: BTreeSet<(u128, LogTime, OrderId)>,
@@ -66,7 +66,8 @@ impl Exposures {
 
     /// Adds an order to the sums, and its terms to the duplicate check.
     pub(crate) fn add_order(&mut self, order: &Order) {
-        if let Some(working) = order.exposure() {
+        if let Some(mut working) = order.exposure() {
+            self.count_leg(order, &mut working, |legs, remaining| legs.insert(order.id, remaining));
             self.add(&working);
         }
         if let (Some(authorization), Some(intent)) = (&order.authorization, order.intent()) {
@@ -76,11 +77,31 @@ impl Exposures {
 
     /// Removes an order and its terms. The order must be given as it was when it was added.
     pub(crate) fn remove_order(&mut self, order: &Order) {
-        if let Some(working) = order.exposure() {
+        if let Some(mut working) = order.exposure() {
+            self.count_leg(order, &mut working, |legs, _| legs.remove(&order.id));
             self.remove(&working);
         }
         if let (Some(authorization), Some(intent)) = (&order.authorization, order.intent()) {
             self.forget(intent.terms(), authorization.at, order.id);
+        }
+    }
+
+    /// Changes the legs of an order's list, and reduces the order's exposure to the change of the greatest leg.
+    fn count_leg(
+        &mut self,
+        order: &Order,
+        working: &mut OrderExposure<'_>,
+        change: impl FnOnce(&mut BTreeMap<OrderId, Decimal>, Decimal) -> Option<Decimal>,
+    ) {
+        let Some(list) = order.list() else { return };
+        let key = (working.key.clone(), working.side, list.clone());
+        let mut legs = self.lists.remove(&key).unwrap_or_default();
+        let greatest = |legs: &BTreeMap<OrderId, Decimal>| legs.values().copied().max().unwrap_or_default();
+        let before = greatest(&legs);
+        change(&mut legs, working.remaining);
+        working.remaining = greatest(&legs).saturating_minus(before).absolute();
+        if !legs.is_empty() {
+            self.lists.insert(key, legs);
         }
     }
 
@@ -103,6 +124,16 @@ impl Exposures {
         self.open.get(key).copied().unwrap_or_default()
     }
 
+    /// Returns the restored orders of an account, in all symbols or in one.
+    pub fn restored(&self, key: &LimitKey) -> OpenTotals {
+        self.restored.get(key).copied().unwrap_or_default()
+    }
+
+    /// Returns the keys of all positions with open orders.
+    pub fn positions(&self) -> impl Iterator<Item = &PositionKey> {
+        self.own.keys()
+    }
+
     /// Returns the notional of open orders in the asset `quote`.
     pub fn notional(&self, key: &LimitKey, quote: &Asset) -> Total {
         self.notional.get(&(key.clone(), quote.clone())).copied().unwrap_or_default()
@@ -121,12 +152,13 @@ impl Exposures {
         change: impl Fn(OpenTotals, OpenTotals) -> OpenTotals,
         change_total: impl Fn(Total, Total) -> Total,
     ) {
-        let OrderExposure { account, strategy, symbol, side, remaining, is_open, valuation } = *order;
+        let OrderExposure { key: ref position, side, remaining, is_open, valuation } = *order;
         let one = OpenTotals::of(side, remaining.into(), is_open.into());
-        let key =
-            PositionKey { account: account.clone(), symbol: symbol.clone(), strategy: strategy.cloned() };
-        update_or_remove(&mut self.own, key, |open| change(open, one));
-        for key in LimitKey::all(account, strategy, symbol) {
+        update_or_remove(&mut self.own, position.clone(), |open| change(open, one));
+        for key in LimitKey::all(&position.account, position.holder.strategy(), &position.symbol) {
+            if position.holder == Holder::Restored {
+                update_or_remove(&mut self.restored, key.clone(), |open| change(open, one));
+            }
             if let Some(valuation) = valuation {
                 let notional = valuation.notional(remaining);
                 let key = (key.clone(), valuation.quote.clone());
@@ -152,7 +184,8 @@ impl OpenTotals {
         }
     }
 
-    fn plus(self, other: Self) -> Self {
+    #[must_use]
+    pub fn plus(self, other: Self) -> Self {
         Self {
             buy: self.buy.plus(other.buy),
             sell: self.sell.plus(other.sell),
@@ -194,10 +227,9 @@ mod tests {
         let decimal = |text: &str| text.parse::<Decimal>().unwrap();
         let valuation =
             Valuation { price: decimal("0.1"), contract_size: Decimal::ONE, quote: "USDT".parse().unwrap() };
+        let key = PositionKey { account, symbol, holder: Holder::Strategy(strategy) };
         let order = |side, remaining: &str, valuation| OrderExposure {
-            account: &account,
-            strategy: Some(&strategy),
-            symbol: &symbol,
+            key: key.clone(),
             side,
             remaining: decimal(remaining),
             is_open: true,
@@ -212,7 +244,7 @@ mod tests {
         for order in &orders {
             exposures.add(order);
         }
-        let all = LimitKey::all(&account, Some(&strategy), &symbol);
+        let all = LimitKey::all(&key.account, key.holder.strategy(), &key.symbol);
         assert_eq!(all.len(), 4);
         for key in &all {
             assert_eq!(exposures.open(key).orders, 3);

@@ -1,18 +1,15 @@
-//! Ledger of an account: its number at the venue, the trade up to which the log is complete, and its baseline.
+//! Ledger of an account: its number at the venue, and the trade up to which the log is complete.
 //!
 //! The elected node records them while it reconciles an account. A fact that contradicts a known one is ignored, so that an API
 //! key of another account is never traded with.
 
 use std::collections::BTreeMap;
-use std::sync::Arc;
 
 use crate::digest::Feed;
-use crate::limits::BASELINE_ASSETS_MAX;
 use crate::trading::command::TradingAnswer;
 use crate::trading::configuration::Configuration;
 use crate::trading::switch::SwitchResult;
-use crate::trading::total::Total;
-use crate::{AccountId, AccountNumber, Asset, FeatureLevel, Symbol, TradeId, level};
+use crate::{AccountId, AccountNumber, FeatureLevel, Symbol, TradeId, level};
 
 /// Facts that the venue has reported about one account.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -21,20 +18,6 @@ pub struct Ledger {
     pub number: Option<AccountNumber>,
     /// Last trade of each symbol up to which the log has every trade, also those of orders placed by hand.
     pub read_to: BTreeMap<Symbol, TradeId>,
-    /// Shared with snapshots: it is large, and seldom changes.
-    pub baseline: Option<Arc<Baseline>>,
-}
-
-/// The holdings of an account apart from its logged trades.
-///
-/// Example: an account holds 5 BTC when it first opens, and then buys 1. Its baseline stays at 5. A balance of 6 is as logged.
-/// Any other balance means a trade that the log lacks, a fee or a transfer.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Baseline {
-    /// Venue's time at which the account first opened, in milliseconds since 1970. A symbol without a cursor is read from here.
-    pub opened_ms: i64,
-    /// Balance of each asset, less the positions in the symbols that have it as their base.
-    pub assets: BTreeMap<Asset, Total>,
 }
 
 /// Fact that the elected node has learned about an account.
@@ -44,8 +27,6 @@ pub enum LedgerEntry {
     Number(AccountNumber),
     /// Last trade of a complete list that has been logged.
     ReadTo { symbol: Symbol, trade: TradeId },
-    /// New values for some assets of the baseline. The first time of opening counts.
-    Baseline(Baseline),
 }
 
 /// Ledgers of all accounts that the cluster sends orders for.
@@ -60,10 +41,6 @@ impl Ledgers {
 
     pub fn number(&self, account: &AccountId) -> Option<&AccountNumber> {
         self.0.get(account)?.number.as_ref()
-    }
-
-    pub fn baseline(&self, account: &AccountId) -> Option<&Arc<Baseline>> {
-        self.0.get(account)?.baseline.as_ref()
     }
 
     /// Records a fact about an account, unless it contradicts a known one: the first number of an account counts, and two
@@ -96,18 +73,6 @@ impl Ledgers {
                 let read_to = &mut self.0.entry(account).or_default().read_to;
                 read_to.insert(symbol, trade.clone()) != Some(trade)
             }
-            LedgerEntry::Baseline(Baseline { opened_ms, assets }) => {
-                let known = &mut self.0.entry(account).or_default().baseline;
-                let mut is_new = known.is_none();
-                let first = || Arc::new(Baseline { opened_ms, assets: BTreeMap::new() });
-                let known = &mut Arc::make_mut(known.get_or_insert_with(first)).assets;
-                for (asset, value) in assets {
-                    if known.len() < BASELINE_ASSETS_MAX || known.contains_key(&asset) {
-                        is_new |= known.insert(asset, value) != Some(value);
-                    }
-                }
-                is_new
-            }
         };
         TradingAnswer::Switched(if is_new { SwitchResult::Changed } else { SwitchResult::Unchanged })
     }
@@ -132,18 +97,12 @@ impl Ledgers {
             return;
         }
         feed.bytes(b"ledgers").u64(self.0.len() as u64);
-        for (account, Ledger { number, read_to, baseline }) in &self.0 {
+        for (account, Ledger { number, read_to }) in &self.0 {
             feed.bytes(account.as_str().as_bytes());
             feed.bytes(number.as_ref().map_or("", AccountNumber::as_str).as_bytes());
             feed.u64(read_to.len() as u64);
             for (symbol, trade) in read_to {
                 feed.bytes(symbol.as_str().as_bytes()).bytes(trade.as_str().as_bytes());
-            }
-            if let Some(Baseline { opened_ms, assets }) = baseline.as_deref() {
-                feed.bytes(b"baseline").i64(*opened_ms).u64(assets.len() as u64);
-                for (asset, value) in assets {
-                    value.feed(feed.bytes(asset.as_str().as_bytes()));
-                }
             }
         }
     }

@@ -29,6 +29,8 @@ pub struct Limits {
     pub message_rate: Option<MessageRate>,
     /// Greatest notional of a trading day: today's trades and the open orders.
     pub daily_notional_max: Option<Decimal>,
+    /// Greatest loss of a trading day. Beyond it only orders that reduce a position pass, until the next day.
+    pub daily_loss_max: Option<Decimal>,
     /// Duplicate window in milliseconds: for this long after an order, an identical one under another key is rejected.
     pub duplicate_window_ms: Option<u64>,
 }
@@ -52,6 +54,10 @@ impl Limits {
         feed.option(price_collar_bps.map(u64::from)).option(open_orders_max.map(u64::from));
         feed.option(self.message_rate.map(|rate| rate.count.into()));
         feed.option(self.message_rate.map(|rate| rate.per_ms)).option(self.duplicate_window_ms);
+        // Limits from before this field existed keep their digest.
+        if let Some(loss) = self.daily_loss_max {
+            loss.feed(feed.bytes(b"daily loss"));
+        }
     }
 }
 

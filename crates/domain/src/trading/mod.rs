@@ -3,16 +3,20 @@
 //!
 //! * Configuration: [`venue`], [`account`], [`strategy`] and [`limits`] are its records, [`configuration`] validates them as a
 //!   whole, [`diff`] compares two configurations.
-//! * Stops: [`switch`] has kill switches, trading modes and breakers that people force open; [`breaker`] opens by itself.
+//! * Stops: [`switch`] has kill switches, trading modes and breakers that people force open; [`breaker`] opens by itself;
+//!   [`mass_cancel`] follows the cancels of a kill switch.
 //! * State at the venue: [`ledger`] has account numbers and complete trade lists, [`reconciled`] the accounts that were compared
 //!   with their venue, [`closure`] the causes for which an account or a symbol takes no orders.
 //! * Counters: [`total`] sums exactly, [`scope`] says what counts together, [`rate`] limits messages, [`counters`] has trades,
 //!   [`market`] the reference prices, [`exposure`] the open orders.
+//! * Accounting: [`execution`] has the fills that [`accounting`] counts into [`profit`] and [`balance`]; [`position`] lists them.
 //! * Decision: [`records`] holds all replicated records, [`command`] changes them, [`check`] decides whether an order may be sent.
 //!
 //! Everything except [`breaker::venue_failures`] is a function of the log. Only an applied command changes it.
 
 pub mod account;
+mod accounting;
+pub mod balance;
 pub mod breaker;
 pub mod check;
 pub mod closure;
@@ -20,10 +24,14 @@ pub mod command;
 pub mod configuration;
 pub mod counters;
 pub mod diff;
+pub mod execution;
 pub mod exposure;
 pub mod ledger;
 pub mod limits;
 pub mod market;
+pub mod mass_cancel;
+pub mod position;
+pub mod profit;
 pub mod rate;
 pub mod reconciled;
 pub mod records;
@@ -37,12 +45,13 @@ pub use breaker::{Breaker, BreakerTransition, Phase};
 pub use check::{CheckContext, CheckedCancel, Desk};
 pub use closure::{Closure, ClosureCause, Closures};
 pub use configuration::{Configuration, Day, Draft, Problem, Revision};
-pub use counters::{Counters, Execution, PositionKey};
+pub use counters::Counters;
+pub use execution::Execution;
 pub use exposure::{Exposures, OrderExposure};
-pub use ledger::{Baseline, Ledger, LedgerEntry, Ledgers};
+pub use ledger::{Ledger, LedgerEntry, Ledgers};
 pub use market::{MarketPrice, MarketPrices};
 pub use records::Trading;
-pub use scope::{LimitKey, Owner, Subject};
+pub use scope::{Holder, LimitKey, Owner, PositionKey, Subject, Unassigned};
 pub use switch::{SwitchNote, SwitchResult, Switches};
 pub use total::Total;
 pub use venue::Valuation;

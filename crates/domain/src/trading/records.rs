@@ -7,6 +7,8 @@ use std::sync::Arc;
 
 use crate::digest::Feed;
 use crate::orders::reason::Mode;
+use crate::trading::account::{Account, OnDifference};
+use crate::trading::balance::Balances;
 use crate::trading::breaker::{Breaker, Phase};
 use crate::trading::check::Desk;
 use crate::trading::closure::{Closure, ClosureCause};
@@ -16,6 +18,7 @@ use crate::trading::diff::Change;
 use crate::trading::exposure::Exposures;
 use crate::trading::ledger::Ledgers;
 use crate::trading::market::MarketPrices;
+use crate::trading::profit::Profits;
 use crate::trading::reconciled::{Reconciled, gateway_venue};
 use crate::trading::scope::Subject;
 use crate::trading::switch::{SwitchNote, Switches};
@@ -33,6 +36,9 @@ pub struct Trading {
     pub breakers: BTreeMap<VenueId, Breaker>,
     pub ledgers: Ledgers,
     pub market_prices: MarketPrices,
+    pub profits: Profits,
+    /// Balances of the accounts that the leader follows, from its first comparison on.
+    pub balances: BTreeMap<AccountId, Balances>,
 }
 
 impl Trading {
@@ -48,6 +54,9 @@ impl Trading {
         self.reconciled.drop_unconfigured(old, &new);
         self.breakers.retain(|id, _| new.venue(id).is_some());
         self.ledgers.configured(old, &new);
+        self.balances.retain(|id, _| {
+            new.account(id).is_some_and(Account::is_followed) && venue(old, id) == venue(&new, id)
+        });
         self.counters.drop_unconfigured(&new);
         self.market_prices.configured(&new);
         self.configuration = Arc::new(new);
@@ -104,6 +113,18 @@ impl Trading {
         breaker.retry_after_ms(now)
     }
 
+    /// Returns the mode to which a finding restricts an account by its `on_difference`, with the closure that names the finding.
+    pub fn difference_stop(&self, account: &AccountId) -> Option<(Mode, Closure)> {
+        let (asset, finding) = self.balances.get(account)?.findings.first_key_value()?;
+        let mode = match self.configuration.account(account)?.on_difference {
+            OnDifference::Warn => return None,
+            OnDifference::ReduceOnly => Mode::ReduceOnly,
+            OnDifference::CancelOnly => Mode::CancelOnly,
+        };
+        let detail = format!("finding {} in {asset}; on_difference is {mode}", finding.id);
+        Some((mode, Closure::new(ClosureCause::Difference, &detail)))
+    }
+
     /// Returns the closure of a whole gateway account.
     pub fn account_closure(&self, account: &AccountId) -> Option<Closure> {
         let kind = &self.configuration.venue(gateway_venue(&self.configuration, account)?)?.kind;
@@ -120,6 +141,7 @@ impl Trading {
         let covering = [Subject::All, Subject::Venue(venue.clone()), Subject::Account(account.clone())];
         let is_killed = covering.iter().any(|subject| self.switches.kills.contains_key(subject));
         let strictest = covering.iter().map(|subject| self.switches.mode(subject)).max().unwrap_or_default();
+        let strictest = strictest.max(self.difference_stop(account).map_or(Mode::Normal, |(mode, _)| mode));
         Some(if is_killed { strictest.max(Mode::CancelOnly) } else { strictest })
     }
 
@@ -165,7 +187,17 @@ impl Trading {
     }
 
     pub(crate) fn feed(&self, feed: &mut Feed) {
-        let Self { configuration, switches, counters, reconciled, breakers, ledgers, market_prices } = self;
+        let Self {
+            configuration,
+            switches,
+            counters,
+            reconciled,
+            breakers,
+            ledgers,
+            market_prices,
+            profits,
+            balances,
+        } = self;
         configuration.feed(feed);
         switches.feed(feed);
         counters.feed(feed);
@@ -180,5 +212,9 @@ impl Trading {
         }
         ledgers.feed(feed);
         market_prices.feed(feed);
+        profits.feed(feed);
+        for (account, balances) in balances {
+            balances.feed(feed.bytes(b"balances").bytes(account.as_str().as_bytes()));
+        }
     }
 }

@@ -1,8 +1,9 @@
-//! Scopes: the orders that one switch covers, and those that one limit counts together.
+//! Scopes: the orders that one switch covers, and those that one limit or one position counts together.
 //!
 //! The API parses the scope of a switch from a request. The pre-trade check and the counters compute the scopes of an order.
 //! Nothing can fail here; `state/trading.rs` rejects a switch for an unknown name.
 
+use std::collections::BTreeMap;
 use std::fmt;
 
 use crate::digest::Feed;
@@ -59,6 +60,74 @@ impl fmt::Display for Subject {
     }
 }
 
+/// Key of a position. Futures in hedge mode will add the position's side.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct PositionKey {
+    pub account: AccountId,
+    pub symbol: Symbol,
+    pub holder: Holder,
+}
+
+/// Holder of a position within an account.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Holder {
+    /// Orders that were not placed through this cluster.
+    ByHand,
+    /// Orders that this cluster placed after the backup from which it was restored. Their strategy is unknown.
+    Restored,
+    Strategy(StrategyId),
+}
+
+/// Holder whose trades an operator can assign to a strategy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Unassigned {
+    ByHand,
+    Restored,
+}
+
+impl From<Unassigned> for Holder {
+    fn from(holder: Unassigned) -> Self {
+        match holder {
+            Unassigned::ByHand => Self::ByHand,
+            Unassigned::Restored => Self::Restored,
+        }
+    }
+}
+
+impl PositionKey {
+    #[must_use]
+    pub fn held_by(&self, holder: Holder) -> Self {
+        Self { account: self.account.clone(), symbol: self.symbol.clone(), holder }
+    }
+
+    /// Returns the rows of all holders in a symbol of an account.
+    pub fn rows_in<'a, V>(
+        rows: &'a BTreeMap<Self, V>,
+        account: &'a AccountId,
+        symbol: &'a Symbol,
+    ) -> impl Iterator<Item = (&'a Self, &'a V)> {
+        let first = Self { account: account.clone(), symbol: symbol.clone(), holder: Holder::ByHand };
+        rows.range(first..).take_while(move |(key, _)| key.account == *account && key.symbol == *symbol)
+    }
+
+    pub(crate) fn feed(&self, feed: &mut Feed) {
+        let holder = match &self.holder {
+            Holder::ByHand => "",
+            // No name of a strategy has a space.
+            Holder::Restored => "restored orders",
+            Holder::Strategy(id) => id.as_str(),
+        };
+        feed.bytes(self.account.as_str().as_bytes()).bytes(self.symbol.as_str().as_bytes());
+        feed.bytes(holder.as_bytes());
+    }
+}
+
+impl Holder {
+    pub fn strategy(&self) -> Option<&StrategyId> {
+        if let Self::Strategy(id) = self { Some(id) } else { None }
+    }
+}
+
 /// Owner of a limit.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Owner {
@@ -72,6 +141,17 @@ pub enum Owner {
 pub struct LimitKey {
     pub owner: Owner,
     pub symbol: Option<Symbol>,
+}
+
+/// Writes the owner, and the symbol if there is one: `strategy mm in BTCUSDT`.
+impl fmt::Display for LimitKey {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match &self.owner {
+            Owner::Account(id) => write!(f, "account {id}")?,
+            Owner::Strategy(id) => write!(f, "strategy {id}")?,
+        }
+        self.symbol.iter().try_for_each(|symbol| write!(f, " in {symbol}"))
+    }
 }
 
 impl LimitKey {

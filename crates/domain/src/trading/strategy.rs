@@ -20,6 +20,8 @@ pub struct Strategy {
     pub lease: LeaseName,
     /// Symbols that the strategy may trade. Empty: all.
     pub symbols: BTreeSet<Symbol>,
+    /// Time without a holder of the lease after which the leader cancels the strategy's orders on gateway accounts.
+    pub cancel_after_lease_loss_ms: Option<u64>,
     pub limits: Limits,
     pub symbol_limits: BTreeMap<Symbol, Limits>,
 }
@@ -30,7 +32,7 @@ impl Strategy {
     }
 
     pub(crate) fn feed(&self, feed: &mut Feed) {
-        let Self { id, accounts, lease, symbols, limits, symbol_limits } = self;
+        let Self { id, accounts, lease, symbols, cancel_after_lease_loss_ms, limits, symbol_limits } = self;
         feed.bytes(id.as_str().as_bytes()).bytes(lease.as_str().as_bytes()).u64(accounts.len() as u64);
         for account in accounts {
             feed.bytes(account.as_str().as_bytes());
@@ -40,5 +42,9 @@ impl Strategy {
             feed.bytes(symbol.as_str().as_bytes());
         }
         feed_limits(limits, symbol_limits, feed);
+        // A strategy from before this field existed keeps its digest.
+        if let Some(delay_ms) = cancel_after_lease_loss_ms {
+            feed.bytes(b"lease loss").u64(*delay_ms);
+        }
     }
 }

@@ -11,6 +11,7 @@ use std::collections::BTreeMap;
 use crate::digest::Feed;
 use crate::limits::{OTHER_SWITCHES_MAX, TRADER_SWITCHES_MAX};
 use crate::orders::reason::Mode;
+use crate::trading::mass_cancel::MassCancel;
 use crate::trading::scope::Subject;
 use crate::{Serial, VenueId};
 
@@ -40,6 +41,8 @@ pub enum SwitchResult {
 pub struct Switches {
     /// Engaged kill switches: they reject every order.
     pub kills: BTreeMap<Subject, SwitchNote>,
+    /// Progress of the engaged kill switches that cancel orders.
+    pub mass_cancels: BTreeMap<Subject, MassCancel>,
     /// Modes other than [`Mode::Normal`].
     pub modes: BTreeMap<Subject, (Mode, SwitchNote)>,
     /// Circuit breakers forced open by people: they reject every order at the venue; cancels still pass.
@@ -60,6 +63,7 @@ impl Switches {
     }
 
     pub fn release(&mut self, subject: &Subject) -> SwitchResult {
+        self.mass_cancels.remove(subject);
         changed(self.kills.remove(subject).is_some())
     }
 
@@ -99,7 +103,7 @@ impl Switches {
     }
 
     pub(crate) fn feed(&self, feed: &mut Feed) {
-        let Self { kills, modes, breakers } = self;
+        let Self { kills, mass_cancels, modes, breakers } = self;
         for len in [kills.len(), modes.len(), breakers.len()] {
             feed.u64(len as u64);
         }
@@ -115,6 +119,11 @@ impl Switches {
         for (venue, note) in breakers {
             feed.bytes(venue.as_str().as_bytes());
             note.feed(feed);
+        }
+        // Builds without mass cancels compute the same digest while there is none.
+        for (subject, mass_cancel) in mass_cancels {
+            subject.feed(feed.bytes(b"mass cancel"));
+            mass_cancel.feed(feed);
         }
     }
 }

@@ -56,6 +56,14 @@ impl Total {
         }
     }
 
+    /// Returns the product, rounded up to the last digit; [`Total::TOO_LARGE`] with its sign if it is too large for a decimal.
+    #[must_use]
+    pub fn times(self, factor: Decimal) -> Self {
+        let is_negative = (self < Self::ZERO) != (factor < Decimal::ZERO);
+        let too_large = if is_negative { Self::TOO_LARGE.negated() } else { Self::TOO_LARGE };
+        self.decimal().times(factor).map_or(too_large, Self::from)
+    }
+
     /// Returns the sum as a decimal, for people and for answers. A sum that is too large becomes the greatest decimal of its
     /// sign.
     pub fn decimal(self) -> Decimal {
@@ -72,6 +80,12 @@ impl From<Decimal> for Total {
     fn from(number: Decimal) -> Self {
         let (whole, fraction) = number.split();
         Self { whole, fraction }
+    }
+}
+
+impl std::iter::Sum for Total {
+    fn sum<I: Iterator<Item = Self>>(totals: I) -> Self {
+        totals.fold(Self::ZERO, Self::plus)
     }
 }
 

@@ -5,13 +5,10 @@
 //!
 //! `mod.rs` parses the bodies of requests with it, and `tenure desk` its files. After an error here the service is not called.
 
-use std::collections::BTreeMap;
-use std::fmt;
-use std::marker::PhantomData;
-
-use serde::de::{Error, MapAccess, Visitor};
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::{Deserialize, Serialize};
 use wire::v1;
+
+use super::strict::{Number, RecordsByName};
 
 /// The whole configuration of a desk.
 ///
@@ -25,16 +22,6 @@ pub struct Desk {
     accounts: RecordsByName<Account>,
     strategies: RecordsByName<Strategy>,
 }
-
-/// Records by name. Rejects a duplicate name, which a plain map would accept.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-#[serde(transparent)]
-struct RecordsByName<T>(BTreeMap<String, T>);
-
-/// A decimal as a string, so that it is never parsed as binary floating point.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
-#[serde(transparent)]
-struct Number(String);
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
@@ -96,6 +83,10 @@ struct Account {
     trust_bot_reports: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     reconciliation: Option<bool>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    watch: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    on_difference: Option<OnDifference>,
     #[serde(default, skip_serializing_if = "Limits::are_none")]
     limits: Limits,
     #[serde(default, skip_serializing_if = "RecordsByName::is_empty")]
@@ -109,6 +100,14 @@ enum AccountMode {
     Direct,
 }
 
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+enum OnDifference {
+    Warn,
+    ReduceOnly,
+    CancelOnly,
+}
+
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Strategy {
@@ -118,6 +117,8 @@ struct Strategy {
     lease: String,
     #[serde(default)]
     symbols: Vec<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cancel_after_lease_loss_ms: Option<u64>,
     #[serde(default, skip_serializing_if = "Limits::are_none")]
     limits: Limits,
     #[serde(default, skip_serializing_if = "RecordsByName::is_empty")]
@@ -142,6 +143,8 @@ struct Limits {
     #[serde(skip_serializing_if = "Option::is_none")]
     daily_notional_max: Option<Number>,
     #[serde(skip_serializing_if = "Option::is_none")]
+    daily_loss_max: Option<Number>,
+    #[serde(skip_serializing_if = "Option::is_none")]
     duplicate_window_ms: Option<u64>,
 }
 
@@ -152,76 +155,9 @@ struct MessageRate {
     per_ms: u64,
 }
 
-impl<T> Default for RecordsByName<T> {
-    fn default() -> Self {
-        Self(BTreeMap::new())
-    }
-}
-
-impl<T> RecordsByName<T> {
-    fn is_empty(&self) -> bool {
-        self.0.is_empty()
-    }
-
-    fn into_wire<W>(self, record: impl Fn(String, T) -> W) -> Vec<W> {
-        self.0.into_iter().map(|(name, it)| record(name, it)).collect()
-    }
-
-    fn from_wire<W>(records: Vec<W>, record: impl Fn(W) -> (String, T)) -> Self {
-        Self(records.into_iter().map(record).collect())
-    }
-}
-
 impl Limits {
     fn are_none(&self) -> bool {
         *self == Self::default()
-    }
-}
-
-impl<'de, T: Deserialize<'de>> Deserialize<'de> for RecordsByName<T> {
-    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        struct Records<T>(PhantomData<T>);
-
-        impl<'de, T: Deserialize<'de>> Visitor<'de> for Records<T> {
-            type Value = RecordsByName<T>;
-
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("a map of names to records")
-            }
-
-            fn visit_map<A: MapAccess<'de>>(self, mut map: A) -> Result<RecordsByName<T>, A::Error> {
-                let mut records = BTreeMap::new();
-                while let Some((name, record)) = map.next_entry::<String, T>()? {
-                    if records.contains_key(&name) {
-                        return Err(A::Error::custom(format!("the name {name:?} is used twice")));
-                    }
-                    records.insert(name, record);
-                }
-                Ok(RecordsByName(records))
-            }
-        }
-
-        from.deserialize_map(Records(PhantomData))
-    }
-}
-
-impl<'de> Deserialize<'de> for Number {
-    fn deserialize<D: Deserializer<'de>>(from: D) -> Result<Self, D::Error> {
-        struct Digits;
-
-        impl Visitor<'_> for Digits {
-            type Value = Number;
-
-            fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                f.write_str("a decimal in quotes, such as \"0.015\"")
-            }
-
-            fn visit_str<E: Error>(self, digits: &str) -> Result<Number, E> {
-                Ok(Number(digits.to_owned()))
-            }
-        }
-
-        from.deserialize_str(Digits)
     }
 }
 
@@ -300,6 +236,11 @@ impl Account {
             Some(AccountMode::Gateway) => v1::AccountMode::Gateway,
             Some(AccountMode::Direct) => v1::AccountMode::Direct,
         };
+        let on_difference = match it.on_difference {
+            None | Some(OnDifference::Warn) => v1::OnDifference::Unspecified,
+            Some(OnDifference::ReduceOnly) => v1::OnDifference::ReduceOnly,
+            Some(OnDifference::CancelOnly) => v1::OnDifference::CancelOnly,
+        };
         v1::Account {
             id,
             venue: it.venue,
@@ -308,6 +249,8 @@ impl Account {
             window_ms: it.window_ms,
             trust_bot_reports: it.trust_bot_reports,
             reconciliation: it.reconciliation,
+            watch: it.watch,
+            on_difference: on_difference.into(),
             limits: Some(it.limits.into()),
             symbol_limits: symbol_limits(it.symbol_limits),
         }
@@ -319,6 +262,11 @@ impl Account {
             v1::AccountMode::Gateway => Some(AccountMode::Gateway),
             v1::AccountMode::Direct => Some(AccountMode::Direct),
         };
+        let on_difference = match it.on_difference() {
+            v1::OnDifference::Unspecified => None,
+            v1::OnDifference::ReduceOnly => Some(OnDifference::ReduceOnly),
+            v1::OnDifference::CancelOnly => Some(OnDifference::CancelOnly),
+        };
         let account = Self {
             venue: it.venue,
             mode,
@@ -326,6 +274,8 @@ impl Account {
             window_ms: it.window_ms,
             trust_bot_reports: it.trust_bot_reports,
             reconciliation: it.reconciliation,
+            watch: it.watch,
+            on_difference,
             limits: it.limits.unwrap_or_default().into(),
             symbol_limits: symbol_limits_from_wire(it.symbol_limits),
         };
@@ -335,16 +285,18 @@ impl Account {
 
 impl Strategy {
     fn into_wire(id: String, it: Self) -> v1::Strategy {
-        let Self { accounts, lease, symbols, limits, symbol_limits: by_symbol } = it;
+        let Self { accounts, lease, symbols, cancel_after_lease_loss_ms, limits, symbol_limits: by_symbol } =
+            it;
         let (limits, symbol_limits) = (Some(limits.into()), symbol_limits(by_symbol));
-        v1::Strategy { id, accounts, lease, symbols, limits, symbol_limits }
+        v1::Strategy { id, accounts, lease, symbols, cancel_after_lease_loss_ms, limits, symbol_limits }
     }
 
     fn from_wire(it: v1::Strategy) -> (String, Self) {
-        let v1::Strategy { id, accounts, lease, symbols, limits, symbol_limits } = it;
+        let v1::Strategy { id, accounts, lease, symbols, cancel_after_lease_loss_ms, limits, symbol_limits } =
+            it;
         let limits = limits.unwrap_or_default().into();
         let symbol_limits = symbol_limits_from_wire(symbol_limits);
-        (id, Self { accounts, lease, symbols, limits, symbol_limits })
+        (id, Self { accounts, lease, symbols, cancel_after_lease_loss_ms, limits, symbol_limits })
     }
 }
 
@@ -389,6 +341,7 @@ impl From<Limits> for v1::Limits {
                 .message_rate
                 .map(|MessageRate { count, per_ms }| v1::MessageRate { count, per_ms }),
             daily_notional_max: digits(it.daily_notional_max),
+            daily_loss_max: digits(it.daily_loss_max),
             duplicate_window_ms: it.duplicate_window_ms,
         }
     }
@@ -406,6 +359,7 @@ impl From<v1::Limits> for Limits {
                 .message_rate
                 .map(|v1::MessageRate { count, per_ms }| MessageRate { count, per_ms }),
             daily_notional_max: it.daily_notional_max.map(Number),
+            daily_loss_max: it.daily_loss_max.map(Number),
             duplicate_window_ms: it.duplicate_window_ms,
         }
     }

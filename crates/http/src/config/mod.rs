@@ -14,6 +14,7 @@ use crate::refusal::Refusal;
 use crate::reply::headers;
 
 mod desk;
+mod strict;
 pub mod switch;
 
 pub use desk::Desk;

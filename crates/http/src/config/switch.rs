@@ -94,7 +94,7 @@ pub struct Note {
 
 impl From<v1::Switch> for Note {
     fn from(switch: v1::Switch) -> Self {
-        let v1::Switch { subject: _, mode: _, actor, reason, serial, at_ms } = switch;
+        let v1::Switch { subject: _, mode: _, actor, reason, serial, at_ms, mass_cancel: _ } = switch;
         Self { actor: Some(actor), reason: Some(reason), serial: Some(serial), at: rfc3339(at_ms) }
     }
 }
@@ -105,6 +105,37 @@ pub struct KillSwitch {
     pub engaged: bool,
     #[serde(flatten)]
     pub note: Note,
+    #[serde(flatten)]
+    pub mass_cancel: Option<MassCancel>,
+}
+
+/// The progress of a kill switch that cancels orders. `proto/tenure/v1/common.proto` describes the fields.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+pub struct MassCancel {
+    pub stage: String,
+    pub canceled: u64,
+    pub filled: u64,
+    pub never_placed: u64,
+    pub open: u64,
+    pub unknown: u64,
+    pub not_canceled: u64,
+    pub not_canceled_orders: Vec<u64>,
+}
+
+impl From<v1::MassCancel> for MassCancel {
+    fn from(it: v1::MassCancel) -> Self {
+        let v1::MassCancel {
+            stage,
+            canceled,
+            filled,
+            never_placed,
+            open,
+            unknown,
+            not_canceled,
+            not_canceled_orders,
+        } = it;
+        Self { stage, canceled, filled, never_placed, open, unknown, not_canceled, not_canceled_orders }
+    }
 }
 
 impl KillSwitch {
@@ -114,13 +145,14 @@ impl KillSwitch {
     }
 
     pub fn released(scope: String) -> Self {
-        Self { scope, engaged: false, note: Note::default() }
+        Self { scope, engaged: false, note: Note::default(), mass_cancel: None }
     }
 }
 
 impl From<v1::Switch> for KillSwitch {
-    fn from(switch: v1::Switch) -> Self {
-        Self { scope: scope_of(&switch), engaged: true, note: switch.into() }
+    fn from(mut switch: v1::Switch) -> Self {
+        let mass_cancel = switch.mass_cancel.take().map(MassCancel::from);
+        Self { scope: scope_of(&switch), engaged: true, note: switch.into(), mass_cancel }
     }
 }
 
@@ -208,6 +240,26 @@ pub struct SwitchedKillSwitch {
     /// A warning that the switch may stop nobody.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub warning: String,
+    #[serde(flatten)]
+    pub mass_cancel: Option<MassCancel>,
+}
+
+impl SwitchedKillSwitch {
+    /// Warns if orders were to be canceled, and the nodes have only engaged the switch.
+    pub fn new(
+        scope: &Scope,
+        request: &v1::SetKillSwitchRequest,
+        response: v1::SetKillSwitchResponse,
+    ) -> Self {
+        let v1::SetKillSwitchResponse { header: _, changed, mut warning, mass_cancel } = response;
+        if request.cancel && mass_cancel.is_none() {
+            warning =
+                "no order is canceled: that needs version 0.3.0 on all nodes, and `tenure upgrade finish`"
+                    .into();
+        }
+        let mass_cancel = mass_cancel.map(MassCancel::from);
+        Self { scope: scope.to_string(), engaged: request.engaged, changed, warning, mass_cancel }
+    }
 }
 
 #[derive(Debug, Serialize)]
@@ -247,6 +299,15 @@ pub(crate) struct SetMode {
     request_id: Option<String>,
 }
 
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct Engage {
+    cancel: bool,
+    actor: String,
+    reason: String,
+    request_id: Option<String>,
+}
+
 async fn switches<C: ConfigService>(config: &C) -> Result<v1::SwitchesResponse, Refusal> {
     Ok(config.switches(Request::new(v1::SwitchesRequest {})).await?.into_inner())
 }
@@ -265,9 +326,10 @@ pub(crate) async fn kill_switches<C: ConfigService>(
 pub(crate) async fn engage<C: ConfigService>(
     State(config): State<Arc<C>>,
     Name(scope): Name,
-    OptionalBody(why): OptionalBody<ChangeReason>,
+    OptionalBody(Engage { cancel, actor, reason, request_id }): OptionalBody<Engage>,
 ) -> Result<Response, Refusal> {
-    set_kill_switch(&*config, &scope, true, why).await
+    let request = v1::SetKillSwitchRequest { engaged: true, cancel, ..Default::default() };
+    set_kill_switch(&*config, &scope, request, ChangeReason { actor, reason, request_id }).await
 }
 
 /// Releases a kill switch. Needs a reason.
@@ -276,23 +338,22 @@ pub(crate) async fn release<C: ConfigService>(
     Name(scope): Name,
     Body(why): Body<ChangeReason>,
 ) -> Result<Response, Refusal> {
-    set_kill_switch(&*config, &scope, false, why).await
+    set_kill_switch(&*config, &scope, v1::SetKillSwitchRequest::default(), why).await
 }
 
 async fn set_kill_switch<C: ConfigService>(
     config: &C,
     scope: &str,
-    engaged: bool,
+    request: v1::SetKillSwitchRequest,
     why: ChangeReason,
 ) -> Result<Response, Refusal> {
     let scope: Scope = parsed("scope", scope)?;
     let (reason, request_id) = why.into_wire()?;
     let subject = Some(scope.0.clone());
-    let request = v1::SetKillSwitchRequest { subject, engaged, reason, request_id };
-    let v1::SetKillSwitchResponse { header, changed, warning } =
-        config.set_kill_switch(Request::new(request)).await?.into_inner();
-    let switched = SwitchedKillSwitch { scope: scope.to_string(), engaged, changed, warning };
-    Ok((headers(header), Json(switched)).into_response())
+    let request = v1::SetKillSwitchRequest { subject, reason, request_id, ..request };
+    let response = config.set_kill_switch(Request::new(request.clone())).await?.into_inner();
+    Ok((headers(response.header.clone()), Json(SwitchedKillSwitch::new(&scope, &request, response)))
+        .into_response())
 }
 
 pub(crate) async fn modes<C: ConfigService>(State(config): State<Arc<C>>) -> Result<Response, Refusal> {

@@ -1,6 +1,7 @@
 //! JSON format of orders and of results of order requests. `tenure order … -o json` prints the same. `mod.rs` calls it for each
 //! order in an answer. Nothing can fail here.
 
+use std::collections::BTreeMap;
 use std::time::{Duration, UNIX_EPOCH};
 
 use serde::Serialize;
@@ -41,6 +42,8 @@ pub struct View {
     pub submitted_at: Option<String>,
     pub timestamp_ms: Option<i64>,
     pub window_ms: Option<u64>,
+    pub average_price: Option<String>,
+    pub fees: BTreeMap<String, String>,
     pub fills: Vec<Fill>,
 }
 
@@ -182,6 +185,8 @@ impl From<v1::Order> for View {
             timestamp_ms,
             window_ms,
             submitted_at_ms,
+            average_price,
+            fees,
             side: _,
             r#type: _,
             time_in_force: _,
@@ -219,6 +224,8 @@ impl From<v1::Order> for View {
             submitted_at: submitted_at_ms.and_then(rfc3339),
             timestamp_ms,
             window_ms,
+            average_price,
+            fees: fees.into_iter().collect(),
             fills: fills.into_iter().map(Fill::from).collect(),
         }
     }

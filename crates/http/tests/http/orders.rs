@@ -57,7 +57,7 @@ async fn order_has_documented_json() {
         "venue_order_id": null, "lease": "lead", "token": token, "authorized_serial": serial,
         "serial": serial, "updated_at": null, "submitted_at": "2026-09-21T14:13:20.000Z",
         "timestamp_ms": 1_790_000_000_000_u64, "window_ms": 2000,
-        "fills": [], "existing": false, "waits_for": [],
+        "average_price": null, "fees": {}, "fills": [], "existing": false, "waits_for": [],
     });
     assert_eq!(json, expected);
 

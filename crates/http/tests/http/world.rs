@@ -102,7 +102,8 @@ pub(crate) async fn start_guarded(id: u64, network: &Network, disk: &FaultyDisk,
     let orders = api::Orders::new(replica.clone(), Arc::new(|| WALL_MS));
     let config = api::Config::new(replica.clone(), Arc::new(|| WALL_MS));
     let access = api::AccessControl::new(replica.clone(), gate, Arc::new(|| WALL_MS));
-    let services = http::Services { leases, orders, config, access };
+    let accounts = api::Accounts::new(replica.clone(), Arc::new(|| WALL_MS));
+    let services = http::Services { leases, orders, config, accounts, access };
     let (doors, incoming) = (replica.clone(), network.listen(&address));
     let served = tokio::spawn(http::serve(doors, services, options, incoming, until(stopped)));
     Node { replica, metrics, network: network.clone(), address, stop, served, peers: Mutex::new(Some(peers)) }

@@ -2,7 +2,9 @@
 
 pub mod audits;
 pub mod backup;
+pub mod balance;
 mod bench;
+mod break_glass;
 pub mod cert;
 mod check;
 mod cluster;
@@ -12,8 +14,10 @@ mod desk_symbols;
 mod finding;
 pub mod history;
 pub mod lease;
+mod mass_cancel;
 mod node_check;
 mod order;
+pub mod position;
 pub mod reconcile;
 mod recover;
 pub mod role;
@@ -105,6 +109,8 @@ async fn run_remote(args: Args) -> Result<()> {
         Command::Audit(command) => audits::run(&client, command, format).await,
         Command::User(command) => user::run(&client, command, format).await,
         Command::Token(command) => token::run(&client, command, format).await,
+        Command::Position(command) => position::run(&client, command, format).await,
+        Command::Balance(command) => balance::run(&client, command, format).await,
         Command::Reconcile(command) => reconcile::run(&client, command, format).await,
         Command::Venue(command) => venue::run(&client, command, format).await,
         Command::Bench(bench) => bench::run(&client, bench, format).await,

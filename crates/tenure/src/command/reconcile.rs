@@ -1,18 +1,21 @@
-//! `tenure reconcile`: shows which accounts agree with their exchange, and closes orders whose outcome only a person can decide.
+//! `tenure reconcile`: shows which accounts agree with their exchange, and ends the differences that only a person can decide.
 //!
 //! `command/mod.rs` runs it. The nodes refuse to close an order whose state at the exchange is known. The exit code is then 6.
 
 use anyhow::Result;
 use clap::Subcommand;
+use http::account::{Accepted, Finding, Report};
 use http::order::View;
 use serde::Serialize;
 use wire::v1;
 
+use super::balance::{self, AccountFilter};
 use super::lease::request_id;
 use super::{confirmed, status};
 use crate::args::Why;
 use crate::client::Client;
-use crate::output::{Format, Table};
+use crate::failure::{Exit, Failure};
+use crate::output::{Format, Table, or_dash};
 
 /// Maximum number of orders listed for each account. `tenure order unresolved` lists all.
 const ORDERS_NAMED_MAX: u32 = 10;
@@ -29,6 +32,17 @@ pub enum ReconcileCommand {
         #[command(flatten)]
         why: Why,
     },
+    /// Show the balances that differ from the log, and that no trade or transfer explains.
+    Findings(AccountFilter),
+    /// Accept a finding after you have checked it at the exchange: its amount is booked as an adjustment. Needs --reason.
+    Accept {
+        /// Id of the finding, as `tenure reconcile findings` shows it.
+        id: u64,
+        #[command(flatten)]
+        why: Why,
+    },
+    /// Show everything in which each account does not agree with its exchange, with the next step.
+    Report(AccountFilter),
 }
 
 #[derive(Serialize)]
@@ -42,6 +56,9 @@ struct Account {
 pub async fn run(client: &Client, command: ReconcileCommand, format: Format) -> Result<()> {
     match command {
         ReconcileCommand::Status => show(client, format).await,
+        ReconcileCommand::Findings(filter) => findings(client, filter, format).await,
+        ReconcileCommand::Accept { id, why } => accept(client, id, why, format).await,
+        ReconcileCommand::Report(filter) => report(client, filter, format).await,
         ReconcileCommand::Resolve { order, why } => {
             let question = format!(
                 "Resolve order {order}? If it is unknown or forgotten, the exchange must not have it."
@@ -85,6 +102,45 @@ async fn show(client: &Client, format: Format) -> Result<()> {
             for further in closed {
                 table.row(["", "", "", "", &further]);
             }
+        }
+        table
+    })?)
+}
+
+async fn findings(client: &Client, filter: AccountFilter, format: Format) -> Result<()> {
+    let findings = balance::read(client, filter).await?.findings.into_iter().map(Finding::from);
+    Ok(format.many(&Vec::from_iter(findings), |findings| {
+        let mut table =
+            Table::with_head(&["id", "account", "asset", "expected", "actual", "since", "effect"]);
+        for Finding { id, account, asset, expected, actual, since, effect } in findings {
+            table.row([&id.to_string(), account, asset, expected, actual, &or_dash(since.as_ref()), effect]);
+        }
+        table
+    })?)
+}
+
+async fn accept(client: &Client, id: u64, why: Why, format: Format) -> Result<()> {
+    let reason =
+        Some(confirmed(why, &format!("Accept finding {id}? The exchange's balance then counts as right."))?);
+    let request = v1::AcceptFindingRequest { id, reason, request_id: request_id() };
+    let call = async |channel| Client::accounts(channel).accept_finding(request.clone()).await;
+    client.call(call).await.map_err(|failure| match failure.exit {
+        Exit::NotFound | Exit::Unknown => Failure { next: "tenure reconcile findings".into(), ..failure },
+        _ => failure,
+    })?;
+    Ok(format.one(&Accepted { id, accepted: true }, |_| format!("finding {id}: accepted"))?)
+}
+
+async fn report(client: &Client, filter: AccountFilter, format: Format) -> Result<()> {
+    let request = v1::ReconciliationRequest { account: filter.account.unwrap_or_default() };
+    let shown = client.call_any(|c| async { Client::accounts(c).report(request.clone()).await }).await?;
+    Ok(format.many(&Vec::from_iter(shown.accounts.into_iter().map(Report::from)), |reports| {
+        let mut table = Table::with_head(&["account", "what", "next"]);
+        for Report { account, agrees, discrepancies } in reports {
+            if *agrees {
+                table.row([account, "agrees with its exchange"]);
+            }
+            discrepancies.iter().for_each(|it| table.row([account, &it.what, &it.next]));
         }
         table
     })?)

@@ -48,7 +48,7 @@ pub fn run(file: &Path, why: Why, format: Format) -> Result<()> {
         let mut table = Table::default();
         let Recovered { node, cluster_id, .. } = recovered;
         table.row([format!("recovered: node {node} is now the only member of cluster {cluster_id}")]);
-        table.row(["next: start it; compare its orders with the exchange; then resume trading:"]);
+        table.row(["next: start it; check `tenure reconcile report`; then resume trading:"]);
         table.row(["      tenure kill-switch release --reason TEXT"]);
         table.row(["      add new nodes: tenure member add"]);
         table

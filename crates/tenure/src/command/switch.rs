@@ -17,7 +17,7 @@ use serde::Serialize;
 use wire::v1;
 
 use super::lease::request_id;
-use super::{audit_reason, audits, confirmed, desk, reason};
+use super::{audit_reason, audits, confirmed, desk, mass_cancel, reason};
 use crate::args::Why;
 use crate::client::Client;
 use crate::failure::{Exit, Failure};
@@ -29,6 +29,10 @@ pub enum KillSwitchCommand {
     Engage {
         #[command(flatten)]
         scope: ScopeArgument,
+        /// Also cancel the open orders of the scope, and wait until they are closed. Exit code 7 if some are still open or unknown
+        /// after a minute without progress, 8 if orders of direct accounts stay open.
+        #[arg(long)]
+        cancel: bool,
         #[command(flatten)]
         why: Why,
     },
@@ -112,26 +116,31 @@ pub struct ScopeFilter {
 }
 
 pub async fn kill_switch(client: &Client, command: KillSwitchCommand, format: Format) -> Result<()> {
-    let (ScopeArgument { scope }, engaged, reason) = match command {
+    let (ScopeArgument { scope }, engaged, cancel, reason) = match command {
         KillSwitchCommand::Show { scope } => return show_kill_switches(client, scope, format).await,
-        KillSwitchCommand::Engage { scope, why } => {
-            let question = format!(
-                "Stop all new orders ({})? Cancels still work, unless the mode is halted.",
-                scope.scope
-            );
-            (scope, true, confirmed(why, &question)?)
+        KillSwitchCommand::Engage { scope, cancel, why } => {
+            let question = match cancel {
+                true => format!("Stop all new orders, and cancel the open ones ({})?", scope.scope),
+                false => format!(
+                    "Stop all new orders ({})? Cancels still work, unless the mode is halted.",
+                    scope.scope
+                ),
+            };
+            (scope, true, cancel, confirmed(why, &question)?)
         }
-        KillSwitchCommand::Release { scope, reason } => (scope, false, audit_reason(reason)),
+        KillSwitchCommand::Release { scope, reason } => (scope, false, false, audit_reason(reason)),
     };
     let (subject, reason) = (Some(scope.0.clone()), Some(reason));
-    let request = v1::SetKillSwitchRequest { subject, engaged, reason, request_id: request_id() };
+    let request = v1::SetKillSwitchRequest { subject, engaged, reason, request_id: request_id(), cancel };
     let call = async |channel| Client::config(channel).set_kill_switch(request.clone()).await;
     let response = if engaged { client.call_any(call).await? } else { client.call(call).await? };
-    let v1::SetKillSwitchResponse { changed, warning, .. } = response;
-    if !warning.is_empty() {
-        eprintln!("warning: {warning}");
+    let switched = SwitchedKillSwitch::new(&scope, &request, response);
+    if !switched.warning.is_empty() {
+        eprintln!("warning: {}", switched.warning);
     }
-    let switched = SwitchedKillSwitch { scope: scope.to_string(), engaged, changed, warning };
+    if cancel {
+        return mass_cancel::follow(client, switched, format).await;
+    }
     let state = if engaged { "engaged" } else { "released" };
     print(format, &switched, &switched.scope, state, switched.changed)
 }
@@ -203,7 +212,8 @@ async fn show_kill_switches(
     let table = |all: &[&KillSwitch]| {
         let row = |it: &&KillSwitch| {
             let state = if it.engaged { "engaged" } else { "released" };
-            (it.scope.clone(), state.to_owned(), it.note.clone())
+            let counts = it.mass_cancel.as_ref().map(|it| format!("; {}", mass_cancel::counts(it)));
+            (it.scope.clone(), state.to_owned() + &counts.unwrap_or_default(), it.note.clone())
         };
         table(["scope", "kill_switch"], all.iter().map(row))
     };
@@ -320,7 +330,7 @@ async fn list_breakers(client: &Client, format: Format) -> Result<()> {
     })?)
 }
 
-async fn switches(client: &Client) -> Result<v1::SwitchesResponse> {
+pub(super) async fn switches(client: &Client) -> Result<v1::SwitchesResponse> {
     Ok(client.call_any(|c| async { Client::config(c).switches(v1::SwitchesRequest {}).await }).await?)
 }
 

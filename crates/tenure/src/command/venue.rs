@@ -13,6 +13,7 @@ use tokio::time::timeout;
 use tonic::Status;
 use wire::v1::{self, venue_service_client::VenueServiceClient};
 
+use super::break_glass::{self, CancelAll};
 use super::finding::{self, Finding, Level};
 use crate::client::{self, CALL_TIMEOUT, Channel, Client};
 use crate::failure::Failure;
@@ -30,10 +31,16 @@ pub enum VenueCommand {
         #[arg(long, value_name = "FILE")]
         config: Option<PathBuf>,
     },
+    /// Cancel the cluster's orders at the exchanges with one node's file, when there is no cluster to ask. Orders that were placed by
+    /// hand stay.
+    CancelAll(CancelAll),
 }
 
 pub async fn run(client: &Client, command: VenueCommand, format: Format) -> Result<()> {
-    let VenueCommand::Check { venue, config } = command;
+    let (venue, config) = match command {
+        VenueCommand::Check { venue, config } => (venue, config),
+        VenueCommand::CancelAll(command) => return break_glass::run(command, format).await,
+    };
     let findings = match config {
         Some(file) => {
             let checked = Inspector::of_file(&file)?.check(venue, Box::new(|_| true)).await;

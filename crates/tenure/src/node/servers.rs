@@ -191,7 +191,13 @@ fn services_of_http(
     replica: &Replica,
     gate: &Gate,
     wall_ms: &api::cluster::WallClock,
-) -> http::Services<Guarded<api::Leases>, Guarded<api::Orders>, Guarded<api::Config>, api::AccessControl> {
+) -> http::Services<
+    Guarded<api::Leases>,
+    Guarded<api::Orders>,
+    Guarded<api::Config>,
+    Guarded<api::Accounts>,
+    api::AccessControl,
+> {
     http::Services {
         leases: Guarded::new(api::Leases::new(replica.clone()), gate.clone(), replica.clone()),
         orders: Guarded::new(
@@ -201,6 +207,11 @@ fn services_of_http(
         ),
         config: Guarded::new(
             api::Config::new(replica.clone(), wall_ms.clone()),
+            gate.clone(),
+            replica.clone(),
+        ),
+        accounts: Guarded::new(
+            api::Accounts::new(replica.clone(), wall_ms.clone()),
             gate.clone(),
             replica.clone(),
         ),

@@ -265,6 +265,11 @@ const ORDERS: &[Instrument] = &[
         |seen| labelled("account", seen.accounts.iter().map(|it| (&it.id, it.unresolved as u64))),
     ),
     gauge(
+        "tenure_account_findings",
+        "Assets of this account whose balance at the exchange differs from the log.",
+        |seen| labelled("account", seen.findings.iter().map(|(account, count)| (account, *count))),
+    ),
+    gauge(
         "tenure_venue_breaker",
         "0 if the circuit breaker of this exchange is closed and lets every order through, else 1.",
         |seen| labelled("venue", seen.breakers.iter().map(|(venue, stands)| (venue, (*stands).into()))),

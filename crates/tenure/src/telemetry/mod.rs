@@ -21,10 +21,10 @@ use std::sync::{Arc, Mutex, PoisonError};
 use api::cluster::{LocalFacts, LocalNode};
 use consensus::{Replica, Role, Status};
 use controller::Step;
-use domain::VenueId;
 use domain::orders::TermAndTime;
 use domain::state::GatewayAccount;
 use domain::trading::Switches;
+use domain::{AccountId, VenueId};
 use opentelemetry::KeyValue;
 use opentelemetry::metrics::{AsyncInstrument, Meter, MeterProvider};
 use opentelemetry_sdk::Resource;
@@ -86,6 +86,8 @@ struct ScrapeData {
     keys: usize,
     keys_ending: usize,
     accounts: Vec<GatewayAccount>,
+    /// Number of findings of each account that the leader follows.
+    findings: Vec<(AccountId, u64)>,
     /// For each exchange, whether its circuit breaker holds orders back.
     breakers: Vec<(VenueId, bool)>,
     /// Number of engaged kill switches.
@@ -162,12 +164,19 @@ impl Telemetry {
             let (outcomes, bytes) = (state.outcome_count(), state.outcome_bytes());
             (active, keys.0, keys.1, outcomes, bytes, accounts, breakers, kills.len(), modes.len())
         };
+        let findings = {
+            let state = self.replica.local();
+            let count = |id| state.trading().balances.get(id).map_or(0, |it| it.findings.len() as u64);
+            let followed = state.trading().configuration.accounts().filter(|it| it.is_followed());
+            followed.map(|it| (it.id.clone(), count(&it.id))).collect()
+        };
         ScrapeData {
             status,
             active,
             keys,
             keys_ending,
             accounts,
+            findings,
             breakers,
             kill_switches,
             modes,

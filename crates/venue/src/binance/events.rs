@@ -1,4 +1,4 @@
-//! Order events of an account over Binance's WebSocket API: one connection with one subscription.
+//! Order events and transfers of an account over Binance's WebSocket API: one connection with one subscription.
 //!
 //! The controller subscribes while its node leads (`listener.rs`). Nothing may depend on these events: any of them can be lost,
 //! and Binance closes a connection after at most a day. The stream ends at the first error, and the controller then subscribes
@@ -8,7 +8,6 @@ use std::fmt::Display;
 use std::time::Duration;
 
 use domain::AccountId;
-use domain::orders::report::Report;
 use futures_util::stream::try_unfold;
 use futures_util::{SinkExt, StreamExt};
 use serde::Deserialize;
@@ -18,13 +17,13 @@ use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 use tokio_tungstenite::tungstenite::{ClientRequestBuilder, Error, Message};
 use tokio_tungstenite::{WebSocketStream, client_async_with_config};
 
-use super::message::{ExecutionReport, InvalidMessage};
+use super::message::{BalanceUpdate, ExecutionReport, InvalidMessage};
 use super::refusal::{ApiError, Refusal};
 use super::signature::{ApiKey, KeySlot};
 use super::site::{AGENT, Site};
 use crate::breaker::Purpose;
 use crate::connect::{Endpoint, Socket};
-use crate::exchange::{Events, ReadError, Signal};
+use crate::exchange::{Event, Events, ReadError, Signal};
 use crate::limits::{EVENT_BYTES_MAX, EVENTS_SILENCE_MAX, READ_TIMEOUT};
 use crate::pool::Reply;
 
@@ -135,26 +134,29 @@ fn lost(why: &dyn Display) -> ReadError {
     ReadError { message: format!("no event stream for the account: {why}"), signal: Signal::None }
 }
 
-/// Returns the next order event. An error ends the stream.
+/// Returns the next event. An error ends the stream.
 async fn next(
     (mut connection, account): (Connection, AccountId),
-) -> Result<Option<(Vec<Report>, (Connection, AccountId))>, ReadError> {
+) -> Result<Option<(Event, (Connection, AccountId))>, ReadError> {
     loop {
         let message = receive(&mut connection).await?;
         let event = &message["event"];
-        match event["e"].as_str() {
+        let parsed = match event["e"].as_str() {
             Some("executionReport") => {
-                let report = ExecutionReport::deserialize(event).map_err(|_| InvalidMessage);
-                match report.and_then(|report| report.reports(&account)) {
-                    Ok(reports) => return Ok(Some((reports, (connection, account)))),
-                    Err(InvalidMessage) => {
-                        tracing::warn!(%account, %event, "skipped an event that cannot be parsed")
-                    }
-                }
+                ExecutionReport::deserialize(event).map(|it| it.reports(&account).map(Event::Order))
+            }
+            Some("balanceUpdate") => {
+                BalanceUpdate::deserialize(event).map(|it| it.transfer().map(Event::Transfer))
             }
             // The exchange is about to close this connection. A new one reaches another server.
             Some(last @ ("serverShutdown" | "eventStreamTerminated")) => return Err(lost(&last)),
-            _ => {}
+            _ => continue,
+        };
+        match parsed {
+            Ok(Ok(event)) => return Ok(Some((event, (connection, account)))),
+            Ok(Err(InvalidMessage)) | Err(_) => {
+                tracing::warn!(%account, %event, "skipped an event that cannot be parsed")
+            }
         }
     }
 }

@@ -10,6 +10,7 @@ use domain::orders::fill::{Commission, Fill, FillKey};
 use domain::orders::id::ClientOrderId;
 use domain::orders::intent::{OrderType, Side, TimeInForce};
 use domain::orders::report::{Fact, OrderName, Rejection, Report, ReportSource, Terms, Text, VenueStatus};
+use domain::trading::balance::Transfer;
 use domain::{AccountId, Decimal, Symbol, VenueOrderId};
 use planted::Bug;
 use serde::Deserialize;
@@ -30,6 +31,8 @@ pub(super) struct InvalidMessage;
 pub(super) struct OrderMessage {
     symbol: String,
     pub(super) order_id: u64,
+    /// -1 outside an order list.
+    order_list_id: Option<i64>,
     /// In the answer to a cancel, this is the id of the cancel.
     client_order_id: String,
     /// In the answer to a cancel, this is the id of the order.
@@ -91,6 +94,8 @@ pub(super) struct ExecutionReport {
     symbol: String,
     #[serde(rename = "i")]
     order_id: u64,
+    #[serde(rename = "g")]
+    order_list_id: Option<i64>,
     #[serde(rename = "c")]
     client_order_id: String,
     /// Empty except in the event of a cancel.
@@ -130,10 +135,29 @@ pub(super) struct ExecutionReport {
     is_maker: bool,
 }
 
+/// The event of a deposit, a withdrawal, or a transfer between wallets.
+#[derive(Clone, Debug, Deserialize)]
+pub(super) struct BalanceUpdate {
+    #[serde(rename = "a")]
+    asset: String,
+    #[serde(rename = "d")]
+    delta: String,
+    #[serde(rename = "T")]
+    time: i64,
+}
+
+impl BalanceUpdate {
+    pub(super) fn transfer(&self) -> Result<Transfer, InvalidMessage> {
+        Ok(Transfer { venue_ms: self.time, asset: parse(&self.asset)?, amount: parse(&self.delta)? })
+    }
+}
+
 /// The answer about an account.
 #[derive(Clone, Debug, Deserialize)]
 pub(super) struct AccountMessage {
     uid: u64,
+    #[serde(rename = "updateTime")]
+    updated_ms: Option<i64>,
     #[serde(default)]
     balances: Vec<BalanceMessage>,
 }
@@ -153,7 +177,7 @@ impl AccountMessage {
             Some((it.asset.parse().ok()?, free.plus(locked)?))
         };
         let balances = self.balances.iter().filter_map(balance).collect();
-        Ok(Holdings { number: parse(&self.uid.to_string())?, balances })
+        Ok(Holdings { number: parse(&self.uid.to_string())?, balances, updated_ms: self.updated_ms })
     }
 }
 
@@ -222,6 +246,9 @@ impl OrderMessage {
             let fill =
                 Fill { quantity, price, is_bust: false, commission: None, maker: None, venue_ms: None };
             reports.push(self.report(account, Fact::Trades(vec![(key, fill)]))?);
+        }
+        if let Some(list) = self.order_list_id.filter(|list| *list >= 0) {
+            reports.push(self.report(account, Fact::Listed(parse(&list.to_string())?))?);
         }
         let fills = self.fills.iter().map(|fill| fill.fill(&venue_order_id));
         for part in fills.collect::<Result<Vec<_>, _>>()?.chunks(TRADES_PER_REPORT_MAX) {
@@ -321,6 +348,7 @@ impl ExecutionReport {
         let order = OrderMessage {
             symbol: self.symbol,
             order_id: self.order_id,
+            order_list_id: self.order_list_id,
             client_order_id: self.client_order_id,
             orig_client_order_id: Some(self.orig_client_order_id).filter(|id| !id.is_empty()),
             side: self.side,

@@ -3,12 +3,14 @@
 use domain::orders::report::{Fact, Report, VenueStatus};
 use futures_util::StreamExt;
 use serde_json::json;
-use venue::{Events, Exchange, Signal};
+use venue::{Event, Events, Exchange, Signal};
 
 use crate::world::{FOREIGN_SYMBOL, OPEN, World, client, named};
 
 async fn next(events: &mut Events) -> Vec<Report> {
-    events.next().await.expect("the stream goes on").expect("it can be read")
+    let event = events.next().await.expect("the stream goes on").expect("it can be read");
+    let Event::Order(reports) = event else { panic!("{event:?}") };
+    reports
 }
 
 fn status(reports: &[Report]) -> &VenueStatus {

@@ -11,7 +11,7 @@ pub mod row;
 
 use std::str::FromStr;
 
-use domain::orders::id::{OrderId, Tag};
+use domain::orders::id::{ClientOrderId, OrderId, Tag};
 use domain::{Decimal, LeaseName, Serial};
 
 use crate::DecodeError;
@@ -81,6 +81,10 @@ pub(crate) fn lease_name_of(what: &'static str, name: &str) -> Result<LeaseName,
 
 pub(crate) fn tag_of(what: &'static str, tag: &str) -> Result<Tag, DecodeError> {
     Tag::parse(tag).ok_or_else(|| DecodeError::new(what, "not four characters [a-z0-9]"))
+}
+
+pub(crate) fn client_order_id_of(what: &'static str, id: &str) -> Result<ClientOrderId, DecodeError> {
+    ClientOrderId::parse(id).ok_or_else(|| DecodeError::new(what, "not a client order id of a cluster"))
 }
 
 pub(crate) fn order_of(order: u64) -> OrderId {

@@ -23,7 +23,7 @@ alike! {
     Mode as TradingMode { Normal, ReduceOnly, CancelOnly, Halted }
     LimitScope as LimitScope { Account, AccountSymbol, Strategy, StrategySymbol }
     PriceSource as PriceSource { Venue, Fill, Configuration, Stop }
-    Limit as LimitName { PriceCollar, Quantity, Notional, Position, OpenOrders, DailyNotional }
+    Limit as LimitName { PriceCollar, Quantity, Notional, Position, OpenOrders, DailyNotional, DailyLoss }
 }
 
 pub(super) const PLAIN: log::Plain = log::Plain {};

@@ -92,6 +92,7 @@ impl From<&Fact> for log::report::Fact {
             Fact::NotSent => Self::NotSent(log::NotSent {}),
             Fact::Withheld(cause) => Self::Withheld(cause.to_string()),
             Fact::Forgotten => Self::Forgotten(log::Plain {}),
+            Fact::Listed(list) => Self::Listed(list.to_string()),
             Fact::Cancel { cancel, outcome } => {
                 use log::cancel_fact::Outcome;
                 let outcome = match outcome {
@@ -127,6 +128,7 @@ impl TryFrom<log::report::Fact> for Fact {
             Kind::NotSent(log::NotSent {}) => Self::NotSent,
             Kind::Withheld(cause) => Self::Withheld(Text::new(&cause)),
             Kind::Forgotten(log::Plain {}) => Self::Forgotten,
+            Kind::Listed(list) => Self::Listed(parse_stored("Report.listed", &list)?),
             Kind::Cancel(log::CancelFact { cancel, outcome }) => {
                 use log::cancel_fact::Outcome;
                 let outcome = match required_field("CancelFact.outcome", outcome)? {

@@ -144,6 +144,7 @@ impl From<&Cancel> for log::CancelOrder {
                 By::Lease(log::LeaseAuthority { lease: lease.as_str().into(), token: token.as_u64() })
             }
             Authority::Operator(audit) => By::Operator((&**audit).into()),
+            Authority::Cluster => By::Cluster(log::Plain {}),
         };
         let sender = log::Sender::from(*sender).into();
         Self { order: order.0.0, by: Some(by), wall_ms: *wall_ms, sender }
@@ -162,6 +163,7 @@ impl TryFrom<log::CancelOrder> for Cancel {
                 lease: lease_name_of("LeaseAuthority.lease", &lease)?,
                 token: token_of("LeaseAuthority.token", token)?,
             },
+            By::Cluster(log::Plain {}) => Authority::Cluster,
             By::Operator(audit) => Authority::Operator(audit_of("CancelOrder.operator", Some(audit))?),
         };
         Ok(Self { order: order_of(order), sender, by, wall_ms })

@@ -16,7 +16,10 @@ use crate::image::epoch_of;
 use crate::order::fills::{fills_of, summed_fills};
 use crate::order::reason::{PLAIN, reasons_of};
 use crate::order::report::trade;
-use crate::order::{decimal_of, decimal_option_of, decimal_text, order_of, parse_stored};
+use crate::order::{
+    client_order_id_of, decimal_of, decimal_option_of, decimal_text, order_of, parse_stored,
+    parse_stored_option,
+};
 use crate::record::u128_bytes;
 use crate::sorted_rows::{ascending_map, ascending_set};
 use crate::{DecodeError, log};
@@ -46,9 +49,11 @@ impl From<&Order> for log::OrderRow {
         } = order;
         let origin = match origin {
             Origin::Intent(intent) => Kind::Intent((&**intent).into()),
-            Origin::External { account, symbol } => Kind::External(log::ExternalOrder {
+            Origin::External { account, symbol, restored, list } => Kind::External(log::ExternalOrder {
                 account: account.as_str().into(),
                 symbol: symbol.as_str().into(),
+                restored: restored.map(|id| id.to_string()),
+                list: list.as_ref().map(ToString::to_string),
             }),
         };
         let said = |evidence: &Evidence| (*evidence != Evidence::default()).then(|| evidence.into());
@@ -100,9 +105,11 @@ impl TryFrom<log::OrderRow> for Order {
         } = row;
         let origin = match required_field("OrderRow.origin", origin)? {
             Kind::Intent(intent) => Origin::Intent(Box::new(intent.try_into()?)),
-            Kind::External(log::ExternalOrder { account, symbol }) => Origin::External {
+            Kind::External(log::ExternalOrder { account, symbol, restored, list }) => Origin::External {
                 account: parse_stored("ExternalOrder.account", &account)?,
                 symbol: parse_stored("ExternalOrder.symbol", &symbol)?,
+                restored: restored.map(|id| client_order_id_of("ExternalOrder.restored", &id)).transpose()?,
+                list: parse_stored_option("ExternalOrder.list", list)?,
             },
         };
         let evidence = |evidence: Option<log::Evidence>| evidence.map(TryInto::try_into).transpose();

@@ -15,7 +15,7 @@ use crate::sorted_rows::ascending_map;
 use crate::{DecodeError, log};
 
 alike! {
-    ClosureCause as ClosureCause { Unread, UnresolvedOrder, UnknownSymbol, Halted, TakeOver, OrderCount, Key, Futures }
+    ClosureCause as ClosureCause { Unread, UnresolvedOrder, UnknownSymbol, Halted, TakeOver, OrderCount, Key, Futures, Difference }
 }
 
 impl From<&Closure> for log::Closure {

@@ -9,7 +9,7 @@ use std::sync::Arc;
 use domain::image::Configured;
 use domain::orders::intent::OrderType;
 use domain::orders::report::Weight;
-use domain::trading::account::{Account, AccountMode};
+use domain::trading::account::{Account, AccountMode, OnDifference};
 use domain::trading::configuration::{Configuration, Draft};
 use domain::trading::limits::{Limits, MessageRate};
 use domain::trading::strategy::Strategy;
@@ -129,6 +129,13 @@ impl From<&Account> for log::Account {
             window_ms: *window_ms,
             bot_reports: log::BotReports::from(*bot_reports).into(),
             reconciliation: *reconciliation,
+            watch: account.watch,
+            on_difference: match account.on_difference {
+                OnDifference::Warn => log::OnDifference::Unspecified,
+                OnDifference::ReduceOnly => log::OnDifference::ReduceOnly,
+                OnDifference::CancelOnly => log::OnDifference::CancelOnly,
+            }
+            .into(),
             limits: Some(limits.into()),
             symbol_limits: all_limits(symbol_limits),
         }
@@ -149,6 +156,12 @@ impl TryFrom<log::Account> for Account {
             bot_reports: enum_of::<log::BotReports>("Account.bot_reports", account.bot_reports)?
                 .try_into()?,
             reconciliation: account.reconciliation,
+            watch: account.watch,
+            on_difference: match enum_of("Account.on_difference", account.on_difference)? {
+                log::OnDifference::Unspecified => OnDifference::Warn,
+                log::OnDifference::ReduceOnly => OnDifference::ReduceOnly,
+                log::OnDifference::CancelOnly => OnDifference::CancelOnly,
+            },
             limits: required_field("Account.limits", account.limits)?.try_into()?,
             symbol_limits: all_limits_of(account.symbol_limits)?,
         })
@@ -157,12 +170,14 @@ impl TryFrom<log::Account> for Account {
 
 impl From<&Strategy> for log::Strategy {
     fn from(strategy: &Strategy) -> Self {
-        let Strategy { id, accounts, lease, symbols, limits, symbol_limits } = strategy;
+        let Strategy { id, accounts, lease, symbols, cancel_after_lease_loss_ms, limits, symbol_limits } =
+            strategy;
         Self {
             id: id.as_str().into(),
             accounts: accounts.iter().map(ToString::to_string).collect(),
             lease: lease.as_str().into(),
             symbols: symbols.iter().map(ToString::to_string).collect(),
+            cancel_after_lease_loss_ms: *cancel_after_lease_loss_ms,
             limits: Some(limits.into()),
             symbol_limits: all_limits(symbol_limits),
         }
@@ -173,7 +188,8 @@ impl TryFrom<log::Strategy> for Strategy {
     type Error = DecodeError;
 
     fn try_from(strategy: log::Strategy) -> Result<Self, DecodeError> {
-        let log::Strategy { id, accounts, lease, symbols, limits, symbol_limits } = strategy;
+        let log::Strategy { id, accounts, lease, symbols, cancel_after_lease_loss_ms, limits, symbol_limits } =
+            strategy;
         let accounts = accounts.iter().map(|account| parse_stored("Strategy.accounts", account));
         let symbols = symbols.iter().map(|symbol| parse_stored("Strategy.symbols", symbol));
         Ok(Self {
@@ -181,6 +197,7 @@ impl TryFrom<log::Strategy> for Strategy {
             accounts: ascending_set("Strategy.accounts", accounts)?,
             lease: lease_name_of("Strategy.lease", &lease)?,
             symbols: ascending_set("Strategy.symbols", symbols)?,
+            cancel_after_lease_loss_ms,
             limits: required_field("Strategy.limits", limits)?.try_into()?,
             symbol_limits: all_limits_of(symbol_limits)?,
         })
@@ -217,6 +234,7 @@ impl From<&Limits> for log::Limits {
             message_rate: message_rate.map(rate),
             daily_notional_max: daily_notional_max.as_ref().map(decimal_text),
             duplicate_window_ms: *duplicate_window_ms,
+            daily_loss_max: limits.daily_loss_max.as_ref().map(decimal_text),
         }
     }
 }
@@ -235,6 +253,7 @@ impl TryFrom<log::Limits> for Limits {
             message_rate: limits.message_rate.map(rate),
             daily_notional_max: decimal_option_of("Limits.daily_notional_max", limits.daily_notional_max)?,
             duplicate_window_ms: limits.duplicate_window_ms,
+            daily_loss_max: decimal_option_of("Limits.daily_loss_max", limits.daily_loss_max)?,
         })
     }
 }

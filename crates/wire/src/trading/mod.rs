@@ -1,11 +1,15 @@
 //! Conversions for trading controls: the desk configuration ([`configuration`]), switches and counters ([`records`]), circuit
-//! breakers ([`breaker`]), closures ([`closure`]),
-//! account ledgers ([`ledger`]), market prices ([`market`]), and the answers to commands ([`answer`]).
+//! breakers ([`breaker`]), closures ([`closure`]), mass cancels ([`mass_cancel`]), account ledgers ([`ledger`]), positions
+//! ([`position`]), balances ([`balance`]), market prices ([`market`]), commands ([`action`]) and their answers ([`answer`]).
 
+pub mod action;
 pub mod answer;
+pub mod balance;
 pub mod breaker;
 pub mod closure;
 pub mod configuration;
 pub mod ledger;
 pub mod market;
+pub mod mass_cancel;
+pub mod position;
 pub mod records;

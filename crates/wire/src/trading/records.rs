@@ -6,20 +6,23 @@
 use domain::image::TradingRecords;
 use domain::orders::reason::Mode;
 use domain::trading::configuration::Day;
-use domain::trading::counters::{Counters, LastTrade, NotionalKey, PositionKey};
+use domain::trading::counters::{Counters, LastTrade, NotionalKey};
 use domain::trading::reconciled::Reconciled;
 use domain::trading::scope::{LimitKey, Owner, Subject};
 use domain::trading::switch::{SwitchNote, Switches};
 use domain::trading::total::Total;
-use domain::{LogTime, Serial, StrategyId, Symbol};
+use domain::{LogTime, Serial, Symbol};
 
 use crate::error::{enum_of, required_field};
 use crate::order::{decimal_of, decimal_text, parse_stored, parse_stored_option};
 use crate::sorted_rows::ascending_map;
+use crate::trading::balance::{balances_of, balances_row};
 use crate::trading::breaker::{breaker_of, breaker_row};
 use crate::trading::closure::{closure_rows, closures_of};
 use crate::trading::ledger::{ledger_rows, ledgers_of};
 use crate::trading::market::{price_rows, prices_of};
+use crate::trading::mass_cancel::{mass_cancel_of, mass_cancel_row};
+use crate::trading::position::{day_row, position_rows, positions_of, profits_of, sums_row};
 use crate::{DecodeError, log};
 
 impl From<&Subject> for log::Subject {
@@ -86,7 +89,7 @@ impl From<&LimitKey> for log::LimitKey {
     }
 }
 
-fn limit_key_of(key: Option<log::LimitKey>) -> Result<LimitKey, DecodeError> {
+pub(super) fn limit_key_of(key: Option<log::LimitKey>) -> Result<LimitKey, DecodeError> {
     use log::limit_key::Owner as Kind;
     let log::LimitKey { owner, symbol } = required_field("LimitKey", key)?;
     let owner = match required_field("LimitKey.owner", owner)? {
@@ -98,8 +101,17 @@ fn limit_key_of(key: Option<log::LimitKey>) -> Result<LimitKey, DecodeError> {
 
 /// Encodes switches, reconciled accounts and counters as a row of a snapshot.
 pub(crate) fn trading_row(records: &TradingRecords) -> log::TradingRow {
-    let TradingRecords { switches, reconciled, counters, breakers: turned, ledgers, market_prices } = records;
-    let Switches { kills, modes, breakers } = switches;
+    let TradingRecords {
+        switches,
+        reconciled,
+        counters,
+        breakers: turned,
+        ledgers,
+        market_prices,
+        profits,
+        balances,
+    } = records;
+    let Switches { kills, mass_cancels, modes, breakers } = switches;
     let Counters { positions, clocks, day, notionals, last_trades } = counters;
     let kill = |(subject, note): (&Subject, &SwitchNote)| log::KillRow {
         subject: Some(subject.into()),
@@ -109,12 +121,6 @@ pub(crate) fn trading_row(records: &TradingRecords) -> log::TradingRow {
         subject: Some(subject.into()),
         mode: log::TradingMode::from(*mode).into(),
         note: Some(note.into()),
-    };
-    let position = |(key, position): (&PositionKey, &Total)| log::PositionRow {
-        account: key.account.to_string(),
-        symbol: key.symbol.to_string(),
-        strategy: key.strategy.as_ref().map(StrategyId::to_string),
-        position: position.to_string(),
     };
     let notional = |(key, notional): (&NotionalKey, &Total)| log::NotionalRow {
         limit: Some((&key.limit).into()),
@@ -138,7 +144,7 @@ pub(crate) fn trading_row(records: &TradingRecords) -> log::TradingRow {
             .map(|(account, term)| log::RecordReconciled { account: account.to_string(), term: *term })
             .collect(),
         day: day.0,
-        positions: positions.iter().map(position).collect(),
+        positions: position_rows(positions),
         clocks: clocks.iter().map(clock).collect(),
         notionals: notionals.iter().map(notional).collect(),
         last_trades: last_trades
@@ -155,6 +161,10 @@ pub(crate) fn trading_row(records: &TradingRecords) -> log::TradingRow {
         closures: closure_rows(&reconciled.closures),
         ledgers: ledger_rows(ledgers),
         market_prices: price_rows(market_prices),
+        mass_cancels: mass_cancels.iter().map(mass_cancel_row).collect(),
+        position_sums: profits.sums.iter().map(sums_row).collect(),
+        day_profits: profits.today.iter().map(day_row).collect(),
+        balances: balances.iter().map(balances_row).collect(),
     }
 }
 
@@ -171,6 +181,10 @@ pub(crate) fn trading_of(row: log::TradingRow) -> Result<TradingRecords, DecodeE
     });
     let switches = Switches {
         kills: ascending_map("TradingRow.kills", kills)?,
+        mass_cancels: ascending_map(
+            "TradingRow.mass_cancels",
+            row.mass_cancels.into_iter().map(mass_cancel_of),
+        )?,
         modes: ascending_map("TradingRow.modes", modes)?,
         breakers: ascending_map("TradingRow.breakers", breakers)?,
     };
@@ -181,14 +195,6 @@ pub(crate) fn trading_of(row: log::TradingRow) -> Result<TradingRecords, DecodeE
         terms: ascending_map("TradingRow.reconciled", terms)?,
         closures: closures_of(row.closures)?,
     };
-    let positions = row.positions.into_iter().map(|row| {
-        let key = PositionKey {
-            account: parse_stored("PositionRow.account", &row.account)?,
-            symbol: parse_stored("PositionRow.symbol", &row.symbol)?,
-            strategy: parse_stored_option("PositionRow.strategy", row.strategy)?,
-        };
-        Ok((key, parse_stored("PositionRow.position", &row.position)?))
-    });
     let clocks = row
         .clocks
         .into_iter()
@@ -211,7 +217,7 @@ pub(crate) fn trading_of(row: log::TradingRow) -> Result<TradingRecords, DecodeE
         ))
     });
     let counters = Counters {
-        positions: ascending_map("TradingRow.positions", positions)?,
+        positions: positions_of(row.positions)?,
         clocks: ascending_map("TradingRow.clocks", clocks)?,
         day: Day(row.day),
         notionals: ascending_map("TradingRow.notionals", notionals)?,
@@ -221,5 +227,7 @@ pub(crate) fn trading_of(row: log::TradingRow) -> Result<TradingRecords, DecodeE
     let breakers = ascending_map("TradingRow.turned_breakers", turned)?;
     let ledgers = ledgers_of(row.ledgers)?;
     let market_prices = prices_of(row.market_prices)?;
-    Ok(TradingRecords { switches, reconciled, counters, breakers, ledgers, market_prices })
+    let profits = profits_of(row.position_sums, row.day_profits)?;
+    let balances = ascending_map("TradingRow.balances", row.balances.into_iter().map(balances_of))?;
+    Ok(TradingRecords { switches, reconciled, counters, breakers, ledgers, market_prices, profits, balances })
 }

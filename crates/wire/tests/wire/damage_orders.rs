@@ -194,7 +194,8 @@ fn invalid_order_field_is_named() {
     let said = |change: fn(&mut log::OrderRow)| changed::<_, Order>(&whole, change);
     assert_eq!(said(|it| it.origin = None), "OrderRow.origin");
     fn external(account: &str, symbol: &str) -> Option<log::order_row::Origin> {
-        let external = log::ExternalOrder { account: account.into(), symbol: symbol.into() };
+        let external =
+            log::ExternalOrder { account: account.into(), symbol: symbol.into(), ..Default::default() };
         Some(log::order_row::Origin::External(external))
     }
     assert_eq!(said(|it| it.origin = external("", "BTC")), "ExternalOrder.account");
@@ -303,7 +304,7 @@ pub(crate) fn rows_of(image: &Image) -> Vec<Row> {
 fn misplaced_parts_are_errors() {
     use log::LongRowKind::{Configuration, Order, Trading, Unspecified};
     let bytes = |id| {
-        let origin = log::ExternalOrder { account: "acc".into(), symbol: "BTC".into() };
+        let origin = log::ExternalOrder { account: "acc".into(), symbol: "BTC".into(), ..Default::default() };
         let origin = Some(log::order_row::Origin::External(origin));
         Bytes::from(log::OrderRow { id, origin, ..Default::default() }.encode_to_vec())
     };

@@ -157,7 +157,7 @@ fn market_price(change: fn(&mut log::MarketPrice)) -> log::MarketPrice {
 /// Returns a ledger row in which the same symbol occurs `read` times.
 fn ledger(number: Option<&str>, read: usize) -> log::LedgerRow {
     let read_to = vec![log::ReadTo { symbol: "BTCUSDT".into(), trade: "1".into() }; read];
-    log::LedgerRow { baseline: None, account: "main".into(), number: number.map(str::to_owned), read_to }
+    log::LedgerRow { account: "main".into(), number: number.map(str::to_owned), read_to }
 }
 
 fn turned(row: &mut log::TradingRow, change: fn(&mut log::TurnedBreakerRow)) {

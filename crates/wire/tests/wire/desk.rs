@@ -15,7 +15,7 @@ use domain::orders::tombstone::{StrategyKey, Tombstone};
 use domain::orders::{Intent, OrderId, OrderType, Side, Tag, TimeInForce};
 use domain::trading::account::{Account, AccountMode};
 use domain::trading::configuration::{Configuration, Day, Draft};
-use domain::trading::counters::{Counters, LastTrade, NotionalKey, PositionKey};
+use domain::trading::counters::{Counters, LastTrade, NotionalKey};
 use domain::trading::ledger::Ledgers;
 use domain::trading::limits::{Limits, MessageRate};
 use domain::trading::market::MarketPrices;
@@ -24,6 +24,7 @@ use domain::trading::scope::{LimitKey, Owner, Subject};
 use domain::trading::strategy::Strategy;
 use domain::trading::switch::{SwitchNote, Switches};
 use domain::trading::venue::{Instrument, Valuation, Venue};
+use domain::trading::{Holder, PositionKey};
 use domain::{Decimal, Digest, Epoch, LeaseName, LogTime, Serial, Token};
 
 /// Parses a name.
@@ -180,6 +181,7 @@ pub(crate) fn limits() -> Limits {
         message_rate: Some(MessageRate { count: 5, per_ms: 6 }),
         daily_notional_max: Some(number("7")),
         duplicate_window_ms: Some(8),
+        daily_loss_max: None,
     }
 }
 
@@ -211,6 +213,8 @@ pub(crate) fn draft() -> Draft {
             window_ms: 2000,
             bot_reports: Weight::Evidence,
             reconciliation: true,
+            watch: false,
+            on_difference: Default::default(),
             limits: limits(),
             symbol_limits: symbol_limits(),
         }],
@@ -218,6 +222,7 @@ pub(crate) fn draft() -> Draft {
             id: name("str"),
             accounts: [name("acc")].into(),
             lease: lease(),
+            cancel_after_lease_loss_ms: None,
             symbols: [name("BTC")].into(),
             limits: limits(),
             symbol_limits: symbol_limits(),
@@ -239,19 +244,23 @@ pub(crate) fn trading() -> TradingRecords {
         || SwitchNote { actor: "a".to_owned(), reason: "r".to_owned(), serial: Serial(1), wall_ms: -1 };
     let limit = LimitKey { owner: Owner::Account(name("acc")), symbol: Some(name("BTC")) };
     let of_strategy = LimitKey { owner: Owner::Strategy(name("str")), symbol: None };
-    let position = PositionKey { account: name("acc"), symbol: name("BTC"), strategy: Some(name("str")) };
+    let position =
+        PositionKey { account: name("acc"), symbol: name("BTC"), holder: Holder::Strategy(name("str")) };
     let last = LastTrade { venue_ms: 7, trade: name("t1"), price: number("20") };
     TradingRecords {
         switches: Switches {
             kills: [(Subject::All, note()), (Subject::Trader(name("tra")), note())].into(),
             modes: [(Subject::Symbol(name("BTC")), (Mode::CancelOnly, note()))].into(),
             breakers: [(name("sim"), note())].into(),
+            mass_cancels: BTreeMap::new(),
         },
         reconciled: Reconciled { terms: [(name("acc"), 2)].into(), ..Reconciled::default() },
         // Empty, because the older formats that this fixture is written in do not have them.
         breakers: BTreeMap::new(),
         ledgers: Ledgers::default(),
         market_prices: MarketPrices::default(),
+        profits: Default::default(),
+        balances: BTreeMap::new(),
         counters: Counters {
             positions: [(position, name("-1.5"))].into(),
             clocks: [(limit, LogTime::from_ms(5))].into(),

@@ -142,7 +142,7 @@ fn reasons() -> Vec<Reason> {
     reasons.extend(faults.map(|fault| Reason::Invalid(Field::Price, fault)));
     reasons.extend(Scope::ALL.map(Reason::Killed));
     reasons.extend(Mode::ALL.map(|mode| Reason::Mode(Scope::All, mode)));
-    reasons.extend(Limit::ALL.map(|limit| {
+    reasons.extend(Limit::ALL.into_iter().filter(|it| *it != Limit::DailyLoss).map(|limit| {
         // A computed value can have more digits than a request allows.
         let found = Decimal::exact("9999999999999999999999999.50").expect("96 bits hold it");
         Reason::Limit { limit, scope, allowed: number("1"), found }
@@ -205,7 +205,12 @@ fn answers() -> Vec<(&'static str, Answer)> {
 }
 
 fn external(denial: Denial) -> Order {
-    let origin = Origin::External { account: desk::name("acc"), symbol: desk::name("BTC") };
+    let origin = Origin::External {
+        account: desk::name("acc"),
+        symbol: desk::name("BTC"),
+        restored: None,
+        list: None,
+    };
     Order {
         id: OrderId(Serial(8)),
         origin,

@@ -65,8 +65,7 @@ fn collar() -> Reason {
 }
 
 fn ledgers() -> Ledgers {
-    let ledger =
-        Ledger { number: Some(name("7")), read_to: [(name("BTC"), name("8"))].into(), baseline: None };
+    let ledger = Ledger { number: Some(name("7")), read_to: [(name("BTC"), name("8"))].into() };
     Ledgers([(name("main"), ledger)].into())
 }
 

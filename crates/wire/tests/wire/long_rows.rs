@@ -16,8 +16,8 @@ use domain::orders::report::{OrderName, ReportSource, Terms};
 use domain::orders::{Fact, Intent, Order, OrderId, OrderType, Report, Side, Tag, TimeInForce};
 use domain::trading::command::TradingAction;
 use domain::trading::configuration::{Configuration, Draft, Revision};
-use domain::trading::counters::PositionKey;
 use domain::trading::venue::{Instrument, Venue};
+use domain::trading::{Holder, PositionKey};
 use domain::{Action, Changes, Command, Digest, Image, RowCounts, Serial};
 use proptest::prelude::*;
 use prost::Message;
@@ -152,7 +152,7 @@ fn trading(positions: usize) -> TradingRecords {
             let key = PositionKey {
                 account: desk::name(&format!("{number:064}")),
                 symbol: desk::name("BTCUSDT"),
-                strategy: Some(desk::name("mm")),
+                holder: Holder::Strategy(desk::name("mm")),
             };
             (key, desk::name("-1.5"))
         })

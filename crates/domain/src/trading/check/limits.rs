@@ -9,8 +9,7 @@ use super::Desk;
 use crate::orders::intent::{Intent, OrderType, Side};
 use crate::orders::reason::{Limit, LimitScope, PriceSource, Reason, ReferencePrice};
 use crate::trading::limits::Limits;
-use crate::trading::records::Trading;
-use crate::trading::scope::LimitKey;
+use crate::trading::scope::{LimitKey, Owner};
 use crate::trading::total::Total;
 use crate::trading::venue::{Instrument, Valuation};
 use crate::{Decimal, FeatureLevel, LogTime, level};
@@ -75,7 +74,7 @@ impl Desk<'_> {
     pub(super) fn too_many(&self, intent: &Intent, weight: RequestCost) -> Vec<Reason> {
         let reason = |(key, limits): (LimitKey, &Limits)| {
             let allowed = Decimal::from(u64::from(limits.open_orders_max?));
-            let found = Decimal::from(self.exposures.open(&key).orders + weight.orders);
+            let found = Decimal::from(self.open(&key).orders + weight.orders);
             exceeded(Limit::OpenOrders, key.scope(), Some(allowed), found.into())
         };
         self.limits(intent).filter_map(reason).collect()
@@ -91,10 +90,11 @@ impl Desk<'_> {
         self.limits(intent).filter_map(reason).collect()
     }
 
-    /// Checks quantity, position, notionals and price collar. The intent must have no faults, because its numbers are used.
+    /// Checks quantity, position, loss, notionals and price collar. The intent must have no faults, because its numbers are used.
     pub(super) fn too_large(
         &self,
         intent: &Intent,
+        instrument: &Instrument,
         reference: Option<ReferencePrice>,
         valuation: Option<&Valuation>,
         level: FeatureLevel,
@@ -102,15 +102,18 @@ impl Desk<'_> {
         let quantity = Total::from(intent.quantity);
         let mut reasons = Vec::new();
         let mut needs_price = false;
+        let reduces = || self.reduces(intent, intent.quantity, level);
         for (key, limits) in self.limits(intent) {
             let scope = key.scope();
             reasons.extend(exceeded(Limit::Quantity, scope, limits.quantity_max, quantity));
-            reasons.extend(exceeded(
-                Limit::Position,
-                scope,
-                limits.position_max,
-                self.position(intent, &key),
-            ));
+            if limits.position_max.is_some() {
+                let position = self.position(intent, &key.owner, instrument, reduces());
+                reasons.extend(exceeded(Limit::Position, scope, limits.position_max, position));
+            }
+            if limits.daily_loss_max.is_some() && !reduces() {
+                let loss = self.trading.profits.loss(&key, &instrument.quote);
+                reasons.extend(exceeded(Limit::DailyLoss, scope, limits.daily_loss_max, loss));
+            }
             match reference {
                 Some(reference) => reasons.extend(outside(intent, limits, scope, reference, level)),
                 None => needs_price |= limits.price_collar_bps.is_some() && intent.price.is_some(),
@@ -119,7 +122,7 @@ impl Desk<'_> {
                 Some(valuation) => {
                     let notional = valuation.notional(intent.quantity);
                     reasons.extend(exceeded(Limit::Notional, scope, limits.notional_max, notional));
-                    let daily = self.daily_notional(&key, valuation).plus(notional);
+                    let daily = self.daily_notional(&key, &valuation.quote).plus(notional);
                     reasons.extend(exceeded(Limit::DailyNotional, scope, limits.daily_notional_max, daily));
                 }
                 None => needs_price |= limits.notional_max.or(limits.daily_notional_max).is_some(),
@@ -137,20 +140,16 @@ impl Desk<'_> {
     }
 
     /// Returns the position on the order's side if this order and every open one on that side are filled.
-    fn position(&self, intent: &Intent, key: &LimitKey) -> Total {
-        let Trading { counters, configuration, .. } = self.trading;
-        let position = counters.position_of(configuration, &key.owner, &intent.symbol);
-        let position = if intent.side == Side::Buy { position } else { position.negated() };
-        let of_symbol = LimitKey { owner: key.owner.clone(), symbol: Some(intent.symbol.clone()) };
-        position.plus(self.exposures.open(&of_symbol).on(intent.side)).plus(intent.quantity.into())
-    }
-
-    /// Returns the notional of today's trades and of the open orders.
-    fn daily_notional(&self, key: &LimitKey, valuation: &Valuation) -> Total {
-        self.trading
-            .counters
-            .notional(key, &valuation.quote)
-            .plus(self.exposures.notional(key, &valuation.quote))
+    fn position(&self, intent: &Intent, owner: &Owner, instrument: &Instrument, reduces: bool) -> Total {
+        let Intent { symbol, side, quantity, .. } = intent;
+        let position = self.worst_position(owner, symbol, instrument, *side).plus((*quantity).into());
+        // Fees never block an exit.
+        let is_exit = reduces && *side == Side::Sell;
+        if is_exit {
+            position.minus(self.trading.fee_of(owner, symbol, &instrument.base).max(Total::ZERO))
+        } else {
+            position
+        }
     }
 }
 

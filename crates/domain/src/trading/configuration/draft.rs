@@ -11,11 +11,11 @@ use std::fmt::Display;
 
 use super::{Draft, Problem};
 use crate::limits::{
-    ACCOUNTS_MAX, DAY_OFFSET_MINUTES_MAX, DUPLICATE_WINDOW_MS_MAX, INSTRUMENTS_MAX, MESSAGE_RATE_COUNT_MAX,
-    MESSAGE_RATE_COUNT_MIN, MESSAGE_RATE_MS_MAX, PERMISSIONS_MAX, PRICE_COLLAR_BPS_MAX, PROBLEMS_MAX,
-    STRATEGIES_MAX, SYMBOL_LIMITS_MAX, VENUES_MAX, WINDOW_MS_MAX,
+    ACCOUNTS_MAX, DAY_OFFSET_MINUTES_MAX, DUPLICATE_WINDOW_MS_MAX, INSTRUMENTS_MAX, LEASE_LOSS_MS_MAX,
+    LEASE_LOSS_MS_MIN, MESSAGE_RATE_COUNT_MAX, MESSAGE_RATE_COUNT_MIN, MESSAGE_RATE_MS_MAX, PERMISSIONS_MAX,
+    PRICE_COLLAR_BPS_MAX, PROBLEMS_MAX, STRATEGIES_MAX, SYMBOL_LIMITS_MAX, VENUES_MAX, WINDOW_MS_MAX,
 };
-use crate::trading::account::Account;
+use crate::trading::account::{Account, AccountMode, OnDifference};
 use crate::trading::limits::{Limits, MessageRate};
 use crate::trading::strategy::Strategy;
 use crate::trading::venue::{Instrument, Venue};
@@ -91,6 +91,16 @@ impl DraftIndex<'_> {
             &format!("{at}.venue"),
             format_args!("there is no venue {}", account.venue),
         );
+        problems.unless(
+            !(account.watch && venue.is_some_and(|it| it.kind.names_futures())),
+            &format!("{at}.watch"),
+            "must not be true at a venue for futures: the only adapter reads Spot",
+        );
+        problems.unless(
+            account.is_followed() || account.on_difference == OnDifference::Warn,
+            &format!("{at}.on_difference"),
+            "needs watch = true on a direct account",
+        );
         account.limits.check(&format!("{at}.limits"), problems);
         for (symbol, limits) in &account.symbol_limits {
             let at = format!("{at}.symbol_limits.{symbol}");
@@ -123,6 +133,22 @@ impl DraftIndex<'_> {
                 self.instruments(strategy, symbol).next().is_some(),
                 &format!("{at}.symbols"),
                 format_args!("no venue of its accounts has {symbol}"),
+            );
+        }
+        if let Some(delay_ms) = strategy.cancel_after_lease_loss_ms {
+            let at = format!("{at}.cancel_after_lease_loss_ms");
+            let is_within = (LEASE_LOSS_MS_MIN..=LEASE_LOSS_MS_MAX).contains(&delay_ms);
+            problems.unless(
+                is_within,
+                &at,
+                format_args!("must be from {LEASE_LOSS_MS_MIN} to {LEASE_LOSS_MS_MAX}"),
+            );
+            let mut accounts = strategy.accounts.iter().filter_map(|id| self.accounts.get(id));
+            let has_gateway = accounts.any(|it| it.mode == AccountMode::Gateway);
+            problems.unless(
+                has_gateway,
+                &at,
+                "needs a gateway account: the cluster cancels nothing on direct ones",
             );
         }
         strategy.limits.check(&format!("{at}.limits"), problems);
@@ -203,6 +229,7 @@ impl Limits {
             ("notional_max", self.notional_max),
             ("position_max", self.position_max),
             ("daily_notional_max", self.daily_notional_max),
+            ("daily_loss_max", self.daily_loss_max),
             ("open_orders_max", self.open_orders_max.map(|it| u64::from(it).into())),
         ] {
             problems.positive(at, name, number);

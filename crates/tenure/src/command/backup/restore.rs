@@ -145,7 +145,7 @@ pub async fn run(client: &Client, restore: Restore, format: Format) -> Result<()
                 restored.history_files_missing
             )]);
         }
-        table.row(["next: compare its orders with the exchange; then resume trading:"]);
+        table.row(["next: check `tenure reconcile report`; then resume trading:"]);
         table.row(["      tenure kill-switch release --reason TEXT"]);
         table
     })?)

@@ -9,7 +9,7 @@ use wire::v1;
 
 /// Returns the name and the value of each column. Unknown values are empty, flags are separated by spaces. Fills have rows of
 /// their own.
-pub(super) fn order_columns(order: &View) -> [(&'static str, String); 29] {
+pub(super) fn order_columns(order: &View) -> [(&'static str, String); 31] {
     let View {
         order_id,
         key,
@@ -40,6 +40,8 @@ pub(super) fn order_columns(order: &View) -> [(&'static str, String); 29] {
         timestamp_ms,
         window_ms,
         submitted_at,
+        average_price,
+        fees,
         fills: _,
     } = order;
     [
@@ -72,6 +74,11 @@ pub(super) fn order_columns(order: &View) -> [(&'static str, String); 29] {
         ("timestamp_ms", text(timestamp_ms)),
         ("window_ms", text(window_ms)),
         ("submitted_at", text(submitted_at)),
+        ("average_price", text(average_price)),
+        (
+            "fees",
+            fees.iter().map(|(asset, amount)| format!("{amount} {asset}")).collect::<Vec<_>>().join("; "),
+        ),
     ]
 }
 

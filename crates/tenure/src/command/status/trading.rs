@@ -3,6 +3,7 @@
 //! `status.rs` creates it from the answers of the nodes, and `reconcile.rs` shows its accounts. Nothing can fail here. A node
 //! that does not answer is left out.
 
+use http::account::Finding;
 use http::switch::{KillSwitch, TradingMode, breaker_word};
 use serde::Serialize;
 use wire::v1;
@@ -21,6 +22,8 @@ use way::Way;
 pub struct Trading {
     /// Gateway accounts.
     pub accounts: Vec<Account>,
+    /// Balances that differ from the log.
+    pub findings: Vec<Finding>,
     /// Circuit breakers that are not closed.
     pub breakers: Vec<Breaker>,
     /// Kill switches that are engaged.
@@ -72,7 +75,7 @@ impl Trading {
     pub fn new(answers: &[v1::StatusResponse]) -> Self {
         let applied = |answer: &&v1::StatusResponse| answer.node.as_ref().map_or(0, |node| node.applied);
         let newest = answers.iter().max_by_key(applied).cloned().unwrap_or_default();
-        let v1::StatusResponse { accounts, breakers, kill_switches, modes, .. } = newest;
+        let v1::StatusResponse { accounts, findings, breakers, kill_switches, modes, .. } = newest;
         let notes = |is_warning| {
             let notes =
                 answers.iter().flat_map(|answer| &answer.notes).filter(|it| it.is_warning == is_warning);
@@ -84,6 +87,7 @@ impl Trading {
         };
         Self {
             accounts: accounts.into_iter().map(Account::from).collect(),
+            findings: findings.into_iter().map(Finding::from).collect(),
             breakers: breakers.into_iter().map(breaker).collect(),
             kill_switches: kill_switches.into_iter().map(KillSwitch::from).collect(),
             modes: modes.into_iter().map(TradingMode::from).collect(),
@@ -98,6 +102,7 @@ impl Trading {
     pub fn problems(&self) -> Vec<Problem> {
         let Self {
             accounts,
+            findings,
             breakers,
             kill_switches,
             modes,
@@ -108,7 +113,11 @@ impl Trading {
             notes: _,
         } = self;
         let warnings = warnings.iter().map(|it| warning(it.what.clone(), it.next.clone()));
-        let accounts = accounts.iter().flat_map(Account::problems).chain(warnings);
+        let accounts = accounts
+            .iter()
+            .flat_map(Account::problems)
+            .chain(findings.iter().map(finding_problem))
+            .chain(warnings);
         let breakers = breakers.iter().map(Breaker::problem).chain(ways.iter().filter_map(Way::problem));
         let kill_switches = kill_switches.iter().map(|it| {
             let what = format!("the kill switch of {} is engaged", it.scope);
@@ -157,6 +166,15 @@ fn exchange_clocks(answer: &v1::StatusResponse) -> Vec<ExchangeClock> {
 
 pub(super) fn warning(what: String, next: String) -> Problem {
     Problem { severity: "warning", what, since: None, next }
+}
+
+fn finding_problem(Finding { id, account, asset, expected, actual, since, effect }: &Finding) -> Problem {
+    let effect = if effect == "warn" { String::new() } else { format!("; the account is {effect}") };
+    let what = format!(
+        "account {account} has {actual} {asset} at its exchange, and the log expects {expected}{effect}"
+    );
+    let next = format!("check it at the exchange, then: tenure reconcile accept {id} --reason WHY");
+    Problem { since: since.clone(), ..warning(what, next) }
 }
 
 impl Breaker {

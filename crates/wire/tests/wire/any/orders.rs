@@ -290,7 +290,8 @@ pub(crate) fn evidence() -> BoxedStrategy<Evidence> {
 pub(crate) fn order() -> BoxedStrategy<Order> {
     let origin = prop_oneof![
         3 => intent().prop_map(|intent| Origin::Intent(Box::new(intent))),
-        1 => (name(), name()).prop_map(|(account, symbol)| Origin::External { account, symbol }),
+        1 => (name(), name(), option::of(client_order_id()), option::of(name()))
+            .prop_map(|(account, symbol, restored, list)| Origin::External { account, symbol, restored, list }),
     ];
     let authorization = (serial(), any::<u64>(), time(), sender(), any::<i64>(), any::<u64>()).prop_map(
         |(serial, term, at, sender, wall_ms, window_ms)| Authorization {

@@ -6,18 +6,20 @@ use std::sync::Arc;
 use domain::image::{Configured, TradingRecords};
 use domain::orders::reason::Mode;
 use domain::orders::report::Weight;
-use domain::trading::account::{Account, AccountMode};
+use domain::trading::account::{Account, AccountMode, OnDifference};
+use domain::trading::balance::{Balance, BalanceEntry, Balances, Difference, Finding, Transfer};
 use domain::trading::breaker::{Breaker, BreakerTransition, Phase};
 use domain::trading::closure::{Closure, ClosureCause, Closures};
-use domain::trading::command::{TradingAction, TradingAnswer};
+use domain::trading::command::{Adjustment, TradingAction, TradingAnswer};
 use domain::trading::configuration::{Configuration, Day, Draft, Problem, Revision};
-use domain::trading::counters::{Counters, LastTrade, NotionalKey, PositionKey};
-use domain::trading::ledger::Baseline;
+use domain::trading::counters::{Counters, LastTrade, NotionalKey};
 use domain::trading::ledger::{Ledger, LedgerEntry, Ledgers};
 use domain::trading::limits::{Limits, MessageRate};
 use domain::trading::market::{MarketPrice, MarketPrices};
+use domain::trading::mass_cancel::{MassCancel, Stage};
+use domain::trading::profit::{DayProfit, PositionSums, Profits};
 use domain::trading::reconciled::Reconciled;
-use domain::trading::scope::{LimitKey, Owner, Subject};
+use domain::trading::scope::{Holder, LimitKey, Owner, PositionKey, Subject, Unassigned};
 use domain::trading::strategy::Strategy as Trader;
 use domain::trading::switch::{SwitchNote, SwitchResult, Switches};
 use domain::trading::total::Total;
@@ -58,8 +60,8 @@ fn limits() -> BoxedStrategy<Limits> {
     let rate = any::<(u32, u64)>().prop_map(|(count, per_ms)| MessageRate { count, per_ms });
     let numbers = || (option::of(decimal()), option::of(decimal()));
     let plain = any::<(Option<u32>, Option<u32>, Option<u64>)>();
-    (plain, numbers(), numbers(), option::of(rate))
-        .prop_map(|(plain, orders, sums, message_rate)| {
+    (plain, numbers(), numbers(), option::of(rate), option::of(decimal()))
+        .prop_map(|(plain, orders, sums, message_rate, daily_loss_max)| {
             let (price_collar_bps, open_orders_max, duplicate_window_ms) = plain;
             let ((quantity_max, notional_max), (position_max, daily_notional_max)) = (orders, sums);
             Limits {
@@ -71,6 +73,7 @@ fn limits() -> BoxedStrategy<Limits> {
                 message_rate,
                 daily_notional_max,
                 duplicate_window_ms,
+                daily_loss_max,
             }
         })
         .boxed()
@@ -85,12 +88,29 @@ fn venue() -> impl Strategy<Value = Venue> {
 }
 
 fn account() -> BoxedStrategy<Account> {
-    let kind = (select(AccountMode::ALL.to_vec()), select(Weight::ALL.to_vec()), any::<bool>());
+    let kind = (
+        select(AccountMode::ALL.to_vec()),
+        select(Weight::ALL.to_vec()),
+        any::<(bool, bool)>(),
+        select(&OnDifference::ALL),
+    );
     let all_limits = (limits(), btree_map(name(), limits(), 0..2));
     (name(), name(), option::of(lease_name()), any::<u64>(), kind, all_limits)
         .prop_map(|(id, venue, lease, window_ms, kind, (limits, symbol_limits))| {
-            let (mode, bot_reports, reconciliation) = kind;
-            Account { id, venue, mode, lease, window_ms, bot_reports, reconciliation, limits, symbol_limits }
+            let (mode, bot_reports, (reconciliation, watch), on_difference) = kind;
+            Account {
+                id,
+                venue,
+                mode,
+                lease,
+                window_ms,
+                bot_reports,
+                reconciliation,
+                watch,
+                on_difference,
+                limits,
+                symbol_limits,
+            }
         })
         .boxed()
 }
@@ -98,14 +118,9 @@ fn account() -> BoxedStrategy<Account> {
 fn trader() -> BoxedStrategy<Trader> {
     let on = (btree_set(name(), 0..3), btree_set(name(), 0..3));
     let all_limits = (limits(), btree_map(name(), limits(), 0..2));
-    (name(), lease_name(), on, all_limits)
-        .prop_map(|(id, lease, (accounts, symbols), (limits, symbol_limits))| Trader {
-            id,
-            accounts,
-            lease,
-            symbols,
-            limits,
-            symbol_limits,
+    (name(), lease_name(), on, all_limits, any::<Option<u64>>())
+        .prop_map(|(id, lease, (accounts, symbols), (limits, symbol_limits), cancel_after_lease_loss_ms)| {
+            Trader { cancel_after_lease_loss_ms, id, accounts, lease, symbols, limits, symbol_limits }
         })
         .boxed()
 }
@@ -137,6 +152,7 @@ fn configuration() -> BoxedStrategy<Configuration> {
                 id,
                 venue: venue.id.clone(),
                 lease: None,
+                watch: true,
                 window_ms: 1 + account.window_ms % 60_000,
                 limits: mended(account.limits),
                 symbol_limits: symbols
@@ -149,6 +165,7 @@ fn configuration() -> BoxedStrategy<Configuration> {
             let strategies = traders.into_iter().map(|(id, trader)| Trader {
                 id,
                 accounts: ids.clone(),
+                cancel_after_lease_loss_ms: None,
                 symbols: if trader.symbols.is_empty() { BTreeSet::new() } else { symbols.clone() },
                 limits: mended(trader.limits),
                 symbol_limits: symbols
@@ -196,6 +213,7 @@ fn mended(limits: Limits) -> Limits {
         message_rate: limits.message_rate.map(rate),
         daily_notional_max: limits.daily_notional_max.map(positive),
         duplicate_window_ms: limits.duplicate_window_ms.map(|it| 1 + it % 3_600_000),
+        daily_loss_max: limits.daily_loss_max.map(positive),
     }
 }
 
@@ -250,6 +268,7 @@ pub(super) fn trading_action() -> BoxedStrategy<TradingAction> {
             .prop_map(|(venue, symbol, price)| { TradingAction::RecordPrice { venue, symbol, price } }),
         (name(), any::<u64>()).prop_map(|(account, term)| TradingAction::RecordReconciled { account, term }),
         any::<i64>().prop_map(|day| TradingAction::RollDay(Day(day))),
+        accounting_action(),
     ]
     .boxed()
 }
@@ -288,16 +307,116 @@ fn total() -> impl Strategy<Value = Total> {
 }
 
 fn ledgers() -> BoxedStrategy<Ledgers> {
-    let ledger =
-        (option::of(name()), btree_map(name(), name(), 0..3), option::of(baseline().prop_map_into()));
-    let ledger = ledger.prop_map(|(number, read_to, baseline)| Ledger { number, read_to, baseline });
+    let ledger = (option::of(name()), btree_map(name(), name(), 0..3));
+    let ledger = ledger.prop_map(|(number, read_to)| Ledger { number, read_to });
     btree_map(name(), ledger, 0..3).prop_map(Ledgers).boxed()
 }
 
-fn baseline() -> BoxedStrategy<Baseline> {
-    (any::<i64>(), btree_map(name(), total(), 0..3))
-        .prop_map(|(opened_ms, assets)| Baseline { opened_ms, assets })
+fn position_key() -> impl Strategy<Value = PositionKey> {
+    let holder = prop_oneof![Just(Holder::ByHand), Just(Holder::Restored), name().prop_map(Holder::Strategy)];
+    (name(), name(), holder).prop_map(|(account, symbol, holder)| PositionKey { account, symbol, holder })
+}
+
+fn notional_key() -> impl Strategy<Value = NotionalKey> {
+    (limit_key(), name()).prop_map(|(limit, quote)| NotionalKey { limit, quote })
+}
+
+fn profits() -> BoxedStrategy<Profits> {
+    let sums = (total(), btree_map(name(), total(), 0..3), decimal())
+        .prop_map(|(cost, fees, price)| PositionSums { cost, fees, price });
+    let day = (total(), total()).prop_map(|(now, lowest)| DayProfit { now, lowest });
+    (btree_map(position_key(), sums, 0..3), btree_map(notional_key(), day, 0..3))
+        .prop_map(|(sums, today)| Profits { sums, today })
         .boxed()
+}
+
+fn difference() -> impl Strategy<Value = Difference> {
+    (total(), total(), any::<i64>()).prop_map(|(expected, actual, since_ms)| Difference {
+        expected,
+        actual,
+        since_ms,
+    })
+}
+
+fn transfer() -> impl Strategy<Value = Transfer> {
+    (any::<i64>(), name(), total()).prop_map(|(venue_ms, asset, amount)| Transfer { venue_ms, asset, amount })
+}
+
+fn balances() -> BoxedStrategy<Balances> {
+    let balance = std::array::from_fn(|_| total()).prop_map(
+        |[opening, fills, fees, transfers, adjustments, actual]| Balance {
+            opening,
+            fills,
+            fees,
+            transfers,
+            adjustments,
+            actual,
+        },
+    );
+    let finding = (serial(), difference()).prop_map(|(id, difference)| Finding { id, difference });
+    (
+        any::<(i64, bool)>(),
+        btree_map(name(), balance, 0..3),
+        btree_map(name(), finding, 0..2),
+        btree_set(transfer(), 0..3),
+    )
+        .prop_map(|((opened_ms, is_provisional), assets, findings, transfers)| Balances {
+            opened_ms,
+            is_provisional,
+            assets,
+            findings,
+            transfers,
+        })
+        .boxed()
+}
+
+fn mass_cancel() -> BoxedStrategy<MassCancel> {
+    let open = btree_map(name(), btree_set(serial().prop_map(domain::orders::OrderId), 1..3), 0..3);
+    (select(&Stage::ALL), open, any::<(u64, u64, u64)>())
+        .prop_map(|(stage, open, (canceled, filled, never_placed))| MassCancel {
+            stage,
+            open,
+            canceled,
+            filled,
+            never_placed,
+        })
+        .boxed()
+}
+
+/// Generates the actions on positions, balances and mass cancels.
+fn accounting_action() -> BoxedStrategy<TradingAction> {
+    let assets = || btree_map(name(), total(), 0..3);
+    let entry = prop_oneof![
+        (any::<(i64, bool)>(), assets()).prop_map(|((opened_ms, is_provisional), assets)| {
+            BalanceEntry::Opening { opened_ms, is_provisional, assets }
+        }),
+        Just(BalanceEntry::Confirmed),
+        assets().prop_map(BalanceEntry::Actual),
+        (name(), option::of(difference())).prop_map(|(asset, it)| BalanceEntry::Difference(asset, it)),
+        transfer().prop_map(BalanceEntry::Transfer),
+    ];
+    let from = option::of(select(&[Unassigned::ByHand, Unassigned::Restored]));
+    let adjustment = (name(), name(), from, option::of(name()), decimal(), option::of(decimal())).prop_map(
+        |(account, symbol, from, to, quantity, price)| Adjustment {
+            account,
+            symbol,
+            from,
+            to,
+            quantity,
+            price,
+        },
+    );
+    let audit = || audit().prop_map(Box::new);
+    prop_oneof![
+        (name(), entry).prop_map(|(account, entry)| TradingAction::RecordBalance { account, entry }),
+        (adjustment, audit())
+            .prop_map(|(adjustment, audit)| TradingAction::AdjustPosition { adjustment, audit }),
+        (serial(), audit()).prop_map(|(id, audit)| TradingAction::AcceptFinding { id, audit }),
+        (subject(), audit()).prop_map(|(subject, audit)| TradingAction::KillAndCancel { subject, audit }),
+        (subject(), select(&Stage::ALL), audit())
+            .prop_map(|(subject, stage, audit)| TradingAction::AdvanceMassCancel { subject, stage, audit }),
+    ]
+    .boxed()
 }
 
 pub(super) fn closure() -> BoxedStrategy<Closure> {
@@ -312,8 +431,7 @@ fn market_price() -> BoxedStrategy<MarketPrice> {
 
 fn ledger_entry() -> BoxedStrategy<LedgerEntry> {
     let read_to = (name(), name()).prop_map(|(symbol, trade)| LedgerEntry::ReadTo { symbol, trade });
-    prop_oneof![name().prop_map(LedgerEntry::Number), read_to, baseline().prop_map(LedgerEntry::Baseline)]
-        .boxed()
+    prop_oneof![name().prop_map(LedgerEntry::Number), read_to].boxed()
 }
 
 fn breaker() -> BoxedStrategy<Breaker> {
@@ -334,28 +452,28 @@ pub(super) fn trading() -> BoxedStrategy<TradingRecords> {
         btree_map(subject(), note(), 0..3),
         btree_map(subject(), (mode(), note()), 0..3),
         btree_map(name::<VenueId>(), note(), 0..2),
+        btree_map(subject(), mass_cancel(), 0..2),
     )
-        .prop_map(|(kills, modes, breakers)| Switches { kills, modes, breakers });
+        .prop_map(|(kills, modes, breakers, mass_cancels)| Switches {
+            kills,
+            modes,
+            breakers,
+            mass_cancels,
+        });
     let closures = (option::of(closure()), btree_map(name(), closure(), 1..3))
         .prop_map(|(account, symbols)| Closures { account, symbols });
     let reconciled = (btree_map(name(), any::<u64>(), 0..3), btree_map(name(), closures, 0..3))
         .prop_map(|(terms, closures)| Reconciled { terms, closures });
-    let position = (name(), name(), option::of(name())).prop_map(|(account, symbol, strategy)| PositionKey {
-        account,
-        symbol,
-        strategy,
-    });
-    let notional = (limit_key(), name()).prop_map(|(limit, quote)| NotionalKey { limit, quote });
     let last_trade = (any::<i64>(), name(), decimal()).prop_map(|(venue_ms, trade, price)| LastTrade {
         venue_ms,
         trade,
         price,
     });
     let counters = (
-        btree_map(position, total(), 0..4),
+        btree_map(position_key(), total(), 0..4),
         btree_map(limit_key(), time(), 0..3),
         any::<i64>(),
-        btree_map(notional, total(), 0..4),
+        btree_map(notional_key(), total(), 0..4),
         btree_map((name(), name()), last_trade, 0..3),
     )
         .prop_map(|(positions, clocks, day, notionals, last_trades)| Counters {
@@ -367,15 +485,29 @@ pub(super) fn trading() -> BoxedStrategy<TradingRecords> {
         });
     let breakers = btree_map(name(), breaker(), 0..3);
     let market_prices = btree_map((name(), name()), market_price(), 0..3).prop_map(MarketPrices);
-    let any = (switches, reconciled, counters, breakers, ledgers(), market_prices).prop_map(
-        |(switches, reconciled, counters, breakers, ledgers, market_prices)| TradingRecords {
-            switches,
-            reconciled,
-            counters,
-            breakers,
-            ledgers,
-            market_prices,
-        },
-    );
+    let any = (
+        switches,
+        reconciled,
+        counters,
+        breakers,
+        ledgers(),
+        market_prices,
+        profits(),
+        btree_map(name(), balances(), 0..2),
+    )
+        .prop_map(
+            |(switches, reconciled, counters, breakers, ledgers, market_prices, profits, balances)| {
+                TradingRecords {
+                    profits,
+                    balances,
+                    switches,
+                    reconciled,
+                    counters,
+                    breakers,
+                    ledgers,
+                    market_prices,
+                }
+            },
+        );
     prop_oneof![1 => Just(TradingRecords::default()), 2 => any].boxed()
 }

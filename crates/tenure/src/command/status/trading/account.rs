@@ -83,7 +83,7 @@ impl Account {
             problems.push(warning(what, next.clone()));
         }
         if *unresolved > 0 {
-            let what = format!("{unresolved} orders of account {account} have an unknown outcome");
+            let what = format!("account {account} has unresolved orders: {unresolved}");
             problems.push(warning(what, format!("tenure order unresolved --account {account}")));
         }
         problems

@@ -1,0 +1,68 @@
+//! Rights to accounts, for `tenure.v1.AccountService`. A finding of a foreign account looks like one that does not exist.
+
+use access::Caller;
+use domain::access::Subject;
+use tonic::{Request, Response, Status};
+use wire::v1::{self, account_service_server::AccountService};
+
+use super::guard::{Guarded, guarded};
+use crate::account::unknown_finding;
+
+guarded! {
+    AccountService {
+        adjust_position(AdjustPositionRequest) -> AdjustPositionResponse = |guard, request| {
+            guard.sign(&mut request.reason);
+            guard.account(&request.account)
+        };
+    }
+
+    async fn positions(&self, request: Request<v1::PositionsRequest>) -> Result<Response<v1::PositionsResponse>, Status> {
+        self.account(&request.get_ref().account)?;
+        let mut shown = self.service.positions(request).await?;
+        self.retain_own(&mut shown.get_mut().positions, |it| &it.account);
+        Ok(shown)
+    }
+
+    async fn balances(&self, request: Request<v1::BalancesRequest>) -> Result<Response<v1::BalancesResponse>, Status> {
+        self.account(&request.get_ref().account)?;
+        let mut shown = self.service.balances(request).await?;
+        let v1::BalancesResponse { header: _, balances, findings, transfers } = shown.get_mut();
+        self.retain_own(balances, |it| &it.account);
+        self.retain_own(findings, |it| &it.account);
+        self.retain_own(transfers, |it| &it.account);
+        Ok(shown)
+    }
+
+    async fn accept_finding(
+        &self,
+        mut request: Request<v1::AcceptFindingRequest>,
+    ) -> Result<Response<v1::AcceptFindingResponse>, Status> {
+        let id = request.get_ref().id;
+        if self.gate.has_limited_accounts(&Caller::current()) {
+            let shown = self.service.balances(Request::new(v1::BalancesRequest::default())).await?.into_inner();
+            let account = shown.findings.iter().find(|it| it.id == id).and_then(|it| it.account.parse().ok());
+            let account = account.ok_or_else(|| unknown_finding(id))?;
+            self.check(Subject::Account(&account)).map_err(|_| unknown_finding(id))?;
+        }
+        self.sign(&mut request.get_mut().reason);
+        self.service.accept_finding(request).await
+    }
+
+    async fn report(
+        &self,
+        request: Request<v1::ReconciliationRequest>,
+    ) -> Result<Response<v1::ReconciliationResponse>, Status> {
+        self.account(&request.get_ref().account)?;
+        let mut shown = self.service.report(request).await?;
+        self.retain_own(&mut shown.get_mut().accounts, |it| &it.account);
+        Ok(shown)
+    }
+}
+
+impl<S> Guarded<S> {
+    /// Removes the rows of foreign accounts.
+    fn retain_own<T>(&self, rows: &mut Vec<T>, account: impl Fn(&T) -> &String) {
+        let sight = self.gate.sight(&Caller::current());
+        rows.retain(|row| account(row).parse().is_ok_and(|account| sight.has_account(&account)));
+    }
+}

@@ -1,0 +1,164 @@
+//! `tenure.v1.AccountService`: positions, balances, findings and the reconciliation report.
+//!
+//! `position`, `balance` and `report` build the answers. A change needs a reason, and is recorded in the audit history.
+
+use consensus::Replica;
+use domain::trading::SwitchResult;
+use domain::trading::command::{TradingAction, TradingAnswer};
+use domain::{AccountId, Action, Answer, Audit, Serial, State};
+use tonic::{Request, Response, Status};
+use wire::v1::{self, account_service_server::AccountService};
+
+use crate::call::{has_applied, header, propose, read_state, reused_request_id};
+use crate::cluster::WallClock;
+use crate::faults::RequestErrors;
+use crate::refusal::{Reason, from_read};
+
+pub(crate) mod balance;
+mod position;
+mod report;
+
+#[derive(Clone)]
+pub struct Accounts {
+    replica: Replica,
+    wall_ms: WallClock,
+}
+
+impl Accounts {
+    /// Creates the service. `wall_ms` is the clock for audit records.
+    pub fn new(replica: Replica, wall_ms: WallClock) -> Self {
+        Self { replica, wall_ms }
+    }
+
+    /// Reads the state after a quorum round. `show` also gets the leader's term.
+    async fn read<T>(
+        &self,
+        show: impl FnOnce(&State, u64) -> Result<T, Status>,
+    ) -> Result<(Option<v1::ReplyHeader>, T), Status> {
+        let reading = self.replica.read().await.map_err(from_read)?;
+        let (header, shown) = read_state(&self.replica, &reading, |state, _| show(state, reading.term));
+        Ok((Some(header), shown?))
+    }
+
+    async fn execute(
+        &self,
+        request_id: &[u8],
+        action: TradingAction,
+    ) -> Result<(v1::ReplyHeader, TradingAnswer), Status> {
+        let outcome = propose(&self.replica, request_id, Action::Trading(Box::new(action))).await?;
+        let Answer::Trading(answer) = &outcome.answer else { return Err(reused_request_id()) };
+        has_applied(&self.replica, outcome.made.serial).await;
+        Ok((header(&self.replica, &outcome), (**answer).clone()))
+    }
+
+    fn audit(&self, action: &str, subject: String, reason: Option<v1::Reason>) -> Result<Box<Audit>, Status> {
+        let v1::Reason { actor, text } = reason.unwrap_or_default();
+        if text.trim().is_empty() {
+            return Err(Reason::Invalid.status("reason: missing; say why, for the audit history"));
+        }
+        Ok(Box::new(Audit { wall_ms: (self.wall_ms)(), actor, action: action.into(), subject, reason: text }))
+    }
+}
+
+/// Parses the filter for an account.
+fn account_filter(name: &str) -> Result<Option<AccountId>, Status> {
+    let mut faults = RequestErrors::default();
+    let account = faults.filter("account", name);
+    faults.into_result(Reason::Invalid).map(|()| account)
+}
+
+/// Returns the accounts that the leader reconciles: all, or the wanted one.
+fn followed<'a>(state: &'a State, wanted: Option<&AccountId>) -> Result<Vec<&'a AccountId>, Status> {
+    let configuration = &state.trading().configuration;
+    let Some(id) = wanted else {
+        return Ok(configuration.accounts().filter(|it| it.is_followed()).map(|it| &it.id).collect());
+    };
+    match configuration.account(id) {
+        Some(account) if account.is_followed() => Ok(vec![&account.id]),
+        Some(_) => Err(Reason::Refused
+            .status(format!("account {id} is direct and not watched: set watch = true in the desk file"))),
+        None => Err(unknown("account", id)),
+    }
+}
+
+fn unknown(kind: &str, name: &dyn std::fmt::Display) -> Status {
+    Reason::UnknownName.status(format!("the desk has no {kind} {name}"))
+}
+
+pub(crate) fn unknown_finding(id: u64) -> Status {
+    Reason::NotFound
+        .status(format!("there is no finding {id}: it has ended, or its amount and its id have changed"))
+}
+
+#[tonic::async_trait]
+impl AccountService for Accounts {
+    async fn positions(
+        &self,
+        request: Request<v1::PositionsRequest>,
+    ) -> Result<Response<v1::PositionsResponse>, Status> {
+        let filter = position::Filter::try_from(request.get_ref())?;
+        let (header, positions) = self.read(|state, _| filter.list(state)).await?;
+        let positions = positions.into_iter().map(position::to_wire).collect();
+        Ok(Response::new(v1::PositionsResponse { header, positions }))
+    }
+
+    async fn adjust_position(
+        &self,
+        request: Request<v1::AdjustPositionRequest>,
+    ) -> Result<Response<v1::AdjustPositionResponse>, Status> {
+        let request = request.into_inner();
+        let adjustment = position::adjustment(&request)?;
+        let audit = self.audit("position adjust", position::audit_subject(&adjustment), request.reason)?;
+        self.read(|state, _| position::check(state, &adjustment)).await?;
+        let action = TradingAction::AdjustPosition { adjustment: adjustment.clone(), audit };
+        let (header, answer) = self.execute(&request.request_id, action).await?;
+        let positions = position::in_symbol(&self.replica.local(), &adjustment);
+        match answer {
+            TradingAnswer::Switched(SwitchResult::Changed) => {
+                let positions = positions.into_iter().map(position::to_wire).collect();
+                Ok(Response::new(v1::AdjustPositionResponse { header: Some(header), positions }))
+            }
+            TradingAnswer::Stale => Err(position::not_held(&adjustment, &positions)),
+            TradingAnswer::Unknown => {
+                Err(Reason::UnknownName.status("the account or the strategy was just removed"))
+            }
+            _ => Err(reused_request_id()),
+        }
+    }
+
+    async fn balances(
+        &self,
+        request: Request<v1::BalancesRequest>,
+    ) -> Result<Response<v1::BalancesResponse>, Status> {
+        let account = account_filter(&request.get_ref().account)?;
+        let (header, shown) = self
+            .read(|state, _| Ok(balance::list(state.trading(), &followed(state, account.as_ref())?)))
+            .await?;
+        Ok(Response::new(v1::BalancesResponse { header, ..shown }))
+    }
+
+    async fn accept_finding(
+        &self,
+        request: Request<v1::AcceptFindingRequest>,
+    ) -> Result<Response<v1::AcceptFindingResponse>, Status> {
+        let v1::AcceptFindingRequest { id, reason, request_id } = request.into_inner();
+        let audit = self.audit("reconcile accept", String::new(), reason)?;
+        match self.execute(&request_id, TradingAction::AcceptFinding { id: Serial(id), audit }).await? {
+            (header, TradingAnswer::Switched(SwitchResult::Changed)) => {
+                Ok(Response::new(v1::AcceptFindingResponse { header: Some(header) }))
+            }
+            (_, TradingAnswer::Unknown) => Err(unknown_finding(id)),
+            _ => Err(reused_request_id()),
+        }
+    }
+
+    async fn report(
+        &self,
+        request: Request<v1::ReconciliationRequest>,
+    ) -> Result<Response<v1::ReconciliationResponse>, Status> {
+        let account = account_filter(&request.get_ref().account)?;
+        let reports = |state: &State, term| Ok(report::of(state, term, &followed(state, account.as_ref())?));
+        let (header, accounts) = self.read(reports).await?;
+        Ok(Response::new(v1::ReconciliationResponse { header, accounts }))
+    }
+}

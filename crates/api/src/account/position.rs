@@ -1,0 +1,162 @@
+//! Lists positions, and parses and checks their adjustments. `mod.rs` calls it. A malformed request is refused as `INVALID`, with
+//! all its errors.
+
+use domain::trading::command::Adjustment;
+use domain::trading::position::Position;
+use domain::trading::{Subject, Total, Unassigned};
+use domain::{AccountId, Decimal, State, StrategyId, Symbol};
+use tonic::Status;
+use wire::v1;
+
+use super::unknown;
+use crate::faults::RequestErrors;
+use crate::refusal::Reason;
+
+pub(super) struct Filter {
+    account: Option<AccountId>,
+    strategy: Option<StrategyId>,
+    symbol: Option<Symbol>,
+}
+
+impl TryFrom<&v1::PositionsRequest> for Filter {
+    type Error = Status;
+
+    fn try_from(request: &v1::PositionsRequest) -> Result<Self, Status> {
+        let mut faults = RequestErrors::default();
+        let filter = Self {
+            account: faults.filter("account", &request.account),
+            strategy: faults.filter("strategy", &request.strategy),
+            symbol: faults.filter("symbol", &request.symbol),
+        };
+        faults.into_result(Reason::Invalid).map(|()| filter)
+    }
+}
+
+impl Filter {
+    /// Fails for a misspelled name, because a bot would take an empty list for a flat position.
+    pub(super) fn list(&self, state: &State) -> Result<Vec<Position>, Status> {
+        let Self { account, strategy, symbol } = self;
+        let mut positions = state.desk().positions(|of, within| {
+            account.as_ref().is_none_or(|it| it == of) && symbol.as_ref().is_none_or(|it| it == within)
+        });
+        positions.retain(|it| strategy.is_none() || it.strategy == *strategy);
+        let named = [
+            account.clone().map(Subject::Account),
+            strategy.clone().map(Subject::Strategy),
+            symbol.clone().map(Subject::Symbol),
+        ];
+        match named
+            .into_iter()
+            .flatten()
+            .find(|it| positions.is_empty() && !state.trading().configuration.has_subject(it))
+        {
+            Some(subject) => Err(Reason::UnknownName.status(format!("the desk has no {subject}"))),
+            None => Ok(positions),
+        }
+    }
+}
+
+pub(super) fn in_symbol(state: &State, adjustment: &Adjustment) -> Vec<Position> {
+    state.desk().positions(|account, symbol| *account == adjustment.account && *symbol == adjustment.symbol)
+}
+
+pub(super) fn adjustment(request: &v1::AdjustPositionRequest) -> Result<Adjustment, Status> {
+    let mut faults = RequestErrors::default();
+    let (account, symbol) =
+        (faults.parse("account", &request.account), faults.parse("symbol", &request.symbol));
+    faults.known::<v1::PositionSource>("from", request.from);
+    let from = match request.from() {
+        v1::PositionSource::Unspecified => None,
+        v1::PositionSource::ByHand => Some(Unassigned::ByHand),
+        v1::PositionSource::Restored => Some(Unassigned::Restored),
+    };
+    let to = if from.is_some() {
+        faults.filter("strategy", &request.strategy)
+    } else {
+        faults.parse("strategy", &request.strategy)
+    };
+    let quantity: Option<Decimal> = faults.parse("by", &request.by);
+    if quantity.is_some_and(Decimal::is_zero) {
+        faults.add_error("by", "must not be zero");
+    }
+    let price: Option<Decimal> = faults.optional("price", request.price.as_ref());
+    if price.is_some_and(|price| !price.is_positive()) {
+        faults.add_error("price", "must be above zero");
+    }
+    faults.into_result(Reason::Invalid)?;
+    let ((account, symbol), quantity) = account.zip(symbol).zip(quantity).expect("the request has no errors");
+    Ok(Adjustment { account, symbol, from, to, quantity, price })
+}
+
+/// Rejects an adjustment for a strategy that could never trade the position.
+pub(super) fn check(
+    state: &State,
+    Adjustment { account, symbol, to, .. }: &Adjustment,
+) -> Result<(), Status> {
+    let configuration = &state.trading().configuration;
+    let venue = &configuration.account(account).ok_or_else(|| unknown("account", account))?.venue;
+    let Some(id) = to else { return Ok(()) };
+    let strategy = configuration.strategy(id).ok_or_else(|| unknown("strategy", id))?;
+    configuration
+        .instrument(venue, symbol)
+        .ok_or_else(|| unknown("symbol", &format_args!("{symbol} at {venue}")))?;
+    if strategy.accounts.contains(account) && strategy.may_trade(symbol) {
+        return Ok(());
+    }
+    Err(Reason::NotPermitted.status(format!("strategy {id} may not trade {symbol} on account {account}")))
+}
+
+pub(super) fn audit_subject(
+    Adjustment { account, symbol, from, to, quantity, price }: &Adjustment,
+) -> String {
+    let to = to.as_ref().map_or_else(|| "the holdings".to_owned(), |id| format!("strategy {id}"));
+    let at = price.map(|price| format!(" at {price}")).unwrap_or_default();
+    format!("{quantity} {symbol}{at} on account {account}, from {} to {to}", source(*from))
+}
+
+/// Returns the refusal for an adjustment whose source does not hold the quantity.
+pub(super) fn not_held(
+    Adjustment { account, symbol, from, quantity, .. }: &Adjustment,
+    positions: &[Position],
+) -> Status {
+    let held = positions
+        .first()
+        .map(|it| if *from == Some(Unassigned::Restored) { it.restored } else { it.by_hand });
+    let (source, held) = (source(*from), held.unwrap_or_default());
+    Reason::Refused.status(format!(
+        "by: must be between 0 and {held}, the position of {source} in {symbol} on account {account}, and is {quantity}"
+    ))
+}
+
+fn source(from: Option<Unassigned>) -> &'static str {
+    match from {
+        None => "the holdings",
+        Some(Unassigned::ByHand) => "trades by hand",
+        Some(Unassigned::Restored) => "restored orders",
+    }
+}
+
+pub(super) fn to_wire(position: Position) -> v1::Position {
+    let Position { account, symbol, strategy, quantity, by_hand, restored, open, fees, value, limits } =
+        position;
+    let limits = limits.into_iter().map(|it| {
+        let (used, allowed) = (it.used.to_string(), it.allowed.to_string());
+        let share = used.parse().unwrap_or(0.0) / allowed.parse().unwrap_or(1.0);
+        v1::LimitUsage { limit: it.limit.to_string(), scope: it.scope.to_string(), used, allowed, share }
+    });
+    v1::Position {
+        account: account.to_string(),
+        strategy: strategy.map(|id| id.to_string()),
+        symbol: symbol.to_string(),
+        quantity: quantity.to_string(),
+        by_hand: by_hand.to_string(),
+        restored: restored.to_string(),
+        open_buy: open.buy.to_string(),
+        open_sell: open.sell.to_string(),
+        cost: value.map(|it| it.cost.to_string()),
+        price: value.map(|it| Total::from(it.price).to_string()),
+        profit: value.map(|it| it.profit.to_string()),
+        fees: fees.iter().map(|(asset, fee)| (asset.to_string(), fee.to_string())).collect(),
+        limits: limits.collect(),
+    }
+}

@@ -1,0 +1,103 @@
+//! The reconciliation report: everything in which an account does not agree with its exchange, each with the operator's next step.
+//!
+//! `mod.rs` calls it. It reads the log alone, and asks no exchange. Nothing can fail here.
+
+use std::fmt::Display;
+
+use domain::orders::order::TermAndTime;
+use domain::state::GatewayAccount;
+use domain::trading::balance::{Balances, Difference};
+use domain::trading::{ClosureCause, Holder};
+use domain::{AccountId, State};
+use wire::v1;
+
+use crate::limits::REPORT_NAMES_MAX;
+
+pub(super) fn of(state: &State, term: u64, accounts: &[&AccountId]) -> Vec<v1::AccountReport> {
+    let present = TermAndTime { term, now: state.now() };
+    let gateways = state.gateway_accounts(present);
+    let report = |account: &&AccountId| {
+        let mut found = gateways.iter().find(|it| it.id == **account).map(closures).unwrap_or_default();
+        let unresolved = state.orders().pending(account).filter(|it| it.is_unresolved(present));
+        found.extend(named(unresolved.map(|it| it.id)).map(|orders| {
+            line("unresolved", format!("orders with an unknown outcome: {orders}"), "tenure order unresolved")
+        }));
+        found.extend(balances(state.trading().balances.get(*account)));
+        found.extend(unassigned(state, account));
+        v1::AccountReport { account: account.to_string(), discrepancies: found }
+    };
+    accounts.iter().map(report).collect()
+}
+
+fn closures(account: &GatewayAccount) -> Vec<v1::Discrepancy> {
+    let cause = account.closures.account.as_ref().map_or(ClosureCause::TakeOver, |it| it.cause);
+    let whole = (!account.is_reconciled).then(|| line("closed", cause.meaning().into(), cause.remedy()));
+    let symbols = named(account.closures.symbols.keys());
+    let symbols = symbols
+        .map(|symbols| line("closed", format!("closed symbols: {symbols}"), "tenure reconcile status"));
+    whole.into_iter().chain(symbols).collect()
+}
+
+fn balances(balances: Option<&Balances>) -> Vec<v1::Discrepancy> {
+    let Some(balances) = balances.filter(|it| !it.is_provisional) else {
+        return vec![line(
+            "not_compared",
+            "the opening balances are not confirmed yet".into(),
+            "wait, and see `tenure status`",
+        )];
+    };
+    let findings = balances.findings.iter().map(|(asset, finding)| {
+        let (id, Difference { expected, actual, .. }) = (finding.id, finding.difference);
+        let what = format!("finding {id}: the exchange has {actual} {asset}, the log expects {expected}");
+        line("finding", what, &format!("tenure reconcile accept {id} --reason WHY"))
+    });
+    let pending = balances
+        .assets
+        .iter()
+        .filter(|(asset, it)| it.expected() != it.actual && !balances.findings.contains_key(*asset));
+    let pending = named(pending.map(|(asset, _)| asset)).map(|assets| {
+        line(
+            "balance_pending",
+            format!("balances that are still being compared: {assets}"),
+            "wait up to 90 s",
+        )
+    });
+    findings.chain(pending).collect()
+}
+
+fn unassigned(state: &State, account: &AccountId) -> Vec<v1::Discrepancy> {
+    let trading = state.trading();
+    let open =
+        state.exposures().positions().filter(|key| key.account == *account && key.holder == Holder::Restored);
+    let open = open
+        .flat_map(|key| state.orders().resting(account, &key.symbol))
+        .filter(|it| it.restored_id().is_some());
+    let open = named(open.map(|it| it.id)).map(|orders| {
+        let next = format!("tenure kill-switch engage --scope account:{account} --cancel");
+        line("restored_orders", format!("open orders from after the backup: {orders}"), &next)
+    });
+    let held = trading.counters.positions.keys().filter(|key| key.account == *account).filter_map(|key| {
+        let (code, source, from) = match key.holder {
+            Holder::ByHand => ("by_hand", "trades by hand", "by-hand"),
+            Holder::Restored => ("restored_position", "orders from after the backup", "restored"),
+            Holder::Strategy(_) => return None,
+        };
+        let (symbol, quantity) = (&key.symbol, Some(trading.quantity(key)).filter(|it| !it.is_zero())?);
+        let next = format!(
+            "tenure position adjust --account {account} --symbol {symbol} --from {from} --by {quantity} [--strategy S] --reason WHY"
+        );
+        Some(line(code, format!("{quantity} in {symbol} from {source} belongs to no strategy"), &next))
+    });
+    open.into_iter().chain(held).collect()
+}
+
+fn line(code: &str, what: String, next: &str) -> v1::Discrepancy {
+    v1::Discrepancy { code: code.into(), what, next: next.into() }
+}
+
+/// Returns the first names and the number of the others; `None` without any.
+fn named(mut names: impl Iterator<Item = impl Display>) -> Option<String> {
+    let first: Vec<String> = names.by_ref().take(REPORT_NAMES_MAX).map(|it| it.to_string()).collect();
+    let more = Some(names.count()).filter(|count| *count > 0).map(|count| format!(" and {count} more"));
+    (!first.is_empty()).then(|| first.join(", ") + &more.unwrap_or_default())
+}

@@ -1,0 +1,34 @@
+//! Converts the progress of a kill switch that cancels orders. `mod.rs` and `switch.rs` call it. Nothing can fail here.
+
+use domain::State;
+use domain::trading::Subject;
+use domain::trading::mass_cancel::{MassCancel, Stage};
+use wire::v1;
+
+use crate::limits::NOT_CANCELED_LISTED_MAX;
+
+/// Returns the progress in a scope; `None` unless its kill switch cancels orders.
+pub(super) fn progress(state: &State, subject: &Subject) -> Option<v1::MassCancel> {
+    let MassCancel { stage, ref open, canceled, filled, never_placed } =
+        *state.trading().switches.mass_cancels.get(subject)?;
+    let orders = state.orders();
+    let is_known = |id| orders.get(id).is_some_and(|it| orders.is_resting(it) && !it.flags().forgotten);
+    let (resting, unknown): (Vec<_>, Vec<_>) = open.values().flatten().copied().partition(|id| is_known(*id));
+    let mut direct = state.direct_orders_in(subject).map(|order| order.id.0.0);
+    let not_canceled_orders: Vec<u64> = direct.by_ref().take(NOT_CANCELED_LISTED_MAX).collect();
+    Some(v1::MassCancel {
+        stage: stage.to_string(),
+        canceled,
+        filled,
+        never_placed,
+        open: resting.len() as u64,
+        unknown: unknown.len() as u64,
+        not_canceled: (not_canceled_orders.len() + direct.count()) as u64,
+        not_canceled_orders,
+    })
+}
+
+/// Returns the progress for a node that has not applied the command yet.
+pub(super) fn begun() -> v1::MassCancel {
+    v1::MassCancel { stage: Stage::Engaged.to_string(), ..v1::MassCancel::default() }
+}

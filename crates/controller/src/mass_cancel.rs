@@ -1,0 +1,180 @@
+//! Cancels orders that no bot cancels: those of a kill switch with `--cancel`, and those of a strategy that has lost its lease.
+//!
+//! `controller.rs` runs it while this node leads. It authorises the first cancel of each order, a few at a time, and `cancels.rs`
+//! repeats it. The log has the progress, so the next leader goes on from there.
+
+use std::collections::BTreeMap;
+
+use domain::orders::command::{Authority, Cancel, OrderAction};
+use domain::orders::id::OrderId;
+use domain::orders::order::{Order, Sender};
+use domain::trading::command::TradingAction;
+use domain::trading::mass_cancel::{MassCancel, Stage};
+use domain::trading::strategy::Strategy;
+use domain::trading::{Holder, Subject};
+use domain::{AccountId, Action, LogTime, State, StrategyId};
+use tokio::time::{sleep, timeout};
+use venue::Purpose;
+
+use crate::account::AccountHandle;
+use crate::controller::Controller;
+use crate::limits::{MASS_CANCELS_MAX, ROUND_PAUSE};
+
+/// Strategies whose lease this leader has seen without a holder ever since a log time. A new leader begins anew, so a failover
+/// fires nothing.
+#[derive(Default)]
+struct LostLeases(BTreeMap<StrategyId, LostLease>);
+
+struct LostLease {
+    since: LogTime,
+    has_fired: bool,
+}
+
+impl Controller {
+    pub(crate) async fn cancel_in_mass(&self, handle: &AccountHandle) {
+        let mut lost = LostLeases::default();
+        loop {
+            let (is_busy, actions) = self.next_cancels(handle, &mut lost);
+            if !actions.is_empty() {
+                self.0.replica.propose(actions).await;
+            }
+            match is_busy {
+                true => _ = timeout(ROUND_PAUSE, self.0.canceling.changed()).await,
+                false => sleep(ROUND_PAUSE).await,
+            }
+        }
+    }
+
+    /// Returns whether any order waits for its first cancel, and the commands to propose now.
+    fn next_cancels(&self, handle: &AccountHandle, lost: &mut LostLeases) -> (bool, Vec<Action>) {
+        let Some(now) = self.0.replica.stamp().map(|stamp| stamp.time) else { return (false, Vec::new()) };
+        let account = &handle.account;
+        let may_cancel =
+            self.sends_for(account, &handle.site.venue) && self.admit(&handle.site, Purpose::Cancel).is_ok();
+        let (orders, room, fired) = {
+            let state = self.0.replica.local();
+            let due = lost.update(&state, account, now);
+            let orders = first_cancels(&state, account, &due, now);
+            if orders.is_empty() || !may_cancel {
+                return (false, Vec::new());
+            }
+            let unconfirmed = state.orders().pending(account).filter(|it| is_unconfirmed(&state, it)).count();
+            let strategies =
+                orders.iter().filter(|it| !state.is_in_mass_cancel(it)).filter_map(|it| it.intent());
+            let fired: Vec<_> =
+                strategies.filter(|it| lost.fire(&it.strategy)).map(|it| it.strategy.clone()).collect();
+            (
+                Vec::from_iter(orders.iter().map(|it| it.id)),
+                MASS_CANCELS_MAX.saturating_sub(unconfirmed),
+                fired,
+            )
+        };
+        let audits = fired.into_iter().map(|strategy| {
+            tracing::warn!(%account, %strategy, "the lease has no holder: canceling the strategy's orders");
+            let subject = format!("strategy {strategy} on account {account}");
+            Action::Audit(Box::new(self.audit("lease loss cancel", subject, "its lease has no holder")))
+        });
+        (true, audits.chain(orders.into_iter().take(room).map(cancel)).collect())
+    }
+
+    /// Logs each stage that a kill switch reaches.
+    pub(crate) async fn log_stages(&self) {
+        loop {
+            let placing = self.0.placing.orders();
+            let reached: Vec<_> = {
+                let state = self.0.replica.local();
+                let reached = |(subject, it): (&Subject, &MassCancel)| {
+                    let is_sending =
+                        placing.iter().any(|order| it.open.values().any(|open| open.contains(order)));
+                    next_stage(it, is_sending).map(|stage| (subject.clone(), stage))
+                };
+                state.trading().switches.mass_cancels.iter().filter_map(reached).collect()
+            };
+            let advance = |(subject, (stage, reason)): (Subject, (Stage, String))| {
+                let audit =
+                    Box::new(self.audit(&format!("kill-switch {stage}"), subject.to_string(), &reason));
+                TradingAction::AdvanceMassCancel { subject, stage, audit }
+            };
+            if reached.is_empty() || !self.propose_trading(reached.into_iter().map(advance).collect()).await {
+                sleep(ROUND_PAUSE).await;
+            }
+        }
+    }
+}
+
+impl LostLeases {
+    /// Returns the strategies of an account whose lease has had no holder for their `cancel_after_lease_loss_ms`.
+    fn update<'a>(&mut self, state: &'a State, account: &AccountId, now: LogTime) -> Vec<&'a Strategy> {
+        let strategies = state.trading().configuration.strategies();
+        let mut lost: Vec<_> =
+            strategies.filter(|it| state.has_lost_lease(it) && it.accounts.contains(account)).collect();
+        self.0.retain(|id, _| lost.iter().any(|it| it.id == *id));
+        lost.retain(|it| {
+            let LostLease { since, .. } =
+                self.0.entry(it.id.clone()).or_insert(LostLease { since: now, has_fired: false });
+            has_waited(it, *since, now)
+        });
+        lost
+    }
+
+    /// Returns true once for each loss of a lease.
+    fn fire(&mut self, strategy: &StrategyId) -> bool {
+        self.0.get_mut(strategy).is_some_and(|it| !std::mem::replace(&mut it.has_fired, true))
+    }
+}
+
+/// Returns the first orders of an account that must be canceled, and have no cancel yet.
+fn first_cancels<'a>(
+    state: &'a State,
+    account: &AccountId,
+    lost: &[&Strategy],
+    now: LogTime,
+) -> Vec<&'a Order> {
+    let orders = state.orders();
+    let killed =
+        state.trading().switches.mass_cancels.values().filter_map(|it| it.open.get(account)).flatten();
+    let killed = killed.filter_map(|id| orders.get(*id));
+    // Only symbols in which such a strategy has open orders, because a lease can be free for days.
+    let abandoned =
+        state.exposures().positions().filter(|key| !lost.is_empty() && key.account == *account).flat_map(
+            |key| {
+                let strategy = lost.iter().find(|it| key.holder == Holder::Strategy(it.id.clone()));
+                strategy.into_iter().flat_map(move |strategy| {
+                    // A holder that came and went between two rounds shows in the age of its orders.
+                    orders.resting(account, &key.symbol).filter(move |order| {
+                        order.position_key() == *key
+                            && order.authorization.is_some_and(|it| has_waited(strategy, it.at, now))
+                    })
+                })
+            },
+        );
+    let first = killed.chain(abandoned).filter(|it| it.cancels.is_empty()).map(|it| (it.id, &**it));
+    BTreeMap::from_iter(first.take(MASS_CANCELS_MAX)).into_values().collect()
+}
+
+fn has_waited(strategy: &Strategy, since: LogTime, now: LogTime) -> bool {
+    strategy.cancel_after_lease_loss_ms.is_some_and(|delay_ms| since.plus_ms(delay_ms) <= now)
+}
+
+/// Returns whether a resting order has a cancel that the exchange has not answered.
+fn is_unconfirmed(state: &State, order: &Order) -> bool {
+    state.orders().is_resting(order) && order.is_cancel_pending(&order.venue) && !order.flags().forgotten
+}
+
+fn cancel(order: OrderId) -> Action {
+    let cancel = Cancel { order, sender: Sender::Cluster, by: Authority::Cluster, wall_ms: None };
+    Action::Order(Box::new(OrderAction::Cancel(cancel)))
+}
+
+/// Returns the stage that a mass cancel has reached and not logged, with the text for the audit history.
+fn next_stage(mass_cancel: &MassCancel, is_sending: bool) -> Option<(Stage, String)> {
+    let MassCancel { stage, open, canceled, filled, never_placed } = mass_cancel;
+    match stage {
+        Stage::Engaged if !is_sending => Some((Stage::Drained, "no order of the scope is being sent".into())),
+        Stage::Drained if open.is_empty() => Some((
+            Stage::Canceled,
+            format!("{canceled} canceled, {filled} filled, {never_placed} never placed"),
+        )),
+        _ => None,
+    }
+}

@@ -1,0 +1,167 @@
+//! Balances of an account: what the log expects of each asset, what the venue has shown, and each finding where they differ.
+//!
+//! For each asset: opening + fills − fees + transfers + adjustments = the venue's balance. Fills and fees count as they are
+//! logged. The elected node records the rest (`controller/src/reconciler/balances.rs`), and an operator accepts findings.
+//! Nothing can fail here: an asset beyond the limit is left out.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::digest::Feed;
+use crate::limits::{BALANCE_ASSETS_MAX, TRANSFERS_KEPT};
+use crate::trading::total::Total;
+use crate::{Asset, Serial};
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Balances {
+    /// Venue's time of the opening balances, in milliseconds since 1970. A symbol without a cursor is read from here.
+    pub opened_ms: i64,
+    /// Whether the account was trading when they were read. Until they are confirmed, a difference corrects them.
+    pub is_provisional: bool,
+    /// An asset without a row is zero.
+    pub assets: BTreeMap<Asset, Balance>,
+    pub findings: BTreeMap<Asset, Finding>,
+    /// The last [`TRANSFERS_KEPT`].
+    pub transfers: BTreeSet<Transfer>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Balance {
+    pub opening: Total,
+    pub fills: Total,
+    pub fees: Total,
+    pub transfers: Total,
+    /// Sum of the accepted findings.
+    pub adjustments: Total,
+    /// Free and locked balance in the venue's last answer.
+    pub actual: Total,
+}
+
+/// Difference that has outlasted the venue's read lag, and that no trade or transfer explains.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Finding {
+    /// Another amount gets another id, so that an operator accepts only what was shown.
+    pub id: Serial,
+    pub difference: Difference,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Difference {
+    pub expected: Total,
+    pub actual: Total,
+    /// Venue's time at which it was first seen, in milliseconds since 1970.
+    pub since_ms: i64,
+}
+
+/// Deposit, or withdrawal if the amount is negative. Venues give it no id: equal transfers in one millisecond count once.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Transfer {
+    pub venue_ms: i64,
+    pub asset: Asset,
+    pub amount: Total,
+}
+
+/// Fact that the elected node has learned about the balances of an account.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum BalanceEntry {
+    /// The first balances. Only the first such entry counts, and no other entry counts before it.
+    Opening {
+        opened_ms: i64,
+        is_provisional: bool,
+        assets: BTreeMap<Asset, Total>,
+    },
+    /// The opening balances are no longer provisional.
+    Confirmed,
+    /// Balances that have changed since the venue's last answer.
+    Actual(BTreeMap<Asset, Total>),
+    /// Opens, replaces or ends the finding of an asset.
+    Difference(Asset, Option<Difference>),
+    Transfer(Transfer),
+}
+
+impl Balance {
+    pub fn expected(self) -> Total {
+        [self.opening, self.fills, self.fees.negated(), self.transfers, self.adjustments].into_iter().sum()
+    }
+}
+
+impl Difference {
+    /// Returns what the venue holds beyond the log; below zero it is missing there.
+    pub fn amount(self) -> Total {
+        self.actual.minus(self.expected)
+    }
+}
+
+impl Balances {
+    pub fn of(&self, asset: &Asset) -> Balance {
+        self.assets.get(asset).copied().unwrap_or_default()
+    }
+
+    pub fn has_room_for(&self, asset: &Asset) -> bool {
+        self.assets.len() < BALANCE_ASSETS_MAX || self.assets.contains_key(asset)
+    }
+
+    pub(crate) fn change(&mut self, asset: &Asset, change: impl FnOnce(&mut Balance)) {
+        if self.has_room_for(asset) {
+            change(self.assets.entry(asset.clone()).or_default());
+        }
+    }
+
+    pub(crate) fn record(&mut self, entry: BalanceEntry, serial: Serial) {
+        match entry {
+            BalanceEntry::Opening { opened_ms, is_provisional, assets } => {
+                (self.opened_ms, self.is_provisional) = (opened_ms, is_provisional);
+                for (asset, amount) in assets {
+                    self.change(&asset, |it| (it.opening, it.actual) = (amount, amount));
+                }
+            }
+            BalanceEntry::Confirmed => self.is_provisional = false,
+            BalanceEntry::Actual(assets) => {
+                assets.into_iter().for_each(|(asset, amount)| self.change(&asset, |it| it.actual = amount));
+            }
+            BalanceEntry::Difference(asset, None) => _ = self.findings.remove(&asset),
+            BalanceEntry::Difference(asset, Some(difference)) if self.is_provisional => {
+                self.change(&asset, |it| it.opening = it.opening.plus(difference.amount()));
+            }
+            BalanceEntry::Difference(asset, Some(difference)) => {
+                if self.assets.contains_key(&asset) {
+                    self.findings.insert(asset, Finding { id: serial, difference });
+                }
+            }
+            BalanceEntry::Transfer(transfer) => self.transfer(transfer),
+        }
+    }
+
+    fn transfer(&mut self, transfer: Transfer) {
+        let Transfer { venue_ms, asset, amount } = transfer.clone();
+        if venue_ms >= self.opened_ms && self.transfers.insert(transfer) {
+            self.change(&asset, |it| it.transfers = it.transfers.plus(amount));
+        }
+        if self.transfers.len() > TRANSFERS_KEPT {
+            self.transfers.pop_first();
+        }
+    }
+
+    /// Ends a finding, and books its amount as an adjustment. Returns it; `None` if the account has none with this id.
+    pub(crate) fn accept(&mut self, id: Serial) -> Option<(Asset, Finding)> {
+        let (asset, finding) = self.findings.extract_if(.., |_, it| it.id == id).next()?;
+        self.change(&asset, |it| it.adjustments = it.adjustments.plus(finding.difference.amount()));
+        Some((asset, finding))
+    }
+
+    pub(crate) fn feed(&self, feed: &mut Feed) {
+        let Self { opened_ms, is_provisional, assets, findings, transfers } = self;
+        feed.i64(*opened_ms).u64((*is_provisional).into());
+        feed.u64(assets.len() as u64).u64(findings.len() as u64).u64(transfers.len() as u64);
+        for (asset, Balance { opening, fills, fees, transfers, adjustments, actual }) in assets {
+            feed.bytes(asset.as_str().as_bytes());
+            [opening, fills, fees, transfers, adjustments, actual].into_iter().for_each(|it| it.feed(feed));
+        }
+        for (asset, Finding { id, difference: Difference { expected, actual, since_ms } }) in findings {
+            expected.feed(feed.bytes(asset.as_str().as_bytes()).u64(id.0).i64(*since_ms));
+            actual.feed(feed);
+        }
+        for Transfer { venue_ms, asset, amount } in transfers {
+            amount.feed(feed.i64(*venue_ms).bytes(asset.as_str().as_bytes()));
+        }
+    }
+}

@@ -1,0 +1,122 @@
+//! Cost, fees and profit of positions, and the profit of the trading day.
+//!
+//! Fills arrive in any order, so a position keeps sums and no running average. Its quantity is in the counters. Example in BTCUSDT:
+//!
+//! | event | quantity after fees | cost | fees | price | profit |
+//! |---|---|---|---|---|---|
+//! | buy 2 at 100, fee 0.002 BTC | 1.998 | 200 | 0.002 BTC | 100 | −0.2 |
+//! | the market rises | 1.998 | 200 | 0.002 BTC | 110 | 19.78 |
+//! | sell 1 at 110, fee 0.11 USDT | 0.998 | 90 | 0.002 BTC, 0.11 USDT | 110 | 19.67 |
+//!
+//! `accounting.rs` changes them, and the pre-trade check reads them. Nothing can fail here.
+
+use std::collections::BTreeMap;
+
+use crate::digest::Feed;
+use crate::limits::FEE_ASSETS_MAX;
+use crate::trading::counters::NotionalKey;
+use crate::trading::scope::{LimitKey, PositionKey};
+use crate::trading::total::Total;
+use crate::trading::venue::Instrument;
+use crate::{Asset, Decimal};
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Profits {
+    /// A position has no sums until it has a price: one from before feature level 5, or one that an operator has assigned.
+    pub sums: BTreeMap<PositionKey, PositionSums>,
+    pub today: BTreeMap<NotionalKey, DayProfit>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PositionSums {
+    /// Quantity times price of all buys, less that of all sales.
+    pub cost: Total,
+    /// Never zero.
+    pub fees: BTreeMap<Asset, Total>,
+    /// Price at which the position is valued; zero while it has only the cost that an operator has given it.
+    pub price: Decimal,
+}
+
+/// Change of profit since the trading day began.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct DayProfit {
+    pub now: Total,
+    /// Lowest value of the day. A loss limit holds until the next day, even if the market recovers.
+    pub lowest: Total,
+}
+
+impl PositionSums {
+    /// Returns the sums of a quantity that has no history: it costs what it is worth.
+    pub fn at(price: Decimal, quantity: Total) -> Self {
+        Self { cost: quantity.times(price), fees: BTreeMap::new(), price }
+    }
+
+    /// Sets the price if there is none yet. That changes no profit of the day.
+    pub(crate) fn price_once(&mut self, price: Decimal) {
+        if !self.price.is_positive() {
+            self.price = price;
+        }
+    }
+
+    pub fn fee(&self, asset: &Asset) -> Total {
+        self.fees.get(asset).copied().unwrap_or_default()
+    }
+
+    pub(crate) fn add_fee(&mut self, asset: &Asset, amount: Total) {
+        let sum = self.fee(asset).plus(amount);
+        self.fees.remove(asset);
+        if !sum.is_zero() && self.fees.len() < FEE_ASSETS_MAX {
+            self.fees.insert(asset.clone(), sum);
+        }
+    }
+
+    /// Returns the realised and unrealised profit in the quote asset, for a quantity before fees. Fees in a third asset have no
+    /// price here, and are left out.
+    pub fn profit(&self, quantity: Total, instrument: &Instrument) -> Total {
+        let value = quantity.minus(self.fee(&instrument.base)).times(self.price);
+        value.minus(self.cost).times(instrument.contract_size).minus(self.fee(&instrument.quote))
+    }
+}
+
+impl DayProfit {
+    /// Returns the greatest loss of the day, or zero.
+    pub fn loss(self) -> Total {
+        self.now.min(self.lowest).negated()
+    }
+}
+
+impl Profits {
+    pub fn loss(&self, limit: &LimitKey, quote: &Asset) -> Total {
+        let key = NotionalKey { limit: limit.clone(), quote: quote.clone() };
+        self.today.get(&key).map_or(Total::ZERO, |it| it.loss())
+    }
+
+    /// Adds a change of a position's profit to the day of every limit that covers it. Returns their keys.
+    pub(crate) fn add_to_day(&mut self, key: &PositionKey, quote: &Asset, change: Total) -> Vec<NotionalKey> {
+        let limits = LimitKey::all(&key.account, key.holder.strategy(), &key.symbol);
+        let keys: Vec<_> =
+            limits.into_iter().map(|limit| NotionalKey { limit, quote: quote.clone() }).collect();
+        for key in keys.iter().filter(|_| !change.is_zero()) {
+            let day = self.today.entry(key.clone()).or_default();
+            day.now = day.now.plus(change);
+        }
+        keys
+    }
+
+    pub(crate) fn feed(&self, feed: &mut Feed) {
+        // Builds without profits compute the same digest while there is no row.
+        for (key, PositionSums { cost, fees, price }) in &self.sums {
+            key.feed(feed.bytes(b"position sums"));
+            cost.feed(feed);
+            price.feed(feed.u64(fees.len() as u64));
+            for (asset, fee) in fees {
+                fee.feed(feed.bytes(asset.as_str().as_bytes()));
+            }
+        }
+        for (NotionalKey { limit, quote }, DayProfit { now, lowest }) in &self.today {
+            limit.feed(feed.bytes(b"day profit").bytes(quote.as_str().as_bytes()));
+            now.feed(feed);
+            lowest.feed(feed);
+        }
+    }
+}

@@ -1,0 +1,136 @@
+//! Commands of the scripts in `tests/desk_log` on positions, balances and mass cancels.
+//!
+//! | command | meaning |
+//! |---|---|
+//! | `adjust Q [to=STRATEGY] [from=by_hand\|restored] [price=P]` | moves a quantity of BTCUSDT on `main` |
+//! | `balance opening ASSET AMOUNT [provisional]`, `balance confirmed`, `balance transfer ASSET AMOUNT MS` | records a fact about `main` |
+//! | `balance difference ASSET [EXPECTED ACTUAL]`, `accept ID` | opens or ends a finding, accepts it |
+//! | `empty SCOPE [NAME]`, `stage SCOPE [NAME] STAGE` | engages a kill switch that cancels, records its stage |
+//! | `show positions\|balances\|cancels\|orphans` | prints the records |
+
+use domain::trading::balance::{BalanceEntry, Difference, Transfer};
+use domain::trading::command::{Adjustment, TradingAction};
+use domain::trading::mass_cancel::Stage;
+use domain::trading::position::Position;
+use domain::trading::{Total, Unassigned};
+use domain::{Audit, Decimal, Serial, State};
+use goldenscript::ArgumentConsumer;
+
+use crate::desk::name;
+use crate::desk_log::next;
+use crate::trading;
+use crate::words::Result;
+
+pub(crate) fn action(
+    command: &str,
+    args: &mut ArgumentConsumer<'_>,
+    audit: Box<Audit>,
+) -> Result<TradingAction> {
+    Ok(match command {
+        "adjust" => {
+            let holder = |word| if word == "restored" { Unassigned::Restored } else { Unassigned::ByHand };
+            let adjustment = Adjustment {
+                account: name("main"),
+                symbol: name("BTCUSDT"),
+                quantity: next(args)?.parse()?,
+                from: args.take_key("from").map(holder),
+                to: args.take_key("to").map(name),
+                price: args.take_key("price").map(str::parse).transpose()?,
+            };
+            TradingAction::AdjustPosition { adjustment, audit }
+        }
+        "balance" => TradingAction::RecordBalance { account: name("main"), entry: entry(args)? },
+        "accept" => TradingAction::AcceptFinding { id: Serial(next(args)?.parse()?), audit },
+        "empty" => TradingAction::KillAndCancel { subject: trading::subject(args)?, audit },
+        "stage" => {
+            let (subject, word) = (trading::subject(args)?, next(args)?);
+            let stage = Stage::ALL.into_iter().find(|stage| stage.as_str() == word).ok_or("no stage")?;
+            TradingAction::AdvanceMassCancel { subject, stage, audit }
+        }
+        other => return Err(format!("there is no command {other}").into()),
+    })
+}
+
+fn entry(args: &mut ArgumentConsumer<'_>) -> Result<BalanceEntry> {
+    let total = |text: &str| text.parse::<Decimal>().map(Total::from);
+    Ok(match next(args)? {
+        "opening" => BalanceEntry::Opening {
+            opened_ms: 1000,
+            assets: [(name(next(args)?), total(next(args)?)?)].into(),
+            is_provisional: args.next_pos().is_some(),
+        },
+        "confirmed" => BalanceEntry::Confirmed,
+        "transfer" => BalanceEntry::Transfer(Transfer {
+            asset: name(next(args)?),
+            amount: total(next(args)?)?,
+            venue_ms: next(args)?.parse()?,
+        }),
+        "difference" => {
+            let asset = name(next(args)?);
+            let Some(expected) = args.next_pos() else { return Ok(BalanceEntry::Difference(asset, None)) };
+            let difference =
+                Difference { expected: total(expected)?, actual: total(next(args)?)?, since_ms: 2000 };
+            BalanceEntry::Difference(asset, Some(difference))
+        }
+        other => return Err(format!("unknown argument: {other}").into()),
+    })
+}
+
+pub(crate) fn show(state: &State, what: &str) -> Result<Vec<String>> {
+    let mut lines = Vec::new();
+    match what {
+        "positions" => lines.extend(state.desk().positions(|_, _| true).iter().map(position)),
+        "balances" => {
+            for balances in state.trading().balances.values() {
+                lines.extend(balances.assets.iter().map(|(asset, it)| format!("{asset}: {}", it.expected())));
+                for (asset, finding) in &balances.findings {
+                    lines.push(format!("finding {}: {} {asset}", finding.id, finding.difference.amount()));
+                }
+            }
+        }
+        "orphans" => {
+            let orphans = state.orders().iter().filter(|it| state.is_orphaned(it));
+            lines.extend(orphans.map(|it| format!("order {}", it.id)));
+        }
+        "cancels" => {
+            for (subject, it) in &state.trading().switches.mass_cancels {
+                let open: Vec<_> = it.open.values().flatten().map(ToString::to_string).collect();
+                let counts = format!(
+                    "{} canceled, {} filled, {} never placed",
+                    it.canceled, it.filled, it.never_placed
+                );
+                lines.push(format!(
+                    "{subject} is {}: open [{}], {counts}",
+                    it.stage.as_str(),
+                    open.join(", ")
+                ));
+            }
+        }
+        other => return Err(format!("unknown argument: {other}").into()),
+    }
+    Ok(lines)
+}
+
+fn position(it: &Position) -> String {
+    let holder = it.strategy.as_ref().map_or(it.account.as_str(), |id| id.as_str());
+    let mut parts = vec![format!("{holder}: {} {}", it.quantity, it.symbol)];
+    let amounts = [
+        ("by hand", it.by_hand),
+        ("restored", it.restored),
+        ("buying", it.open.buy),
+        ("selling", it.open.sell),
+    ];
+    parts.extend(
+        amounts
+            .iter()
+            .filter(|(_, amount)| !amount.is_zero())
+            .map(|(what, amount)| format!("{what} {amount}")),
+    );
+    parts.extend(it.fees.iter().map(|(asset, fee)| format!("fee {fee} {asset}")));
+    parts.extend(
+        it.value.map(|value| format!("cost {}, profit {} at {}", value.cost, value.profit, value.price)),
+    );
+    parts
+        .extend(it.limits.iter().map(|usage| format!("{} {} of {}", usage.limit, usage.used, usage.allowed)));
+    parts.join(", ")
+}

@@ -1,0 +1,147 @@
+//! JSON format of positions, balances, findings, transfers and reconciliation reports. `tenure … -o json` prints the same. The
+//! fields are described in `proto/tenure/v1/account.proto`. Nothing can fail here.
+
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+use wire::v1;
+
+use crate::order::rfc3339;
+
+#[derive(Debug, Serialize)]
+pub struct Position {
+    pub account: String,
+    /// Null in the row of the whole account.
+    pub strategy: Option<String>,
+    pub symbol: String,
+    pub quantity: String,
+    pub by_hand: String,
+    pub restored: String,
+    pub open_buy: String,
+    pub open_sell: String,
+    pub cost: Option<String>,
+    pub price: Option<String>,
+    pub profit: Option<String>,
+    pub fees: BTreeMap<String, String>,
+    pub limits: Vec<LimitUsage>,
+}
+
+#[derive(Debug, Serialize)]
+pub struct LimitUsage {
+    pub limit: String,
+    pub scope: String,
+    pub used: String,
+    pub allowed: String,
+    pub share: f64,
+}
+
+#[derive(Debug, Serialize)]
+pub struct Balance {
+    pub account: String,
+    pub asset: String,
+    pub expected: String,
+    pub actual: String,
+    pub state: String,
+    pub opening: String,
+    pub fills: String,
+    pub fees: String,
+    pub transfers: String,
+    pub adjustments: String,
+}
+
+#[derive(Debug, Serialize)]
+pub struct Finding {
+    pub id: u64,
+    pub account: String,
+    pub asset: String,
+    pub expected: String,
+    pub actual: String,
+    pub since: Option<String>,
+    pub effect: String,
+}
+
+#[derive(Debug, Serialize)]
+pub struct Accepted {
+    pub id: u64,
+    pub accepted: bool,
+}
+
+#[derive(Debug, Serialize)]
+pub struct Transfer {
+    pub account: String,
+    pub asset: String,
+    pub amount: String,
+    pub at: Option<String>,
+}
+
+#[derive(Debug, Serialize)]
+pub struct Report {
+    pub account: String,
+    pub agrees: bool,
+    pub discrepancies: Vec<Discrepancy>,
+}
+
+#[derive(Debug, Serialize)]
+pub struct Discrepancy {
+    pub code: String,
+    pub what: String,
+    pub next: String,
+}
+
+impl From<v1::Position> for Position {
+    fn from(it: v1::Position) -> Self {
+        let usage = |v1::LimitUsage { limit, scope, used, allowed, share }| LimitUsage {
+            limit,
+            scope,
+            used,
+            allowed,
+            share,
+        };
+        Self {
+            account: it.account,
+            strategy: it.strategy,
+            symbol: it.symbol,
+            quantity: it.quantity,
+            by_hand: it.by_hand,
+            restored: it.restored,
+            open_buy: it.open_buy,
+            open_sell: it.open_sell,
+            cost: it.cost,
+            price: it.price,
+            profit: it.profit,
+            fees: it.fees.into_iter().collect(),
+            limits: it.limits.into_iter().map(usage).collect(),
+        }
+    }
+}
+
+impl From<v1::Balance> for Balance {
+    fn from(it: v1::Balance) -> Self {
+        let v1::Balance { account, asset, expected, actual, state, .. } = it;
+        let v1::Balance { opening, fills, fees, transfers, adjustments, .. } = it;
+        Self { account, asset, expected, actual, state, opening, fills, fees, transfers, adjustments }
+    }
+}
+
+impl From<v1::Finding> for Finding {
+    fn from(v1::Finding { id, account, asset, expected, actual, since_ms, effect }: v1::Finding) -> Self {
+        Self { id, account, asset, expected, actual, since: rfc3339(since_ms), effect }
+    }
+}
+
+impl From<v1::Transfer> for Transfer {
+    fn from(v1::Transfer { account, asset, amount, at_ms }: v1::Transfer) -> Self {
+        Self { account, asset, amount, at: rfc3339(at_ms) }
+    }
+}
+
+impl From<v1::AccountReport> for Report {
+    fn from(v1::AccountReport { account, discrepancies }: v1::AccountReport) -> Self {
+        let discrepancy = |v1::Discrepancy { code, what, next }| Discrepancy { code, what, next };
+        Self {
+            account,
+            agrees: discrepancies.is_empty(),
+            discrepancies: discrepancies.into_iter().map(discrepancy).collect(),
+        }
+    }
+}

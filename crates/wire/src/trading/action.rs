@@ -1,0 +1,92 @@
+//! Encoding of the commands on the trading records. `command.rs` calls it, and decodes them. Nothing can fail here.
+
+use domain::trading::breaker::BreakerTransition;
+use domain::trading::command::TradingAction;
+use domain::trading::configuration::{Day, Revision};
+
+use crate::log;
+use crate::log::command as kind;
+use crate::record::u128_bytes;
+use crate::trading::{balance, ledger, market, position};
+
+pub(crate) fn trading_kind(action: &TradingAction) -> kind::Action {
+    match action {
+        TradingAction::Configure { draft, expected, tag, audit } => kind::Action::Configure(log::Configure {
+            configuration: Some(draft.into()),
+            expected: expected.map(|Revision(revision)| u128_bytes(revision)),
+            tag: tag.to_string(),
+            audit: Some((&**audit).into()),
+        }),
+        TradingAction::SetKillSwitch { subject, engaged, audit } => {
+            kind::Action::SetKillSwitch(log::SetKillSwitch {
+                subject: Some(subject.into()),
+                engaged: *engaged,
+                audit: Some((&**audit).into()),
+            })
+        }
+        TradingAction::SetMode { subject, mode, audit } => kind::Action::SetMode(log::SetMode {
+            subject: Some(subject.into()),
+            mode: log::TradingMode::from(*mode).into(),
+            audit: Some((&**audit).into()),
+        }),
+        TradingAction::SetBreaker { venue, forced_open, audit } => {
+            kind::Action::SetBreaker(log::SetBreaker {
+                venue: venue.to_string(),
+                forced_open: *forced_open,
+                audit: Some((&**audit).into()),
+            })
+        }
+        TradingAction::TurnBreaker { venue, expected, turn, audit } => {
+            let BreakerTransition { phase, pause_ms, openings } = *turn;
+            kind::Action::TurnBreaker(log::TurnBreaker {
+                venue: venue.to_string(),
+                expected: expected.0,
+                phase: log::BreakerPhase::from(phase).into(),
+                pause_ms,
+                openings,
+                audit: Some((&**audit).into()),
+            })
+        }
+        TradingAction::RecordLedger { account, entry } => {
+            kind::Action::RecordLedger(ledger::message(account, entry))
+        }
+        TradingAction::RecordPrice { venue, symbol, price } => {
+            kind::Action::RecordPrice(market::message(venue, symbol, price))
+        }
+        TradingAction::SetClosure { account, symbol, closure, term } => {
+            kind::Action::SetClosure(log::SetClosure {
+                account: account.to_string(),
+                symbol: symbol.as_ref().map(ToString::to_string),
+                closure: closure.as_ref().map(Into::into),
+                term: *term,
+            })
+        }
+        TradingAction::RecordReconciled { account, term } => {
+            kind::Action::RecordReconciled(log::RecordReconciled {
+                account: account.to_string(),
+                term: *term,
+            })
+        }
+        TradingAction::KillAndCancel { subject, audit } => kind::Action::KillAndCancel(log::KillAndCancel {
+            subject: Some(subject.into()),
+            audit: Some((&**audit).into()),
+        }),
+        TradingAction::AdvanceMassCancel { subject, stage, audit } => {
+            kind::Action::AdvanceMassCancel(log::AdvanceMassCancel {
+                subject: Some(subject.into()),
+                stage: log::Stage::from(*stage).into(),
+                audit: Some((&**audit).into()),
+            })
+        }
+        TradingAction::AdjustPosition { adjustment, audit } => {
+            kind::Action::AdjustPosition(position::message(adjustment, audit))
+        }
+        TradingAction::RecordBalance { account, entry } => {
+            kind::Action::RecordBalance(balance::message(account, entry))
+        }
+        TradingAction::AcceptFinding { id, audit } => {
+            kind::Action::AcceptFinding(log::AcceptFinding { id: id.0, audit: Some((&**audit).into()) })
+        }
+        TradingAction::RollDay(Day(day)) => kind::Action::RollDay(log::RollDay { day: *day }),
+    }
+}

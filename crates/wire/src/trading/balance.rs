@@ -1,0 +1,158 @@
+//! Conversions of balances, findings and transfers.
+//!
+//! `command.rs` uses them for the commands that record and accept them, and `records.rs` for snapshots. Invalid data is a
+//! [`DecodeError`]; `error.rs` says what follows.
+
+use std::collections::BTreeMap;
+
+use domain::trading::Total;
+use domain::trading::balance::{Balance, BalanceEntry, Balances, Difference, Finding, Transfer};
+use domain::trading::command::TradingAction;
+use domain::{AccountId, Asset, Serial};
+
+use crate::error::required_field;
+use crate::log::balances_row as row;
+use crate::log::record_balance::{Actual, Confirmed, Entry, Opening, SetDifference};
+use crate::order::parse_stored;
+use crate::record::audit_of;
+use crate::sorted_rows::{ascending_map, ascending_set};
+use crate::{DecodeError, log};
+
+pub(crate) fn message(account: &AccountId, entry: &BalanceEntry) -> log::RecordBalance {
+    let entry = match *entry {
+        BalanceEntry::Opening { opened_ms, is_provisional, ref assets } => {
+            Entry::Opening(Opening { opened_ms, is_provisional, assets: amounts(assets) })
+        }
+        BalanceEntry::Confirmed => Entry::Confirmed(Confirmed {}),
+        BalanceEntry::Actual(ref assets) => Entry::Actual(Actual { assets: amounts(assets) }),
+        BalanceEntry::Difference(ref asset, difference) => Entry::Difference(SetDifference {
+            asset: asset.to_string(),
+            difference: difference.map(Into::into),
+        }),
+        BalanceEntry::Transfer(ref transfer) => Entry::Transfer(transfer.into()),
+    };
+    log::RecordBalance { account: account.to_string(), entry: Some(entry) }
+}
+
+pub(crate) fn action_of(
+    log::RecordBalance { account, entry }: log::RecordBalance,
+) -> Result<TradingAction, DecodeError> {
+    let entry = match required_field("RecordBalance.entry", entry)? {
+        Entry::Opening(Opening { opened_ms, is_provisional, assets }) => {
+            BalanceEntry::Opening { opened_ms, is_provisional, assets: amounts_of(assets)? }
+        }
+        Entry::Confirmed(Confirmed {}) => BalanceEntry::Confirmed,
+        Entry::Actual(Actual { assets }) => BalanceEntry::Actual(amounts_of(assets)?),
+        Entry::Difference(SetDifference { asset, difference }) => BalanceEntry::Difference(
+            parse_stored("SetDifference.asset", &asset)?,
+            difference.map(TryInto::try_into).transpose()?,
+        ),
+        Entry::Transfer(transfer) => BalanceEntry::Transfer(transfer.try_into()?),
+    };
+    Ok(TradingAction::RecordBalance { account: parse_stored("RecordBalance.account", &account)?, entry })
+}
+
+pub(crate) fn acceptance_of(
+    log::AcceptFinding { id, audit }: log::AcceptFinding,
+) -> Result<TradingAction, DecodeError> {
+    Ok(TradingAction::AcceptFinding { id: Serial(id), audit: audit_of("AcceptFinding.audit", audit)? })
+}
+
+pub(super) fn balances_row((account, balances): (&AccountId, &Balances)) -> log::BalancesRow {
+    let Balances { opened_ms, is_provisional, assets, findings, transfers } = balances;
+    let asset = |(asset, it): (&Asset, &Balance)| row::Balance {
+        asset: asset.to_string(),
+        opening: it.opening.to_string(),
+        fills: it.fills.to_string(),
+        fees: it.fees.to_string(),
+        transfers: it.transfers.to_string(),
+        adjustments: it.adjustments.to_string(),
+        actual: it.actual.to_string(),
+    };
+    let finding = |(asset, it): (&Asset, &Finding)| row::Finding {
+        asset: asset.to_string(),
+        id: it.id.0,
+        difference: Some(it.difference.into()),
+    };
+    log::BalancesRow {
+        account: account.to_string(),
+        opened_ms: *opened_ms,
+        is_provisional: *is_provisional,
+        assets: assets.iter().map(asset).collect(),
+        findings: findings.iter().map(finding).collect(),
+        transfers: transfers.iter().map(Into::into).collect(),
+    }
+}
+
+pub(super) fn balances_of(row: log::BalancesRow) -> Result<(AccountId, Balances), DecodeError> {
+    let log::BalancesRow { account, opened_ms, is_provisional, assets, findings, transfers } = row;
+    let assets = assets.into_iter().map(|it| {
+        let balance = Balance {
+            opening: parse_stored("Balance.opening", &it.opening)?,
+            fills: parse_stored("Balance.fills", &it.fills)?,
+            fees: parse_stored("Balance.fees", &it.fees)?,
+            transfers: parse_stored("Balance.transfers", &it.transfers)?,
+            adjustments: parse_stored("Balance.adjustments", &it.adjustments)?,
+            actual: parse_stored("Balance.actual", &it.actual)?,
+        };
+        Ok((parse_stored("Balance.asset", &it.asset)?, balance))
+    });
+    let findings = findings.into_iter().map(|row::Finding { asset, id, difference }| {
+        let difference = required_field("Finding.difference", difference)?.try_into()?;
+        Ok((parse_stored("Finding.asset", &asset)?, Finding { id: Serial(id), difference }))
+    });
+    let balances = Balances {
+        opened_ms,
+        is_provisional,
+        assets: ascending_map("BalancesRow.assets", assets)?,
+        findings: ascending_map("BalancesRow.findings", findings)?,
+        transfers: ascending_set("BalancesRow.transfers", transfers.into_iter().map(TryInto::try_into))?,
+    };
+    Ok((parse_stored("BalancesRow.account", &account)?, balances))
+}
+
+pub(super) fn amounts(assets: &BTreeMap<Asset, Total>) -> Vec<log::Amount> {
+    assets
+        .iter()
+        .map(|(asset, amount)| log::Amount { asset: asset.to_string(), amount: amount.to_string() })
+        .collect()
+}
+
+pub(super) fn amounts_of(rows: Vec<log::Amount>) -> Result<BTreeMap<Asset, Total>, DecodeError> {
+    let rows = rows.into_iter().map(|log::Amount { asset, amount }| {
+        Ok((parse_stored("Amount.asset", &asset)?, parse_stored("Amount.amount", &amount)?))
+    });
+    ascending_map("Amount", rows)
+}
+
+impl From<Difference> for log::Difference {
+    fn from(Difference { expected, actual, since_ms }: Difference) -> Self {
+        Self { expected: expected.to_string(), actual: actual.to_string(), since_ms }
+    }
+}
+
+impl TryFrom<log::Difference> for Difference {
+    type Error = DecodeError;
+
+    fn try_from(
+        log::Difference { expected, actual, since_ms }: log::Difference,
+    ) -> Result<Self, DecodeError> {
+        let expected = parse_stored("Difference.expected", &expected)?;
+        Ok(Self { expected, actual: parse_stored("Difference.actual", &actual)?, since_ms })
+    }
+}
+
+impl From<&Transfer> for log::Transfer {
+    fn from(Transfer { venue_ms, asset, amount }: &Transfer) -> Self {
+        Self { venue_ms: *venue_ms, asset: asset.to_string(), amount: amount.to_string() }
+    }
+}
+
+impl TryFrom<log::Transfer> for Transfer {
+    type Error = DecodeError;
+
+    fn try_from(log::Transfer { venue_ms, asset, amount }: log::Transfer) -> Result<Self, DecodeError> {
+        let asset = parse_stored("Transfer.asset", &asset)?;
+        Ok(Self { venue_ms, asset, amount: parse_stored("Transfer.amount", &amount)? })
+    }
+}

@@ -1,0 +1,59 @@
+//! Conversions of mass cancels: the kill switches that cancel orders.
+//!
+//! `command.rs` uses them for their commands, and `records.rs` for snapshots. Invalid data is a [`DecodeError`]; `error.rs` says
+//! what follows.
+
+use domain::trading::Subject;
+use domain::trading::command::TradingAction;
+use domain::trading::mass_cancel::{MassCancel, Stage};
+
+use crate::error::enum_of;
+use crate::log::mass_cancel_row::OpenOrders;
+use crate::order::{alike, order_of, parse_stored};
+use crate::record::audit_of;
+use crate::sorted_rows::{ascending_map, ascending_set};
+use crate::trading::records::subject_of;
+use crate::{DecodeError, log};
+
+alike! {
+    Stage as Stage { Engaged, Drained, Canceled }
+}
+
+pub(crate) fn beginning_of(message: log::KillAndCancel) -> Result<TradingAction, DecodeError> {
+    Ok(TradingAction::KillAndCancel {
+        subject: subject_of("KillAndCancel.subject", message.subject)?,
+        audit: audit_of("KillAndCancel.audit", message.audit)?,
+    })
+}
+
+pub(crate) fn advance_of(message: log::AdvanceMassCancel) -> Result<TradingAction, DecodeError> {
+    Ok(TradingAction::AdvanceMassCancel {
+        subject: subject_of("AdvanceMassCancel.subject", message.subject)?,
+        stage: enum_of::<log::Stage>("AdvanceMassCancel.stage", message.stage)?.try_into()?,
+        audit: audit_of("AdvanceMassCancel.audit", message.audit)?,
+    })
+}
+
+pub(super) fn mass_cancel_row((subject, mass_cancel): (&Subject, &MassCancel)) -> log::MassCancelRow {
+    let MassCancel { stage, ref open, canceled, filled, never_placed } = *mass_cancel;
+    let open = open.iter().map(|(account, orders)| OpenOrders {
+        account: account.to_string(),
+        orders: orders.iter().map(|order| order.0.0).collect(),
+    });
+    let (subject, stage) = (Some(subject.into()), log::Stage::from(stage).into());
+    log::MassCancelRow { subject, stage, open: open.collect(), canceled, filled, never_placed }
+}
+
+pub(super) fn mass_cancel_of(row: log::MassCancelRow) -> Result<(Subject, MassCancel), DecodeError> {
+    let log::MassCancelRow { subject, stage, open, canceled, filled, never_placed } = row;
+    let open = open.into_iter().map(|OpenOrders { account, orders }| {
+        let orders = ascending_set("OpenOrders.orders", orders.into_iter().map(|order| Ok(order_of(order))))?;
+        Ok((parse_stored("OpenOrders.account", &account)?, orders))
+    });
+    let open = ascending_map("MassCancelRow.open", open)?;
+    let stage = enum_of::<log::Stage>("MassCancelRow.stage", stage)?.try_into()?;
+    Ok((
+        subject_of("MassCancelRow.subject", subject)?,
+        MassCancel { stage, open, canceled, filled, never_placed },
+    ))
+}

@@ -1,0 +1,126 @@
+//! Conversions of positions, of their sums and profits, and of the command that adjusts one.
+//!
+//! `command.rs` uses them for the command, and `records.rs` for snapshots. Invalid data is a [`DecodeError`]; `error.rs` says what
+//! follows.
+
+use std::collections::BTreeMap;
+
+use domain::Audit;
+use domain::trading::command::{Adjustment, TradingAction};
+use domain::trading::counters::NotionalKey;
+use domain::trading::profit::{DayProfit, PositionSums, Profits};
+use domain::trading::{Holder, PositionKey, Total, Unassigned};
+
+use crate::error::required_field;
+use crate::log::adjust_position::From as Source;
+use crate::order::{decimal_of, decimal_option_of, decimal_text, parse_stored, parse_stored_option};
+use crate::record::audit_of;
+use crate::sorted_rows::ascending_map;
+use crate::trading::balance::{amounts, amounts_of};
+use crate::trading::records::limit_key_of;
+use crate::{DecodeError, log};
+
+pub(crate) fn message(adjustment: &Adjustment, audit: &Audit) -> log::AdjustPosition {
+    let Adjustment { account, symbol, from, to, quantity, price } = adjustment;
+    log::AdjustPosition {
+        account: account.to_string(),
+        symbol: symbol.to_string(),
+        from: from.map(|from| match from {
+            Unassigned::ByHand => Source::ByHand(log::Plain {}),
+            Unassigned::Restored => Source::Restored(log::Plain {}),
+        }),
+        to: to.as_ref().map(ToString::to_string),
+        quantity: decimal_text(quantity),
+        price: price.as_ref().map(decimal_text),
+        audit: Some(audit.into()),
+    }
+}
+
+pub(crate) fn action_of(message: log::AdjustPosition) -> Result<TradingAction, DecodeError> {
+    let log::AdjustPosition { account, symbol, from, to, quantity, price, audit } = message;
+    let adjustment = Adjustment {
+        account: parse_stored("AdjustPosition.account", &account)?,
+        symbol: parse_stored("AdjustPosition.symbol", &symbol)?,
+        from: from.map(|from| match from {
+            Source::ByHand(log::Plain {}) => Unassigned::ByHand,
+            Source::Restored(log::Plain {}) => Unassigned::Restored,
+        }),
+        to: parse_stored_option("AdjustPosition.to", to)?,
+        quantity: decimal_of("AdjustPosition.quantity", &quantity)?,
+        price: decimal_option_of("AdjustPosition.price", price)?,
+    };
+    Ok(TradingAction::AdjustPosition { adjustment, audit: audit_of("AdjustPosition.audit", audit)? })
+}
+
+pub(super) fn position_rows(positions: &BTreeMap<PositionKey, Total>) -> Vec<log::PositionRow> {
+    let row =
+        |(key, position): (_, &Total)| log::PositionRow { position: position.to_string(), ..key_row(key) };
+    positions.iter().map(row).collect()
+}
+
+pub(super) fn positions_of(rows: Vec<log::PositionRow>) -> Result<BTreeMap<PositionKey, Total>, DecodeError> {
+    let rows =
+        rows.iter().map(|row| Ok((key_of(row)?, parse_stored("PositionRow.position", &row.position)?)));
+    ascending_map("TradingRow.positions", rows)
+}
+
+pub(super) fn sums_row((key, sums): (&PositionKey, &PositionSums)) -> log::PositionSumsRow {
+    let PositionSums { cost, fees, price } = sums;
+    log::PositionSumsRow {
+        key: Some(key_row(key)),
+        cost: cost.to_string(),
+        fees: amounts(fees),
+        price: decimal_text(price),
+    }
+}
+
+pub(super) fn day_row((key, DayProfit { now, lowest }): (&NotionalKey, &DayProfit)) -> log::DayProfitRow {
+    let (limit, quote) = (Some((&key.limit).into()), key.quote.to_string());
+    log::DayProfitRow { limit, quote, now: now.to_string(), lowest: lowest.to_string() }
+}
+
+pub(super) fn profits_of(
+    sums: Vec<log::PositionSumsRow>,
+    days: Vec<log::DayProfitRow>,
+) -> Result<Profits, DecodeError> {
+    let sums = sums.into_iter().map(|log::PositionSumsRow { key, cost, fees, price }| {
+        let sums = PositionSums {
+            cost: parse_stored("PositionSumsRow.cost", &cost)?,
+            fees: amounts_of(fees)?,
+            price: decimal_of("PositionSumsRow.price", &price)?,
+        };
+        Ok((key_of(&required_field("PositionSumsRow.key", key)?)?, sums))
+    });
+    let days = days.into_iter().map(|log::DayProfitRow { limit, quote, now, lowest }| {
+        let key =
+            NotionalKey { limit: limit_key_of(limit)?, quote: parse_stored("DayProfitRow.quote", &quote)? };
+        let (now, lowest) =
+            (parse_stored("DayProfitRow.now", &now)?, parse_stored("DayProfitRow.lowest", &lowest)?);
+        Ok((key, DayProfit { now, lowest }))
+    });
+    Ok(Profits {
+        sums: ascending_map("TradingRow.position_sums", sums)?,
+        today: ascending_map("TradingRow.day_profits", days)?,
+    })
+}
+
+fn key_row(PositionKey { account, symbol, holder }: &PositionKey) -> log::PositionRow {
+    log::PositionRow {
+        account: account.to_string(),
+        symbol: symbol.to_string(),
+        strategy: holder.strategy().map(ToString::to_string),
+        restored: *holder == Holder::Restored,
+        position: String::new(),
+    }
+}
+
+fn key_of(row: &log::PositionRow) -> Result<PositionKey, DecodeError> {
+    let holder = match (&row.strategy, row.restored) {
+        (None, false) => Holder::ByHand,
+        (None, true) => Holder::Restored,
+        (Some(strategy), false) => Holder::Strategy(parse_stored("PositionRow.strategy", strategy)?),
+        (Some(_), true) => return Err(DecodeError::new("PositionRow.restored", "the row has a strategy")),
+    };
+    let account = parse_stored("PositionRow.account", &row.account)?;
+    Ok(PositionKey { account, symbol: parse_stored("PositionRow.symbol", &row.symbol)?, holder })
+}
