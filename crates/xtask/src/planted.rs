@@ -27,7 +27,7 @@ const PLANTED_SEEDS_MAX: u64 = 200;
 
 /// Bugs that every test run searches for, from all subsystems. Many seeds find each of them. Any change of timing can make a
 /// known seed miss its bug; the search then goes on with the next seeds.
-const COMMON: [Bug; 8] = [
+const COMMON: [Bug; 10] = [
     Bug::AckBeforeSync,
     Bug::StateStoreTrusted,
     Bug::OwnTimeBase,
@@ -36,6 +36,8 @@ const COMMON: [Bug; 8] = [
     Bug::SignedAtSending,
     Bug::OpenedUnseen,
     Bug::RepeatedAtFallback,
+    Bug::FeeLeftOut,
+    Bug::FillCountedTwice,
 ];
 
 /// Maximum length of the violation in the file.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use consensus::Replica;
+use consensus::{Replica, Timeouts};
 use controller::{Account, Accounts, Controller};
 use domain::orders::command::{Authority, Cancel, OrderAction, OrderAnswer, Replace, Submit};
 use domain::orders::order::{Sender, TermAndTime};
@@ -86,6 +86,14 @@ impl Desk {
     /// Returns a desk that is open for orders in this many symbols.
     pub(crate) async fn with_symbols(count: usize) -> Self {
         Self::open_in(World::founded(3).await, json!({}), count).await
+    }
+
+    /// Returns a desk for tests that last minutes. Heartbeats are most of their cost, so it has a tenth of them.
+    pub(crate) async fn with_slow_heartbeat(settings: Value, symbols: usize) -> Self {
+        let mut world = World::new();
+        world.timeouts = Timeouts::from_ms(500, 2_000, 4_000);
+        world.found(3).await;
+        Self::open_in(world, settings, symbols).await
     }
 
     async fn open_in(world: World, settings: Value, symbols: usize) -> Self {
@@ -416,6 +424,8 @@ fn draft(symbols: usize) -> Draft {
         window_ms: 2_000,
         bot_reports: Weight::Hint,
         reconciliation: true,
+        watch: false,
+        on_difference: Default::default(),
         limits: Limits::default(),
         symbol_limits: BTreeMap::new(),
     };
@@ -423,6 +433,7 @@ fn draft(symbols: usize) -> Draft {
         id: name("maker"),
         accounts: BTreeSet::from([name("main")]),
         lease: LeaseName::new("desk").expect("a name"),
+        cancel_after_lease_loss_ms: None,
         symbols: BTreeSet::new(),
         limits: Limits::default(),
         symbol_limits: BTreeMap::new(),

@@ -1,15 +1,18 @@
 //! Three nodes and a simulated exchange in one task, under paused time.
 
 mod answers;
+mod balances;
 mod breaker;
 mod closures;
 mod desk;
+mod divergences;
 mod events;
 mod failover;
 mod keys;
 mod ledger;
 #[path = "../../../venue/tests/venue/lines.rs"]
 mod lines;
+mod mass_cancel;
 mod pauses;
 mod prices;
 mod replace;

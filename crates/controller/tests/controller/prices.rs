@@ -24,6 +24,7 @@ const COLLAR: Limits = Limits {
     message_rate: None,
     daily_notional_max: None,
     duplicate_window_ms: None,
+    daily_loss_max: None,
 };
 
 /// Returns the price in the log.

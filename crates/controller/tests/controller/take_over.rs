@@ -66,7 +66,6 @@ async fn changed_balance_has_its_symbol_read() {
     desk.trade_by_hand(&symbol(50), false).await;
     within(31, "the trade is found", async || desk.position(&symbol(50)).await == name("1")).await;
 
-    // Its fee has left the balance short of the position. That becomes the baseline.
     sleep(Duration::from_secs(95)).await;
     desk.kill_leader().await;
     let before = desk.queries("myTrades").await;
@@ -94,6 +93,23 @@ async fn symbol_without_balance_is_read_first() {
     sleep(Duration::from_secs(35)).await;
     desk.trade_by_hand(&odd, false).await;
     within(60, "the sweep", async || desk.position(&odd).await == name("3")).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn mistyped_base_hides_no_trade() {
+    let mut desk = Desk::with_symbols(5).await;
+    let odd = symbol(3);
+    desk.operate("POST", "/deposit", json!({"asset": "A0004", "amount": "1"})).await;
+    desk.configure(|draft| {
+        draft.venues[0].symbols.get_mut(&name(&odd)).expect("a symbol").base = name("A0004")
+    })
+    .await;
+    sleep(Duration::from_secs(30)).await;
+    desk.lose_events().await;
+    desk.trade_by_hand(&odd, false).await;
+    desk.kill_leader().await;
+    within(3, "all symbols open", async || desk.is_all_open().await).await;
+    assert_eq!(desk.position(&odd).await, name("1"));
 }
 
 #[tokio::test(start_paused = true)]

@@ -4,10 +4,12 @@ use std::time::Duration;
 
 use controller::limits::{HAND_OVER_COOLDOWN, PROBE_INTERVAL};
 use domain::trading::Phase;
+use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use crate::desk::Desk;
 use crate::lines::Line;
+use crate::symbols::{symbol, within};
 
 /// Each kind of outage, with a word of its cause.
 const OUTAGES: [(Line, &str); 5] = [
@@ -31,6 +33,29 @@ async fn successor(desk: &Desk, leader: u64) -> u64 {
         }
     }
     panic!("node {leader} does not hand over");
+}
+
+#[tokio::test(start_paused = true)]
+async fn short_outage_causes_no_pause() {
+    for outage_ms in [300, 500, 700, 900] {
+        let mut desk = Desk::with_symbols(20).await;
+        for number in 3..12 {
+            desk.rest_in(&symbol(number)).await;
+        }
+        desk.lose_events().await;
+        for number in 3..12 {
+            desk.trade_by_hand(&symbol(number), false).await;
+        }
+        let read = desk.queries("myTrades").await;
+        desk.operate("POST", "/settings", json!({"round_trip_ms": 100})).await;
+        desk.kill_leader().await;
+        within(5, "the reads begin", async || desk.queries("myTrades").await > read).await;
+        desk.set_lines(1..=3, Line::Refuses).await;
+        sleep(Duration::from_millis(outage_ms)).await;
+        desk.set_lines(1..=3, Line::Works).await;
+        sleep(Duration::from_secs(3)).await;
+        assert_ne!(desk.phase().await, Some(Phase::Open), "{outage_ms} ms");
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -4,8 +4,8 @@
 //! measures leases stays unchanged, because no time daemon adjusts it.
 
 use std::ffi::OsString;
-use std::path::PathBuf;
-use std::time::{Duration, Instant};
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
@@ -35,17 +35,7 @@ fn wrong_wall_clocks_shorten_no_lease() {
         let directory = tempfile::Builder::new().prefix("tenure-e2e-").tempdir()?;
         let clock = |id: u64| directory.path().join(format!("clock{id}"));
         set_clocks(clock, STEPS[0])?;
-        let mut nodes: Vec<Node> = Vec::new();
-        for id in 1..=3 {
-            let first = ports.base + 100 * u16::try_from(id)? + 1;
-            let mut file = NodeFile::new(id, directory.path().join(format!("node{id}")), first);
-            file.environment = environment(&library, clock(id));
-            nodes.push(file.start().await?);
-        }
-        let cli = Cli::new(&nodes.iter().map(|node| node.file.api()).collect::<Vec<_>>());
-        cli.json(&["init"]).await?;
-        wait::until(Duration::from_secs(20), "an active leader", || async { Ok(cli.status().await?.active) })
-            .await?;
+        let (nodes, cli) = start(&library, &ports, directory.path()).await?;
         let ports: Vec<u16> = nodes.iter().map(|node| node.file.redis_port()).collect();
 
         let mut last_token = 0;
@@ -72,6 +62,47 @@ fn wrong_wall_clocks_shorten_no_lease() {
         suite::keep_on_failure(directory);
         Ok(())
     });
+}
+
+#[test]
+fn leader_signs_with_majority_clock() {
+    let Some(library) = suite::tool("majority_clock", "TENURE_FAKETIME") else { return };
+    suite::beside("majority_clock", async {
+        let ports = Ports::claim()?;
+        let directory = tempfile::Builder::new().prefix("tenure-e2e-").tempdir()?;
+        let clock = |id: u64| directory.path().join(format!("clock{id}"));
+        set_clocks(clock, STEPS[0])?;
+        let (nodes, cli) = start(&library, &ports, directory.path()).await?;
+        let leader = cli.status().await?.leader;
+        set_clocks(clock, [1, 2, 3].map(|id| if Some(id) == leader { "+10" } else { "+0" }))?;
+        wait::until(Duration::from_secs(30), "a warning about the clock", || async {
+            Ok(cli.status().await?.problems.iter().any(|it| it.to_string().contains("clock")).then_some(()))
+        })
+        .await?;
+        cli.json(&["bench", "orders", "--duration", "1s", "--rate", "10"]).await?;
+        let signed_ms = cli.json(&["order", "list", "--limit", "1"]).await?[0]["timestamp_ms"].as_u64();
+        let now_ms = SystemTime::now().duration_since(UNIX_EPOCH)?.as_millis() as u64;
+        ensure!(signed_ms.is_some_and(|it| it <= now_ms + 1_000), "signed for {signed_ms:?} before {now_ms}");
+        drop(nodes);
+        suite::keep_on_failure(directory);
+        Ok(())
+    });
+}
+
+/// Starts a cluster whose nodes read their clocks from files in `directory`.
+async fn start(library: &OsString, ports: &Ports, directory: &Path) -> Result<(Vec<Node>, Cli)> {
+    let mut nodes: Vec<Node> = Vec::new();
+    for id in 1..=3 {
+        let first = ports.base + 100 * u16::try_from(id)? + 1;
+        let mut file = NodeFile::new(id, directory.join(format!("node{id}")), first);
+        file.environment = environment(library, directory.join(format!("clock{id}")));
+        nodes.push(file.start().await?);
+    }
+    let cli = Cli::new(&nodes.iter().map(|node| node.file.api()).collect::<Vec<_>>());
+    cli.json(&["init"]).await?;
+    wait::until(Duration::from_secs(20), "an active leader", || async { Ok(cli.status().await?.active) })
+        .await?;
+    Ok((nodes, cli))
 }
 
 fn environment(library: &OsString, clock: PathBuf) -> Vec<(OsString, OsString)> {
@@ -138,7 +169,7 @@ fn seconds_off(change: &Value) -> Result<i64> {
     let part =
         |from: usize| clock.get(from..from + 2).context("RFC 3339")?.parse::<i64>().context("a number");
     let told = part(0)? * 3600 + part(3)? * 60 + part(6)?;
-    let now = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH)?.as_secs();
+    let now = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs();
     let now = i64::try_from(now % 86_400)?;
     Ok((told - now + 86_400 + 43_200) % 86_400 - 43_200)
 }

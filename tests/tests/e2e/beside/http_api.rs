@@ -185,6 +185,17 @@ fn of_this_run(command: &str, ids: &Ids, now: &str) -> String {
     pieces.collect()
 }
 
+/// A signal stops the threads of a process one by one, and late on a busy machine.
+fn is_stopped(pid: u32) -> Result<Option<()>> {
+    for thread in std::fs::read_dir(format!("/proc/{pid}/task"))? {
+        ensure!(
+            std::fs::read_to_string(thread?.path().join("stat"))?.contains(") T "),
+            "a thread still runs"
+        );
+    }
+    Ok(Some(()))
+}
+
 #[test]
 fn examples_reply_as_shown() {
     suite::beside("http_api", async {
@@ -209,6 +220,7 @@ fn examples_reply_as_shown() {
                 let pids = cluster.pids().await?;
                 for node in &followers {
                     cluster.signal_pid(*node, pids[node], Signal::STOP)?;
+                    wait::until(SHOWN_WITHIN, "a stopped node", || async { is_stopped(pids[node]) }).await?;
                 }
             }
             let replied = match request.method {

@@ -39,6 +39,7 @@ mod order_input;
 mod order_watch;
 mod orders;
 mod orders_bench;
+mod positions;
 mod reconcile;
 pub(crate) mod recorded_replies;
 mod recovery;

@@ -190,6 +190,13 @@ pub(super) fn ledger(value: &Value) -> (Ledger, Vec<v1::OrderReport>) {
             at_ms: trade["time"].as_i64().unwrap_or_default(),
         }));
         let account = text(&order["account"]);
+        let symbol = text(&order["symbol"]);
+        for trade in &of {
+            let (quantity, fee) = (number(&text(&trade["qty"])), number(&text(&trade["commission"])));
+            // A buyer pays its fee in the base asset.
+            let change = if order["side"] == "BUY" { quantity - fee } else { -quantity };
+            *ledger.positions.entry((account.clone(), symbol.clone())).or_default() += change;
+        }
         if account == ACCOUNT {
             reports.push(report);
         }
@@ -197,7 +204,7 @@ pub(super) fn ledger(value: &Value) -> (Ledger, Vec<v1::OrderReport>) {
             account,
             client_order_id,
             venue_order_id: text(&order["orderId"]),
-            symbol: text(&order["symbol"]),
+            symbol,
             is_buy: order["side"] == "BUY",
             order_type: text(&order["type"]),
             quantity: number(&text(&order["origQty"])),

@@ -7,13 +7,15 @@ use futures_util::future::join_all;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use wire::v1;
+use wire::v1::account_service_client::AccountServiceClient;
 use wire::v1::config_service_client::ConfigServiceClient;
 use wire::v1::order_service_client::OrderServiceClient;
 
 use super::caller::Caller;
 use super::operator::{compare, switched};
 use super::{Desk, convert, exchange, settling};
-use crate::judge::orders::record::Listing;
+use crate::judge::orders::record::{Listing, Positions};
+use crate::plan::LastingFault;
 
 /// Maximum number of reports in a call: each has at most three facts, and a call 32.
 const REPORTS_AT_ONCE: usize = 10;
@@ -72,10 +74,23 @@ pub(super) async fn look(desk: &Arc<Desk>, mut random: StdRng) {
         ends.push((node, desk.resolvable(listing(page).await)));
     }
     let breaker_turned = breaker_turned(&mut caller).await;
+    let positions = positions(desk, &mut caller).await;
     let mut record = desk.record.lock();
-    record.breaker_turned = breaker_turned;
+    (record.breaker_turned, record.positions) = (breaker_turned, positions);
     (record.kept, record.ends) = (kept, ends);
     (record.ledger, record.switched) = (ledger, Some(switches));
+}
+
+/// Returns the positions of the gateway account, except in a symbol with a lasting fault.
+async fn positions(desk: &Desk, caller: &mut Caller) -> Positions {
+    let list =
+        async |channel| AccountServiceClient::new(channel).positions(v1::PositionsRequest::default()).await;
+    let is_checked = |it: &v1::Position| {
+        (it.account != convert::ACCOUNT && it.strategy.is_none())
+            && (desk.plan.exchange.lasting.is_none() || it.symbol != LastingFault::SYMBOL)
+    };
+    let positions = caller.call_until_answered(list).await.positions.into_iter().filter(is_checked);
+    positions.map(|it| ((it.account, it.symbol), convert::number(&it.quantity))).collect()
 }
 
 /// Returns whether a node, rather than the operator, has ever set the circuit breaker to keep orders back.

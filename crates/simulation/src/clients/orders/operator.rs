@@ -145,7 +145,13 @@ async fn set(
     let header = match what {
         SwitchKind::Kill => {
             let subject = Some(to_wire(subject));
-            let request = v1::SetKillSwitchRequest { subject, engaged: on, reason: reason(), request_id };
+            let request = v1::SetKillSwitchRequest {
+                subject,
+                engaged: on,
+                cancel: false,
+                reason: reason(),
+                request_id,
+            };
             client.set_kill_switch(request).await?.into_inner().header
         }
         SwitchKind::Breaker => {
@@ -246,20 +252,18 @@ fn configuration(plan: &Trading) -> v1::Configuration {
         id: id.into(),
         venue: VENUE.into(),
         mode: mode.into(),
-        lease: None,
         window_ms: Some(2000),
         trust_bot_reports: plan.trusts_traders && mode == v1::AccountMode::Direct,
         reconciliation: Some(mode == v1::AccountMode::Gateway),
         limits: Some(limits.unwrap_or_default()),
-        symbol_limits: Vec::new(),
+        ..v1::Account::default()
     };
     let strategy = |number: u32| v1::Strategy {
         id: format!("s{number}"),
         accounts: vec![gateway(plan).into(), ACCOUNT.into()],
         lease: format!("desk-{number}"),
-        symbols: Vec::new(),
         limits: Some(v1::Limits::default()),
-        symbol_limits: Vec::new(),
+        ..v1::Strategy::default()
     };
     v1::Configuration {
         venues: vec![v1::Venue { id: VENUE.into(), kind: "binance-spot".into(), symbols }],

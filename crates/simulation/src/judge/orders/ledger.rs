@@ -1,5 +1,6 @@
 //! Compares the log with the exchange's ledger. Every order at the exchange was authorised, with the same terms and in
-//! its time. After all reports, every node shows every order as the exchange has it.
+//! its time. After all reports, every node shows every order as the exchange has it, and each position is the sum of its
+//! trades.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -32,6 +33,13 @@ pub(super) fn examine(record: &Record, desk: &DeskConfiguration) -> Vec<OrderVio
     }
     for (node, listing) in &record.ends {
         wrong.extend(at_the_end(&record.ledger, *node, listing));
+    }
+    for (key @ (account, symbol), shown) in &record.positions {
+        let traded = record.ledger.positions.get(key).copied().unwrap_or_default();
+        if *shown != traded {
+            let detail = format!("the position is {shown}, but the trades at the exchange sum to {traded}");
+            wrong.push(OrderViolation::new(OrderRule::NotTheTruth, format!("{symbol} on {account}"), detail));
+        }
     }
     for pair in record.ends.windows(2) {
         wrong.extend(parted(&pair[0], &pair[1]));

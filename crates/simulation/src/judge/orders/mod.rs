@@ -85,7 +85,7 @@ pub enum OrderRule {
     Lost,
     /// ledger: an order entered the exchange without authorisation, or differently than authorised, or after its time.
     Unauthorized,
-    /// ledger: at the end a node shows an order differently than the exchange.
+    /// ledger: at the end a node shows an order or a position differently than the exchange.
     NotTheTruth,
     /// ledger: two nodes show an order differently.
     NodesDiffer,

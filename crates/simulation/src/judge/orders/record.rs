@@ -18,6 +18,8 @@ pub struct Record {
     pub kept: Listing,
     /// Orders of each node after the last reports.
     pub ends: Vec<(u64, Listing)>,
+    /// Positions of the gateway account after the last reports.
+    pub positions: Positions,
     pub switched: Option<ActiveSwitches>,
     /// Whether an elected node has ever opened a circuit breaker by itself, by the audit history.
     pub breaker_turned: bool,
@@ -41,6 +43,9 @@ pub struct Opening {
     /// Sum of the logged fills of each order of an earlier term, by order id; `None` if its outcome was unknown.
     pub traded: BTreeMap<u64, Option<Decimal>>,
 }
+
+/// Quantity after fees in the base asset, by account and symbol.
+pub type Positions = BTreeMap<(String, String), Decimal>;
 
 /// Orders by their ids.
 pub type Listing = BTreeMap<u64, OrderView>;
@@ -209,6 +214,7 @@ pub struct Ledger {
     pub orders: Vec<VenueOrder>,
     pub fills: BTreeMap<String, Fills>,
     pub trades: Vec<VenueTrade>,
+    pub positions: Positions,
     pub arrived: Vec<VenueRequest>,
 }
 

@@ -42,6 +42,7 @@ impl Round<'_> {
         self.account_faults().await.context("faults of an account")?;
         self.futures_kind().await.context("a venue whose kind names futures")?;
         self.exchange_faults().await.context("faults of the exchange")?;
+        self.positions().await.context("positions")?;
         self.many_fills().await.context("many fills")
     }
 
@@ -179,6 +180,25 @@ impl Round<'_> {
         trader.submit(&format!("{MARKET} --wait acknowledged")).await?;
         trader.control("/firewall", &json!({"block": "nothing"})).await?;
         self.resume().await
+    }
+
+    /// Every round has paid fees. A sale by hand, a transfer and a fill without a time follow.
+    async fn positions(&self) -> Result<()> {
+        let trader = &self.desk.trader;
+        let by_hand = json!({"account": STUCK, "symbol": "BTCUSDT", "side": "SELL", "type": "MARKET", "quantity": "0.001"});
+        trader.control("/orders", &by_hand).await?;
+        trader.control("/deposit", &json!({"account": ACCOUNT, "asset": "USDT", "amount": "1"})).await?;
+        let order = self.desk.authorize("east", &format!("undated-{}", self.number)).await?;
+        let fills = json!([{"trade_id": format!("u{}", self.number), "quantity": "10", "price": "100"}]);
+        let report =
+            json!({"order_id": order, "venue_order_id": format!("u{}", self.number), "fills": fills});
+        self.desk.post("orders/report", &json!({ "reports": [report] })).await?;
+        if self.is_raised {
+            let has_fees = |it: &Value| it[0]["fees"]["BTC"].is_string() && it[0]["profit"].is_string();
+            trader.wait_for(&format!("position list --account {ACCOUNT} --symbol BTCUSDT"), has_fees).await?;
+            trader.wait_for(&format!("balance list --account {ACCOUNT}"), |it| it[0].is_object()).await?;
+        }
+        Ok(())
     }
 
     /// All rounds add to one order, so the raised level meets fills that were kept in the old way.

@@ -118,6 +118,7 @@ async fn configure(port: u16) -> Result<()> {
         message_rate: Some(v1::MessageRate { count: 2, per_ms: 60_000 }),
         daily_notional_max: Some("100".into()),
         duplicate_window_ms: Some(60_000),
+        daily_loss_max: None,
     };
     let direct = desk.accounts[0].clone();
     desk.accounts.push(v1::Account { id: TIGHT.into(), limits: Some(limits), ..direct.clone() });

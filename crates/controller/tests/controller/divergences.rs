@@ -1,0 +1,209 @@
+//! Seeded divergences between the log and the exchange. After each run, positions and balances equal the exchange's ledger, and the
+//! findings are exactly the changes that nothing explains.
+//!
+//! `DIVERGENCE_SEEDS=1000` runs more seeds, and `DIVERGENCE_SEED=N` begins with seed N.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use domain::orders::command::OrderAnswer;
+use domain::orders::{OrderId, Side};
+use domain::trading::Total;
+use domain::{Answer, Asset};
+use rand::rngs::StdRng;
+use rand::{RngExt, SeedableRng};
+use serde_json::{Value, json};
+use tokio::time::sleep;
+
+use crate::desk::{Desk, name};
+use crate::lines::Line;
+use crate::symbols::{symbol, within};
+
+const SEEDS: u64 = 3;
+const STEPS: usize = 12;
+
+/// Longest time from an unexplained change to its finding, in seconds.
+const FOUND_WITHIN: u64 = 90;
+
+/// The asset of BTCUSDT pays fees in a third of the runs. All symbols share USDT.
+const ASSETS: [&str; 4] = ["USDT", "BTC", "A0003", "A0004"];
+
+struct Run {
+    desk: Desk,
+    random: StdRng,
+    resting: Vec<(String, OrderId)>,
+    /// Transfers without an event, by asset.
+    unexplained: BTreeMap<Asset, Total>,
+}
+
+#[test]
+fn log_agrees_after_seeded_divergences() {
+    let number = |variable| std::env::var(variable).ok().map(|text| name::<u64>(&text));
+    let first = number("DIVERGENCE_SEED").unwrap_or(0);
+    for seed in first..first + number("DIVERGENCE_SEEDS").unwrap_or(SEEDS) {
+        println!("seed {seed}");
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
+        runtime.expect("a runtime").block_on(async { Run::new(seed).await.diverge_and_agree().await });
+    }
+}
+
+impl Run {
+    async fn new(seed: u64) -> Self {
+        let mut random = StdRng::seed_from_u64(seed);
+        let desk = Desk::with_slow_heartbeat(json!({}), 5).await;
+        for asset in &ASSETS[2..] {
+            desk.deposit(asset, "100").await;
+        }
+        let lag_ms = [0, 1_000, 10_000][random.random_range(0..3)];
+        let fee_asset = if random.random_ratio(1, 3) { "BTC" } else { "" };
+        desk.operate(
+            "POST",
+            "/settings",
+            json!({"memory_lag_ms": lag_ms, "database_lag_ms": lag_ms, "fee_asset": fee_asset}),
+        )
+        .await;
+        Self { desk, random, resting: Vec::new(), unexplained: BTreeMap::new() }
+    }
+
+    async fn diverge_and_agree(mut self) {
+        for _ in 0..STEPS {
+            self.step().await;
+            let pause_ms = [0, 50, 2_000, 12_000][self.random.random_range(0..4)];
+            self.watch(Duration::from_millis(pause_ms)).await;
+        }
+        self.watch(Duration::from_secs(FOUND_WITHIN)).await;
+        assert_eq!(self.desk.findings().await, self.unexplained);
+        self.desk.accept_findings().await;
+        within(1, "the findings end", async || self.desk.findings().await.is_empty()).await;
+        self.compare_with_ledger().await;
+    }
+
+    /// Lets time pass, and fails at a finding that is not the amount of an unexplained change.
+    async fn watch(&self, time: Duration) {
+        for _ in 0..=time.as_secs() {
+            sleep(time / (time.as_secs() as u32 + 1)).await;
+            for (asset, amount) in self.desk.findings().await {
+                assert_eq!(self.unexplained.get(&asset), Some(&amount), "a false finding in {asset}");
+            }
+        }
+    }
+
+    async fn step(&mut self) {
+        match self.random.random_range(0..10) {
+            0..=2 => self.place().await,
+            3 | 4 => self.trade().await,
+            5 => {
+                self.desk.fault("POST", &json!("drop_response")).await;
+                self.place().await;
+            }
+            6 => self.transfer().await,
+            7 => {
+                self.desk.lose_events().await;
+                self.trade().await;
+                self.hidden_transfer().await;
+                self.desk.operate("DELETE", "/faults", Value::Null).await;
+            }
+            8 => {
+                self.desk.set_lines(1..=3, Line::Refuses).await;
+                self.trade().await;
+                self.trade().await;
+                self.watch(Duration::from_secs(3)).await;
+                self.desk.set_lines(1..=3, Line::Works).await;
+            }
+            _ => {
+                let killed = self.desk.kill_leader().await;
+                self.trade().await;
+                self.desk.restart(killed).await;
+            }
+        }
+    }
+
+    async fn place(&mut self) {
+        let (symbol, side) = self.symbol_and_side();
+        if let Answer::Order(answer) = self.desk.submit(&symbol, side, "1.234").await
+            && let OrderAnswer::Authorized { order, .. } = *answer
+        {
+            self.resting.push((symbol, order));
+        }
+    }
+
+    fn symbol_and_side(&mut self) -> (String, Side) {
+        (symbol(self.random.random_range(3..5)), if self.random.random() { Side::Buy } else { Side::Sell })
+    }
+
+    /// Fills a part of a resting order, or without one trades by hand.
+    async fn trade(&mut self) {
+        let quantity = format!("0.{:03}", self.random.random_range(100..999));
+        if let Some((symbol, order)) = self.resting.pop()
+            && self.desk.truth(order).await.1.as_deref() == Some("NEW")
+        {
+            let id = self.desk.client_order_id(order);
+            self.desk
+                .operate(
+                    "POST",
+                    "/fill",
+                    json!({"symbol": symbol, "client_order_id": id, "quantity": quantity}),
+                )
+                .await;
+            return;
+        }
+        let (symbol, side) = self.symbol_and_side();
+        let (side, price) = if side == Side::Buy { ("BUY", "98.37") } else { ("SELL", "102.41") };
+        let order = json!({"symbol": symbol, "side": side, "type": "LIMIT", "timeInForce": "GTC", "quantity": quantity, "price": price});
+        let placed = self.desk.operate("POST", "/orders", order).await;
+        self.desk.operate("POST", "/fill", json!({"symbol": symbol, "order_id": placed["orderId"]})).await;
+    }
+
+    fn asset_and_amount(&mut self) -> (&'static str, String) {
+        let sign = if self.random.random() { "-" } else { "" };
+        (
+            ASSETS[self.random.random_range(0..ASSETS.len())],
+            format!("{sign}0.{:08}", self.random.random_range(1..9_999_999)),
+        )
+    }
+
+    /// Transfers once the leader has an event stream again.
+    async fn transfer(&mut self) {
+        self.watch(Duration::from_secs(15)).await;
+        let (asset, amount) = self.asset_and_amount();
+        self.desk.deposit(asset, &amount).await;
+        let is_logged =
+            async || self.desk.balances().await.transfers.iter().any(|it| it.amount == name(&amount));
+        within(5, "the transfer is logged", is_logged).await;
+    }
+
+    /// Transfers while events are lost, at most once for each asset.
+    async fn hidden_transfer(&mut self) {
+        let (asset, amount) = self.asset_and_amount();
+        if !self.unexplained.contains_key(&name(asset)) {
+            self.desk.deposit(asset, &amount).await;
+            self.unexplained.insert(name(asset), name(&amount));
+        }
+    }
+
+    async fn compare_with_ledger(&self) {
+        let ledger = self.desk.operate("GET", "/ledger", Value::Null).await;
+        let total = |value: &Value| name::<Total>(value.as_str().expect("a decimal"));
+        let balances = self.desk.balances().await;
+        let held =
+            ledger["balances"].as_object().and_then(|it| it.values().next()?.as_object()).expect("balances");
+        for (asset, it) in held {
+            let (logged, held) = (balances.of(&name(asset)), total(&it["free"]).plus(total(&it["locked"])));
+            assert_eq!((logged.expected(), logged.actual), (held, held), "{asset}");
+        }
+        let mut traded = BTreeMap::<String, Total>::new();
+        for trade in ledger["trades"].as_array().expect("a list") {
+            let symbol = trade["symbol"].as_str().expect("a name");
+            let sum = traded.entry(symbol.to_owned()).or_default();
+            let quantity = total(&trade["qty"]);
+            *sum = if trade["isBuyer"] == true { sum.plus(quantity) } else { sum.minus(quantity) };
+            if trade["commissionAsset"] == symbol.trim_end_matches("USDT") {
+                *sum = sum.minus(total(&trade["commission"]));
+            }
+        }
+        let positions = self.desk.leading().await.local().desk().positions(|_, _| true);
+        let of_account = positions.iter().filter(|it| it.strategy.is_none() && !it.quantity.is_zero());
+        traded.retain(|_, sum| !sum.is_zero());
+        assert_eq!(BTreeMap::from_iter(of_account.map(|it| (it.symbol.to_string(), it.quantity))), traded);
+    }
+}

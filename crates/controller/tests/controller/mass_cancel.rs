@@ -1,0 +1,105 @@
+//! Tests of the cancels that the leader makes by itself: for a kill switch, and after the loss of a lease.
+
+use std::time::Duration;
+
+use domain::Action;
+use domain::orders::{OrderId, Side, Status};
+use domain::trading::Subject;
+use domain::trading::command::TradingAction;
+use domain::trading::mass_cancel::{MassCancel, Stage};
+use serde_json::{Value, json};
+use tokio::time::sleep;
+
+use crate::desk::{Desk, authorized};
+use crate::symbols::{symbol, within};
+use crate::world::{audit, key};
+
+const RESTING: usize = 2_000;
+const IN_FLIGHT: usize = 20;
+
+impl Desk {
+    async fn mass_cancel(&self) -> MassCancel {
+        self.leading().await.local().trading().switches.mass_cancels[&Subject::All].clone()
+    }
+
+    async fn engage_and_cancel(&self) {
+        let engage = TradingAction::KillAndCancel { subject: Subject::All, audit: Box::new(audit()) };
+        self.propose(Action::Trading(Box::new(engage))).await;
+    }
+
+    /// Submits orders in 20 symbols, without waiting for the exchange.
+    async fn submit_many(&mut self, count: usize) -> Vec<OrderId> {
+        let mut orders = Vec::new();
+        for number in 0..count {
+            orders.push(authorized(&self.submit(&symbol(3 + number % 20), Side::Buy, "0.1").await));
+        }
+        orders
+    }
+
+    async fn orders_at_exchange(&self, status: &str) -> u64 {
+        let ledger = self.operate("GET", "/ledger", Value::Null).await;
+        ledger["orders"].as_array().expect("a list").iter().filter(|it| it["status"] == status).count() as u64
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn kill_switch_empties_book_across_failovers() {
+    let settings = json!({"orders_per_10_seconds": 100_000, "round_trip_ms": 20});
+    let mut desk = Desk::with_slow_heartbeat(settings, 25).await;
+    let mut resting = Vec::new();
+    while resting.len() < RESTING {
+        resting.extend(desk.submit_many(IN_FLIGHT).await);
+        desk.until(resting[resting.len() - 1], &[Status::Open]).await;
+    }
+    let by_hand = json!({"symbol": symbol(3), "side": "BUY", "type": "LIMIT", "timeInForce": "GTC", "quantity": "1", "price": "98"});
+    desk.operate("POST", "/orders", by_hand).await;
+    desk.fault("POST", &json!("drop_response")).await;
+    desk.fault("POST", &json!("drop_request")).await;
+    desk.submit_many(IN_FLIGHT).await;
+    desk.engage_and_cancel().await;
+
+    let moments: [fn(&MassCancel) -> bool; 3] = [
+        |it| it.stage == Stage::Engaged,
+        |it| it.stage == Stage::Drained && it.canceled >= 100,
+        |it| it.stage == Stage::Canceled,
+    ];
+    for (number, is_reached) in moments.into_iter().enumerate() {
+        within(120, "the next stage", async || is_reached(&desk.mass_cancel().await)).await;
+        let killed = desk.kill_leader().await;
+        if number == 1 {
+            desk.end("/fill", &symbol(22), resting[RESTING - 1]).await;
+        }
+        desk.restart(killed).await;
+    }
+    let MassCancel { stage, canceled, filled, never_placed, .. } = desk.mass_cancel().await;
+    assert_eq!(desk.orders_at_exchange("NEW").await, 1, "only the order by hand rests");
+    assert_eq!((stage, canceled, filled), (Stage::Canceled, desk.orders_at_exchange("CANCELED").await, 1));
+    assert_eq!(canceled + filled + never_placed, (RESTING + IN_FLIGHT) as u64);
+}
+
+#[tokio::test(start_paused = true)]
+async fn kill_switch_cancels_late_order() {
+    let mut desk = Desk::open().await;
+    desk.fault("POST", &json!({"engine_delay": {"ms": 8_000, "answer": {"signal": "backend_timeout"}}}))
+        .await;
+    let late = desk.buy().await;
+    desk.until(late, &[Status::SubmitUnknown]).await;
+    desk.engage_and_cancel().await;
+    within(60, "the end", async || desk.mass_cancel().await.stage == Stage::Canceled).await;
+    assert_eq!(desk.truth(late).await, (1, Some("CANCELED".to_owned())));
+}
+
+#[tokio::test(start_paused = true)]
+async fn lease_loss_cancels_after_its_delay() {
+    let mut desk = Desk::open().await;
+    desk.configure(|draft| draft.strategies[0].cancel_after_lease_loss_ms = Some(5_000)).await;
+    let order = desk.rest().await;
+    let killed = desk.kill_leader().await;
+    desk.restart(killed).await;
+    sleep(Duration::from_secs(30)).await;
+    assert_eq!(desk.status(order).await, Status::Open, "a failover fires nothing");
+
+    desk.propose(Action::Release { key: key("desk"), holder: (*b"bot").into(), token: None }).await;
+    let waited = desk.until(order, &[Status::Canceled]).await;
+    assert!((5_000..6_000).contains(&waited.as_millis()), "{waited:?}");
+}
