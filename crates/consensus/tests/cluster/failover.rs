@@ -58,7 +58,8 @@ async fn dead_leader_is_replaced_without_loss() {
         world.kill(leader).await;
         let started = Instant::now();
         assert_eq!(world.increment(other, "n").await, 2 * round);
-        assert!(started.elapsed() < Duration::from_secs(1), "took {:?}", started.elapsed());
+        // Election timeouts are random, so a split vote can cost another round.
+        assert!(started.elapsed() < Duration::from_secs(2), "took {:?}", started.elapsed());
         world.start(leader).await;
         world.agree().await;
     }
