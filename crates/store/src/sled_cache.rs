@@ -20,10 +20,15 @@ use sled::transaction::{ConflictableTransactionError, TransactionError, Transact
 use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 const CACHE_BYTES: u64 = 64 << 20;
 /// Flush interval. The changes that a crash loses are rebuilt from the log or the history files.
 const FLUSH_EVERY_MS: u64 = 1000;
+
+/// An open waits for sled's file lock for at most 2 s.
+const LOCK_RETRIES_MAX: u32 = 200;
+const LOCK_PAUSE: Duration = Duration::from_millis(10);
 
 /// Key of the metadata tree with its new value; `None` removes it.
 pub(crate) type Meta<'a> = (&'a [u8], Option<Vec<u8>>);
@@ -179,15 +184,23 @@ impl SledCache {
     }
 }
 
+/// sled's threads keep its file lock for a moment after a close, so an open waits for that lock.
 fn open_sled(path: &Path) -> Result<sled::Db, Error> {
-    sled::Config::new()
+    let config = sled::Config::new()
         .path(path)
         .mode(sled::Mode::HighThroughput)
         .cache_capacity(CACHE_BYTES)
         .flush_every_ms(Some(FLUSH_EVERY_MS))
-        .use_compression(false)
-        .open()
-        .map_err(|source| Error::Sled { what: "opening", source })
+        .use_compression(false);
+    for _ in 0..LOCK_RETRIES_MAX {
+        match config.open() {
+            Err(error) if error.to_string().contains("could not acquire lock") => {
+                std::thread::sleep(LOCK_PAUSE)
+            }
+            opened => return opened.map_err(|source| Error::Sled { what: "opening", source }),
+        }
+    }
+    config.open().map_err(|source| Error::Sled { what: "opening", source })
 }
 
 /// Returns the path with a suffix: `sled` → `sled.<suffix>`.

@@ -192,6 +192,20 @@ fn damaged_row_is_found_at_start() {
 }
 
 #[test]
+fn open_waits_for_closing_index() {
+    let directory = tempfile::tempdir().unwrap();
+    let (path, marker) = (directory.path().join("index"), directory.path().join("index.opening"));
+    let closing = SledIndex::open(&path).unwrap();
+    closing.verify_after_start(&[]).unwrap();
+    let opening = std::thread::spawn(move || SledIndex::open(&path).map(drop));
+    while !marker.exists() {
+        std::thread::yield_now();
+    }
+    drop(closing);
+    opening.join().unwrap().unwrap();
+}
+
+#[test]
 fn unconfirmed_index_is_moved_aside() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("index");
