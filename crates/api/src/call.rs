@@ -87,8 +87,7 @@ pub(crate) fn read_state<T>(
 ) -> (v1::ReplyHeader, T) {
     let (serial, shown) = {
         let state = reading.state();
-        // More may have been applied since the quorum round, with a later log time.
-        (state.serial(), show(&state, reading.clock.max(state.now())))
+        (state.serial(), show(&state, reading.now(&state)))
     };
     let header = v1::ReplyHeader {
         cluster_id: cluster_id(replica),

@@ -45,8 +45,8 @@ pub struct Reading {
     pub term: u64,
     /// The read index: the state holds at least every entry up to here.
     pub index: u64,
-    /// The log time from which remaining times are computed.
-    pub clock: LogTime,
+    /// The leader's log time at the end of the round. It is valid only in `term`.
+    clock: LogTime,
     /// The leader's wall-clock time at log time zero. It converts expiry times into durations and back.
     pub wall_zero: WallClockOffset,
 }
@@ -54,14 +54,20 @@ pub struct Reading {
 impl Reading {
     pub(crate) fn new(shared: Arc<Shared>, round: ReadProof) -> Self {
         let ReadProof { leader, term, index, clock, wall_zero } = round;
-        // This node may have applied later entries than the round saw, and with them a later log time.
-        let clock = clock.max(shared.state.read().now());
         Self { shared, leader, term, index, clock, wall_zero }
     }
 
     /// Returns the locked state. Hold it briefly: nothing is applied meanwhile.
     pub fn state(&self) -> RwLockReadGuard<'_, State> {
         self.shared.state.read()
+    }
+
+    /// Returns the log time from which remaining times in `state` are computed. `state` can be newer than the round.
+    ///
+    /// A later term continues from the last timestamp in the log, which can be earlier than the clock of the round.
+    pub fn now(&self, state: &State) -> LogTime {
+        let is_later_term = self.shared.applied.borrow().term > self.term;
+        if is_later_term { state.now() } else { self.clock.max(state.now()) }
     }
 
     /// Returns the node that has tenure: the leader of this term, once it has recorded that it finished taking over.

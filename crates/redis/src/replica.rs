@@ -88,7 +88,7 @@ impl StateReader for Reading {
         look(&View {
             state: &state,
             scripts: state.scripts(),
-            clock: self.clock.max(state.now()),
+            clock: self.now(&state),
             wall_zero: self.wall_zero,
             leader: self.leader,
             term: self.term,

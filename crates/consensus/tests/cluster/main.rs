@@ -4,6 +4,7 @@
 
 mod audits;
 mod bounds;
+mod expiry;
 mod failover;
 mod guards;
 mod local_acts;

@@ -1,0 +1,54 @@
+//! Expiry times as reads show them, on every node and across a failover.
+
+use std::time::Duration;
+
+use domain::{Action, Expiry, SetCondition};
+use tokio::time::sleep;
+
+use crate::failover::acquire;
+use crate::world::{World, key};
+
+/// Each node's wall clock is different.
+#[tokio::test(start_paused = true)]
+async fn expiry_time_is_equal_on_all_nodes() {
+    let world = World::founded(3).await;
+    for at in 1..=3 {
+        let named = 1_700_000_100_000 + at as i64;
+        let set = Action::Set {
+            key: key("k"),
+            value: (*b"v").into(),
+            condition: SetCondition::Always,
+            expiry: Expiry::AtWallMs(named),
+            previous: false,
+        };
+        world.propose(at, set).await;
+        for asked in 1..=3 {
+            let reading = world.replica(asked).read().await.expect("a quorum");
+            let end = reading.state().get(&key("k")).and_then(|entry| entry.expires_at).expect("it ends");
+            assert_eq!(reading.wall_zero.wall_ms(end), named, "set at node {at}, asked of node {asked}");
+        }
+    }
+}
+
+/// The first leader's clock runs on after its last entry, and the next leader's does not begin there.
+#[tokio::test(start_paused = true)]
+async fn old_reading_shortens_no_new_lease() {
+    let mut world = World::founded(3).await;
+    let leader = world.leader().await;
+    let other = 1 + leader % 3;
+    world.increment(other, "n").await;
+    let written = world.replica(other).local().now();
+    let reading = loop {
+        let reading = world.replica(other).read().await.expect("a quorum");
+        if reading.now(&reading.state()) >= written.plus_ms(2_000) {
+            break reading;
+        }
+        sleep(Duration::from_millis(100)).await;
+    };
+    world.kill(leader).await;
+    world.propose(other, acquire("desk", "bot", 3_000)).await;
+    world.agree().await;
+    let state = reading.state();
+    let left_ms = state.get(&key("desk")).and_then(|lease| lease.remaining_ms(reading.now(&state)));
+    assert!(left_ms > Some(2_500), "{left_ms:?}");
+}
