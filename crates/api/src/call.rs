@@ -4,6 +4,7 @@
 //! retried here.
 
 use consensus::{Reading, Replica};
+use domain::trading::command::{TradingAction, TradingAnswer};
 use domain::{Action, Answer, LogTime, Outcome, Serial, State};
 use tokio::time::timeout;
 use tonic::Status;
@@ -65,6 +66,18 @@ pub(crate) fn cluster_id(replica: &Replica) -> String {
 
 pub(crate) fn hex(id: [u8; 16]) -> String {
     format!("{:032x}", u128::from_be_bytes(id))
+}
+
+/// Proposes an action on the desk, and returns its answer.
+pub(crate) async fn propose_trading(
+    replica: &Replica,
+    request_id: &[u8],
+    action: TradingAction,
+) -> Result<(v1::ReplyHeader, TradingAnswer), Status> {
+    let outcome = propose(replica, request_id, Action::Trading(Box::new(action))).await?;
+    let header = header(replica, &outcome);
+    let Answer::Trading(answer) = outcome.answer else { return Err(reused_request_id()) };
+    Ok((header, *answer))
 }
 
 /// Waits briefly until this node has applied `serial`. Returns false on a timeout: news of a commit arrives after its outcome.

@@ -5,11 +5,11 @@
 use consensus::Replica;
 use domain::trading::SwitchResult;
 use domain::trading::command::{TradingAction, TradingAnswer};
-use domain::{AccountId, Action, Answer, Audit, Serial, State};
+use domain::{AccountId, Audit, Serial, State};
 use tonic::{Request, Response, Status};
 use wire::v1::{self, account_service_server::AccountService};
 
-use crate::call::{has_applied, header, propose, read_state, reused_request_id};
+use crate::call::{has_applied, propose_trading, read_state, reused_request_id};
 use crate::cluster::WallClock;
 use crate::faults::RequestErrors;
 use crate::refusal::{Reason, from_read};
@@ -38,17 +38,6 @@ impl Accounts {
         let reading = self.replica.read().await.map_err(from_read)?;
         let (header, shown) = read_state(&self.replica, &reading, |state, _| show(state, reading.term));
         Ok((Some(header), shown?))
-    }
-
-    async fn execute(
-        &self,
-        request_id: &[u8],
-        action: TradingAction,
-    ) -> Result<(v1::ReplyHeader, TradingAnswer), Status> {
-        let outcome = propose(&self.replica, request_id, Action::Trading(Box::new(action))).await?;
-        let Answer::Trading(answer) = &outcome.answer else { return Err(reused_request_id()) };
-        has_applied(&self.replica, outcome.made.serial).await;
-        Ok((header(&self.replica, &outcome), (**answer).clone()))
     }
 
     fn audit(&self, action: &str, subject: String, reason: Option<v1::Reason>) -> Result<Box<Audit>, Status> {
@@ -111,7 +100,8 @@ impl AccountService for Accounts {
         let audit = self.audit("position adjust", position::audit_subject(&adjustment), request.reason)?;
         self.read(|state, _| position::check(state, &adjustment)).await?;
         let action = TradingAction::AdjustPosition { adjustment: adjustment.clone(), audit };
-        let (header, answer) = self.execute(&request.request_id, action).await?;
+        let (header, answer) = propose_trading(&self.replica, &request.request_id, action).await?;
+        has_applied(&self.replica, Serial(header.serial)).await;
         let positions = position::in_symbol(&self.replica.local(), &adjustment);
         match answer {
             TradingAnswer::Switched(SwitchResult::Changed) => {
@@ -143,11 +133,14 @@ impl AccountService for Accounts {
     ) -> Result<Response<v1::AcceptFindingResponse>, Status> {
         let v1::AcceptFindingRequest { id, reason, request_id } = request.into_inner();
         let audit = self.audit("reconcile accept", String::new(), reason)?;
-        match self.execute(&request_id, TradingAction::AcceptFinding { id: Serial(id), audit }).await? {
-            (header, TradingAnswer::Switched(SwitchResult::Changed)) => {
+        let accept = TradingAction::AcceptFinding { id: Serial(id), audit };
+        let (header, answer) = propose_trading(&self.replica, &request_id, accept).await?;
+        has_applied(&self.replica, Serial(header.serial)).await;
+        match answer {
+            TradingAnswer::Switched(SwitchResult::Changed) => {
                 Ok(Response::new(v1::AcceptFindingResponse { header: Some(header) }))
             }
-            (_, TradingAnswer::Unknown) => Err(unknown_finding(id)),
+            TradingAnswer::Unknown => Err(unknown_finding(id)),
             _ => Err(reused_request_id()),
         }
     }

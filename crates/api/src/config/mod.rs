@@ -9,11 +9,11 @@ use domain::orders::id::Tag;
 use domain::orders::reason::Mode;
 use domain::trading::command::{TradingAction, TradingAnswer};
 use domain::trading::{Configuration, Problem, Revision, Subject, SwitchResult};
-use domain::{Action, Answer, Serial, State, level};
+use domain::{Action, Serial, State, level};
 use tonic::{Request, Response, Status};
 use wire::v1::{self, config_service_server::ConfigService};
 
-use crate::call::{has_applied, header, propose, read_state, reused_request_id};
+use crate::call::{has_applied, propose_trading, read_state, reused_request_id};
 use crate::cluster::WallClock;
 use crate::faults::RequestErrors;
 use crate::limits::AUDITS_MAX;
@@ -42,26 +42,13 @@ impl Config {
         Ok(read_state(&self.replica, &reading, |state, _| show(state)))
     }
 
-    async fn execute(
-        &self,
-        request_id: &[u8],
-        action: TradingAction,
-    ) -> Result<(v1::ReplyHeader, TradingAnswer), Status> {
-        let outcome = propose(&self.replica, request_id, Action::Trading(Box::new(action))).await?;
-        let header = header(&self.replica, &outcome);
-        match outcome.answer {
-            Answer::Trading(answer) => Ok((header, *answer)),
-            _ => Err(reused_request_id()),
-        }
-    }
-
     /// Sets a switch. Returns whether its state changed.
     async fn switch(
         &self,
         request_id: &[u8],
         action: TradingAction,
     ) -> Result<(v1::ReplyHeader, bool), Status> {
-        match self.execute(request_id, action).await? {
+        match propose_trading(&self.replica, request_id, action).await? {
             (header, TradingAnswer::Switched(SwitchResult::Changed)) => Ok((header, true)),
             (header, TradingAnswer::Switched(SwitchResult::Unchanged)) => Ok((header, false)),
             (_, TradingAnswer::Switched(SwitchResult::Full)) => Err(Reason::Full.status(
@@ -173,7 +160,7 @@ impl ConfigService for Config {
         }
         let audit = self.audit("config apply", String::new(), reason);
         let configure = TradingAction::Configure { draft, expected, tag: self.tag()?, audit };
-        match self.execute(&request_id, configure).await? {
+        match propose_trading(&self.replica, &request_id, configure).await? {
             // Another file was applied under this request id.
             (_, TradingAnswer::Configured { revision, .. }) if revision != new.revision() => {
                 Err(reused_request_id())

@@ -150,9 +150,9 @@ fn archived(order: &v1::Order) -> bool {
     order.flags.iter().any(|flag| flag == "archived")
 }
 
-/// Removes the fields that change when an order moves to the history, or its lease expires meanwhile.
+/// Removes the fields that change when an order moves to the history.
 fn unmoved(mut order: v1::Order) -> v1::Order {
-    order.flags.retain(|flag| flag != "archived" && flag != "orphaned");
+    order.flags.retain(|flag| flag != "archived");
     order.updated_at_ms = 0;
     order
 }
@@ -170,6 +170,10 @@ async fn archived_orders_stay_listed() {
     let open = world.opened("open").await.order_id;
     ids.push(open);
     ids.reverse();
+    // The lease would expire during the day, and the open order become orphaned then.
+    world
+        .run(Action::Release { key: Key::new(0, b"desk".as_slice()), holder: (*b"bot").into(), token: None })
+        .await;
     let page = |limit| v1::ListOrdersRequest { limit, ..Default::default() };
     let before = world.listed(page(3)).await;
     assert_eq!(before.iter().map(|order| order.order_id).collect::<Vec<_>>(), ids);
