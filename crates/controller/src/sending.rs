@@ -199,11 +199,21 @@ pub(crate) fn cluster_report(order: &Order, fact: Fact) -> Report {
 /// Returns the names by which the exchange knows an order. An exchange that was reset gives its ids to new orders, so an id
 /// that may mean another order is left out.
 pub(crate) fn order_ref(state: &State, order: &Order) -> OrderRef {
+    names(state, order, !order.flags().forgotten)
+}
+
+/// Returns the names for a query. It keeps the id of a forgotten order, whose client order id an amendment may have changed:
+/// the time of creation in the answer tells whether the id still means this order.
+pub(crate) fn queried_ref(state: &State, order: &Order) -> OrderRef {
+    names(state, order, !order.flags().forgotten || order.venue.venue_ms.is_some())
+}
+
+fn names(state: &State, order: &Order, trusts_id: bool) -> OrderRef {
     let client_order_id = state.client_order_id(order);
     let symbol = order.symbol().clone();
     let venue_order_id = order.venue_order_id().filter(|id| {
         let claims = state.orders().claiming(&(order.account().clone(), symbol.clone(), id.clone())).count();
-        client_order_id.is_none() || (claims == 1 && !order.flags().forgotten)
+        client_order_id.is_none() || (claims == 1 && trusts_id)
     });
     OrderRef { symbol, client_order_id, venue_order_id }
 }

@@ -104,6 +104,8 @@ pub struct OrderQuery {
     pub order: OrderRef,
     /// The exchange's time after which it no longer accepts the order; `None` if the order certainly reached the exchange.
     pub deadline_ms: Option<i64>,
+    /// The exchange's time of its latest report on the order. An order that was created later is another one.
+    pub seen_ms: Option<i64>,
     /// The filled quantity whose trades are already known.
     pub known_fills: Decimal,
     /// The exchange's time of the first valid "not found", as [`Resolution::NotYet`] returned it.

@@ -23,7 +23,7 @@ use crate::budget::Priority;
 use crate::limits::{
     ASK_INTERVAL_MAX, ORDERS_IN_DOUBT_MIN, QUESTIONS_MAX, REPORTS_PER_STEP_MAX, RETRY_PAUSE, RETRY_PAUSE_MAX,
 };
-use crate::sending::{cluster_report, order_ref};
+use crate::sending::{cluster_report, queried_ref};
 
 /// State of the questions about one order.
 #[derive(Clone, Copy, Default)]
@@ -96,7 +96,8 @@ impl Reconciler<'_> {
 
     fn question(&self, order: &Order, inquiry: &Inquiry) -> OrderQuery {
         OrderQuery {
-            order: order_ref(&self.state(), order),
+            order: queried_ref(&self.state(), order),
+            seen_ms: order.venue.venue_ms,
             deadline_ms: order.authorization.filter(|_| !order.venue.is_alive()).map(|it| it.not_after_ms()),
             known_fills: order.venue.fills.traded(),
             not_found_ms: inquiry.not_found_ms,

@@ -64,6 +64,38 @@ async fn forgotten_orders_are_listed_as_unresolved() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn amended_order_is_found_after_relisting() {
+    let mut desk = Desk::with_symbols(5).await;
+    let delisted = symbol(3);
+    let order = desk.rest_in(&delisted).await;
+    let id = desk.client_order_id(order);
+    let amend = json!({"symbol": delisted, "client_order_id": id, "quantity": "0.5", "new_client_order_id": "amended"});
+    desk.operate("POST", "/amend", amend).await;
+    desk.lose_events().await;
+    desk.operate("POST", "/halt", json!({"symbol": delisted, "status": "DELISTED"})).await;
+    desk.kill_leader().await;
+    within(30, "it is forgotten", async || desk.account().await.unresolved == 1).await;
+    desk.operate("POST", "/halt", json!({"symbol": delisted, "status": "TRADING"})).await;
+    within(65, "the symbol opens", async || desk.is_all_open().await).await;
+    desk.until(order, &[Status::Expired]).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn reused_id_resolves_no_forgotten_order() {
+    let mut desk = Desk::with_symbols(5).await;
+    let wiped = symbol(3);
+    desk.rest_in(&wiped).await;
+    desk.operate("POST", "/wipe", json!({"restart_ids": true})).await;
+    desk.kill_leader().await;
+    within(15, "it is forgotten", async || desk.account().await.unresolved == 1).await;
+    desk.lose_events().await;
+    let order = json!({"symbol": wiped, "side": "BUY", "type": "LIMIT", "timeInForce": "IOC", "quantity": "1", "price": "90"});
+    desk.operate("POST", "/orders", order).await;
+    sleep(Duration::from_secs(65)).await;
+    assert_eq!(desk.closed(&wiped).await, Some(ClosureCause::UnresolvedOrder));
+}
+
+#[tokio::test(start_paused = true)]
 async fn routed_fill_is_read_from_allocations() {
     let desk = Desk::with_symbols(5).await;
     desk.trade_by_hand(&symbol(3), true).await;

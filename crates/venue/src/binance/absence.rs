@@ -82,7 +82,8 @@ mod tests {
     fn proven_at(deadline_ms: Option<i64>, mut now_ms: i64) -> Option<i64> {
         let order =
             OrderRef { symbol: "BTCUSDT".parse().unwrap(), client_order_id: None, venue_order_id: None };
-        let mut question = OrderQuery { order, deadline_ms, known_fills: Decimal::ZERO, not_found_ms: None };
+        let mut question =
+            OrderQuery { order, deadline_ms, seen_ms: None, known_fills: Decimal::ZERO, not_found_ms: None };
         for _ in 0..100 {
             match judge(&question, now_ms) {
                 Absence::Proven(proof) => {

@@ -47,6 +47,9 @@ pub(super) struct OrderMessage {
     prevented_quantity: Option<String>,
     status: String,
     expiry_reason: Option<String>,
+    /// Only in the answer to a query.
+    #[serde(rename = "time")]
+    pub(super) created_ms: Option<i64>,
     transact_time: Option<i64>,
     update_time: Option<i64>,
     #[serde(default)]
@@ -360,6 +363,7 @@ impl ExecutionReport {
             prevented_quantity: self.prevented_quantity,
             status: self.status,
             expiry_reason: self.expiry_reason,
+            created_ms: None,
             transact_time: Some(self.time),
             update_time: None,
             fills: Vec::new(),

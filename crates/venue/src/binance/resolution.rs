@@ -43,7 +43,8 @@ impl Account {
         }
         let message: OrderMessage = read(&reply)?;
         let names = message.client_order_id().zip(question.order.client_order_id);
-        if names.is_some_and(|(found, wanted)| found != wanted) {
+        let is_newer = message.created_ms.zip(question.seen_ms).is_some_and(|(created, seen)| created > seen);
+        if is_newer || names.is_some_and(|(found, wanted)| found != wanted) {
             // An exchange that was reset gives the ids of forgotten orders to new ones.
             return Ok(Resolution::BeyondMemory);
         }

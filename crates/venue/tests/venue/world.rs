@@ -126,7 +126,7 @@ pub(crate) fn named(placement: &Placement) -> OrderRef {
 pub(crate) fn question(placement: &Placement) -> OrderQuery {
     let deadline_ms = placement.timestamp_ms + placement.window_ms as i64;
     let (order, known_fills) = (named(placement), Decimal::ZERO);
-    OrderQuery { order, deadline_ms: Some(deadline_ms), known_fills, not_found_ms: None }
+    OrderQuery { order, deadline_ms: Some(deadline_ms), seen_ms: None, known_fills, not_found_ms: None }
 }
 
 /// A gate that lets every request pass.
