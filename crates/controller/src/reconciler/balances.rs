@@ -192,6 +192,11 @@ impl Reconciler<'_> {
         Ok((logged, flows))
     }
 
+    /// Returns whether the next comparison decides about a suspect.
+    pub(super) fn can_judge(&self, suspects: &Suspects) -> bool {
+        suspects.assets.values().any(|suspect| self.is_read(suspect, &mut BTreeSet::new()))
+    }
+
     /// Returns whether the log has every trade that a suspect's statement can show. Adds the symbols that are still to be read.
     fn is_read(&self, suspect: &Suspect, to_read: &mut BTreeSet<Symbol>) -> bool {
         let Some(age) = Instant::now().checked_duration_since(suspect.statement.shown_at) else {

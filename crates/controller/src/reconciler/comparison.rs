@@ -91,6 +91,8 @@ impl Reconciler<'_> {
             (false, true) => COMPARE_INTERVAL,
             (false, false) => COMPARE_INTERVAL_POLLING,
         };
+        // A suspicion ends with its leader, so a suspect is judged as soon as its symbols are read.
+        let least = if self.can_judge(suspects) { Duration::ZERO } else { least };
         least.max(self.handle.site.shortest_interval(&QUERIES))
     }
 

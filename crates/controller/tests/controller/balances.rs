@@ -55,6 +55,16 @@ async fn reported_transfer_is_no_finding() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn finding_follows_soon_after_read_lag() {
+    let mut desk = Desk::with_slow_heartbeat(json!({}), 5).await;
+    desk.lose_events().await;
+    desk.deposit("USDT", "-9").await;
+    desk.kill_leader().await;
+    desk.reconciled().await;
+    within(15, "it is found", async || !desk.findings().await.is_empty()).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn finding_stops_account_until_accepted() {
     let mut desk = Desk::with_slow_heartbeat(json!({}), 5).await;
     desk.configure(|draft| draft.accounts[0].on_difference = OnDifference::CancelOnly).await;
