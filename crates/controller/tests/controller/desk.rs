@@ -40,7 +40,7 @@ const RESOLVED_WITHIN: Duration = Duration::from_secs(60);
 
 pub(crate) struct Desk {
     pub(crate) world: World,
-    exchange: Memory,
+    pub(crate) exchange: Memory,
     lines: Arc<Lines>,
     pub(crate) gateways: BTreeMap<u64, Gateway>,
     token: Token,
@@ -360,9 +360,9 @@ impl Desk {
     }
 
     pub(crate) fn client_order_id(&self, order: OrderId) -> String {
-        let state = self.world.replica(self.any_node()).local();
-        let row = state.orders().get(order).expect("it was recorded");
-        state.client_order_id(row).expect("it has a name").to_string()
+        let mut states = self.world.nodes.keys().map(|node| self.world.replica(*node).local());
+        let id = states.find_map(|state| state.client_order_id(state.orders().get(order)?));
+        id.expect("a node has recorded it").to_string()
     }
 
     /// Returns how many requests for this new order reached the exchange, and the status of the order there.

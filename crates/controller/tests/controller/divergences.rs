@@ -4,6 +4,7 @@
 //! `DIVERGENCE_SEEDS=1000` runs more seeds, and `DIVERGENCE_SEED=N` begins with seed N.
 
 use std::collections::BTreeMap;
+use std::env;
 use std::time::Duration;
 
 use domain::orders::command::OrderAnswer;
@@ -13,17 +14,19 @@ use domain::{Answer, Asset};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
+use crate::ccxt;
 use crate::desk::{Desk, name};
 use crate::lines::Line;
 use crate::symbols::{symbol, within};
 
-const SEEDS: u64 = 3;
+const SEEDS: u64 = 20;
+const SEEDS_WITH_CCXT: u64 = 10;
 const STEPS: usize = 12;
 
-/// Longest time from an unexplained change to its finding, in seconds.
-const FOUND_WITHIN: u64 = 90;
+/// Longest time from an unexplained change to its finding.
+const FOUND_WITHIN: Duration = Duration::from_secs(90);
 
 /// The asset of BTCUSDT pays fees in a third of the runs. All symbols share USDT.
 const ASSETS: [&str; 4] = ["USDT", "BTC", "A0003", "A0004"];
@@ -32,19 +35,38 @@ struct Run {
     desk: Desk,
     random: StdRng,
     resting: Vec<(String, OrderId)>,
-    /// Transfers without an event, by asset.
-    unexplained: BTreeMap<Asset, Total>,
+    /// Transfers without an event and their times, by asset.
+    unexplained: BTreeMap<Asset, (Total, Instant)>,
 }
 
 #[test]
 fn log_agrees_after_seeded_divergences() {
-    let number = |variable| std::env::var(variable).ok().map(|text| name::<u64>(&text));
+    let number = |variable| env::var(variable).ok().map(|text| name::<u64>(&text));
     let first = number("DIVERGENCE_SEED").unwrap_or(0);
     for seed in first..first + number("DIVERGENCE_SEEDS").unwrap_or(SEEDS) {
-        println!("seed {seed}");
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
-        runtime.expect("a runtime").block_on(async { Run::new(seed).await.diverge_and_agree().await });
+        run(seed, async |_| ());
     }
+}
+
+#[test]
+fn ccxt_agrees_after_seeded_divergences() {
+    let Some(python) = env::var_os(ccxt::PYTHON) else {
+        return eprintln!("SKIPPED: {} is not set; `cargo xtask test` installs ccxt", ccxt::PYTHON);
+    };
+    for seed in 0..SEEDS_WITH_CCXT {
+        run(seed, async |desk| desk.compare_with_ccxt(&python).await);
+    }
+}
+
+/// Runs one seed, and then a further check.
+fn run(seed: u64, check: impl AsyncFnOnce(&Desk)) {
+    println!("seed {seed}");
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build();
+    runtime.expect("a runtime").block_on(async {
+        let mut run = Run::new(seed).await;
+        run.diverge_and_agree().await;
+        check(&run.desk).await;
+    });
 }
 
 impl Run {
@@ -65,25 +87,33 @@ impl Run {
         Self { desk, random, resting: Vec::new(), unexplained: BTreeMap::new() }
     }
 
-    async fn diverge_and_agree(mut self) {
+    async fn diverge_and_agree(&mut self) {
         for _ in 0..STEPS {
             self.step().await;
             let pause_ms = [0, 50, 2_000, 12_000][self.random.random_range(0..4)];
             self.watch(Duration::from_millis(pause_ms)).await;
         }
-        self.watch(Duration::from_secs(FOUND_WITHIN)).await;
-        assert_eq!(self.desk.findings().await, self.unexplained);
+        self.watch(FOUND_WITHIN).await;
+        assert_eq!(self.desk.findings().await.len(), self.unexplained.len());
         self.desk.accept_findings().await;
         within(1, "the findings end", async || self.desk.findings().await.is_empty()).await;
         self.compare_with_ledger().await;
     }
 
-    /// Lets time pass, and fails at a finding that is not the amount of an unexplained change.
+    /// Lets time pass, and fails at a finding that is late, or is not the amount of an unexplained change.
     async fn watch(&self, time: Duration) {
         for _ in 0..=time.as_secs() {
             sleep(time / (time.as_secs() as u32 + 1)).await;
-            for (asset, amount) in self.desk.findings().await {
-                assert_eq!(self.unexplained.get(&asset), Some(&amount), "a false finding in {asset}");
+            let findings = self.desk.findings().await;
+            for (asset, found) in &findings {
+                let amount = self.unexplained.get(asset).map(|(amount, _)| amount);
+                assert_eq!(amount, Some(found), "a false finding in {asset}");
+            }
+            for (asset, (_, changed)) in &self.unexplained {
+                assert!(
+                    findings.contains_key(asset) || changed.elapsed() < FOUND_WITHIN,
+                    "no finding in {asset}"
+                );
             }
         }
     }
@@ -177,7 +207,7 @@ impl Run {
         let (asset, amount) = self.asset_and_amount();
         if !self.unexplained.contains_key(&name(asset)) {
             self.desk.deposit(asset, &amount).await;
-            self.unexplained.insert(name(asset), name(&amount));
+            self.unexplained.insert(name(asset), (name(&amount), Instant::now()));
         }
     }
 

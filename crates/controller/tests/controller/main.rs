@@ -3,6 +3,7 @@
 mod answers;
 mod balances;
 mod breaker;
+mod ccxt;
 mod closures;
 mod desk;
 mod divergences;
