@@ -68,6 +68,7 @@ scripts! { Script, "tests/desk_log",
     configure
     daily_loss
     denied
+    exits
     external
     holds
     keys

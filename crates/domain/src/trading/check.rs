@@ -302,17 +302,19 @@ impl Desk<'_> {
 
     /// Returns the position that an order on this side would close, and the quantity that is open on the side.
     ///
-    /// Fees do not lower it unless nothing is left: a bot may sell what it has bought. Unassigned trades against the position do, because they may have
-    /// closed it. Those that would raise it do not count.
+    /// Fees do not lower it unless nothing is left: a bot may sell what it has bought. Unassigned trades against the position
+    /// do, because they may have closed it. Those that would raise it do not count.
     fn closable_position(&self, intent: &Intent, level: FeatureLevel) -> (Total, Total) {
         let Intent { account, strategy, symbol, side, .. } = intent.clone();
         let own = PositionKey { account, symbol, holder: Holder::Strategy(strategy) };
+        let signed = |position: Total| if side == Side::Sell { position } else { position.negated() };
         let closable = |key: &PositionKey| {
-            let signed = |position: Total| if side == Side::Sell { position } else { position.negated() };
             let net = signed(self.trading.quantity(key));
             if net.is_zero() { net } else { net.max(signed(self.trading.counters.position(key))) }
         };
-        let (mut position, mut open) = (closable(&own), self.exposures.own(&own).on(side));
+        let is_left = signed(self.trading.quantity(&own)) > Total::ZERO;
+        let mut position = if is_left { closable(&own) } else { Total::ZERO };
+        let mut open = self.exposures.own(&own).on(side);
         if level >= level::POSITIONS && position > Total::ZERO {
             let [by_hand, restored] = [Holder::ByHand, Holder::Restored].map(|holder| own.held_by(holder));
             position = [&by_hand, &restored]
