@@ -51,6 +51,7 @@ struct Account {
     account: status::trading::Account,
     /// The first unresolved orders.
     orders: Vec<u64>,
+    findings: Vec<Finding>,
 }
 
 pub async fn run(client: &Client, command: ReconcileCommand, format: Format) -> Result<()> {
@@ -75,22 +76,27 @@ pub async fn run(client: &Client, command: ReconcileCommand, format: Format) -> 
 }
 
 async fn show(client: &Client, format: Format) -> Result<()> {
+    let mut trading = status::look(client).await?.trading;
     let mut accounts = Vec::new();
-    for account in status::look(client).await?.trading.accounts {
+    for account in trading.accounts {
+        let findings = trading.findings.extract_if(.., |it| it.account == account.account).collect();
         let orders =
             if account.unresolved == 0 { Vec::new() } else { unresolved(client, &account.account).await? };
-        accounts.push(Account { account, orders });
+        accounts.push(Account { account, orders, findings });
     }
     Ok(format.many(&accounts, |accounts| {
         let mut table = Table::with_head(&["account", "takes_orders", "unresolved", "orders", "closed"]);
-        for Account { account, orders } in accounts {
+        for Account { account, orders, findings } in accounts {
             let takes_orders = if account.reconciled { "yes" } else { "no" };
             let orders: Vec<String> = orders.iter().map(ToString::to_string).collect();
             let unresolved = account.unresolved.to_string();
             let whole = account.closed.iter().map(|it| it.cause.clone());
             let symbols =
                 account.closed_symbols.iter().map(|it| format!("{}: {}", it.symbol, it.closure.cause));
-            let mut closed = whole.chain(symbols);
+            let restricting = findings.iter().filter(|it| it.effect == "reduce-only");
+            let findings =
+                restricting.map(|it| format!("only reducing orders pass: finding {} in {}", it.id, it.asset));
+            let mut closed = whole.chain(findings).chain(symbols);
             let first = closed.next().unwrap_or_default();
             table.row([
                 account.account.clone(),
@@ -120,8 +126,8 @@ async fn findings(client: &Client, filter: AccountFilter, format: Format) -> Res
 }
 
 async fn accept(client: &Client, id: u64, why: Why, format: Format) -> Result<()> {
-    let reason =
-        Some(confirmed(why, &format!("Accept finding {id}? The exchange's balance then counts as right."))?);
+    let question = if why.yes { String::new() } else { question_to_accept(client, id).await? };
+    let reason = Some(confirmed(why, &question)?);
     let request = v1::AcceptFindingRequest { id, reason, request_id: request_id() };
     let call = async |channel| Client::accounts(channel).accept_finding(request.clone()).await;
     client.call(call).await.map_err(|failure| match failure.exit {
@@ -129,6 +135,17 @@ async fn accept(client: &Client, id: u64, why: Why, format: Format) -> Result<()
         _ => failure,
     })?;
     Ok(format.one(&Accepted { id, accepted: true }, |_| format!("finding {id}: accepted"))?)
+}
+
+async fn question_to_accept(client: &Client, id: u64) -> Result<String> {
+    let findings = balance::read(client, AccountFilter { account: None }).await?.findings;
+    let Some(v1::Finding { account, asset, expected, actual, .. }) = findings.iter().find(|it| it.id == id)
+    else {
+        let message =
+            format!("there is no finding {id}: it has ended, or its amount and its id have changed");
+        return Err(Failure::new(Exit::NotFound, "NOT_FOUND", message, "tenure reconcile findings").into());
+    };
+    Ok(format!("Accept finding {id}? Account {account} then has {actual} {asset} instead of {expected}."))
 }
 
 async fn report(client: &Client, filter: AccountFilter, format: Format) -> Result<()> {

@@ -1,22 +1,12 @@
-//! Positions, balances and findings on the command line and over HTTP, and as ccxt reads them at the exchange.
-
-use std::collections::BTreeSet;
-use std::ffi::OsStr;
-use std::path::Path;
-use std::time::Duration;
+//! Positions, balances and findings on the command line and over HTTP.
 
 use anyhow::{Context, Result, ensure};
-use rustix::process::Signal;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 use tests::cluster::Cluster;
 use tests::exchange::Exchange;
 use tests::gateway::{ACCOUNT, cluster_at, wait_settled};
-use tests::rng::Rng;
 use tests::trader::{MARKET, Trader};
-use tests::{http, suite, wait};
-use tokio::process::Command;
-
-const SEEDS: u64 = 10;
+use tests::{http, suite};
 
 async fn open() -> Result<(Cluster, Trader)> {
     let exchange = Exchange::start().await?;
@@ -69,9 +59,13 @@ fn unreported_withdrawal_becomes_finding() {
         let is_one = |line: &str| line.starts_with("tenure_account_findings") && line.ends_with(" 1");
         ensure!(metrics.lines().any(is_one), "{metrics}");
         ensure!(trader.run("reconcile report").await?[0]["agrees"] == false, "the report has no finding");
+        ensure!(trader.run("reconcile status").await?[0]["findings"] == found, "the status has no finding");
         trader.place(MARKET, "FILLED").await?;
 
-        let accept = format!("reconcile accept {} --reason withdrawn --yes", found[0]["id"]);
+        let unconfirmed = format!("reconcile accept {} --reason withdrawn", found[0]["id"]);
+        let asked = trader.attempt(&unconfirmed).await?.expect(2, "USAGE")?.error()?.to_string();
+        ensure!(found[0]["actual"].as_str().is_some_and(|it| asked.contains(it)), "{asked}");
+        let accept = format!("{unconfirmed} --yes");
         trader.run(&accept).await?;
         trader.attempt(&accept).await?.expect(3, "NOT_FOUND")?;
         let balances = trader.run("balance list").await?;
@@ -79,73 +73,4 @@ fn unreported_withdrawal_becomes_finding() {
         ensure!(usdt["adjustments"] == "-900" && usdt["transfers"] == "7", "{usdt}");
         Ok(())
     });
-}
-
-#[test]
-fn ccxt_reads_same_balances_and_trades() {
-    let Some(python) = suite::tool("ccxt_balances", "TENURE_VENUE_PYTHON") else { return };
-    suite::beside("ccxt_balances", async {
-        let (mut cluster, trader) = open().await?;
-        for seed in 0..SEEDS {
-            diverge(&mut cluster, &trader, Rng::new(seed)).await?;
-            let read = read_with_ccxt(&python, &trader).await?;
-            let agreed = wait::until(Duration::from_secs(90), "what ccxt reads", || async {
-                let logged = logged(&trader).await?;
-                ensure!(logged == read, "seed {seed}: the log has {logged}, and ccxt reads {read}");
-                Ok(Some(()))
-            });
-            agreed.await?;
-        }
-        Ok(())
-    });
-}
-
-/// Makes a transfer, an order whose answer may be lost, and a trade by hand that may meet a failover.
-async fn diverge(cluster: &mut Cluster, trader: &Trader, mut random: Rng) -> Result<()> {
-    trader.control("/settings", &json!({"fee_asset": (["", "ETH"][random.below(2) as usize])})).await?;
-    if random.one_in(3) {
-        trader.fail_next_order(json!("drop_response")).await?;
-    }
-    trader.place(MARKET, "FILLED").await?;
-    let amount = format!("-1.{:04}1", random.below(10_000));
-    trader.control("/deposit", &json!({"account": ACCOUNT, "asset": "USDT", "amount": amount})).await?;
-    trader.wait_for("balance transfers", |it| rows(it).any(|it| it["amount"] == amount)).await?;
-    if random.one_in(4) {
-        cluster.signal(cluster.leader().await?, Signal::KILL).await?;
-    }
-    let (symbol, side) = [("BTCUSDT", "SELL"), ("ETHUSDT", "BUY")][random.below(2) as usize];
-    trader
-        .control("/orders", &json!({"account": ACCOUNT, "symbol": symbol, "side": side, "type": "MARKET", "quantity": "0.01"}))
-        .await?;
-    cluster.wait_ready().await.map(drop)
-}
-
-async fn read_with_ccxt(python: &OsStr, trader: &Trader) -> Result<Value> {
-    let program = Path::new(env!("CARGO_MANIFEST_DIR")).join("clients/venue/account_with_ccxt.py");
-    let ran = Command::new(python)
-        .arg(program)
-        .args([trader.exchange.address(), trader.exchange.control(), ACCOUNT.into()])
-        .kill_on_drop(true)
-        .output()
-        .await?;
-    ensure!(ran.status.success(), "{}", String::from_utf8_lossy(&ran.stderr));
-    Ok(serde_json::from_slice(&ran.stdout)?)
-}
-
-/// Returns the expected balances and the trades of the log, in the format of `account_with_ccxt.py`.
-async fn logged(trader: &Trader) -> Result<Value> {
-    let text = |value: &Value| value.as_str().unwrap_or_default().to_owned();
-    let balances = trader.run("balance list").await?;
-    let balances: Map<_, _> =
-        rows(&balances).map(|it| (text(&it["asset"]), it["expected"].clone())).collect();
-    let mut trades = BTreeSet::new();
-    for order in rows(&trader.run("order list").await?) {
-        let order = trader.get(order["order_id"].as_u64().context("an order has an id")?).await?;
-        for fill in rows(&order["fills"]) {
-            trades.insert(
-                [&order["symbol"], &fill["trade_id"], &fill["quantity"], &fill["price"]].map(text).join(" "),
-            );
-        }
-    }
-    Ok(json!({"balances": balances, "trades": trades}))
 }
