@@ -1,9 +1,10 @@
-//! `cargo xtask sim --planted`: proves that the simulation finds bugs. It activates each bug of the crate `planted` in
-//! turn and runs seeds until one breaks a promise.
+//! `cargo xtask sim --planted`: proves that the simulation finds bugs. For each bug of the crate `planted`
+//! it runs seeds until one breaks a promise.
 
 use std::collections::BTreeMap;
 use std::fmt::Write;
 use std::path::Path;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Mutex, PoisonError};
 
 use anyhow::{Context, Result, bail, ensure};
@@ -45,8 +46,8 @@ const RULE_CHARS_MAX: usize = 120;
 
 /// Seed that finds a bug.
 struct FoundBug {
+    bug: Bug,
     seed: u64,
-    seeds: u64,
     rule: String,
 }
 
@@ -58,18 +59,10 @@ pub(crate) fn search(name: Option<&str>) -> Result<bool> {
     };
     let program = sim::build()?;
     let mut known = known()?;
-    let mut missed = Vec::new();
-    for bug in &bugs {
-        match look_for(&program, *bug, FIRST_SEED)? {
-            Some(found) => {
-                say(*bug, &found);
-                known.insert(bug.name().to_owned(), (found.seed, found.rule));
-            }
-            None => missed.push(*bug),
-        }
-        keep(&known)?;
-    }
-    Ok(sum_up(bugs.len(), &missed))
+    let found = look_for_all(&program, &Vec::from_iter(bugs.iter().map(|bug| (*bug, FIRST_SEED))))?;
+    known.extend(found.iter().map(|it| (it.bug.name().to_owned(), (it.seed, it.rule.clone()))));
+    keep(&known)?;
+    Ok(sum_up(&bugs, &found))
 }
 
 /// Checks for every test run that the [`COMMON`] bugs are found, from their known seeds on.
@@ -79,43 +72,35 @@ pub(crate) fn check_common_bugs() -> Result<bool> {
     let unknown = bugs.iter().find(|bug| !known.contains_key(bug.name()));
     ensure!(unknown.is_none(), "{KNOWN} has no seed for {unknown:?}; run `cargo xtask sim --planted`");
     let program = sim::build()?;
-    let mut missed = Vec::new();
-    for bug in COMMON {
-        match look_for(&program, bug, known[bug.name()].0)? {
-            Some(found) => say(bug, &found),
-            None => missed.push(bug),
+    let searches = COMMON.map(|bug| (bug, known[bug.name()].0));
+    let found = look_for_all(&program, &searches)?;
+    Ok(sum_up(&COMMON, &found))
+}
+
+/// Searches for bugs, each from its first seed on, and one on each processor. Returns those that were found.
+fn look_for_all(program: &Path, searches: &[(Bug, u64)]) -> Result<Vec<FoundBug>> {
+    let (next, all) = (AtomicUsize::new(0), Mutex::new(Vec::new()));
+    on_every_processor(|| {
+        while let Some((bug, first)) = searches.get(next.fetch_add(1, Ordering::Relaxed)) {
+            let found = look_for(program, *bug, *first)?;
+            all.lock().unwrap_or_else(PoisonError::into_inner).extend(found);
         }
-    }
-    Ok(sum_up(COMMON.len(), &missed))
+        Ok(())
+    })?;
+    Ok(all.into_inner().unwrap_or_else(PoisonError::into_inner))
 }
 
 /// Returns the smallest seed from `first` on that finds the bug.
 fn look_for(program: &Path, bug: Bug, first: u64) -> Result<Option<FoundBug>> {
-    // Next seed, and the smallest one that found the bug.
-    let progress = Mutex::new((first, None::<FoundBug>));
-    let look = || -> Result<()> {
-        loop {
-            let seed = {
-                let mut progress = progress.lock().unwrap_or_else(PoisonError::into_inner);
-                let (next, found) = &mut *progress;
-                if *next >= first + PLANTED_SEEDS_MAX || found.is_some() {
-                    return Ok(());
-                }
-                *next += 1;
-                *next - 1
-            };
-            let Some(rule) = broken(program, seed, Some(bug))? else { continue };
-            if let Some(rule) = broken(program, seed, None)? {
-                bail!("seed {seed} fails without a planted bug; run `cargo xtask sim --seed {seed}`: {rule}");
-            }
-            let mut progress = progress.lock().unwrap_or_else(PoisonError::into_inner);
-            if progress.1.as_ref().is_none_or(|found| seed < found.seed) {
-                progress.1 = Some(FoundBug { seed, seeds: seed - first + 1, rule });
-            }
+    for seed in first..first + PLANTED_SEEDS_MAX {
+        let Some(rule) = broken(program, seed, Some(bug))? else { continue };
+        if let Some(rule) = broken(program, seed, None)? {
+            bail!("seed {seed} fails without a planted bug; run `cargo xtask sim --seed {seed}`: {rule}");
         }
-    };
-    on_every_processor(look)?;
-    Ok(progress.into_inner().unwrap_or_else(PoisonError::into_inner).1)
+        println!("{:<26} {:>4} seeds, seed {seed:>4}: {rule}", bug.name(), seed - first + 1);
+        return Ok(Some(FoundBug { bug, seed, rule }));
+    }
+    Ok(None)
 }
 
 /// Returns the first violation of one run, if there is any.
@@ -130,16 +115,12 @@ fn broken(program: &Path, seed: u64, bug: Option<Bug>) -> Result<Option<String>>
     Ok(first.map(|first| first.chars().take(RULE_CHARS_MAX).collect()))
 }
 
-fn say(bug: Bug, found: &FoundBug) {
-    println!("{:<26} {:>4} seeds, seed {:>4}: {}", bug.name(), found.seeds, found.seed, found.rule);
-}
-
-fn sum_up(count: usize, missed: &[Bug]) -> bool {
-    for bug in missed {
+fn sum_up(bugs: &[Bug], found: &[FoundBug]) -> bool {
+    for bug in bugs.iter().filter(|bug| !found.iter().any(|it| it.bug == **bug)) {
         println!("{:<26} not found within {PLANTED_SEEDS_MAX} seeds", bug.name());
     }
-    println!("{} of {count} planted bugs found", count - missed.len());
-    missed.is_empty()
+    println!("{} of {} planted bugs found", found.len(), bugs.len());
+    found.len() == bugs.len()
 }
 
 /// Reads the known seeds: seed and violation by name of the bug.
