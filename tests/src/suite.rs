@@ -18,7 +18,7 @@ use tokio::time::sleep;
 
 use crate::process;
 
-/// Variable with the path of the release binary.
+/// Variable with the path of the binary under test.
 pub const BINARY: &str = "TENURE_BIN";
 
 /// Pause between two checks that the processes which started this one still run.
@@ -119,7 +119,7 @@ fn can_run(name: &str) -> bool {
     can
 }
 
-/// Returns the release binary under test.
+/// Returns the binary under test.
 pub fn binary() -> PathBuf {
     env::var_os(BINARY).map(PathBuf::from).expect("a test runs only if the binary is there")
 }

@@ -4,6 +4,7 @@
 
 use anyhow::Result;
 
+use crate::profile::cargo_ci;
 use crate::run::{cargo, succeeds};
 use crate::{circles, compatibility, documents, rules, tidy};
 
@@ -16,12 +17,12 @@ pub(crate) fn check() -> Result<bool> {
         }
     };
     step("format", succeeds(cargo().args(["fmt", "--all", "--check"]))?);
-    let lints = ["clippy", "--quiet", "--workspace", "--all-targets", "--", "--deny", "warnings"];
-    step("lints", succeeds(cargo().args(lints))?);
-    let documents = ["doc", "--quiet", "--workspace", "--no-deps", "--document-private-items"];
+    let lints = ["--quiet", "--all-targets", "--", "--deny", "warnings"];
+    step("lints", succeeds(cargo_ci("clippy").args(lints))?);
+    let documents = ["--quiet", "--no-deps", "--document-private-items"];
     // The module list in a crate's header also links to private modules.
     let flags = "--deny warnings --allow rustdoc::private-intra-doc-links";
-    step("documents", succeeds(cargo().args(documents).env("RUSTDOCFLAGS", flags))?);
+    step("documents", succeeds(cargo_ci("doc").args(documents).env("RUSTDOCFLAGS", flags))?);
     step("dependency rules", print_findings(rules::broken()?));
     step("circles of imports", print_findings(circles::too_large()?));
     step("tidiness", print_findings(tidy::untidy()?));
@@ -43,7 +44,8 @@ fn print_findings(findings: Vec<String>) -> bool {
 }
 
 pub(crate) fn fix() -> Result<bool> {
-    let lints =
-        ["clippy", "--quiet", "--workspace", "--all-targets", "--fix", "--allow-dirty", "--allow-staged"];
-    Ok(compatibility::fix()? & succeeds(cargo().args(lints))? & succeeds(cargo().args(["fmt", "--all"]))?)
+    let lints = ["--quiet", "--all-targets", "--fix", "--allow-dirty", "--allow-staged"];
+    Ok(compatibility::fix()?
+        & succeeds(cargo_ci("clippy").args(lints))?
+        & succeeds(cargo().args(["fmt", "--all"]))?)
 }

@@ -14,6 +14,7 @@ mod documents;
 mod libraries;
 mod on_request;
 mod planted;
+mod profile;
 mod rules;
 mod run;
 mod sim;
@@ -28,13 +29,15 @@ use std::process::ExitCode;
 
 use anyhow::Result;
 
+use profile::Profile;
 use test::Extent;
 
 const USAGE: &str = "\
 cargo xtask check                       read-only checks: format, lints, docs, dependency rules, tidiness, compatibility page
 cargo xtask fix                         write what a machine can fix: format, lints, compatibility page
 cargo xtask test [--quick|--whole]      all kinds of tests, with the real binary and foreign clients; of the slow tests only a
-                                        third, which changes with the commit; --whole runs all of them, --quick shortens them
+                                        third, which changes with the commit; --whole runs all of them with the release build, --quick
+                                        shortens them
 cargo xtask test FILTER                 tests whose name contains FILTER
 cargo xtask clients                     test the locks of every Redis library at every node while leaders are killed; writes
                                         docs/redis-compatibility.md; 5 minutes
@@ -127,8 +130,10 @@ fn dispatch(arguments: &[&str]) -> Result<bool> {
         ["differential", "--steps", steps, "--seed", seed] => {
             on_request::differential(steps.parse()?, Some(seed.parse()?))
         }
-        ["power", "--cuts", cuts] => on_request::power(cuts.parse()?, None),
-        ["power", "--cuts", cuts, "--seed", seed] => on_request::power(cuts.parse()?, Some(seed.parse()?)),
+        ["power", "--cuts", cuts] => on_request::power(Profile::Release, cuts.parse()?, None),
+        ["power", "--cuts", cuts, "--seed", seed] => {
+            on_request::power(Profile::Release, cuts.parse()?, Some(seed.parse()?))
+        }
         ["orders"] => on_request::orders(ORDERS),
         ["orders", count] => on_request::orders(count.parse()?),
         ["gateway"] => on_request::gateway(GATEWAY_KILLS),

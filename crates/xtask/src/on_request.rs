@@ -9,6 +9,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result, bail, ensure};
 
+use crate::profile::{self, Profile};
 use crate::run::{cargo, quietly, root, succeeds, target};
 use crate::{compatibility, libraries, test, tools};
 
@@ -52,19 +53,16 @@ pub(crate) fn soak_stalls(minutes: &str) -> Result<bool> {
 }
 
 /// Cuts the power of three nodes, and of the log alone, and flips bits.
-pub(crate) fn power(cuts: u64, seed: Option<u64>) -> Result<bool> {
+pub(crate) fn power(profile: Profile, cuts: u64, seed: Option<u64>) -> Result<bool> {
     ensure!((1..=POWER_CUTS_MAX).contains(&cuts), "--cuts must be 1 to {POWER_CUTS_MAX}, not {cuts}");
     check_disks()?;
-    // Built like the tests: a release build would build its dependencies once more.
-    if !succeeds(cargo().args(["build", "--workspace", "--example", "bare_log"]))? {
-        bail!("the build of the example `bare_log` failed; see the errors above");
-    }
+    profile::build(&["--example", "bare_log"])?;
     let mut environment = vec![
-        ("TENURE_BARE_LOG", target().join("debug/examples/bare_log").into()),
+        ("TENURE_BARE_LOG", Profile::Ci.directory().join("examples/bare_log").into()),
         ("TENURE_POWER_CUTS", cuts.to_string().into()),
     ];
     environment.extend(seed.map(|seed| ("TENURE_POWER_SEED", seed.to_string().into())));
-    test::run_requested("power::acknowledged_writes_survive_power_cuts", &environment)
+    test::run_requested_in(profile, "power::acknowledged_writes_survive_power_cuts", &environment)
 }
 
 /// Follows orders from their authorisation to the history, and measures the memory that they take and how soon they are

@@ -12,7 +12,8 @@ use anyhow::{Context, Result, ensure};
 use planted::Bug;
 use serde_json::Value;
 
-use crate::run::{cargo, on_every_processor, root, succeeds, target};
+use crate::profile::{self, Profile};
+use crate::run::{on_every_processor, root, succeeds};
 
 /// Number of fresh seeds in a test run and in a quick one; each takes about four seconds of a processor.
 pub(crate) const SEEDS: u64 = 120;
@@ -127,9 +128,8 @@ pub(crate) fn one(seed: u64) -> Result<bool> {
 
 /// Builds the simulation. One build serves runs with and without a planted bug.
 pub(crate) fn build() -> Result<PathBuf> {
-    let build = ["build", "--release", "--package", "simulation", "--features", "planted"];
-    ensure!(succeeds(cargo().args(build))?, "the build of the simulation failed; see the errors above");
-    Ok(target().join("release/simulation"))
+    profile::build(&["--bin", "simulation", "--features", "simulation/planted"])?;
+    Ok(Profile::Ci.directory().join("simulation"))
 }
 
 /// Returns the first seed of this commit: new for each commit, and the same for everybody who runs it.

@@ -8,9 +8,10 @@ use std::io::{BufRead, BufReader};
 use std::path::Path;
 use std::process::{Command, Stdio};
 
-use anyhow::{Context, Result, bail};
+use anyhow::{Context, Result};
 
-use crate::run::{cargo, output, root, succeeds, target};
+use crate::profile::{self, Profile, cargo_ci};
+use crate::run::{output, root, succeeds, target};
 use crate::timing::Timing;
 use crate::{on_request, planted, sim, tools};
 
@@ -33,10 +34,10 @@ const POWER_CUTS_QUICK: u64 = 5;
 /// Name prefix of each kind of end-to-end tests, and how many of them may run at a time.
 const BESIDE: (&str, &str) = ("beside::", "3");
 const ALONE: (&str, &str) = ("alone::", "1");
+const ASKED: &str = "asked::";
 
-/// Arguments for the end-to-end tests. `--package tests` would build some dependencies once more, with the few features
-/// that this package needs.
-const END_TO_END: [&str; 5] = ["test", "--workspace", "--test", "e2e", "--"];
+/// Arguments of `cargo test` for the end-to-end tests.
+const END_TO_END: [&str; 3] = ["--test", "e2e", "--"];
 
 #[derive(Default)]
 struct Totals {
@@ -57,20 +58,21 @@ pub(crate) fn test(extent: Extent, filter: Option<&str>) -> Result<bool> {
     let quick = extent == Extent::Quick;
     let mut parts = Timing::begin();
     // Built first, so that a compile error shows before anything is installed.
-    let built = succeeds(cargo().args(["build", "--release", "--package", "tenure"]))?;
-    if !built || !succeeds(cargo().args(["test", "--workspace", "--no-run"]))? {
-        bail!("the build failed; see the errors above");
-    }
+    profile::build(&["--bin", "tenure", "--tests"])?;
+    let profile = if extent == Extent::Whole && filter.is_none() { Profile::Release } else { Profile::Ci };
+    let program = profile.program()?;
     parts.end("build of the program and its tests");
     let environment = tools::install()?;
     parts.end("installation of foreign clients");
     let mut totals = Totals::default();
 
-    // Without the binary in the environment the end-to-end tests would only report that they are skipped, so they are
-    // excluded here.
-    let mut units = cargo();
-    units.args(["test", "--workspace", "--exclude", "tests", "--no-fail-fast"]).args(filter);
-    run(&mut units, &mut totals)?;
+    for targets in ["--tests", "--doc"] {
+        let mut units = cargo_ci("test");
+        units.args([targets, "--no-fail-fast"]).args(filter).arg("--");
+        units.args([BESIDE.0, ALONE.0, ASKED].into_iter().flat_map(|suite| ["--skip", suite]));
+        units.envs(environment.iter().map(|(name, value)| (name, value)));
+        run(&mut units, &mut totals)?;
+    }
     parts.end("tests of the crates");
 
     for (suite, threads) in [BESIDE, ALONE] {
@@ -81,9 +83,9 @@ pub(crate) fn test(extent: Extent, filter: Option<&str>) -> Result<bool> {
         if names.is_empty() {
             continue;
         }
-        let mut command = cargo();
+        let mut command = cargo_ci("test");
         command.args(END_TO_END).args(["--exact", "--test-threads", threads]).args(names);
-        command.env("TENURE_BIN", target().join("release/tenure"));
+        command.env("TENURE_BIN", &program);
         command.envs(environment.iter().map(|(name, value)| (name, value)));
         if quick {
             command.env("TENURE_QUICK", "1");
@@ -98,7 +100,11 @@ pub(crate) fn test(extent: Extent, filter: Option<&str>) -> Result<bool> {
     }
     if is_wanted("power") {
         match on_request::check_disks() {
-            Ok(()) => totals.add(on_request::power(if quick { POWER_CUTS_QUICK } else { POWER_CUTS }, None)?),
+            Ok(()) => totals.add(on_request::power(
+                profile,
+                if quick { POWER_CUTS_QUICK } else { POWER_CUTS },
+                None,
+            )?),
             Err(why) if tools::is_ci() => return Err(why.context("CI must not skip the power cuts")),
             Err(why) => println!("WARNING: skipping the power cuts: {why:#}"),
         }
@@ -129,20 +135,26 @@ fn share(names: Vec<String>, commit: u64) -> Vec<String> {
 /// Floods the script engine with scripts that exceed their limits. The build runs outside the checkout, as with `cargo
 /// install --git`, where `.cargo/config.toml` has no effect.
 fn flood_scripts() -> Result<bool> {
-    let manifest = root().join("crates/lua/Cargo.toml");
-    let mut example = cargo();
-    example.current_dir(std::env::temp_dir()).env("CARGO_TARGET_DIR", target());
-    succeeds(example.args(["run", "--release", "--example", "limits", "--manifest-path"]).arg(manifest))
+    let mut build = cargo_ci("build");
+    build.current_dir(std::env::temp_dir()).env("CARGO_TARGET_DIR", target());
+    build.args(["--example", "limits", "--manifest-path"]).arg(root().join("Cargo.toml"));
+    Ok(succeeds(&mut build)? && succeeds(&mut Command::new(Profile::Ci.directory().join("examples/limits")))?)
 }
 
 /// Runs one of the end-to-end tests that need an environment variable, and shows its output.
 pub(crate) fn run_requested(name: &str, environment: &[(&str, OsString)]) -> Result<bool> {
-    if !succeeds(cargo().args(["build", "--release", "--package", "tenure"]))? {
-        bail!("the build failed; see the errors above");
-    }
-    let mut command = cargo();
-    command.args(END_TO_END).args(["--exact", "--nocapture", &format!("asked::{name}")]);
-    command.env("TENURE_BIN", target().join("release/tenure"));
+    run_requested_in(Profile::Release, name, environment)
+}
+
+/// Like [`run_requested`], with the program of this profile.
+pub(crate) fn run_requested_in(
+    profile: Profile,
+    name: &str,
+    environment: &[(&str, OsString)],
+) -> Result<bool> {
+    let mut command = cargo_ci("test");
+    command.args(END_TO_END).args(["--exact", "--nocapture", &format!("{ASKED}{name}")]);
+    command.env("TENURE_BIN", profile.program()?);
     command.envs(environment.iter().map(|(name, value)| (name, value)));
     let mut totals = Totals::default();
     run(&mut command, &mut totals)?;
@@ -153,7 +165,7 @@ pub(crate) fn run_requested(name: &str, environment: &[(&str, OsString)]) -> Res
 /// Runs the end-to-end tests with this name prefix on a binary that was built elsewhere.
 pub(crate) fn with_binary(binary: &Path, beginning: &str) -> Result<bool> {
     let names = end_to_end(beginning, None)?;
-    let mut command = cargo();
+    let mut command = cargo_ci("test");
     command.args(END_TO_END).args(["--exact", "--test-threads", "1"]).args(&names);
     command.env("TENURE_BIN", binary);
     let mut totals = Totals::default();
@@ -163,7 +175,7 @@ pub(crate) fn with_binary(binary: &Path, beginning: &str) -> Result<bool> {
 
 /// Returns the names of the end-to-end tests of one kind that contain the filter.
 fn end_to_end(suite: &str, filter: Option<&str>) -> Result<Vec<String>> {
-    let listed = output(cargo().args(END_TO_END).args(["--list", "--format", "terse"]))?;
+    let listed = output(cargo_ci("test").args(END_TO_END).args(["--list", "--format", "terse"]))?;
     let names = listed.lines().filter_map(|line| line.strip_suffix(": test"));
     let wanted =
         names.filter(|name| name.starts_with(suite) && filter.is_none_or(|part| name.contains(part)));

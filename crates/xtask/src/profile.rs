@@ -1,0 +1,51 @@
+//! Cargo's profiles, and the builds of the program with them.
+
+use std::path::PathBuf;
+use std::process::Command;
+
+use anyhow::{Result, ensure};
+
+use crate::run::{cargo, succeeds, target};
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Profile {
+    /// One build for lints, tests, the simulation and the program under test.
+    Ci,
+    /// The program as users build it.
+    Release,
+}
+
+impl Profile {
+    /// Returns the directory with the results of a build.
+    pub(crate) fn directory(self) -> PathBuf {
+        target().join(if self == Self::Ci { "ci" } else { "release" })
+    }
+
+    /// Builds the program and returns its path.
+    pub(crate) fn program(self) -> Result<PathBuf> {
+        match self {
+            Self::Ci => build(&["--bin", "tenure"])?,
+            Self::Release => built(cargo().args(["build", "--release", "--package", "tenure"]))?,
+        }
+        Ok(self.directory().join("tenure"))
+    }
+}
+
+/// Returns a command of cargo for the whole workspace in the profile `ci`. For a single package cargo would choose other
+/// features of the dependencies, and build them once more.
+pub(crate) fn cargo_ci(command: &str) -> Command {
+    let mut cargo = cargo();
+    cargo.args([command, "--profile", "ci", "--workspace"]);
+    cargo
+}
+
+/// Builds these targets in the profile `ci`.
+pub(crate) fn build(targets: &[&str]) -> Result<()> {
+    // With an example among the targets, the dependencies have the same features as in the tests.
+    built(cargo_ci("build").args(["--example", "bare_log"]).args(targets))
+}
+
+fn built(command: &mut Command) -> Result<()> {
+    ensure!(succeeds(command)?, "the build failed; see the errors above");
+    Ok(())
+}
