@@ -123,8 +123,11 @@ impl Results<'_> {
         if let Some(limit) = self.watch.check() {
             return Err(ConversionError::Limit(limit));
         }
-        if let Some(line) = self.line(table, "err")? {
-            return Ok(Value::Error(line));
+        if let LuaValue::String(text) = table.raw_get("err")? {
+            // Redis leaves out line breaks at the end of an error, but not at the end of a status.
+            let text = self.text(&text)?;
+            let end = text.iter().rposition(|byte| !matches!(byte, b'\r' | b'\n')).map_or(0, |last| last + 1);
+            return Ok(Value::Error(one_line(&text[..end])));
         }
         if let Some(line) = self.line(table, "ok")? {
             return Ok(Value::Status(line));

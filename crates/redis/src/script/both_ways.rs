@@ -3,8 +3,6 @@
 //! It is a unit test of the crate `redis`. A failure means that a script has another effect when it is recognized than in
 //! the engine. The output shows the script, and the seed that repeats it.
 
-use std::hash::{BuildHasher, RandomState};
-
 use bytes::Bytes;
 
 use super::short_scripts::{ARGUMENTS, short_script};
@@ -15,8 +13,8 @@ use crate::plan::Plan;
 use crate::random::Random;
 use crate::testing::Bench;
 
-/// Environment variable with the seed of the first script; each further script uses the next number.
-const SEED: &str = "TENURE_SCRIPTS_SEED";
+/// Environment variable with the seed of all property tests. It gives the first script; each further script uses the next number.
+const SEED: &str = "PROPTEST_RNG_SEED";
 
 const SCRIPTS: u32 = 4000;
 
@@ -42,11 +40,22 @@ fn run(bench: &mut Bench, source: &str, arguments: &[Bytes]) -> String {
 }
 
 #[test]
+fn line_breaks_are_answered_as_redis() {
+    let mut bench = Bench::new(Options::default());
+    for (source, text, reply) in [
+        ("return {err = ARGV[1]}", "7\n", r"-7\r\n"),
+        ("return {err = ARGV[1]}", "\n7\r\nx\r\n", r"- 7  x\r\n"),
+        ("return {ok = ARGV[1]}", "7\n", r"+7 \r\n"),
+    ] {
+        assert_eq!(bench.eval(source, &["k"], &[text]), reply);
+        assert_eq!(run(&mut bench, source, &[Bytes::from_static(text.as_bytes())]), reply);
+    }
+}
+
+#[test]
 fn evaluator_matches_engine_on_short_scripts() {
-    let seed = std::env::var(SEED).map_or_else(
-        |_| RandomState::new().hash_one(0) as u32,
-        |seed| seed.parse().expect("the seed is a number"),
-    );
+    let seed =
+        std::env::var(SEED).map_or(0, |seed| seed.parse::<u64>().expect("the seed is a number") as u32);
     println!("{SEED}={seed}");
     let (mut here, mut engine) = (Bench::new(Options::default()), Bench::new(Options::default()));
     let mut differences = Vec::new();
