@@ -38,13 +38,10 @@ async fn old_reading_shortens_no_new_lease() {
     let other = 1 + leader % 3;
     world.increment(other, "n").await;
     let written = world.replica(other).local().now();
-    let reading = loop {
-        let reading = world.replica(other).read().await.expect("a quorum");
-        if reading.now(&reading.state()) >= written.plus_ms(2_000) {
-            break reading;
-        }
-        sleep(Duration::from_millis(100)).await;
-    };
+    // The clock of the test is paused. An idle cluster writes no timestamps, so its log time gets ahead of the log.
+    sleep(Duration::from_millis(2_500)).await;
+    let reading = world.replica(other).read().await.expect("a quorum");
+    assert!(reading.now(&reading.state()) >= written.plus_ms(2_000));
     world.kill(leader).await;
     world.propose(other, acquire("desk", "bot", 3_000)).await;
     world.agree().await;

@@ -6,7 +6,7 @@ use domain::Action;
 use domain::orders::{Side, Status};
 use domain::trading::ClosureCause;
 use domain::trading::command::TradingAction;
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::time::sleep;
 
 use crate::desk::{Desk, name};
@@ -85,12 +85,18 @@ async fn reused_id_resolves_no_forgotten_order() {
     let mut desk = Desk::with_symbols(5).await;
     let wiped = symbol(3);
     desk.rest_in(&wiped).await;
+    let newest_id = async |desk: &Desk| {
+        let ledger = desk.operate("GET", "/ledger", Value::Null).await;
+        ledger["orders"].as_array().and_then(|orders| orders.last()?["orderId"].as_u64()).expect("an order")
+    };
+    let forgotten_id = newest_id(&desk).await;
     desk.operate("POST", "/wipe", json!({"restart_ids": true})).await;
     desk.kill_leader().await;
     within(15, "it is forgotten", async || desk.account().await.unresolved == 1).await;
     desk.lose_events().await;
     let order = json!({"symbol": wiped, "side": "BUY", "type": "LIMIT", "timeInForce": "IOC", "quantity": "1", "price": "90"});
     desk.operate("POST", "/orders", order).await;
+    assert_eq!(newest_id(&desk).await, forgotten_id);
     sleep(Duration::from_secs(65)).await;
     assert_eq!(desk.closed(&wiped).await, Some(ClosureCause::UnresolvedOrder));
 }
