@@ -1,4 +1,7 @@
 //! Figures measured by tests: printed, and written to `target/figures/NAME.json`.
+//!
+//! A test run only records how long something took, because a busy machine can miss any threshold. `cargo xtask bench goals`
+//! runs the same tests and fails if a figure misses its [`goal`](crate::goal).
 
 use std::io::Write;
 use std::path::PathBuf;
@@ -6,6 +9,18 @@ use std::time::Duration;
 
 use anyhow::{Context, Result};
 use serde_json::Value;
+
+/// Like `ensure!`, for a condition on speed. Only `cargo xtask bench goals` checks it.
+#[macro_export]
+macro_rules! goal {
+    ($is_met:expr, $($message:tt)+) => {
+        anyhow::ensure!(!$crate::figures::checks_goals() || $is_met, $($message)+)
+    };
+}
+
+pub fn checks_goals() -> bool {
+    std::env::var_os("TENURE_GOALS").is_some()
+}
 
 /// Prints a figure past the capture of test output and writes its file.
 pub fn record(name: &str, figure: &Value) -> Result<()> {

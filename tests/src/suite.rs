@@ -129,19 +129,18 @@ pub fn binary() -> PathBuf {
 pub fn tool(name: &str, variable: &str) -> Option<OsString> {
     let tool = env::var_os(variable);
     if tool.is_none() {
-        assert!(
-            env::var_os("CI").is_none_or(|ci| ci != "true"),
-            "{name} cannot run in CI: {variable} is not set"
-        );
         skipped(name, &format!("{variable} is not set; `cargo xtask test` installs what it needs"));
     }
     tool
 }
 
-/// Prints past the capture of test output, so that a skipped test is seen.
+/// Reports a skipped test past the capture of test output, and to `cargo xtask test`, which counts it.
 fn skipped(name: &str, why: &str) {
     // Standard error may be closed.
     let _ = writeln!(std::io::stderr(), "SKIPPED {name}: {why}");
+    if let Some(directory) = env::var_os("TENURE_SKIPPED") {
+        std::fs::write(PathBuf::from(directory).join(name), why).expect("xtask has created the directory");
+    }
 }
 
 /// Returns the number of repetitions: `full`, or a twentieth of it in a quick run.

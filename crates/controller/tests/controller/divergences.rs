@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 use std::env;
+use std::path::Path;
 use std::time::Duration;
 
 use domain::orders::command::OrderAnswer;
@@ -51,7 +52,12 @@ fn log_agrees_after_seeded_divergences() {
 #[test]
 fn ccxt_agrees_after_seeded_divergences() {
     let Some(python) = env::var_os(ccxt::PYTHON) else {
-        return eprintln!("SKIPPED: {} is not set; `cargo xtask test` installs ccxt", ccxt::PYTHON);
+        let why = format!("{} is not set; `cargo xtask test` installs ccxt", ccxt::PYTHON);
+        if let Some(directory) = env::var_os("TENURE_SKIPPED") {
+            std::fs::write(Path::new(&directory).join("ccxt"), &why)
+                .expect("xtask has created the directory");
+        }
+        return eprintln!("SKIPPED ccxt: {why}");
     };
     for seed in 0..SEEDS_WITH_CCXT {
         run(seed, async |desk| desk.compare_with_ccxt(&python).await);

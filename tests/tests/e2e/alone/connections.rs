@@ -15,7 +15,7 @@ use serde_json::json;
 use tests::cluster::Cluster;
 use tests::idle_clients::{CHANNEL, IdleClients};
 use tests::resp::Connection;
-use tests::{figures, http, process, suite, wait};
+use tests::{figures, goal, http, process, suite, wait};
 use tokio::task::{JoinSet, spawn_blocking};
 use tokio::time::{sleep, timeout};
 
@@ -123,12 +123,12 @@ fn idle_clients_do_not_slow_locks() {
 
         ensure!(each <= IDLE_BYTES_MAX, "{each} bytes for each idle client");
         let (usual, now) = (median(&without), median(&beside));
-        ensure!(now <= usual * MEDIAN_RATIO_MAX + MEDIAN_SLACK, "a lock takes {now:?} instead of {usual:?}");
+        goal!(now <= usual * MEDIAN_RATIO_MAX + MEDIAN_SLACK, "a lock takes {now:?} instead of {usual:?}");
         for (name, taken) in phases.iter().chain([&("beside", beside)]) {
             let worst = worst(taken);
-            ensure!(worst <= limit, "{name}: a lock took {worst:?}, more than {limit:?}");
+            goal!(worst <= limit, "{name}: a lock took {worst:?}, more than {limit:?}");
         }
-        ensure!(stopped <= STOPS_WITHIN, "stopped only after {stopped:?}");
+        goal!(stopped <= STOPS_WITHIN, "stopped only after {stopped:?}");
         Ok(())
     });
 }

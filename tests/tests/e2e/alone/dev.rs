@@ -4,10 +4,10 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
 use tests::cluster::Cluster;
-use tests::{figures, process, suite, wait};
+use tests::{figures, goal, process, suite, wait};
 
 #[test]
-fn dev_is_ready_within_five_seconds() {
+fn dev_announces_its_ports_when_ready() {
     suite::alone("dev_ready", async {
         let mut taken = Vec::new();
         for _ in 0..suite::times(5) {
@@ -23,7 +23,7 @@ fn dev_is_ready_within_five_seconds() {
             "starts": taken.len(), "median_ms": figures::millis(median), "worst_ms": figures::millis(worst),
         });
         figures::record("dev_ready", &figure)?;
-        ensure!(worst < Duration::from_secs(5), "ready only after {worst:?}");
+        goal!(worst < Duration::from_secs(5), "ready only after {worst:?}");
         Ok(())
     });
 }

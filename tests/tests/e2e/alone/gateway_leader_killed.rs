@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use rustix::process::Signal;
 use tests::cluster::{Cluster, Options};
-use tests::{figures, gateway, http, suite, wait};
+use tests::{figures, gateway, goal, http, suite, wait};
 
 const KILLS: usize = 20;
 
@@ -40,7 +40,7 @@ fn gateway_trades_soon_after_leader_kill() {
             "all_ms": outages.iter().map(|outage| figures::millis(*outage)).collect::<Vec<_>>(),
         });
         figures::record("gateway_leader_killed", &figure)?;
-        ensure!(median < MEDIAN_MAX, "median {median:?}");
+        goal!(median < MEDIAN_MAX, "median {median:?}");
         Ok(())
     });
 }

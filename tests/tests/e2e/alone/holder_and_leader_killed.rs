@@ -6,7 +6,7 @@ use anyhow::{Context, Result, ensure};
 use rustix::process::Signal;
 use tests::cluster::Cluster;
 use tests::resp::{Connection, Value};
-use tests::{figures, suite};
+use tests::{figures, goal, suite};
 
 /// P1: a lease is never free before this part of its length has passed since the sending of its last renewal.
 const NEVER_BEFORE: f64 = 0.999;
@@ -47,7 +47,7 @@ fn lease_expires_on_time_after_kills() {
                     free_after >= length.mul_f64(NEVER_BEFORE) && free_after >= *free_at_least,
                     "{name}: free {free_after:?} after the sending of its last renewal for {length:?}"
                 );
-                ensure!(free_after <= *free_at_most, "{name}: free only after {free_after:?}");
+                goal!(free_after <= *free_at_most, "{name}: free only after {free_after:?}");
                 if *length == LONG.length { long.push(free_after) } else { short.push(free_after) }
             }
         }

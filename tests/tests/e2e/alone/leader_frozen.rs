@@ -7,7 +7,7 @@ use anyhow::{Context, Result, ensure};
 use rustix::process::Signal;
 use tests::cluster::Cluster;
 use tests::resp::{Connection, Value};
-use tests::{figures, http, suite, wait};
+use tests::{figures, goal, http, suite, wait};
 use tokio::task::JoinSet;
 
 const MEDIAN_MAX: Duration = Duration::from_secs(1);
@@ -27,8 +27,8 @@ fn followers_serve_while_leader_is_frozen() {
             "all_ms": taken.iter().map(|d| figures::millis(*d)).collect::<Vec<_>>(),
         });
         figures::record("leader_frozen", &figure)?;
-        ensure!(median < MEDIAN_MAX, "median {median:?}");
-        ensure!(worst < WORST_MAX, "worst {worst:?}");
+        goal!(median < MEDIAN_MAX, "median {median:?}");
+        goal!(worst < WORST_MAX, "worst {worst:?}");
         Ok(())
     });
 }

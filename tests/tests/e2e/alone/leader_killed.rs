@@ -8,7 +8,7 @@ use tests::cluster::Cluster;
 use tests::ledger::{self, ClientHistory};
 use tests::load::{Load, Options, RETURN_UNDER_LOAD};
 use tests::resp::Connection;
-use tests::{figures, suite};
+use tests::{figures, goal, suite};
 use tokio::task::JoinSet;
 
 const IN_FLIGHT_MIN: usize = 1000;
@@ -60,8 +60,8 @@ fn acknowledged_writes_survive_leader_kills() {
             "all_ms": recoveries.iter().map(|d| figures::millis(*d)).collect::<Vec<_>>(),
         });
         figures::record("leader_killed", &figure)?;
-        ensure!(median < MEDIAN_MAX, "median {median:?}");
-        ensure!(worst < WORST_MAX, "worst {worst:?}");
+        goal!(median < MEDIAN_MAX, "median {median:?}");
+        goal!(worst < WORST_MAX, "worst {worst:?}");
         Ok(())
     });
 }

@@ -9,7 +9,7 @@ use tests::ledger;
 use tests::load::{ClientResult, Load, Options, RETURN_UNDER_LOAD, longest_gap};
 use tests::machine_stalls::StallMonitor;
 use tests::resp::Connection;
-use tests::{figures, suite, wait};
+use tests::{figures, goal, suite, wait};
 use tokio::time::sleep;
 
 /// Largest time by which a gap may exceed the gap without a stop, or the stall of the machine meanwhile.
@@ -48,11 +48,11 @@ fn planned_leader_stop_disturbs_no_client() {
             "machine_stalls_ms": stalls.iter().map(|d| figures::millis(*d)).collect::<Vec<_>>(),
         });
         figures::record("leader_stopped", &figure)?;
-        ensure!(median <= GAP_MORE_MAX + undisturbed, "the median gap is {median:?}");
+        goal!(median <= GAP_MORE_MAX + undisturbed, "the median gap is {median:?}");
         for (round, (gap, stall)) in gaps.iter().zip(stalls).enumerate() {
-            ensure!(stall <= STALL_MAX, "round {round}: the machine stood still for {stall:?}");
+            goal!(stall <= STALL_MAX, "round {round}: the machine stood still for {stall:?}");
             let limit = GAP_MORE_MAX + undisturbed.max(stall);
-            ensure!(*gap <= limit, "round {round}: a gap of {gap:?}, more than {limit:?}");
+            goal!(*gap <= limit, "round {round}: a gap of {gap:?}, more than {limit:?}");
         }
         Ok(())
     });

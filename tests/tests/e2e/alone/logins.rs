@@ -7,7 +7,7 @@ use futures_util::stream::{self, StreamExt, TryStreamExt};
 use serde_json::json;
 use tests::authority::Authority;
 use tests::cluster::{Cluster, Options};
-use tests::{figures, suite};
+use tests::{figures, goal, suite};
 
 use crate::beside::access::{add_roles, enforce, json_as};
 use crate::beside::access_redis::{logged_in, with_password};
@@ -77,7 +77,7 @@ async fn connect_all<T>(
         figure,
         &json!({ "clients": crowd.clients, "ms": took.as_millis() as u64, "writes": writes }),
     )?;
-    ensure!(took < CONNECTED_WITHIN, "{took:?}");
+    goal!(took < CONNECTED_WITHIN, "{took:?}");
     ensure!(load["errors"] == 0, "{load}");
     let after = json_as(cluster, token, &["status"]).await?;
     ensure!((&after["leader"], &after["term"]) == (&before["leader"], &before["term"]), "{after}");

@@ -1,4 +1,4 @@
-//! Tests that measure times. Each runs alone on the machine.
+//! Tests that need the machine for themselves: they put a cluster under full load, or measure times.
 
 mod all_killed;
 mod connections;
@@ -11,4 +11,3 @@ mod leader_killed;
 mod leader_stopped;
 mod logins;
 mod order_latency;
-mod tls_cost;

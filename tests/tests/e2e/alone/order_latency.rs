@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use tests::exchange::Exchange;
 use tests::relay::Relay;
-use tests::{figures, gateway, grpc, suite};
+use tests::{figures, gateway, goal, grpc, suite};
 use tonic::transport::Channel;
 use wire::v1;
 use wire::v1::order_service_client::OrderServiceClient;
@@ -66,8 +66,8 @@ fn order_takes_few_lease_writes() {
             "first_byte_in_writes": in_writes(first_byte), "acknowledged_in_writes": in_writes(beyond),
         });
         figures::record("order_latency", &figure)?;
-        ensure!(in_writes(first_byte) <= FIRST_BYTE_MAX, "the first byte is late: {figure}");
-        ensure!(in_writes(beyond) <= ACKNOWLEDGED_MAX, "the acknowledgement is late: {figure}");
+        goal!(in_writes(first_byte) <= FIRST_BYTE_MAX, "the first byte is late: {figure}");
+        goal!(in_writes(beyond) <= ACKNOWLEDGED_MAX, "the acknowledgement is late: {figure}");
         Ok(())
     });
 }

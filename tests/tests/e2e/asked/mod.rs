@@ -1,5 +1,5 @@
 //! Tests that run only for `cargo xtask clients`, `differential`, `soak`, `power`, `orders`, `gateway`, `upgrade`,
-//! `fixture` or `replies`.
+//! `fixture`, `replies` or `bench goals`.
 
 mod clients;
 mod differential;
@@ -14,4 +14,5 @@ mod power;
 mod replies;
 mod soak;
 mod stalls;
+mod tls_cost;
 mod upgrade;

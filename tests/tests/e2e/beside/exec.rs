@@ -8,7 +8,7 @@ use rustix::process::Signal;
 use tests::cli::{Cli, CommandResult};
 use tests::cluster::Cluster;
 use tests::exclusive_bots::{BotDirectory, Kind};
-use tests::{grpc, process, suite, wait};
+use tests::{goal, grpc, process, suite, wait};
 use tokio::io::AsyncWriteExt;
 use tokio::process::Command;
 use tokio::time::timeout;
@@ -142,7 +142,7 @@ fn signal_ends_wait_for_lease() {
             wrapper.wait_for_log("waiting").await?;
             wrapper.signal(signal)?;
             let took = wrapper.ends_with(75, SOON).await?;
-            ensure!(took < AT_ONCE, "{signal:?}: only after {took:?}");
+            goal!(took < AT_ONCE, "{signal:?}: only after {took:?}");
             ensure!(wrapper.log()?.contains("STOPPED"), "{}", wrapper.log()?);
         }
         // A signal also ends the wait for nodes that do not answer.
@@ -150,7 +150,7 @@ fn signal_ends_wait_for_lease() {
         wrapper.wait_for_log("waiting").await?;
         wrapper.signal(Signal::TERM)?;
         let took = wrapper.ends_with(75, SOON).await?;
-        ensure!(took < AT_ONCE, "without nodes: only after {took:?}");
+        goal!(took < AT_ONCE, "without nodes: only after {took:?}");
         ensure!(desk.runs()?.is_empty(), "the program was started");
         Ok(())
     });
@@ -227,7 +227,8 @@ fn stopping_program_keeps_its_lease() {
         .await?;
         second.signal(Signal::TERM)?;
         let took = second.ends_with(137, SOON).await?;
-        ensure!(took < Duration::from_secs(2) && !desk.is_taken()?, "killed after {took:?}");
+        goal!(took < Duration::from_secs(2), "killed after {took:?}");
+        ensure!(!desk.is_taken()?, "the bot outlived its wrapper");
         desk.runs()?;
         is_free(&cluster.cli()).await
     });
