@@ -1,13 +1,14 @@
 //! `cargo xtask bench …`: builds and runs a benchmark on this machine. The report of `etcd` goes into `docs/benchmarks`;
-//! `take-over` prints its table.
+//! `take-over` prints its table, and `goals` writes `target/figures`.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use anyhow::{Result, bail};
 
+use crate::profile::Profile;
 use crate::run::{cargo, output, root, succeeds, target};
-use crate::tools;
+use crate::{test, tools};
 
 /// Rounds, of which the report shows medians, and seconds of each measurement. The whole run takes about 14 minutes.
 const ROUNDS: &str = "3";
@@ -16,6 +17,9 @@ const SECONDS: &str = "8";
 /// Rounds and seconds of a trial: enough to see that everything works.
 const ROUNDS_TRIAL: &str = "1";
 const SECONDS_TRIAL: &str = "2";
+
+/// End-to-end tests with goals for their times.
+const WITH_GOALS: [&str; 5] = ["alone::", "::tls_cost::", "::exec::", "::scripts::", "::status::"];
 
 /// Measures every scenario and writes the report into `docs/benchmarks`.
 pub(crate) fn etcd() -> Result<bool> {
@@ -28,8 +32,13 @@ pub(crate) fn etcd_trial(scenario: Option<&str>) -> Result<bool> {
 }
 
 /// Measures failovers of a desk of real size. The benchmark parses its own arguments.
-pub(crate) fn take_over(arguments: &[&str]) -> Result<bool> {
+pub(crate) fn take_over(arguments: &[String]) -> Result<bool> {
     succeeds(build()?.arg("take-over").args(arguments).env("TENURE_BENCH_DATA", data()))
+}
+
+/// Runs the end-to-end tests that measure times, and checks each time against its goal.
+pub(crate) fn goals() -> Result<bool> {
+    test::with_program(&Profile::Release.program()?, &WITH_GOALS, vec![("TENURE_GOALS", "1".into())])
 }
 
 fn run(rounds: &str, seconds: &str, reports: &Path, scenario: Option<&str>) -> Result<bool> {

@@ -6,7 +6,7 @@ use anyhow::Result;
 
 use crate::profile::cargo_ci;
 use crate::run::{cargo, succeeds};
-use crate::{circles, compatibility, documents, rules, tidy};
+use crate::{circles, compatibility, documents, linters, rules, tidy};
 
 /// Runs every check. Returns false if any of them failed.
 pub(crate) fn check() -> Result<bool> {
@@ -23,6 +23,9 @@ pub(crate) fn check() -> Result<bool> {
     // The module list in a crate's header also links to private modules.
     let flags = "--deny warnings --allow rustdoc::private-intra-doc-links";
     step("documents", succeeds(cargo_ci("doc").args(documents).env("RUSTDOCFLAGS", flags))?);
+    step("Python", linters::python()?);
+    step("JavaScript", linters::javascript()?);
+    step("shell", linters::shell()?);
     step("dependency rules", print_findings(rules::broken()?));
     step("circles of imports", print_findings(circles::too_large()?));
     step("tidiness", print_findings(tidy::untidy()?));

@@ -17,7 +17,7 @@ use std::process::Command;
 
 use anyhow::{Context, Result, ensure};
 
-use crate::run::{output, quietly, root, target};
+use crate::run::{existing, output, quietly, root, succeeds, target};
 use crate::timing::Timing;
 use crate::tools;
 
@@ -56,14 +56,16 @@ fn results() -> PathBuf {
 }
 
 /// Builds everything. With `binary` it packages that program instead of a new build.
-pub(crate) fn dist(binary: Option<&str>) -> Result<bool> {
+pub(crate) fn dist(binary: Option<&Path>) -> Result<bool> {
     let mut parts = Timing::begin();
     tools::packaging()?;
     let release = Release::of_checkout()?;
-    let binary = match binary {
-        Some(binary) => std::fs::canonicalize(binary).with_context(|| binary.to_owned())?,
-        None => program::build()?,
-    };
+    // Advisories are left out: their database changes daily, and a commit must give the same result later.
+    if !succeeds(tools::cargo_plugin(tools::DENY)?.args(["check", "bans", "licenses", "sources"]))? {
+        return Ok(false);
+    }
+    parts.end("rules for dependencies");
+    let binary = binary.map_or_else(program::build, existing)?;
     parts.end("build of the program");
     let results = results();
     if results.exists() {

@@ -42,20 +42,24 @@ pub(crate) fn environment(venv: &Path, wanted: &Path) -> Result<PathBuf> {
 
 /// Returns the directory with the libraries of `node/package-lock.json`.
 pub(crate) fn node_modules(tools: &Path) -> Result<PathBuf> {
-    let directory = tools.join("node");
-    let wanted = ["package.json", "package-lock.json"].map(|name| clients().join("node").join(name));
-    unless_done(&directory, &[&wanted[0], &wanted[1]], || {
-        eprintln!("installing Redis libraries of Node …");
+    node_packages(&tools.join("node"), &clients().join("node"))
+}
+
+/// Installs the packages of the `package-lock.json` in `source` into `directory`, and returns their directory.
+pub(crate) fn node_packages(directory: &Path, source: &Path) -> Result<PathBuf> {
+    let wanted = ["package.json", "package-lock.json"].map(|name| source.join(name));
+    unless_done(directory, &[&wanted[0], &wanted[1]], || {
+        eprintln!("installing {} …", wanted[0].display());
         if quietly(Command::new("node").arg("--version")).is_err() && is_root() {
             apt_install(&["nodejs", "npm"])?;
         }
-        std::fs::create_dir_all(&directory)?;
+        std::fs::create_dir_all(directory)?;
         for file in &wanted {
             std::fs::copy(file, directory.join(file.file_name().context("it is a file")?))?;
         }
         // Two libraries do not declare yet that they work with the present ioredis.
         let install = ["ci", "--silent", "--no-audit", "--no-fund", "--legacy-peer-deps"];
-        quietly(Command::new("npm").args(install).current_dir(&directory))
+        quietly(Command::new("npm").args(install).current_dir(directory))
     })?;
     Ok(directory.join("node_modules"))
 }

@@ -3,95 +3,72 @@
 //! VERSION`. Each but `installed` runs a test in the module `asked` of the end-to-end tests, and passes its parameters as
 //! environment variables.
 
-use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Result, bail, ensure};
 
-use crate::profile::{self, Profile};
-use crate::run::{cargo, quietly, root, succeeds, target};
+use crate::profile::{self, Profile, cargo_ci};
+use crate::run::{cargo, existing, output, quietly, root, succeeds, target};
+use crate::runner::{END_TO_END, Environment};
 use crate::{compatibility, libraries, test, tools};
-
-/// Maximum duration: a day. For more, run it again.
-const MINUTES_MAX: u64 = 24 * 60;
-
-/// Maximum number of orders that fit into memory at once.
-const ORDERS_MAX: u64 = 200_000;
-
-/// Maximum number of kills: each takes up to half a minute, and the test's lease lasts two hours.
-const GATEWAY_KILLS_MAX: u64 = 200;
 
 /// Commit of the last release, whose nodes must agree with those of this build.
 const RELEASED: &str = "2736104";
 
-/// Maximum number of power cuts: several hours.
-const POWER_CUTS_MAX: u64 = 5000;
-
 /// Sends the same requests to a cluster and to redis-server, and compares the replies.
 pub(crate) fn differential(steps: u64, seed: Option<u64>) -> Result<bool> {
-    let mut environment: Vec<(&str, OsString)> =
-        vec![("TENURE_DIFFERENTIAL_STEPS", steps.to_string().into())];
+    let mut environment = tools::install()?;
+    environment.push(("TENURE_DIFFERENTIAL_STEPS", steps.to_string().into()));
     environment.extend(seed.map(|seed| ("TENURE_DIFFERENTIAL_SEED", seed.to_string().into())));
-    environment.extend(tools::install()?.into_iter().map(|(name, path)| (name, path.into())));
-    test::run_requested("differential::many_replies_equal_redis", &environment)
+    run("differential::many_replies_equal_redis", environment)
 }
 
 /// Runs full load while nodes fail in one way after another.
-pub(crate) fn soak(minutes: &str, seed: Option<u64>) -> Result<bool> {
-    let mut environment = vec![("TENURE_SOAK_MINUTES", parse_minutes(minutes)?.to_string().into())];
+pub(crate) fn soak(minutes: u64, seed: Option<u64>) -> Result<bool> {
+    let mut environment = vec![("TENURE_SOAK_MINUTES", minutes.to_string().into())];
     environment.extend(seed.map(|seed| ("TENURE_SOAK_SEED", seed.to_string().into())));
-    test::run_requested("soak::nodes_recover_without_an_operator", &environment)
+    run("soak::nodes_recover_without_an_operator", environment)
 }
 
 /// Runs full load while the leader's disk stalls again and again.
-pub(crate) fn soak_stalls(minutes: &str) -> Result<bool> {
-    let minutes = parse_minutes(minutes)?;
+pub(crate) fn soak_stalls(minutes: u64) -> Result<bool> {
     check_strace()?;
-    let environment = [("TENURE_STALLS_MINUTES", minutes.to_string().into())];
-    test::run_requested("stalls::leases_survive_disk_stalls", &environment)
+    let environment = vec![("TENURE_STALLS_MINUTES", minutes.to_string().into())];
+    run("stalls::leases_survive_disk_stalls", environment)
 }
 
 /// Cuts the power of three nodes, and of the log alone, and flips bits.
-pub(crate) fn power(profile: Profile, cuts: u64, seed: Option<u64>) -> Result<bool> {
-    ensure!((1..=POWER_CUTS_MAX).contains(&cuts), "--cuts must be 1 to {POWER_CUTS_MAX}, not {cuts}");
+pub(crate) fn power(program: &Path, cuts: u64, seed: Option<u64>) -> Result<bool> {
     check_disks()?;
-    profile::build(&["--example", "bare_log"])?;
+    profile::build(&[])?;
     let mut environment = vec![
         ("TENURE_BARE_LOG", Profile::Ci.directory().join("examples/bare_log").into()),
         ("TENURE_POWER_CUTS", cuts.to_string().into()),
     ];
     environment.extend(seed.map(|seed| ("TENURE_POWER_SEED", seed.to_string().into())));
-    test::run_requested_in(profile, "power::acknowledged_writes_survive_power_cuts", &environment)
+    run_on(program, "power::acknowledged_writes_survive_power_cuts", environment)
 }
 
 /// Follows orders from their authorisation to the history, and measures the memory that they take and how soon they are
 /// found.
 pub(crate) fn orders(count: u64) -> Result<bool> {
-    ensure!((1..=ORDERS_MAX).contains(&count), "COUNT must be 1 to {ORDERS_MAX}, not {count}");
-    let environment = [("TENURE_ORDERS", count.to_string().into())];
-    test::run_requested("orders::order_queries_take_under_fifty_milliseconds", &environment)
+    let environment = vec![("TENURE_ORDERS", count.to_string().into())];
+    run("orders::order_queries_take_under_fifty_milliseconds", environment)
 }
 
 /// Sends orders through the cluster while the sending node crashes, and compares the log with the ledger of the exchange.
 pub(crate) fn gateway(kills: u64) -> Result<bool> {
-    ensure!((1..=GATEWAY_KILLS_MAX).contains(&kills), "KILLS must be 1 to {GATEWAY_KILLS_MAX}, not {kills}");
-    test::run_requested(
-        "gateway::gateway_sends_each_order_once",
-        &[("TENURE_GATEWAY_KILLS", kills.to_string().into())],
-    )
+    run("gateway::gateway_sends_each_order_once", vec![("TENURE_GATEWAY_KILLS", kills.to_string().into())])
 }
 
 /// Upgrades nodes of the last release to this build one by one under load, and back, and finishes the upgrade. Builds
 /// the release unless its binary is given.
-pub(crate) fn upgrade(released: Option<&str>) -> Result<bool> {
-    let released = match released {
-        Some(binary) => std::fs::canonicalize(binary).with_context(|| binary.to_owned())?,
-        None => build_released()?,
-    };
-    let environment = [("TENURE_RELEASED", released.into())];
-    Ok(test::run_requested("upgrade::manual::manual_shows_real_output", &environment)?
-        && test::run_requested("upgrade::nodes_upgrade_one_by_one_under_load", &environment)?)
+pub(crate) fn upgrade(released: Option<&Path>) -> Result<bool> {
+    let released = released.map_or_else(build_released, existing)?;
+    let environment = vec![("TENURE_RELEASED", released.into())];
+    Ok(run("upgrade::manual::manual_shows_real_output", environment.clone())?
+        && run("upgrade::nodes_upgrade_one_by_one_under_load", environment)?)
 }
 
 fn build_released() -> Result<PathBuf> {
@@ -121,35 +98,49 @@ pub(crate) fn installed() -> Result<bool> {
     if !succeeds(install.arg(&place).arg("tenure"))? {
         bail!("`cargo install` failed; see the errors above");
     }
-    test::with_binary(&place.join("bin/tenure"), "beside::scripts::")
+    test::with_program(&place.join("bin/tenure"), &["beside::scripts::"], Vec::new())
 }
 
 /// Tests the locks of every Redis library and updates the page with the results.
 pub(crate) fn clients() -> Result<bool> {
-    let mut environment: Vec<_> =
-        tools::install()?.into_iter().map(|(name, path)| (name, path.into_os_string())).collect();
+    let mut environment = tools::install()?;
     environment.push(("TENURE_RUST_CLIENTS", libraries::rust()?.into()));
     environment.push(("TENURE_CLIENTS", root().join(compatibility::RESULTS).into()));
-    Ok(test::run_requested("clients::all_library_locks_survive_leader_kills", &environment)?
-        && compatibility::fix()?)
+    Ok(run("clients::all_library_locks_survive_leader_kills", environment)? && compatibility::fix()?)
 }
 
 /// Writes a data directory in the present format, which later builds must open.
-pub(crate) fn fixture(number: &str) -> Result<bool> {
-    let number: u32 = number.parse().with_context(|| format!("format {number} is not a number"))?;
-    let environment = [("TENURE_FIXTURE", number.to_string().into())];
-    test::run_requested("fixture::fixture_of_present_format_is_written", &environment)
+pub(crate) fn fixture(number: u32) -> Result<bool> {
+    let environment = vec![("TENURE_FIXTURE", number.to_string().into())];
+    run("fixture::fixture_of_present_format_is_written", environment)
 }
 
 /// Records the replies of a released build, which later builds must give, too. Uses the present build unless the binary of the
 /// release is given.
-pub(crate) fn replies(version: &str, released: Option<&str>) -> Result<bool> {
-    let mut environment = vec![("TENURE_REPLIES", version.into())];
-    if let Some(binary) = released {
-        let binary = std::fs::canonicalize(binary).with_context(|| binary.to_owned())?;
-        environment.push(("TENURE_BIN", binary.into()));
-    }
-    test::run_requested("replies::replies_of_released_build_are_recorded", &environment)
+pub(crate) fn replies(version: &str, released: Option<&Path>) -> Result<bool> {
+    let program = released.map_or_else(|| Profile::Release.program(), existing)?;
+    run_on(
+        &program,
+        "replies::replies_of_released_build_are_recorded",
+        vec![("TENURE_REPLIES", version.into())],
+    )
+}
+
+/// Runs a test of the module `asked` on the release build, and shows its output.
+fn run(name: &str, environment: Environment) -> Result<bool> {
+    run_on(&Profile::Release.program()?, name, environment)
+}
+
+fn run_on(program: &Path, name: &str, environment: Environment) -> Result<bool> {
+    let name = format!("asked::{name}");
+    let cargo = |option| {
+        let mut cargo = cargo_ci("test");
+        cargo.args(["--test", END_TO_END, "--", "--exact", &name, option]);
+        cargo
+    };
+    // An unknown name would select no test, and succeed.
+    ensure!(output(&mut cargo("--list"))?.contains(&name), "there is no test {name}");
+    succeeds(cargo("--nocapture").env("TENURE_BIN", program).envs(environment))
 }
 
 /// Checks that this machine can give each node a file system of its own, which the tests create, mount and shut down.
@@ -161,12 +152,6 @@ pub(crate) fn check_disks() -> Result<()> {
         }
     }
     Ok(())
-}
-
-fn parse_minutes(minutes: &str) -> Result<u64> {
-    let minutes: u64 = minutes.parse().with_context(|| format!("--minutes {minutes} is not a number"))?;
-    ensure!((1..=MINUTES_MAX).contains(&minutes), "--minutes must be 1 to {MINUTES_MAX}, not {minutes}");
-    Ok(minutes)
 }
 
 /// Checks that strace, which stalls the disk, is installed and may attach to a process.

@@ -1,11 +1,9 @@
 //! `cargo xtask sim --planted`: proves that the simulation finds bugs. For each bug of the crate `planted`
 //! it runs seeds until one breaks a promise.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 use std::path::Path;
-use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Mutex, PoisonError};
 
 use anyhow::{Context, Result, bail, ensure};
 use planted::Bug;
@@ -51,54 +49,47 @@ struct FoundBug {
     rule: String,
 }
 
-/// Searches for every bug, or for the named one, and stores the seeds that find them.
-pub(crate) fn search(name: Option<&str>) -> Result<bool> {
-    let bugs = match name {
-        Some(name) => vec![name.parse::<Bug>()?],
-        None => Bug::ALL.to_vec(),
-    };
-    let program = sim::build()?;
+/// Searches for every bug, or for one, and stores the seeds that find them.
+pub(crate) fn search(bug: Option<Bug>) -> Result<bool> {
+    let bugs = bug.map_or(Bug::ALL.to_vec(), |bug| vec![bug]);
     let mut known = known()?;
-    let found = look_for_all(&program, &Vec::from_iter(bugs.iter().map(|bug| (*bug, FIRST_SEED))))?;
+    let found = look_for_all(&sim::build()?, &bugs, |_| FIRST_SEED)?;
     known.extend(found.iter().map(|it| (it.bug.name().to_owned(), (it.seed, it.rule.clone()))));
     keep(&known)?;
     Ok(sum_up(&bugs, &found))
 }
 
 /// Checks for every test run that the [`COMMON`] bugs are found, from their known seeds on.
-pub(crate) fn check_common_bugs() -> Result<bool> {
+pub(crate) fn check_common_bugs(program: &Path) -> Result<bool> {
     let known = known()?;
     let bugs = Bug::ALL;
     let unknown = bugs.iter().find(|bug| !known.contains_key(bug.name()));
     ensure!(unknown.is_none(), "{KNOWN} has no seed for {unknown:?}; run `cargo xtask sim --planted`");
-    let program = sim::build()?;
-    let searches = COMMON.map(|bug| (bug, known[bug.name()].0));
-    let found = look_for_all(&program, &searches)?;
-    Ok(sum_up(&COMMON, &found))
+    Ok(sum_up(&COMMON, &look_for_all(program, &COMMON, |bug| known[bug.name()].0)?))
 }
 
 /// Searches for bugs, each from its first seed on, and one on each processor. Returns those that were found.
-fn look_for_all(program: &Path, searches: &[(Bug, u64)]) -> Result<Vec<FoundBug>> {
-    let (next, all) = (AtomicUsize::new(0), Mutex::new(Vec::new()));
-    on_every_processor(|| {
-        while let Some((bug, first)) = searches.get(next.fetch_add(1, Ordering::Relaxed)) {
-            let found = look_for(program, *bug, *first)?;
-            all.lock().unwrap_or_else(PoisonError::into_inner).extend(found);
+fn look_for_all(program: &Path, bugs: &[Bug], first: impl Fn(Bug) -> u64 + Sync) -> Result<Vec<FoundBug>> {
+    let found = on_every_processor(bugs, |bug| look_for(program, *bug, first(*bug)))?;
+    let found: Vec<FoundBug> = found.into_iter().flatten().collect();
+    // A seed proves nothing if it also fails without the bug.
+    let seeds: BTreeSet<u64> = found.iter().map(|it| it.seed).collect();
+    on_every_processor(&Vec::from_iter(seeds), |seed| match broken(program, *seed, None)? {
+        Some(rule) => {
+            bail!("seed {seed} fails without a planted bug; run `cargo xtask sim --seed {seed}`: {rule}")
         }
-        Ok(())
+        None => Ok(()),
     })?;
-    Ok(all.into_inner().unwrap_or_else(PoisonError::into_inner))
+    Ok(found)
 }
 
 /// Returns the smallest seed from `first` on that finds the bug.
 fn look_for(program: &Path, bug: Bug, first: u64) -> Result<Option<FoundBug>> {
     for seed in first..first + PLANTED_SEEDS_MAX {
-        let Some(rule) = broken(program, seed, Some(bug))? else { continue };
-        if let Some(rule) = broken(program, seed, None)? {
-            bail!("seed {seed} fails without a planted bug; run `cargo xtask sim --seed {seed}`: {rule}");
+        if let Some(rule) = broken(program, seed, Some(bug))? {
+            println!("{:<26} {:>4} seeds, seed {seed:>4}: {rule}", bug.name(), seed - first + 1);
+            return Ok(Some(FoundBug { bug, seed, rule }));
         }
-        println!("{:<26} {:>4} seeds, seed {seed:>4}: {rule}", bug.name(), seed - first + 1);
-        return Ok(Some(FoundBug { bug, seed, rule }));
     }
     Ok(None)
 }

@@ -5,7 +5,7 @@ use std::process::Command;
 
 use anyhow::{Result, ensure};
 
-use crate::run::{cargo, succeeds, target};
+use crate::run::{cargo, root, succeeds, target};
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Profile {
@@ -35,11 +35,13 @@ impl Profile {
 /// features of the dependencies, and build them once more.
 pub(crate) fn cargo_ci(command: &str) -> Command {
     let mut cargo = cargo();
-    cargo.args([command, "--profile", "ci", "--workspace"]);
+    let profile = if command.starts_with("nextest") { "--cargo-profile" } else { "--profile" };
+    cargo.args(command.split(' ')).args([profile, "ci", "--workspace"]);
+    cargo.env("RUSTC_WORKSPACE_WRAPPER", root().join("crates/xtask/unoptimised-tests.sh"));
     cargo
 }
 
-/// Builds these targets in the profile `ci`.
+/// Builds these targets in the profile `ci`, and the program `bare_log` of the power cuts.
 pub(crate) fn build(targets: &[&str]) -> Result<()> {
     // With an example among the targets, the dependencies have the same features as in the tests.
     built(cargo_ci("build").args(["--example", "bare_log"]).args(targets))

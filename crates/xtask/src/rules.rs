@@ -81,7 +81,7 @@ const THEIRS: [(&str, &[&str]); 14] = [
     ("mlua", &["lua"]),
     ("axum", &["tenure-http", "venue-sim"]),
     ("rcgen", &["tls"]),
-    ("clap", &["tenure", "bench"]),
+    ("clap", &["tenure", "bench", "xtask"]),
     ("opentelemetry", &["tenure"]),
     ("prometheus", &["tenure"]),
     ("tracing-subscriber", &["tenure", "simulation"]),

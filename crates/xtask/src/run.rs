@@ -1,7 +1,9 @@
 //! Runs other programs, and knows the directories of the repository.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
+use std::sync::OnceLock;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
 use anyhow::{Context, Result, ensure};
 
@@ -14,6 +16,14 @@ pub(crate) fn root() -> PathBuf {
 /// Returns the build directory.
 pub(crate) fn target() -> PathBuf {
     std::env::var_os("CARGO_TARGET_DIR").map_or_else(|| root().join("target"), |target| root().join(target))
+}
+
+/// Returns name and text of the tracked files, and of new ones that are not ignored. Files that are not text are left out.
+pub(crate) fn repository_files() -> Result<Vec<(String, String)>> {
+    let list = ["ls-files", "--cached", "--others", "--exclude-standard"];
+    let names = output(Command::new("git").current_dir(root()).args(list))?;
+    let read = |name: &str| Some((name.to_owned(), std::fs::read_to_string(root().join(name)).ok()?));
+    Ok(names.lines().filter_map(read).collect())
 }
 
 /// Returns a command for the cargo that runs this program.
@@ -51,11 +61,30 @@ pub(crate) fn quietly(command: &mut Command) -> Result<()> {
     Ok(())
 }
 
-/// Runs `work` on every processor at the same time, until all are done.
-pub(crate) fn on_every_processor(work: impl Fn() -> Result<()> + Sync) -> Result<()> {
-    let processors = std::thread::available_parallelism().map_or(1, usize::from);
+/// Returns the absolute path of a file that a user has named.
+pub(crate) fn existing(file: &Path) -> Result<PathBuf> {
+    std::fs::canonicalize(file).with_context(|| file.display().to_string())
+}
+
+/// Applies `work` to all items, on every processor at the same time. Returns the results in the order of the items.
+pub(crate) fn on_every_processor<T: Sync, R: Send + Sync>(
+    items: &[T],
+    work: impl Fn(&T) -> Result<R> + Sync,
+) -> Result<Vec<R>> {
+    let next = AtomicUsize::new(0);
+    let results: Vec<OnceLock<Result<R>>> = items.iter().map(|_| OnceLock::new()).collect();
+    let take = || {
+        let index = next.fetch_add(1, Ordering::Relaxed);
+        items.get(index).zip(results.get(index))
+    };
     std::thread::scope(|scope| {
-        let threads: Vec<_> = (0..processors).map(|_| scope.spawn(&work)).collect();
-        threads.into_iter().try_for_each(|thread| thread.join().expect("work does not panic"))
-    })
+        for _ in 0..std::thread::available_parallelism().map_or(1, usize::from) {
+            scope.spawn(|| {
+                while let Some((item, result)) = take() {
+                    result.get_or_init(|| work(item));
+                }
+            });
+        }
+    });
+    results.into_iter().filter_map(OnceLock::into_inner).collect()
 }

@@ -5,7 +5,6 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output, Stdio};
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Mutex, PoisonError};
 use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
@@ -15,9 +14,9 @@ use serde_json::Value;
 use crate::profile::{self, Profile};
 use crate::run::{on_every_processor, root, succeeds};
 
-/// Number of fresh seeds in a test run and in a quick one; each takes about four seconds of a processor.
-pub(crate) const SEEDS: u64 = 120;
-pub(crate) const SEEDS_QUICK: u64 = 20;
+/// Number of fresh seeds in a test run and in a whole one; each takes about twelve seconds of a processor.
+pub(crate) const SEEDS: u64 = 40;
+pub(crate) const SEEDS_WHOLE: u64 = 300;
 
 /// File with seeds that once failed, one a line, with the bug that each found. They always run first.
 const REGRESSIONS: &str = "crates/simulation/seeds.txt";
@@ -44,8 +43,8 @@ const REFUSALS: [&str; 9] = [
     "ORDER_STATE",
 ];
 
-/// Minimum number of seeds for the check of [`REFUSALS`]. The rarest reason occurs once in about ten seeds.
-const REFUSALS_SEEDS_MIN: usize = 100;
+/// Minimum number of seeds for the check of [`REFUSALS`]. The rarest reason occurs once in about five seeds.
+const REFUSALS_SEEDS_MIN: usize = 50;
 
 /// Exit code of the simulation for wrong arguments.
 const CALLED_WRONGLY: i32 = 2;
@@ -67,19 +66,15 @@ impl Run {
 }
 
 /// Runs the seeds that once failed, `count` fresh ones from `first` on, and repeats some of them.
-pub(crate) fn sim(count: u64, first: Option<u64>) -> Result<bool> {
-    let program = build()?;
-    let first = match first {
-        Some(first) => first,
-        None => of_the_commit()?,
-    };
+pub(crate) fn sim(program: &Path, count: u64, first: Option<u64>) -> Result<bool> {
+    let first = first.map_or_else(of_the_code, Ok)?;
     let old = regressions()?;
     let started = Instant::now();
     let mut seeds = old.clone();
     seeds.extend(first..first + count);
-    let runs = run_all(&program, &seeds)?;
+    let runs = run_all(program, &seeds)?;
     let repeated: Vec<u64> = seeds.iter().rev().take(REPEATED).copied().collect();
-    let again = run_all(&program, &repeated)?;
+    let again = run_all(program, &repeated)?;
     let differ: Vec<u64> = again
         .iter()
         .filter(|again| runs.iter().any(|run| run.seed == again.seed && run.summary != again.summary))
@@ -129,14 +124,17 @@ pub(crate) fn one(seed: u64) -> Result<bool> {
 /// Builds the simulation. One build serves runs with and without a planted bug.
 pub(crate) fn build() -> Result<PathBuf> {
     profile::build(&["--bin", "simulation", "--features", "simulation/planted"])?;
-    Ok(Profile::Ci.directory().join("simulation"))
+    // A build of the tests puts a simulation without planted bugs under the first name.
+    let [built, kept] = ["simulation", "simulation-planted"].map(|name| Profile::Ci.directory().join(name));
+    std::fs::copy(built, &kept)?;
+    Ok(kept)
 }
 
-/// Returns the first seed of this commit: new for each commit, and the same for everybody who runs it.
-pub(crate) fn of_the_commit() -> Result<u64> {
-    let head = Command::new("git").args(["rev-parse", "HEAD"]).current_dir(root()).output();
-    let head = String::from_utf8(head.context("cannot run git")?.stdout)?;
-    let digits = head.get(..12).context("git shows no commit; give a seed")?;
+/// Returns the first seed of the committed code: new for each change in `crates`, and the same for everybody who runs it.
+fn of_the_code() -> Result<u64> {
+    let tree = Command::new("git").args(["rev-parse", "HEAD:crates"]).current_dir(root()).output();
+    let tree = String::from_utf8(tree.context("cannot run git")?.stdout)?;
+    let digits = tree.get(..12).context("git shows no commit; give a seed")?;
     Ok(u64::from_str_radix(digits, 16)?)
 }
 
@@ -152,21 +150,16 @@ fn regressions() -> Result<Vec<u64>> {
 
 /// Runs seeds in parallel, one for each processor.
 fn run_all(program: &Path, seeds: &[u64]) -> Result<Vec<Run>> {
-    let next = AtomicUsize::new(0);
-    let done = Mutex::new(Vec::new());
-    on_every_processor(|| {
-        while let Some(seed) = seeds.get(next.fetch_add(1, Ordering::Relaxed)) {
-            let run = run(program, *seed, None)?;
-            let mut done = done.lock().unwrap_or_else(PoisonError::into_inner);
-            done.push(run);
-            if done.len() % PROGRESS_SEEDS == 0 {
-                let failed = done.iter().filter(|run| run.failed()).count();
-                eprintln!("{} of {} seeds, {failed} failed", done.len(), seeds.len());
-            }
+    let (done, failed) = (AtomicUsize::new(0), AtomicUsize::new(0));
+    on_every_processor(seeds, |seed| {
+        let run = run(program, *seed, None)?;
+        failed.fetch_add(run.failed().into(), Ordering::Relaxed);
+        let done = done.fetch_add(1, Ordering::Relaxed) + 1;
+        if done % PROGRESS_SEEDS == 0 {
+            eprintln!("{done} of {} seeds, {} failed", seeds.len(), failed.load(Ordering::Relaxed));
         }
-        Ok(())
-    })?;
-    Ok(done.into_inner().unwrap_or_else(PoisonError::into_inner))
+        Ok(run)
+    })
 }
 
 /// Runs one seed, with or without a planted bug.

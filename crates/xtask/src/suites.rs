@@ -315,17 +315,6 @@ fn tcl_results(said: &str) -> (usize, Vec<String>) {
     (passed, failed)
 }
 
-/// Runs the suite with this name.
-pub(crate) fn one(name: &str) -> Result<bool> {
-    match name {
-        "redis-py" => redis_py(),
-        "tcl" => tcl(),
-        _ => {
-            bail!("unknown suite {name}; use redis-py, tcl, or resp-compatibility with the path of its clone")
-        }
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,17 +1,19 @@
-//! `cargo xtask test`: runs every kind of test and ends with the line `N passed, N failed`.
+//! `cargo xtask test`: runs every kind of test and ends with the line `N passed, N failed, N skipped`.
 //!
-//! Order: unit tests of the crates, end-to-end tests of the real binary with foreign clients, script floods, power
-//! cuts, simulation. A failure does not stop the others; a failed build does.
+//! Order: tests of the crates, end-to-end tests of the real binary with foreign clients, script floods, power cuts, and the
+//! end-to-end tests that need the machine for themselves. The simulation uses the processor time that all but the last of
+//! them leave. A failure does not stop the others; a failed build does.
 
-use std::ffi::OsString;
-use std::io::{BufRead, BufReader};
+use std::hash::{BuildHasher, RandomState};
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::Command;
+use std::thread::ScopedJoinHandle;
 
-use anyhow::{Context, Result};
+use anyhow::Result;
 
 use crate::profile::{self, Profile, cargo_ci};
-use crate::run::{output, root, succeeds, target};
+use crate::run::{root, succeeds, target};
+use crate::runner::{END_TO_END, Environment, Runner, Selection};
 use crate::timing::Timing;
 use crate::{on_request, planted, sim, tools};
 
@@ -19,117 +21,86 @@ use crate::{on_request, planted, sim, tools};
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Extent {
     Quick,
-    /// Runs one in [`SHARES`] of the tests that need the machine for themselves. The commit chooses them, so each runs
-    /// after that many commits on average.
-    Share,
+    Standard,
     Whole,
 }
-
-const SHARES: u64 = 3;
 
 /// Number of power cuts under a cluster, and in a quick test run. The log alone gets five times as many.
 const POWER_CUTS: u64 = 10;
 const POWER_CUTS_QUICK: u64 = 5;
 
-/// Name prefix of each kind of end-to-end tests, and how many of them may run at a time.
-const BESIDE: (&str, &str) = ("beside::", "3");
-const ALONE: (&str, &str) = ("alone::", "1");
+/// Name prefix of each kind of end-to-end tests.
+const BESIDE: &str = "beside::";
+const ALONE: &str = "alone::";
 const ASKED: &str = "asked::";
 
-/// Arguments of `cargo test` for the end-to-end tests.
-const END_TO_END: [&str; 3] = ["--test", "e2e", "--"];
+/// Number of end-to-end tests at a time. They mostly wait for timers.
+const BESIDE_THREADS: usize = 3;
 
-#[derive(Default)]
-struct Totals {
-    passed: usize,
-    failed: usize,
-    /// Test programs that failed without reporting a failed test.
-    broken: usize,
-}
-
-impl Totals {
-    fn add(&mut self, has_passed: bool) {
-        self.passed += usize::from(has_passed);
-        self.failed += usize::from(!has_passed);
-    }
-}
+/// Niceness of the simulation: the lowest priority.
+const BACKGROUND: i32 = 19;
 
 pub(crate) fn test(extent: Extent, filter: Option<&str>) -> Result<bool> {
-    let quick = extent == Extent::Quick;
     let mut parts = Timing::begin();
-    // Built first, so that a compile error shows before anything is installed.
-    profile::build(&["--bin", "tenure", "--tests"])?;
-    let profile = if extent == Extent::Whole && filter.is_none() { Profile::Release } else { Profile::Ci };
-    let program = profile.program()?;
-    parts.end("build of the program and its tests");
-    let environment = tools::install()?;
-    parts.end("installation of foreign clients");
-    let mut totals = Totals::default();
-
-    for targets in ["--tests", "--doc"] {
-        let mut units = cargo_ci("test");
-        units.args([targets, "--no-fail-fast"]).args(filter).arg("--");
-        units.args([BESIDE.0, ALONE.0, ASKED].into_iter().flat_map(|suite| ["--skip", suite]));
-        units.envs(environment.iter().map(|(name, value)| (name, value)));
-        run(&mut units, &mut totals)?;
+    let (program, mut environment) = std::thread::scope(|scope| {
+        let installed = scope.spawn(tools::install);
+        profile::build(&["--bin", "tenure", "--tests"])?;
+        let program = if extent == Extent::Whole { Profile::Release } else { Profile::Ci }.program()?;
+        anyhow::Ok((program, join(installed)?))
+    })?;
+    environment.push(("TENURE_BIN", program.clone().into()));
+    match extent {
+        Extent::Quick => environment.push(("TENURE_QUICK", "1".into())),
+        Extent::Standard => {}
+        Extent::Whole => environment.push(new_seed()),
     }
-    parts.end("tests of the crates");
+    let mut runner = Runner::new(environment)?;
+    parts.end("build of the program and its tests, and installation of foreign clients");
 
-    for (suite, threads) in [BESIDE, ALONE] {
-        let mut names = end_to_end(suite, filter)?;
-        if extent == Extent::Share && suite == ALONE.0 {
-            names = share(names, sim::of_the_commit()?);
-        }
-        if names.is_empty() {
-            continue;
-        }
-        let mut command = cargo_ci("test");
-        command.args(END_TO_END).args(["--exact", "--test-threads", threads]).args(names);
-        command.env("TENURE_BIN", &program);
-        command.envs(environment.iter().map(|(name, value)| (name, value)));
-        if quick {
-            command.env("TENURE_QUICK", "1");
-        }
-        run(&mut command, &mut totals)?;
-        parts.end(format!("end-to-end tests {suite}"));
-    }
-    let is_wanted = |name: &str| filter.is_none_or(|part| name.contains(part));
+    let filters = filter.as_slice();
+    let is_wanted = |part: &str| filter.is_none_or(|filter| part.contains(filter));
+    runner.run_doctests(filters)?;
     if is_wanted("scripts") {
-        totals.add(flood_scripts()?);
-        parts.end("script floods");
+        runner.add(flood_scripts()?);
     }
-    if is_wanted("power") {
-        match on_request::check_disks() {
-            Ok(()) => totals.add(on_request::power(
-                profile,
-                if quick { POWER_CUTS_QUICK } else { POWER_CUTS },
-                None,
-            )?),
-            Err(why) if tools::is_ci() => return Err(why.context("CI must not skip the power cuts")),
-            Err(why) => println!("WARNING: skipping the power cuts: {why:#}"),
+    parts.end("doctests and script floods");
+
+    let end_to_end =
+        |except, threads| Selection { program: Some(END_TO_END), filters, except, threads: Some(threads) };
+    std::thread::scope(|scope| {
+        let simulates = is_wanted("simulation") && extent != Extent::Quick;
+        let simulation = simulates.then(|| scope.spawn(|| simulate(extent)));
+        runner.run(&Selection { filters, except: &[BESIDE, ALONE, ASKED], ..Selection::default() })?;
+        parts.end("tests of the crates");
+        runner.run(&end_to_end(&[ALONE, ASKED], BESIDE_THREADS))?;
+        parts.end(format!("end-to-end tests {BESIDE}"));
+        if is_wanted("power") {
+            cut_power(&mut runner, &program, extent)?;
+            parts.end("power cuts");
         }
-        parts.end("power cuts");
-    }
-    if is_wanted("simulation") {
-        sim::build()?;
-        parts.end("build of the simulation");
-        totals.add(sim::sim(if quick { sim::SEEDS_QUICK } else { sim::SEEDS }, None)?);
-        parts.end("simulation");
-        if !quick {
-            totals.add(planted::check_common_bugs()?);
-            parts.end("planted bugs");
+        if let Some(simulation) = simulation {
+            join(simulation)?.into_iter().for_each(|has_passed| runner.add(has_passed));
+            parts.end("rest of the simulation");
         }
-    }
-    println!("{parts}");
-    let Totals { passed, failed, broken } = totals;
-    println!("{passed} passed, {} failed", failed + broken);
-    Ok(failed + broken == 0)
+        anyhow::Ok(())
+    })?;
+    runner.run(&end_to_end(&[BESIDE, ASKED], 1))?;
+    parts.end(format!("end-to-end tests {ALONE}"));
+
+    let totals = runner.totals()?;
+    println!("{parts}\n{totals}");
+    Ok(if tools::is_ci() { totals.all_passed() } else { totals.failed == 0 })
 }
 
-/// Returns the tests that run with this commit.
-fn share(names: Vec<String>, commit: u64) -> Vec<String> {
-    let turns = (commit % SHARES..).step_by(SHARES as usize).map(|at| at as usize);
-    turns.map_while(|at| names.get(at).cloned()).collect()
+fn join<T>(thread: ScopedJoinHandle<'_, T>) -> T {
+    thread.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))
+}
+
+/// Returns the variable that gives the property tests new inputs.
+fn new_seed() -> (&'static str, std::ffi::OsString) {
+    let seed = RandomState::new().hash_one(0);
+    println!("property tests run with PROPTEST_RNG_SEED={seed}");
+    ("PROPTEST_RNG_SEED", seed.to_string().into())
 }
 
 /// Floods the script engine with scripts that exceed their limits. The build runs outside the checkout, as with `cargo
@@ -141,90 +112,30 @@ fn flood_scripts() -> Result<bool> {
     Ok(succeeds(&mut build)? && succeeds(&mut Command::new(Profile::Ci.directory().join("examples/limits")))?)
 }
 
-/// Runs one of the end-to-end tests that need an environment variable, and shows its output.
-pub(crate) fn run_requested(name: &str, environment: &[(&str, OsString)]) -> Result<bool> {
-    run_requested_in(Profile::Release, name, environment)
+/// Builds and runs the simulation at the lowest priority. Returns whether the seeds passed, and whether the planted bugs were found.
+fn simulate(extent: Extent) -> Result<[bool; 2]> {
+    // On Linux the priority belongs to the thread, and to the threads and programs that it starts.
+    rustix::process::setpriority_process(None, BACKGROUND)?;
+    let program = sim::build()?;
+    let seeds = if extent == Extent::Whole { sim::SEEDS_WHOLE } else { sim::SEEDS };
+    Ok([sim::sim(&program, seeds, None)?, planted::check_common_bugs(&program)?])
 }
 
-/// Like [`run_requested`], with the program of this profile.
-pub(crate) fn run_requested_in(
-    profile: Profile,
-    name: &str,
-    environment: &[(&str, OsString)],
-) -> Result<bool> {
-    let mut command = cargo_ci("test");
-    command.args(END_TO_END).args(["--exact", "--nocapture", &format!("{ASKED}{name}")]);
-    command.env("TENURE_BIN", profile.program()?);
-    command.envs(environment.iter().map(|(name, value)| (name, value)));
-    let mut totals = Totals::default();
-    run(&mut command, &mut totals)?;
-    // An unknown test name would also succeed, so one test must have passed.
-    Ok(totals.passed == 1 && totals.failed + totals.broken == 0)
-}
-
-/// Runs the end-to-end tests with this name prefix on a binary that was built elsewhere.
-pub(crate) fn with_binary(binary: &Path, beginning: &str) -> Result<bool> {
-    let names = end_to_end(beginning, None)?;
-    let mut command = cargo_ci("test");
-    command.args(END_TO_END).args(["--exact", "--test-threads", "1"]).args(&names);
-    command.env("TENURE_BIN", binary);
-    let mut totals = Totals::default();
-    run(&mut command, &mut totals)?;
-    Ok(totals.passed == names.len() && !names.is_empty())
-}
-
-/// Returns the names of the end-to-end tests of one kind that contain the filter.
-fn end_to_end(suite: &str, filter: Option<&str>) -> Result<Vec<String>> {
-    let listed = output(cargo_ci("test").args(END_TO_END).args(["--list", "--format", "terse"]))?;
-    let names = listed.lines().filter_map(|line| line.strip_suffix(": test"));
-    let wanted =
-        names.filter(|name| name.starts_with(suite) && filter.is_none_or(|part| name.contains(part)));
-    Ok(wanted.map(str::to_owned).collect())
-}
-
-/// Runs tests, shows their output and adds up their results.
-fn run(command: &mut Command, totals: &mut Totals) -> Result<()> {
-    let mut child = command.stdout(Stdio::piped()).spawn().context("cannot run cargo")?;
-    let stdout = child.stdout.take().context("standard output is not piped")?;
-    let mut failed = 0;
-    for line in BufReader::new(stdout).lines() {
-        let line = line?;
-        println!("{line}");
-        if let Some((now_passed, now_failed)) = counts(&line) {
-            totals.passed += now_passed;
-            failed += now_failed;
-        }
+fn cut_power(runner: &mut Runner, program: &Path, extent: Extent) -> Result<()> {
+    if let Err(why) = on_request::check_disks() {
+        return runner.add_skipped("power", &format!("{why:#}"));
     }
-    let ended_well = child.wait()?.success();
-    totals.failed += failed;
-    totals.broken += usize::from(!ended_well && failed == 0);
+    let cuts = if extent == Extent::Quick { POWER_CUTS_QUICK } else { POWER_CUTS };
+    runner.add(on_request::power(program, cuts, None)?);
     Ok(())
 }
 
-/// Returns the passed and failed tests of a line like `test result: ok. 12 passed; 0 failed; …`.
-fn counts(line: &str) -> Option<(usize, usize)> {
-    let (_, rest) = line.strip_prefix("test result: ")?.split_once(". ")?;
-    let mut counts = rest.split("; ").map(|part| part.split(' ').next().and_then(|count| count.parse().ok()));
-    Some((counts.next()??, counts.next()??))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn each_slow_test_gets_a_turn() {
-        let names: Vec<String> = ["a", "b", "c", "d"].map(String::from).into();
-        assert_eq!(share(names.clone(), 6), ["a", "d"]);
-        assert_eq!(share(names.clone(), 7), ["b"]);
-        assert_eq!(share(names, 8), ["c"]);
-    }
-
-    #[test]
-    fn results_are_counted() {
-        let line =
-            "test result: FAILED. 12 passed; 3 failed; 0 ignored; 0 measured; 0 filtered out; finished in 1s";
-        assert_eq!(counts(line), Some((12, 3)));
-        assert_eq!(counts("test x ... ok"), None);
-    }
+/// Runs the end-to-end tests whose name contains one of `filters`, one at a time, on a program that was built elsewhere.
+pub(crate) fn with_program(program: &Path, filters: &[&str], mut environment: Environment) -> Result<bool> {
+    environment.push(("TENURE_BIN", program.into()));
+    let mut runner = Runner::new(environment)?;
+    runner.run(&Selection { program: Some(END_TO_END), filters, except: &[], threads: Some(1) })?;
+    let totals = runner.totals()?;
+    println!("{totals}");
+    Ok(totals.all_passed())
 }

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context, Result};
 
 use crate::documents::broken_links;
-use crate::run::{output, root};
+use crate::run::{repository_files, root};
 use crate::wording::unclear;
 
 /// Maximum number of lines of a source file, without the tests at its end.
@@ -37,19 +37,8 @@ fn sleeps() -> [String; 2] {
 
 /// Returns all findings in the repository.
 pub(crate) fn untidy() -> Result<Vec<String>> {
-    let root = root();
-    let mut git = std::process::Command::new("git");
-    // Tracked files, and new ones that are not ignored.
-    let listed = git.current_dir(&root).args(["ls-files", "--cached", "--others", "--exclude-standard"]);
-    let mut findings = Vec::new();
-    for name in output(listed)?.lines() {
-        let path = root.join(name);
-        // Deleted files and files that are not text are skipped.
-        let Ok(text) = std::fs::read_to_string(&path) else { continue };
-        findings.extend(look(name, &text));
-    }
-    findings.extend(manifests(&root)?);
-    Ok(findings)
+    let files = repository_files()?;
+    Ok(files.iter().flat_map(|(name, text)| look(name, text)).chain(manifests(&root())?).collect())
 }
 
 fn look(name: &str, text: &str) -> Vec<String> {

@@ -11,7 +11,8 @@ use std::process::Command;
 use anyhow::{Context, Result, ensure};
 
 use crate::libraries;
-use crate::run::{cargo, quietly, target};
+use crate::run::{cargo, output, quietly, target};
+use crate::runner::Environment;
 
 /// Environment variables with the path of each tool.
 const PYTHON: &str = "TENURE_PYTHON";
@@ -23,8 +24,11 @@ const PHP: &str = "TENURE_PHP";
 const RUBY: &str = "TENURE_RUBY";
 const HIREDIS: &str = "TENURE_HIREDIS";
 
+/// Libraries of redis-tools that a minimal system lacks.
+const REDIS_LIBRARIES: [&str; 3] = ["libatomic1", "libjemalloc2", "liblzf1"];
+
 /// Installs missing tools and returns the environment that names their paths.
-pub(crate) fn install() -> Result<Vec<(&'static str, PathBuf)>> {
+pub(crate) fn install() -> Result<Environment> {
     let tools = target().join("tools");
     std::fs::create_dir_all(&tools)?;
     let installed = [
@@ -37,10 +41,10 @@ pub(crate) fn install() -> Result<Vec<(&'static str, PathBuf)>> {
         (RUBY, libraries::ruby()),
         (HIREDIS, libraries::hiredis(&tools)),
     ];
-    let mut environment = Vec::new();
+    let mut environment = unpacked_libraries(&tools)?;
     for (variable, path) in installed {
         match path {
-            Ok(path) => environment.push((variable, path)),
+            Ok(path) => environment.push((variable, path.into())),
             Err(error) if is_ci() => return Err(error.context(format!("CI requires {variable}"))),
             Err(error) => eprintln!("WARNING: skipping the tests that need {variable}: {error:#}"),
         }
@@ -48,16 +52,28 @@ pub(crate) fn install() -> Result<Vec<(&'static str, PathBuf)>> {
     Ok(environment)
 }
 
+/// Returns the environment in which unpacked programs find unpacked libraries.
+fn unpacked_libraries(tools: &Path) -> Result<Environment> {
+    let libraries = tools.join(format!("debian/usr/lib/{}-linux-gnu", std::env::consts::ARCH));
+    Ok(if libraries.exists() { vec![search_path("LD_LIBRARY_PATH", &[libraries])?] } else { Vec::new() })
+}
+
 pub(crate) fn is_ci() -> bool {
     std::env::var_os("CI").is_some_and(|ci| ci == "true")
 }
 
 fn faketime(tools: &Path) -> Result<PathBuf> {
-    debian(tools, "libfaketime", || find(tools, "libfaketime.so.1"))
+    debian(tools, &["libfaketime"], "libfaketime.so.1")
 }
 
 pub(crate) fn redis_cli(tools: &Path) -> Result<PathBuf> {
-    debian(tools, "redis-tools", || find(tools, "redis-cli"))
+    let cli = debian(tools, &[&["redis-tools"], &REDIS_LIBRARIES[..]].concat(), "redis-cli")?;
+    quietly(Command::new(&cli).arg("--version").envs(unpacked_libraries(tools)?))?;
+    Ok(cli)
+}
+
+pub(crate) fn shellcheck(tools: &Path) -> Result<PathBuf> {
+    debian(tools, &["shellcheck"], "shellcheck")
 }
 
 /// Returns the path of etcd. It is only unpacked, even as root: an installed package would start etcd as a service,
@@ -68,12 +84,12 @@ pub(crate) fn etcd() -> Result<PathBuf> {
         return Ok(path);
     }
     eprintln!("unpacking etcd-server …");
-    let unpacked = unpack(&tools, "etcd-server").or_else(|error| {
+    let unpacked = unpack(&tools, &["etcd-server"]).or_else(|error| {
         if !is_root() {
             return Err(error);
         }
         // The package list may be old or missing.
-        apt(&["update"]).and_then(|()| unpack(&tools, "etcd-server"))
+        apt(&["update"]).and_then(|()| unpack(&tools, &["etcd-server"]))
     });
     let hint = "etcd is missing; install it (Debian: apt-get install etcd-server)";
     unpacked.context(hint)?;
@@ -90,8 +106,11 @@ const PACKAGING: [(&str, &str); 6] = [
     ("zstd", "zstd"),
 ];
 
-/// Version of cargo-cyclonedx. The SBOM of a commit must not change with it.
-const CYCLONEDX: &str = "0.5.10";
+/// Name and version of a subcommand of cargo. The results for a commit must not change with the version.
+pub(crate) type Plugin = (&'static str, &'static str);
+
+pub(crate) const CYCLONEDX: Plugin = ("cyclonedx", "0.5.10");
+pub(crate) const DENY: Plugin = ("deny", "0.19.0");
 
 /// Installs what builds and checks a Debian package.
 pub(crate) fn packaging() -> Result<()> {
@@ -106,36 +125,45 @@ pub(crate) fn packaging() -> Result<()> {
     apt_install(&missing)
 }
 
-/// Returns the directory with cargo-cyclonedx, which is built if necessary.
-pub(crate) fn cyclonedx() -> Result<PathBuf> {
-    let directory = target().join("tools").join(format!("cyclonedx-{CYCLONEDX}"));
-    let programs = directory.join("bin");
-    if !programs.join("cargo-cyclonedx").is_file() {
-        eprintln!("building cargo-cyclonedx …");
-        let install = ["install", "--quiet", "--locked", "cargo-cyclonedx", "--version", CYCLONEDX, "--root"];
+/// Returns a command of cargo that a [`Plugin`] provides. The plugin is built unless that version is installed.
+pub(crate) fn cargo_plugin((name, version): Plugin) -> Result<Command> {
+    let directory = target().join("tools").join(format!("{name}-{version}"));
+    let command = || {
+        let mut cargo = cargo();
+        cargo.arg(name).envs([search_path("PATH", &[directory.join("bin")])?]);
+        anyhow::Ok(cargo)
+    };
+    if !output(command()?.arg("--version")).is_ok_and(|found| found.contains(version)) {
+        eprintln!("building cargo-{name} …");
+        let install =
+            ["install", "--quiet", "--locked", &format!("cargo-{name}"), "--version", version, "--root"];
         quietly(cargo().args(install).arg(&directory))?;
     }
-    Ok(programs)
+    command()
 }
 
-/// Returns the search path of this process with more directories in front of it.
-pub(crate) fn path_with(directories: &[PathBuf]) -> Result<OsString> {
-    let present = std::env::var_os("PATH").unwrap_or_default();
-    Ok(std::env::join_paths(directories.iter().cloned().chain(std::env::split_paths(&present)))?)
+/// Returns a search path of this process, such as `PATH`, with more directories in front of it.
+pub(crate) fn search_path(
+    variable: &'static str,
+    directories: &[PathBuf],
+) -> Result<(&'static str, OsString)> {
+    let present = std::env::var_os(variable);
+    let present = present.iter().flat_map(std::env::split_paths);
+    Ok((variable, std::env::join_paths(directories.iter().cloned().chain(present))?))
 }
 
-/// Returns a file of a Debian package, which is installed or unpacked if necessary.
-fn debian(tools: &Path, package: &str, find: impl Fn() -> Option<PathBuf>) -> Result<PathBuf> {
-    if let Some(path) = find() {
+/// Returns a file of Debian packages, which are installed or unpacked if it is missing.
+fn debian(tools: &Path, packages: &[&str], file: &str) -> Result<PathBuf> {
+    if let Some(path) = find(tools, file) {
         return Ok(path);
     }
-    eprintln!("installing {package} …");
+    eprintln!("installing {} …", packages.join(", "));
     if is_root() {
-        apt_install(&[package])?;
+        apt_install(packages)?;
     } else {
-        unpack(tools, package)?;
+        unpack(tools, packages)?;
     }
-    find().with_context(|| format!("the package {package} does not contain the expected file"))
+    find(tools, file).with_context(|| format!("the package {} does not contain {file}", packages[0]))
 }
 
 pub(crate) fn is_root() -> bool {
@@ -155,11 +183,11 @@ pub(crate) fn apt_install(packages: &[&str]) -> Result<()> {
     install().or_else(|_| apt(&["update"]).and_then(|()| install()))
 }
 
-/// Unpacks a package without root below `target/tools/debian`. Its dependencies must be installed.
-fn unpack(tools: &Path, package: &str) -> Result<()> {
+/// Unpacks packages without root below `target/tools/debian`. Their other dependencies must be installed.
+fn unpack(tools: &Path, packages: &[&str]) -> Result<()> {
     let directory = tools.join("debian");
     std::fs::create_dir_all(&directory)?;
-    quietly(Command::new("apt-get").args(["download", package]).current_dir(&directory))?;
+    quietly(Command::new("apt-get").arg("download").args(packages).current_dir(&directory))?;
     for entry in std::fs::read_dir(&directory)? {
         let file = entry?.path();
         if file.extension().is_some_and(|extension| extension == "deb") {

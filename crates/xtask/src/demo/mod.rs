@@ -26,7 +26,7 @@ use crate::run::{cargo, output, root, succeeds, target};
 const PICTURE: &str = "docs/partition.svg";
 
 /// Argument of the second process.
-pub(crate) const INSIDE: &str = "--inside";
+const INSIDE: &str = "--inside";
 
 /// Timeout: twice the usual duration. After it the machines are gone, whatever hangs.
 const TAKES_MAX: Duration = Duration::from_secs(240);

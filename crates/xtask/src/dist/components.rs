@@ -28,13 +28,13 @@ const DEPTH: &str = "3";
 /// Writes the SBOM to the results, and returns the file with the licences.
 pub(super) fn list(release: &Release) -> Result<PathBuf> {
     let name = format!("tenure-{}.cdx", release.version);
-    let mut sbom = cargo();
-    sbom.arg("cyclonedx").args(["--format", "json", "--spec-version", "1.5"]);
+    let mut sbom = tools::cargo_plugin(tools::CYCLONEDX)?;
+    sbom.args(["--format", "json", "--spec-version", "1.5"]);
     sbom.args(["--target", program::TARGET, "--override-filename", &name]);
     sbom.arg("--manifest-path").arg(root().join("crates/tenure/Cargo.toml"));
     // Also leaves out the serial number, which is drawn at random.
     sbom.env("SOURCE_DATE_EPOCH", &release.committed_at);
-    quietly(sbom.env("PATH", tools::path_with(&[tools::cyclonedx()?])?))?;
+    quietly(&mut sbom)?;
     // It writes a file beside each manifest of the workspace.
     let name = format!("{name}.json");
     let mut manifests = vec![root().join("tests")];

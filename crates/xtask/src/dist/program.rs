@@ -38,16 +38,17 @@ pub(super) fn build() -> Result<PathBuf> {
         remap("--remap-path-prefix").chain(["-Clink-arg=-Wl,--build-id=sha1".into()]).collect();
     let c: Vec<_> = remap("-ffile-prefix-map").collect();
     let mut build = cargo();
-    build.args(["zigbuild", "--locked", "--release", "--package", "tenure"]);
+    build.args(["zigbuild", "--locked", "--profile", "dist", "--package", "tenure"]);
     build.args(["--target", &format!("{TARGET}.{GLIBC}")]);
-    build.env("PATH", tools::path_with(&[programs])?).env("CARGO_INCREMENTAL", "0");
-    // `.ci/run` leaves out what the debug file is made of.
-    build.env_remove("CARGO_PROFILE_RELEASE_DEBUG").env("CARGO_ENCODED_RUSTFLAGS", rust.join("\u{1f}"));
+    // In the usual build directory, the profile would write into the directory of the results.
+    let directory = target().join("dist-build");
+    build.envs([tools::search_path("PATH", &[programs])?]).env("CARGO_TARGET_DIR", &directory);
+    build.env("CARGO_INCREMENTAL", "0").env("CARGO_ENCODED_RUSTFLAGS", rust.join("\u{1f}"));
     build.env("CFLAGS", c.join(" ")).env("CXXFLAGS", c.join(" "));
     if !succeeds(&mut build)? {
         bail!("the build failed; see the errors above");
     }
-    Ok(target().join(TARGET).join("release/tenure"))
+    Ok(directory.join(TARGET).join("dist/tenure"))
 }
 
 /// Returns the directories of sources on this machine, with the names that they get in the program: others must get the same bytes.

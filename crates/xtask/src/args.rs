@@ -1,0 +1,224 @@
+//! Command line of `cargo xtask`.
+
+use std::path::PathBuf;
+
+use clap::{Args, Parser, Subcommand, value_parser};
+use planted::Bug;
+
+/// Longest soak test: a day. For more, run it again.
+const MINUTES_MAX: u64 = 24 * 60;
+
+/// Maximum number of orders that fit into memory at once.
+const ORDERS_MAX: u64 = 200_000;
+
+/// Maximum number of kills: each takes up to half a minute, and the test's lease lasts two hours.
+const GATEWAY_KILLS_MAX: u64 = 200;
+
+/// Maximum number of power cuts: several hours.
+const POWER_CUTS_MAX: u64 = 5000;
+
+/// Checks, tests, benchmarks and other maintenance commands of this repository.
+#[derive(Parser)]
+#[command(name = "cargo xtask", bin_name = "cargo xtask")]
+pub(crate) enum Task {
+    /// Check format, lints, documentation, dependency rules and tidiness; changes no file of the repository
+    Check,
+    /// Write what a machine can fix: format, lints, generated pages
+    Fix,
+    /// Run all kinds of tests, with the real program and foreign clients
+    Test {
+        /// Run only the tests whose name contains this text; `scripts`, `power` and `simulation` name whole parts
+        filter: Option<String>,
+        /// Repeat less, and leave out the simulation
+        #[arg(long, conflicts_with = "whole")]
+        quick: bool,
+        /// Test the release build, with more simulated clusters and new inputs for the property tests
+        #[arg(long)]
+        whole: bool,
+    },
+    /// Test the locks of every Redis library while leaders are killed; writes docs/redis-compatibility.md (5 minutes)
+    Clients,
+    /// Write docs/redis-compatibility.md from the command table and the last run of `clients`
+    Compatibility,
+    /// Run the lock tests of redis-py and the test suite of Redis against three nodes
+    Suites {
+        #[command(subcommand)]
+        suite: Option<Suite>,
+    },
+    /// Keep up full load while nodes lag, freeze, are killed and stopped, and lack processor time
+    Soak {
+        /// Duration of the test
+        #[arg(long, global = true, default_value_t = 30, value_parser = value_parser!(u64).range(1..=MINUTES_MAX))]
+        minutes: u64,
+        /// Repeat the run with this seed
+        #[arg(long)]
+        seed: Option<u64>,
+        #[command(subcommand)]
+        kind: Option<Soak>,
+    },
+    /// Simulate clusters under faults
+    Sim(Sim),
+    /// Send the same requests to a cluster and to redis-server, and compare each reply
+    Differential {
+        /// Number of requests
+        #[arg(long)]
+        steps: u64,
+        /// Repeat the run with this seed
+        #[arg(long)]
+        seed: Option<u64>,
+    },
+    /// Cut the power of nodes and log, and flip bits; needs root
+    Power {
+        /// Number of power cuts under a cluster; the log alone gets five times as many
+        #[arg(long, value_parser = value_parser!(u64).range(1..=POWER_CUTS_MAX))]
+        cuts: u64,
+        /// Repeat the run with this seed
+        #[arg(long)]
+        seed: Option<u64>,
+    },
+    /// Follow orders from authorisation to history, and measure their memory and how soon they are found (15 minutes)
+    Orders {
+        /// Number of orders
+        #[arg(default_value_t = 100_000, value_parser = value_parser!(u64).range(1..=ORDERS_MAX))]
+        count: u64,
+    },
+    /// Send orders while the sending node crashes, and compare them with the exchange's ledger (15 minutes)
+    Gateway {
+        /// Number of crashes, with 40 orders each; the default is ten at each step of an order's way to the exchange
+        #[arg(default_value_t = 50, value_parser = value_parser!(u64).range(1..=GATEWAY_KILLS_MAX))]
+        kills: u64,
+    },
+    /// Measure the release build on this machine
+    #[command(subcommand)]
+    Bench(Bench),
+    /// Show a fault and its effect
+    #[command(subcommand)]
+    Demo(Demo),
+    /// Upgrade nodes of the last release one by one under load, and back, and finish the upgrade (10 minutes)
+    Upgrade {
+        /// Program of the last release; without it the release is built first
+        released: Option<PathBuf>,
+    },
+    /// Build the Debian package, the archive, the debug information and the SBOM, into target/dist (15 minutes)
+    Dist {
+        /// Package this program instead of a new build
+        #[arg(long, conflicts_with = "test")]
+        binary: Option<PathBuf>,
+        /// Install, upgrade and remove the package on simulated machines, by the commands of the documents; needs root
+        #[arg(long)]
+        test: bool,
+    },
+    /// Install the program with `cargo install --git`, and flood its nodes with scripts that loop and allocate (15 minutes)
+    Installed,
+    /// Write a data directory, which later builds must open
+    Fixture {
+        /// Number of the format that this build writes
+        format: u32,
+    },
+    /// Record the HTTP and Redis replies of a release, which later builds must give, too
+    Replies {
+        /// Version of the release
+        version: String,
+        /// Program of the release, if it is not this build
+        released: Option<PathBuf>,
+    },
+}
+
+#[derive(Subcommand)]
+pub(crate) enum Suite {
+    /// Only the lock tests of redis-py
+    RedisPy,
+    /// Only the test suite of Redis
+    Tcl,
+    /// The cases of resp-compatibility; fails if a case fails that uses only served commands
+    RespCompatibility {
+        /// Directory of a clone
+        clone: String,
+    },
+}
+
+#[derive(Subcommand)]
+pub(crate) enum Soak {
+    /// Stall the leader's disk instead; needs strace
+    Stalls,
+}
+
+#[derive(Args)]
+#[group(skip)]
+#[command(group = clap::ArgGroup::new("runs").required(true).args(["seeds", "seed", "planted"]))]
+pub(crate) struct Sim {
+    /// Run this many seeds, after those that once failed
+    #[arg(long)]
+    pub(crate) seeds: Option<u64>,
+    /// First seed; by default the committed source code determines it
+    #[arg(long, conflicts_with_all = ["seed", "planted"])]
+    pub(crate) from: Option<u64>,
+    /// Run one seed and show its output
+    #[arg(long)]
+    pub(crate) seed: Option<u64>,
+    /// Run seeds until each planted bug, or the named one, is found
+    #[arg(long, value_name = "NAME")]
+    pub(crate) planted: Option<Option<Bug>>,
+}
+
+#[derive(Subcommand)]
+pub(crate) enum Bench {
+    /// Compare Tenure with etcd; writes docs/benchmarks (14 minutes)
+    Etcd {
+        /// Measure all scenarios or the named one briefly, and write to the build directory
+        #[arg(long, value_name = "SCENARIO")]
+        trial: Option<Option<String>>,
+    },
+    /// Fail over a desk with hundreds of symbols, and print each figure with its goal (8 minutes)
+    TakeOver {
+        /// Scenarios, `--kills N` and `--trial`
+        #[arg(allow_hyphen_values = true)]
+        arguments: Vec<String>,
+    },
+    /// Run the end-to-end tests that measure times, and fail if a time misses its goal; writes target/figures
+    Goals,
+}
+
+#[derive(Subcommand)]
+pub(crate) enum Demo {
+    /// Redis with Sentinel and Tenure under the same partition; writes docs/partition.svg; needs namespaces (2 minutes)
+    Partition {
+        /// Set by the command itself once it has entered its namespaces
+        #[arg(long, hide = true)]
+        inside: bool,
+    },
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn parses(line: &str) -> bool {
+        Task::try_parse_from(["xtask"].into_iter().chain(line.split(' '))).is_ok()
+    }
+
+    #[test]
+    fn documented_commands_parse() {
+        for line in [
+            "test --quick lease",
+            "soak stalls --minutes 1440",
+            "sim --seeds 5 --from 7",
+            "sim --planted",
+            "sim --planted ack-before-sync",
+            "bench etcd --trial",
+            "bench take-over --kills 3 --trial",
+            "power --cuts 5000",
+        ] {
+            assert!(parses(line), "{line}");
+        }
+    }
+
+    #[test]
+    fn wrong_commands_are_refused() {
+        for line in
+            ["sim", "sim --seed 1 --from 2", "sim --planted none", "soak --minutes 1441", "power --cuts 0"]
+        {
+            assert!(!parses(line), "{line}");
+        }
+    }
+}
