@@ -8,73 +8,51 @@
 //! applies it. The outcome goes back the same way.
 //!
 //! Modules in reading order: [`environment`] (clocks, connections, tasks), [`options`] and [`limits`], `replica` (the
-//! interface), `watch` and `journal` (reports of applied entries), `router` and `link` (entry node), `sequencer`,
-//! `backlog` and `authorized` (leader), `reads` and `rounds` (linearizable reads), `machine` and `log_store`
-//! (openraft's storage on ours), `sealed` (history files) and [`archive`] (closed orders in them), `state_writer` (the
-//! state for a fast restart), `peer` (network), `clock`, `leadership` and `ticks` (log time and tenure), `admin`
-//! (changes of the group), `housekeeping`.
+//! interface), `watch` and `journal` (reports of applied entries), `write`, `read`, `storage`, [`archive`] (closed orders in
+//! the history), `peer` (network), `leader` (log time and tenure), `admin` (changes of the group), `health`, `offline`.
 
-mod address_overrides;
 mod admin;
 pub mod archive;
-mod authorized;
-mod backlog;
-mod clock;
 pub mod environment;
 mod error;
-mod fault_check;
-mod housekeeping;
-mod incoming;
+mod health;
 mod journal;
-mod leadership;
+mod leader;
 pub mod limits;
-mod link;
-mod log_store;
-mod machine;
 pub mod metrics;
+mod offline;
 pub mod options;
 mod peer;
-mod reads;
-mod recovery;
+mod read;
 mod replica;
-mod request_id;
-mod rounds;
-mod router;
-mod sealed;
-mod sequencer;
 mod shared;
-mod snapshot_repair;
-mod space;
-mod state_writer;
 mod status;
-mod stopped;
-#[cfg(test)]
-mod suite;
-mod ticks;
+mod storage;
 mod types;
-mod voters;
 mod watch;
-mod watchdog;
-mod withdrawal;
+mod write;
 
 pub use admin::Change;
 pub use admin::restoring::{Restoration, Restored};
 pub use admin::upgrade::{Build, Upgrade};
 pub use archive::{Archive, ArchiveError, AuditPage, AuditQuery, AuditRecord, ChainCheck};
-pub use authorized::{Authorized, ExchangeTime};
 pub use environment::Environment;
 pub use error::{AdminError, Error, ProposeError, ReadError};
-pub use incoming::Incoming;
+pub use health::watchdog::abort_on_panic;
+pub use health::withdrawal::Fault;
 pub use journal::EventBatch;
 pub use metrics::Metrics;
+pub use offline::stopped::StoppedNode;
 pub use options::{Options, Timeouts};
-pub use reads::Reading;
-pub use replica::backup::{ArchivedEntry, BackupError, BackupPoint};
-pub use replica::local_acts::TradingStop;
-pub use replica::{Replica, Start, SubscriberCounter};
+pub use peer::incoming::Incoming;
+pub use read::reads::Reading;
+pub use replica::Replica;
+pub use replica::backup::{ArchivedEntry, BackupError};
+pub use replica::start::Start;
+pub use shared::SubscriberCounter;
 pub use status::{Role, Status};
-pub use stopped::StoppedNode;
+pub use storage::backup_point::BackupPoint;
 pub use types::{Contact, Member};
 pub use watch::{StandingWatch, Watch};
-pub use watchdog::abort_on_panic;
-pub use withdrawal::Fault;
+pub use write::authorized::{Authorized, ExchangeTime};
+pub use write::trading_stop::TradingStop;

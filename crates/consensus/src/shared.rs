@@ -1,6 +1,6 @@
 //! State that the tasks of one node share.
 //!
-//! `replica.rs` creates it at the start of the node, and almost every file of this crate uses it. `Shared::crash` ends
+//! `replica/start.rs` creates it at the start of the node, and almost every file of this crate uses it. `Shared::crash` ends
 //! the process. `Shared::withdraw` takes the node out of service without ending it: its clients get an error, and it no
 //! longer leads.
 
@@ -15,19 +15,18 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use wire::peer;
 
-use crate::address_overrides::AddressOverrides;
-use crate::authorized::OrderSink;
-use crate::clock::LogClock;
 use crate::environment::Environment;
+use crate::health::space::VoterSpace;
+use crate::health::withdrawal::Fault;
 use crate::journal::Journal;
+use crate::leader::clock::LogClock;
 use crate::metrics::Metrics;
+use crate::offline::address_overrides::AddressOverrides;
 use crate::options::Options;
 use crate::peer::{Channels, Refusals};
-use crate::replica::SubscriberCounter;
-use crate::replica::local_acts::TradingStops;
-use crate::space::VoterSpace;
 use crate::types::{Contact, StoredMembership};
-use crate::withdrawal::Fault;
+use crate::write::authorized::OrderSink;
+use crate::write::trading_stop::TradingStops;
 
 /// Position of the last applied entry.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -51,6 +50,10 @@ pub(crate) struct Withdrawal {
     pub(crate) draining: bool,
     pub(crate) fault: Option<Fault>,
 }
+
+/// Counts this node's subscribers for each name. The number selects the family of names, whose meaning only the calling
+/// edge knows.
+pub type SubscriberCounter = Arc<dyn Fn(u32, &[Arc<[u8]>]) -> Vec<u64> + Send + Sync>;
 
 pub(crate) struct Shared {
     pub(crate) node: NodeId,

@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use domain::{Digest, NodeId};
 
+use crate::health::withdrawal::Fault;
 use crate::types::{Contact, Member};
-use crate::withdrawal::Fault;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Role {

@@ -1,7 +1,7 @@
 //! Types that openraft needs from this crate, and their conversion to our own formats. No type of openraft leaves this
 //! crate.
 //!
-//! `log_store.rs`, `machine.rs` and `peer` convert entries, ids and votes here. An entry that cannot be decoded is an
+//! `storage/log_store.rs`, `storage/machine.rs` and `peer` convert entries, ids and votes here. An entry that cannot be decoded is an
 //! error: from the log it ends the process, and from a peer it is refused.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -15,8 +15,6 @@ use openraft::vote::RaftLeaderId;
 use openraft::{EntryPayload, Membership};
 use wire::{DecodeError, Payload, log};
 
-use crate::machine::Machine;
-
 openraft::declare_raft_types!(
     pub(crate) TypeConfig:
         D = Batch,
@@ -28,7 +26,6 @@ openraft::declare_raft_types!(
         LeaderId = leader_id_std::LeaderId<u64, u64>,
 );
 
-pub(crate) type Raft = openraft::Raft<TypeConfig, Machine>;
 pub(crate) type LogId = LogIdOf<TypeConfig>;
 pub(crate) type Vote = VoteOf<TypeConfig>;
 pub(crate) type Entry = EntryOf<TypeConfig>;

@@ -15,7 +15,7 @@ use syn::{Attribute, ItemMod, ItemUse, UseTree, Visibility};
 use crate::run::{output, root};
 
 /// Maximum number of files in one circle. It may only fall.
-const CIRCLE_FILES_MAX: [(&str, usize); 1] = [("domain", 10)];
+const CIRCLE_FILES_MAX: [(&str, usize); 2] = [("consensus", 3), ("domain", 10)];
 
 /// Path of a module or an item, from the crate's root.
 type Segments = Vec<String>;

@@ -1,5 +1,5 @@
-//! Hands leadership to another node: because an operator requests it, or to drain this node. `admin.rs` calls it for
-//! `tenure leader transfer` and `tenure drain`, `replica.rs` before a planned stop, and `housekeeping.rs` when the disk
+//! Hands leadership to another node: because an operator requests it, or to drain this node. `admin/mod.rs` calls it for
+//! `tenure leader transfer` and `tenure drain`, `replica/mod.rs` before a planned stop, and `storage/housekeeping.rs` when the disk
 //! of the leader is low or its state is wrong.
 //!
 //! A hand-over that is refused changes nothing, and the operator gets the reason of each follower. openraft cannot
@@ -15,8 +15,9 @@ use tokio::time::{sleep, timeout};
 use super::{Admin, PROMOTE_LAG_MAX};
 use crate::AdminError;
 use crate::limits::{LEADER_WAIT, RETRY_PAUSE, TRANSFER_TIMEOUT};
-use crate::replica::local_acts::{self, TradingStop};
 use crate::types::{Member, Vote};
+use crate::write::trading_stop::TradingStop;
+use crate::write::until_logged::propose_until_logged;
 
 /// A hand-over in which no node took over.
 struct FailedHandOver {
@@ -53,7 +54,7 @@ impl Admin {
         let record = Action::Audit(Box::new(audit.clone()));
         let admin = self.clone();
         self.shared.environment.task("drain alone", async move {
-            local_acts::log(&admin.router, || admin.naming.name(&admin.shared, record.clone())).await;
+            propose_until_logged(&admin.router, || admin.naming.name(&admin.shared, record.clone())).await;
             // It may still lead, or lead again.
             while admin.leads() && admin.shared.is_draining() && admin.hand_over(None, None).await.is_err() {
                 sleep(RETRY_PAUSE).await;

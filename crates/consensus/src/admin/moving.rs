@@ -1,6 +1,6 @@
 //! Changes the addresses of members.
 //!
-//! `admin.rs` calls it for `tenure member update`, and every 0.5 s to write the addresses to the log that operators
+//! `admin/mod.rs` calls it for `tenure member update`, and every 0.5 s to write the addresses to the log that operators
 //! have set at stopped nodes. The operator gets the reason of a refusal, for example that the member does not answer at
 //! its new address. Addresses that cannot be written to the log yet are tried again.
 
@@ -12,7 +12,7 @@ use openraft::ChangeMembers;
 
 use super::Admin;
 use crate::AdminError;
-use crate::address_overrides::AddressOverrides;
+use crate::offline::address_overrides::AddressOverrides;
 use crate::types::{Contact, Member};
 
 impl Admin {

@@ -1,8 +1,8 @@
 //! Asks members about themselves: whether they can be relied on, before a change of the group that would need them; how
 //! full their disks are; which exchanges they reach; and how far their clocks differ (clock skew).
 //!
-//! `admin.rs` asks before it promotes or removes a voter, `moving.rs` before it changes an address, and `hand_over.rs`
-//! before it offers leadership. `replica.rs` starts the survey of disks and clocks, which runs every 5 s. A member that
+//! `admin/mod.rs` asks before it promotes or removes a voter, `moving.rs` before it changes an address, and `hand_over.rs`
+//! before it offers leadership. `replica/start.rs` starts the survey of disks and clocks, which runs every 5 s. A member that
 //! does not answer within 1 s counts as silent. If a change would leave no majority, the operator gets a refusal that
 //! names the silent members.
 

@@ -29,8 +29,8 @@ use tokio::time::timeout;
 use super::Admin;
 use crate::AdminError;
 use crate::limits::RESTORE_ELECTION_WAIT;
-use crate::machine::{digest_of, encode_meta};
-use crate::sealed::HistoryFiles;
+use crate::storage::machine::{digest_of, encode_meta};
+use crate::storage::sealed::HistoryFiles;
 use crate::types::{Contact, Member, SnapshotMeta, StoredMembership, Vote, raft_id};
 
 /// The snapshot until Raft has copied it to its own files. A start removes files with this ending.

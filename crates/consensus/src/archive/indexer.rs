@@ -4,7 +4,7 @@
 //! is emptied, and it must not be emptied because it is ahead of a state that is still being restored. While it works,
 //! the orders of the last files that were sealed here are kept in memory. If the index is damaged, it is built again.
 //!
-//! `replica.rs` starts it with the node. A file that cannot be read is tried again after 5 s. A query that needs a file
+//! `replica/start.rs` starts it with the node. A file that cannot be read is tried again after 5 s. A query that needs a file
 //! which is not indexed yet can fail with [`ArchiveError::Indexing`].
 
 use std::collections::{HashSet, VecDeque};
@@ -18,7 +18,6 @@ use tokio::time::{sleep, timeout};
 
 use super::{Archive, ArchiveError, file, orders, terms};
 use crate::limits::{ARCHIVE_FILES_AT_HAND_MAX, INDEX_FINISH_TIMEOUT, INDEX_PAUSE};
-use crate::reads::Reads;
 
 /// Progress of the index.
 #[derive(Debug, Default)]
@@ -135,10 +134,10 @@ impl Archive {
         }
     }
 
-    /// Keeps the index up to date. Runs for the life of the process.
-    pub(crate) async fn keep_indexed(self: Arc<Self>, reads: Reads) {
+    /// Keeps the index up to date, once the state has `caught_up`. Runs for the life of the process.
+    pub(crate) async fn keep_indexed(self: Arc<Self>, caught_up: impl Future<Output = ()>) {
         let Some(index) = self.index.clone() else { return };
-        self.caught_up(&reads).await;
+        caught_up.await;
         let mut is_sound = true;
         loop {
             match self.begin(&index, is_sound).await {
@@ -149,18 +148,6 @@ impl Archive {
                 }
             }
             is_sound = false;
-        }
-    }
-
-    /// Waits until the state holds all that this node ever applied, as a read does.
-    async fn caught_up(&self, reads: &Reads) {
-        loop {
-            let mut applied = self.shared.applied.subscribe();
-            if let Ok(round) = reads.round(false).await {
-                return self.shared.wait_applied(round.index).await;
-            }
-            // While nothing is applied, there is no leader yet, or this node is not a member.
-            let _ = timeout(INDEX_PAUSE, applied.changed()).await;
         }
     }
 

@@ -165,7 +165,7 @@ impl NetStreamAppend<TypeConfig> for Connection {
     }
 }
 
-/// Returns whether this is the empty request that [`LogStore`](crate::log_store::LogStore) causes for purged entries.
+/// Returns whether this is the empty request that [`LogStore`](crate::storage::log_store::LogStore) causes for purged entries.
 fn follows_on_purged(wal: &Wal, request: &peer::AppendRequest) -> bool {
     let previous = request.previous.as_ref().map_or(0, |id| id.index);
     request.entries.is_empty() && wal.log_state().purged.is_some_and(|purged| previous < purged.index)

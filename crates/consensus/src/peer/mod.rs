@@ -5,6 +5,7 @@ mod channels;
 mod client;
 mod commit_notice_delay;
 mod convert;
+pub(crate) mod incoming;
 mod refusals;
 mod server;
 

@@ -1,7 +1,7 @@
 //! The server side of the peer network: Raft messages, forwarded commands, reads, changes of the group, and history
 //! files. Every request is checked for the cluster and the node that it is meant for.
 //!
-//! `replica.rs` starts it with the node, and the other nodes call it. A wrong request is refused with the reason, and
+//! `replica/serve.rs` starts it with the node, and the other nodes call it. A wrong request is refused with the reason, and
 //! counted. While this node has not asked about its own past, votes and entries wait.
 
 use std::sync::Arc;
@@ -15,17 +15,20 @@ use wire::peer::{self, peer_service_server::PeerService};
 
 use super::convert;
 use crate::admin::Admin;
-use crate::backlog::size;
 use crate::environment::Remote;
+use crate::health::fault_check;
 use crate::limits::{BATCH_BYTES_MAX, BATCH_COMMANDS_MAX, SUBMISSIONS_WAITING_MAX};
-use crate::machine::decode_meta;
-use crate::reads::Reads;
-use crate::rounds;
-use crate::sealed::HistoryFiles;
-use crate::sequencer::{Sequencer, Verdict};
+use crate::read::reads::Reads;
+use crate::read::rounds;
 use crate::shared::Shared;
-use crate::types::{Raft, SnapshotMeta, TypeConfig, stored_id};
-use crate::{fault_check, link};
+use crate::storage::machine::decode_meta;
+use crate::storage::raft::Raft;
+use crate::storage::sealed::HistoryFiles;
+use crate::types::{SnapshotMeta, TypeConfig, stored_id};
+use crate::write::backlog::size;
+use crate::write::link;
+use crate::write::sequencer::Sequencer;
+use crate::write::verdict::Verdict;
 
 pub(crate) struct Peer {
     pub(crate) shared: Arc<Shared>,

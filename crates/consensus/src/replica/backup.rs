@@ -7,32 +7,16 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use domain::{Digest, Epoch, FeatureLevel, LogTime, Serial};
 use futures_util::StreamExt;
 use futures_util::stream::{self, BoxStream};
 use tokio::time::timeout;
 
 use super::Replica;
 use crate::limits::{BACKUP_LOG_BYTES, BACKUP_PIECE_BYTES};
+use crate::storage::backup_point::BackupPoint;
 
 /// How long a quorum round for the wall-clock time may take.
 const ROUND_WAIT: Duration = Duration::from_secs(1);
-
-/// The state at one position of the log.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct BackupPoint {
-    /// Term and index of the last applied entry.
-    pub term: u64,
-    pub index: u64,
-    pub serial: Serial,
-    pub log_time: LogTime,
-    pub digest: Digest,
-    pub epoch: Epoch,
-    pub level: FeatureLevel,
-    pub history_files: u64,
-    /// Wall-clock time at which the last leader took over.
-    pub(crate) tenure_ms: i64,
-}
 
 /// A log entry, as it is stored.
 #[derive(Clone, Debug, PartialEq, Eq)]

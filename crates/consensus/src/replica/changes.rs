@@ -1,7 +1,7 @@
 //! The part of [`Replica`] for operators: founding the group, changing its members, and raising its feature level.
 //!
 //! `api` and `http` call it for `tenure init`, `tenure member`, `tenure leader`, `tenure drain` and `tenure upgrade`.
-//! The operator gets an [`AdminError`]: the reason of a refusal, or that the outcome is unknown. `replica.rs` calls
+//! The operator gets an [`AdminError`]: the reason of a refusal, or that the outcome is unknown. `replica/mod.rs` calls
 //! `check_level` for each proposal, and the client gets the refusal.
 
 use domain::Audit;

@@ -8,7 +8,7 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use super::Replica;
-use crate::authorized::{Authorized, ExchangeTime};
+use crate::write::authorized::{Authorized, ExchangeTime};
 
 impl Replica {
     /// Registers the controller, which sends the orders that this node authorises as the leader. Returns the channel on

@@ -14,11 +14,8 @@ use wire::peer;
 use super::Replica;
 use crate::limits::DESCRIBE_WAIT;
 use crate::peer::ConnectionPurpose;
+use crate::shared::SubscriberCounter;
 use crate::types::Member;
-
-/// Counts this node's subscribers for each name. The number selects the family of names, whose meaning only the calling
-/// edge knows.
-pub type SubscriberCounter = Arc<dyn Fn(u32, &[Arc<[u8]>]) -> Vec<u64> + Send + Sync>;
 
 impl Replica {
     /// Sets the function that answers the other nodes' requests for counts. The first call wins.

@@ -1,0 +1,376 @@
+//! Changes of the group by operators: founding, members, leadership, draining. Changes of members and of leadership are
+//! made at the leader, a drain at the node itself, and the founding at one of the founders.
+//!
+//! A new member is a learner: it receives the log, but has no vote until it is promoted to a voter.
+//!
+//! `api` calls it through `replica/changes.rs`, `peer/server.rs` for the other nodes, and `replica/start.rs` starts its
+//! periodic work for members. Without a leader a change is tried for 3 s. After that, or if it is refused, the operator
+//! gets the reason. If the outcome is unknown, the operator must check it.
+
+mod founding;
+mod hand_over;
+mod moving;
+mod readiness;
+pub(crate) mod restoring;
+pub(crate) mod upgrade;
+
+use std::sync::Arc;
+
+use domain::Audit;
+use domain::{Action, Answer, NodeId};
+use openraft::async_runtime::watch::WatchReceiver;
+use openraft::{ChangeMembers, Instant};
+use store::Disk;
+use tokio::time::{sleep, timeout};
+use tonic::{Code, Status};
+use wire::peer::{self, administer_request};
+
+use crate::AdminError;
+use crate::limits::{LEADER_WAIT, OUTCOME_WAIT, RETRY_PAUSE, TRANSFER_TIMEOUT};
+use crate::peer::ConnectionPurpose;
+use crate::shared::Shared;
+use crate::storage::raft::Raft;
+use crate::types::{Contact, LogId, Member, decode_contact, encode_contact};
+use crate::write::request_id::RequestIds;
+use crate::write::router::Router;
+use crate::write::trading_stop::TradingStop;
+
+/// A learner may be promoted when it lacks at most this many entries.
+const PROMOTE_LAG_MAX: u64 = 1000;
+
+/// A change of the group that an operator requests.
+#[derive(Clone, Debug)]
+pub enum Change {
+    /// Reserves an id and adds a learner under it.
+    AddLearner(Contact),
+    /// Makes a learner a voter.
+    Promote(NodeId),
+    /// Sets other addresses, or another name, of a member.
+    Update(Box<Member>),
+    Remove(NodeId),
+    /// Hands leadership over: to the given node, or else to the follower with most of the log.
+    Transfer(Option<NodeId>),
+    /// Drains a node, or ends its drain.
+    Drain {
+        node: NodeId,
+        undo: bool,
+    },
+}
+
+impl Change {
+    /// Returns the member that is changed, if the change names one.
+    fn subject(&self) -> Option<NodeId> {
+        match self {
+            Self::AddLearner(_) => None,
+            Self::Promote(node) | Self::Remove(node) | Self::Drain { node, .. } => Some(*node),
+            Self::Update(member) => Some(member.id),
+            Self::Transfer(to) => *to,
+        }
+    }
+}
+
+#[derive(Clone)]
+pub(crate) struct Admin {
+    pub(crate) shared: Arc<Shared>,
+    pub(crate) raft: Raft,
+    pub(crate) router: Router,
+    pub(crate) naming: RequestIds,
+    pub(crate) disk: Arc<dyn Disk>,
+}
+
+// Members.
+impl Admin {
+    /// Runs the leader's periodic work for its members.
+    pub(crate) async fn tend_members(self) {
+        let mut unfinished = None;
+        loop {
+            sleep(LEADER_WAIT / 6).await;
+            self.settle_moved().await;
+            if self.leads() {
+                self.adopt_learners().await;
+                unfinished = self.finish_change(unfinished).await;
+            }
+        }
+    }
+
+    /// Adopts learners to which nothing was ever replicated. Never voters: one that comes back empty has forgotten its
+    /// votes, and cannot rejoin under the same id.
+    async fn adopt_learners(&self) {
+        let waiting: Vec<(u64, String)> = {
+            let metrics = self.raft.metrics();
+            let seen = metrics.borrow_watched();
+            let Some(replication) = &seen.replication else { return };
+            let membership = seen.membership_config.membership();
+            let fresh = |id: &u64| replication.get(id).is_none_or(|matching| matching.is_none());
+            let learners = membership.learner_ids().filter(fresh);
+            learners.filter_map(|id| Some((id, membership.get_node(&id)?.peer.clone()))).collect()
+        };
+        for (id, address) in waiting {
+            if let Err(why) = self.adopt_peer(&address, self.shared.route(id)).await {
+                tracing::info!(learner = id, why, "the new member cannot join yet");
+            }
+        }
+    }
+
+    /// Finishes a change of voters whose leader is gone, because the operator might never repeat it. Such a change has
+    /// two steps, and between them everything needs both majorities.
+    async fn finish_change(&self, seen_before: Option<LogId>) -> Option<LogId> {
+        let membership = self.shared.membership.read().clone();
+        let [_, .., voters] = &membership.membership().get_joint_config()[..] else { return None };
+        let unfinished = *membership.log_id();
+        // A living leader has mostly finished its own change before the second check. If not, openraft refuses a second
+        // change.
+        if seen_before == unfinished {
+            tracing::info!(?voters, "finishing a change of voters that seems to be incomplete");
+            let change = ChangeMembers::ReplaceAllVoters(voters.clone());
+            if let Err(error) = self.wrote(self.raft.change_membership(change, false)).await {
+                tracing::info!(%error, "the change of voters is not finished yet");
+            }
+        }
+        unfinished
+    }
+}
+
+// Changes.
+impl Admin {
+    /// Makes a change. Without a quorum this node can still be drained, and then it also trades no more.
+    pub(crate) async fn change(&self, change: Change, audit: Audit) -> Result<NodeId, AdminError> {
+        let attempt = self.change_with_quorum(&change, &audit);
+        if !matches!(change, Change::Drain { node, undo: false } if node == self.shared.node) {
+            return attempt.await;
+        }
+        let (result, stop) = TradingStop::unless_done(&self.shared, attempt).await;
+        if let Err(AdminError::NoQuorum | AdminError::Unknown) = result {
+            self.drain_alone(&audit, stop.unwrap_or_else(|| TradingStop::new(self.shared.clone())));
+        }
+        result
+    }
+
+    /// Makes the change at the node that has to make it: the node to be drained, or the leader.
+    async fn change_with_quorum(&self, change: &Change, audit: &Audit) -> Result<NodeId, AdminError> {
+        let deadline = tokio::time::Instant::now() + LEADER_WAIT;
+        loop {
+            let at = match change {
+                Change::Drain { node, .. } => Some(*node),
+                _ => self.shared.leadership.borrow().leader,
+            };
+            let result = match at {
+                Some(node) if node == self.shared.node => self.execute(change, audit).await,
+                Some(node) => self.ask(node, change, audit).await,
+                None => Err(AdminError::NoQuorum),
+            };
+            match result {
+                Err(AdminError::NoQuorum) if tokio::time::Instant::now() < deadline => {
+                    sleep(RETRY_PAUSE).await
+                }
+                result => return result,
+            }
+        }
+    }
+
+    async fn ask(&self, node: NodeId, change: &Change, audit: &Audit) -> Result<NodeId, AdminError> {
+        let address = self.shared.peer_address(node).ok_or(AdminError::NotFound(node))?;
+        let client = self.shared.channels.client(node, &address, ConnectionPurpose::Commands);
+        let mut client = client.map_err(|error| AdminError::Refused(error.to_string()))?;
+        let request = peer::AdministerRequest {
+            route: Some(self.shared.route(node.0)),
+            request: Some(encode(change)),
+            audit: Some(audit.into()),
+        };
+        match timeout(TRANSFER_TIMEOUT * 5, client.administer(request)).await {
+            Ok(Ok(response)) => Ok(NodeId(response.into_inner().node)),
+            Ok(Err(status)) => Err(match status.code() {
+                // Refused before anything was done.
+                Code::Aborted => AdminError::NoQuorum,
+                Code::NotFound => AdminError::NotFound(change.subject().unwrap_or(node)),
+                Code::FailedPrecondition | Code::InvalidArgument => {
+                    AdminError::Refused(status.message().into())
+                }
+                _ => AdminError::Unknown,
+            }),
+            Err(_) => Err(AdminError::Unknown),
+        }
+    }
+
+    /// Makes a change that a peer requests.
+    pub(crate) async fn serve(
+        &self,
+        request: peer::AdministerRequest,
+    ) -> Result<peer::AdministerResponse, Status> {
+        let missing = |what| Status::invalid_argument(format!("the request has no {what}"));
+        let change = decode(request.request.ok_or_else(|| missing("change"))?)?;
+        let audit = request.audit.ok_or_else(|| missing("audit"))?;
+        let audit = Audit::from(audit);
+        match self.execute(&change, &audit).await {
+            Ok(node) => Ok(peer::AdministerResponse { node: node.0 }),
+            Err(error) => {
+                let code = match error {
+                    AdminError::NoQuorum => Code::Aborted,
+                    AdminError::NotFound(_) => Code::NotFound,
+                    AdminError::Refused(_) => Code::FailedPrecondition,
+                    AdminError::Unknown => Code::Unknown,
+                };
+                Err(Status::new(code, error.to_string()))
+            }
+        }
+    }
+
+    async fn execute(&self, change: &Change, audit: &Audit) -> Result<NodeId, AdminError> {
+        match change {
+            Change::AddLearner(contact) => self.add_learner(contact, audit).await,
+            Change::Promote(node) => self.promote(*node, audit).await,
+            Change::Update(member) => self.update(member, audit).await,
+            Change::Remove(node) => self.remove(*node, audit).await,
+            Change::Transfer(to) => self.hand_over(*to, Some(audit)).await,
+            Change::Drain { undo: false, .. } => self.drain(audit).await,
+            Change::Drain { undo: true, .. } => self.end_drain(audit).await,
+        }
+    }
+
+    async fn add_learner(&self, contact: &Contact, audit: &Audit) -> Result<NodeId, AdminError> {
+        let taken = self.members().into_iter().find(|member| member.peer == contact.peer);
+        if let Some(member) = taken {
+            return Err(AdminError::Refused(format!(
+                "node {} already has the peer address {}",
+                member.id, member.peer
+            )));
+        }
+        let node = match self.record(Action::ReserveNode { audit: Box::new(audit.clone()) }).await? {
+            Answer::Node(node) => node,
+            answer => return Err(AdminError::Refused(format!("no id was reserved: {answer:?}"))),
+        };
+        let name = if contact.name.is_empty() { format!("node{node}") } else { contact.name.clone() };
+        self.wrote(self.raft.add_learner(node.0, Contact { name, ..contact.clone() }, false)).await?;
+        Ok(node)
+    }
+
+    async fn promote(&self, node: NodeId, audit: &Audit) -> Result<NodeId, AdminError> {
+        let member = self.members().into_iter().find(|member| member.id == node);
+        match member {
+            None => return Err(AdminError::NotFound(node)),
+            Some(member) if member.voter => return Ok(node),
+            Some(_) => {}
+        }
+        let lag = self.lag(node);
+        if lag.is_none_or(|lag| lag > PROMOTE_LAG_MAX) {
+            let behind = lag.map_or("has received nothing yet".into(), |lag| format!("lacks {lag} entries"));
+            return Err(AdminError::Refused(format!(
+                "node {node} {behind}; start it and wait until it has caught up"
+            )));
+        }
+        self.check_majority(|member| member.voter || member.id == node).await?;
+        self.record(Action::Audit(Box::new(audit.clone()))).await?;
+        self.wrote(self.raft.change_membership(ChangeMembers::AddVoterIds([node.0].into()), true)).await?;
+        Ok(node)
+    }
+
+    async fn remove(&self, node: NodeId, audit: &Audit) -> Result<NodeId, AdminError> {
+        let members = self.members();
+        let member = members.iter().find(|member| member.id == node).ok_or(AdminError::NotFound(node))?;
+        let voters = members.iter().filter(|member| member.voter).count();
+        if member.voter && voters == 1 {
+            return Err(AdminError::Refused(format!("node {node} is the last voter")));
+        }
+        if node == self.shared.node {
+            self.hand_over(None, None).await?;
+            return Err(AdminError::NoQuorum);
+        }
+        if member.voter {
+            self.check_majority(|member| member.voter && member.id != node).await?;
+        }
+        self.record(Action::Audit(Box::new(audit.clone()))).await?;
+        let change = if member.voter {
+            ChangeMembers::RemoveVoters([node.0].into())
+        } else {
+            ChangeMembers::RemoveNodes([node.0].into())
+        };
+        self.wrote(self.raft.change_membership(change, false)).await?;
+        Ok(node)
+    }
+
+    pub(crate) fn leads(&self) -> bool {
+        self.shared.leadership.borrow().leader == Some(self.shared.node)
+    }
+
+    /// Returns how many entries a follower lacks, as this leader knows; `None` if nothing is known of it.
+    fn lag(&self, node: NodeId) -> Option<u64> {
+        let metrics = self.raft.metrics();
+        let seen = metrics.borrow_watched();
+        let matching = seen.replication.as_ref()?.get(&node.0)?.as_ref()?.index;
+        Some(seen.last_log_index.unwrap_or(0).saturating_sub(matching))
+    }
+
+    /// Returns whether a follower has acknowledged nothing for longer than an election timeout.
+    fn is_silent(&self, node: NodeId) -> bool {
+        let metrics = self.raft.metrics();
+        let seen = metrics.borrow_watched();
+        let heard = seen.heartbeat.as_ref().and_then(|heard| heard.get(&node.0).copied().flatten());
+        heard.is_none_or(|heard| heard.elapsed() > self.shared.options.timeouts.election_max)
+    }
+
+    pub(crate) fn members(&self) -> Vec<Member> {
+        members(&self.shared)
+    }
+
+    async fn record(&self, action: Action) -> Result<Answer, AdminError> {
+        let command = self.naming.name(&self.shared, action);
+        match self.router.send(vec![command]).await.pop() {
+            Some(Ok(outcome)) => Ok(outcome.answer),
+            Some(Err(crate::ProposeError::Unknown)) | None => Err(AdminError::Unknown),
+            Some(Err(crate::ProposeError::NoQuorum)) => Err(AdminError::NoQuorum),
+            Some(Err(error)) => Err(AdminError::Refused(error.to_string())),
+        }
+    }
+
+    async fn wrote<T, E: std::fmt::Display>(
+        &self,
+        write: impl Future<Output = Result<T, E>>,
+    ) -> Result<(), AdminError> {
+        match timeout(OUTCOME_WAIT, write).await {
+            Ok(Ok(_)) => Ok(()),
+            Ok(Err(error)) if self.leads() => Err(AdminError::Refused(error.to_string())),
+            Ok(Err(_)) | Err(_) => Err(AdminError::Unknown),
+        }
+    }
+}
+
+/// Returns the members of the latest membership applied here. During a change of voters it returns the voters before
+/// the change: they are still needed, and a new voter cannot be relied on yet.
+pub(crate) fn members(shared: &Shared) -> Vec<Member> {
+    let (membership, moved) = (shared.membership.read(), shared.moved.read());
+    let voters = membership.membership().get_joint_config().first();
+    let is_voter = |id: &u64| voters.is_some_and(|voters| voters.contains(id));
+    let contact = |id: &u64, known: &Contact| moved.contacts.get(&NodeId(*id)).unwrap_or(known).clone();
+    membership.nodes().map(|(id, known)| contact(id, known).member(NodeId(*id), is_voter(id))).collect()
+}
+
+fn encode(change: &Change) -> administer_request::Request {
+    use administer_request::Request;
+    match change {
+        Change::AddLearner(contact) => {
+            Request::AddLearner(peer::AddLearner { node: Some(encode_contact(0, contact)) })
+        }
+        Change::Promote(node) => Request::Promote(node.0),
+        Change::Update(member) => Request::Update(encode_contact(member.id.0, &member.contact())),
+        Change::Remove(node) => Request::Remove(node.0),
+        Change::Transfer(to) => Request::Transfer(peer::TransferTo { to: to.map(|to| to.0) }),
+        Change::Drain { node, undo } => Request::Drain(peer::DrainNode { node: node.0, undo: *undo }),
+    }
+}
+
+fn decode(request: administer_request::Request) -> Result<Change, Status> {
+    use administer_request::Request;
+    Ok(match request {
+        Request::AddLearner(add) => {
+            let node = add.node.ok_or_else(|| Status::invalid_argument("the request has no node"))?;
+            Change::AddLearner(decode_contact(&node))
+        }
+        Request::Promote(node) => Change::Promote(NodeId(node)),
+        Request::Update(node) => {
+            Change::Update(Box::new(decode_contact(&node).member(NodeId(node.id), false)))
+        }
+        Request::Remove(node) => Change::Remove(NodeId(node)),
+        Request::Transfer(transfer) => Change::Transfer(transfer.to.map(NodeId)),
+        Request::Drain(drain) => Change::Drain { node: NodeId(drain.node), undo: drain.undo },
+    })
+}

@@ -1,0 +1,7 @@
+//! Checks whether this node and the other voters can be relied on, and the faults that take a node out of service.
+
+pub(crate) mod fault_check;
+pub(crate) mod space;
+pub(crate) mod voters;
+pub(crate) mod watchdog;
+pub(crate) mod withdrawal;

@@ -1,0 +1,78 @@
+//! Free space on the disks of the voters. New data needs a majority of voters with free space, whichever node is asked.
+//! Without one, only commands that free or renew something are accepted.
+//!
+//! `storage/housekeeping.rs` reports the disk of this node every 2 s, and `admin/readiness.rs` those of the others every 5 s.
+//! `replica/mod.rs` checks each proposal, and refuses new data as *disk low*.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use domain::NodeId;
+use parking_lot::Mutex;
+
+#[derive(Default)]
+pub(crate) struct VoterSpace {
+    /// Whether the disk of a node is below its reserve; nodes that did not answer lately are missing.
+    low: Mutex<BTreeMap<NodeId, bool>>,
+    is_short: AtomicBool,
+}
+
+impl VoterSpace {
+    /// Updates what is known of some nodes; `None`: the node did not answer.
+    pub(crate) fn update(
+        &self,
+        voters: &BTreeSet<NodeId>,
+        nodes: impl IntoIterator<Item = (NodeId, Option<bool>)>,
+    ) {
+        let mut low = self.low.lock();
+        for (node, is_low) in nodes {
+            match is_low {
+                Some(is_low) => drop(low.insert(node, is_low)),
+                None => drop(low.remove(&node)),
+            }
+        }
+        self.is_short.store(is_short(voters, &low), Ordering::Relaxed);
+    }
+
+    /// Returns whether new data is rejected.
+    pub(crate) fn is_short(&self) -> bool {
+        self.is_short.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn is_low(&self, node: NodeId) -> bool {
+        self.low.lock().get(&node) == Some(&true)
+    }
+
+    /// Returns the voters whose disks are not low.
+    pub(crate) fn voters_with_space(&self, voters: &BTreeSet<NodeId>) -> Vec<NodeId> {
+        let low = self.low.lock();
+        voters.iter().copied().filter(|voter| low.get(voter) == Some(&false)).collect()
+    }
+}
+
+/// Returns whether new data must be rejected. Example: of three voters one is low and one is down. What they accept now
+/// must be durable on the low disk, so new data is rejected.
+fn is_short(voters: &BTreeSet<NodeId>, low: &BTreeMap<NodeId, bool>) -> bool {
+    let count = |is_low| voters.iter().filter(|voter| low.get(voter) == Some(&is_low)).count();
+    count(true) > 0 && count(false) <= voters.len() / 2
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn new_data_needs_a_majority_with_space() {
+        let is_short = |voters: u64, low: &[(u64, bool)]| {
+            let low = low.iter().map(|(id, is_low)| (NodeId(*id), *is_low)).collect();
+            is_short(&(1..=voters).map(NodeId).collect(), &low)
+        };
+        assert!(!is_short(3, &[(1, false), (2, false), (3, false)]));
+        assert!(!is_short(3, &[(1, true), (2, false), (3, false)]));
+        assert!(is_short(3, &[(1, true), (2, true), (3, false)]));
+        assert!(is_short(3, &[(1, true), (2, false)]), "the third is down");
+        assert!(!is_short(3, &[(1, false)]), "without a quorum the disks are not the reason");
+        assert!(!is_short(3, &[(1, false), (2, false), (4, true)]), "a learner confirms nothing");
+        assert!(is_short(1, &[(1, true)]));
+    }
+}

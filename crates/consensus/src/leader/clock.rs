@@ -1,0 +1,71 @@
+//! The leader's clock, which gives log time to new entries.
+//!
+//! `leadership.rs` starts it in each term in which this node leads, and stops it after that. `write/sequencer.rs` takes a
+//! timestamp for each entry, and `read/reads.rs` one for each read. A node that does not lead gets none. Nothing else can
+//! fail here.
+//!
+//! Example: a term begins when the log time is 100 s. An entry proposed 2.5 s later gets the log time 102.5 s.
+
+use std::sync::Arc;
+
+use domain::{LogTime, Stamp};
+use parking_lot::Mutex;
+use planted::Bug;
+
+use crate::environment::Clock;
+
+/// Log time as the leader of one term measures it: the log time at which the term began, plus a stopwatch that no time
+/// daemon adjusts.
+///
+/// Invariant: the base is read from `State` after this term's blank entry was applied and before the stopwatch starts.
+/// So no timestamp of this term is earlier than any before it, and the clock never runs ahead of real time since a
+/// lease was granted.
+#[derive(Clone)]
+pub(crate) struct LogClock {
+    source: Arc<dyn Clock>,
+    running: Arc<Mutex<Option<Running>>>,
+}
+
+#[derive(Clone, Copy)]
+struct Running {
+    term: u64,
+    base: LogTime,
+    started_ns: u64,
+}
+
+impl LogClock {
+    pub(crate) fn new(source: Arc<dyn Clock>) -> Self {
+        Self { source, running: Arc::default() }
+    }
+
+    pub(crate) fn start(&self, term: u64, base: LogTime) {
+        let started_ns = self.stopwatch_ns();
+        let base = if planted::is_active(Bug::OwnTimeBase) { LogTime::from_ns(started_ns) } else { base };
+        let mut running = self.running.lock();
+        *running = match *running {
+            Some(before) if planted::is_active(Bug::StopwatchGoesOn) => Some(Running { term, ..before }),
+            _ => Some(Running { term, base, started_ns }),
+        };
+    }
+
+    pub(crate) fn stop(&self) {
+        if !planted::is_active(Bug::StopwatchGoesOn) {
+            *self.running.lock() = None;
+        }
+    }
+
+    /// Returns the timestamp for an entry proposed now, and the term in which it is valid; `None` while this node does
+    /// not lead.
+    pub(crate) fn stamp(&self) -> Option<Stamp> {
+        let Running { term, base, started_ns } = (*self.running.lock())?;
+        let elapsed_ns = self.stopwatch_ns().saturating_sub(started_ns);
+        Some(Stamp { term, time: base.plus_ns(elapsed_ns) })
+    }
+
+    fn stopwatch_ns(&self) -> u64 {
+        if planted::is_active(Bug::WallClockDecides) {
+            return self.source.wall_ms() as u64 * 1_000_000;
+        }
+        self.source.monotonic_ns()
+    }
+}

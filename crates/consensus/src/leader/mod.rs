@@ -1,0 +1,5 @@
+//! The duties of a node while it leads: it runs the log's clock, records its tenure, and proposes ticks and checkpoints.
+
+pub(crate) mod clock;
+pub(crate) mod leadership;
+pub(crate) mod ticks;

@@ -1,0 +1,245 @@
+//! Linearizable reads: each waits for a quorum round, which many reads share. `replica/mod.rs` calls it for the reads of
+//! clients, and `peer/server.rs` for those of the other nodes.
+//!
+//! A read joins only a round whose first message leaves the leader after the read arrived at the node that serves it.
+//! So a round serves every read that waits when it begins, and none that comes later. There are no lease reads: the age
+//! of an acknowledgement proves nothing.
+//!
+//! A read fails if no round succeeds within 3 s, or if too many wait. It never returns an older state instead.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use domain::{LogTime, NodeId, State, WallClockOffset};
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use parking_lot::RwLockReadGuard;
+use planted::Bug;
+use tokio::sync::{mpsc, oneshot};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
+use wire::peer;
+
+use crate::ReadError;
+use crate::environment::BoxFuture;
+use crate::limits::{INDEX_PAUSE, LEADER_WAIT, READ_ROUNDS_MAX, READS_WAITING_MAX, RETRY_PAUSE};
+use crate::peer::ConnectionPurpose;
+use crate::read::rounds::Rounds;
+use crate::shared::{Leadership, Shared};
+
+/// Result of a quorum round: at some moment after the read was requested, `leader` led in `term`, and every entry up to
+/// `index` was committed.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct ReadProof {
+    pub(crate) leader: NodeId,
+    pub(crate) term: u64,
+    pub(crate) index: u64,
+    /// The leader's log time at the end of the round.
+    pub(crate) clock: LogTime,
+    pub(crate) wall_zero: WallClockOffset,
+}
+
+/// A linearizable read: a view of the state that is at least as new as the moment of the request.
+pub struct Reading {
+    shared: Arc<Shared>,
+    pub leader: NodeId,
+    pub term: u64,
+    /// The read index: the state holds at least every entry up to here.
+    pub index: u64,
+    /// The leader's log time at the end of the round. It is valid only in `term`.
+    clock: LogTime,
+    /// The leader's wall-clock time at log time zero. It converts expiry times into durations and back.
+    pub wall_zero: WallClockOffset,
+}
+
+impl Reading {
+    pub(crate) fn new(shared: Arc<Shared>, round: ReadProof) -> Self {
+        let ReadProof { leader, term, index, clock, wall_zero } = round;
+        Self { shared, leader, term, index, clock, wall_zero }
+    }
+
+    /// Returns the locked state. Hold it briefly: nothing is applied meanwhile.
+    pub fn state(&self) -> RwLockReadGuard<'_, State> {
+        self.shared.state.read()
+    }
+
+    /// Returns the log time from which remaining times in `state` are computed. `state` can be newer than the round.
+    ///
+    /// A later term continues from the last timestamp in the log, which can be earlier than the clock of the round.
+    pub fn now(&self, state: &State) -> LogTime {
+        let is_later_term = self.shared.applied.borrow().term > self.term;
+        if is_later_term { state.now() } else { self.clock.max(state.now()) }
+    }
+
+    /// Returns the node that has tenure: the leader of this term, once it has recorded that it finished taking over.
+    pub fn active(&self) -> Option<NodeId> {
+        let state = self.state();
+        state.tenure().filter(|tenure| tenure.term == self.term).map(|tenure| tenure.node)
+    }
+}
+
+#[derive(Clone)]
+pub(crate) struct Reads {
+    queue: mpsc::Sender<Waiting>,
+}
+
+struct Waiting {
+    /// Requested by a peer for its own reads. Only a round that this node leads serves it, and it is not retried here.
+    for_peer: bool,
+    answer: oneshot::Sender<Result<ReadProof, ReadError>>,
+}
+
+impl Reads {
+    pub(crate) fn start(shared: Arc<Shared>, rounds: Rounds) -> Self {
+        let (queue, waiting) = mpsc::channel(READS_WAITING_MAX);
+        let spawn = shared.environment.clone();
+        spawn.task("reads", run(shared, Arc::new(rounds), waiting));
+        Self { queue }
+    }
+
+    pub(crate) async fn round(&self, for_peer: bool) -> Result<ReadProof, ReadError> {
+        let (answer, receiver) = oneshot::channel();
+        self.queue.try_send(Waiting { for_peer, answer }).map_err(|_| ReadError::Overloaded)?;
+        receiver.await.unwrap_or(Err(ReadError::NoQuorum))
+    }
+
+    /// Waits until the state holds all that this node ever applied, as a read does.
+    pub(crate) async fn caught_up(self, shared: Arc<Shared>) {
+        loop {
+            let mut applied = shared.applied.subscribe();
+            if let Ok(round) = self.round(false).await {
+                return shared.wait_applied(round.index).await;
+            }
+            // While nothing is applied, there is no leader yet, or this node is not a member.
+            let _ = timeout(INDEX_PAUSE, applied.changed()).await;
+        }
+    }
+}
+
+async fn run(shared: Arc<Shared>, rounds: Arc<Rounds>, mut waiting: mpsc::Receiver<Waiting>) {
+    let mut under_way: FuturesUnordered<BoxFuture<'static, Result<ReadProof, ReadError>>> =
+        FuturesUnordered::new();
+    let rounds_max = if planted::is_active(Bug::ReadJoinsOlderRound) { 1 } else { READ_ROUNDS_MAX };
+    loop {
+        let free = under_way.len() < rounds_max;
+        let first = tokio::select! {
+            biased;
+            Some(result) = under_way.next() => {
+                if planted::is_active(Bug::ReadJoinsOlderRound) {
+                    answer(std::iter::from_fn(|| waiting.try_recv().ok()).collect(), result);
+                }
+                continue;
+            }
+            first = waiting.recv(), if free => first,
+        };
+        let Some(first) = first else { return };
+        let mut reads = vec![first];
+        while let Ok(read) = waiting.try_recv() {
+            reads.push(read);
+        }
+        under_way.push(Box::pin(serve(shared.clone(), rounds.clone(), reads)));
+    }
+}
+
+/// Serves all of `reads` with one round, which is retried until the deadline.
+async fn serve(
+    shared: Arc<Shared>,
+    rounds: Arc<Rounds>,
+    mut reads: Vec<Waiting>,
+) -> Result<ReadProof, ReadError> {
+    shared.metrics.reads.add(reads.len() as u64);
+    let deadline = Instant::now() + LEADER_WAIT;
+    let mut leadership = shared.leadership.subscribe();
+    let result = loop {
+        let seen = *leadership.borrow_and_update();
+        let leads = seen.leader == Some(shared.node);
+        if !leads {
+            // One hop only: the peer retries by itself, perhaps at another node.
+            let (peers, own): (Vec<_>, Vec<_>) = reads.into_iter().partition(|read| read.for_peer);
+            answer(peers, Err(ReadError::NoQuorum));
+            reads = own;
+        }
+        if reads.is_empty() {
+            return Err(ReadError::NoQuorum);
+        }
+        let round = match seen.leader {
+            Some(_) if leads => lead_round(&shared, &rounds).await,
+            Some(leader) => ask_leader(&shared, leader).await,
+            None => None,
+        };
+        if round.is_some() || Instant::now() >= deadline {
+            break round.ok_or(ReadError::NoQuorum);
+        }
+        let retry = async {
+            tokio::select! {
+                _ = leadership.changed() => {}
+                () = sleep(RETRY_PAUSE) => {}
+            }
+        };
+        let _ = timeout_at(deadline, retry).await;
+    };
+    if result.is_err() {
+        shared.metrics.reads_failed.add(reads.len() as u64);
+    }
+    answer(reads, result);
+    result
+}
+
+fn answer(reads: Vec<Waiting>, result: Result<ReadProof, ReadError>) {
+    for read in reads {
+        // The caller may be gone.
+        let _ = read.answer.send(result);
+    }
+}
+
+/// Runs a round as the leader. Returns `None` if this node could not prove that it leads.
+async fn lead_round(shared: &Shared, rounds: &Rounds) -> Option<ReadProof> {
+    if planted::is_active(Bug::ServeByAge) {
+        let domain::Stamp { term, time: clock } = shared.clock.stamp()?;
+        let (index, wall_zero) = (shared.applied.borrow().index, wall_zero(shared, clock));
+        return Some(ReadProof { leader: shared.node, term, index, clock, wall_zero });
+    }
+    let mut leadership = shared.leadership.subscribe();
+    let leads = |seen: &Leadership| seen.leader == Some(shared.node);
+    let early = planted::is_active(Bug::IndexBeforeOwnEntry).then(|| shared.applied.borrow().index);
+    // The clock of a term starts once its first entry is applied here, and with it everything of the earlier terms.
+    let settled = leadership.wait_for(|seen| !leads(seen) || seen.stamping);
+    // The sender is in `shared`.
+    let Leadership { term, stamping: true, .. } = *timeout(LEADER_WAIT, settled).await.ok()?.ok()? else {
+        return None;
+    };
+    // Anyone who knows that a command was committed learned it from this leader or in an earlier term. `known` covers
+    // both.
+    let index = early.unwrap_or_else(|| shared.known.load(Ordering::Acquire));
+    shared.metrics.read_rounds.add(1);
+    tokio::select! {
+        () = rounds.confirm_leadership(term) => {}
+        _ = leadership.wait_for(|seen| !leads(seen) || seen.term != term) => return None,
+        // A voter's connection may have broken with the question on its way: the round is repeated.
+        () = sleep(shared.options.timeouts.election_max) => return None,
+    }
+    let stamp = shared.clock.stamp().filter(|stamp| stamp.term == term)?;
+    let wall_zero = wall_zero(shared, stamp.time);
+    Some(ReadProof { leader: shared.node, term, index, clock: stamp.time, wall_zero })
+}
+
+fn wall_zero(shared: &Shared, now: LogTime) -> WallClockOffset {
+    WallClockOffset::new(shared.environment.clock.wall_ns(), now)
+}
+
+async fn ask_leader(shared: &Shared, leader: NodeId) -> Option<ReadProof> {
+    let address = shared.peer_address(leader)?;
+    let mut client = shared.channels.client(leader, &address, ConnectionPurpose::Commands).ok()?;
+    let request = peer::ReadIndexRequest { route: Some(shared.route(leader.0)) };
+    let mut leadership = shared.leadership.subscribe();
+    leadership.mark_unchanged();
+    let response = tokio::select! {
+        response = client.read_index(request) => response.ok()?.into_inner(),
+        // A frozen leader never answers; its successor is asked as soon as it is known.
+        _ = leadership.wait_for(|seen| seen.leader != Some(leader)) => return None,
+    };
+    let clock = LogTime::from_ns(response.clock_ns);
+    // A leader of an earlier build does not send it.
+    let wall_zero = response.wall_zero_ns.map_or_else(|| wall_zero(shared, clock), WallClockOffset::from_ns);
+    let peer::ReadIndexResponse { leads, term, index, .. } = response;
+    leads.then_some(ReadProof { leader, term, index, clock, wall_zero })
+}

@@ -1,0 +1,255 @@
+//! [`Replica`]: the interface of a Raft node to the rest of the process.
+//!
+//! `node.rs` in `tenure` starts it, and exits with the [`Error`](crate::Error) if that fails. The edges, the controller and the
+//! binary use it to propose commands, read the state, watch for changes, and change the group. A refused proposal was
+//! certainly not executed; [`ProposeError::Unknown`] means that it may have been.
+
+pub(crate) mod backup;
+mod changes;
+mod controller_api;
+mod restoring;
+mod serve;
+pub(crate) mod start;
+mod status;
+mod subscribers;
+mod trading_stop;
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use domain::Audit;
+use domain::{Action, Interest, NodeId, Outcome, RequestId, Serial, State, Tenure};
+use planted::Bug;
+use store::{Snapshots, Wal};
+use tokio::time::{sleep, timeout};
+
+use crate::admin::Admin;
+use crate::journal::EventBatch;
+use crate::limits::{BATCH_BYTES_MAX, BATCH_COMMANDS_MAX, OUTCOME_WAIT};
+use crate::metrics::Metrics;
+use crate::read::reads::{Reading, Reads};
+use crate::shared::Shared;
+use crate::storage::raft::Raft;
+use crate::storage::sealed::HistoryFiles;
+use crate::storage::state_writer::StateWriter;
+use crate::types::Member;
+use crate::watch::{StandingWatch, Watch};
+use crate::write::request_id::{RequestIds, named};
+use crate::write::router::Router;
+use crate::write::sequencer::Sequencer;
+use crate::{Archive, ProposeError, ReadError};
+
+/// A node of the group. Cheap to clone; may be used from any runtime.
+#[derive(Clone)]
+pub struct Replica {
+    shared: Arc<Shared>,
+    raft: Raft,
+    wal: Wal,
+    snapshots: Arc<Snapshots>,
+    sequencer: Sequencer,
+    router: Router,
+    reads: Reads,
+    naming: RequestIds,
+    admin: Admin,
+    sealed: Arc<HistoryFiles>,
+    materialiser: Option<Arc<StateWriter>>,
+}
+
+// Proposing and reading.
+impl Replica {
+    /// Proposes the actions, in this order, to the leader and returns the outcome of each, in the same order. Waits for
+    /// a leader for at most [`LEADER_WAIT`](crate::limits::LEADER_WAIT).
+    pub async fn propose(&self, actions: Vec<Action>) -> Vec<Result<Outcome, ProposeError>> {
+        if let Err(error) = self.admit(&actions) {
+            return vec![Err(error); actions.len()];
+        }
+        let commands: Vec<_> =
+            actions.into_iter().map(|action| self.naming.name(&self.shared, action)).collect();
+        if commands.len() <= BATCH_COMMANDS_MAX {
+            return self.router.send(commands).await;
+        }
+        let mut results = Vec::with_capacity(commands.len());
+        for part in commands.chunks(BATCH_COMMANDS_MAX) {
+            results.extend(self.router.send(part.to_vec()).await);
+        }
+        results
+    }
+
+    /// Proposes one action under an id that the client chose. If the client repeats it within 30 s, it still runs once.
+    pub async fn propose_as(&self, id: [u8; 16], action: Action) -> Result<Outcome, ProposeError> {
+        self.admit(std::slice::from_ref(&action))?;
+        let command = named(&self.shared, RequestId::Client(id), action);
+        self.router.send(vec![command]).await.pop().unwrap_or(Err(ProposeError::Unknown))
+    }
+
+    fn admit(&self, actions: &[Action]) -> Result<(), ProposeError> {
+        if actions.iter().map(Action::bytes).sum::<usize>() + 64 * actions.len() > BATCH_BYTES_MAX {
+            return Err(ProposeError::TooLarge);
+        }
+        if self.shared.space.is_short() && !actions.iter().all(Action::frees_space) {
+            return Err(ProposeError::DiskLow);
+        }
+        if self.shared.out_of_service() {
+            return Err(ProposeError::OutOfService);
+        }
+        if self.shared.trading_stops.forbid(actions) {
+            // The log will have the kill switch as soon as there is a quorum.
+            return Err(ProposeError::NoQuorum);
+        }
+        self.check_level(actions)
+    }
+
+    /// Returns a linearizable read of the state. It waits for a quorum round that began after this call, and until this
+    /// node has applied everything up to the round's read index.
+    pub async fn read(&self) -> Result<Reading, ReadError> {
+        if self.shared.out_of_service() {
+            return Err(ReadError::OutOfService);
+        }
+        let round = self.reads.round(false).await?;
+        let index = if planted::is_active(Bug::ReadBeforeApplied) { 0 } else { round.index };
+        let applied = timeout(OUTCOME_WAIT, self.shared.wait_applied(index)).await;
+        applied.map_err(|_| ReadError::NoQuorum)?;
+        // An entry applied during the wait may have shown that this node's state is wrong.
+        if self.shared.out_of_service() {
+            return Err(ReadError::OutOfService);
+        }
+        Ok(Reading::new(self.shared.clone(), round))
+    }
+
+    /// Returns the closed orders in the history of this node.
+    pub fn archive(&self) -> &Arc<Archive> {
+        self.sealed.archive()
+    }
+
+    /// Returns the state as applied here, without proof that it is the newest. For status and metrics only.
+    pub fn local(&self) -> parking_lot::RwLockReadGuard<'_, State> {
+        self.shared.state.read()
+    }
+}
+
+// The group.
+impl Replica {
+    pub fn node(&self) -> NodeId {
+        self.shared.node
+    }
+
+    /// Returns the random id that the group got when it was founded; `None` before this node belongs to one.
+    pub fn cluster_id(&self) -> Option<[u8; 16]> {
+        self.shared.cluster_id.get().copied()
+    }
+
+    pub fn members(&self) -> Vec<Member> {
+        self.admin.members()
+    }
+
+    /// Returns the changes of leadership, oldest first, as recorded in the state here.
+    pub fn tenures(&self) -> Vec<Tenure> {
+        self.shared.state.read().tenures().cloned().collect()
+    }
+
+    /// Returns a watch that wakes when an entry was applied here, and whenever [`Replica::watch_standing`] does.
+    pub fn watch(&self) -> Watch {
+        Watch::new(&self.shared)
+    }
+
+    /// Sets which events [`Replica::next_events`] reports; an empty interest ends it. Events of entries applied after the
+    /// returned index are certainly reported, those of earlier entries perhaps.
+    pub fn set_event_interest(&self, interest: Interest) -> u64 {
+        let mut state = self.shared.state.write();
+        state.listen(interest);
+        // The state may be one entry ahead of this index: its events may be reported, too.
+        self.shared.applied.borrow().index
+    }
+
+    /// Waits for events and returns all since the last call. For one caller, which loses no event if it stops waiting.
+    pub async fn next_events(&self) -> EventBatch {
+        self.shared.journal.take().await
+    }
+
+    /// Returns a watch of the users and their rights, as this node has applied them.
+    pub fn access(&self) -> tokio::sync::watch::Receiver<Arc<domain::Access>> {
+        self.shared.access.subscribe()
+    }
+
+    /// Returns when all scripts were last flushed, as far as this node has applied the log. Callers check their own
+    /// caches of scripts against it.
+    pub fn scripts_flushed(&self) -> Serial {
+        Serial(self.shared.scripts_flushed.load(Ordering::Acquire))
+    }
+
+    /// Returns a watch that wakes when the leader changed, when this node began or stopped draining, and when it went
+    /// out of service.
+    pub fn watch_standing(&self) -> StandingWatch {
+        StandingWatch::new(&self.shared)
+    }
+
+    pub fn is_draining(&self) -> bool {
+        self.shared.is_draining()
+    }
+
+    pub fn metrics(&self) -> Arc<Metrics> {
+        self.shared.metrics.clone()
+    }
+
+    pub fn log_metrics(&self) -> Arc<store::WalMetrics> {
+        self.wal.metrics()
+    }
+}
+
+// Stopping.
+impl Replica {
+    /// First half of a planned stop: keeps this node out of elections and hands leadership over. Commands that entered
+    /// here go on and are answered, through the new leader.
+    pub async fn drain(&self) {
+        self.shared.set_draining(true);
+        self.raft.runtime_config().elect(false);
+        let leads = self.shared.leadership.borrow().leader == Some(self.shared.node);
+        if leads && self.members().iter().filter(|member| member.voter).count() > 1 {
+            let audit = Audit {
+                wall_ms: self.shared.environment.clock.wall_ms(),
+                actor: format!("node {}", self.shared.node),
+                action: "drain".into(),
+                subject: self.shared.node.to_string(),
+                reason: "planned stop".into(),
+            };
+            if let Err(error) = self.admin.hand_over_for_stop(&audit).await {
+                tracing::warn!(%error, "leadership was not handed over");
+            }
+        }
+    }
+
+    /// Stops Raft at once, as a crash would. For simulations.
+    pub async fn halt(&self) {
+        // The result does not matter: this stop is not meant to be clean.
+        let _ = self.raft.shutdown().await;
+    }
+
+    /// Second half of a planned stop: waits until everything that entered here is answered, then stops Raft and closes
+    /// the log.
+    pub async fn shutdown(&self) {
+        // A hand-over that was under way when this node began to drain may have made it the leader.
+        let leads = self.shared.leadership.borrow().leader == Some(self.shared.node);
+        if leads && self.members().iter().filter(|member| member.voter).count() > 1 {
+            let _ = self.admin.hand_over(None, None).await;
+        }
+        let answered = async {
+            while self.router.waiting() > 0 {
+                sleep(Duration::from_millis(5)).await;
+            }
+        };
+        if timeout(OUTCOME_WAIT, answered).await.is_err() {
+            tracing::warn!(commands = self.router.waiting(), "stopping with commands unanswered");
+        }
+        if let Some(materialiser) = &self.materialiser {
+            materialiser.finish().await;
+        }
+        self.sealed.archive().finish().await;
+        if let Err(error) = self.raft.shutdown().await {
+            tracing::warn!(%error, "Raft did not stop cleanly");
+        }
+        if let Err(error) = self.wal.close().await {
+            tracing::warn!(%error, "the log was not closed cleanly");
+        }
+    }
+}

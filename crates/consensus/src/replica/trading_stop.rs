@@ -1,0 +1,60 @@
+//! Acts that stop trading while there is no quorum: this node obeys them at once, and they enter the log when a majority answers
+//! again.
+//!
+//! `api` calls it for kill switches; `admin/hand_over.rs` does the same for a drain. A node that restarts before that forgets them, and the
+//! operator is told so.
+
+use domain::{Action, RequestId};
+use tokio::sync::oneshot;
+
+use super::Replica;
+use crate::write::request_id::named;
+use crate::write::trading_stop::TradingStop;
+use crate::write::until_logged::propose_until_logged;
+
+impl Replica {
+    pub fn stop_trading(&self) -> TradingStop {
+        TradingStop::new(self.shared.clone())
+    }
+
+    /// Waits for an act of an operator that restricts trading. If the log does not take it soon, all trading at this node
+    /// stops until the caller drops the returned stop.
+    pub async fn stop_trading_unless_done<T>(
+        &self,
+        act: impl Future<Output = T>,
+    ) -> (T, Option<TradingStop>) {
+        TradingStop::unless_done(&self.shared, act).await
+    }
+
+    /// Whether an operator has stopped trading at this node alone, because the log could not take the command.
+    pub fn is_trading_stopped(&self) -> bool {
+        self.shared.trading_stops.is_any()
+    }
+
+    /// Proposes an action until the log has it, however long there is no quorum. Trading stays stopped here until then. Under the
+    /// client's id the action does not run again if the client has reached another node meanwhile. The log remembers that id for
+    /// [`CLIENT_OUTCOME_MS`](domain::limits::CLIENT_OUTCOME_MS). After a longer outage the action runs again: it engages a kill
+    /// switch that was released in the meantime.
+    pub fn log_later(&self, id: Option<[u8; 16]>, action: Action, stop: TradingStop) {
+        let (shared, router, naming) = (self.shared.clone(), self.router.clone(), self.naming.clone());
+        self.shared.environment.task("log later", async move {
+            let name = || match id {
+                Some(id) => named(&shared, RequestId::Client(id), action.clone()),
+                None => naming.name(&shared, action.clone()),
+            };
+            propose_until_logged(&router, name).await;
+            drop(stop);
+        });
+    }
+
+    /// Finishes a piece of work even if its caller goes away, as a client that gives up waiting does. Returns `None` only when the
+    /// process ends.
+    pub async fn finish<T: Send + 'static>(
+        &self,
+        work: impl Future<Output = T> + Send + 'static,
+    ) -> Option<T> {
+        let (done, result) = oneshot::channel();
+        self.shared.environment.task("finish", async move { drop(done.send(work.await)) });
+        result.await.ok()
+    }
+}

@@ -1,0 +1,242 @@
+//! Sealed history files: written when the log seals them, or fetched from peers after a snapshot has skipped them.
+//!
+//! A file is durable before the entry that sealed it counts as applied, so no snapshot and no state store is ahead of
+//! the files that its state names. A node that installs a snapshot lacks the files in between. It fetches them from its
+//! peers in the background, however long that takes, and accepts only records whose hash chain matches its own state.
+//!
+//! `machine.rs` writes the files, and `replica/start.rs` starts the task that fetches missing ones. If a file cannot be
+//! written, the process ends. A fetch that fails is repeated after 1 to 60 s.
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use domain::{HistoryRecord, NodeId, SealedHistory};
+use futures_util::{Stream, stream};
+use store::{Disk, History, HistoryIndex, SealedFile};
+use tokio::sync::Notify;
+use tokio::time::{sleep, timeout};
+use tonic::{Code, Status};
+use wire::peer;
+
+use crate::archive::{Archive, file};
+use crate::limits::{HISTORY_PAUSE_MAX, HISTORY_PAUSE_MIN, HISTORY_PIECE_BYTES, HISTORY_PIECE_TIMEOUT};
+use crate::peer::ConnectionPurpose;
+use crate::shared::Shared;
+
+pub(crate) struct HistoryFiles {
+    shared: Arc<Shared>,
+    files: History,
+    archive: Arc<Archive>,
+    /// Signals that the state may name files that are not here, or that one is damaged.
+    look: Arc<Notify>,
+}
+
+/// A file that the state names and this node lacks.
+struct Missing {
+    file: SealedFile,
+    /// Hash chain of the file before it.
+    previous: u128,
+}
+
+impl HistoryFiles {
+    pub(crate) fn open(
+        shared: Arc<Shared>,
+        disk: Arc<dyn Disk>,
+        index: Option<Box<dyn HistoryIndex>>,
+    ) -> Result<Arc<Self>, store::Error> {
+        let files = History::open(disk)?;
+        let look = Arc::new(Notify::new());
+        let archive = Archive::new(shared.clone(), files.clone(), index, look.clone());
+        Ok(Arc::new(Self { shared, files, archive, look }))
+    }
+
+    /// Returns the archive of the closed orders in these files.
+    pub(crate) fn archive(&self) -> &Arc<Archive> {
+        &self.archive
+    }
+
+    /// Makes files durable that the log has just sealed. A file that exists already, as after a restart, stays.
+    pub(crate) async fn write(&self, sealed: Vec<(SealedHistory, Vec<HistoryRecord>)>) -> io::Result<()> {
+        let count = sealed.len() as u64;
+        let files = self.files.clone();
+        let write = move || {
+            sealed.iter().try_for_each(|(sealed, records)| {
+                let records: Vec<Bytes> = records.iter().map(wire::encode_history_record).collect();
+                files.seal(sealed.number, sealed.chain, &records).map(drop)
+            })
+        };
+        let written = self.shared.environment.blocking("write history", write).await;
+        written.ok_or_else(|| io::Error::other("the process is stopping"))?.map_err(io::Error::other)?;
+        self.shared.metrics.history_files_written.add(count);
+        self.archive.look_again();
+        Ok(())
+    }
+
+    /// Stores a file from a backup. `previous` is the hash chain of the file before it.
+    pub(crate) async fn import(&self, previous: u128, bytes: Bytes) -> Result<(), store::Error> {
+        let files = self.files.clone();
+        let import = move || {
+            let (sealed, records) = History::decode("the history file from the backup", &bytes)?;
+            if chain(previous, &records) != Some(sealed.chain) {
+                let why = "its records do not match its hash chain".to_owned();
+                return Err(store::Error::Foreign { file: format!("history file {}", sealed.number), why });
+            }
+            files.seal(sealed.number, sealed.chain, &records).map(drop)
+        };
+        let imported = self.shared.environment.blocking("import history", import).await;
+        imported.unwrap_or(Err(store::Error::Stopped))
+    }
+
+    /// Returns how many of these files are not here.
+    pub(crate) async fn count_missing(&self, sealed: &[SealedHistory]) -> Result<u64, store::Error> {
+        let (files, wanted) = (self.files.clone(), sealed.iter().map(file).collect::<Vec<_>>());
+        let missing = move || files.missing(&wanted).map(|missing| missing.len() as u64);
+        self.shared.environment.blocking("look for history", missing).await.unwrap_or(Ok(0))
+    }
+
+    /// Starts a new check for missing files. Must be called when a snapshot has replaced the state.
+    pub(crate) fn look_again(&self) {
+        self.look.notify_one();
+        self.archive.look_again();
+    }
+
+    /// Fetches missing files until none is missing, and again after each snapshot. Runs for the life of the process.
+    pub(crate) async fn keep_complete(self: Arc<Self>) {
+        let mut pause = HISTORY_PAUSE_MIN;
+        loop {
+            let missing = match self.missing().await {
+                Ok(missing) => missing,
+                Err(error) => {
+                    tracing::error!(%error, "cannot list the history files");
+                    sleep(HISTORY_PAUSE_MAX).await;
+                    continue;
+                }
+            };
+            let before = missing.len();
+            self.shared.metrics.history_files_missing.set(before as u64);
+            if before == 0 {
+                self.look.notified().await;
+                pause = HISTORY_PAUSE_MIN;
+                continue;
+            }
+            let left = self.fetch(missing).await.len();
+            if left > 0 {
+                tracing::warn!(missing = left, fetched = before - left, "history files are missing here");
+            }
+            pause = if left < before { HISTORY_PAUSE_MIN } else { longer(pause) };
+            sleep(pause).await;
+        }
+    }
+
+    async fn missing(&self) -> Result<Vec<Missing>, store::Error> {
+        let sealed = self.shared.state.read().sealed_history().to_vec();
+        let wanted: Vec<SealedFile> = sealed.iter().map(file).collect();
+        let files = self.files.clone();
+        let found =
+            self.shared.environment.blocking("look for history", move || files.missing(&wanted)).await;
+        // In a process that ends, nothing needs to be fetched.
+        let found = found.unwrap_or(Ok(Vec::new()))?;
+        // Files are numbered from 1, without a gap.
+        let previous = |number: u64| {
+            let before = number.checked_sub(2).and_then(|at| sealed.get(at as usize));
+            before.map_or(0, |sealed| sealed.chain)
+        };
+        Ok(found.into_iter().map(|file| Missing { previous: previous(file.number), file }).collect())
+    }
+
+    /// Asks one peer after the other for the missing files, and returns those that no peer had.
+    async fn fetch(&self, mut missing: Vec<Missing>) -> Vec<Missing> {
+        for (node, address) in self.peers() {
+            if missing.is_empty() {
+                break;
+            }
+            missing = self.fetch_from(node, &address, missing).await;
+        }
+        missing
+    }
+
+    /// Returns the other members, the leader first.
+    fn peers(&self) -> Vec<(u64, String)> {
+        let leader = self.shared.leadership.borrow().leader.map(|node| node.0);
+        let membership = self.shared.membership.read();
+        let others = membership.membership().nodes().filter(|(node, _)| **node != self.shared.node.0);
+        let mut peers: Vec<_> = others.map(|(node, contact)| (*node, contact.peer.clone())).collect();
+        peers.sort_by_key(|(node, _)| Some(*node) != leader);
+        peers
+    }
+
+    async fn fetch_from(&self, node: u64, address: &str, missing: Vec<Missing>) -> Vec<Missing> {
+        let mut left = Vec::new();
+        let mut missing = missing.into_iter();
+        for wanted in missing.by_ref() {
+            let Err(status) = self.fetch_file(node, address, &wanted).await else {
+                self.shared.metrics.history_files_fetched.add(1);
+                self.archive.look_again();
+                continue;
+            };
+            tracing::debug!(node, number = wanted.file.number, %status, "cannot fetch a history file");
+            left.push(wanted);
+            // A peer that lacks one file, or has it damaged, may still have the others.
+            if !matches!(status.code(), Code::NotFound | Code::DataLoss) {
+                break;
+            }
+        }
+        left.extend(missing);
+        left
+    }
+
+    /// Fetches the rest of one file, from where an earlier attempt stopped.
+    async fn fetch_file(&self, node: u64, address: &str, wanted: &Missing) -> Result<(), Status> {
+        let disk = |error: store::Error| Status::internal(error.to_string());
+        let late = |_| Status::deadline_exceeded(format!("no data within {HISTORY_PIECE_TIMEOUT:?}"));
+        let client = self.shared.channels.client(NodeId(node), address, ConnectionPurpose::Snapshots);
+        let mut client = client.map_err(|error| Status::unavailable(error.to_string()))?;
+        let Missing { file, previous } = *wanted;
+        let mut import = self.files.import(file).map_err(disk)?;
+        let request = peer::FetchHistoryRequest {
+            route: Some(self.shared.route(node)),
+            number: file.number,
+            offset: import.offset(),
+        };
+        let opened = timeout(HISTORY_PIECE_TIMEOUT, client.fetch_history(request)).await.map_err(late)?;
+        let mut pieces = opened?.into_inner();
+        while let Some(piece) = timeout(HISTORY_PIECE_TIMEOUT, pieces.message()).await.map_err(late)?? {
+            import.write(&piece.bytes).map_err(disk)?;
+        }
+        let finish = move || import.finish(|records| chain(previous, records) == Some(file.chain));
+        let finished = self.shared.environment.blocking("check history", finish).await;
+        finished.unwrap_or(Ok(())).map_err(|error| Status::data_loss(error.to_string()))
+    }
+
+    /// Streams a file to a peer, beginning at an offset.
+    pub(crate) fn pieces(
+        self: Arc<Self>,
+        number: u64,
+        offset: u64,
+    ) -> impl Stream<Item = Result<peer::FetchHistoryResponse, Status>> + Send + 'static {
+        stream::try_unfold((self, offset), move |(sealed, offset)| async move {
+            let files = sealed.files.clone();
+            let read = move || files.raw(number, offset, HISTORY_PIECE_BYTES);
+            let read = sealed.shared.environment.blocking("read history", read).await;
+            let read = read.ok_or_else(|| Status::unavailable("the process is stopping"))?;
+            let piece = read.map_err(|error| Status::internal(error.to_string()))?;
+            let bytes = piece
+                .ok_or_else(|| Status::not_found(format!("history file {number} is missing on this node")))?;
+            let next = offset + bytes.len() as u64;
+            Ok((!bytes.is_empty()).then_some((peer::FetchHistoryResponse { bytes }, (sealed, next))))
+        })
+    }
+}
+
+/// Computes the hash chain after these records; `None` if one of them cannot be read.
+fn chain(previous: u128, records: &[Bytes]) -> Option<u128> {
+    let records: Result<Vec<HistoryRecord>, _> =
+        records.iter().map(|record| wire::decode_history_record(record)).collect();
+    Some(domain::history::chain(previous, &records.ok()?))
+}
+
+fn longer(pause: Duration) -> Duration {
+    (2 * pause).min(HISTORY_PAUSE_MAX)
+}

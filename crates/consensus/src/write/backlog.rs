@@ -1,0 +1,234 @@
+//! The leader's queue of commands to propose, with backpressure when the deduplication table is full.
+//!
+//! The sequencer takes the next log entry from here. A command without room in the table waits for up to 1 s and is
+//! then refused as overload.
+//!
+//! Invariants:
+//! * Commands that need room in the table are proposed in their order of arrival. Only commands that stop trading
+//!   overtake.
+//! * No command is proposed that needs a higher feature level than the group has.
+//! * Commands that need no room never wait: the leader's own, and repeated ones, whose outcome is only returned again.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use domain::{Command, State};
+use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
+use tokio::time::{Instant, sleep_until};
+
+use crate::limits::{BATCH_BYTES_MAX, BATCH_COMMANDS_MAX, ROOM_LOOK, ROOM_WAIT};
+use crate::write::verdict::{OverloadReason, Verdict};
+
+/// Commands that are proposed together.
+pub(crate) struct Submission {
+    pub(crate) commands: Vec<Command>,
+    pub(crate) verdict: oneshot::Sender<Verdict>,
+    /// Reserved room for the queued bytes, if it was queued. Dropping it frees the room.
+    pub(crate) _share: Option<OwnedSemaphorePermit>,
+}
+
+impl Submission {
+    /// Creates a submission whose verdict nobody waits for.
+    pub(crate) fn own(command: Command) -> Self {
+        Self { commands: vec![command], verdict: oneshot::channel().0, _share: None }
+    }
+}
+
+/// Submissions that become one log entry.
+#[derive(Default)]
+pub(crate) struct NextEntry {
+    pub(crate) submissions: Vec<Submission>,
+    /// Deduplication entries that they need.
+    pub(crate) outcomes: usize,
+    commands: usize,
+    bytes: usize,
+}
+
+impl NextEntry {
+    fn fits(&self, submission: &Submission) -> bool {
+        self.commands + submission.commands.len() <= BATCH_COMMANDS_MAX
+            && self.bytes + size(&submission.commands) <= BATCH_BYTES_MAX
+    }
+
+    fn push(&mut self, submission: Submission, outcomes: usize) {
+        self.commands += submission.commands.len();
+        self.bytes += size(&submission.commands);
+        self.outcomes += outcomes;
+        self.submissions.push(submission);
+    }
+}
+
+/// Takes the permits if all of them are free now.
+pub(crate) fn acquire(room: &Arc<Semaphore>, permits: usize) -> Option<OwnedSemaphorePermit> {
+    room.clone().try_acquire_many_owned(u32::try_from(permits).unwrap_or(u32::MAX)).ok()
+}
+
+/// The next work for the sequencer.
+pub(crate) enum Next {
+    Submission(Submission),
+    /// Time to check the deduplication table for room.
+    Look,
+    /// The node is stopping.
+    Closed,
+}
+
+pub(crate) struct Backlog {
+    queue: mpsc::Receiver<Submission>,
+    /// Taken from the queue, but too large for the entry that was being filled. It begins the next one.
+    held: Option<Submission>,
+    /// Submissions that wait for room in the deduplication table, and since when.
+    awaiting_room: VecDeque<(Instant, Submission)>,
+    look_at: Instant,
+}
+
+impl Backlog {
+    pub(crate) fn new(queue: mpsc::Receiver<Submission>) -> Self {
+        Self { queue, held: None, awaiting_room: VecDeque::new(), look_at: Instant::now() }
+    }
+
+    pub(crate) async fn next(&mut self) -> Next {
+        if let Some(held) = self.held.take() {
+            return Next::Submission(held);
+        }
+        tokio::select! {
+            biased;
+            () = sleep_until(self.look_at), if !self.awaiting_room.is_empty() => {
+                self.look_at = Instant::now() + ROOM_LOOK;
+                Next::Look
+            }
+            next = self.queue.recv() => next.map_or(Next::Closed, Next::Submission),
+        }
+    }
+
+    /// Answers `first` and all submissions that wait for room with `verdict`. They were not proposed.
+    pub(crate) fn refuse(&mut self, first: Option<Submission>, verdict: impl Fn() -> Verdict) {
+        for submission in
+            first.into_iter().chain(self.awaiting_room.drain(..).map(|(_, submission)| submission))
+        {
+            let _ = submission.verdict.send(verdict());
+        }
+    }
+
+    /// Takes the submissions that waited for room, then `first` and those queued behind it, up to the limits of an
+    /// entry and to the room in the deduplication table beside `under_way` entries. `apply` also refuses a command
+    /// without room, but only as the last line of defense.
+    pub(crate) fn gather(&mut self, first: Option<Submission>, state: &State, under_way: usize) -> NextEntry {
+        self.refuse_old();
+        let mut gathered = NextEntry::default();
+        while let Some((since, submission)) = self.awaiting_room.pop_front() {
+            match room(state, &submission.commands, under_way + gathered.outcomes) {
+                Some(outcomes) if gathered.fits(&submission) => gathered.push(submission, outcomes),
+                _ => {
+                    self.awaiting_room.push_front((since, submission));
+                    break;
+                }
+            }
+        }
+        let mut next = first;
+        while let Some(submission) = next.take().or_else(|| self.queue.try_recv().ok()) {
+            if needs_newer_level(state, &submission.commands) {
+                let _ = submission.verdict.send(Verdict::NotLeader(None));
+                continue;
+            }
+            if !gathered.fits(&submission) {
+                self.held = Some(submission);
+                break;
+            }
+            let ahead = under_way + gathered.outcomes;
+            let room = if self.awaiting_room.is_empty() || stops(&submission.commands) {
+                room(state, &submission.commands, ahead)
+            } else {
+                // Those that wait for room go first.
+                (new_outcomes(state, &submission.commands) == 0).then_some(0)
+            };
+            match room {
+                Some(outcomes) => gathered.push(submission, outcomes),
+                None => self.wait_for_room(submission),
+            }
+        }
+        gathered
+    }
+
+    fn wait_for_room(&mut self, submission: Submission) {
+        let now = Instant::now();
+        if self.awaiting_room.is_empty() {
+            self.look_at = now + ROOM_LOOK;
+        }
+        self.awaiting_room.push_back((now, submission));
+    }
+
+    fn refuse_old(&mut self) {
+        while let Some((_, old)) = self.awaiting_room.pop_front_if(|(since, _)| since.elapsed() >= ROOM_WAIT)
+        {
+            let _ = old.verdict.send(Verdict::Overloaded(OverloadReason::Outcomes));
+        }
+    }
+}
+
+/// Returns whether an older node could not read `commands`. The node where they entered has already applied the raise
+/// of the level, and this node soon will: they are refused, and sent again.
+fn needs_newer_level(state: &State, commands: &[Command]) -> bool {
+    let needed = commands.iter().map(|command| wire::required_level(&command.action)).max();
+    needed.is_some_and(|needed| needed > state.level())
+}
+
+/// Returns how many deduplication entries `commands` need at most; `None` if the table has no room for them beside the
+/// present ones and `ahead` more.
+fn room(state: &State, commands: &[Command], ahead: usize) -> Option<usize> {
+    let named = commands.iter().filter(|command| command.once.is_some()).count();
+    let has_room = |more| match stops(commands) {
+        true => state.has_room_for_stops(ahead + more),
+        false => state.has_room_for_outcomes(ahead + more),
+    };
+    if named == 0 || has_room(named) {
+        return Some(named);
+    }
+    let new = new_outcomes(state, commands);
+    (new == 0 || has_room(new)).then_some(new)
+}
+
+/// Whether all commands stop trading. Such commands use reserved room and do not wait for others.
+fn stops(commands: &[Command]) -> bool {
+    commands.iter().all(|command| command.action.stops_trading())
+}
+
+/// Counts the commands that have not run before. A repeated one takes no room: its outcome is only returned again.
+fn new_outcomes(state: &State, commands: &[Command]) -> usize {
+    let is_new = |command: &&Command| command.once.is_some_and(|once| !state.remembers(once.id));
+    commands.iter().filter(is_new).count()
+}
+
+/// Returns an upper bound of the encoded size: the variable parts of the commands, and for each more than its fixed
+/// parts take.
+pub(crate) fn size(commands: &[Command]) -> usize {
+    commands.iter().map(|command| 64 + command.action.bytes()).sum()
+}
+
+#[cfg(test)]
+mod tests {
+    use domain::limits::OUTCOMES_MAX;
+    use domain::{Action, IdempotencyKey, Key, LogTime, RequestId};
+
+    use super::*;
+
+    fn take(bytes: usize) -> Command {
+        Command::harmless(Action::Take { key: Key::new(0, vec![0; bytes]) })
+    }
+
+    #[test]
+    fn outcomes_in_flight_take_room() {
+        let state = State::default();
+        let named = |sequence| {
+            let once = IdempotencyKey {
+                id: RequestId::Node { incarnation: 1, sequence },
+                valid_until: LogTime::from_ms(1),
+            };
+            Command { once: Some(once), ..take(1) }
+        };
+        let two = [named(1), take(1), named(2)];
+        assert_eq!(room(&state, &two, 0), Some(2));
+        assert_eq!(room(&state, &two, OUTCOMES_MAX - 2), Some(2));
+        assert_eq!(room(&state, &two, OUTCOMES_MAX - 1), None);
+        assert_eq!(room(&state, &[take(1)], OUTCOMES_MAX), Some(0), "a command without an id takes no room");
+    }
+}

@@ -1,0 +1,64 @@
+//! Stops of trading at this node alone. They hold while an act that restricts trading waits for a quorum.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use domain::Action;
+use domain::orders::command::OrderAction;
+use tokio::time::timeout;
+
+use crate::limits::ACT_WAIT;
+use crate::shared::Shared;
+
+/// Number of reasons why this node alone trades no more.
+#[derive(Default)]
+pub(crate) struct TradingStops(AtomicUsize);
+
+impl TradingStops {
+    pub(crate) fn is_any(&self) -> bool {
+        self.0.load(Ordering::Acquire) > 0
+    }
+
+    /// Whether one of these actions would authorise an order that this node must not let through.
+    pub(crate) fn forbid<'a>(&self, actions: impl IntoIterator<Item = &'a Action>) -> bool {
+        self.is_any() && actions.into_iter().any(authorizes)
+    }
+}
+
+fn authorizes(action: &Action) -> bool {
+    match action {
+        Action::Order(order) => matches!(**order, OrderAction::Submit(_) | OrderAction::Replace(_)),
+        Action::Transaction { actions, .. } => actions.iter().any(authorizes),
+        _ => false,
+    }
+}
+
+/// While it exists, this node authorises, forwards and sends no orders.
+pub struct TradingStop(Arc<Shared>);
+
+impl TradingStop {
+    pub(crate) fn new(shared: Arc<Shared>) -> Self {
+        shared.trading_stops.0.fetch_add(1, Ordering::AcqRel);
+        Self(shared)
+    }
+
+    /// Waits for an act that the log has to take. After [`ACT_WAIT`] there is probably no quorum: then trading stops, and
+    /// the stop is returned with the result.
+    pub(crate) async fn unless_done<T>(
+        shared: &Arc<Shared>,
+        act: impl Future<Output = T>,
+    ) -> (T, Option<Self>) {
+        let mut act = std::pin::pin!(act);
+        if let Ok(result) = timeout(ACT_WAIT, &mut act).await {
+            return (result, None);
+        }
+        let stop = Self::new(shared.clone());
+        (act.await, Some(stop))
+    }
+}
+
+impl Drop for TradingStop {
+    fn drop(&mut self) {
+        self.0.trading_stops.0.fetch_sub(1, Ordering::AcqRel);
+    }
+}
