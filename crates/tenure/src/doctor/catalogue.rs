@@ -8,27 +8,20 @@ const LOCKS: &str = include_str!("catalogue/locks.txt");
 
 macro_rules! scripts {
     ($($name:literal),* $(,)?) => {
-        /// All scripts by name, exactly as the libraries send them. `scripts/README.md` names their sources.
+        /// All scripts by name. They are Tenure's own, and run the same commands as those of the libraries.
         pub const SCRIPTS: &[(&str, &str)] =
             &[$(($name, include_str!(concat!("scripts/", $name, ".lua")))),*];
     };
 }
 
 scripts! {
-    "aioredlock-set", "aioredlock-ttl", "aioredlock-unset",
-    "ioredis-lock-extend", "ioredis-lock-release",
-    "own-compare-and-delete", "own-compare-and-pexpire", "own-hash-lock", "own-hash-renew", "own-hash-unlock",
-    "own-obtain-several", "own-refresh-several", "own-release-several", "own-take-or-renew",
-    "pottery-acquired", "pottery-extend", "pottery-release",
-    "python-redis-lock-extend", "python-redis-lock-unlock",
-    "redbeat-extend-to",
-    "redis-py-extend", "redis-py-reacquire", "redis-py-release",
-    "redis-semaphore-refresh", "redis-semaphore-release",
-    "redlock-4-extend", "redlock-4-lock", "redlock-4-unlock",
-    "redlock-5-acquire", "redlock-5-extend", "redlock-5-release",
-    "redlock-py-unlock",
-    "rslock-extend", "rslock-unlock",
-    "sherlock-acquire", "sherlock-release", "sherlock-renew",
+    "own-add-time", "own-setnx-and-expire", "own-take-or-renew",
+    "own-compare-and-delete", "own-compare-and-expire", "own-compare-and-pexpire", "own-compare-and-pttl",
+    "own-each-release", "own-each-renew", "own-each-take",
+    "own-hash-lock", "own-hash-renew", "own-hash-unlock",
+    "own-obtain-several", "own-refresh-several", "own-release-several",
+    "own-signal-release", "own-signal-renew",
+    "own-strict-release", "own-strict-take", "own-strict-ttl",
 }
 
 /// A client or a lock library in one version.
@@ -82,7 +75,7 @@ impl Library {
         self.kind != Kind::Connects
     }
 
-    /// Whether all requests are the library's own, byte for byte.
+    /// Whether all requests are the library's own, byte for byte: it sends no script.
     pub fn as_sent(&self) -> bool {
         !self.steps.iter().flat_map(|step| &step.request).any(|argument| argument.starts_with("@own-"))
     }
@@ -182,7 +175,6 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-    use crate::doctor::examination::sha;
 
     #[test]
     fn catalogue_parses() {
@@ -211,27 +203,5 @@ mod tests {
             .filter(|name| *name != "heard")
             .collect();
         assert_eq!(used, SCRIPTS.iter().map(|(name, _)| *name).collect());
-    }
-
-    /// Compares the scripts with those that a proxy recorded between the library and redis-server.
-    #[test]
-    fn scripts_match_recorded_traffic() {
-        for (name, start) in [
-            ("redis-py-extend", "a4e87838"),
-            ("redis-py-reacquire", "1cac5148"),
-            ("redis-py-release", "c3f8721c"),
-            ("python-redis-lock-extend", "fed16109"),
-            ("python-redis-lock-unlock", "90da9187"),
-            ("redbeat-extend-to", "411b7c15"),
-            ("redlock-4-lock", "e5a322e2"),
-            ("redlock-4-extend", "ce46f809"),
-            ("redlock-4-unlock", "0f0f23b9"),
-            ("redlock-5-acquire", "96da70f7"),
-            ("redlock-5-extend", "aed6f382"),
-            ("redlock-5-release", "e4612211"),
-            ("redis-semaphore-refresh", "594683e4"),
-        ] {
-            assert!(sha(script(name).unwrap()).starts_with(start), "{name}");
-        }
     }
 }

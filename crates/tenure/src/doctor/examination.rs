@@ -21,7 +21,7 @@ pub struct Finding {
     pub library: &'static str,
     pub version: &'static str,
     pub what: &'static str,
-    /// Whether all requests are the library's own, byte for byte. Otherwise some scripts are rewritten from its documentation.
+    /// Whether all requests are the library's own, byte for byte. Otherwise Tenure's own scripts stand in for the library's.
     pub as_sent: bool,
     pub works: bool,
     /// The first request whose answer the library does not accept.
@@ -164,7 +164,7 @@ fn fits(want: &Want, value: &Value, names: &Names) -> bool {
 }
 
 /// Returns the SHA-1 digest that `EVALSHA` needs.
-pub fn sha(source: &str) -> String {
+fn sha(source: &str) -> String {
     let mut text = String::new();
     for byte in Sha1::digest(source.as_bytes()) {
         let _ = write!(text, "{byte:02x}");

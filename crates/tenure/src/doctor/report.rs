@@ -74,7 +74,7 @@ impl Report {
     }
 }
 
-/// Formats the results. An asterisk marks libraries whose scripts are rewritten from their documentation.
+/// Formats the results. An asterisk marks libraries for whose scripts Tenure's own stand in.
 fn table_of(findings: &[Finding]) -> Table {
     let mut table = Table::with_head(&["library", "version", "it", "works"]);
     for finding in findings {
