@@ -48,7 +48,7 @@ const DELETES: &[(&str, &str)] = &[
     ("unlink", "if redis.call('get',KEYS[1])==ARGV[1] then return redis.call('unlink',KEYS[1]) end return 0"),
     (
         "a local, negated, three returns",
-        "local token = redis.call('get', KEYS[1])\nif not token or token ~= ARGV[1] then\n  return 0\nend\nredis.call('del', KEYS[1])\nreturn 1\n",
+        "local owner = redis.call('get', KEYS[1])\nif not owner then\n  return 0\nend\nif owner ~= ARGV[1] then return 0 end\nredis.call('del', KEYS[1])\nreturn 1\n",
     ),
     (
         "swapped sides",
@@ -56,11 +56,11 @@ const DELETES: &[(&str, &str)] = &[
     ),
     (
         "a loop with a count",
-        "-- remove only ours\nlocal count = 0\nfor i, key in ipairs(KEYS) do\n  if redis.call(\"get\", key) == ARGV[1] then\n    redis.pcall(\"del\", key)\n    count = count + 1\n  end\nend\nreturn count",
+        "-- counts what it frees\nlocal freed = 0\nfor _, lock in ipairs(KEYS) do\n  local mine = redis.call(\"get\", lock) == ARGV[1]\n  if mine then freed = freed + redis.pcall(\"del\", lock) end\nend\nreturn freed",
     ),
     (
         "a result variable",
-        "local result = 0 if redis.call('GET', KEYS[1]) == ARGV[1] then redis.call('DEL', KEYS[1]) result = 1 end return result",
+        "local reply = 1 if redis.call('GET', KEYS[1]) ~= ARGV[1] then reply = 0 else redis.call('DEL', KEYS[1]) end return reply",
     ),
     ("and/or", "return redis.call('get',KEYS[1]) == ARGV[1] and redis.call('del',KEYS[1]) or 0"),
     (
@@ -105,11 +105,11 @@ const EXTENDS: &[(&str, &str)] = &[
     ),
     (
         "reacquire",
-        "local token = redis.call('get', KEYS[1])\nif not token or token ~= ARGV[1] then return 0 end\nredis.call('pexpire', KEYS[1], ARGV[2])\nreturn 1",
+        "local owner = redis.call('get', KEYS[1])\nlocal foreign = not owner or owner ~= ARGV[1]\nif not foreign then redis.call('pexpire', KEYS[1], ARGV[2]) end\nreturn foreign and 0 or 1",
     ),
     (
         "writes the same value again",
-        "for i, key in ipairs(KEYS) do\n  if redis.call(\"get\", key) ~= ARGV[1] then return 0 end\nend\nfor i, key in ipairs(KEYS) do\n  redis.call(\"set\", key, ARGV[1], \"PX\", ARGV[2])\nend\nreturn #KEYS",
+        "local mine = true\nfor _, lock in ipairs(KEYS) do mine = mine and redis.call(\"get\", lock) == ARGV[1] end\nif not mine then return 0 end\nfor _, lock in ipairs(KEYS) do redis.call(\"set\", lock, ARGV[1], \"PX\", ARGV[2]) end\nreturn #KEYS",
     ),
     (
         "a numeric loop",
@@ -131,11 +131,10 @@ fn compare_and_expire_in_every_spelling() {
     }
 }
 
-/// Script like redis-py's: it extends only a key with an expiry, and the third argument selects whether to add.
-const EXTEND_BY: &str = "local token = redis.call('get', KEYS[1])\nif not token or token ~= ARGV[1] then return 0 end\n\
-    local expiration = redis.call('pttl', KEYS[1])\nif not expiration then expiration = 0 end\n\
-    if expiration < 0 then return 0 end\nlocal newttl = ARGV[2]\n\
-    if ARGV[3] == \"0\" then newttl = ARGV[2] + expiration end\nredis.call('pexpire', KEYS[1], newttl)\nreturn 1";
+/// Script with the effect of redis-py's `extend`: it extends only a key with an expiry, and the third argument selects whether to add.
+const EXTEND_BY: &str = "local owner = redis.call('get', KEYS[1])\nif not owner or owner ~= ARGV[1] then return 0 end\n\
+    local left_ms = redis.call('pttl', KEYS[1])\nif not left_ms or left_ms < 0 then return 0 end\n\
+    local adds = ARGV[3] == \"0\"\nreturn redis.call('pexpire', KEYS[1], adds and ARGV[2] + left_ms or ARGV[2])";
 
 #[test]
 fn extension_adds_to_remaining_time() {
@@ -156,16 +155,16 @@ fn extension_adds_to_remaining_time() {
 
 #[test]
 fn script_distinguishes_free_from_taken() {
-    let script = "local val = redis.call(\"GET\", KEYS[1])\nif val == ARGV[1] then return redis.call(\"DEL\", KEYS[1])\n\
-                  elseif val == false then return -1 else return 0 end";
+    let script = "local owner = redis.call(\"GET\", KEYS[1])\nif owner == false then return -1\n\
+                  elseif owner ~= ARGV[1] then return 0 end return redis.call(\"DEL\", KEYS[1])";
     let mut bench = bench();
     assert_eq!(bench.eval(script, &["free"], &["me"]), integer(-1));
     assert_eq!(bench.eval(script, &["theirs"], &["me"]), integer(0));
     assert_eq!(bench.eval(script, &["ours"], &["me"]), integer(1));
     assert_eq!(bench.say("EXISTS ours theirs"), integer(1));
 
-    let script = "local id = redis.call('get', KEYS[1]) if not id then return redis.status_reply(\"OK\") \
-                  elseif id == ARGV[1] then return redis.call(\"del\", KEYS[1]) else return redis.error_reply('ERROR') end";
+    let script = "local owner = redis.call('get', KEYS[1]) if owner and owner ~= ARGV[1] then return redis.error_reply('ERROR') end \
+                  return owner and redis.call(\"del\", KEYS[1]) or redis.status_reply(\"OK\")";
     assert_eq!(bench.eval(script, &["free"], &["me"]), r"+OK\r\n");
     assert_eq!(bench.eval(script, &["theirs"], &["me"]), r"-ERR ERROR\r\n");
     assert_eq!(bench.eval(script, &["ours_forever"], &["me"]), integer(1));
@@ -174,8 +173,8 @@ fn script_distinguishes_free_from_taken() {
 #[test]
 fn script_acquires_free_lock() {
     for script in [
-        "for i, key in ipairs(KEYS) do if redis.call('exists', key) == 1 then return 0 end end \
-         for i, key in ipairs(KEYS) do redis.call('set', key, ARGV[1], 'PX', ARGV[2]) end return #KEYS",
+        "local free = true for _, lock in ipairs(KEYS) do if redis.call('exists', lock) == 1 then free = false end end \
+         if not free then return 0 end for _, lock in ipairs(KEYS) do redis.call('set', lock, ARGV[1], 'PX', ARGV[2]) end return #KEYS",
         "if redis.call('setnx', KEYS[1], ARGV[1]) == 1 then redis.call('pexpire', KEYS[1], ARGV[2]) return 1 else return 0 end",
         "if redis.call('set', KEYS[1], ARGV[1], 'NX', 'PX', ARGV[2]) then return 1 else return 0 end",
         "return redis.call('exists', KEYS[1]) < 1 and redis.call('psetex', KEYS[1], ARGV[2], ARGV[1]) and 1 or 0",
@@ -191,8 +190,8 @@ fn script_acquires_free_lock() {
 #[test]
 fn script_acquires_or_extends_lock() {
     for script in [
-        "if redis.call('GET', KEYS[1]) == ARGV[1] then return redis.call('PEXPIRE', KEYS[1], ARGV[2]) \
-         elseif redis.call('SET', KEYS[1], ARGV[1], 'PX', ARGV[2], 'NX') then return 1 else return 0 end",
+        "if redis.call('GET', KEYS[1]) ~= ARGV[1] then return redis.call('SET', KEYS[1], ARGV[1], 'PX', ARGV[2], 'NX') and 1 or 0 end \
+         return redis.call('PEXPIRE', KEYS[1], ARGV[2])",
         "local id = redis.call('get', KEYS[1]) if not id or id == ARGV[1] then \
          redis.call('set', KEYS[1], ARGV[1], 'PX', ARGV[2]) return 1 else return 0 end",
         "if (redis.call('exists', KEYS[1]) == 0 and ARGV[3] == 'yes') or redis.call('get', KEYS[1]) == ARGV[1] then \
@@ -247,7 +246,7 @@ fn reading_scripts_see_the_real_key() {
         bench.eval("return {redis.call('get', KEYS[1]), redis.call('pttl', KEYS[1])}", &["ours"], &[]),
         r"*2\r\n$2\r\nme\r\n:1000\r\n"
     );
-    let left = "if redis.call('get', KEYS[1]) == ARGV[1] then local pttl = redis.call('pttl', KEYS[1]) return (pttl > 0) and pttl or 0 else return 0 end";
+    let left = "local left_ms = redis.call('get', KEYS[1]) == ARGV[1] and redis.call('pttl', KEYS[1]) or 0 return (left_ms > 0) and left_ms or 0";
     assert_eq!(bench.eval(left, &["ours"], &["me"]), integer(1000));
     assert_eq!(bench.eval(left, &["ours_forever"], &["me"]), integer(0));
     assert_eq!(bench.eval(left, &["theirs"], &["me"]), integer(0));
