@@ -1,5 +1,5 @@
-//! Compares the answers of the exchange with the examples in the tests of Binance's own SDK: the same fields, each of the same
-//! JSON type.
+//! Compares the answers of the exchange with examples that have the fields which Binance's own SDK decodes: the same fields, each
+//! of the same JSON type. The values of the examples are placeholders.
 //!
 //! The test compares real answers. Each example is compared with several answers that together contain every optional field. Each
 //! field of an answer must be in the example, and each field of the example in at least one answer. A case lists the exceptions
@@ -10,7 +10,7 @@ mod spot;
 
 use serde_json::Value;
 
-/// The examples of one product in the SDK.
+/// The examples of one product.
 struct Examples(Value);
 
 /// The differences from an example, each with its path.
