@@ -1,6 +1,6 @@
 //! The section `[tls]` of a node's file: which listeners speak TLS, and where the certificates are.
 //!
-//! `config.rs` parses and checks it, and `secured.rs` opens the files. Without the section nothing is encrypted.
+//! `config.rs` parses and checks it, and `security.rs` opens the files. Without the section nothing is encrypted.
 
 use std::path::{Path, PathBuf};
 
