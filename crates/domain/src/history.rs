@@ -3,7 +3,7 @@
 //! The end of a file depends only on the log, so that the files have the same bytes on every node. `State` holds the records of
 //! the open file and the chained hash of each sealed one; `store` writes a file once it is sealed.
 //!
-//! `State::apply` appends a record for each audited command and each archived order. `consensus/src/machine.rs` takes
+//! `State::apply` appends a record for each audited command and each archived order. `consensus/src/storage/machine.rs` takes
 //! sealed files after each entry. If a file cannot be written, the process ends.
 
 use std::sync::Arc;

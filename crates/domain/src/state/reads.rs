@@ -1,6 +1,6 @@
 //! Read access to the state for edges and the controller, and the events for subscribers.
 //!
-//! Edges call it for answers to clients, after a quorum round (`consensus/src/reads.rs`). The controller calls it at any time.
+//! Edges call it for answers to clients, after a quorum round (`consensus/src/read/reads.rs`). The controller calls it at any time.
 //! Only a lease can fail: its key may hold another type of value.
 
 use crate::Key;
