@@ -4,7 +4,7 @@
 //! the process. `Shared::withdraw` takes the node out of service without ending it: its clients get an error, and it no
 //! longer leads.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64};
 use std::sync::{Arc, OnceLock};
 
@@ -19,13 +19,12 @@ use crate::environment::Environment;
 use crate::health::space::VoterSpace;
 use crate::health::withdrawal::Fault;
 use crate::journal::Journal;
-use crate::leader::clock::LogClock;
+use crate::leader::state::LeaderState;
 use crate::metrics::Metrics;
 use crate::offline::address_overrides::AddressOverrides;
 use crate::options::Options;
 use crate::peer::{Channels, Refusals};
 use crate::types::{Contact, StoredMembership};
-use crate::write::authorized::OrderSink;
 use crate::write::trading_stop::TradingStops;
 
 /// Position of the last applied entry.
@@ -77,14 +76,10 @@ pub(crate) struct Shared {
     pub(crate) scripts_flushed: AtomicU64,
     /// Users and their rights, as applied here.
     pub(crate) access: watch::Sender<Arc<Access>>,
-    /// The highest index that this node, as the leader, sent to a follower that waits until it has applied it.
-    pub(crate) awaited: watch::Sender<u64>,
     pub(crate) leadership: watch::Sender<Leadership>,
-    /// The voters and learners that are up, as this node sees it while it leads.
-    pub(crate) voters_up: watch::Sender<Option<BTreeSet<NodeId>>>,
-    /// Milliseconds by which the wall clocks of other members are ahead of this node's; empty unless it leads.
-    pub(crate) clocks: watch::Sender<BTreeMap<NodeId, i64>>,
-    /// The same for the majority of the voters, when one last agreed; 0 if this node belongs to it.
+    pub(crate) as_leader: LeaderState,
+    /// Milliseconds by which the majority of the voters' wall clocks was ahead of this node's when one last agreed; 0 if this node
+    /// belongs to it.
     pub(crate) majority_ahead_ms: AtomicI64,
     pub(crate) space: VoterSpace,
     /// The exchanges that answered the last probe of this node, with the time of the answer.
@@ -93,13 +88,8 @@ pub(crate) struct Shared {
     pub(crate) next_end: watch::Sender<Option<LogTime>>,
     /// The latest checkpoint applied here, and the digest of the state just before it.
     pub(crate) checkpoint: watch::Sender<Option<(u64, Digest)>>,
-    pub(crate) clock: LogClock,
-    /// The controller, which sends the orders that this node authorises as the leader.
-    pub(crate) actor: OrderSink,
     pub(crate) channels: Channels,
     pub(crate) signs: Signs,
-    /// The node that last refused to take over from this one, or gave no answer.
-    pub(crate) transfer_refused: watch::Sender<Option<NodeId>>,
     /// Whether this node has stopped serving its peers. Their streams end after the requests in progress.
     pub(crate) stopping: watch::Sender<bool>,
     pub(crate) metrics: Arc<Metrics>,
@@ -150,20 +140,15 @@ impl Shared {
             known: AtomicU64::new(0),
             scripts_flushed: AtomicU64::new(0),
             access: watch::Sender::default(),
-            awaited: watch::Sender::default(),
             leadership: watch::Sender::default(),
-            voters_up: watch::Sender::default(),
-            clocks: watch::Sender::default(),
+            as_leader: LeaderState::new(&environment),
             majority_ahead_ms: AtomicI64::default(),
             space: VoterSpace::default(),
             exchanges: Mutex::default(),
             next_end: watch::Sender::default(),
             checkpoint: watch::Sender::default(),
-            clock: LogClock::new(environment.clock.clone()),
-            actor: OrderSink::default(),
             channels: Channels::new(environment.connect.clone()),
             signs: Signs::default(),
-            transfer_refused: watch::Sender::default(),
             stopping: watch::Sender::default(),
             metrics: Arc::default(),
             withdrawal: watch::Sender::new(Withdrawal { fault, ..Withdrawal::default() }),
@@ -253,15 +238,6 @@ impl Shared {
         let mut stopping = self.stopping.subscribe();
         // A dropped sender means that the node is gone.
         async move { drop(stopping.wait_for(|stopping| *stopping).await) }
-    }
-
-    /// Notes that a follower was sent `index` and waits until it has applied that much.
-    pub(crate) fn await_there(&self, index: u64) {
-        self.awaited.send_if_modified(|highest| {
-            let rises = index > *highest;
-            *highest = index.max(*highest);
-            rises
-        });
     }
 
     /// Waits until the state holds everything up to `index`.

@@ -168,8 +168,8 @@ impl Admin {
     async fn hand_over_to(&self, target: NodeId) -> Option<NodeId> {
         let me = self.shared.node;
         let mut leadership = self.shared.leadership.subscribe();
-        self.shared.transfer_refused.send_replace(None);
-        let mut refused = self.shared.transfer_refused.subscribe();
+        self.shared.as_leader.transfer_refused.send_replace(None);
+        let mut refused = self.shared.as_leader.transfer_refused.subscribe();
         self.raft.trigger().transfer_leader(target.0).await.ok()?;
         let new = leadership.wait_for(|seen| seen.leader.is_some_and(|leader| leader != me));
         tokio::select! {

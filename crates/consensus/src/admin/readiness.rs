@@ -135,14 +135,14 @@ impl Admin {
     }
 
     fn compare_clocks(&self, clocks: BTreeMap<NodeId, i64>) {
-        let before = self.shared.clocks.borrow().clone();
+        let before = self.shared.as_leader.clocks.borrow().clone();
         let differs = |ahead_ms: &i64| ahead_ms.unsigned_abs() > CLOCK_DIFFERENCE_MAX_MS;
         for (node, ahead_ms) in clocks.iter().filter(|(_, ahead_ms)| differs(ahead_ms)) {
             if !before.get(node).is_some_and(differs) {
                 tracing::warn!(%node, ahead_ms, "the wall clock of a member differs from this leader's");
             }
         }
-        self.shared.clocks.send_replace(clocks);
+        self.shared.as_leader.clocks.send_replace(clocks);
     }
 
     pub(crate) fn voters(&self) -> BTreeSet<NodeId> {

@@ -33,7 +33,10 @@ pub(crate) async fn watch_voters(shared: Arc<Shared>, raft: Raft) {
                 log.up(seen.current_term, Instant::now(), last, &acknowledged.collect())
             })
         };
-        shared.voters_up.send_if_modified(|published| std::mem::replace(published, up.clone()) != up);
+        shared
+            .as_leader
+            .voters_up
+            .send_if_modified(|published| std::mem::replace(published, up.clone()) != up);
         // The sender is in `shared`.
         let _ = timeout(VOTERS_LOOK_INTERVAL, leadership.changed()).await;
     }

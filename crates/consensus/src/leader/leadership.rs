@@ -62,7 +62,7 @@ pub(crate) async fn follow(shared: Arc<Shared>, raft: Raft, sequencer: Sequencer
         let leads = state == ServerState::Leader && leader == Some(shared.node.0);
         let stamping = leads && keep_clock(&shared, &sequencer, term, attempt);
         if !leads {
-            shared.clock.stop();
+            shared.as_leader.clock.stop();
         }
         publish(&shared, Leadership { term, leader: leader.map(NodeId), stamping });
         tokio::select! {
@@ -87,7 +87,7 @@ fn publish(shared: &Shared, now: Leadership) {
 /// Starts the clock of this term once the term's first entry is applied, and records the tenure. Returns whether the
 /// clock runs.
 fn keep_clock(shared: &Arc<Shared>, sequencer: &Sequencer, term: u64, attempt: Attempt) -> bool {
-    if shared.clock.stamp().is_some_and(|stamp| stamp.term == term) {
+    if shared.as_leader.clock.stamp().is_some_and(|stamp| stamp.term == term) {
         return true;
     }
     // A leader's first entry of a term is its blank one, so any applied entry of the term shows that the blank one was
@@ -99,7 +99,7 @@ fn keep_clock(shared: &Arc<Shared>, sequencer: &Sequencer, term: u64, attempt: A
         let state = shared.state.read();
         (state.now(), state.tenure().cloned())
     };
-    shared.clock.start(term, base);
+    shared.as_leader.clock.start(term, base);
     let tenure = attempt.tenure(shared, term, last);
     tracing::info!(node = %shared.node, term, total_ms = tenure.active_ms, cause = ?tenure.cause, "took over");
     shared.environment.task("record of tenure", record(shared.clone(), sequencer.clone(), tenure));
@@ -108,7 +108,7 @@ fn keep_clock(shared: &Arc<Shared>, sequencer: &Sequencer, term: u64, attempt: A
 
 /// Proposes the record of the tenure until it is in the log or this node's term has ended.
 async fn record(shared: Arc<Shared>, sequencer: Sequencer, tenure: Tenure) {
-    let leads = || shared.clock.stamp().is_some_and(|stamp| stamp.term == tenure.term);
+    let leads = || shared.as_leader.clock.stamp().is_some_and(|stamp| stamp.term == tenure.term);
     while leads() {
         if let Ok(Verdict::Outcomes(_)) = sequencer.submit(vec![tenure.clone().into_command()]).await {
             return;

@@ -2,4 +2,5 @@
 
 pub(crate) mod clock;
 pub(crate) mod leadership;
+pub(crate) mod state;
 pub(crate) mod ticks;

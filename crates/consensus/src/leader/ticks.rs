@@ -51,7 +51,7 @@ pub(crate) async fn tick(shared: Arc<Shared>, sequencer: Sequencer) {
 
 /// Returns the time until the next tick is due; `None` if this node does not lead.
 fn until_due(shared: &Shared) -> Option<Duration> {
-    let clock = shared.clock.stamp()?.time;
+    let clock = shared.as_leader.clock.stamp()?.time;
     let (now, next_end) = {
         let state = shared.state.read();
         (state.now(), state.next_end())

@@ -126,7 +126,7 @@ impl NetStreamAppend<TypeConfig> for Connection {
                 let asks = follows_on_purged(&wal, request);
                 std::future::ready(!(std::mem::replace(&mut asked, asks) && asks))
             });
-            let awaited = self.shared.awaited.subscribe();
+            let awaited = self.shared.as_leader.awaited.subscribe();
             let requests = match self.entries {
                 ConnectionPurpose::Entries => delay_commits(requests, awaited).left_stream(),
                 _ => requests.right_stream(),
@@ -210,7 +210,7 @@ impl NetTransferLeader<TypeConfig> for Connection {
     ) -> Result<TransferLeaderResponse<TypeConfig>, RPCError<TypeConfig>> {
         let told = self.tell_transfer(&request, option).await;
         if told.is_err() && *request.to_node_id() == self.target {
-            self.shared.transfer_refused.send_replace(Some(NodeId(self.target)));
+            self.shared.as_leader.transfer_refused.send_replace(Some(NodeId(self.target)));
         }
         told.map(Ok)
     }

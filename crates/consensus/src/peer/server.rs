@@ -208,7 +208,10 @@ impl PeerService for Peer {
                 let verdict = verdict.await.unwrap_or(Verdict::Unknown);
                 if let Verdict::Outcomes(outcomes) = &verdict {
                     let shown = outcomes.iter().filter(|outcome| outcome.answer.is_shown());
-                    shown.map(|outcome| outcome.made.index).max().inspect(|index| shared.await_there(*index));
+                    shown
+                        .map(|outcome| outcome.made.index)
+                        .max()
+                        .inspect(|index| shared.as_leader.await_there(*index));
                 }
                 Ok(link::encode(batch, verdict))
             }
@@ -238,7 +241,7 @@ impl PeerService for Peer {
         let Ok(round) = self.reads.round(true).await else {
             return Ok(Response::new(peer::ReadIndexResponse::default()));
         };
-        self.shared.await_there(round.index);
+        self.shared.as_leader.await_there(round.index);
         Ok(Response::new(peer::ReadIndexResponse {
             leads: true,
             index: round.index,

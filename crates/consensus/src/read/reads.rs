@@ -194,7 +194,7 @@ fn answer(reads: Vec<Waiting>, result: Result<ReadProof, ReadError>) {
 /// Runs a round as the leader. Returns `None` if this node could not prove that it leads.
 async fn lead_round(shared: &Shared, rounds: &Rounds) -> Option<ReadProof> {
     if planted::is_active(Bug::ServeByAge) {
-        let domain::Stamp { term, time: clock } = shared.clock.stamp()?;
+        let domain::Stamp { term, time: clock } = shared.as_leader.clock.stamp()?;
         let (index, wall_zero) = (shared.applied.borrow().index, wall_zero(shared, clock));
         return Some(ReadProof { leader: shared.node, term, index, clock, wall_zero });
     }
@@ -217,7 +217,7 @@ async fn lead_round(shared: &Shared, rounds: &Rounds) -> Option<ReadProof> {
         // A voter's connection may have broken with the question on its way: the round is repeated.
         () = sleep(shared.options.timeouts.election_max) => return None,
     }
-    let stamp = shared.clock.stamp().filter(|stamp| stamp.term == term)?;
+    let stamp = shared.as_leader.clock.stamp().filter(|stamp| stamp.term == term)?;
     let wall_zero = wall_zero(shared, stamp.time);
     Some(ReadProof { leader: shared.node, term, index, clock: stamp.time, wall_zero })
 }

@@ -14,13 +14,13 @@ impl Replica {
     /// Registers the controller, which sends the orders that this node authorises as the leader. Returns the channel on
     /// which it receives them.
     pub fn act(&self, exchange_time: ExchangeTime) -> mpsc::Receiver<Authorized> {
-        self.shared.actor.register(exchange_time)
+        self.shared.as_leader.orders.register(exchange_time)
     }
 
     /// Returns the term in which this node leads, and the log time. This is a belief without a quorum round. `None`
     /// while this node does not lead, or before its clock runs.
     pub fn stamp(&self) -> Option<Stamp> {
-        self.shared.clock.stamp()
+        self.shared.as_leader.clock.stamp()
     }
 
     /// Returns this node's wall clock, in milliseconds since 1970.

@@ -50,9 +50,9 @@ impl Replica {
             replication: seen.replication.as_ref().map(|replication| {
                 replication.iter().map(|(id, matching)| (NodeId(*id), matching.map(|id| id.index))).collect()
             }),
-            up: self.shared.voters_up.borrow().clone(),
+            up: self.shared.as_leader.voters_up.borrow().clone(),
             connected: self.is_connected(),
-            clocks: self.shared.clocks.borrow().clone(),
+            clocks: self.shared.as_leader.clocks.borrow().clone(),
             members,
             draining: self.shared.is_draining(),
             out_of_service: fault.is_some(),
@@ -70,7 +70,7 @@ impl Replica {
     fn is_connected(&self) -> bool {
         let leader = self.shared.leadership.borrow().leader;
         if leader == Some(self.shared.node) {
-            let up = self.shared.voters_up.borrow();
+            let up = self.shared.as_leader.voters_up.borrow();
             let voters: Vec<NodeId> =
                 self.members().into_iter().filter(|member| member.voter).map(|member| member.id).collect();
             let count = up.as_ref().map(|up| voters.iter().filter(|voter| up.contains(voter)).count());

@@ -160,7 +160,7 @@ impl SequencerTask {
 
     /// Proposes `submissions` as one entry, which adds `outcomes` deduplication entries.
     async fn propose(&mut self, mut submissions: Vec<Submission>, outcomes: usize) {
-        let Some(stamp) = self.shared.clock.stamp() else {
+        let Some(stamp) = self.shared.as_leader.clock.stamp() else {
             return refuse(submissions, None);
         };
         // Orders of this node and of the others, also those that were queued before trading was stopped here.
@@ -181,9 +181,9 @@ impl SequencerTask {
         }
         for command in &mut commands {
             command.action.resolve_wall_clock(wall_ms);
-            command
-                .action
-                .resolve_signing_clock(majority_ms, &|account| self.shared.actor.exchange_ms(account));
+            command.action.resolve_signing_clock(majority_ms, &|account| {
+                self.shared.as_leader.orders.exchange_ms(account)
+            });
         }
         let metrics = self.shared.metrics.clone();
         metrics.entries_proposed.add(1);
@@ -207,7 +207,7 @@ impl SequencerTask {
         self.under_way.push(Box::pin(async move {
             match completed.await {
                 Ok(Ok(written)) => {
-                    shared.actor.tell(stamp.term, &written.data).await;
+                    shared.as_leader.orders.tell(stamp.term, &written.data).await;
                     let asked: usize = parts.iter().map(|(commands, _)| commands).sum();
                     assert_eq!(written.data.len(), asked, "one outcome for each command");
                     let mut outcomes = written.data.into_iter();

@@ -1,0 +1,46 @@
+//! The part of a node's shared state that matters only while it leads.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use domain::NodeId;
+use tokio::sync::watch;
+
+use crate::environment::Environment;
+use crate::leader::clock::LogClock;
+use crate::write::authorized::OrderSink;
+
+pub(crate) struct LeaderState {
+    pub(crate) clock: LogClock,
+    /// The controller, which sends the orders that this node authorises as the leader.
+    pub(crate) orders: OrderSink,
+    /// The highest index that this node, as the leader, sent to a follower that waits until it has applied it.
+    pub(crate) awaited: watch::Sender<u64>,
+    /// The voters and learners that are up, as this node sees it while it leads.
+    pub(crate) voters_up: watch::Sender<Option<BTreeSet<NodeId>>>,
+    /// Milliseconds by which the wall clocks of other members are ahead of this node's; empty unless it leads.
+    pub(crate) clocks: watch::Sender<BTreeMap<NodeId, i64>>,
+    /// The node that last refused to take over from this one, or gave no answer.
+    pub(crate) transfer_refused: watch::Sender<Option<NodeId>>,
+}
+
+impl LeaderState {
+    pub(crate) fn new(environment: &Environment) -> Self {
+        Self {
+            clock: LogClock::new(environment.clock.clone()),
+            orders: OrderSink::default(),
+            awaited: watch::Sender::default(),
+            voters_up: watch::Sender::default(),
+            clocks: watch::Sender::default(),
+            transfer_refused: watch::Sender::default(),
+        }
+    }
+
+    /// Notes that a follower was sent `index` and waits until it has applied that much.
+    pub(crate) fn await_there(&self, index: u64) {
+        self.awaited.send_if_modified(|highest| {
+            let rises = index > *highest;
+            *highest = index.max(*highest);
+            rises
+        });
+    }
+}
