@@ -93,9 +93,13 @@ fn every_record_count_is_limited() {
         ),
     ];
     for (draft, most, what) in cases {
-        assert!(!draft(most).check().iter().any(|it| it.what.contains("at most")), "{most} {what}");
-        let said = format!("{} {what}, and at most {most} may be", most + 1);
-        assert!(draft(most + 1).check().iter().any(|it| it.what == said), "{said}");
+        assert!(!draft(most).check().iter().any(|it| it.what.contains("the limit")), "{most} {what}");
+        let message = format!("{} {what} exceed the limit of {most}", most + 1);
+        assert!(draft(most + 1).check().iter().any(|it| it.what == message), "{message}");
+        // Released builds hash these words when they apply the same draft.
+        let in_digest = format!("{} {what}, and at most {most} may be", most + 1);
+        let problems = Trading::default().configure(draft(most + 1)).unwrap_err();
+        assert!(problems.iter().any(|it| it.what == in_digest), "{in_digest}");
     }
 }
 

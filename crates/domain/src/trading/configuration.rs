@@ -132,7 +132,14 @@ impl TryFrom<Draft> for Configuration {
     type Error = Vec<Problem>;
 
     fn try_from(draft: Draft) -> Result<Self, Vec<Problem>> {
-        let problems = draft.check();
+        Self::checked(draft, Draft::check)
+    }
+}
+
+impl Configuration {
+    /// Returns the configuration of a draft, or the problems that `check` finds in it.
+    pub(crate) fn checked(draft: Draft, check: fn(&Draft) -> Vec<Problem>) -> Result<Self, Vec<Problem>> {
+        let problems = check(&draft);
         if !problems.is_empty() {
             return Err(problems);
         }
@@ -147,9 +154,7 @@ impl TryFrom<Draft> for Configuration {
         configuration.fingerprint = configuration.compute_revision();
         Ok(configuration)
     }
-}
 
-impl Configuration {
     /// Returns the draft of this configuration, in the order of names.
     pub fn draft(&self) -> Draft {
         Draft {

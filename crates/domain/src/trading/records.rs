@@ -46,7 +46,7 @@ impl Trading {
     /// moved to another venue must be reconciled again. Positions and the notionals of the day stay. Switches stay, also those of
     /// removed records: what was stopped does not start again when its record comes back.
     pub fn configure(&mut self, draft: Draft) -> Result<Vec<Change>, Vec<Problem>> {
-        let new = Configuration::try_from(draft)?;
+        let new = Configuration::checked(draft, Draft::check_for_digest)?;
         let changes = self.configuration.diff(&new);
         let old = &self.configuration;
         let venue = |of: &Configuration, id: &AccountId| of.account(id).map(|account| account.venue.clone());

@@ -135,10 +135,10 @@ mod tests {
         for (problem, line) in [
             ("venues.sim.symbols.B.T.tick: must be above zero", Some(4)),
             ("venues.sim.symbols.B.T.step: missing", Some(3)),
-            ("venues.sim: there is another one of this name", Some(1)),
+            ("venues.sim: is defined twice; rename or remove one", Some(1)),
             ("accounts.a.b.limits.message_rate.count: must be from 2 to 3", Some(7)),
             ("accounts.a.b.venue: there is no venue x", Some(6)),
-            ("strategies.mm.accounts: it may trade on no account", Some(8)),
+            ("strategies.mm.accounts: must name at least one account", Some(8)),
             ("day_offset_minutes: must be from 1 to 2", None),
             ("and 3 more", None),
         ] {

@@ -4,7 +4,8 @@
 //! The API validates a draft before it proposes it (`api/src/config/mod.rs`), and `apply` validates it again. A draft with a
 //! problem changes nothing, and the operator gets the list.
 //!
-//! The texts of the problems are part of the replicated state, which is hashed: they must not change.
+//! The problems that `apply` finds are part of the replicated state, which is hashed: their words must not change. A better message
+//! goes beside them, with [`Problems::reworded`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
@@ -24,7 +25,15 @@ use crate::{AccountId, Decimal, Symbol, VenueId};
 impl Draft {
     /// Returns all problems, in the order of the draft. Beyond [`PROBLEMS_MAX`], the last one tells how many more there are.
     pub fn check(&self) -> Vec<Problem> {
-        let mut problems = Problems::default();
+        self.problems(Problems::default())
+    }
+
+    /// Returns the same problems in the words that the digest of the state holds.
+    pub(crate) fn check_for_digest(&self) -> Vec<Problem> {
+        self.problems(Problems { is_for_digest: true, ..Problems::default() })
+    }
+
+    fn problems(&self, mut problems: Problems) -> Vec<Problem> {
         self.numbers(&mut problems);
         unique("venues", self.venues.iter().map(|it| &it.id), &mut problems);
         unique("accounts", self.accounts.iter().map(|it| &it.id), &mut problems);
@@ -44,7 +53,7 @@ impl Draft {
         for strategy in &self.strategies {
             records.strategy(strategy, &mut problems);
         }
-        problems.told()
+        problems.into_list()
     }
 
     fn numbers(&self, problems: &mut Problems) {
@@ -61,7 +70,12 @@ impl Draft {
             ("limits of single symbols", symbol_limits, SYMBOL_LIMITS_MAX),
             ("accounts and symbols that strategies name", permissions, PERMISSIONS_MAX),
         ] {
-            problems.unless(number <= most, "", format_args!("{number} {what}, and at most {most} may be"));
+            problems.reworded(
+                number <= most,
+                "",
+                format_args!("{number} {what} exceed the limit of {most}"),
+                format_args!("{number} {what}, and at most {most} may be"),
+            );
         }
         problems.unless(
             (-DAY_OFFSET_MINUTES_MAX..=DAY_OFFSET_MINUTES_MAX).contains(day_offset_minutes),
@@ -116,14 +130,20 @@ impl DraftIndex<'_> {
     fn strategy(&self, strategy: &Strategy, problems: &mut Problems) {
         let at = format!("strategies.{}", strategy.id);
         let on = format!("{at}.accounts");
-        problems.unless(!strategy.accounts.is_empty(), &on, "it may trade on no account");
+        problems.reworded(
+            !strategy.accounts.is_empty(),
+            &on,
+            "must name at least one account",
+            "it may trade on no account",
+        );
         for id in &strategy.accounts {
             let account = self.accounts.get(id);
             problems.unless(account.is_some(), &on, format_args!("there is no account {id}"));
             if let Some(lease) = account.and_then(|account| account.lease.as_ref()) {
-                problems.unless(
+                problems.reworded(
                     *lease == strategy.lease,
                     &format!("{at}.lease"),
+                    format_args!("must be {lease}, the lease of account {id}, not {}", strategy.lease),
                     format_args!("it is {}, and that of account {id} is {lease}", strategy.lease),
                 );
             }
@@ -155,7 +175,12 @@ impl DraftIndex<'_> {
         for (symbol, limits) in &strategy.symbol_limits {
             let at = format!("{at}.symbol_limits.{symbol}");
             let is_traded = strategy.may_trade(symbol) && self.instruments(strategy, symbol).next().is_some();
-            problems.unless(is_traded, &at, "it may not trade this symbol");
+            problems.reworded(
+                is_traded,
+                &at,
+                format_args!("the strategy does not trade {symbol}; add it to its symbols and a venue, or remove these limits"),
+                "it may not trade this symbol",
+            );
             limits.check(&at, problems);
         }
         self.same_at_every_venue(strategy, problems);
@@ -173,10 +198,14 @@ impl DraftIndex<'_> {
             let traded = venue.symbols.iter().filter(|(symbol, _)| strategy.may_trade(symbol));
             for (symbol, instrument) in traded {
                 let first = known.entry(symbol).or_insert(instrument);
-                problems.unless(
+                problems.reworded(
                     (&first.base, &first.quote, first.contract_size)
                         == (&instrument.base, &instrument.quote, instrument.contract_size),
                     &format!("strategies.{}.symbols", strategy.id),
+                    format_args!(
+                        "{symbol} has another base, quote or contract_size at {}; use one strategy for each venue",
+                        venue.id
+                    ),
                     format_args!(
                         "{symbol} is another thing at {} (base, quote, contract_size): use one strategy for each",
                         venue.id
@@ -218,7 +247,12 @@ impl Instrument {
             &format!("{at}.quantity_max"),
             "must not be below quantity_min",
         );
-        problems.unless(!self.order_types.is_empty(), &format!("{at}.order_types"), "there is none");
+        problems.reworded(
+            !self.order_types.is_empty(),
+            &format!("{at}.order_types"),
+            "must name at least one order type",
+            "there is none",
+        );
     }
 }
 
@@ -258,12 +292,18 @@ fn unique<'a, T: Ord + Display + 'a>(
 ) {
     let mut known = BTreeSet::new();
     for name in names {
-        problems.unless(known.insert(name), &format!("{what}.{name}"), "there is another one of this name");
+        problems.reworded(
+            known.insert(name),
+            &format!("{what}.{name}"),
+            "is defined twice; rename or remove one",
+            "there is another one of this name",
+        );
     }
 }
 
 #[derive(Default)]
 struct Problems {
+    is_for_digest: bool,
     first: Vec<Problem>,
     more: usize,
 }
@@ -279,12 +319,18 @@ impl Problems {
         }
     }
 
+    /// Like [`Self::unless`], for a problem whose message differs from its words in the digest.
+    fn reworded(&mut self, is_well: bool, at: &str, message: impl Display, in_digest: impl Display) {
+        let what: &dyn Display = if self.is_for_digest { &in_digest } else { &message };
+        self.unless(is_well, at, what);
+    }
+
     fn positive(&mut self, at: &str, name: &str, number: Option<Decimal>) {
         let is_positive = number.is_none_or(Decimal::is_positive);
         self.unless(is_positive, &format!("{at}.{name}"), "must be above zero");
     }
 
-    fn told(mut self) -> Vec<Problem> {
+    fn into_list(mut self) -> Vec<Problem> {
         if self.more > 0 {
             self.first.push(Problem { at: String::new(), what: format!("and {} more", self.more) });
         }
