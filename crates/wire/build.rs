@@ -20,7 +20,9 @@ const API: &str = "tenure.v1";
 fn main() -> Result<(), Box<dyn Error>> {
     println!("cargo::rerun-if-changed={ROOT}");
     let mut descriptors = protox::compile(files()?, [ROOT])?;
-    tonic_prost_build::configure().bytes(".").compile_fds(descriptors.clone())?;
+    // `tenure-proto` has the code of the API.
+    let file = descriptors.file.iter().filter(|file| file.package() != API).cloned().collect();
+    tonic_prost_build::configure().bytes(".").compile_fds(FileDescriptorSet { file })?;
 
     // For server reflection, which needs only the types. The comments are already in the generated code.
     for file in &mut descriptors.file {

@@ -14,7 +14,8 @@ use domain::orders::reason::Reason as OrderReason;
 use tonic::Status;
 use tonic_types::{ErrorDetails, StatusExt};
 
-pub use wire::reason::{DOMAIN, Reason, reason_of};
+use wire::reason::of_order;
+pub use wire::reason::{DOMAIN, Reason, all_reasons, reason_of, retry_after};
 
 use crate::limits::REFUSAL_BYTES_MAX;
 
@@ -46,18 +47,10 @@ pub fn is_repeated(status: &Status) -> bool {
     status.get_details_error_info().is_some_and(|info| info.metadata.contains_key(REPEATED))
 }
 
-/// Returns all reasons of a refusal that has several: the reason code for programs and the message for people. Empty for other
-/// refusals.
-pub fn all_reasons(status: &Status) -> Vec<(String, String)> {
-    let failure = status.get_details_precondition_failure();
-    let violations = failure.into_iter().flat_map(|failure| failure.violations);
-    violations.map(|violation| (violation.r#type, violation.description)).collect()
-}
-
 /// Returns the refusal of an order. The first reason is in the `google.rpc.ErrorInfo`; all are in the message, and one by one in
 /// a `google.rpc.PreconditionFailure`. `denied` is the id under which the order is recorded.
 pub(crate) fn from_reasons(reasons: &[OrderReason], denied: Option<OrderId>, repeated: bool) -> Status {
-    let first = reasons.first().map_or(Reason::Refused, Reason::from);
+    let first = reasons.first().map_or(Reason::Refused, of_order);
     let mut metadata = HashMap::new();
     metadata.extend(denied.map(|order| (ORDER_ID.to_owned(), order.to_string())));
     metadata.extend(repeated.then(|| (REPEATED.to_owned(), "true".to_owned())));
@@ -80,11 +73,6 @@ pub(crate) fn with_retry_time(refused: &Status, pause: Duration) -> Status {
     details.set_retry_info(Some(pause));
     let message = format!("{}; retry in {} s", refused.message(), pause.as_millis().div_ceil(1_000));
     Status::with_error_details(refused.code(), message, details)
-}
-
-/// Returns the time until a retry can succeed, if known.
-pub fn retry_after(status: &Status) -> Option<Duration> {
-    status.get_details_retry_info()?.retry_delay
 }
 
 /// Returns as many messages as fit into a refusal, and the number of the others.

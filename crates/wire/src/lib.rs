@@ -34,7 +34,6 @@ mod value;
 pub use error::DecodeError;
 pub use generated::tenure::log::v1 as log;
 pub use generated::tenure::peer::v1 as peer;
-pub use generated::tenure::v1;
 pub use image::{StateDecoder, encode_state};
 pub use level::required_level;
 pub use method::Method;
@@ -43,6 +42,7 @@ pub use reason::{Reason, reason_of};
 pub use record::{decode_history_record, encode_history_record};
 pub use rows::{StoredRow, TABLES, encode_changes};
 pub use streaming::streaming_methods;
+pub use tenure_proto::v1;
 
 /// All messages and services as a serialised `FileDescriptorSet`, for server reflection.
 pub const FILE_DESCRIPTOR_SET: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin"));
@@ -51,9 +51,6 @@ pub const FILE_DESCRIPTOR_SET: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "
 #[allow(clippy::all, unreachable_pub, unused_qualifications)]
 mod generated {
     pub mod tenure {
-        pub mod v1 {
-            tonic::include_proto!("tenure.v1");
-        }
         pub mod log {
             pub mod v1 {
                 tonic::include_proto!("tenure.log.v1");

@@ -38,7 +38,7 @@ const INTERFACES: [Interface; 4] = [
     },
     Interface {
         what: "reason",
-        source: "crates/wire/src/reason.rs",
+        source: "crates/tenure-proto/src/reason.rs",
         before: " = \"",
         page: "docs/reasons.md",
     },

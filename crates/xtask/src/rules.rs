@@ -9,11 +9,13 @@ use serde_json::Value;
 use crate::run::{cargo, output};
 
 /// Each crate with the workspace crates that it may use. Crates of the same level never use each other.
-const OURS: [(&str, &[&str]); 21] = [
+const OURS: [(&str, &[&str]); 22] = [
     // Below all others; it leaves nothing in the product.
     ("planted", &[]),
     ("domain", &["planted"]),
-    ("wire", &["domain"]),
+    // Other programs depend on it: it must bring nothing of the server.
+    ("tenure-proto", &[]),
+    ("wire", &["domain", "tenure-proto"]),
     ("store", &["planted"]),
     ("consensus", &["domain", "wire", "store", "planted"]),
     ("backup", &["domain", "wire", "store"]),
@@ -85,8 +87,21 @@ const THEIRS: [(&str, &[&str]); 14] = [
     ("opentelemetry", &["tenure"]),
     ("prometheus", &["tenure"]),
     ("tracing-subscriber", &["tenure", "simulation"]),
-    ("prost", &["wire", "consensus", "bench"]),
-    ("tonic", &["wire", "consensus", "api", "tenure-http", "tenure", "tests", "bench", "simulation"]),
+    ("prost", &["tenure-proto", "wire", "consensus", "bench"]),
+    (
+        "tonic",
+        &[
+            "tenure-proto",
+            "wire",
+            "consensus",
+            "api",
+            "tenure-http",
+            "tenure",
+            "tests",
+            "bench",
+            "simulation",
+        ],
+    ),
     ("anyhow", &["tenure", "tests", "bench", "xtask", "simulation"]),
 ];
 

@@ -1,0 +1,14 @@
+//! gRPC API of Tenure: the messages and stubs of the package `tenure.v1` ([`v1`]), and the reason codes of refusals ([`reason`]).
+//!
+//! The server and its clients share this crate. It does no I/O, and builds without protoc. `tenure-client` adds failover, request
+//! ids, a lease guard and watches that resume.
+
+pub mod reason;
+
+pub use reason::{Reason, reason_of};
+
+/// Messages, client stubs and service traits, generated from `proto/tenure/v1`.
+#[allow(clippy::all, unreachable_pub, unused_qualifications)]
+pub mod v1 {
+    tonic::include_proto!("tenure.v1");
+}
