@@ -9,12 +9,13 @@ use serde_json::Value;
 use crate::run::{cargo, output};
 
 /// Each crate with the workspace crates that it may use. Crates of the same level never use each other.
-const OURS: [(&str, &[&str]); 22] = [
+const OURS: [(&str, &[&str]); 23] = [
     // Below all others; it leaves nothing in the product.
     ("planted", &[]),
     ("domain", &["planted"]),
-    // Other programs depend on it: it must bring nothing of the server.
+    // Other programs depend on these two: they must bring nothing of the server.
     ("tenure-proto", &[]),
+    ("tenure-client", &["tenure-proto"]),
     ("wire", &["domain", "tenure-proto"]),
     ("store", &["planted"]),
     ("consensus", &["domain", "wire", "store", "planted"]),
@@ -46,6 +47,7 @@ const OURS: [(&str, &[&str]); 22] = [
             "redis",
             "api",
             "tenure-http",
+            "tenure-client",
             "tls",
             "venue-sim",
             "planted",
@@ -92,6 +94,7 @@ const THEIRS: [(&str, &[&str]); 14] = [
         "tonic",
         &[
             "tenure-proto",
+            "tenure-client",
             "wire",
             "consensus",
             "api",

@@ -1,0 +1,188 @@
+//! The client, and its three ways to send a call. A call that changes something is never repeated unless it runs only once.
+//!
+//! `requests.rs`, `lease/` and `watch.rs` add the methods that choose the right way themselves.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures_util::future::join_all;
+use tokio::time::timeout;
+use tonic::{Code, Response, Status};
+
+use crate::failover::Nodes;
+use crate::limits::{CALL_TIMEOUT, HEDGE_AFTER, STATUS_TIMEOUT};
+use crate::v1::access_service_client::AccessServiceClient;
+use crate::v1::account_service_client::AccountServiceClient;
+use crate::v1::cluster_service_client::ClusterServiceClient;
+use crate::v1::config_service_client::ConfigServiceClient;
+use crate::v1::lease_service_client::LeaseServiceClient;
+use crate::v1::order_service_client::OrderServiceClient;
+use crate::{Channel, ConnectOptions, Error, Reason, is_unreachable, v1};
+
+/// A client of one cluster. Any node answers any request, so it need not find the leader. Clones share their connections.
+#[derive(Clone)]
+pub struct Client {
+    pub(crate) nodes: Arc<Nodes>,
+    /// Connections for leases alone, so that other calls cannot delay a renewal.
+    pub(crate) lease_nodes: Arc<Nodes>,
+    options: ConnectOptions,
+}
+
+impl Client {
+    /// Returns a client for the nodes at these endpoints, each HOST:PORT or unix:PATH. It connects at the first call, so it
+    /// succeeds while nodes are down.
+    ///
+    /// # Panics
+    ///
+    /// Panics outside a Tokio runtime.
+    pub fn new(
+        endpoints: impl IntoIterator<Item = impl Into<String>>,
+        options: ConnectOptions,
+    ) -> Result<Self, Error> {
+        let endpoints: Vec<String> = endpoints.into_iter().map(Into::into).collect();
+        if endpoints.is_empty() {
+            return Err(Error::no_endpoints());
+        }
+        Self::open(&endpoints, options, false)
+    }
+
+    /// Returns a client with the same options for other nodes.
+    pub fn at(&self, endpoints: Vec<String>) -> Result<Self, Error> {
+        Self::open(&endpoints, self.options.clone(), false)
+    }
+
+    /// Returns a client with its own connections, which close when the node stops answering keepalives. It is for long reads. Do
+    /// not use it for calls that change something: a node that only hangs may still execute them.
+    pub fn with_keepalive(&self) -> Self {
+        let endpoints: Vec<String> = self.channels().map(|(address, _)| address.clone()).collect();
+        Self::open(&endpoints, self.options.clone(), true).expect("the endpoints were valid before")
+    }
+
+    fn open(endpoints: &[String], options: ConnectOptions, keepalive: bool) -> Result<Self, Error> {
+        let nodes = Arc::new(Nodes::open(endpoints, &options, keepalive)?);
+        let lease_nodes = Arc::new(Nodes::open(endpoints, &options, true)?);
+        Ok(Self { nodes, lease_nodes, options })
+    }
+
+    /// Sends a call to the first node that accepts it. The next node is tried only if this one certainly did nothing: it was
+    /// unreachable, it refuses all calls now, or its version does not support this one.
+    ///
+    /// ```no_run
+    /// # use tenure_client::{Client, Error, v1};
+    /// # async fn members(client: Client) -> Result<(), Error> {
+    /// let members = client.call(async |node| Client::cluster(node).members(v1::MembersRequest {}).await).await?;
+    /// # Ok(()) }
+    /// ```
+    pub async fn call<T, F, Fut>(&self, call: F) -> Result<T, Error>
+    where
+        F: Fn(Channel) -> Fut,
+        Fut: Future<Output = Result<Response<T>, Status>>,
+    {
+        self.nodes.in_turn(call, did_nothing).await
+    }
+
+    /// Like [`Client::call`], for a call that is safe to repeat: it reads, or it runs only once because of its [`request_id`] or
+    /// order key. So the next node is also tried when the connection breaks during the call.
+    pub async fn call_repeatable<T, F, Fut>(&self, call: F) -> Result<T, Error>
+    where
+        F: Fn(Channel) -> Fut,
+        Fut: Future<Output = Result<Response<T>, Status>>,
+    {
+        self.nodes.in_turn(call, |error| did_nothing(error) || is_of_the_connection(error)).await
+    }
+
+    /// Sends a call to several nodes and returns the first answer. The call must read, or stop something under a [`request_id`]. A
+    /// node that hangs delays it by 1 s: then the next one is asked as well.
+    ///
+    /// Never use it for a call that resumes trading: a node that hung may still execute the request after its id is forgotten.
+    pub async fn call_any<T, F, Fut>(&self, call: F) -> Result<T, Error>
+    where
+        F: Fn(Channel) -> Fut,
+        Fut: Future<Output = Result<Response<T>, Status>>,
+    {
+        let answer = timeout(CALL_TIMEOUT, self.nodes.hedged(call, HEDGE_AFTER, is_same_at_every_node)).await;
+        answer.unwrap_or_else(|_| Err(Error::timeout()))
+    }
+
+    /// Returns every endpoint with its channel, for calls to a certain node.
+    pub fn channels(&self) -> impl Iterator<Item = &(String, Channel)> {
+        self.nodes.channels.iter()
+    }
+
+    /// Asks every node for its status. Each makes a quorum round of at most `quorum_wait`.
+    pub async fn statuses(&self, quorum_wait: Duration) -> Vec<(String, Result<v1::StatusResponse, Status>)> {
+        let quorum_wait_ms = u32::try_from(quorum_wait.as_millis()).unwrap_or(u32::MAX);
+        let ask = |(address, channel): (String, Channel)| async move {
+            let mut node = Self::cluster(channel);
+            let call = node.status(v1::StatusRequest { quorum_wait_ms });
+            let answer = timeout(quorum_wait + STATUS_TIMEOUT, call).await;
+            let answer = answer.unwrap_or_else(|_| Err(Status::deadline_exceeded("timeout: no answer")));
+            (address, answer.map(Response::into_inner))
+        };
+        join_all(self.nodes.channels.clone().into_iter().map(ask)).await
+    }
+
+    /// Returns the stub for leases.
+    pub fn leases(channel: Channel) -> LeaseServiceClient<Channel> {
+        LeaseServiceClient::new(channel)
+    }
+
+    /// Returns the stub for the desk and its switches.
+    pub fn config(channel: Channel) -> ConfigServiceClient<Channel> {
+        ConfigServiceClient::new(channel)
+    }
+
+    /// Returns the stub for orders.
+    pub fn orders(channel: Channel) -> OrderServiceClient<Channel> {
+        OrderServiceClient::new(channel)
+    }
+
+    /// Returns the stub for positions and balances. It accepts answers of any size: those of a large desk exceed the default limit.
+    pub fn accounts(channel: Channel) -> AccountServiceClient<Channel> {
+        AccountServiceClient::new(channel).max_decoding_message_size(usize::MAX)
+    }
+
+    /// Returns the stub for users and access tokens.
+    pub fn access(channel: Channel) -> AccessServiceClient<Channel> {
+        AccessServiceClient::new(channel)
+    }
+
+    /// Returns the stub for status and members.
+    pub fn cluster(channel: Channel) -> ClusterServiceClient<Channel> {
+        ClusterServiceClient::new(channel)
+    }
+}
+
+/// Returns a new request id. The cluster executes a request once, however often it is sent under the same id within 30 s.
+pub fn request_id() -> Bytes {
+    Bytes::copy_from_slice(uuid::Uuid::now_v7().as_bytes())
+}
+
+/// Whether the node was unreachable, refuses all calls now, or does not support this one.
+fn did_nothing(error: &Error) -> bool {
+    matches!(error.reason(), Some(Reason::OutOfService | Reason::Draining | Reason::DiskLow))
+        || error.status().is_some_and(|status| is_unreachable(status) || status.code() == Code::Unimplemented)
+}
+
+/// Whether the connection failed, before or during the call. A status that a server sends has no source.
+fn is_of_the_connection(error: &Error) -> bool {
+    error.status().and_then(std::error::Error::source).is_some()
+}
+
+/// Whether the error answers the request itself, so that no other node would answer differently.
+fn is_same_at_every_node(error: &Error) -> bool {
+    matches!(
+        error.reason(),
+        Some(
+            Reason::Invalid
+                | Reason::UnknownName
+                | Reason::UnknownUser
+                | Reason::LoginRequired
+                | Reason::AccessDenied
+                | Reason::BreakerOpen
+                | Reason::Full
+                | Reason::StaleRevision
+        )
+    )
+}

@@ -1,0 +1,171 @@
+//! Connections to nodes: over TCP, TLS or a Unix socket, and with the access token if there is one.
+//!
+//! Certificates and tokens are checked when they are set. A channel connects at its first use, and again after a failure, so a
+//! connection that cannot be made is an error of the call that needs it. A token never appears in an error or a log.
+
+use std::io;
+use std::sync::Arc;
+
+use futures_util::future::BoxFuture;
+use hyper_util::rt::TokioIo;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::{TcpStream, UnixStream};
+use tokio_rustls::TlsConnector;
+use tokio_rustls::rustls::pki_types::pem::PemObject;
+use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
+use tokio_rustls::rustls::{ClientConfig, RootCertStore, crypto};
+use tonic::metadata::{Ascii, MetadataValue};
+use tonic::service::Interceptor;
+use tonic::service::interceptor::InterceptedService;
+use tonic::transport::{Endpoint, Uri};
+use tonic::{Request, Status};
+
+use crate::Error;
+use crate::limits::{CONNECT_TIMEOUT, KEEPALIVE_INTERVAL, KEEPALIVE_TIMEOUT};
+
+/// Prefix of an endpoint that is a Unix socket.
+pub const UNIX: &str = "unix:";
+
+/// Environment variables with the access token, or with the path of a file that contains it.
+const TOKEN: &str = "TENURE_TOKEN";
+const TOKEN_FILE: &str = "TENURE_TOKEN_FILE";
+
+/// A channel to one node, for the stubs of [`v1`](crate::v1). It sends the access token with each request.
+pub type Channel = InterceptedService<tonic::transport::Channel, Authorization>;
+
+/// Login and encryption of a [`Client`](crate::Client). The default has neither.
+#[derive(Clone, Default)]
+pub struct ConnectOptions {
+    authorization: Authorization,
+    /// `None`: plain TCP.
+    connector: Option<Connector>,
+}
+
+type Connector = Arc<dyn Fn(String) -> BoxFuture<'static, io::Result<Box<dyn Socket>>> + Send + Sync>;
+
+trait Socket: AsyncRead + AsyncWrite + Send + Unpin {}
+impl<S: AsyncRead + AsyncWrite + Send + Unpin> Socket for S {}
+
+impl ConnectOptions {
+    /// Returns options with the access token of `TENURE_TOKEN` or of the file `TENURE_TOKEN_FILE`, if either is set.
+    pub fn from_env() -> Result<Self, Error> {
+        let token = match (std::env::var(TOKEN), std::env::var_os(TOKEN_FILE)) {
+            (Ok(token), _) => token,
+            (Err(_), Some(file)) => std::fs::read_to_string(&file)
+                .map_err(|error| Error::Config(format!("{TOKEN_FILE}: {file:?} cannot be read: {error}")))?,
+            (Err(_), None) => return Ok(Self::default()),
+        };
+        Self::default().with_token(&token).map_err(|error| Error::Config(format!("{TOKEN}: {error}")))
+    }
+
+    /// Sends this access token with each request. `tenure token issue` makes one.
+    pub fn with_token(self, token: &str) -> Result<Self, Error> {
+        let value = format!("Bearer {}", token.trim()).parse::<MetadataValue<Ascii>>();
+        let mut value = value.map_err(|_| Error::Config("not an access token".into()))?;
+        value.set_sensitive(true);
+        Ok(Self { authorization: Authorization(Some(value)), ..self })
+    }
+
+    /// Connects with TLS, and only to nodes whose certificate `authority` has signed for the host of the endpoint. `identity` is
+    /// the client's own certificate and its private key. All three are PEM.
+    pub fn with_tls(self, authority: &[u8], identity: Option<(&[u8], &[u8])>) -> Result<Self, Error> {
+        let tls = TlsConnector::from(Arc::new(tls_config(authority, identity)?));
+        Ok(self.with_connector(move |endpoint| handshake(tls.clone(), endpoint)))
+    }
+
+    /// Opens each connection to HOST:PORT with this function, for a tunnel or for other TLS settings. It replaces
+    /// [`with_tls`](Self::with_tls).
+    pub fn with_connector<S, Fut>(self, connect: impl Fn(String) -> Fut + Send + Sync + 'static) -> Self
+    where
+        S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
+        Fut: Future<Output = io::Result<S>> + Send + 'static,
+    {
+        Self { connector: Some(boxed(connect)), ..self }
+    }
+
+    /// Returns a channel to HOST:PORT or unix:PATH. With `keepalive` it closes when the node stops answering.
+    pub(crate) fn open(&self, address: &str, keepalive: bool) -> Result<Channel, Error> {
+        let (host, target, connector) = match address.strip_prefix(UNIX) {
+            Some(path) => ("localhost", path, Some(boxed(UnixStream::connect))),
+            None => (address, address, self.connector.clone()),
+        };
+        let endpoint = Endpoint::from_shared(format!("http://{host}"))
+            .map_err(|_| Error::Config(format!("{address:?} is neither HOST:PORT nor unix:PATH")))?;
+        let mut endpoint = endpoint.connect_timeout(CONNECT_TIMEOUT).tcp_nodelay(true);
+        if keepalive {
+            endpoint = endpoint.http2_keep_alive_interval(KEEPALIVE_INTERVAL);
+            endpoint = endpoint.keep_alive_timeout(KEEPALIVE_TIMEOUT).keep_alive_while_idle(true);
+        }
+        let target = target.to_owned();
+        let channel = match connector {
+            None => endpoint.connect_lazy(),
+            Some(connect) => endpoint.connect_with_connector_lazy(tower::service_fn(move |_: Uri| {
+                let connecting = connect(target.clone());
+                async move { connecting.await.map(TokioIo::new) }
+            })),
+        };
+        Ok(InterceptedService::new(channel, self.authorization.clone()))
+    }
+}
+
+fn boxed<S, Fut>(connect: impl Fn(String) -> Fut + Send + Sync + 'static) -> Connector
+where
+    S: Socket + 'static,
+    Fut: Future<Output = io::Result<S>> + Send + 'static,
+{
+    Arc::new(move |address| {
+        let connecting = connect(address);
+        Box::pin(async move { Ok(Box::new(connecting.await?) as Box<dyn Socket>) })
+    })
+}
+
+#[expect(deprecated, reason = "the provider with post-quantum algorithms takes minutes to build")]
+fn tls_config(authority: &[u8], identity: Option<(&[u8], &[u8])>) -> Result<ClientConfig, Error> {
+    let mut roots = RootCertStore::empty();
+    for certificate in certificates("authority", authority)? {
+        roots.add(certificate).map_err(|error| Error::Config(format!("TLS authority: {error}")))?;
+    }
+    let config = ClientConfig::builder_with_provider(Arc::new(crypto::ring::default_provider()));
+    let config = config.with_safe_default_protocol_versions().expect("ring supports the default versions");
+    let config = config.with_root_certificates(roots);
+    let mut config = match identity {
+        None => config.with_no_client_auth(),
+        Some((certificate, key)) => {
+            // The text of this error can contain a part of the key.
+            let key = PrivateKeyDer::from_pem_slice(key)
+                .map_err(|_| Error::Config("TLS key: not an unencrypted private key in PEM".into()))?;
+            let config = config.with_client_auth_cert(certificates("certificate", certificate)?, key);
+            config.map_err(|error| Error::Config(format!("TLS certificate and key: {error}")))?
+        }
+    };
+    config.alpn_protocols = vec![b"h2".to_vec()];
+    Ok(config)
+}
+
+fn certificates(name: &str, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, Error> {
+    let chain = CertificateDer::pem_slice_iter(pem).collect::<Result<Vec<_>, _>>().ok();
+    chain
+        .filter(|chain| !chain.is_empty())
+        .ok_or_else(|| Error::Config(format!("TLS {name}: not a certificate in PEM")))
+}
+
+async fn handshake(tls: TlsConnector, address: String) -> io::Result<impl Socket> {
+    let host = address.rsplit_once(':').map_or(address.as_str(), |(host, _)| host);
+    let name = ServerName::try_from(host.trim_matches(['[', ']']).to_owned()).map_err(io::Error::other)?;
+    let socket = TcpStream::connect(&address).await?;
+    socket.set_nodelay(true)?;
+    tls.connect(name, socket).await
+}
+
+/// Adds the access token to each request.
+#[derive(Clone, Default)]
+pub struct Authorization(Option<MetadataValue<Ascii>>);
+
+impl Interceptor for Authorization {
+    fn call(&mut self, mut request: Request<()>) -> Result<Request<()>, Status> {
+        if let Some(value) = &self.0 {
+            request.metadata_mut().insert("authorization", value.clone());
+        }
+        Ok(request)
+    }
+}

@@ -1,0 +1,152 @@
+//! Errors by meaning: not executed, unknown, refused. Every gRPC status is classified here, and only here.
+
+use std::time::Duration;
+
+use tenure_proto::reason::{all_reasons, retry_after};
+use tenure_proto::{Reason, reason_of};
+use tonic::{Code, ConnectError, Status};
+
+/// A failed call. The variant decides what the caller does next; [`Error::reason`] has the details.
+#[derive(Clone, Debug, thiserror::Error)]
+pub enum Error {
+    /// The request was certainly not executed: no node was reachable, there is no quorum, or the nodes do not serve now. A retry
+    /// is safe.
+    #[error("not executed: {}{}", at(unreachable.as_deref()), status.message())]
+    NotExecuted {
+        status: Status,
+        /// The endpoint that the status is from, if no node took the call.
+        unreachable: Option<String>,
+    },
+    /// The request may have been executed. Repeat it within 30 s under the same request id, or an order at any time under the same
+    /// key.
+    #[error("outcome unknown: {}", status.message())]
+    Unknown { status: Status },
+    /// The cluster has refused the request. It does so again until the request or the state changes.
+    #[error("refused: {}", status.message())]
+    Refused { status: Status },
+    /// An endpoint, a certificate, a token or an option is invalid. Nothing was sent.
+    #[error("{0}")]
+    Config(String),
+}
+
+fn at(unreachable: Option<&str>) -> String {
+    unreachable
+        .map(|endpoint| format!("no node is reachable; last error from {endpoint}: "))
+        .unwrap_or_default()
+}
+
+impl Error {
+    /// Returns the gRPC status, unless nothing was sent.
+    pub fn status(&self) -> Option<&Status> {
+        match self {
+            Self::NotExecuted { status, .. } | Self::Unknown { status } | Self::Refused { status } => {
+                Some(status)
+            }
+            Self::Config(_) => None,
+        }
+    }
+
+    /// Returns the reason code. A failure of the connection has none.
+    pub fn reason(&self) -> Option<Reason> {
+        reason_of(self.status()?)
+    }
+
+    /// Returns code and message of every reason, for a refusal that can have several, such as that of an order.
+    pub fn reasons(&self) -> Vec<(String, String)> {
+        self.status().map(all_reasons).unwrap_or_default()
+    }
+
+    /// Returns the time until a retry can succeed, if the cluster knows it.
+    pub fn retry_after(&self) -> Option<Duration> {
+        retry_after(self.status()?)
+    }
+
+    /// Whether the lease is no longer held under the token of the request, and never will be again.
+    pub fn is_lease_lost(&self) -> bool {
+        matches!(self.reason(), Some(Reason::Expired | Reason::Fenced | Reason::NotHolder))
+    }
+
+    /// Whether the request is malformed, or its user has no right to it. Waiting does not help.
+    pub fn is_permanent(&self) -> bool {
+        match self.reason() {
+            Some(reason) => matches!(reason, Reason::Invalid | Reason::LoginRequired | Reason::AccessDenied),
+            None => self
+                .status()
+                .is_none_or(|status| matches!(status.code(), Code::PermissionDenied | Code::Unauthenticated)),
+        }
+    }
+
+    /// Classifies the failure of a call to an endpoint.
+    pub(crate) fn from_endpoint(endpoint: &str, status: Status) -> Self {
+        match is_unreachable(&status) {
+            true => Self::NotExecuted { status, unreachable: Some(endpoint.to_owned()) },
+            false => status.into(),
+        }
+    }
+
+    pub(crate) fn timeout() -> Self {
+        Reason::OutcomeUnknown.status("timeout: it is unknown whether the request was executed").into()
+    }
+
+    pub(crate) fn no_endpoints() -> Self {
+        Self::Config("no endpoints: name at least one node".into())
+    }
+
+    /// Returns the more important error: an unknown outcome before a node's answer, and that before an unreachable node.
+    pub(crate) fn or_worse(self, earlier: Option<Self>) -> Self {
+        let severity = |error: &Self| match error {
+            Self::Unknown { .. } => 2,
+            Self::NotExecuted { unreachable: Some(_), .. } => 0,
+            _ => 1,
+        };
+        earlier.filter(|earlier| severity(earlier) >= severity(&self)).unwrap_or(self)
+    }
+}
+
+impl From<Status> for Error {
+    fn from(status: Status) -> Self {
+        use Reason::{DiskLow, Draining, HistoryIncomplete, NoQuorum, OutOfService, OutcomeUnknown};
+        match (reason_of(&status), status.code()) {
+            (Some(NoQuorum | OutOfService | Draining | DiskLow | HistoryIncomplete), _)
+            | (None, Code::Unimplemented) => Self::NotExecuted { status, unreachable: None },
+            (None, _) if is_unreachable(&status) => Self::NotExecuted { status, unreachable: None },
+            (Some(OutcomeUnknown), _) => Self::Unknown { status },
+            (Some(_), _) | (None, Code::PermissionDenied | Code::Unauthenticated) => Self::Refused { status },
+            // A broken connection, a proxy, or a reason of a newer version: none of them proves anything.
+            (None, _) => Self::Unknown { status },
+        }
+    }
+}
+
+/// Whether the connection could not be made, so that the request never left this process. `UNAVAILABLE` alone does not prove
+/// that: a proxy also returns it for a call that may have run.
+pub fn is_unreachable(status: &Status) -> bool {
+    let first = std::error::Error::source(status);
+    std::iter::successors(first, |error| error.source()).any(|error| error.is::<ConnectError>())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_certain_refusal_loses_lease() {
+        let with = |is: fn(&Error) -> bool| -> Vec<Reason> {
+            Reason::ALL.into_iter().filter(|reason| is(&reason.status("why").into())).collect()
+        };
+        assert_eq!(with(Error::is_lease_lost), [Reason::Expired, Reason::Fenced, Reason::NotHolder]);
+        assert_eq!(with(Error::is_permanent), [Reason::Invalid, Reason::LoginRequired, Reason::AccessDenied]);
+        assert!(Error::from(Status::unauthenticated("no password")).is_permanent());
+    }
+
+    #[test]
+    fn status_without_reason_is_unknown() {
+        for code in
+            [Code::Unavailable, Code::DeadlineExceeded, Code::Unknown, Code::Cancelled, Code::Internal]
+        {
+            let error = Error::from(Status::new(code, "from a proxy"));
+            assert!(matches!(error, Error::Unknown { .. }), "{error:?}");
+            assert!(!error.is_lease_lost() && !error.is_permanent(), "{error:?}");
+        }
+    }
+}

@@ -1,0 +1,109 @@
+//! Leases: acquiring one, and the guard that renews it. A holder runs for years, through failovers, so it never waits for a single
+//! node: after a pause the next one is asked as well.
+//!
+//! Invariants:
+//! - Validity counts from the first sending of a request, never from its answer.
+//! - A renewal with an unknown outcome counts neither as success nor as loss.
+//! - A guard that has reported its lease as lost never becomes valid again.
+//!
+//! Read in this order: [`options`] and [`renewals`] (deadlines, without I/O), then [`guard`].
+
+mod guard;
+mod options;
+mod renewals;
+
+use std::time::Duration;
+
+pub use guard::{LeaseGuard, LeaseLost};
+pub use options::LeaseOptions;
+use tokio::time::{sleep, timeout};
+use tonic::Status;
+
+use crate::limits::{ACQUIRE_PAUSE_MAX, ACQUIRE_PAUSE_MIN, ROUND_PAUSE};
+use crate::{BootTime, Client, Error, LeaseWatch, request_id, v1};
+
+/// The answer to [`Client::try_acquire`].
+#[derive(Debug)]
+pub enum Acquisition {
+    /// The lease is granted, and the guard renews it.
+    Granted(LeaseGuard),
+    /// The lease is held already.
+    Held(v1::Lease),
+}
+
+/// Leases.
+impl Client {
+    /// Waits until the lease is free, acquires it, and returns the guard that renews it. It retries through failures of nodes, and
+    /// fails only with an error that [is permanent](Error::is_permanent).
+    ///
+    /// To give up, wrap it in a timeout. A lease that is granted to an abandoned call expires after its TTL.
+    pub async fn acquire(&self, options: &LeaseOptions) -> Result<LeaseGuard, Error> {
+        loop {
+            match self.try_acquire(options).await {
+                Ok(Acquisition::Granted(guard)) => return Ok(guard),
+                Ok(Acquisition::Held(lease)) => self.wait_to_acquire(&lease).await,
+                Err(error) if error.is_permanent() => return Err(error),
+                Err(error) => {
+                    tracing::warn!(lease = options.name, %error, "the lease was not acquired; retrying");
+                    sleep(ROUND_PAUSE).await;
+                }
+            }
+        }
+    }
+
+    /// Requests the lease once, under one request id at all nodes. It times out after a third of the TTL, at most after 5 s.
+    pub async fn try_acquire(&self, options: &LeaseOptions) -> Result<Acquisition, Error> {
+        options.validate()?;
+        let sent = BootTime::now();
+        let request = &v1::AcquireRequest {
+            name: options.name.clone(),
+            holder: options.holder.clone(),
+            ttl_ms: options.ttl_ms,
+            take_over: options.take_over,
+            request_id: request_id(),
+        };
+        let call = |node| async move { Self::leases(node).acquire(request.clone()).await };
+        let asking = self.lease_nodes.hedged(call, options.retry_after(), is_final);
+        // A later grant would already be due for renewal.
+        let response = timeout(options.attempt_timeout(), asking).await.map_err(|_| no_answer())??;
+        let lease = response.lease.unwrap_or_default();
+        Ok(match lease.token {
+            Some(token) if response.acquired => Acquisition::Granted(LeaseGuard::start(
+                self.lease_nodes.clone(),
+                options.clone(),
+                token,
+                sent,
+            )),
+            _ => Acquisition::Held(lease),
+        })
+    }
+
+    /// Waits until the next attempt to acquire a held lease is due: until it is released or expires, and at most 2 s.
+    pub async fn wait_to_acquire(&self, held: &v1::Lease) {
+        let freed = async {
+            let mut watch = LeaseWatch::open(self.lease_nodes.clone(), &held.name).await?;
+            while watch.message().await?.holder.is_some() {}
+            Ok::<(), Error>(())
+        };
+        let pause = held.remaining_ms.map_or(ACQUIRE_PAUSE_MAX, Duration::from_millis);
+        tokio::select! {
+            Ok(()) = freed => {}
+            () = sleep(pause.clamp(ACQUIRE_PAUSE_MIN, ACQUIRE_PAUSE_MAX)) => {}
+        }
+    }
+
+    /// Returns a lease. A free one has no holder. Linearizable.
+    pub async fn get_lease(&self, name: &str) -> Result<v1::Lease, Error> {
+        let call = |node| async move { Self::leases(node).get(v1::GetRequest { name: name.into() }).await };
+        Ok(self.call_repeatable(call).await?.lease.unwrap_or_default())
+    }
+}
+
+/// Whether no other node would answer a request about a lease differently.
+fn is_final(error: &Error) -> bool {
+    error.is_lease_lost() || error.is_permanent()
+}
+
+fn no_answer() -> Error {
+    Status::deadline_exceeded("timeout: no node answered").into()
+}

@@ -1,0 +1,35 @@
+//! Limits and timeouts of this crate.
+
+use std::time::Duration;
+
+/// Timeout of a connection attempt.
+pub(crate) const CONNECT_TIMEOUT: Duration = Duration::from_millis(1500);
+
+/// A connection whose other end vanished silently is noticed after the sum of these two.
+pub(crate) const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(2);
+pub(crate) const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Timeout of a call: 12 s, longer than a node waits for a leader and for an outcome.
+pub const CALL_TIMEOUT: Duration = Duration::from_secs(12);
+
+/// Delay before the next node is asked as well. A node that leads, or knows the leader, has answered by then.
+pub(crate) const HEDGE_AFTER: Duration = Duration::from_secs(1);
+
+/// Time for the answer to a status request, beyond its quorum round.
+pub(crate) const STATUS_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// Timeout for opening a watch at a node. It allows for a quorum round and an election.
+pub(crate) const OPEN_TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Pause after every node has failed.
+pub(crate) const ROUND_PAUSE: Duration = Duration::from_millis(500);
+
+/// The shortest TTL of a [`LeaseGuard`](crate::LeaseGuard): 1 s. A shorter one leaves no time to renew the lease.
+pub const TTL_MIN: Duration = Duration::from_secs(1);
+
+/// Longest and shortest pause before a held lease is requested again. A node reports when it is free, but that node may fail.
+pub(crate) const ACQUIRE_PAUSE_MAX: Duration = Duration::from_secs(2);
+pub(crate) const ACQUIRE_PAUSE_MIN: Duration = Duration::from_millis(20);
+
+/// Longest wait for a deadline before the clock is read again. The timers of the runtime stand still in suspend.
+pub(crate) const CLOCK_CHECK_INTERVAL: Duration = Duration::from_millis(100);

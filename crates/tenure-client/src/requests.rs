@@ -1,0 +1,94 @@
+//! Orders and switches. Each method chooses the failover that is safe for its request.
+
+use bytes::Bytes;
+
+use crate::{Client, Error, request_id, v1};
+
+/// Returns a new idempotency key for an order. It begins with a timestamp, so its place in the order store is free after three days.
+pub fn order_key() -> String {
+    uuid::Uuid::now_v7().to_string()
+}
+
+/// Orders. An empty `request_id` is replaced by a new one. To repeat a request after [`Error::Unknown`], set your own.
+impl Client {
+    /// Submits an order of a gateway account. Returns once it is authorised or held, not when the exchange has answered.
+    ///
+    /// After [`Error::Unknown`], submit the same order again: under the same key it is placed at most once.
+    pub async fn submit(&self, order: v1::NewOrder) -> Result<v1::SubmitResponse, Error> {
+        let request = &v1::SubmitRequest { order: Some(order), request_id: request_id() };
+        self.call_repeatable(|node| async move { Self::orders(node).submit(request.clone()).await }).await
+    }
+
+    /// Authorises an order of a direct account. The bot then sends it to the exchange, and [reports](Self::report) the answer.
+    pub async fn authorize(&self, order: v1::NewOrder) -> Result<v1::AuthorizeResponse, Error> {
+        let request = &v1::AuthorizeRequest { order: Some(order), request_id: request_id() };
+        self.call_repeatable(|node| async move { Self::orders(node).authorize(request.clone()).await }).await
+    }
+
+    /// Authorises the cancel of an order.
+    pub async fn cancel(&self, request: v1::CancelRequest) -> Result<v1::CancelResponse, Error> {
+        let request = &v1::CancelRequest { request_id: or_new(request.request_id), ..request };
+        self.call(|node| async move { Self::orders(node).cancel(request.clone()).await }).await
+    }
+
+    /// Cancels an order and submits another one in its place. Both are authorised or neither.
+    pub async fn replace(&self, request: v1::ReplaceRequest) -> Result<v1::ReplaceResponse, Error> {
+        let request = &v1::ReplaceRequest { request_id: or_new(request.request_id), ..request };
+        self.call(|node| async move { Self::orders(node).replace(request.clone()).await }).await
+    }
+
+    /// Reports the answers of an exchange about orders of a direct account.
+    pub async fn report(&self, request: v1::ReportRequest) -> Result<v1::ReportResponse, Error> {
+        let request = &v1::ReportRequest { request_id: or_new(request.request_id), ..request };
+        self.call(|node| async move { Self::orders(node).report(request.clone()).await }).await
+    }
+
+    /// Returns an order that was ever recorded. Linearizable.
+    pub async fn get_order(&self, which: v1::get_order_request::Which) -> Result<v1::Order, Error> {
+        let request = &v1::GetOrderRequest { which: Some(which) };
+        let reply = self.call_repeatable(|node| async move { Self::orders(node).get(request.clone()).await });
+        Ok(reply.await?.order.unwrap_or_default())
+    }
+
+    /// Returns a page of orders, the newest first.
+    pub async fn list_orders(&self, request: v1::ListOrdersRequest) -> Result<v1::ListOrdersResponse, Error> {
+        let request = &request;
+        self.call_repeatable(|node| async move { Self::orders(node).list(request.clone()).await }).await
+    }
+}
+
+/// Switches. A request that stops trading goes to the next node as well when one is silent. A request that may resume trading
+/// never does: the silent node could execute it much later.
+impl Client {
+    /// Engages or releases a kill switch.
+    pub async fn set_kill_switch(
+        &self,
+        request: v1::SetKillSwitchRequest,
+    ) -> Result<v1::SetKillSwitchResponse, Error> {
+        let request = &v1::SetKillSwitchRequest { request_id: or_new(request.request_id), ..request };
+        let call = |node| async move { Self::config(node).set_kill_switch(request.clone()).await };
+        if request.engaged { self.call_any(call).await } else { self.call(call).await }
+    }
+
+    /// Sets a trading mode. Only `Halted` counts as a stop: any other mode may allow more than the current one.
+    pub async fn set_mode(&self, request: v1::SetModeRequest) -> Result<v1::SetModeResponse, Error> {
+        let request = &v1::SetModeRequest { request_id: or_new(request.request_id), ..request };
+        let call = |node| async move { Self::config(node).set_mode(request.clone()).await };
+        if request.mode() == v1::TradingMode::Halted {
+            self.call_any(call).await
+        } else {
+            self.call(call).await
+        }
+    }
+
+    /// Forces the circuit breaker of a venue open, or resets it.
+    pub async fn set_breaker(&self, request: v1::SetBreakerRequest) -> Result<v1::SetBreakerResponse, Error> {
+        let request = &v1::SetBreakerRequest { request_id: or_new(request.request_id), ..request };
+        let call = |node| async move { Self::config(node).set_breaker(request.clone()).await };
+        if request.forced_open { self.call_any(call).await } else { self.call(call).await }
+    }
+}
+
+fn or_new(id: Bytes) -> Bytes {
+    if id.is_empty() { request_id() } else { id }
+}

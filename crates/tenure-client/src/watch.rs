@@ -1,0 +1,207 @@
+//! Watches of orders and leases that resume at another node when theirs fails.
+//!
+//! A watch has connections of its own, with keepalives: a silent node is noticed, and a slow reader delays no other call. Only a
+//! refusal of the request ends it.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use tokio::time::{sleep, timeout};
+use tonic::{Response, Status, Streaming};
+
+use crate::failover::Nodes;
+use crate::limits::{OPEN_TIMEOUT, ROUND_PAUSE};
+use crate::{Channel, Client, Error, Reason, v1};
+
+/// Watches.
+impl Client {
+    /// Watches the orders of an account and a strategy; an empty name selects all. The watch begins after the sequence number
+    /// `after`, such as the `serial` of an order, or else now. Fails if no node accepts it.
+    pub async fn watch_orders(
+        &self,
+        account: &str,
+        strategy: &str,
+        after: Option<u64>,
+    ) -> Result<OrderWatch, Error> {
+        let after_serial = match after {
+            Some(after) => after,
+            // Take a fixed start: a watch that breaks before its first change must not miss any when it is reopened.
+            None => {
+                let request = v1::ListOrdersRequest { limit: 1, ..v1::ListOrdersRequest::default() };
+                self.list_orders(request).await?.header.unwrap_or_default().serial
+            }
+        };
+        let request =
+            v1::WatchOrdersRequest { account: account.into(), strategy: strategy.into(), after_serial };
+        let stream = Resuming::open(self.with_keepalive().nodes, request).await?;
+        Ok(OrderWatch { stream, returned: BTreeSet::new() })
+    }
+
+    /// Watches a lease. Fails if no node accepts the watch.
+    pub async fn watch_lease(&self, name: &str) -> Result<LeaseWatch, Error> {
+        LeaseWatch::open(self.with_keepalive().nodes, name).await
+    }
+}
+
+/// Changes of orders, in their order, none of them twice. An order that changes twice quickly may appear only in its newest state.
+pub struct OrderWatch {
+    stream: Resuming<v1::WatchOrdersRequest>,
+    /// Changes that were already returned but will be sent again if the watch breaks: sequence number and order id.
+    returned: BTreeSet<(u64, u64)>,
+}
+
+impl OrderWatch {
+    /// Waits for the next change, through any failures of nodes. Cancel safe.
+    pub async fn message(&mut self) -> Result<v1::Order, Error> {
+        loop {
+            let v1::WatchOrdersResponse { header: _, order, resume_after } = self.stream.message().await?;
+            let order = order.unwrap_or_default();
+            let is_new = self.returned.insert((order.serial, order.order_id));
+            let after = self.stream.request.after_serial.max(resume_after);
+            self.stream.request.after_serial = after;
+            self.returned.retain(|(serial, _)| *serial > after);
+            if is_new {
+                return Ok(order);
+            }
+        }
+    }
+
+    /// Calls `report` when no node accepts the watch, once for each wait for a change. The watch keeps trying.
+    pub fn on_outage(&mut self, report: impl FnMut(&Error) + Send + 'static) {
+        self.stream.on_outage = Box::new(report);
+    }
+}
+
+/// The present state of a lease, then each change of its holder or token. Of the changes during a failover only the last appears.
+pub struct LeaseWatch {
+    stream: Resuming<v1::WatchRequest>,
+    /// Holder and token that were returned last. A reopened watch begins with the present state again.
+    returned: Option<(Option<String>, Option<u64>)>,
+}
+
+impl LeaseWatch {
+    pub(crate) async fn open(nodes: Arc<Nodes>, name: &str) -> Result<Self, Error> {
+        Ok(Self {
+            stream: Resuming::open(nodes, v1::WatchRequest { name: name.into() }).await?,
+            returned: None,
+        })
+    }
+
+    /// Waits for the next state, through any failures of nodes. A free lease has no holder. Cancel safe.
+    pub async fn message(&mut self) -> Result<v1::Lease, Error> {
+        loop {
+            let lease = self.stream.message().await?.lease.unwrap_or_default();
+            let state = Some((lease.holder.clone(), lease.token));
+            if self.returned != state {
+                self.returned = state;
+                return Ok(lease);
+            }
+        }
+    }
+}
+
+/// The request of a streaming method.
+trait Watched: Clone {
+    type Message;
+    fn send(
+        self,
+        node: Channel,
+    ) -> impl Future<Output = Result<Response<Streaming<Self::Message>>, Status>> + Send;
+}
+
+impl Watched for v1::WatchOrdersRequest {
+    type Message = v1::WatchOrdersResponse;
+
+    async fn send(self, node: Channel) -> Result<Response<Streaming<Self::Message>>, Status> {
+        Client::orders(node).watch(self).await
+    }
+}
+
+impl Watched for v1::WatchRequest {
+    type Message = v1::WatchResponse;
+
+    async fn send(self, node: Channel) -> Result<Response<Streaming<Self::Message>>, Status> {
+        Client::leases(node).watch(self).await
+    }
+}
+
+/// A stream that is opened again, with the current `request`, whenever it breaks.
+struct Resuming<R: Watched> {
+    nodes: Arc<Nodes>,
+    request: R,
+    /// The stream, and the index of its node.
+    open: Option<(Streaming<R::Message>, usize)>,
+    on_outage: Box<dyn FnMut(&Error) + Send>,
+}
+
+impl<R: Watched> Resuming<R> {
+    async fn open(nodes: Arc<Nodes>, request: R) -> Result<Self, Error> {
+        let on_outage = Box::new(|error: &Error| tracing::warn!(%error, "no node accepts a watch; retrying"));
+        let mut stream = Self { nodes, request, open: None, on_outage };
+        stream.reopen().await?;
+        Ok(stream)
+    }
+
+    async fn message(&mut self) -> Result<R::Message, Error> {
+        let (mut is_reported, mut breaks) = (false, 0);
+        loop {
+            let Some((stream, index)) = &mut self.open else {
+                match self.reopen().await {
+                    Ok(()) => {}
+                    Err(error @ Error::NotExecuted { unreachable: Some(_), .. }) => {
+                        if !std::mem::replace(&mut is_reported, true) {
+                            (self.on_outage)(&error);
+                        }
+                        sleep(ROUND_PAUSE).await;
+                    }
+                    Err(error) => return Err(error),
+                }
+                continue;
+            };
+            let ended = match stream.message().await {
+                Ok(Some(message)) => return Ok(message),
+                ended => ended.err(),
+            };
+            self.nodes.prefer(*index + 1);
+            self.open = None;
+            if let Some(status) = ended.filter(|status| !is_transient(status)) {
+                return Err(status.into());
+            }
+            // Nodes that accept the watch and end it at once must not cause a busy loop.
+            breaks += 1;
+            if breaks > self.nodes.channels.len() {
+                sleep(ROUND_PAUSE).await;
+            }
+        }
+    }
+
+    /// Opens the stream at the first node that accepts it.
+    async fn reopen(&mut self) -> Result<(), Error> {
+        let mut last = Error::no_endpoints();
+        for index in self.nodes.turns() {
+            let (address, channel) = self.nodes.channels[index].clone();
+            // A caller that cancels the wait must not meet the same silent node again.
+            self.nodes.prefer(index + 1);
+            let status = match timeout(OPEN_TIMEOUT, self.request.clone().send(channel)).await {
+                Ok(Ok(stream)) => {
+                    self.nodes.prefer(index);
+                    self.open = Some((stream.into_inner(), index));
+                    return Ok(());
+                }
+                Ok(Err(status)) if !is_transient(&status) => return Err(status.into()),
+                Ok(Err(status)) => status,
+                Err(_) => Status::deadline_exceeded("timeout: no answer"),
+            };
+            last = Error::NotExecuted { status, unreachable: Some(address) };
+        }
+        Err(last)
+    }
+}
+
+/// Whether another node, or the same node later, may continue the watch.
+fn is_transient(status: &Status) -> bool {
+    matches!(
+        tenure_proto::reason_of(status),
+        None | Some(Reason::NoQuorum | Reason::OutOfService | Reason::Draining | Reason::Limit)
+    )
+}

@@ -1,0 +1,99 @@
+//! Failover of single calls, and the meaning of their errors.
+
+use tenure_client::{Client, ConnectOptions, Error, Reason, v1};
+use tokio::spawn;
+use tokio::task::JoinHandle;
+
+use crate::node::{Node, closed_port, cluster, in_time};
+
+fn submit(client: &Client) -> JoinHandle<Result<v1::SubmitResponse, Error>> {
+    let client = client.clone();
+    spawn(async move { in_time(client.submit(v1::NewOrder::default())).await })
+}
+
+#[tokio::test]
+async fn call_skips_unreachable_and_draining_nodes() {
+    let ((down, _port), mut draining, mut up) = (closed_port(), Node::start(None), Node::start(None));
+    let client = Client::new([&down, &draining.address, &up.address], ConnectOptions::default()).unwrap();
+    let canceled = spawn(async move { client.cancel(v1::CancelRequest::default()).await });
+    draining.expect("Cancel").await.refuse(Reason::Draining);
+    up.expect("Cancel").await.send(v1::CancelResponse::default());
+    canceled.await.unwrap().unwrap();
+}
+
+#[tokio::test]
+async fn unreachable_cluster_has_executed_nothing() {
+    let (down, _port) = closed_port();
+    let client = Client::new([&down], ConnectOptions::default()).unwrap();
+    let error = submit(&client).await.unwrap().unwrap_err();
+    assert!(matches!(&error, Error::NotExecuted { unreachable: Some(at), .. } if *at == down), "{error:?}");
+}
+
+#[tokio::test]
+async fn order_is_repeated_under_same_id() {
+    let (client, [mut first, mut second]) = cluster();
+    let submitted = submit(&client);
+    let broken = first.expect("Submit").await;
+    first.crash().await;
+    let repeated = second.expect("Submit").await;
+    let request: v1::SubmitRequest = repeated.request();
+    assert_eq!((request.request_id.len(), &request), (16, &broken.request()));
+    repeated.send(v1::SubmitResponse::default());
+    drop(repeated);
+    submitted.await.unwrap().unwrap();
+}
+
+#[tokio::test]
+async fn refusal_after_broken_connection_is_unknown() {
+    let (client, [mut first, mut second]) = cluster();
+    let submitted = submit(&client);
+    let _broken = first.expect("Submit").await;
+    first.crash().await;
+    second.expect("Submit").await.refuse(Reason::Killed);
+    let error = submitted.await.unwrap().unwrap_err();
+    assert!(matches!(error, Error::Unknown { .. }), "{error:?}");
+}
+
+#[tokio::test]
+async fn refusal_is_not_repeated() {
+    let (client, [mut first, second]) = cluster();
+    let submitted = submit(&client);
+    first.expect("Submit").await.refuse(Reason::Killed);
+    let error = submitted.await.unwrap().unwrap_err();
+    assert!(matches!(error, Error::Refused { .. }), "{error:?}");
+    assert_eq!((error.reason(), second.is_unasked()), (Some(Reason::Killed), true));
+}
+
+#[tokio::test]
+async fn retry_leaves_node_without_quorum() {
+    let (client, [mut first, mut second]) = cluster();
+    let submitted = submit(&client);
+    first.expect("Submit").await.refuse(Reason::NoQuorum);
+    assert!(matches!(submitted.await.unwrap(), Err(Error::NotExecuted { .. })));
+    let submitted = submit(&client);
+    second.expect("Submit").await.send(v1::SubmitResponse::default());
+    submitted.await.unwrap().unwrap();
+    assert!(first.is_unasked());
+}
+
+#[tokio::test]
+async fn kill_switch_passes_silent_node() {
+    let (client, [mut first, mut second]) = cluster();
+    let request = v1::SetKillSwitchRequest { engaged: true, ..Default::default() };
+    let engaged = spawn(async move { client.set_kill_switch(request).await });
+    let (silent, hedged) = (first.expect("SetKillSwitch").await, second.expect("SetKillSwitch").await);
+    assert_eq!(silent.request::<v1::SetKillSwitchRequest>(), hedged.request());
+    hedged.send(v1::SetKillSwitchResponse::default());
+    drop(hedged);
+    engaged.await.unwrap().unwrap();
+}
+
+#[tokio::test]
+async fn kill_switch_release_is_sent_once() {
+    let (client, [mut first, second]) = cluster();
+    let released = spawn(async move { client.set_kill_switch(v1::SetKillSwitchRequest::default()).await });
+    let _broken = first.expect("SetKillSwitch").await;
+    first.crash().await;
+    assert!(matches!(released.await.unwrap(), Err(Error::Unknown { .. })));
+    assert!(second.is_unasked());
+}
