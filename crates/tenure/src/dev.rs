@@ -17,13 +17,14 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, bail};
 use clap::Args;
+use tenure_client::Client;
 use tokio::net::TcpStream;
 use tokio::signal::unix::{SignalKind, signal};
 use venue_sim::identity::{self, Identity};
 use wire::v1;
 
-use crate::client::Client;
 use crate::command;
+use crate::command::cluster;
 use crate::config::Listener;
 use crate::transport::TlsFlags;
 use crate::venue_sim::announcement;
@@ -158,8 +159,8 @@ async fn supervise(args: &Dev, data: &Path) -> Result<()> {
     }
     announce(args, data);
     let tls_authority = args.tls.then(|| certificates::trusted(data));
-    let transport = TlsFlags { tls_authority, ..TlsFlags::default() }.load()?;
-    let ports = Client::new(endpoints(args), transport)?;
+    let options = TlsFlags { tls_authority, ..TlsFlags::default() }.load()?;
+    let ports = Client::new(endpoints(args), options)?;
     let mut ready = std::pin::pin!(get_ready(&ports, args, data));
     let mut is_ready = false;
     loop {
@@ -235,7 +236,7 @@ async fn found<'a>(
             status.header.as_ref().is_some_and(|header| header.cluster_id.is_empty())
         };
         if statuses.len() == answers.len() && statuses.iter().all(fresh) {
-            client.init(&statuses, None).await?;
+            cluster::create(client, &statuses, None).await?;
         }
         if Instant::now() > deadline {
             if login::is_required(&answers) {

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use api::Reason;
 use serde::Serialize;
+use tenure_client::Error;
 use tonic::{Code, Status};
 
 /// Exit codes, an interface for scripts.
@@ -147,6 +148,16 @@ impl Failure {
         Self { exit, reason, message: status.message().into(), next: next.into(), reasons, retry_after }
     }
 
+    /// Like `from`, but an unreachable node is reported by its status, as any other failure of the connection.
+    pub fn from_status_of(error: Error) -> Self {
+        error.status().cloned().map_or_else(|| error.into(), Self::from_status)
+    }
+
+    /// Turns an error of the client that a command has passed on into a failure, with its exit code. Keeps any other error.
+    pub fn wrap(error: anyhow::Error) -> anyhow::Error {
+        error.downcast::<Error>().map_or_else(|other| other, |error| Self::from(error).into())
+    }
+
     /// Writes the failure to standard error, as JSON or as text.
     pub fn print(&self, json: bool) {
         if json {
@@ -157,6 +168,18 @@ impl Failure {
             eprintln!("{}", serde_json::to_string(&json).expect("strings and a number"));
         } else {
             eprintln!("tenure: {}\n  next: {}", self.message, self.next);
+        }
+    }
+}
+
+impl From<Error> for Failure {
+    fn from(error: Error) -> Self {
+        match error {
+            Error::NotExecuted { status, unreachable: Some(address) } => Self::unreachable(&address, &status),
+            Error::NotExecuted { status, .. } | Error::Unknown { status } | Error::Refused { status } => {
+                Self::from_status(status)
+            }
+            Error::Config(message) => Self::usage(message),
         }
     }
 }

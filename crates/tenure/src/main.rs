@@ -5,7 +5,6 @@
 #![allow(unreachable_pub, reason = "in a binary `pub` says what a module offers to the others")]
 
 mod args;
-mod client;
 mod command;
 mod config;
 mod core_files;
@@ -64,7 +63,7 @@ fn main() -> ExitCode {
             .tls
             .load()
             .map_err(Into::into)
-            .and_then(|transport| exec::run(exec, &args.endpoints, &transport, format)),
+            .and_then(|options| exec::run(exec, &args.endpoints, options, format)),
         Command::LeaseGuard(guard) => exec::run_guard(guard, format),
         _ => command::run(args).map(done),
     };
@@ -72,7 +71,7 @@ fn main() -> ExitCode {
         Ok(code) => return code,
         Err(error) => error,
     };
-    let failure = error.downcast::<Failure>().unwrap_or_else(|error| {
+    let failure = Failure::wrap(error).downcast::<Failure>().unwrap_or_else(|error| {
         let message = format!("{error:#}");
         Failure::new(Exit::Error, "ERROR", message, "tenure --help")
     });

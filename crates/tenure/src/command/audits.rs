@@ -6,11 +6,11 @@
 use anyhow::Result;
 use clap::Subcommand;
 use serde::Serialize;
+use tenure_client::Client;
 use wire::v1;
 
 use super::history::rfc3339;
 use super::user::members;
-use crate::client::Client;
 use crate::failure::{Exit, Failure};
 use crate::output::{Format, Table, print_line};
 

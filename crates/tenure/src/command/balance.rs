@@ -3,9 +3,9 @@
 use anyhow::Result;
 use clap::Subcommand;
 use http::account::{Balance, Transfer};
+use tenure_client::Client;
 use wire::v1;
 
-use crate::client::Client;
 use crate::output::{Format, Table, or_dash};
 
 #[derive(Subcommand, Debug)]

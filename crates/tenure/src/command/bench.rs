@@ -10,10 +10,10 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 use hdrhistogram::Histogram;
 use serde::Serialize;
+use tenure_client::{Channel, Client};
 use tonic::Status;
 
 use crate::args::{Bench, Load};
-use crate::client::{Channel, Client};
 use crate::failure::Failure;
 use crate::output::{Format, Table};
 use leases::{Kind, LeaseWork};

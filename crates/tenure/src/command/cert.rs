@@ -13,11 +13,11 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use anyhow::{Context, Result, bail};
 use clap::Subcommand;
 use serde::Serialize;
+use tenure_client::Client;
 use tls::authority::{self, Pair, Request};
 use tls::{CertificateInfo, Owner};
 use wire::v1;
 
-use crate::client::Client;
 use crate::config::{Config, Listener};
 use crate::failure::Failure;
 use crate::output::{Format, Table};

@@ -10,12 +10,11 @@ use std::time::Duration;
 use ::backup::Timestamp;
 use anyhow::Result;
 use serde::Serialize;
+use tenure_client::Client;
 use tonic::Status;
-use wire::v1;
 
 use super::status::{Cluster, Node};
 use crate::args::Check;
-use crate::client::Client;
 use crate::failure::Failure;
 use crate::output::{Format, Table};
 
@@ -146,7 +145,7 @@ async fn silent_nodes(client: &Client, cluster: &Cluster) -> Vec<(Level, String)
     let silent = || cluster.nodes.iter().filter(|node| node.member && !node.reachable);
     let asked = match client.at(silent().map(|node| node.api.clone()).collect()) {
         Ok(client) => client.statuses(Duration::ZERO).await,
-        Err(failure) => return vec![(Level::Warning, failure.message)],
+        Err(error) => return vec![(Level::Warning, error.to_string())],
     };
     let finding = |(node, (_, answer)): (&Node, (String, Result<_, Status>))| {
         let why = answer.err().map_or_else(|| "it answered too late".into(), |it| it.message().to_owned());
@@ -158,12 +157,11 @@ async fn silent_nodes(client: &Client, cluster: &Cluster) -> Vec<(Level, String)
 
 async fn lease(client: &Client, name: String, wanted: Option<String>) -> Answer {
     let check = "lease";
-    let request = v1::GetRequest { name: name.clone() };
-    let got = client.call_repeatable(|c| async { Client::leases(c).get(request.clone()).await }).await;
+    let got = client.get_lease(&name).await.map_err(Failure::from);
     let answer = |status, message| Answer { check, status, message };
     match got {
         Err(Failure { message, .. }) => answer(Level::Unknown, message),
-        Ok(response) => match response.lease.unwrap_or_default().holder {
+        Ok(lease) => match lease.holder {
             None => answer(Level::Critical, format!("{name} is free")),
             Some(holder) if wanted.as_ref().is_some_and(|wanted| *wanted != holder) => {
                 answer(Level::Critical, format!("{name} is held by {holder}"))

@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use anyhow::Result;
 use serde::Serialize;
+use tenure_client::Client;
 use wire::v1;
 
 use super::{confirmed, reason, stopped};
 use crate::args::{Leader, Member, MemberDetails, Why};
-use crate::client::Client;
 use crate::failure::{Exit, Failure};
 use crate::output::{Format, Table};
 
@@ -64,13 +64,32 @@ pub async fn init(client: &Client, tokens_above: Option<u64>, format: Format) ->
             }
         }
     }
-    client.init(&found.iter().collect::<Vec<_>>(), tokens_above).await?;
+    create(client, &found.iter().collect::<Vec<_>>(), tokens_above).await?;
     let count = found.len() as u64;
     print_as(
         format,
         &Done { done: "founded, nodes", node: count },
         format!("cluster founded with {count} nodes"),
     )
+}
+
+/// Creates the cluster from the nodes that answered, through the first of them.
+pub async fn create(
+    client: &Client,
+    statuses: &[&v1::StatusResponse],
+    tokens_above: Option<u64>,
+) -> Result<(), Failure> {
+    let mut members: Vec<v1::Member> = statuses
+        .iter()
+        .filter_map(|status| status.node.as_ref()?.member.clone())
+        .map(|member| v1::Member { voter: true, ..member })
+        .collect();
+    members.sort_by_key(|member| member.id);
+    let Some(first) = members.first() else { return Err(Failure::usage("no node answers".into())) };
+    let request = v1::InitRequest { members: members.clone(), tokens_above };
+    let node = client.at(vec![first.api.clone()])?;
+    let created = node.call(async |c| Client::cluster(c).init(request.clone()).await).await;
+    created.map(drop).map_err(Failure::from_status_of)
 }
 
 pub async fn member(client: &Client, member: Member, format: Format) -> Result<()> {

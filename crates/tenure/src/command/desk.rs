@@ -10,15 +10,14 @@ use api::Reason;
 use clap::{Args, Subcommand};
 use http::{Applied, Desk, Shown};
 use serde::Serialize;
+use tenure_client::{Client, request_id};
 use tonic::Response;
 use wire::v1;
 
 use super::confirmed;
 use super::desk_file::{self, DeskFile};
 use super::desk_symbols::{self, Symbols};
-use super::lease::request_id;
 use crate::args::Why;
-use crate::client::Client;
 use crate::failure::Failure;
 use crate::output::{Format, Table};
 
@@ -89,7 +88,7 @@ async fn show(client: &Client, format: Format) -> Result<()> {
 }
 
 pub(super) async fn shown(client: &Client) -> Result<v1::ShowResponse, Failure> {
-    client.call_any(|c| async { Client::config(c).show(v1::ShowRequest {}).await }).await
+    Ok(client.call_any(|c| async { Client::config(c).show(v1::ShowRequest {}).await }).await?)
 }
 
 /// Applies the example to a new cluster. Keeps a desk that exists.

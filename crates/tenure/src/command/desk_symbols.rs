@@ -10,10 +10,10 @@ use api::venue::LocalVenues;
 use clap::Args;
 use domain::{Symbol, VenueId};
 use serde::Serialize;
+use tenure_client::Client;
 use wire::v1::{self, venue_service_client::VenueServiceClient};
 
 use super::venue::with_remedy;
-use crate::client::Client;
 use crate::failure::Failure;
 use crate::inspector::Inspector;
 use crate::output::{Format, Table};
@@ -63,7 +63,7 @@ pub async fn run(client: &Client, arguments: Symbols, format: Format) -> Result<
             let symbols = symbols.iter().map(Symbol::to_string).collect();
             let request = v1::SymbolsRequest { venue: venue.to_string(), symbols };
             let call = async |channel| VenueServiceClient::new(channel).symbols(request.clone()).await;
-            client.call_any(call).await.map(|answer| answer.symbols)
+            client.call_any(call).await.map(|answer| answer.symbols).map_err(Failure::from)
         }
     };
     let listed: Vec<Listed> = listed.map_err(with_remedy)?.into_iter().map(Listed::from).collect();

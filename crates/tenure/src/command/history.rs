@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use anyhow::Result;
 use serde::Serialize;
+use tenure_client::Client;
 use wire::v1;
 
 use super::audits::{self, Reconciled};
-use crate::client::Client;
 use crate::output::{Format, Table, or_dash};
 use crate::world::wall_ms;
 

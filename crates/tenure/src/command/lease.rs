@@ -1,17 +1,16 @@
 //! `tenure lease …`: acquires, renews, releases, lists and watches leases. `exec` is in `exec/`.
 //!
-//! `command/mod.rs` runs it; other commands take their request ids from here. The exit code is 6 if another holder has the lease,
+//! `command/mod.rs` runs it. The exit code is 6 if another holder has the lease,
 //! and 3 if the lease to read or renew is free. A watch ends with an error when its node stops.
 
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
-use bytes::Bytes;
 use serde::Serialize;
+use tenure_client::{Client, request_id};
 use wire::v1;
 
 use crate::args::Lease;
-use crate::client::Client;
 use crate::failure::{Exit, Failure};
 use crate::output::{Format, Table, or_dash};
 
@@ -72,10 +71,7 @@ pub async fn run(client: &Client, lease: Lease, format: Format) -> Result<()> {
             Ok(print(format, &free.into())?)
         }
         Lease::Get { name } => {
-            let request = v1::GetRequest { name };
-            let response =
-                client.call_repeatable(|c| async { Client::leases(c).get(request.clone()).await }).await?;
-            let view: View = response.lease.unwrap_or_default().into();
+            let view: View = client.get_lease(&name).await?.into();
             print(format, &view)?;
             if view.holder.is_none() {
                 return Err(free(&view.name).into());
@@ -171,9 +167,4 @@ fn free(name: &str) -> Failure {
 
 pub fn millis(duration: Duration) -> u64 {
     u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
-}
-
-/// Returns a new request id. The cluster executes a request once, however often it is sent under the same id.
-pub fn request_id() -> Bytes {
-    Bytes::copy_from_slice(uuid::Uuid::now_v7().as_bytes())
 }

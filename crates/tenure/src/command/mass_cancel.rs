@@ -8,10 +8,10 @@ use std::time::Duration;
 use anyhow::Result;
 use domain::trading::mass_cancel::Stage;
 use http::switch::{KillSwitch, MassCancel, SwitchedKillSwitch};
+use tenure_client::Client;
 use tokio::time::{Instant, sleep};
 
 use super::switch::switches;
-use crate::client::Client;
 use crate::failure::{Exit, Failure};
 use crate::output::Format;
 

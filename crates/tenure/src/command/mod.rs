@@ -7,7 +7,7 @@ mod bench;
 mod break_glass;
 pub mod cert;
 mod check;
-mod cluster;
+pub mod cluster;
 pub mod desk;
 mod desk_file;
 mod desk_symbols;
@@ -34,11 +34,11 @@ use std::io::{IsTerminal, Write};
 
 use anyhow::Result;
 use clap::CommandFactory;
+use tenure_client::Client;
 
 use self::cert::CertCommand;
 use self::desk::{Config, DeskCommand};
 use crate::args::{Args, Command, Node, NodeCommand, Redis, Why};
-use crate::client::Client;
 use crate::failure::Failure;
 use wire::v1;
 
@@ -67,7 +67,7 @@ pub fn run(args: Args) -> Result<()> {
     // `redis doctor` connects to other servers than the endpoints.
     let asks_nodes = !matches!(args.command, Command::Redis(_));
     let without_tls = (asks_nodes && args.tls.tls_authority.is_none()).then(|| args.endpoints.clone());
-    let result = runtime.block_on(run_remote(args));
+    let result = runtime.block_on(run_remote(args)).map_err(Failure::wrap);
     match without_tls {
         Some(endpoints) => result.map_err(|error| tls_only::explain(error, &endpoints)),
         None => result,

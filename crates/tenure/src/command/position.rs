@@ -5,12 +5,11 @@
 use anyhow::Result;
 use clap::{Subcommand, ValueEnum};
 use http::account::Position;
+use tenure_client::{Client, request_id};
 use wire::v1;
 
 use super::confirmed;
-use super::lease::request_id;
 use crate::args::Why;
-use crate::client::Client;
 use crate::failure::{Exit, Failure};
 use crate::output::{Format, Table, or_dash};
 
@@ -87,10 +86,13 @@ pub async fn run(client: &Client, command: PositionCommand, format: Format) -> R
                 v1::AdjustPositionRequest { account, strategy, symbol, by, from, price, reason, request_id };
             let call = async |channel| Client::accounts(channel).adjust_position(request.clone()).await;
             // After an unknown outcome a second command would add the quantity again.
-            let adjusted = client.call(call).await.map_err(|failure| match failure.exit {
-                Exit::Conflict | Exit::Unknown => Failure { next: "tenure position list".into(), ..failure },
-                _ => failure,
-            });
+            let adjusted =
+                client.call(call).await.map_err(Failure::from).map_err(|failure| match failure.exit {
+                    Exit::Conflict | Exit::Unknown => {
+                        Failure { next: "tenure position list".into(), ..failure }
+                    }
+                    _ => failure,
+                });
             adjusted?.positions
         }
     };

@@ -7,13 +7,12 @@ use clap::Subcommand;
 use http::account::{Accepted, Finding, Report};
 use http::order::View;
 use serde::Serialize;
+use tenure_client::{Client, request_id};
 use wire::v1;
 
 use super::balance::{self, AccountFilter};
-use super::lease::request_id;
 use super::{confirmed, status};
 use crate::args::Why;
-use crate::client::Client;
 use crate::failure::{Exit, Failure};
 use crate::output::{Format, Table, or_dash};
 
@@ -130,7 +129,7 @@ async fn accept(client: &Client, id: u64, why: Why, format: Format) -> Result<()
     let reason = Some(confirmed(why, &question)?);
     let request = v1::AcceptFindingRequest { id, reason, request_id: request_id() };
     let call = async |channel| Client::accounts(channel).accept_finding(request.clone()).await;
-    client.call(call).await.map_err(|failure| match failure.exit {
+    client.call(call).await.map_err(Failure::from).map_err(|failure| match failure.exit {
         Exit::NotFound | Exit::Unknown => Failure { next: "tenure reconcile findings".into(), ..failure },
         _ => failure,
     })?;

@@ -9,9 +9,9 @@ use anyhow::Result;
 use consensus::limits::CLOCK_DIFFERENCE_MAX_MS;
 use domain::FeatureLevel;
 use serde::Serialize;
+use tenure_client::Client;
 use wire::v1;
 
-use crate::client::Client;
 use crate::failure::{Exit, Failure};
 use crate::output::{Format, Table, or_dash};
 

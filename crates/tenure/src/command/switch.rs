@@ -14,12 +14,11 @@ use clap::Subcommand;
 use http::switch::{self, Breaker, KillSwitch, Note, Scope, TradingMode};
 use http::switch::{SwitchedBreaker, SwitchedKillSwitch, SwitchedMode};
 use serde::Serialize;
+use tenure_client::{Client, request_id};
 use wire::v1;
 
-use super::lease::request_id;
 use super::{audit_reason, audits, confirmed, desk, mass_cancel, reason};
 use crate::args::Why;
-use crate::client::Client;
 use crate::failure::{Exit, Failure};
 use crate::output::{Format, Table, or_dash};
 
@@ -132,8 +131,7 @@ pub async fn kill_switch(client: &Client, command: KillSwitchCommand, format: Fo
     };
     let (subject, reason) = (Some(scope.0.clone()), Some(reason));
     let request = v1::SetKillSwitchRequest { subject, engaged, reason, request_id: request_id(), cancel };
-    let call = async |channel| Client::config(channel).set_kill_switch(request.clone()).await;
-    let response = if engaged { client.call_any(call).await? } else { client.call(call).await? };
+    let response = client.set_kill_switch(request.clone()).await?;
     let switched = SwitchedKillSwitch::new(&scope, &request, response);
     if !switched.warning.is_empty() {
         eprintln!("warning: {}", switched.warning);
@@ -161,10 +159,7 @@ pub async fn mode(client: &Client, command: ModeCommand, format: Format) -> Resu
     };
     let (subject, reason) = (Some(scope.0.clone()), Some(reason));
     let request = v1::SetModeRequest { subject, mode: mode.0.into(), reason, request_id: request_id() };
-    let call = async |channel| Client::config(channel).set_mode(request.clone()).await;
-    // Only `halted` is hedged: any other mode may allow more than the current one.
-    let is_halted = mode.0 == v1::TradingMode::Halted;
-    let response = if is_halted { client.call_any(call).await? } else { client.call(call).await? };
+    let response = client.set_mode(request).await?;
     let (scope, mode) = (scope.to_string(), mode.to_string());
     let switched = SwitchedMode { scope, mode, changed: response.changed };
     print(format, &switched, &switched.scope, &switched.mode, switched.changed)
@@ -186,8 +181,7 @@ pub async fn breaker(client: &Client, command: BreakerCommand, format: Format) -
     };
     let reason = Some(reason);
     let request = v1::SetBreakerRequest { venue, forced_open, reason, request_id: request_id() };
-    let call = async |channel| Client::config(channel).set_breaker(request.clone()).await;
-    let response = if forced_open { client.call_any(call).await? } else { client.call(call).await? };
+    let response = client.set_breaker(request.clone()).await?;
     let switched = SwitchedBreaker::new(request.venue, forced_open, &response);
     if !forced_open && switched.state != "closed" {
         eprintln!("warning: a reset ends neither a ban nor an outage; `tenure breaker list` shows the cause");

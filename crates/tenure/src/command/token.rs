@@ -7,12 +7,12 @@ use std::time::Duration;
 use anyhow::Result;
 use clap::Subcommand;
 use serde::Serialize;
+use tenure_client::{Client, request_id};
 use wire::v1;
 
 use super::audit_reason;
 use super::history::rfc3339;
-use super::lease::{millis, request_id};
-use crate::client::Client;
+use super::lease::millis;
 use crate::output::{Format, Table, or_dash};
 use crate::world::wall_ms;
 

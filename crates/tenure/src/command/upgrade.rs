@@ -10,12 +10,12 @@ use clap::Subcommand;
 use consensus::{Build, Contact};
 use domain::{FeatureLevel, NodeId};
 use http::upgrade::{Finished, Upgrade};
+use tenure_client::Client;
 use wire::v1;
 
 use super::confirmed;
 use super::status::{Cluster, Node, look};
 use crate::args::Why;
-use crate::client::Client;
 use crate::failure::{Exit, Failure};
 use crate::output::{Format, Table, or_dash};
 
@@ -57,7 +57,7 @@ pub async fn run(client: &Client, command: UpgradeCommand, format: Format) -> Re
 
 async fn status(client: &Client) -> Result<Upgrade> {
     let ask = async |channel| Client::cluster(channel).upgrade_status(v1::UpgradeStatusRequest {}).await;
-    match client.call(ask).await {
+    match client.call(ask).await.map_err(Failure::from) {
         Ok(upgrade) => Ok(upgrade.into()),
         Err(failure) if is_unsupported(&failure) => Ok(from_versions(&look(client).await?)),
         Err(failure) => Err(failure.into()),
@@ -88,13 +88,14 @@ async fn finish(client: &Client, why: Why, format: Format) -> Result<()> {
     let reason = confirmed(why, question)?;
     let request = v1::FinishUpgradeRequest { reason: Some(reason) };
     let ask = async |channel| Client::cluster(channel).finish_upgrade(request.clone()).await;
-    let answer = client.call(ask).await.map_err(|failure| match is_unsupported(&failure) {
-        true => {
-            let message = "the nodes at the endpoints run version 0.1.0, which cannot finish an upgrade";
-            Failure::new(Exit::Conflict, "REFUSED", message, "tenure upgrade plan")
-        }
-        false => failure,
-    });
+    let answer =
+        client.call(ask).await.map_err(Failure::from).map_err(|failure| match is_unsupported(&failure) {
+            true => {
+                let message = "the nodes at the endpoints run version 0.1.0, which cannot finish an upgrade";
+                Failure::new(Exit::Conflict, "REFUSED", message, "tenure upgrade plan")
+            }
+            false => failure,
+        });
     let finished = Finished { level: answer?.level };
     Ok(format.one(&finished, |finished| {
         let mut table = Table::default();

@@ -13,13 +13,12 @@ use futures_util::future::join_all;
 use http::WouldBeRefused;
 use http::user::{Done, User};
 use serde::Serialize;
+use tenure_client::{Client, request_id};
 use tokio::time::{Instant, sleep, timeout};
 use wire::v1;
 
-use super::lease::request_id;
 use super::{audit_reason, confirmed};
 use crate::args::Why;
-use crate::client::Client;
 use crate::failure::{Exit, Failure};
 use crate::output::{Format, Table};
 
@@ -320,7 +319,7 @@ async fn enforce(client: &Client, enforced: bool, reason: String, format: Format
 /// Returns a client for all members, also those that are not among the endpoints.
 pub async fn members(client: &Client) -> Result<Client, Failure> {
     let members = client.call_any(async |c| Client::cluster(c).members(v1::MembersRequest {}).await).await?;
-    client.at(members.members.into_iter().map(|member| member.api).collect())
+    Ok(client.at(members.members.into_iter().map(|member| member.api).collect())?)
 }
 
 async fn dry_run(client: &Client, format: Format) -> Result<()> {

@@ -9,13 +9,13 @@ use api::venue::LocalVenues;
 use clap::Subcommand;
 use domain::VenueId;
 use futures_util::future::join_all;
+use tenure_client::{CALL_TIMEOUT, Channel, Client, is_unreachable};
 use tokio::time::timeout;
 use tonic::Status;
 use wire::v1::{self, venue_service_client::VenueServiceClient};
 
 use super::break_glass::{self, CancelAll};
 use super::finding::{self, Finding, Level};
-use crate::client::{self, CALL_TIMEOUT, Channel, Client};
 use crate::failure::Failure;
 use crate::inspector::{CHECK_TIMEOUT, Inspector};
 use crate::output::Format;
@@ -59,13 +59,13 @@ async fn ask_nodes(client: &Client, venue: Option<VenueId>) -> Result<Vec<Findin
         let answer = timeout(CHECK_TIMEOUT + CALL_TIMEOUT, node.check(request.clone())).await;
         answer.unwrap_or_else(|_| Err(Status::deadline_exceeded("timeout: no answer")))
     };
-    let answers = join_all(client.with_keepalive()?.channels().map(ask)).await;
+    let answers = join_all(client.with_keepalive().channels().map(ask)).await;
     let none_checked = answers.iter().all(Result::is_err);
     let mut findings = Vec::new();
     for ((address, _), answer) in client.channels().zip(answers) {
         match answer {
             Ok(answer) => findings.extend(answer.into_inner().findings.into_iter().map(Finding::from)),
-            Err(status) if none_checked && client::unreachable(&status) => {
+            Err(status) if none_checked && is_unreachable(&status) => {
                 return Err(Failure::unreachable(address, &status));
             }
             Err(status) if none_checked => return Err(failure(status)),

@@ -5,13 +5,12 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use api::Reason;
+use tenure_client::{Client, UNIX};
 use tonic::Status;
 use wire::v1;
 
-use crate::client::Client;
 use crate::failure::Failure;
 use crate::node::LOCAL_SOCKET;
-use crate::transport::UNIX;
 use crate::world::say;
 
 /// Limit of a quorum round.
@@ -75,5 +74,8 @@ pub async fn remind<'a>(mut client: &'a Client, sockets: Option<&'a Client>) -> 
 }
 
 async fn list_users(client: &Client) -> Result<v1::ListUsersResponse, Failure> {
-    client.call_any(async |c| Client::access(c).list_users(v1::ListUsersRequest {}).await).await
+    client
+        .call_any(async |c| Client::access(c).list_users(v1::ListUsersRequest {}).await)
+        .await
+        .map_err(Failure::from)
 }

@@ -1,59 +1,18 @@
-//! Timestamps and timers on CLOCK_BOOTTIME. It is the same in every process, changes of the wall clock do not affect it, and it
-//! continues in suspend, as the lease does.
+//! A timer on CLOCK_BOOTTIME, the clock of `BootTime`. It continues in suspend, as the lease does.
 //!
-//! `keeper.rs` and `guard.rs` read the time here, and wait for their next deadline with a `BootTimer`. If the kernel refuses a
+//! `keeper.rs` and `guard.rs` wait for their next deadline with a `BootTimer`. If the kernel refuses a
 //! timer, `lease exec` ends with an error, and the program with it.
 
 use std::io;
-use std::ops::{Add, Sub};
 use std::os::fd::OwnedFd;
-use std::time::Duration;
 
 use rustix::time::{
-    ClockId, Itimerspec, TimerfdClockId, TimerfdFlags, TimerfdTimerFlags, Timespec, clock_gettime,
-    timerfd_create, timerfd_settime,
+    Itimerspec, TimerfdClockId, TimerfdFlags, TimerfdTimerFlags, Timespec, timerfd_create, timerfd_settime,
 };
-use serde::{Deserialize, Serialize};
+use tenure_client::BootTime;
 use tokio::io::unix::AsyncFd;
 
 const NS_PER_SECOND: u64 = 1_000_000_000;
-
-/// A timestamp, in nanoseconds since boot.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct BootTime(u64);
-
-impl BootTime {
-    pub fn now() -> Self {
-        let now = clock_gettime(ClockId::Boottime);
-        let part = |part: i64| u64::try_from(part).expect("the clock counts from boot");
-        Self(part(now.tv_sec) * NS_PER_SECOND + part(now.tv_nsec))
-    }
-
-    /// Returns the time from here to `later`, or zero if `later` is not later.
-    pub fn until(self, later: Self) -> Duration {
-        Duration::from_nanos(later.0.saturating_sub(self.0))
-    }
-}
-
-impl Add<Duration> for BootTime {
-    type Output = Self;
-
-    fn add(self, duration: Duration) -> Self {
-        Self(self.0.saturating_add(nanos(duration)))
-    }
-}
-
-impl Sub<Duration> for BootTime {
-    type Output = Self;
-
-    fn sub(self, duration: Duration) -> Self {
-        Self(self.0.saturating_sub(nanos(duration)))
-    }
-}
-
-fn nanos(duration: Duration) -> u64 {
-    u64::try_from(duration.as_nanos()).unwrap_or(u64::MAX)
-}
 
 /// A timer that also fires when its time passed during suspend. The timers of the runtime stand still then.
 pub struct BootTimer(AsyncFd<OwnedFd>);
@@ -72,7 +31,7 @@ impl BootTimer {
     pub fn set(&self, at: BootTime) -> io::Result<()> {
         let part = |part: u64| i64::try_from(part).unwrap_or(i64::MAX);
         // Zero would disable the timer.
-        let at = at.0.max(1);
+        let at = at.as_nanos().max(1);
         let it_value = Timespec { tv_sec: part(at / NS_PER_SECOND), tv_nsec: part(at % NS_PER_SECOND) };
         let it_interval = Timespec { tv_sec: 0, tv_nsec: 0 };
         timerfd_settime(self.0.get_ref(), TimerfdTimerFlags::ABSTIME, &Itimerspec { it_interval, it_value })?;
@@ -96,6 +55,8 @@ impl BootTimer {
 
 #[cfg(test)]
 mod tests {
+    use std::time::Duration;
+
     use super::*;
 
     #[test]

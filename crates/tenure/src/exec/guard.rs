@@ -13,9 +13,10 @@ use std::process::{Command, ExitCode, Stdio};
 
 use anyhow::{Context, Result};
 use rustix::process::{Pid, Signal};
+use tenure_client::BootTime;
 use tokio::signal::unix::{SignalKind, signal};
 
-use super::boot_clock::{BootTime, BootTimer};
+use super::boot_clock::BootTimer;
 use super::guard_link::{ExitReport, GuardCommand, GuardLink, receive_file, send_file};
 use super::stop_signals::StopSignals;
 use super::supervision::{Supervision, Termination};

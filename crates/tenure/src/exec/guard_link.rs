@@ -99,7 +99,6 @@ mod tests {
     use std::time::Duration;
 
     use super::*;
-    use crate::exec::boot_clock::BootTime;
     use crate::exec::terms::Terms;
 
     #[test]
@@ -111,7 +110,7 @@ mod tests {
             send_file(&keeper, file.as_fd()).unwrap();
             drop(file);
             let keeper = GuardLink::over(keeper).unwrap();
-            let leash = Terms::of(Duration::from_secs(10)).leash(BootTime::now());
+            let leash = Terms::of(Duration::from_secs(10)).leash(tenure_client::BootTime::now());
             keeper.tell(&GuardCommand::Hold(leash)).unwrap();
             keeper.tell(&GuardCommand::Signal(15)).unwrap();
 

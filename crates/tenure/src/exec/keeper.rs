@@ -9,32 +9,21 @@
 use std::io;
 use std::pin::pin;
 use std::process::ExitCode;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use anyhow::{Context, Result};
-use futures_util::StreamExt;
-use futures_util::stream::FuturesUnordered;
 use rustix::process::Signal;
+use tenure_client::{Acquisition, BootTime, Client, ConnectOptions, Error, LeaseGuard, LeaseOptions};
 use tokio::time::{sleep, timeout};
-use tonic::Status;
 
-use super::boot_clock::{BootTime, BootTimer};
+use super::boot_clock::BootTimer;
 use super::guard_link::{ExitReport, GuardCommand, GuardLink};
-use super::nodes::{Answer, Claim, FailureClass, Grant, LeaseNodes, classify_failure};
 use super::stop_signals::StopSignals;
-use super::terms::{Next, Renewals, Terms};
+use super::terms::{Deadlines, Terms};
 use super::{Exec, guard, process_tree};
 use crate::command::history::rfc3339;
 use crate::failure::{Exit, Failure};
 use crate::output::Format;
-use crate::transport::Transport;
-
-/// Time between two attempts to acquire a lease that another holder has. A node reports when it is free, but that node may fail,
-/// and the lease may be released early.
-const LOOK_AGAIN_AFTER: Duration = Duration::from_secs(2);
-
-/// Shortest pause before a lease that is about to expire is requested again.
-const PAUSE_MIN: Duration = Duration::from_millis(20);
 
 /// Pause after an attempt that no node answered.
 const PAUSE_AFTER_ERROR: Duration = Duration::from_millis(500);
@@ -63,36 +52,38 @@ enum End {
     Unguarded,
 }
 
-pub fn run(exec: &Exec, endpoints: &[String], transport: &Transport, format: Format) -> Result<ExitCode> {
+pub fn run(exec: &Exec, endpoints: &[String], options: ConnectOptions, format: Format) -> Result<ExitCode> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    runtime.block_on(keep(exec, endpoints, transport, format))
+    runtime.block_on(keep(exec, endpoints, options, format))
 }
 
-async fn keep(exec: &Exec, endpoints: &[String], transport: &Transport, format: Format) -> Result<ExitCode> {
+async fn keep(
+    exec: &Exec,
+    endpoints: &[String],
+    options: ConnectOptions,
+    format: Format,
+) -> Result<ExitCode> {
     let mut stops = StopSignals::listen()?;
-    let nodes = LeaseNodes::new(endpoints, transport)?;
-    let claim = Claim {
-        name: exec.name.clone(),
-        holder: exec.holder.clone().unwrap_or_else(some_holder),
-        terms: Terms::of(exec.ttl),
-    };
-    let grant = acquire(&nodes, &claim, exec.wait, &mut stops).await?;
-    tracing::info!(lease = claim.name, holder = claim.holder, token = grant.token, "acquired");
-    let held = hold(exec, &nodes, &claim, grant, &mut stops, format).await;
+    let client = Client::new(endpoints, options)?;
+    let holder = exec.holder.clone().unwrap_or_else(some_holder);
+    let wanted = Terms::of(exec.ttl).lease(&exec.name, &holder);
+    let (lease, sent) = acquire(&client, exec, &wanted, &mut stops).await?;
+    tracing::info!(lease = exec.name, holder, token = lease.token(), "acquired");
+    let held = hold(exec, &lease, sent, &mut stops, format).await;
     // After a normal end only the guard is left.
     let ended = process_tree::end_all(None);
     if ended.is_ok() {
-        release_lease(&nodes, &claim, grant.token).await;
+        release_lease(exec, lease).await;
     }
     let program = exec.command[0].to_string_lossy();
     ended.with_context(|| {
-        format!("processes of {program} may still run, so lease {} must expire", claim.name)
+        format!("processes of {program} may still run, so lease {} must expire", exec.name)
     })?;
-    let next = format!("tenure lease get {}", claim.name);
+    let next = format!("tenure lease get {}", exec.name);
     match held? {
         End::Program(code) => Ok(ExitCode::from(code)),
         End::Lost(why) => {
-            let message = format!("lease {} was lost and {program} was stopped: {why}", claim.name);
+            let message = format!("lease {} was lost and {program} was stopped: {why}", exec.name);
             Err(Failure::new(Exit::Lost, "LOST", message, &next).into())
         }
         End::Unguarded => {
@@ -115,41 +106,39 @@ fn some_holder() -> String {
     format!("{host}:{}:{:08x}", std::process::id(), rand::random::<u32>())
 }
 
-/// Acquires the lease. Waits up to `wait` for it to become free.
+/// Acquires the lease, and returns it with the wall-clock time of its request. Waits up to `--wait` for it to become free.
 async fn acquire(
-    nodes: &LeaseNodes,
-    claim: &Claim,
-    wait: Option<Duration>,
+    client: &Client,
+    exec: &Exec,
+    wanted: &LeaseOptions,
     stops: &mut StopSignals,
-) -> Result<Grant, Failure> {
-    let give_up_at = wait.map(|wait| BootTime::now() + wait);
+) -> Result<(LeaseGuard, SystemTime), Failure> {
+    let give_up_at = exec.wait.map(|wait| BootTime::now() + wait);
     let mut told = String::new();
     loop {
-        let mut asking = pin!(nodes.acquire(claim));
+        let sent = SystemTime::now();
+        let mut asking = pin!(client.try_acquire(wanted));
         let answer = tokio::select! {
             biased;
             answer = &mut asking => answer,
             signal = stops.next() => {
                 let last = tokio::select! {
                     last = timeout(LAST_ANSWER_WITHIN, &mut asking) => last,
-                    _ = stops.next() => return Err(stopped(claim, signal)),
+                    _ = stops.next() => return Err(stopped(exec, signal)),
                 };
-                if let Ok(Ok(Answer::Granted(grant))) = last {
-                    release_lease(nodes, claim, grant.token).await;
+                if let Ok(Ok(Acquisition::Granted(lease))) = last {
+                    release_lease(exec, lease).await;
                 }
-                return Err(stopped(claim, signal));
+                return Err(stopped(exec, signal));
             }
         };
-        let (why, pause, is_held) = match answer {
-            Ok(Answer::Granted(grant)) => return Ok(grant),
-            Ok(Answer::Held { holder, remaining }) => {
-                let pause = remaining.unwrap_or(LOOK_AGAIN_AFTER).clamp(PAUSE_MIN, LOOK_AGAIN_AFTER);
-                (not_acquired(claim, "HELD", &format!("it is held by {holder}")), pause, true)
+        let (why, held) = match answer {
+            Ok(Acquisition::Granted(lease)) => return Ok((lease, sent)),
+            Ok(Acquisition::Held(held)) => {
+                (not_acquired(exec, "HELD", &format!("it is held by {}", held.holder())), Some(held))
             }
-            Err(status) if classify_failure(&status) == FailureClass::Wrong => {
-                return Err(Failure::from_status(status));
-            }
-            Err(status) => (unanswered(claim, status), PAUSE_AFTER_ERROR, false),
+            Err(error) if error.is_permanent() => return Err(error.into()),
+            Err(error) => (unanswered(exec, error), None),
         };
         let now = BootTime::now();
         let left = give_up_at.map_or(Duration::MAX, |at| now.until(at));
@@ -157,61 +146,66 @@ async fn acquire(
             return Err(why);
         }
         if told != why.message {
-            tracing::info!(lease = claim.name, why = why.message, "waiting for the lease");
+            tracing::info!(lease = exec.name, why = why.message, "waiting for the lease");
             told.clone_from(&why.message);
         }
+        let pause = async {
+            match &held {
+                Some(held) => client.wait_to_acquire(held).await,
+                None => sleep(PAUSE_AFTER_ERROR).await,
+            }
+        };
         tokio::select! {
             biased;
-            signal = stops.next() => return Err(stopped(claim, signal)),
-            () = sleep(pause.min(left)) => {}
-            () = nodes.freed(&claim.name), if is_held => {}
+            signal = stops.next() => return Err(stopped(exec, signal)),
+            _ = timeout(left, pause) => {}
         }
     }
 }
 
-fn not_acquired(claim: &Claim, reason: &str, why: &str) -> Failure {
-    let message = format!("lease {} was not acquired: {why}", claim.name);
-    Failure::new(Exit::NeverAcquired, reason, message, &format!("tenure lease get {}", claim.name))
+fn not_acquired(exec: &Exec, reason: &str, why: &str) -> Failure {
+    let message = format!("lease {} was not acquired: {why}", exec.name);
+    Failure::new(Exit::NeverAcquired, reason, message, &format!("tenure lease get {}", exec.name))
 }
 
-fn unanswered(claim: &Claim, status: Status) -> Failure {
-    let failure = Failure::from_status(status);
-    let message = format!("lease {} was not acquired: {}", claim.name, failure.message);
+fn unanswered(exec: &Exec, error: Error) -> Failure {
+    let failure = Failure::from_status_of(error);
+    let message = format!("lease {} was not acquired: {}", exec.name, failure.message);
     Failure::new(Exit::NeverAcquired, &failure.reason, message, "check --endpoints, then run tenure status")
 }
 
-fn stopped(claim: &Claim, signal: Signal) -> Failure {
+fn stopped(exec: &Exec, signal: Signal) -> Failure {
     let name = match signal {
         Signal::TERM => "SIGTERM",
         Signal::INT => "SIGINT",
         _ => "SIGHUP",
     };
-    not_acquired(claim, "STOPPED", &format!("stopped by {name} before the program was started"))
+    not_acquired(exec, "STOPPED", &format!("stopped by {name} before the program was started"))
 }
 
 /// Releases the lease, so that the next holder need not wait for its expiry. Another holder may already have it, which is no
 /// error.
-async fn release_lease(nodes: &LeaseNodes, claim: &Claim, token: u64) {
-    match timeout(RELEASE_WITHIN, nodes.release(claim, token)).await {
-        Ok(Ok(())) => tracing::info!(lease = claim.name, token, "released the lease"),
-        Ok(Err(status)) if classify_failure(&status) == FailureClass::Lost => {}
-        _ => tracing::warn!(lease = claim.name, token, "the lease could not be released; it will expire"),
+async fn release_lease(exec: &Exec, lease: LeaseGuard) {
+    let token = lease.token();
+    match timeout(RELEASE_WITHIN, lease.release()).await {
+        Ok(Ok(())) => tracing::info!(lease = exec.name, token, "released the lease"),
+        Ok(Err(error)) if error.is_lease_lost() => {}
+        _ => tracing::warn!(lease = exec.name, token, "the lease could not be released; it will expire"),
     }
 }
 
 /// Starts the program under its guard, and returns when it has ended or must be ended.
 async fn hold(
     exec: &Exec,
-    nodes: &LeaseNodes,
-    claim: &Claim,
-    grant: Grant,
+    lease: &LeaseGuard,
+    sent: SystemTime,
     stops: &mut StopSignals,
     format: Format,
 ) -> Result<End> {
-    let expires = (grant.sent_wall + claim.terms.ttl()).duration_since(std::time::UNIX_EPOCH)?;
+    let expires = (sent + exec.ttl).duration_since(std::time::UNIX_EPOCH)?;
     let environment = [
-        ("TENURE_LEASE", claim.name.clone()),
-        ("TENURE_FENCING_TOKEN", grant.token.to_string()),
+        ("TENURE_LEASE", exec.name.clone()),
+        ("TENURE_FENCING_TOKEN", lease.token().to_string()),
         ("TENURE_EXPIRES_AT", rfc3339(i64::try_from(expires.as_millis())?)),
     ];
     // If the guard is killed, its children become children of this process.
@@ -220,26 +214,19 @@ async fn hold(
     let line =
         guard::start(&exec.command, format, &environment).context("the guard process cannot be started")?;
     if let Some(signal) = stops.arrived().await {
-        return Err(stopped(claim, signal).into());
+        return Err(stopped(exec, signal).into());
     }
-    let mut keeper = Keeper {
-        nodes,
-        claim,
-        token: grant.token,
-        renewals: Renewals::new(claim.terms, grant.sent),
-        line,
-        cover_at: None,
-        lost: None,
-        kills: false,
-    };
+    let terms = Terms::of(exec.ttl);
+    let leash = terms.leash(lease.valid_until());
+    let mut keeper = Keeper { lease, terms, leash, line, cover_at: None, lost: None, kills: false };
     keeper.run(&alarm, stops).await
 }
 
 struct Keeper<'a> {
-    nodes: &'a LeaseNodes,
-    claim: &'a Claim,
-    token: u64,
-    renewals: Renewals,
+    lease: &'a LeaseGuard,
+    terms: Terms,
+    /// The deadlines that the guard got last.
+    leash: Deadlines,
     line: GuardLink,
     /// Deadline for the guard's report that the program has ended. After it the keeper kills the program itself.
     cover_at: Option<BootTime>,
@@ -253,18 +240,14 @@ enum Due {
     Wait {
         until: BootTime,
     },
-    Renew,
     /// The guard has missed its deadline: the keeper stops the program.
     Cover,
 }
 
 impl Keeper<'_> {
     async fn run(&mut self, alarm: &BootTimer, stops: &mut StopSignals) -> Result<End> {
-        let (nodes, claim, token) = (self.nodes, self.claim, self.token);
-        let mut attempts = FuturesUnordered::new();
-        let mut turn = 0;
         let mut is_asked_to_stop = false;
-        let mut told = self.line.tell(&GuardCommand::Hold(self.renewals.leash()));
+        let mut told = self.line.tell(&GuardCommand::Hold(self.leash));
         loop {
             let now = BootTime::now();
             let due = match told.and_then(|()| self.due(now)) {
@@ -274,14 +257,6 @@ impl Keeper<'_> {
             match due {
                 Due::Cover => return Ok(self.end(None)),
                 Due::Wait { until } => alarm.set(until)?,
-                Due::Renew => {
-                    self.renewals.has_sent(now);
-                    let this_turn = turn;
-                    attempts.push(async move { (now, nodes.renew(claim, token, this_turn).await) });
-                    turn += 1;
-                    told = Ok(());
-                    continue;
-                }
             }
             told = tokio::select! {
                 biased;
@@ -293,14 +268,12 @@ impl Keeper<'_> {
                     is_asked_to_stop |= signal != Signal::HUP;
                     self.pass_on(signal)
                 }
-                Some((sent, answer)) = attempts.next(), if self.lost.is_none() => match answer {
-                    Ok(()) if self.renewals.has_succeeded(sent) => {
-                        attempts.clear();
-                        turn = 0;
-                        self.line.tell(&GuardCommand::Hold(self.renewals.leash()))
+                extended = self.lease.extended(self.leash.stop_at), if self.lost.is_none() => match extended {
+                    Ok(valid_until) => {
+                        self.leash = self.terms.leash(valid_until);
+                        self.line.tell(&GuardCommand::Hold(self.leash))
                     }
-                    Ok(()) => Ok(()),
-                    Err(status) => self.refused(&status),
+                    Err(loss) => self.lose(BootTime::now(), &loss.to_string()),
                 },
                 rang = alarm.expired() => Ok(rang?),
             };
@@ -309,39 +282,25 @@ impl Keeper<'_> {
 
     fn due(&mut self, now: BootTime) -> io::Result<Due> {
         if self.lost.is_none() {
-            match self.renewals.next(now) {
-                Next::Lost => self.lose(now, "no renewal succeeded in time")?,
-                Next::Renew => return Ok(Due::Renew),
-                Next::Wait { until } if self.cover_at.is_none() => return Ok(Due::Wait { until }),
-                Next::Wait { .. } => {}
+            match self.lease.check() {
+                Err(loss) => self.lose(now, &loss.to_string())?,
+                Ok(()) if self.cover_at.is_none() => return Ok(Due::Wait { until: self.leash.stop_at }),
+                Ok(()) => {}
             }
         }
         let until = self.cover_at.expect("set when the lease is lost, and on a second request to stop");
         Ok(if now >= until { Due::Cover } else { Due::Wait { until } })
     }
 
-    fn refused(&mut self, status: &Status) -> io::Result<()> {
-        if classify_failure(status) == FailureClass::Lost {
-            return self.lose(BootTime::now(), status.message());
-        }
-        tracing::warn!(
-            lease = self.claim.name,
-            why = status.message(),
-            "a renewal has an unknown outcome; retrying"
-        );
-        Ok(())
-    }
-
     fn lose(&mut self, now: BootTime, why: &str) -> io::Result<()> {
         tracing::error!(
-            lease = self.claim.name,
-            token = self.token,
+            lease = self.lease.name(),
+            token = self.lease.token(),
             why,
             "lost the lease; stopping the program"
         );
-        let leash = self.renewals.leash();
         self.lost = Some(why.to_owned());
-        self.cover_at = Some(leash.killed_if_stopped(now) + leash.slack / 2);
+        self.cover_at = Some(self.leash.killed_if_stopped(now) + self.leash.slack / 2);
         self.line.tell(&GuardCommand::Stop)
     }
 

@@ -24,7 +24,6 @@ mod boot_clock;
 mod guard;
 mod guard_link;
 mod keeper;
-mod nodes;
 mod process_tree;
 mod stop_signals;
 mod supervision;
@@ -34,6 +33,7 @@ use std::ffi::OsString;
 use std::time::Duration;
 
 use clap::Args;
+use tenure_client::TTL_MIN;
 
 pub use guard::run as run_guard;
 pub use keeper::run;
@@ -69,8 +69,8 @@ pub struct Guard {
 
 fn ttl(text: &str) -> Result<Duration, String> {
     let ttl = humantime::parse_duration(text).map_err(|error| error.to_string())?;
-    if ttl < terms::TTL_MIN {
-        let min = humantime::format_duration(terms::TTL_MIN);
+    if ttl < TTL_MIN {
+        let min = humantime::format_duration(TTL_MIN);
         return Err(format!(
             "must be at least {min}, to leave time to renew the lease and to stop the program"
         ));

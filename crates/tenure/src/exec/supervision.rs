@@ -10,7 +10,8 @@
 //!
 //! Invariant: it never returns to Running. A renewal after SIGTERM has no effect.
 
-use super::boot_clock::BootTime;
+use tenure_client::BootTime;
+
 use super::terms::Deadlines;
 
 #[derive(Debug)]
@@ -102,7 +103,7 @@ mod tests {
     }
 
     fn leash(sent: BootTime) -> Deadlines {
-        Terms::of(Duration::from_secs(10)).leash(sent)
+        Terms::of(Duration::from_secs(10)).leash_of_request(sent)
     }
 
     fn custody() -> Supervision {

@@ -16,9 +16,9 @@ use backup::{Cluster, Error, Gap, Keep, Point, Pruned, Repository, Timestamp, Ve
 use clap::Subcommand;
 use serde::Serialize;
 use store::RealDisk;
+use tenure_client::Client;
 
 pub use self::restore::Restore;
-use crate::client::Client;
 use crate::failure::{Exit, Failure};
 use crate::output::{Format, Table, or_dash};
 use crate::world;

@@ -11,6 +11,7 @@ use anyhow::Result;
 use backup::{Beginning, ClusterId, Replayed, Repository, Target, Timestamp};
 use domain::{Serial, Token};
 use serde::Serialize;
+use tenure_client::Client;
 use tokio::net::TcpStream;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
@@ -21,7 +22,6 @@ use wire::v1::{self, StatusResponse};
 
 use super::{Directory, failure, repository};
 use crate::args::Why;
-use crate::client::Client;
 use crate::command::confirmed;
 use crate::failure::{Exit, Failure};
 use crate::output::{Format, Table};

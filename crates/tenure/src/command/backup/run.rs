@@ -13,14 +13,13 @@ use domain::Epoch;
 use futures_util::future::join_all;
 use serde::Serialize;
 use store::{Entry, LogId};
+use tenure_client::{Channel, Client};
 use tokio::time::timeout;
 use tonic::{Code, Response, Status, Streaming};
 use wire::v1::backup_service_client::BackupServiceClient;
 use wire::v1::{self, DescribeBackupRequest, DescribeBackupResponse};
 
 use super::{PointView, failure, repository, size};
-use crate::client::Channel;
-use crate::client::Client;
 use crate::failure::{Exit, Failure};
 use crate::output::{Format, Table};
 

@@ -6,12 +6,11 @@
 //! `orders.rs` calls it once, before the first order. An unknown name, or an account whose orders could not be closed afterwards,
 //! ends the benchmark with an error.
 
+use tenure_client::{Client, request_id};
 use wire::v1;
 use wire::v1::config_service_client::ConfigServiceClient;
 
 use crate::args::BenchOrders;
-use crate::client::Client;
-use crate::command::lease::request_id;
 use crate::failure::{Exit, Failure};
 
 /// Name of the benchmark's own venue, account and strategy.

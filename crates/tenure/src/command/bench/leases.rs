@@ -3,14 +3,13 @@
 //! `bench.rs` creates the clients before it measures, and releases their leases afterwards. `orders.rs` measures renewals with
 //! them. If a lease cannot be acquired at the start, the benchmark ends with the error. Later errors are counted.
 
+use tenure_client::{Channel, Client, request_id};
 use tonic::Status;
 use wire::v1;
 use wire::v1::lease_service_client::LeaseServiceClient;
 
 use super::Work;
 use crate::args::Load;
-use crate::client::{Channel, Client};
-use crate::command::lease::request_id;
 use crate::failure::Failure;
 
 /// Time to live of the leases.

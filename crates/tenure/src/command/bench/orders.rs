@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use serde::Serialize;
+use tenure_client::{Channel, Client, request_id};
 use tonic::Status;
 use wire::v1;
 use wire::v1::order_service_client::OrderServiceClient;
@@ -18,8 +19,6 @@ use super::desk::{self, Desk};
 use super::leases::{self, Kind, TTL_MS, holder};
 use super::{COLUMNS, Report, Tally, Work, cells, connect, drive};
 use crate::args::{BenchOrders, Load};
-use crate::client::{Channel, Client};
-use crate::command::lease::request_id;
 use crate::failure::{Exit, Failure};
 use crate::output::{Format, Table, or_dash};
 
@@ -171,7 +170,8 @@ async fn acquire(client: &Client, name: &str) -> Result<u64, Failure> {
 async fn renew(client: &Client, name: &str, token: u64) -> Result<(), Failure> {
     let (name, holder) = (name.to_owned(), holder());
     let request = v1::RenewRequest { name, holder, token, ttl_ms: None, request_id: request_id() };
-    client.call(|c| async { Client::leases(c).renew(request.clone()).await }).await.map(drop)
+    client.call(|c| async { Client::leases(c).renew(request.clone()).await }).await?;
+    Ok(())
 }
 
 /// Releases the lease. If that fails, it expires.

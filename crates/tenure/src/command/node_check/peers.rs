@@ -10,18 +10,16 @@ use std::time::{Duration, SystemTime};
 
 use consensus::limits::CLOCK_DIFFERENCE_MAX_MS;
 use futures_util::future::join_all;
-use hyper_util::rt::TokioIo;
+use tenure_client::{Channel, Client, ConnectOptions};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
 use tokio::time::{sleep, timeout};
 use tonic::Status;
-use tonic::transport::{Channel, Uri};
 use wire::peer::DescribeReadinessRequest;
 use wire::peer::peer_service_client::PeerServiceClient;
 use wire::v1;
 use wire::v1::cluster_service_client::ClusterServiceClient;
 
 use super::{Finding, Level};
-use crate::client::endpoint;
 use crate::config::{Config, Listener};
 use crate::failure::Failure;
 use crate::security::Security;
@@ -117,12 +115,13 @@ async fn check_node(config: &Config, security: &Security, endpoint: &str) -> (Ve
 
 /// Returns a gRPC channel to a listener. `node` counts only for the connections between nodes.
 fn channel(security: &Security, door: Listener, node: u64, address: &str) -> io::Result<Channel> {
-    let (security, to) = (security.clone(), address.to_owned());
-    let connector = tower::service_fn(move |_: Uri| {
-        let (security, to) = (security.clone(), to.clone());
-        async move { security.connect(door, node, &to).await.map(TokioIo::new) }
+    let security = security.clone();
+    let options = ConnectOptions::default().with_connector(move |to| {
+        let security = security.clone();
+        async move { security.connect(door, node, &to).await }
     });
-    Ok(endpoint(address).map_err(io::Error::other)?.connect_with_connector_lazy(connector))
+    let client = Client::new([address], options).map_err(io::Error::other)?;
+    Ok(client.channels().next().expect("the client has one endpoint").1.clone())
 }
 
 /// Asks a node who it is.

@@ -5,13 +5,12 @@
 
 use anyhow::Result;
 use http::order::Canceled;
+use tenure_client::{Client, request_id};
 use wire::v1::{self, OrderStatus, cancel_request::Which};
 
 use super::read::{self, Pages};
 use super::table;
 use crate::args::order::{Authority, Filter, OrderName};
-use crate::client::Client;
-use crate::command::lease::request_id;
 use crate::failure::Failure;
 use crate::output::Format;
 
@@ -69,6 +68,6 @@ async fn cancel_each(
 async fn cancel(client: &Client, which: Which, authority: &Authority) -> Result<Canceled, Failure> {
     let Authority { lease, token } = authority.clone();
     let request = v1::CancelRequest { which: Some(which), lease, token, request_id: request_id() };
-    let reply = client.call(|c| async { Client::orders(c).cancel(request.clone()).await }).await?;
+    let reply = client.cancel(request).await?;
     Ok(reply.into())
 }

@@ -10,11 +10,11 @@ use std::io::{self, BufWriter, Write};
 use anyhow::Result;
 use http::order::{Fill, View};
 use serde::Serialize;
+use tenure_client::Client;
 
 use super::columns::{order_column_names, order_columns};
 use super::read::{Pages, request};
 use crate::args::order::{Export, ExportFormat};
-use crate::client::Client;
 
 /// The columns of fills.
 const FILL_COLUMNS: [&str; 17] = [

@@ -8,12 +8,12 @@ use std::io;
 
 use anyhow::Result;
 use http::order::{Denial, Replaced, Submitted, View};
+use tenure_client::{Client, request_id};
 use wire::v1;
 
-use super::lease::{millis, request_id};
+use super::lease::millis;
 use super::user;
 use crate::args::order::{Authority, Filter, NewOrder, Order, Replace, Report, Wait};
-use crate::client::Client;
 use crate::failure::{Exit, Failure};
 use crate::output::Format;
 
@@ -75,26 +75,21 @@ fn print(order: &View, format: Format) -> io::Result<()> {
 async fn submit(client: &Client, order: NewOrder) -> Result<Submitted, Failure> {
     let order = new_order(order);
     let again = again(&order);
-    let request = v1::SubmitRequest { order: Some(order), request_id: request_id() };
-    let reply = client.call_repeatable(|c| async { Client::orders(c).submit(request.clone()).await }).await;
-    Ok(reply.map_err(again)?.into())
+    Ok(client.submit(order).await.map_err(again)?.into())
 }
 
 async fn authorize(client: &Client, order: NewOrder) -> Result<Submitted, Failure> {
     let order = new_order(order);
     let again = again(&order);
-    let request = v1::AuthorizeRequest { order: Some(order), request_id: request_id() };
-    let reply =
-        client.call_repeatable(|c| async { Client::orders(c).authorize(request.clone()).await }).await;
-    Ok(reply.map_err(again)?.into())
+    Ok(client.authorize(order).await.map_err(again)?.into())
 }
 
 /// Adds the command that shows the order, if the outcome of its request is unknown.
-fn again(order: &v1::NewOrder) -> impl FnOnce(Failure) -> Failure + use<> {
+fn again(order: &v1::NewOrder) -> impl FnOnce(tenure_client::Error) -> Failure + use<> {
     let next = format!("tenure order get --strategy {} --key {}", order.strategy, order.key);
-    move |failure| match failure.exit {
-        Exit::Unknown => Failure { next, ..failure },
-        _ => failure,
+    move |error| match Failure::from(error) {
+        failure if failure.exit == Exit::Unknown => Failure { next, ..failure },
+        failure => failure,
     }
 }
 
@@ -194,7 +189,7 @@ async fn replace(client: &Client, new: Replace, format: Format) -> Result<()> {
     let again = again(&order);
     let which = Some(id.which(Which::OrderId, Which::ClientOrderId));
     let request = v1::ReplaceRequest { which, order: Some(order), request_id: request_id() };
-    let reply = client.call(|c| async { Client::orders(c).replace(request.clone()).await }).await;
+    let reply = client.replace(request).await;
     Ok(format.one(&Replaced::from(reply.map_err(again)?), table::replaced)?)
 }
 
@@ -228,7 +223,7 @@ async fn report(client: &Client, told: Report, format: Format) -> Result<()> {
         time_ms: 0,
     };
     let request = v1::ReportRequest { reports: vec![report], request_id: request_id() };
-    let reply = client.call(|c| async { Client::orders(c).report(request.clone()).await }).await?;
+    let reply = client.report(request).await?;
     let result = reply.results.into_iter().next().unwrap_or_default();
     match result.order {
         Some(order) => Ok(print(&order.into(), format)?),

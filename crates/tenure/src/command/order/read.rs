@@ -6,11 +6,11 @@
 
 use anyhow::Result;
 use http::order::View;
+use tenure_client::Client;
 use wire::v1::{self, get_order_request::Which};
 
 use super::table;
 use crate::args::order::{Filter, OrderName};
-use crate::client::Client;
 use crate::failure::Failure;
 use crate::output::{Format, print_line};
 
@@ -27,9 +27,7 @@ pub(super) fn which(id: Option<OrderName>, key: Option<(String, String)>) -> Whi
 }
 
 pub(super) async fn get(client: &Client, which: Which) -> Result<v1::Order, Failure> {
-    let request = v1::GetOrderRequest { which: Some(which) };
-    let reply = client.call_repeatable(|c| async { Client::orders(c).get(request.clone()).await }).await?;
-    Ok(reply.order.unwrap_or_default())
+    Ok(client.get_order(which).await?)
 }
 
 pub(super) fn request(filter: Filter, from_ms: Option<i64>, to_ms: Option<i64>) -> v1::ListOrdersRequest {
@@ -56,8 +54,7 @@ impl<'a> Pages<'a> {
     pub(super) async fn next(&mut self) -> Result<Option<Vec<v1::Order>>, Failure> {
         let Some(mut request) = self.request.take().filter(|_| self.left > 0) else { return Ok(None) };
         request.limit = u32::try_from(self.left.min(PAGE_ROWS)).expect("a page is small");
-        let page =
-            self.client.call_repeatable(|c| async { Client::orders(c).list(request.clone()).await }).await?;
+        let page = self.client.list_orders(request.clone()).await?;
         self.left = self.left.saturating_sub(page.orders.len() as u64);
         if page.next_before > 0 {
             self.request = Some(v1::ListOrdersRequest { before: page.next_before, ..request });
