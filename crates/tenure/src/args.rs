@@ -30,6 +30,9 @@ use crate::venue_sim::VenueSim;
 
 pub mod order;
 
+/// Heading of the options that every command has. Without one they would stand between those of the command.
+pub const GLOBAL: &str = "Global options";
+
 /// Leader election with leases and fencing tokens, and an order gateway for trading desks.
 #[derive(Parser, Debug)]
 #[command(name = "tenure", version, max_term_width = 100)]
@@ -39,6 +42,7 @@ pub struct Args {
     #[arg(
         long,
         global = true,
+        help_heading = GLOBAL,
         env = "TENURE_ENDPOINTS",
         value_delimiter = ',',
         default_values = ["127.0.0.1:7101", "127.0.0.1:7201", "127.0.0.1:7301"]
@@ -47,7 +51,7 @@ pub struct Args {
     #[command(flatten)]
     pub tls: TlsFlags,
     /// Output format.
-    #[arg(short, long, global = true, env = "TENURE_OUTPUT", default_value = "table")]
+    #[arg(short, long, global = true, help_heading = GLOBAL, env = "TENURE_OUTPUT", default_value = "table")]
     pub output: Format,
     #[command(subcommand)]
     pub command: Command,
@@ -166,7 +170,10 @@ pub enum Command {
     #[command(subcommand)]
     Bench(Bench),
     /// Print the completion script of a shell.
-    Completion { shell: clap_complete::Shell },
+    Completion {
+        /// Shell that reads the script.
+        shell: clap_complete::Shell,
+    },
 }
 
 #[derive(clap::Args, Debug)]
@@ -186,6 +193,7 @@ pub struct Node {
 pub enum NodeCommand {
     /// Check a node's configuration file, its data directory and its passwords.
     Check {
+        /// The node's configuration file.
         file: PathBuf,
         /// Also check the disk, and try every listener of the nodes at the endpoints. Run it on each machine before `tenure init`.
         #[arg(long)]
@@ -415,8 +423,10 @@ pub struct BenchOrders {
     /// A direct account that trusts the reports of bots. Each authorised order is then reported as not sent.
     #[arg(long, requires_all = ["strategy", "symbol", "quantity", "price"])]
     pub account: Option<String>,
+    /// A strategy that may trade on that account.
     #[arg(long, requires = "account")]
     pub strategy: Option<String>,
+    /// Symbol of the orders.
     #[arg(long, requires = "account")]
     pub symbol: Option<String>,
     /// Quantity of each order.

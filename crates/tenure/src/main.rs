@@ -20,6 +20,8 @@ mod inspector;
 mod logging;
 mod node;
 mod output;
+#[cfg(test)]
+mod reference;
 mod security;
 mod systemd;
 mod telemetry;

@@ -8,19 +8,20 @@ use std::path::PathBuf;
 use tenure_client::ConnectOptions;
 use tls::Protocol;
 
+use crate::args::GLOBAL;
 use crate::failure::{Exit, Failure};
 
 /// Flags that every command has.
 #[derive(clap::Args, Debug, Clone, Default)]
 pub struct TlsFlags {
     /// Connect with TLS, and only to nodes whose certificate this authority has signed (PEM file).
-    #[arg(long, global = true, env = "TENURE_TLS_AUTHORITY", value_name = "FILE")]
+    #[arg(long, global = true, help_heading = GLOBAL, env = "TENURE_TLS_AUTHORITY", value_name = "FILE")]
     pub tls_authority: Option<PathBuf>,
     /// Certificate to show to the nodes (PEM file).
-    #[arg(long, global = true, env = "TENURE_TLS_CERTIFICATE", value_name = "FILE")]
+    #[arg(long, global = true, help_heading = GLOBAL, env = "TENURE_TLS_CERTIFICATE", value_name = "FILE")]
     pub tls_certificate: Option<PathBuf>,
     /// Private key of that certificate (PEM file).
-    #[arg(long, global = true, env = "TENURE_TLS_KEY", value_name = "FILE")]
+    #[arg(long, global = true, help_heading = GLOBAL, env = "TENURE_TLS_KEY", value_name = "FILE")]
     pub tls_key: Option<PathBuf>,
 }
 

@@ -119,20 +119,28 @@ pub struct Authority {
 /// A new order. Regulation requires the algorithm that decided on it and the person responsible for it.
 #[derive(clap::Args, Debug, Clone)]
 pub struct NewOrder {
+    /// Account that trades, as named in the desk.
     #[arg(long)]
     pub account: String,
+    /// Strategy that the order belongs to, as named in the desk.
     #[arg(long)]
     pub strategy: String,
+    /// Symbol at the venue, such as BTCUSDT.
     #[arg(long)]
     pub symbol: String,
+    /// Side of the order.
     #[arg(long, ignore_case = true, value_parser = words(Side::ALL.map(Side::as_str), "SIDE_", v1::Side::from_str_name))]
     pub side: v1::Side,
+    /// Type of the order.
     #[arg(long, ignore_case = true, value_parser = types())]
     pub r#type: v1::OrderType,
+    /// Quantity in the base asset, as a decimal number.
     #[arg(long, allow_hyphen_values = true)]
     pub quantity: String,
+    /// Limit price in the quote asset, for the order types that have one.
     #[arg(long, allow_hyphen_values = true)]
     pub price: Option<String>,
+    /// Price that triggers a stop loss or a take profit.
     #[arg(long, allow_hyphen_values = true)]
     pub stop_price: Option<String>,
     /// Time in force. Default: gtc, for order types that have one.
@@ -167,10 +175,13 @@ pub struct Replace {
     /// Idempotency key of the new order.
     #[arg(long)]
     pub key: String,
+    /// New quantity in the base asset.
     #[arg(long, allow_hyphen_values = true)]
     pub quantity: Option<String>,
+    /// New limit price.
     #[arg(long, allow_hyphen_values = true)]
     pub price: Option<String>,
+    /// New price that triggers the order.
     #[arg(long, allow_hyphen_values = true)]
     pub stop_price: Option<String>,
     #[command(flatten)]
@@ -222,10 +233,13 @@ pub struct Report {
 /// Filters are combined: an order must match all of them.
 #[derive(clap::Args, Debug, Clone)]
 pub struct Filter {
+    /// Only orders of this account.
     #[arg(long, default_value = "")]
     pub account: String,
+    /// Only orders of this strategy.
     #[arg(long, default_value = "")]
     pub strategy: String,
+    /// Only orders in this symbol.
     #[arg(long, default_value = "")]
     pub symbol: String,
     /// One or more statuses, separated by commas.

@@ -33,6 +33,7 @@ const AUTHORITY: [&str; 2] = ["authority.crt", "authority.key"];
 pub enum CertCommand {
     /// Create an authority: a directory with its certificate and its key. Keep it off the nodes.
     Init {
+        /// Directory to create.
         directory: PathBuf,
         /// Name of the authority, shown in its certificate.
         #[arg(long, default_value = "Tenure authority")]

@@ -35,6 +35,7 @@ pub enum UserCommand {
     Add {
         /// Name of the user: a person or a program.
         name: String,
+        /// Role of the user. Each includes the ones before it.
         #[arg(long)]
         role: UserRole,
         #[command(flatten)]
@@ -46,10 +47,15 @@ pub enum UserCommand {
     /// List all users.
     List,
     /// Show one user.
-    Show { name: String },
+    Show {
+        /// Name of the user.
+        name: String,
+    },
     /// Give a user another role, or more leases and accounts.
     Grant {
+        /// Name of the user.
         name: String,
+        /// New role of the user.
         #[arg(long)]
         role: Option<UserRole>,
         #[command(flatten)]
@@ -60,6 +66,7 @@ pub enum UserCommand {
     },
     /// Take leases and accounts from a user. To take a role, grant a lower one.
     Revoke {
+        /// Name of the user.
         name: String,
         #[command(flatten)]
         scope: Scope,
@@ -69,12 +76,14 @@ pub enum UserCommand {
     },
     /// Remove a user and its access tokens. Its sessions end.
     Remove {
+        /// Name of the user.
         name: String,
         #[command(flatten)]
         why: Why,
     },
     /// Set the password with which a user logs in to the Redis port. Reads it from the terminal or from standard input.
     Password {
+        /// Name of the user.
         name: String,
         /// Remove the password instead.
         #[arg(long)]
@@ -85,6 +94,7 @@ pub enum UserCommand {
     },
     /// Refuse requests without the necessary rights, or stop refusing them. Needs the access token of an admin in TENURE_TOKEN.
     Enforce {
+        /// Whether rights are enforced.
         #[arg(required_unless_present = "dry_run")]
         state: Option<OnOff>,
         /// Only list the requests that would have been refused since the start of each node.
