@@ -20,6 +20,7 @@ pub mod order;
 mod page;
 pub mod refusal;
 pub mod server;
+mod services;
 pub mod venue;
 
 pub use self::access::{AccessControl, Guarded};
@@ -31,3 +32,4 @@ pub use lease::Leases;
 pub use order::Orders;
 pub use refusal::{Reason, all_reasons, is_repeated, reason_of, retry_after};
 pub use server::{serve, serve_guarded};
+pub use services::Services;

@@ -24,8 +24,8 @@ use wire::v1::lease_service_server::LeaseServiceServer;
 use wire::v1::order_service_server::OrderServiceServer;
 use wire::v1::venue_service_server::VenueServiceServer;
 
+use crate::access::AccessControl;
 use crate::access::login::LoginLayer;
-use crate::access::{AccessControl, Guarded};
 use crate::account::Accounts;
 use crate::backup::Backups;
 use crate::bounds::BoundsLayer;
@@ -38,6 +38,7 @@ use crate::limits::{
     STREAMS_PER_CONNECTION_MAX,
 };
 use crate::order::Orders;
+use crate::services::Services;
 use crate::venue::Venues;
 
 /// Pseudo-service of the standard health protocol. It is serving while this node believes that it leads.
@@ -96,20 +97,8 @@ async fn serve_all(
     let reflection_v1 = reflection().build_v1().expect("the descriptors are our own");
     // Python's client and older clients use this version.
     let reflection_v1alpha = reflection().build_v1alpha().expect("the descriptors are our own");
-    let (leases, orders) = (Leases::new(replica.clone()), Orders::new(replica.clone(), wall_ms.clone()));
-    let leases = LeaseServiceServer::new(Guarded::new(leases, gate.clone(), replica.clone()));
-    let orders = OrderServiceServer::new(Guarded::new(orders, gate.clone(), replica.clone()));
-    let config = Config::new(replica.clone(), wall_ms.clone());
-    let config = ConfigServiceServer::new(Guarded::new(config, gate.clone(), replica.clone()));
-    let accounts = Accounts::new(replica.clone(), wall_ms.clone());
-    let accounts = AccountServiceServer::new(Guarded::new(accounts, gate.clone(), replica.clone()));
-    let access = AccessControl::new(replica.clone(), gate.clone(), wall_ms.clone());
-    let access = AccessServiceServer::new(access);
-    let backups = BackupServiceServer::new(Backups::new(replica.clone(), wall_ms.clone()));
-    let venues = Venues { replica: replica.clone(), gate: gate.clone(), local: local.clone() };
-    let venues = VenueServiceServer::new(venues);
-    let cluster = Cluster::new(replica.clone(), wall_ms, local);
-    let cluster = ClusterServiceServer::new(Guarded::new(cluster, gate.clone(), replica));
+    let Services { leases, orders, config, accounts, access, cluster, backups, venues } =
+        Services::new(&gate, &replica, &wall_ms, local);
     let bounds = BoundsLayer::new(&[
         wire::FILE_DESCRIPTOR_SET,
         tonic_health::pb::FILE_DESCRIPTOR_SET,
@@ -126,14 +115,14 @@ async fn serve_all(
         .add_service(health_service)
         .add_service(reflection_v1)
         .add_service(reflection_v1alpha)
-        .add_service(leases.max_decoding_message_size(REQUEST_BYTES_MAX))
-        .add_service(orders.max_decoding_message_size(REQUEST_BYTES_MAX))
-        .add_service(config.max_decoding_message_size(REQUEST_BYTES_MAX))
-        .add_service(accounts.max_decoding_message_size(REQUEST_BYTES_MAX))
-        .add_service(access.max_decoding_message_size(REQUEST_BYTES_MAX))
-        .add_service(cluster.max_decoding_message_size(REQUEST_BYTES_MAX))
-        .add_service(backups.max_decoding_message_size(REQUEST_BYTES_MAX))
-        .add_service(venues.max_decoding_message_size(REQUEST_BYTES_MAX))
+        .add_service(LeaseServiceServer::new(leases).max_decoding_message_size(REQUEST_BYTES_MAX))
+        .add_service(OrderServiceServer::new(orders).max_decoding_message_size(REQUEST_BYTES_MAX))
+        .add_service(ConfigServiceServer::new(config).max_decoding_message_size(REQUEST_BYTES_MAX))
+        .add_service(AccountServiceServer::new(accounts).max_decoding_message_size(REQUEST_BYTES_MAX))
+        .add_service(AccessServiceServer::new(access).max_decoding_message_size(REQUEST_BYTES_MAX))
+        .add_service(ClusterServiceServer::new(cluster).max_decoding_message_size(REQUEST_BYTES_MAX))
+        .add_service(BackupServiceServer::new(backups).max_decoding_message_size(REQUEST_BYTES_MAX))
+        .add_service(VenueServiceServer::new(venues).max_decoding_message_size(REQUEST_BYTES_MAX))
         .serve_with_incoming_shutdown(incoming.map(|socket| socket.map(Connection::new)), stop)
         .await;
     follow.abort();

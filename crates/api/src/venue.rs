@@ -33,7 +33,7 @@ pub trait LocalVenues: Send + Sync {
     ) -> Result<Vec<v1::VenueFinding>, Status>;
 }
 
-pub(crate) struct Venues {
+pub struct Venues {
     pub(crate) replica: Replica,
     pub(crate) gate: Gate,
     pub(crate) local: Arc<dyn LocalNode>,

@@ -6,7 +6,7 @@
 //!   `account`, `cluster`;
 //! * `service`: [`AccessControl`], the service for users.
 //!
-//! `server.rs` wraps all services for gRPC, and `node.rs` of `tenure` does the same for HTTP.
+//! `services.rs` wraps the services, for gRPC and for HTTP.
 
 mod account;
 mod cluster;
