@@ -4,19 +4,18 @@
 //! `router.rs` calls it for these paths, and `tenure` prints refused requests with its type. The service refuses to enforce rights
 //! for a caller who is not an admin, who would lock itself out.
 
-use std::sync::Arc;
-
 use axum::Json;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use serde::{Deserialize, Serialize};
 use tonic::Request;
-use wire::v1::{self, access_service_server::AccessService};
+use wire::v1;
 
 use crate::input::{Body, ChangeReason};
 use crate::order::rfc3339;
 use crate::refusal::Refusal;
 use crate::reply::headers;
+use crate::services::Access;
 use crate::user::User;
 
 #[derive(Serialize)]
@@ -74,15 +73,15 @@ pub(crate) struct Enforce {
     request_id: Option<String>,
 }
 
-pub(crate) async fn show<A: AccessService>(State(access): State<Arc<A>>) -> Result<Response, Refusal> {
+pub(crate) async fn show(State(access): State<Access>) -> Result<Response, Refusal> {
     let v1::WhoAmIResponse { header, user, proof, enforced } =
         access.who_am_i(Request::new(v1::WhoAmIRequest {})).await?.into_inner();
     let proof = Some(proof).filter(|proof| !proof.is_empty());
     Ok((headers(header), Json(View { enforced, user: user.map(User::from), proof })).into_response())
 }
 
-pub(crate) async fn enforce<A: AccessService>(
-    State(access): State<Arc<A>>,
+pub(crate) async fn enforce(
+    State(access): State<Access>,
     Body(body): Body<Enforce>,
 ) -> Result<Response, Refusal> {
     let Enforce { enforced, actor, reason, request_id } = body;
@@ -92,7 +91,7 @@ pub(crate) async fn enforce<A: AccessService>(
     Ok((headers(header), Json(Enforced { enforced, changed })).into_response())
 }
 
-pub(crate) async fn dry_run<A: AccessService>(State(access): State<Arc<A>>) -> Result<Response, Refusal> {
+pub(crate) async fn dry_run(State(access): State<Access>) -> Result<Response, Refusal> {
     let v1::DryRunResponse { header, refusals, truncated } =
         access.dry_run(Request::new(v1::DryRunRequest {})).await?.into_inner();
     let refusals = refusals.into_iter().map(WouldBeRefused::from).collect();

@@ -6,19 +6,18 @@
 //! `router.rs` calls it for these paths. A lease that is already held gets 409 with its holder. `refusal.rs` converts the
 //! refusals of the service.
 
-use std::sync::Arc;
-
 use axum::Json;
 use axum::extract::State;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::{Deserialize, Serialize};
 use tonic::Request;
-use wire::v1::{self, lease_service_server::LeaseService};
+use wire::v1;
 
 use crate::input::{Body, Name, Parameters, parse_request_id};
 use crate::refusal::Refusal;
 use crate::reply::{headers, next_link};
+use crate::services::Leases;
 
 /// A lease as scripts read it. The holder is null if the lease is free.
 #[derive(Serialize)]
@@ -79,18 +78,15 @@ pub(crate) struct Release {
 }
 
 /// Returns a lease. The status is 200 for a free one, too.
-pub(crate) async fn show<L: LeaseService>(
-    State(leases): State<Arc<L>>,
-    Name(name): Name,
-) -> Result<Response, Refusal> {
+pub(crate) async fn show(State(leases): State<Leases>, Name(name): Name) -> Result<Response, Refusal> {
     let request = v1::GetRequest { name: name.clone() };
     let v1::GetResponse { header, lease } = leases.get(Request::new(request)).await?.into_inner();
     Ok((headers(header), Json(View::new(name, lease))).into_response())
 }
 
 /// Returns one page of leases, sorted by name. The `Link` header leads to the next page, if there is one.
-pub(crate) async fn list<L: LeaseService>(
-    State(leases): State<Arc<L>>,
+pub(crate) async fn list(
+    State(leases): State<Leases>,
     Parameters(page): Parameters<Page>,
 ) -> Result<Response, Refusal> {
     let Page { prefix, after, limit } = page;
@@ -105,8 +101,8 @@ pub(crate) async fn list<L: LeaseService>(
 }
 
 /// Acquires a lease. Answers 409 with the current lease if it is held, also by the same holder unless `take_over` is set.
-pub(crate) async fn acquire<L: LeaseService>(
-    State(leases): State<Arc<L>>,
+pub(crate) async fn acquire(
+    State(leases): State<Leases>,
     Name(name): Name,
     Body(body): Body<Acquire>,
 ) -> Result<Response, Refusal> {
@@ -120,8 +116,8 @@ pub(crate) async fn acquire<L: LeaseService>(
     Ok((status, headers(header), Json(view)).into_response())
 }
 
-pub(crate) async fn renew<L: LeaseService>(
-    State(leases): State<Arc<L>>,
+pub(crate) async fn renew(
+    State(leases): State<Leases>,
     Name(name): Name,
     Body(body): Body<Renew>,
 ) -> Result<Response, Refusal> {
@@ -133,8 +129,8 @@ pub(crate) async fn renew<L: LeaseService>(
 }
 
 /// Releases a lease, and returns it in its free state.
-pub(crate) async fn release<L: LeaseService>(
-    State(leases): State<Arc<L>>,
+pub(crate) async fn release(
+    State(leases): State<Leases>,
     Name(name): Name,
     Body(body): Body<Release>,
 ) -> Result<Response, Refusal> {

@@ -19,17 +19,13 @@ use hyper_util::service::TowerToHyperService;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
-use wire::v1::access_service_server::AccessService;
-use wire::v1::account_service_server::AccountService;
-use wire::v1::config_service_server::ConfigService;
-use wire::v1::lease_service_server::LeaseService;
-use wire::v1::order_service_server::OrderService;
 
 use crate::limits::{
     CONNECTION_AGE_MAX, CONNECTIONS_MAX, HEAD_TIMEOUT, HEADER_BYTES_MAX, HEADERS_MAX, REQUEST_DEADLINE,
 };
 use crate::metrics::Metrics;
 use crate::router::router;
+use crate::services::Services;
 
 /// Metrics that the process provides and collects, and the gate of the node.
 #[derive(Clone)]
@@ -41,27 +37,11 @@ pub struct Options {
     pub gate: Gate,
 }
 
-/// The services behind the routes.
-#[derive(Clone)]
-pub struct Services<L, O, C, P, A> {
-    pub leases: L,
-    pub orders: O,
-    pub config: C,
-    pub accounts: P,
-    pub access: A,
-}
-
 /// Serves requests until `stop` resolves or `incoming` ends. Answers pending requests before it returns. An error from `incoming`
 /// stops the server, so errors of a single connection must not be passed on.
-pub async fn serve<
-    L: LeaseService,
-    O: OrderService<WatchStream: Unpin>,
-    C: ConfigService,
-    P: AccountService,
-    A: AccessService,
->(
+pub async fn serve(
     replica: Replica,
-    services: Services<L, O, C, P, A>,
+    services: Services,
     options: Options,
     mut incoming: impl Stream<Item = io::Result<Accepted>> + Send + Unpin,
     stop: impl Future<Output = ()> + Send,

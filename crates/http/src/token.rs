@@ -3,19 +3,18 @@
 //! `router.rs` calls it for these paths. A token never reaches a node before its first use: the client makes it and sends its
 //! hash. So a repeated request cannot return another token, and no proxy sees one.
 
-use std::sync::Arc;
-
 use axum::Json;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use serde::{Deserialize, Serialize};
 use tonic::Request;
-use wire::v1::{self, access_service_server::AccessService};
+use wire::v1;
 
 use crate::input::{Body, ChangeReason, Name, OptionalBody, invalid_request};
 use crate::order::rfc3339;
 use crate::refusal::Refusal;
 use crate::reply::headers;
+use crate::services::Access;
 use crate::user::refusal;
 
 #[derive(Serialize)]
@@ -61,14 +60,14 @@ pub(crate) struct NewToken {
     request_id: Option<String>,
 }
 
-pub(crate) async fn list<A: AccessService>(State(access): State<Arc<A>>) -> Result<Response, Refusal> {
+pub(crate) async fn list(State(access): State<Access>) -> Result<Response, Refusal> {
     let listed = access.list_tokens(Request::new(v1::ListTokensRequest {})).await?.into_inner();
     let tokens: Vec<Token> = listed.tokens.into_iter().map(Token::from).collect();
     Ok((headers(listed.header), Json(tokens)).into_response())
 }
 
-pub(crate) async fn issue<A: AccessService>(
-    State(access): State<Arc<A>>,
+pub(crate) async fn issue(
+    State(access): State<Access>,
     Body(body): Body<NewToken>,
 ) -> Result<Response, Refusal> {
     let NewToken { user, hash, expires_ms, actor, reason, request_id } = body;
@@ -82,8 +81,8 @@ pub(crate) async fn issue<A: AccessService>(
 }
 
 /// Revokes a token. Needs no body, so that a leaked one is revoked quickly.
-pub(crate) async fn revoke<A: AccessService>(
-    State(access): State<Arc<A>>,
+pub(crate) async fn revoke(
+    State(access): State<Access>,
     Name(id): Name,
     OptionalBody(why): OptionalBody<ChangeReason>,
 ) -> Result<Response, Refusal> {

@@ -3,18 +3,17 @@
 //! `router.rs` calls it for these paths, and `tenure` prints users with its types. A password never reaches a node: the client
 //! hashes it.
 
-use std::sync::Arc;
-
 use axum::Json;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use serde::{Deserialize, Serialize};
 use tonic::Request;
-use wire::v1::{self, access_service_server::AccessService};
+use wire::v1;
 
 use crate::input::{Body, ChangeReason, Name, OptionalBody, invalid_request};
 use crate::refusal::Refusal;
 use crate::reply::headers;
+use crate::services::Access;
 
 #[derive(Debug, Serialize)]
 pub struct User {
@@ -134,14 +133,14 @@ pub(crate) struct NewPassword {
     request_id: Option<String>,
 }
 
-pub(crate) async fn list<A: AccessService>(State(access): State<Arc<A>>) -> Result<Response, Refusal> {
+pub(crate) async fn list(State(access): State<Access>) -> Result<Response, Refusal> {
     let listed = access.list_users(Request::new(v1::ListUsersRequest {})).await?.into_inner();
     let users: Vec<User> = listed.users.into_iter().map(User::from).collect();
     Ok((headers(listed.header), Json(users)).into_response())
 }
 
-pub(crate) async fn add<A: AccessService>(
-    State(access): State<Arc<A>>,
+pub(crate) async fn add(
+    State(access): State<Access>,
     Body(body): Body<NewUser>,
 ) -> Result<Response, Refusal> {
     let NewUser { name, role, lease_prefixes, accounts, all_accounts, actor, reason, request_id } = body;
@@ -155,8 +154,8 @@ pub(crate) async fn add<A: AccessService>(
 }
 
 /// Takes rights away first, so that a scope can be replaced in one request.
-pub(crate) async fn change_rights<A: AccessService>(
-    State(access): State<Arc<A>>,
+pub(crate) async fn change_rights(
+    State(access): State<Access>,
     Name(user): Name,
     Body(body): Body<RightsChange>,
 ) -> Result<Response, Refusal> {
@@ -171,8 +170,8 @@ pub(crate) async fn change_rights<A: AccessService>(
 }
 
 /// Removes a user. Needs no body, like everything that only takes access away.
-pub(crate) async fn remove<A: AccessService>(
-    State(access): State<Arc<A>>,
+pub(crate) async fn remove(
+    State(access): State<Access>,
     Name(user): Name,
     OptionalBody(why): OptionalBody<ChangeReason>,
 ) -> Result<Response, Refusal> {
@@ -182,8 +181,8 @@ pub(crate) async fn remove<A: AccessService>(
     Ok(done(removed.header, &user, "removed"))
 }
 
-pub(crate) async fn set_password<A: AccessService>(
-    State(access): State<Arc<A>>,
+pub(crate) async fn set_password(
+    State(access): State<Access>,
     Name(user): Name,
     Body(body): Body<NewPassword>,
 ) -> Result<Response, Refusal> {

@@ -3,18 +3,17 @@
 //!
 //! `router.rs` calls it for these paths. `refusal.rs` converts the refusals of the service.
 
-use std::sync::Arc;
-
 use axum::Json;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use serde::{Deserialize, Serialize};
 use tonic::{Code, Request};
-use wire::v1::{self, account_service_server::AccountService};
+use wire::v1;
 
 use crate::input::{Body, ChangeReason, Name, Parameters, invalid_request};
 use crate::refusal::Refusal;
 use crate::reply::headers;
+use crate::services::Accounts;
 
 mod view;
 
@@ -55,8 +54,8 @@ enum Source {
     Restored,
 }
 
-pub(crate) async fn positions<P: AccountService>(
-    State(service): State<Arc<P>>,
+pub(crate) async fn positions(
+    State(service): State<Accounts>,
     Parameters(PositionFilter { account, strategy, symbol }): Parameters<PositionFilter>,
 ) -> Result<Response, Refusal> {
     let shown = service
@@ -66,8 +65,8 @@ pub(crate) async fn positions<P: AccountService>(
     Ok(list::<_, Position>(shown.header, shown.positions))
 }
 
-pub(crate) async fn adjust<P: AccountService>(
-    State(service): State<Arc<P>>,
+pub(crate) async fn adjust(
+    State(service): State<Accounts>,
     Body(body): Body<Adjust>,
 ) -> Result<Response, Refusal> {
     let Adjust { account, strategy, symbol, by, from, price, actor, reason, request_id } = body;
@@ -91,32 +90,32 @@ pub(crate) async fn adjust<P: AccountService>(
     Ok(list::<_, Position>(adjusted.header, adjusted.positions))
 }
 
-pub(crate) async fn balances<P: AccountService>(
-    State(service): State<Arc<P>>,
+pub(crate) async fn balances(
+    State(service): State<Accounts>,
     Parameters(filter): Parameters<AccountFilter>,
 ) -> Result<Response, Refusal> {
-    let shown = read_balances(&*service, filter).await?;
+    let shown = read_balances(&service, filter).await?;
     Ok(list::<_, Balance>(shown.header, shown.balances))
 }
 
-pub(crate) async fn transfers<P: AccountService>(
-    State(service): State<Arc<P>>,
+pub(crate) async fn transfers(
+    State(service): State<Accounts>,
     Parameters(filter): Parameters<AccountFilter>,
 ) -> Result<Response, Refusal> {
-    let shown = read_balances(&*service, filter).await?;
+    let shown = read_balances(&service, filter).await?;
     Ok(list::<_, Transfer>(shown.header, shown.transfers))
 }
 
-pub(crate) async fn findings<P: AccountService>(
-    State(service): State<Arc<P>>,
+pub(crate) async fn findings(
+    State(service): State<Accounts>,
     Parameters(filter): Parameters<AccountFilter>,
 ) -> Result<Response, Refusal> {
-    let shown = read_balances(&*service, filter).await?;
+    let shown = read_balances(&service, filter).await?;
     Ok(list::<_, Finding>(shown.header, shown.findings))
 }
 
-pub(crate) async fn accept<P: AccountService>(
-    State(service): State<Arc<P>>,
+pub(crate) async fn accept(
+    State(service): State<Accounts>,
     Name(id): Name,
     Body(why): Body<ChangeReason>,
 ) -> Result<Response, Refusal> {
@@ -133,18 +132,15 @@ pub(crate) async fn accept<P: AccountService>(
     }
 }
 
-pub(crate) async fn report<P: AccountService>(
-    State(service): State<Arc<P>>,
+pub(crate) async fn report(
+    State(service): State<Accounts>,
     Parameters(AccountFilter { account }): Parameters<AccountFilter>,
 ) -> Result<Response, Refusal> {
     let shown = service.report(Request::new(v1::ReconciliationRequest { account })).await?.into_inner();
     Ok(list::<_, Report>(shown.header, shown.accounts))
 }
 
-async fn read_balances<P: AccountService>(
-    service: &P,
-    filter: AccountFilter,
-) -> Result<v1::BalancesResponse, Refusal> {
+async fn read_balances(service: &Accounts, filter: AccountFilter) -> Result<v1::BalancesResponse, Refusal> {
     Ok(service.balances(Request::new(v1::BalancesRequest { account: filter.account })).await?.into_inner())
 }
 

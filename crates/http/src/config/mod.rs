@@ -1,17 +1,16 @@
 //! `/api/v1/config`: the desk's configuration as JSON. Bodies have the format of `tenure desk … -o json`.
 
-use std::sync::Arc;
-
 use axum::Json;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use serde::{Deserialize, Serialize};
 use tonic::Request;
-use wire::v1::{self, config_service_server::ConfigService};
+use wire::v1;
 
 use crate::input::{Body, parse_request_id};
 use crate::refusal::Refusal;
 use crate::reply::headers;
+use crate::services::Config;
 
 mod desk;
 mod strict;
@@ -66,14 +65,14 @@ pub(crate) struct Apply {
     request_id: Option<String>,
 }
 
-pub(crate) async fn show<C: ConfigService>(State(config): State<Arc<C>>) -> Result<Response, Refusal> {
+pub(crate) async fn show(State(config): State<Config>) -> Result<Response, Refusal> {
     let shown = config.show(Request::new(v1::ShowRequest {})).await?.into_inner();
     Ok((headers(shown.header.clone()), Json(Shown::from(shown))).into_response())
 }
 
 /// Replaces the whole configuration. Removes everything that is not in the body.
-pub(crate) async fn apply<C: ConfigService>(
-    State(config): State<Arc<C>>,
+pub(crate) async fn apply(
+    State(config): State<Config>,
     Body(body): Body<Apply>,
 ) -> Result<Response, Refusal> {
     let Apply { configuration, dry_run, expected, actor, reason, request_id } = body;

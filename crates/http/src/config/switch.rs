@@ -9,19 +9,19 @@
 use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
-use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
 use axum::response::{IntoResponse, Response};
 use serde::{Deserialize, Serialize};
 use tonic::Request;
-use wire::v1::{self, config_service_server::ConfigService};
+use wire::v1;
 
 use crate::input::{Body, ChangeReason, Name, OptionalBody, invalid_request};
 use crate::order::rfc3339;
 use crate::refusal::Refusal;
 use crate::reply::headers;
+use crate::services::Config;
 
 /// The scope of a switch: `all`, or a kind and a name such as `venue:sim`.
 #[derive(Clone, Debug, PartialEq)]
@@ -308,7 +308,7 @@ pub(crate) struct Engage {
     request_id: Option<String>,
 }
 
-async fn switches<C: ConfigService>(config: &C) -> Result<v1::SwitchesResponse, Refusal> {
+async fn switches(config: &Config) -> Result<v1::SwitchesResponse, Refusal> {
     Ok(config.switches(Request::new(v1::SwitchesRequest {})).await?.into_inner())
 }
 
@@ -316,33 +316,31 @@ fn parsed<T: FromStr<Err = String>>(field: &str, text: &str) -> Result<T, Refusa
     text.parse().map_err(|error| invalid_request(format!("{field}: {error}")))
 }
 
-pub(crate) async fn kill_switches<C: ConfigService>(
-    State(config): State<Arc<C>>,
-) -> Result<Response, Refusal> {
-    let switches = switches(&*config).await?;
+pub(crate) async fn kill_switches(State(config): State<Config>) -> Result<Response, Refusal> {
+    let switches = switches(&config).await?;
     Ok((headers(switches.header.clone()), Json(KillSwitch::engaged(switches))).into_response())
 }
 
-pub(crate) async fn engage<C: ConfigService>(
-    State(config): State<Arc<C>>,
+pub(crate) async fn engage(
+    State(config): State<Config>,
     Name(scope): Name,
     OptionalBody(Engage { cancel, actor, reason, request_id }): OptionalBody<Engage>,
 ) -> Result<Response, Refusal> {
     let request = v1::SetKillSwitchRequest { engaged: true, cancel, ..Default::default() };
-    set_kill_switch(&*config, &scope, request, ChangeReason { actor, reason, request_id }).await
+    set_kill_switch(&config, &scope, request, ChangeReason { actor, reason, request_id }).await
 }
 
 /// Releases a kill switch. Needs a reason.
-pub(crate) async fn release<C: ConfigService>(
-    State(config): State<Arc<C>>,
+pub(crate) async fn release(
+    State(config): State<Config>,
     Name(scope): Name,
     Body(why): Body<ChangeReason>,
 ) -> Result<Response, Refusal> {
-    set_kill_switch(&*config, &scope, v1::SetKillSwitchRequest::default(), why).await
+    set_kill_switch(&config, &scope, v1::SetKillSwitchRequest::default(), why).await
 }
 
-async fn set_kill_switch<C: ConfigService>(
-    config: &C,
+async fn set_kill_switch(
+    config: &Config,
     scope: &str,
     request: v1::SetKillSwitchRequest,
     why: ChangeReason,
@@ -356,14 +354,14 @@ async fn set_kill_switch<C: ConfigService>(
         .into_response())
 }
 
-pub(crate) async fn modes<C: ConfigService>(State(config): State<Arc<C>>) -> Result<Response, Refusal> {
-    let switches = switches(&*config).await?;
+pub(crate) async fn modes(State(config): State<Config>) -> Result<Response, Refusal> {
+    let switches = switches(&config).await?;
     Ok((headers(switches.header.clone()), Json(TradingMode::set(switches))).into_response())
 }
 
 /// Sets the mode. `normal` needs a reason.
-pub(crate) async fn set_mode<C: ConfigService>(
-    State(config): State<Arc<C>>,
+pub(crate) async fn set_mode(
+    State(config): State<Config>,
     Name(scope): Name,
     Body(body): Body<SetMode>,
 ) -> Result<Response, Refusal> {
@@ -377,33 +375,33 @@ pub(crate) async fn set_mode<C: ConfigService>(
     Ok((headers(header), Json(switched)).into_response())
 }
 
-pub(crate) async fn breakers<C: ConfigService>(State(config): State<Arc<C>>) -> Result<Response, Refusal> {
+pub(crate) async fn breakers(State(config): State<Config>) -> Result<Response, Refusal> {
     let shown = config.show(Request::new(v1::ShowRequest {})).await?.into_inner();
-    let switches = switches(&*config).await?;
+    let switches = switches(&config).await?;
     let header = switches.header.clone();
     let breakers = Breaker::all(shown.configuration.unwrap_or_default(), switches);
     Ok((headers(header), Json(breakers)).into_response())
 }
 
-pub(crate) async fn trip<C: ConfigService>(
-    State(config): State<Arc<C>>,
+pub(crate) async fn trip(
+    State(config): State<Config>,
     Name(venue): Name,
     OptionalBody(why): OptionalBody<ChangeReason>,
 ) -> Result<Response, Refusal> {
-    set_breaker(&*config, venue, true, why).await
+    set_breaker(&config, venue, true, why).await
 }
 
 /// Closes a breaker, whether an operator or the cluster has opened it, except during a ban by the venue. Needs a reason.
-pub(crate) async fn reset<C: ConfigService>(
-    State(config): State<Arc<C>>,
+pub(crate) async fn reset(
+    State(config): State<Config>,
     Name(venue): Name,
     Body(why): Body<ChangeReason>,
 ) -> Result<Response, Refusal> {
-    set_breaker(&*config, venue, false, why).await
+    set_breaker(&config, venue, false, why).await
 }
 
-async fn set_breaker<C: ConfigService>(
-    config: &C,
+async fn set_breaker(
+    config: &Config,
     venue: String,
     forced_open: bool,
     why: ChangeReason,

@@ -3,7 +3,6 @@
 //! Headers that begin with `tenure-` name the origin of an answer. Orders have the format of `tenure order … -o json`.
 
 use std::convert::Infallible;
-use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::State;
@@ -13,12 +12,13 @@ use axum::response::{IntoResponse, Response};
 use futures_util::{Stream, StreamExt, stream};
 use serde::Deserialize;
 use tonic::Request;
-use wire::v1::{self, order_service_server::OrderService};
+use wire::v1;
 
 use crate::input::{Body, Name, Parameters, invalid_request, parse_request_id};
 use crate::order::body::{Batch, Cancel, NewOrder, Replace, Reports};
 use crate::refusal::Refusal;
 use crate::reply::{headers, next_link};
+use crate::services::Orders;
 
 mod body;
 mod view;
@@ -60,8 +60,8 @@ pub(crate) struct Watched {
     strategy: String,
 }
 
-pub(crate) async fn submit<O: OrderService>(
-    State(orders): State<Arc<O>>,
+pub(crate) async fn submit(
+    State(orders): State<Orders>,
     Body(body): Body<NewOrder>,
 ) -> Result<Response, Refusal> {
     let (order, request_id) = body.into_wire()?;
@@ -70,8 +70,8 @@ pub(crate) async fn submit<O: OrderService>(
     Ok((headers(reply.header.take()), Json(Submitted::from(reply))).into_response())
 }
 
-pub(crate) async fn authorize<O: OrderService>(
-    State(orders): State<Arc<O>>,
+pub(crate) async fn authorize(
+    State(orders): State<Orders>,
     Body(body): Body<NewOrder>,
 ) -> Result<Response, Refusal> {
     let (order, request_id) = body.into_wire()?;
@@ -81,8 +81,8 @@ pub(crate) async fn authorize<O: OrderService>(
 }
 
 /// Submits a batch. The status is 200 even if orders are refused; the body has the result of each.
-pub(crate) async fn submit_batch<O: OrderService>(
-    State(orders): State<Arc<O>>,
+pub(crate) async fn submit_batch(
+    State(orders): State<Orders>,
     Body(body): Body<Batch>,
 ) -> Result<Response, Refusal> {
     let reply = orders.submit_batch(Request::new(body.into_wire()?)).await?.into_inner();
@@ -90,16 +90,16 @@ pub(crate) async fn submit_batch<O: OrderService>(
 }
 
 /// Reports on several orders. The status is 200 even if some are refused; the body has the result of each.
-pub(crate) async fn report<O: OrderService>(
-    State(orders): State<Arc<O>>,
+pub(crate) async fn report(
+    State(orders): State<Orders>,
     Body(body): Body<Reports>,
 ) -> Result<Response, Refusal> {
     let reply = orders.report(Request::new(body.into_wire()?)).await?.into_inner();
     Ok((headers(reply.header), Json(fates(reply.results))).into_response())
 }
 
-pub(crate) async fn cancel<O: OrderService>(
-    State(orders): State<Arc<O>>,
+pub(crate) async fn cancel(
+    State(orders): State<Orders>,
     Name(name): Name,
     Body(body): Body<Cancel>,
 ) -> Result<Response, Refusal> {
@@ -112,8 +112,8 @@ pub(crate) async fn cancel<O: OrderService>(
     Ok((headers(reply.header.take()), Json(Canceled::from(reply))).into_response())
 }
 
-pub(crate) async fn replace<O: OrderService>(
-    State(orders): State<Arc<O>>,
+pub(crate) async fn replace(
+    State(orders): State<Orders>,
     Name(name): Name,
     Body(Replace(body)): Body<Replace>,
 ) -> Result<Response, Refusal> {
@@ -125,10 +125,7 @@ pub(crate) async fn replace<O: OrderService>(
     Ok((headers(reply.header.take()), Json(Replaced::from(reply))).into_response())
 }
 
-pub(crate) async fn show<O: OrderService>(
-    State(orders): State<Arc<O>>,
-    Name(name): Name,
-) -> Result<Response, Refusal> {
+pub(crate) async fn show(State(orders): State<Orders>, Name(name): Name) -> Result<Response, Refusal> {
     use v1::get_order_request::Which;
     let which = Some(identify_order(name, Which::OrderId, Which::ClientOrderId));
     let reply = orders.get(Request::new(v1::GetOrderRequest { which })).await?.into_inner();
@@ -136,8 +133,8 @@ pub(crate) async fn show<O: OrderService>(
 }
 
 /// Returns one page of orders, newest first. The `Link` header leads to the next page, if there may be one.
-pub(crate) async fn list<O: OrderService>(
-    State(orders): State<Arc<O>>,
+pub(crate) async fn list(
+    State(orders): State<Orders>,
     Parameters(page): Parameters<Page>,
 ) -> Result<Response, Refusal> {
     let request = page.to_wire()?;
@@ -152,8 +149,8 @@ pub(crate) async fn list<O: OrderService>(
 
 /// Sends an event for each change. Its id is the sequence number to resume after. The last event of a stream, `error`, has the
 /// reason for its end.
-pub(crate) async fn watch<O: OrderService<WatchStream: Unpin>>(
-    State(orders): State<Arc<O>>,
+pub(crate) async fn watch(
+    State(orders): State<Orders>,
     sent: HeaderMap,
     Parameters(watched): Parameters<Watched>,
 ) -> Result<Sse<impl Stream<Item = Result<Event, Infallible>>>, Refusal> {
@@ -162,7 +159,7 @@ pub(crate) async fn watch<O: OrderService<WatchStream: Unpin>>(
     let seen = seen.transpose().map_err(|_| invalid_request("last-event-id: must be the id of an event"))?;
     let after_serial = match seen.or(after) {
         Some(after) => after,
-        None => present_serial(&*orders).await?,
+        None => present_serial(&orders).await?,
     };
     let request = v1::WatchOrdersRequest { account, strategy, after_serial };
     let changes = orders.watch(Request::new(request)).await?.into_inner();
@@ -172,7 +169,7 @@ pub(crate) async fn watch<O: OrderService<WatchStream: Unpin>>(
     Ok(Sse::new(events).keep_alive(KeepAlive::default()))
 }
 
-async fn present_serial<O: OrderService>(orders: &O) -> Result<u64, Refusal> {
+async fn present_serial(orders: &Orders) -> Result<u64, Refusal> {
     let request = v1::ListOrdersRequest { limit: 1, ..v1::ListOrdersRequest::default() };
     let header = orders.list(Request::new(request)).await?.into_inner().header;
     Ok(header.unwrap_or_default().serial)

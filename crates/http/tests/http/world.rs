@@ -98,12 +98,18 @@ pub(crate) async fn start_guarded(id: u64, network: &Network, disk: &FaultyDisk,
         gate: gate.clone(),
     };
     let address = format!("http{id}");
-    let leases = api::Leases::new(replica.clone());
-    let orders = api::Orders::new(replica.clone(), Arc::new(|| WALL_MS));
-    let config = api::Config::new(replica.clone(), Arc::new(|| WALL_MS));
-    let access = api::AccessControl::new(replica.clone(), gate, Arc::new(|| WALL_MS));
-    let accounts = api::Accounts::new(replica.clone(), Arc::new(|| WALL_MS));
-    let services = http::Services { leases, orders, config, accounts, access };
+    let wall_ms: api::cluster::WallClock = Arc::new(|| WALL_MS);
+    let services = api::Services::new(&gate, &replica, &wall_ms, Arc::new(api::cluster::LocalFacts::default));
+    let services = http::Services {
+        leases: Arc::new(services.leases),
+        orders: Arc::new(services.orders),
+        config: Arc::new(services.config),
+        accounts: Arc::new(services.accounts),
+        access: Arc::new(services.access),
+        cluster: Arc::new(services.cluster),
+        backups: Arc::new(services.backups),
+        venues: Arc::new(services.venues),
+    };
     let (doors, incoming) = (replica.clone(), network.listen(&address));
     let served = tokio::spawn(http::serve(doors, services, options, incoming, until(stopped)));
     Node { replica, metrics, network: network.clone(), address, stop, served, peers: Mutex::new(Some(peers)) }

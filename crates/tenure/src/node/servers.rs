@@ -9,7 +9,6 @@ use std::time::Duration;
 
 use access::Gate;
 use anyhow::Result;
-use api::Guarded;
 use consensus::Replica;
 use consensus::environment::BoxFuture;
 use controller::{Controller, Keys};
@@ -131,10 +130,10 @@ impl Servers {
 
         let metrics = Arc::new(http::Metrics::default());
         let resp_metrics = RespMetrics { redis: redis.metrics(), sentinel: sentinel.metrics() };
-        let telemetry = Telemetry::new(replica.clone(), resp_metrics, metrics.clone(), steps, local);
+        let telemetry = Telemetry::new(replica.clone(), resp_metrics, metrics.clone(), steps, local.clone());
         let http = listeners.http_runtime.spawn(http::serve(
             replica.clone(),
-            services_of_http(&replica, &gate, &wall_ms),
+            services_of_http(api::Services::new(&gate, &replica, &wall_ms, local)),
             http::Options { metrics, metrics_text: Arc::new(move || telemetry.text()), gate },
             accept_any(listeners.http, acceptor(Listener::Http)),
             until(stopped),
@@ -187,35 +186,16 @@ impl Servers {
     }
 }
 
-fn services_of_http(
-    replica: &Replica,
-    gate: &Gate,
-    wall_ms: &api::cluster::WallClock,
-) -> http::Services<
-    Guarded<api::Leases>,
-    Guarded<api::Orders>,
-    Guarded<api::Config>,
-    Guarded<api::Accounts>,
-    api::AccessControl,
-> {
+fn services_of_http(services: api::Services) -> http::Services {
     http::Services {
-        leases: Guarded::new(api::Leases::new(replica.clone()), gate.clone(), replica.clone()),
-        orders: Guarded::new(
-            api::Orders::new(replica.clone(), wall_ms.clone()),
-            gate.clone(),
-            replica.clone(),
-        ),
-        config: Guarded::new(
-            api::Config::new(replica.clone(), wall_ms.clone()),
-            gate.clone(),
-            replica.clone(),
-        ),
-        accounts: Guarded::new(
-            api::Accounts::new(replica.clone(), wall_ms.clone()),
-            gate.clone(),
-            replica.clone(),
-        ),
-        access: api::AccessControl::new(replica.clone(), gate.clone(), wall_ms.clone()),
+        leases: Arc::new(services.leases),
+        orders: Arc::new(services.orders),
+        config: Arc::new(services.config),
+        accounts: Arc::new(services.accounts),
+        access: Arc::new(services.access),
+        cluster: Arc::new(services.cluster),
+        backups: Arc::new(services.backups),
+        venues: Arc::new(services.venues),
     }
 }
 
