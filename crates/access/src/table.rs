@@ -4,10 +4,20 @@
 //! table (`redis/src/command/table.rs`). The match has no `_`, so a new method does not compile without a row here.
 
 use domain::Permission::{self, Administer, Connect, Open, Operate, Read, Trade};
+use domain::access::Role;
 use wire::Method;
 
 /// Permission for health checks and metrics that the node's file closes: a login, as for the status of the cluster.
 pub(crate) const CLOSED_ENDPOINT: Permission = Connect;
+
+/// Permission for the OpenAPI document: none. It is the same on every cluster, and a client needs it to learn how to log in.
+pub const OPENAPI_DOCUMENT: Permission = Open;
+
+/// Returns the name of the least role that can call a method, or `None` if the method needs no login.
+pub fn least_role(method: Method) -> Option<&'static str> {
+    let permission = permission(method);
+    (permission != Open).then(|| permission.least_role().unwrap_or(Role::Viewer).name())
+}
 
 /// Returns the permission that a method needs. Its subject, such as a lease, is checked in addition (`api/src/access`).
 pub fn permission(method: Method) -> Permission {

@@ -4,22 +4,22 @@
 //! `router.rs` calls it for these paths, and `tenure` prints refused requests with its type. The service refuses to enforce rights
 //! for a caller who is not an admin, who would lock itself out.
 
-use axum::Json;
 use axum::extract::State;
-use axum::response::{IntoResponse, Response};
 use serde::{Deserialize, Serialize};
 use tonic::Request;
+use utoipa::ToSchema;
 use wire::v1;
 
 use crate::input::{Body, ChangeReason};
 use crate::order::rfc3339;
 use crate::refusal::Refusal;
-use crate::reply::headers;
+use crate::reply::Reply;
 use crate::services::Access;
 use crate::user::User;
 
-#[derive(Serialize)]
-struct View {
+#[derive(Serialize, ToSchema)]
+#[schema(as = Login)]
+pub(crate) struct View {
     /// Whether this node enforces rights.
     enforced: bool,
     /// The user as whom the caller is logged in, and how. Null without a login.
@@ -27,15 +27,15 @@ struct View {
     proof: Option<String>,
 }
 
-#[derive(Serialize)]
-struct Enforced {
+#[derive(Serialize, ToSchema)]
+pub(crate) struct Enforced {
     enforced: bool,
     /// False if it was so already.
     changed: bool,
 }
 
 /// Requests of one client that would have been refused.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 pub struct WouldBeRefused {
     /// Null if the client did not log in.
     pub user: Option<String>,
@@ -55,14 +55,14 @@ impl From<v1::WouldBeRefused> for WouldBeRefused {
     }
 }
 
-#[derive(Serialize)]
-struct DryRun {
+#[derive(Serialize, ToSchema)]
+pub(crate) struct DryRun {
     refusals: Vec<WouldBeRefused>,
     /// More kinds of requests were refused than are listed.
     truncated: bool,
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Enforce {
     enforced: bool,
@@ -73,27 +73,27 @@ pub(crate) struct Enforce {
     request_id: Option<String>,
 }
 
-pub(crate) async fn show(State(access): State<Access>) -> Result<Response, Refusal> {
+pub(crate) async fn show(State(access): State<Access>) -> Result<Reply<View>, Refusal> {
     let v1::WhoAmIResponse { header, user, proof, enforced } =
         access.who_am_i(Request::new(v1::WhoAmIRequest {})).await?.into_inner();
     let proof = Some(proof).filter(|proof| !proof.is_empty());
-    Ok((headers(header), Json(View { enforced, user: user.map(User::from), proof })).into_response())
+    Ok(Reply::new(header, View { enforced, user: user.map(User::from), proof }))
 }
 
 pub(crate) async fn enforce(
     State(access): State<Access>,
     Body(body): Body<Enforce>,
-) -> Result<Response, Refusal> {
+) -> Result<Reply<Enforced>, Refusal> {
     let Enforce { enforced, actor, reason, request_id } = body;
     let (reason, request_id) = ChangeReason { actor, reason, request_id }.into_wire()?;
     let request = v1::EnforceRequest { enforced, reason, request_id };
     let v1::EnforceResponse { header, changed } = access.enforce(Request::new(request)).await?.into_inner();
-    Ok((headers(header), Json(Enforced { enforced, changed })).into_response())
+    Ok(Reply::new(header, Enforced { enforced, changed }))
 }
 
-pub(crate) async fn dry_run(State(access): State<Access>) -> Result<Response, Refusal> {
+pub(crate) async fn dry_run(State(access): State<Access>) -> Result<Reply<DryRun>, Refusal> {
     let v1::DryRunResponse { header, refusals, truncated } =
         access.dry_run(Request::new(v1::DryRunRequest {})).await?.into_inner();
     let refusals = refusals.into_iter().map(WouldBeRefused::from).collect();
-    Ok((headers(header), Json(DryRun { refusals, truncated })).into_response())
+    Ok(Reply::new(header, DryRun { refusals, truncated }))
 }

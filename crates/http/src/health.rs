@@ -13,9 +13,14 @@ use axum::extract::{RawPathParams, State};
 use axum::http::{StatusCode, Uri};
 use axum::response::{IntoResponse, Response};
 use consensus::{Replica, Status};
+use serde::Deserialize;
+use serde_json::json;
+use utoipa::IntoParams;
+use utoipa::openapi::path::{Parameter, ParameterIn};
 
 use crate::input::{Parameters, invalid_request};
 use crate::leadership::confirm_leader;
+use crate::openapi::{Describe, Operation};
 use crate::refusal::Refusal;
 
 /// The checks, in the order of the report.
@@ -88,14 +93,42 @@ fn member(status: &Status) -> Result<(), String> {
     }
 }
 
-type Pairs = Parameters<Vec<(String, String)>>;
+/// The query parameters. `exclude` can be repeated, and `verbose` needs no value.
+#[derive(Deserialize)]
+#[serde(transparent)]
+pub(crate) struct Pairs(Vec<(String, String)>);
+
+impl IntoParams for Pairs {
+    fn into_params(place: impl Fn() -> Option<ParameterIn>) -> Vec<Parameter> {
+        ReportOptions::into_params(place)
+    }
+}
+
+/// The results of checks, as text.
+pub(crate) struct Results(StatusCode, String);
+
+impl IntoResponse for Results {
+    fn into_response(self) -> Response {
+        (self.0, self.1).into_response()
+    }
+}
+
+impl Describe for Results {
+    fn describe(operation: &mut Operation<'_>) {
+        for (status, about) in
+            [(200, "All checks passed."), (503, "A check failed. The text has the result of each.")]
+        {
+            operation.response(status, about, "text/plain", json!({"type": "string"}));
+        }
+    }
+}
 
 pub(crate) async fn live(
     State(replica): State<Replica>,
     path: Uri,
     check: RawPathParams,
-    Parameters(pairs): Pairs,
-) -> Result<Response, Refusal> {
+    Parameters(Pairs(pairs)): Parameters<Pairs>,
+) -> Result<Results, Refusal> {
     report(&replica, path.path(), LIVE, &check, pairs).await
 }
 
@@ -103,8 +136,8 @@ pub(crate) async fn ready(
     State(replica): State<Replica>,
     path: Uri,
     check: RawPathParams,
-    Parameters(pairs): Pairs,
-) -> Result<Response, Refusal> {
+    Parameters(Pairs(pairs)): Parameters<Pairs>,
+) -> Result<Results, Refusal> {
     report(&replica, path.path(), READY, &check, pairs).await
 }
 
@@ -115,7 +148,7 @@ async fn report(
     checks: &'static [Check],
     only: &RawPathParams,
     pairs: Vec<(String, String)>,
-) -> Result<Response, Refusal> {
+) -> Result<Results, Refusal> {
     let only = only.iter().next().map(|(_, name)| name);
     let chosen: Vec<Check> =
         checks.iter().copied().filter(|check| only.is_none_or(|only| only == check.name())).collect();
@@ -151,13 +184,17 @@ async fn report(
         (false, false) => "ok\n".into(),
     };
     let status = if failed { StatusCode::SERVICE_UNAVAILABLE } else { StatusCode::OK };
-    Ok((status, text).into_response())
+    Ok(Results(status, text))
 }
 
 /// Options from the query parameters.
-#[derive(Default)]
+#[derive(Default, IntoParams)]
 struct ReportOptions {
+    /// Lists each check, even if all pass. The value is ignored.
+    #[param(value_type = Option<String>)]
     verbose: bool,
+    /// Checks to leave out.
+    #[param(required = false)]
     exclude: Vec<String>,
 }
 

@@ -14,9 +14,11 @@ use axum::http::{StatusCode, header};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use tokio::time::timeout;
+use utoipa::{IntoParams, ToSchema};
 use wire::v1;
 
 use crate::limits::{BODY_BYTES_MAX, BODY_TIMEOUT};
+use crate::openapi::{Describe, Operation};
 use crate::refusal::Refusal;
 
 const CORRECT: &str = "correct the request";
@@ -35,6 +37,8 @@ impl<S: Send + Sync> FromRequestParts<S> for Name {
     }
 }
 
+impl Describe for Name {}
+
 /// The query parameters.
 pub(crate) struct Parameters<T>(pub(crate) T);
 
@@ -46,6 +50,12 @@ impl<T: DeserializeOwned, S: Send + Sync> FromRequestParts<S> for Parameters<T> 
         query
             .map(|Query(query)| Self(query))
             .map_err(|error| invalid_request(format!("invalid query parameters: {}", cause(&error))))
+    }
+}
+
+impl<T: IntoParams> Describe for Parameters<T> {
+    fn describe(operation: &mut Operation<'_>) {
+        operation.query::<T>();
     }
 }
 
@@ -61,6 +71,13 @@ impl<T: DeserializeOwned, S: Send + Sync> FromRequest<S> for Body<T> {
             return Err(undeclared());
         }
         Ok(Self(parse(&read(request, state).await?)?))
+    }
+}
+
+impl<T: ToSchema> Describe for Body<T> {
+    fn describe(operation: &mut Operation<'_>) {
+        operation.body::<T>(true);
+        Refusal::describe_body(operation);
     }
 }
 
@@ -83,8 +100,15 @@ impl<T: DeserializeOwned + Default, S: Send + Sync> FromRequest<S> for OptionalB
     }
 }
 
+impl<T: ToSchema> Describe for OptionalBody<T> {
+    fn describe(operation: &mut Operation<'_>) {
+        operation.body::<T>(false);
+        Refusal::describe_body(operation);
+    }
+}
+
 /// Author and reason of a change, for the audit history, and its request id. The whole body of a request that needs nothing else.
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct ChangeReason {
     #[serde(default)]

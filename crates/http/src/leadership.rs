@@ -10,11 +10,15 @@ use axum::response::{IntoResponse, Response};
 use consensus::{ReadError, Reading, Replica};
 use serde::Serialize;
 use tokio::time::timeout;
+use utoipa::ToSchema;
 
 use crate::limits::PROOF_TIMEOUT;
+use crate::openapi::{Describe, Operation};
+use crate::reply::JSON;
 
 /// The leader, as a quorum round has just confirmed it. Null if none could.
-#[derive(Debug, Default, Serialize)]
+#[derive(Debug, Default, Serialize, ToSchema)]
+#[schema(as = Leadership)]
 struct View {
     /// Id of the node that answers.
     node: u64,
@@ -23,16 +27,22 @@ struct View {
     active: Option<u64>,
 }
 
+/// The leader, and whether this node has the role that the path names.
+pub(crate) struct Verdict {
+    holds: bool,
+    view: View,
+}
+
 /// Answers 200 if this node leads.
-pub(crate) async fn leader(State(replica): State<Replica>) -> Response {
+pub(crate) async fn leader(State(replica): State<Replica>) -> Verdict {
     let view = look(&replica).await;
-    answer(view.leader == Some(view.node), view)
+    Verdict { holds: view.leader == Some(view.node), view }
 }
 
 /// Answers 200 if this node is the active leader: it leads and has completed the failover.
-pub(crate) async fn active(State(replica): State<Replica>) -> Response {
+pub(crate) async fn active(State(replica): State<Replica>) -> Verdict {
     let view = look(&replica).await;
-    answer(view.active == Some(view.node), view)
+    Verdict { holds: view.active == Some(view.node), view }
 }
 
 /// Makes a quorum round of at most [`PROOF_TIMEOUT`].
@@ -53,7 +63,17 @@ async fn look(replica: &Replica) -> View {
     }
 }
 
-fn answer(holds: bool, view: View) -> Response {
-    let status = if holds { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
-    (status, Json(view)).into_response()
+impl IntoResponse for Verdict {
+    fn into_response(self) -> Response {
+        let status = if self.holds { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE };
+        (status, Json(self.view)).into_response()
+    }
+}
+
+impl Describe for Verdict {
+    fn describe(operation: &mut Operation<'_>) {
+        let schema = operation.schema::<View>();
+        operation.response(200, "This node has the role.", JSON, schema.clone());
+        operation.response(503, "Another node has the role, or there is no quorum.", JSON, schema);
+    }
 }

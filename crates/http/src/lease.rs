@@ -6,28 +6,36 @@
 //! `router.rs` calls it for these paths. A lease that is already held gets 409 with its holder. `refusal.rs` converts the
 //! refusals of the service.
 
-use axum::Json;
 use axum::extract::State;
-use axum::http::{HeaderValue, StatusCode, header};
+use axum::http::{HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use serde::{Deserialize, Serialize};
+use serde_json::json;
 use tonic::Request;
+use utoipa::{IntoParams, ToSchema};
 use wire::v1;
 
 use crate::input::{Body, Name, Parameters, parse_request_id};
+use crate::openapi::{Describe, Operation};
 use crate::refusal::Refusal;
-use crate::reply::{headers, next_link};
+use crate::reply::{JSON, List, Paged, Reply, next_link};
 use crate::services::Leases;
 
 /// A lease as scripts read it. The holder is null if the lease is free.
-#[derive(Serialize)]
-struct View {
+#[derive(Serialize, ToSchema)]
+#[schema(as = Lease)]
+pub(crate) struct View {
     name: String,
     holder: Option<String>,
+    /// The fencing token of the grant. Below 2^53.
     token: Option<u64>,
+    /// The duration of the last grant or renewal. Null if the lease does not expire.
     ttl_ms: Option<u64>,
+    /// Time until the lease expires.
     remaining_ms: Option<u64>,
+    /// Only in the reply to an acquire: whether the caller got the lease.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
     acquired: Option<bool>,
 }
 
@@ -39,65 +47,102 @@ impl View {
     }
 }
 
-#[derive(Deserialize)]
+impl From<v1::Lease> for View {
+    fn from(lease: v1::Lease) -> Self {
+        Self::new(lease.name.clone(), Some(lease))
+    }
+}
+
+/// The lease after an attempt to acquire it, with 200 or 409.
+pub(crate) struct Acquired(StatusCode, Reply<View>);
+
+impl IntoResponse for Acquired {
+    fn into_response(self) -> Response {
+        (self.0, self.1).into_response()
+    }
+}
+
+impl Describe for Acquired {
+    fn describe(operation: &mut Operation<'_>) {
+        Reply::<View>::describe(operation);
+        let schema = json!({"oneOf": [operation.schema::<View>(), Refusal::schema(operation)]});
+        operation.response(
+            409,
+            "The lease is held, and the body shows its holder; or an error.",
+            JSON,
+            schema,
+        );
+    }
+}
+
+#[derive(Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Page {
+    /// Only names that begin with it.
     #[serde(default)]
     prefix: String,
+    /// Only names after it.
     #[serde(default)]
     after: String,
+    /// The page size. Default and maximum: 1000.
     limit: Option<u32>,
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
+#[schema(as = AcquireLease)]
 pub(crate) struct Acquire {
+    /// Identifies the client. 1 to 65536 bytes.
+    #[schema(min_length = 1, examples("bot-1"))]
     holder: String,
+    /// Time to live: 1 to 2^40.
+    #[schema(minimum = 1, examples(10000))]
     ttl_ms: u64,
+    /// Acquires the lease although this holder has it, under a new token that fences the old one.
     #[serde(default)]
     take_over: bool,
     request_id: Option<String>,
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
+#[schema(as = RenewLease)]
 pub(crate) struct Renew {
     holder: String,
+    /// The token of the grant.
     token: u64,
     /// Time to live. Default: as before.
     ttl_ms: Option<u64>,
     request_id: Option<String>,
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
+#[schema(as = ReleaseLease)]
 pub(crate) struct Release {
     holder: String,
+    /// The token of the grant.
     token: u64,
     request_id: Option<String>,
 }
 
 /// Returns a lease. The status is 200 for a free one, too.
-pub(crate) async fn show(State(leases): State<Leases>, Name(name): Name) -> Result<Response, Refusal> {
+pub(crate) async fn show(State(leases): State<Leases>, Name(name): Name) -> Result<Reply<View>, Refusal> {
     let request = v1::GetRequest { name: name.clone() };
     let v1::GetResponse { header, lease } = leases.get(Request::new(request)).await?.into_inner();
-    Ok((headers(header), Json(View::new(name, lease))).into_response())
+    Ok(Reply::new(header, View::new(name, lease)))
 }
 
 /// Returns one page of leases, sorted by name. The `Link` header leads to the next page, if there is one.
 pub(crate) async fn list(
     State(leases): State<Leases>,
     Parameters(page): Parameters<Page>,
-) -> Result<Response, Refusal> {
+) -> Result<Paged<View>, Refusal> {
     let Page { prefix, after, limit } = page;
     let request = v1::ListRequest { prefix: prefix.clone(), after, limit: limit.unwrap_or(0) };
     let response = leases.list(Request::new(request)).await?.into_inner();
-    let mut headers = headers(response.header);
-    if !response.next_after.is_empty() {
-        headers.insert(header::LINK, next_page(&prefix, &response.next_after, limit));
-    }
-    let views = response.leases.into_iter().map(|lease| View::new(lease.name.clone(), Some(lease)));
-    Ok((headers, Json(views.collect::<Vec<_>>())).into_response())
+    let next = (!response.next_after.is_empty()).then(|| next_page(&prefix, &response.next_after, limit));
+    Ok(Paged(List::new(response.header, response.leases), next))
 }
 
 /// Acquires a lease. Answers 409 with the current lease if it is held, also by the same holder unless `take_over` is set.
@@ -105,7 +150,7 @@ pub(crate) async fn acquire(
     State(leases): State<Leases>,
     Name(name): Name,
     Body(body): Body<Acquire>,
-) -> Result<Response, Refusal> {
+) -> Result<Acquired, Refusal> {
     let Acquire { holder, ttl_ms, take_over, request_id } = body;
     let request_id = parse_request_id(request_id.as_deref())?;
     let request = v1::AcquireRequest { name: name.clone(), holder, ttl_ms, take_over, request_id };
@@ -113,19 +158,19 @@ pub(crate) async fn acquire(
         leases.acquire(Request::new(request)).await?.into_inner();
     let status = if acquired { StatusCode::OK } else { StatusCode::CONFLICT };
     let view = View { acquired: Some(acquired), ..View::new(name, lease) };
-    Ok((status, headers(header), Json(view)).into_response())
+    Ok(Acquired(status, Reply::new(header, view)))
 }
 
 pub(crate) async fn renew(
     State(leases): State<Leases>,
     Name(name): Name,
     Body(body): Body<Renew>,
-) -> Result<Response, Refusal> {
+) -> Result<Reply<View>, Refusal> {
     let Renew { holder, token, ttl_ms, request_id } = body;
     let request_id = parse_request_id(request_id.as_deref())?;
     let request = v1::RenewRequest { name: name.clone(), holder, token, ttl_ms, request_id };
     let v1::RenewResponse { header, lease } = leases.renew(Request::new(request)).await?.into_inner();
-    Ok((headers(header), Json(View::new(name, lease))).into_response())
+    Ok(Reply::new(header, View::new(name, lease)))
 }
 
 /// Releases a lease, and returns it in its free state.
@@ -133,12 +178,12 @@ pub(crate) async fn release(
     State(leases): State<Leases>,
     Name(name): Name,
     Body(body): Body<Release>,
-) -> Result<Response, Refusal> {
+) -> Result<Reply<View>, Refusal> {
     let Release { holder, token, request_id } = body;
     let request_id = parse_request_id(request_id.as_deref())?;
     let request = v1::ReleaseRequest { name: name.clone(), holder, token, request_id };
     let v1::ReleaseResponse { header } = leases.release(Request::new(request)).await?.into_inner();
-    Ok((headers(header), Json(View::new(name, None))).into_response())
+    Ok(Reply::new(header, View::new(name, None)))
 }
 
 fn next_page(prefix: &str, after: &str, limit: Option<u32>) -> HeaderValue {

@@ -5,10 +5,11 @@
 //!
 //! In reading order:
 //! * [`limits`]: all limits with their reasons;
-//! * `server`: connections; `router`: paths and middleware; `routes`: logins and permissions;
+//! * `server`: connections; `router`: the table of routes; `routes`: logins, permissions and deadlines; `services`;
 //! * `health` (`/livez`, `/readyz`), `leadership` (`/leader`, `/active`), `status`, `upgrade`, `lease`, `order`, `config`, `account`;
 //! * `user`, `token` and `enforcement`: users, their rights and their access tokens;
-//! * `input`, `reply` and `refusal`: extractors, response headers and error responses;
+//! * `input`, `reply`, `events` and `refusal`: extractors, responses, event streams and error responses;
+//! * `openapi`: the document that is derived from the routes and their types;
 //! * `metrics`: counters of this crate.
 //!
 //! Architecture invariant: an answer says "leader" or "active" only after a quorum round for that very request, and `/livez`
@@ -17,12 +18,14 @@
 pub mod account;
 mod config;
 mod enforcement;
+mod events;
 mod health;
 mod input;
 mod leadership;
 mod lease;
 pub mod limits;
 mod metrics;
+mod openapi;
 pub mod order;
 mod refusal;
 mod reply;

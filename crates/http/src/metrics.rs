@@ -1,9 +1,18 @@
 //! Counters of the HTTP server. The metrics exporter of the process reads them. `router.rs` counts each response, and `server.rs`
-//! the connections. Nothing can fail here.
+//! the connections. `/metrics` returns the text of that exporter. Nothing can fail here.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-use axum::http::StatusCode;
+use axum::extract::State;
+use axum::http::{StatusCode, header};
+use axum::response::{IntoResponse, Response};
+use serde_json::json;
+
+use crate::openapi::{Describe, Operation};
+use crate::services::MetricsText;
+
+/// Content type of the Prometheus text format.
+const METRICS_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 
 /// Class of an HTTP status, by its first digit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -52,5 +61,24 @@ impl Metrics {
 
     pub(crate) fn count(&self, status: StatusCode) {
         self.requests[StatusClass::from(status) as usize].fetch_add(1, Relaxed);
+    }
+}
+
+/// All metrics of the process in the Prometheus text format.
+pub(crate) struct Exposition(String);
+
+pub(crate) async fn show(State(text): State<MetricsText>) -> Exposition {
+    Exposition(text())
+}
+
+impl IntoResponse for Exposition {
+    fn into_response(self) -> Response {
+        ([(header::CONTENT_TYPE, METRICS_TYPE)], self.0).into_response()
+    }
+}
+
+impl Describe for Exposition {
+    fn describe(operation: &mut Operation<'_>) {
+        operation.response(200, "The Prometheus text format.", "text/plain", json!({"type": "string"}));
     }
 }

@@ -9,11 +9,15 @@ use axum::Json;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
+use serde_json::{Value, json};
 use tonic::Code;
 use tonic_types::StatusExt;
+use utoipa::ToSchema;
 use wire::{Reason, reason_of};
 
 use crate::limits::RETRY_AFTER_S;
+use crate::openapi::{Describe, Operation};
+use crate::reply::JSON;
 
 const SAME_ID: &str = "repeat the request within 30 s with the same request_id: it runs at most once, and the answer has its outcome";
 const READY: &str = "GET /readyz?verbose";
@@ -32,21 +36,31 @@ pub(crate) struct Refusal {
 }
 
 /// One reason of a refusal that has several.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
+#[schema(as = ErrorReason)]
 struct OneReason {
     reason: String,
     message: String,
 }
 
-#[derive(Serialize)]
+/// The body of an error response.
+#[derive(Serialize, ToSchema)]
+#[schema(as = Error)]
 struct View<'a> {
+    /// The HTTP status.
     code: u16,
+    /// The reason code for programs, such as `FENCED`. docs/reasons.md lists them.
     reason: &'a str,
+    /// The cause, for people.
     message: &'a str,
+    /// The next step.
     next: &'a str,
+    /// Everything that is wrong with an order.
     #[serde(skip_serializing_if = "<[OneReason]>::is_empty")]
     reasons: &'a [OneReason],
+    /// Time until a retry can succeed, if it is known.
     #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
     retry_after_ms: Option<u64>,
 }
 
@@ -215,6 +229,62 @@ impl IntoResponse for Refusal {
     }
 }
 
+/// Statuses of errors, each with its meaning.
+type Errors = [(u16, &'static str)];
+
+/// Errors that every route can return.
+const ADMISSION_ERRORS: &Errors = &[
+    (401, "The request needs a login."),
+    (403, "The user lacks the role or the right, or the strategy lacks the permission."),
+    (504, "Timeout. With `OUTCOME_UNKNOWN` the request may have been executed."),
+];
+
+const BODY_ERRORS: &Errors = &[
+    (408, "The body did not arrive in time."),
+    (413, "The body is too large."),
+    (415, "The body is not declared as JSON."),
+];
+
+const HANDLER_ERRORS: &Errors = &[
+    (400, "The request is malformed."),
+    (404, "A name or an id is unknown."),
+    (409, "The present state does not allow the request."),
+    (422, "The order exceeds a limit of the desk. A retry cannot succeed."),
+    (429, "A rate limit is exceeded, or the node is overloaded."),
+    (503, "There is no quorum, or this node cannot serve the request. Nothing was executed."),
+    (507, "The disks or the order store are full."),
+];
+
+impl Refusal {
+    /// Returns a reference to the schema of the body.
+    pub(crate) fn schema(operation: &mut Operation<'_>) -> Value {
+        operation.schema::<View<'_>>()
+    }
+
+    pub(crate) fn describe_admission(operation: &mut Operation<'_>) {
+        describe(operation, ADMISSION_ERRORS);
+    }
+
+    pub(crate) fn describe_body(operation: &mut Operation<'_>) {
+        describe(operation, BODY_ERRORS);
+    }
+}
+
+impl Describe for Refusal {
+    fn describe(operation: &mut Operation<'_>) {
+        describe(operation, HANDLER_ERRORS);
+    }
+}
+
+fn describe(operation: &mut Operation<'_>, errors: &Errors) {
+    let content = json!({JSON: {"schema": Refusal::schema(operation)}});
+    let retry = json!({"description": "Seconds until a retry can succeed, if that is known.", "schema": {"type": "integer"}});
+    for (status, about) in errors {
+        let response = json!({"description": about, "headers": {"Retry-After": retry}, "content": content});
+        operation.shared_response(*status, response);
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use tonic_types::ErrorDetails;
@@ -257,6 +327,14 @@ mod tests {
             let response = Refusal::from(refused).into_response();
             assert_eq!(response.status().as_u16(), status, "{reason}");
             assert_eq!(response.headers().contains_key(header::RETRY_AFTER), again, "{reason}");
+        }
+    }
+
+    #[test]
+    fn status_of_each_reason_is_documented() {
+        for reason in Reason::ALL {
+            let mut documented = ADMISSION_ERRORS.iter().chain(HANDLER_ERRORS);
+            assert!(documented.any(|(status, _)| *status == status_of(reason)), "{reason:?}");
         }
     }
 

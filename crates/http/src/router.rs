@@ -1,98 +1,173 @@
-//! Paths of the HTTP API with their permissions, and the middleware for all of them: body limit, deadline, request metrics and
-//! security headers.
+//! The table of all routes, each with its permission, its handler and its summary, and the middleware for all of them: body limit,
+//! request metrics and security headers.
 //!
-//! `server.rs` creates it once, and each request passes through it. After 20 s without an answer the client gets 504. The outcome
-//! of a request that changes something is then unknown.
+//! `server.rs` creates the router once, and each request passes through it. The OpenAPI document is made from the same table.
 
-use std::sync::Arc;
+use std::sync::{Arc, LazyLock};
 
 use access::Endpoint;
-use axum::Router;
 use axum::extract::{DefaultBodyLimit, Request, State};
 use axum::http::{HeaderValue, Method as Verb, StatusCode, Uri, header};
-use axum::middleware::{Next, from_fn, from_fn_with_state};
-use axum::response::{IntoResponse, Response};
+use axum::middleware::{Next, from_fn_with_state};
+use axum::response::Response;
+use axum::{Json, Router};
 use consensus::Replica;
-use tokio::time::timeout;
+use serde::Serialize;
+use serde_json::Value;
+use utoipa::ToSchema;
 use wire::Method;
 
 use crate::config::switch;
-use crate::limits::{BODY_BYTES_MAX, REQUEST_DEADLINE};
+use crate::limits::BODY_BYTES_MAX;
 use crate::metrics::Metrics;
 use crate::refusal::Refusal;
-use crate::routes::{Routes, get, post, probe, put};
+use crate::routes::{Routes, Row, get, post, probe, put};
 use crate::server::Options;
-use crate::services::{MetricsText, Services, Shared};
-use crate::{account, config, enforcement, health, leadership, lease, order, status, token, upgrade, user};
-
-/// Content type of the Prometheus text format.
-const METRICS_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
+use crate::services::{Services, Shared};
+use crate::{
+    account, config, enforcement, health, leadership, lease, metrics, order, status, token, upgrade, user,
+};
 
 pub(crate) fn router(replica: Replica, services: Services, options: Options) -> Router {
     let Options { metrics_text, metrics, gate } = options;
-    Routes::new(&gate)
-        .route("/livez", probe(Endpoint::Livez, health::live))
-        .route("/livez/{check}", probe(Endpoint::Livez, health::live))
-        .route("/readyz", probe(Endpoint::Readyz, health::ready))
-        .route("/readyz/{check}", probe(Endpoint::Readyz, health::ready))
-        .route("/leader", probe(Endpoint::Leader, leadership::leader))
-        .route("/active", probe(Endpoint::Active, leadership::active))
-        .route("/api/v1/status", get(Method::ClusterStatus, status::show))
-        .route("/api/v1/upgrade", get(Method::ClusterUpgradeStatus, upgrade::show))
-        .route("/api/v1/upgrade/finish", post(Method::ClusterFinishUpgrade, upgrade::finish))
-        .route("/api/v1/leases", get(Method::LeaseList, lease::list))
-        .route("/api/v1/leases/{name}", get(Method::LeaseGet, lease::show))
-        .route("/api/v1/leases/{name}/acquire", post(Method::LeaseAcquire, lease::acquire))
-        .route("/api/v1/leases/{name}/renew", post(Method::LeaseRenew, lease::renew))
-        .route("/api/v1/leases/{name}/release", post(Method::LeaseRelease, lease::release))
-        .route("/api/v1/orders", get(Method::OrderList, order::list))
-        .route("/api/v1/orders", post(Method::OrderSubmit, order::submit))
-        .route("/api/v1/orders/authorize", post(Method::OrderAuthorize, order::authorize))
-        .route("/api/v1/orders/batch", post(Method::OrderSubmitBatch, order::submit_batch))
-        .route("/api/v1/orders/report", post(Method::OrderReport, order::report))
-        .route("/api/v1/orders/watch", get(Method::OrderWatch, order::watch))
-        .route("/api/v1/orders/{id}", get(Method::OrderGet, order::show))
-        .route("/api/v1/orders/{id}/cancel", post(Method::OrderCancel, order::cancel))
-        .route("/api/v1/orders/{id}/replace", post(Method::OrderReplace, order::replace))
-        .route("/api/v1/config", get(Method::ConfigShow, config::show))
-        .route("/api/v1/config", put(Method::ConfigApply, config::apply))
-        .route("/api/v1/kill-switches", get(Method::ConfigSwitches, switch::kill_switches))
-        .route("/api/v1/kill-switches/{scope}/engage", post(Method::ConfigSetKillSwitch, switch::engage))
-        .route("/api/v1/kill-switches/{scope}/release", post(Method::ConfigSetKillSwitch, switch::release))
-        .route("/api/v1/modes", get(Method::ConfigSwitches, switch::modes))
-        .route("/api/v1/modes/{scope}/set", post(Method::ConfigSetMode, switch::set_mode))
-        .route("/api/v1/breakers", get(Method::ConfigSwitches, switch::breakers))
-        .route("/api/v1/breakers/{venue}/trip", post(Method::ConfigSetBreaker, switch::trip))
-        .route("/api/v1/breakers/{venue}/reset", post(Method::ConfigSetBreaker, switch::reset))
-        .route("/api/v1/positions", get(Method::AccountPositions, account::positions))
-        .route("/api/v1/positions/adjust", post(Method::AccountAdjustPosition, account::adjust))
-        .route("/api/v1/balances", get(Method::AccountBalances, account::balances))
-        .route("/api/v1/transfers", get(Method::AccountBalances, account::transfers))
-        .route("/api/v1/findings", get(Method::AccountBalances, account::findings))
-        .route("/api/v1/findings/{id}/accept", post(Method::AccountAcceptFinding, account::accept))
-        .route("/api/v1/reconciliation", get(Method::AccountReport, account::report))
-        .route("/api/v1/users", get(Method::AccessListUsers, user::list))
-        .route("/api/v1/users", post(Method::AccessAddUser, user::add))
-        .route("/api/v1/users/{name}/rights", post(Method::AccessChangeRights, user::change_rights))
-        .route("/api/v1/users/{name}/password", post(Method::AccessSetPassword, user::set_password))
-        .route("/api/v1/users/{name}/remove", post(Method::AccessRemoveUser, user::remove))
-        .route("/api/v1/tokens", get(Method::AccessListTokens, token::list))
-        .route("/api/v1/tokens", post(Method::AccessIssueToken, token::issue))
-        .route("/api/v1/tokens/{id}/revoke", post(Method::AccessRevokeToken, token::revoke))
-        .route("/api/v1/access", get(Method::AccessWhoAmI, enforcement::show))
-        .route("/api/v1/access/enforce", post(Method::AccessEnforce, enforcement::enforce))
-        .route("/api/v1/access/dry-run", get(Method::AccessDryRun, enforcement::dry_run))
-        .route("/metrics", get(Endpoint::Metrics, metrics_page))
+    table()
+        .into_router(&gate)
         .with_state(Shared { replica, services: Arc::new(services), metrics_text })
         .fallback(no_such_path)
         .method_not_allowed_fallback(wrong_method)
         .layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
-        .layer(from_fn(within_deadline))
         .layer(from_fn_with_state(metrics, finish))
 }
 
-async fn metrics_page(State(text): State<MetricsText>) -> Response {
-    ([(header::CONTENT_TYPE, METRICS_TYPE)], text()).into_response()
+/// Returns all routes. The checks of `docs/http-api.md` and of the role matrix read this text, so verb and path stay on one line.
+fn table() -> Routes {
+    let set_kill_switch = Method::ConfigSetKillSwitch;
+    Routes::default()
+        .section("Health")
+        .route("/livez", probe(Endpoint::Livez, health::live))
+        .describe("Checks that the process works, without asking other nodes")
+        .route("/livez/{check}", probe(Endpoint::Livez, health::live))
+        .describe("Runs one liveness check")
+        .route("/readyz", probe(Endpoint::Readyz, health::ready))
+        .describe("Checks that the node serves clients")
+        .route("/readyz/{check}", probe(Endpoint::Readyz, health::ready))
+        .describe("Runs one readiness check")
+        .route("/leader", probe(Endpoint::Leader, leadership::leader))
+        .describe("Answers 200 if this node leads")
+        .route("/active", probe(Endpoint::Active, leadership::active))
+        .describe("Answers 200 if this node leads and has completed the failover")
+        .section("Status")
+        .route("/api/v1/status", get(Method::ClusterStatus, status::show))
+        .describe("Returns the cluster as this node sees it, also without a quorum")
+        .route("/api/v1/upgrade", get(Method::ClusterUpgradeStatus, upgrade::show))
+        .describe("Returns the version of each member, and the next step of an upgrade")
+        .route("/api/v1/upgrade/finish", post(Method::ClusterFinishUpgrade, upgrade::finish))
+        .describe("Finishes an upgrade; older versions cannot open their data after it")
+        .section("Leases")
+        .route("/api/v1/leases", get(Method::LeaseList, lease::list))
+        .describe("Returns a page of held leases, sorted by name")
+        .route("/api/v1/leases/{name}", get(Method::LeaseGet, lease::show))
+        .describe("Returns a lease; a free one has no holder")
+        .route("/api/v1/leases/{name}/acquire", post(Method::LeaseAcquire, lease::acquire))
+        .describe("Acquires a free lease under a new fencing token")
+        .route("/api/v1/leases/{name}/renew", post(Method::LeaseRenew, lease::renew))
+        .describe("Extends a lease from now on")
+        .route("/api/v1/leases/{name}/release", post(Method::LeaseRelease, lease::release))
+        .describe("Releases a lease")
+        .section("Orders")
+        .route("/api/v1/orders", get(Method::OrderList, order::list))
+        .describe("Returns a page of orders, the newest first")
+        .route("/api/v1/orders", post(Method::OrderSubmit, order::submit))
+        .describe("Submits an order of a gateway account")
+        .route("/api/v1/orders/authorize", post(Method::OrderAuthorize, order::authorize))
+        .describe("Authorises an order of a direct account, which the bot then sends")
+        .route("/api/v1/orders/batch", post(Method::OrderSubmitBatch, order::submit_batch))
+        .describe("Submits several orders; each is accepted or refused by itself")
+        .route("/api/v1/orders/report", post(Method::OrderReport, order::report))
+        .describe("Reports the exchange's answers about orders of direct accounts")
+        .route("/api/v1/orders/watch", get(Method::OrderWatch, order::watch))
+        .describe("Streams the changes of orders")
+        .route("/api/v1/orders/{id}", get(Method::OrderGet, order::show))
+        .describe("Returns an order, however old")
+        .route("/api/v1/orders/{id}/cancel", post(Method::OrderCancel, order::cancel))
+        .describe("Cancels an order")
+        .route("/api/v1/orders/{id}/replace", post(Method::OrderReplace, order::replace))
+        .describe("Cancels an order and submits another one: both or neither")
+        .section("Configuration")
+        .route("/api/v1/config", get(Method::ConfigShow, config::show))
+        .describe("Returns venues, accounts, strategies and limits, with their revision")
+        .route("/api/v1/config", put(Method::ConfigApply, config::apply))
+        .describe("Replaces the whole configuration")
+        .section("Switches")
+        .route("/api/v1/kill-switches", get(Method::ConfigSwitches, switch::kill_switches))
+        .describe("Returns the engaged kill switches")
+        .route("/api/v1/kill-switches/{scope}/engage", post(set_kill_switch, switch::engage))
+        .describe("Refuses new orders of a scope, and can cancel the open ones")
+        .route("/api/v1/kill-switches/{scope}/release", post(set_kill_switch, switch::release))
+        .describe("Releases a kill switch; needs a reason")
+        .route("/api/v1/modes", get(Method::ConfigSwitches, switch::modes))
+        .describe("Returns the trading modes other than normal")
+        .route("/api/v1/modes/{scope}/set", post(Method::ConfigSetMode, switch::set_mode))
+        .describe("Sets a trading mode; needs a reason if it allows more trading")
+        .route("/api/v1/breakers", get(Method::ConfigSwitches, switch::breakers))
+        .describe("Returns the circuit breaker of each venue")
+        .route("/api/v1/breakers/{venue}/trip", post(Method::ConfigSetBreaker, switch::trip))
+        .describe("Opens a circuit breaker: no more orders go to the venue")
+        .route("/api/v1/breakers/{venue}/reset", post(Method::ConfigSetBreaker, switch::reset))
+        .describe("Closes a circuit breaker; needs a reason")
+        .section("Accounts")
+        .route("/api/v1/positions", get(Method::AccountPositions, account::positions))
+        .describe("Returns positions by account, strategy and symbol")
+        .route("/api/v1/positions/adjust", post(Method::AccountAdjustPosition, account::adjust))
+        .describe("Assigns a quantity, and returns the account's positions in the symbol")
+        .route("/api/v1/balances", get(Method::AccountBalances, account::balances))
+        .describe("Returns expected and actual balances")
+        .route("/api/v1/transfers", get(Method::AccountBalances, account::transfers))
+        .describe("Returns the last 100 deposits and withdrawals of each account")
+        .route("/api/v1/findings", get(Method::AccountBalances, account::findings))
+        .describe("Returns the unexplained differences of balances")
+        .route("/api/v1/findings/{id}/accept", post(Method::AccountAcceptFinding, account::accept))
+        .describe("Books a finding as an adjustment; needs a reason")
+        .route("/api/v1/reconciliation", get(Method::AccountReport, account::report))
+        .describe("Returns the discrepancies between each account and its exchange")
+        .section("Access")
+        .route("/api/v1/users", get(Method::AccessListUsers, user::list))
+        .describe("Returns all users, sorted by name")
+        .route("/api/v1/users", post(Method::AccessAddUser, user::add))
+        .describe("Adds a user")
+        .route("/api/v1/users/{name}/rights", post(Method::AccessChangeRights, user::change_rights))
+        .describe("Changes the role, the leases and the accounts of a user")
+        .route("/api/v1/users/{name}/password", post(Method::AccessSetPassword, user::set_password))
+        .describe("Sets or removes a user's password for the Redis port")
+        .route("/api/v1/users/{name}/remove", post(Method::AccessRemoveUser, user::remove))
+        .describe("Removes a user with its tokens, and ends its sessions")
+        .route("/api/v1/tokens", get(Method::AccessListTokens, token::list))
+        .describe("Returns all access tokens, without their secrets")
+        .route("/api/v1/tokens", post(Method::AccessIssueToken, token::issue))
+        .describe("Issues an access token, of which the caller sends the hash")
+        .route("/api/v1/tokens/{id}/revoke", post(Method::AccessRevokeToken, token::revoke))
+        .describe("Revokes an access token")
+        .route("/api/v1/access", get(Method::AccessWhoAmI, enforcement::show))
+        .describe("Returns the caller's login, and whether this node enforces rights")
+        .route("/api/v1/access/enforce", post(Method::AccessEnforce, enforcement::enforce))
+        .describe("Enforces rights, or stops enforcing them")
+        .route("/api/v1/access/dry-run", get(Method::AccessDryRun, enforcement::dry_run))
+        .describe("Returns the requests that this node would have refused since its start")
+        .section("Status")
+        .route("/metrics", get(Endpoint::Metrics, metrics::show))
+        .describe("Returns the metrics for Prometheus")
+        .route("/api/v1/openapi.json", get(Row::Document, document))
+        .describe("Returns this document")
+}
+
+/// An OpenAPI 3.1 document.
+#[derive(Serialize, ToSchema)]
+#[schema(value_type = Object)]
+struct OpenApi(&'static Value);
+
+async fn document() -> Json<OpenApi> {
+    static DOCUMENT: LazyLock<Value> = LazyLock::new(|| table().document());
+    Json(OpenApi(&DOCUMENT))
 }
 
 async fn no_such_path(uri: Uri) -> Refusal {
@@ -109,19 +184,6 @@ async fn wrong_method(method: Verb, uri: Uri) -> Refusal {
     Refusal::invalid(StatusCode::METHOD_NOT_ALLOWED, message, "use a method that the header `allow` lists")
 }
 
-/// Enforces the deadline. After it the outcome is unknown if the request could have changed something.
-async fn within_deadline(request: Request, next: Next) -> Response {
-    let changes = matches!(*request.method(), Verb::POST | Verb::PUT);
-    match timeout(REQUEST_DEADLINE, next.run(request)).await {
-        Ok(response) => response,
-        Err(_) if changes => {
-            Refusal::outcome_unknown("timeout: it is unknown whether the request was executed")
-                .into_response()
-        }
-        Err(_) => Refusal::timed_out("timeout: no answer").into_response(),
-    }
-}
-
 /// Counts the response, and forbids caching and content sniffing.
 async fn finish(State(metrics): State<Arc<Metrics>>, request: Request, next: Next) -> Response {
     let mut response = next.run(request).await;
@@ -130,4 +192,39 @@ async fn finish(State(metrics): State<Arc<Metrics>>, request: Request, next: Nex
     headers.insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
     headers.insert(header::X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
     response
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Calls `visit` with each object in a JSON value.
+    fn objects(value: &Value, visit: &mut impl FnMut(&serde_json::Map<String, Value>)) {
+        match value {
+            Value::Object(object) => {
+                visit(object);
+                object.values().for_each(|value| objects(value, visit));
+            }
+            Value::Array(values) => values.iter().for_each(|value| objects(value, visit)),
+            _ => {}
+        }
+    }
+
+    #[test]
+    fn references_of_document_resolve() {
+        let document = table().document();
+        objects(&document, &mut |object| {
+            if let Some(reference) = object.get("$ref").and_then(Value::as_str) {
+                assert!(document.pointer(&reference[1..]).is_some(), "{reference}");
+            }
+        });
+    }
+
+    #[test]
+    fn operation_ids_are_unique() {
+        let mut ids = std::collections::BTreeSet::new();
+        objects(&table().document(), &mut |object| {
+            assert!(object.get("operationId").is_none_or(|id| ids.insert(id.to_string())), "{object:?}");
+        });
+    }
 }

@@ -1,8 +1,10 @@
-//! [`Routes`]: registers routes, each with the gRPC method whose permission it needs, or with the [`Endpoint`] that it is. There is no
-//! way to add one without.
+//! [`Routes`]: a table of routes, from which both the router and the OpenAPI document are made. Each route has a handler, a summary,
+//! and the gRPC method whose permission it needs or the [`Endpoint`] that it is. There is no way to add one without.
 //!
 //! `router.rs` lists them. Before a handler runs, the request is logged in by its access token or its TLS certificate, and refused
 //! with 401 or 403 if the role is too low. The services behind the handlers then check the leases and accounts in it.
+//!
+//! After 20 s without an answer the client gets 504. The outcome of a request that changes something is then unknown.
 
 use access::{Caller, Endpoint, Gate, Refused};
 use axum::Router;
@@ -13,28 +15,47 @@ use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodFilter, MethodRouter, on};
 use consensus::environment::Remote;
+use serde_json::{Value, json};
+use tokio::time::timeout;
 use wire::Method;
 
+use crate::limits::REQUEST_DEADLINE;
+use crate::openapi::{Document, Operation, Signature};
 use crate::refusal::Refusal;
+use crate::services::Shared;
 
-pub(crate) struct Routes<S> {
-    router: Router<S>,
-    gate: Gate,
+#[derive(Default)]
+pub(crate) struct Routes {
+    routes: Vec<Route>,
+    section: &'static str,
+}
+
+/// A table whose last route has no summary yet.
+pub(crate) struct Undescribed(Routes, &'static str, Checked);
+
+struct Route {
+    path: &'static str,
+    section: &'static str,
+    summary: &'static str,
+    checked: Checked,
 }
 
 /// A handler for one verb.
-pub(crate) struct Checked<S> {
+pub(crate) struct Checked {
     verb: &'static str,
     row: Row,
-    handler: MethodRouter<S>,
+    handler: MethodRouter<Shared>,
+    describe: fn(&mut Operation<'_>),
 }
 
 /// The row in the table of permissions that holds for a route.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Row {
     Method(Method),
     /// Open to every client, unless the node's file closes it.
     Endpoint(Endpoint),
+    /// The OpenAPI document.
+    Document,
 }
 
 impl From<Method> for Row {
@@ -51,66 +72,98 @@ impl From<Endpoint> for Row {
 
 /// A route as the middleware needs it.
 #[derive(Clone)]
-struct Route {
+struct Admission {
     gate: Gate,
     row: Row,
+    verb: &'static str,
     /// Verb and path, for the audit history and the dry run.
     name: String,
 }
 
 /// Creates a handler for GET, which needs the permission of `row`.
-pub(crate) fn get<S: Clone + Send + Sync + 'static, H: Handler<T, S>, T: 'static>(
+pub(crate) fn get<T: 'static, A>(
     row: impl Into<Row>,
-    handler: H,
-) -> Checked<S> {
-    Checked { verb: "GET", row: row.into(), handler: on(MethodFilter::GET, handler) }
+    handler: impl Handler<T, Shared> + Signature<A>,
+) -> Checked {
+    Checked::new("GET", MethodFilter::GET, row.into(), handler)
 }
 
 /// Creates a handler for POST, which needs the permission of `method`.
-pub(crate) fn post<S: Clone + Send + Sync + 'static, H: Handler<T, S>, T: 'static>(
+pub(crate) fn post<T: 'static, A>(
     method: Method,
-    handler: H,
-) -> Checked<S> {
-    Checked { verb: "POST", row: method.into(), handler: on(MethodFilter::POST, handler) }
+    handler: impl Handler<T, Shared> + Signature<A>,
+) -> Checked {
+    Checked::new("POST", MethodFilter::POST, method.into(), handler)
 }
 
 /// Creates a handler for PUT, which needs the permission of `method`.
-pub(crate) fn put<S: Clone + Send + Sync + 'static, H: Handler<T, S>, T: 'static>(
-    method: Method,
-    handler: H,
-) -> Checked<S> {
-    Checked { verb: "PUT", row: method.into(), handler: on(MethodFilter::PUT, handler) }
+pub(crate) fn put<T: 'static, A>(method: Method, handler: impl Handler<T, Shared> + Signature<A>) -> Checked {
+    Checked::new("PUT", MethodFilter::PUT, method.into(), handler)
 }
 
 /// Creates a check for load balancers and supervisors. Accepts GET and HEAD, and OPTIONS, which HAProxy's `option httpchk` uses.
-pub(crate) fn probe<S: Clone + Send + Sync + 'static, H: Handler<T, S>, T: 'static>(
+pub(crate) fn probe<T: 'static, A>(
     endpoint: Endpoint,
-    handler: H,
-) -> Checked<S> {
-    let filter = MethodFilter::GET.or(MethodFilter::OPTIONS);
-    Checked { verb: "GET", row: endpoint.into(), handler: on(filter, handler) }
+    handler: impl Handler<T, Shared> + Signature<A>,
+) -> Checked {
+    Checked::new("GET", MethodFilter::GET.or(MethodFilter::OPTIONS), endpoint.into(), handler)
 }
 
-impl<S: Clone + Send + Sync + 'static> Routes<S> {
-    pub(crate) fn new(gate: &Gate) -> Self {
-        Self { router: Router::new(), gate: gate.clone() }
+impl Checked {
+    fn new<H: Handler<T, Shared> + Signature<A>, T: 'static, A>(
+        verb: &'static str,
+        filter: MethodFilter,
+        row: Row,
+        handler: H,
+    ) -> Self {
+        Self { verb, row, handler: on(filter, handler), describe: H::describe }
+    }
+}
+
+impl Routes {
+    /// Sets the tag of the following routes in the document.
+    pub(crate) fn section(self, section: &'static str) -> Self {
+        Self { section, ..self }
     }
 
     /// Adds a handler. A path can have one for each verb.
-    pub(crate) fn route(self, path: &str, checked: Checked<S>) -> Self {
-        let Checked { verb, row, handler } = checked;
-        let route = Route { gate: self.gate.clone(), row, name: format!("{verb} {path}") };
-        let handler = handler.route_layer(from_fn_with_state(route, admit));
-        Self { router: self.router.route(path, handler), ..self }
+    pub(crate) fn route(self, path: &'static str, checked: Checked) -> Undescribed {
+        Undescribed(self, path, checked)
     }
 
-    pub(crate) fn with_state(self, state: S) -> Router {
-        self.router.with_state(state)
+    pub(crate) fn into_router(self, gate: &Gate) -> Router<Shared> {
+        self.routes.into_iter().fold(Router::new(), |router, Route { path, checked, .. }| {
+            let Checked { verb, row, handler, .. } = checked;
+            let admission = Admission { gate: gate.clone(), row, verb, name: format!("{verb} {path}") };
+            router.route(path, handler.route_layer(from_fn_with_state(admission, admit)))
+        })
+    }
+
+    pub(crate) fn document(&self) -> Value {
+        let mut document = Document::default();
+        for Route { path, section, summary, checked } in &self.routes {
+            let mut fields = json!({"summary": summary, "tags": [section]});
+            if let Row::Method(method) = checked.row {
+                fields["x-grpc-method"] = method.name().into();
+                fields["x-role"] = access::table::least_role(method).into();
+            }
+            document.add(checked.verb, path, fields, [Refusal::describe_admission, checked.describe]);
+        }
+        document.into_json()
     }
 }
 
-async fn admit(State(route): State<Route>, request: Request, next: Next) -> Response {
-    let Route { gate, row, name } = route;
+impl Undescribed {
+    /// Sets the summary of the route in the document.
+    pub(crate) fn describe(self, summary: &'static str) -> Routes {
+        let Self(mut routes, path, checked) = self;
+        routes.routes.push(Route { path, section: routes.section, summary, checked });
+        routes
+    }
+}
+
+async fn admit(State(admission): State<Admission>, request: Request, next: Next) -> Response {
+    let Admission { gate, row, verb, name } = admission;
     let remote = request.extensions().get::<Remote>();
     let authorization = request.headers().get(header::AUTHORIZATION).and_then(|value| value.to_str().ok());
     let caller = Caller {
@@ -119,23 +172,31 @@ async fn admit(State(route): State<Route>, request: Request, next: Next) -> Resp
         request: name.into(),
         admitted: match row {
             Row::Method(method) => Some(access::permission(method)),
-            Row::Endpoint(_) => None,
+            Row::Endpoint(_) | Row::Document => None,
         },
     };
     let admitted = match row {
         Row::Method(method) => gate.admit(&caller, access::permission(method)),
         Row::Endpoint(endpoint) => gate.admit_to(&caller, endpoint),
+        Row::Document => gate.admit(&caller, access::table::OPENAPI_DOCUMENT),
     };
-    match admitted {
-        Ok(()) => caller.scope(next.run(request)).await,
-        Err(refused) => refusal(&refused, row).into_response(),
+    if let Err(refused) = admitted {
+        return refusal(&refused, row).into_response();
+    }
+    match timeout(REQUEST_DEADLINE, caller.scope(next.run(request))).await {
+        Ok(response) => response,
+        Err(_) if verb != "GET" => {
+            Refusal::outcome_unknown("timeout: it is unknown whether the request was executed")
+                .into_response()
+        }
+        Err(_) => Refusal::timed_out("timeout: no answer").into_response(),
     }
 }
 
 fn refusal(refused: &Refused, row: Row) -> Refusal {
     let refusal = Refusal::from(refused.reason().status(refused.to_string()));
     match row {
-        Row::Method(_) => refusal,
+        Row::Method(_) | Row::Document => refusal,
         Row::Endpoint(_) => refusal.with_next(
             "send the header `authorization: Bearer TOKEN`, or add the endpoint to access.without_login in the node's file",
         ),

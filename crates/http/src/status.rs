@@ -7,10 +7,12 @@ use axum::Json;
 use axum::extract::State;
 use consensus::{Member, Replica};
 use serde::Serialize;
+use utoipa::ToSchema;
 
 use crate::leadership::confirm_leader;
 
-#[derive(Serialize)]
+#[derive(Serialize, ToSchema)]
+#[schema(as = Status)]
 pub(crate) struct View {
     cluster_id: Option<String>,
     term: u64,
@@ -25,10 +27,12 @@ pub(crate) struct View {
 }
 
 /// State of the node that answers.
-#[derive(Serialize)]
+#[derive(Serialize, ToSchema)]
+#[schema(as = NodeStatus)]
 struct Node {
     id: u64,
     name: String,
+    /// `leader`, `follower`, `learner` or `candidate`.
     role: &'static str,
     voter: bool,
     last_log: u64,
@@ -47,7 +51,8 @@ struct Node {
     pid: u32,
 }
 
-#[derive(Serialize)]
+#[derive(Serialize, ToSchema)]
+#[schema(as = Member)]
 struct MemberView {
     id: u64,
     name: String,

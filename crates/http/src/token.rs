@@ -3,22 +3,21 @@
 //! `router.rs` calls it for these paths. A token never reaches a node before its first use: the client makes it and sends its
 //! hash. So a repeated request cannot return another token, and no proxy sees one.
 
-use axum::Json;
 use axum::extract::State;
-use axum::response::{IntoResponse, Response};
 use serde::{Deserialize, Serialize};
 use tonic::Request;
+use utoipa::ToSchema;
 use wire::v1;
 
 use crate::input::{Body, ChangeReason, Name, OptionalBody, invalid_request};
 use crate::order::rfc3339;
 use crate::refusal::Refusal;
-use crate::reply::headers;
+use crate::reply::{List, Reply};
 use crate::services::Access;
 use crate::user::refusal;
 
-#[derive(Serialize)]
-struct Token {
+#[derive(Serialize, ToSchema)]
+pub(crate) struct Token {
     id: u64,
     user: String,
     issued_at: Option<String>,
@@ -33,25 +32,28 @@ impl From<v1::AccessToken> for Token {
     }
 }
 
-#[derive(Serialize)]
-struct Issued {
+#[derive(Serialize, ToSchema)]
+pub(crate) struct Issued {
     id: u64,
     user: String,
     expires_at: Option<String>,
 }
 
-#[derive(Serialize)]
-struct Revoked {
+#[derive(Serialize, ToSchema)]
+pub(crate) struct Revoked {
     id: u64,
     revoked: bool,
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct NewToken {
+    #[schema(examples("bot-1"))]
     user: String,
     /// The SHA-256 of the token in hexadecimal digits.
+    #[schema(pattern = "^[0-9a-fA-F]{64}$")]
     hash: String,
+    /// The time of expiry in milliseconds since 1970. Default: never.
     expires_ms: Option<i64>,
     #[serde(default)]
     actor: String,
@@ -60,16 +62,15 @@ pub(crate) struct NewToken {
     request_id: Option<String>,
 }
 
-pub(crate) async fn list(State(access): State<Access>) -> Result<Response, Refusal> {
+pub(crate) async fn list(State(access): State<Access>) -> Result<List<Token>, Refusal> {
     let listed = access.list_tokens(Request::new(v1::ListTokensRequest {})).await?.into_inner();
-    let tokens: Vec<Token> = listed.tokens.into_iter().map(Token::from).collect();
-    Ok((headers(listed.header), Json(tokens)).into_response())
+    Ok(List::new(listed.header, listed.tokens))
 }
 
 pub(crate) async fn issue(
     State(access): State<Access>,
     Body(body): Body<NewToken>,
-) -> Result<Response, Refusal> {
+) -> Result<Reply<Issued>, Refusal> {
     let NewToken { user, hash, expires_ms, actor, reason, request_id } = body;
     let hash = parse_hash(&hash)?.into();
     let (reason, request_id) = ChangeReason { actor, reason, request_id }.into_wire()?;
@@ -77,7 +78,7 @@ pub(crate) async fn issue(
     let v1::IssueTokenResponse { header, id } =
         access.issue_token(Request::new(request)).await.map_err(refusal)?.into_inner();
     let issued = Issued { id, user, expires_at: expires_ms.and_then(rfc3339) };
-    Ok((headers(header), Json(issued)).into_response())
+    Ok(Reply::new(header, issued))
 }
 
 /// Revokes a token. Needs no body, so that a leaked one is revoked quickly.
@@ -85,14 +86,14 @@ pub(crate) async fn revoke(
     State(access): State<Access>,
     Name(id): Name,
     OptionalBody(why): OptionalBody<ChangeReason>,
-) -> Result<Response, Refusal> {
+) -> Result<Reply<Revoked>, Refusal> {
     let id = id.parse().map_err(|_| {
         invalid_request(format!("{id:?} is not the id of a token; GET /api/v1/tokens lists them"))
     })?;
     let (reason, request_id) = why.into_wire()?;
     let request = v1::RevokeTokenRequest { id, reason, request_id };
     let revoked = access.revoke_token(Request::new(request)).await.map_err(refusal)?.into_inner();
-    Ok((headers(revoked.header), Json(Revoked { id, revoked: true })).into_response())
+    Ok(Reply::new(revoked.header, Revoked { id, revoked: true }))
 }
 
 /// Parses the 64 hexadecimal digits that `sha256sum` prints.

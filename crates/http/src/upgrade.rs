@@ -10,6 +10,7 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use consensus::{AdminError, Build, Member, Replica};
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 use wire::v1;
 
 use crate::input::{Body, invalid_request};
@@ -17,7 +18,7 @@ use crate::refusal::Refusal;
 
 const NEXT: &str = "GET /api/v1/upgrade";
 
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 pub struct Upgrade {
     /// The feature level of the cluster.
     pub level: u32,
@@ -31,7 +32,7 @@ pub struct Upgrade {
 }
 
 /// Version of a member. Null if it does not answer.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 pub struct MemberBuild {
     pub id: u64,
     pub name: String,
@@ -39,14 +40,16 @@ pub struct MemberBuild {
     pub newest_level: Option<u32>,
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
+#[schema(as = UpgradeFinished)]
 pub struct Finished {
     /// The feature level of the cluster now.
     pub level: u32,
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
+#[schema(as = FinishUpgrade)]
 pub(crate) struct Finish {
     reason: String,
     #[serde(default)]

@@ -3,19 +3,18 @@
 //! `router.rs` calls it for these paths, and `tenure` prints users with its types. A password never reaches a node: the client
 //! hashes it.
 
-use axum::Json;
 use axum::extract::State;
-use axum::response::{IntoResponse, Response};
 use serde::{Deserialize, Serialize};
 use tonic::Request;
+use utoipa::ToSchema;
 use wire::v1;
 
 use crate::input::{Body, ChangeReason, Name, OptionalBody, invalid_request};
 use crate::refusal::Refusal;
-use crate::reply::headers;
+use crate::reply::{List, Reply};
 use crate::services::Access;
 
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 pub struct User {
     pub name: String,
     pub role: String,
@@ -38,20 +37,21 @@ impl From<v1::User> for User {
 }
 
 /// A change of a user that took place.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
+#[schema(as = UserChanged)]
 pub struct Done<'a> {
     pub user: &'a str,
     pub done: &'a str,
 }
 
-#[derive(Serialize)]
-struct ChangedRights {
+#[derive(Serialize, ToSchema)]
+pub(crate) struct ChangedRights {
     user: String,
     /// False if the user had these rights already.
     changed: bool,
 }
 
-#[derive(Clone, Copy, Deserialize)]
+#[derive(Clone, Copy, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 enum Role {
     Viewer,
@@ -72,8 +72,9 @@ impl From<Role> for v1::UserRole {
 }
 
 /// Leases and accounts.
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, default)]
+#[schema(as = Rights)]
 struct Scope {
     lease_prefixes: Vec<String>,
     accounts: Vec<String>,
@@ -86,9 +87,10 @@ impl From<Scope> for v1::AccessScope {
     }
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct NewUser {
+    #[schema(examples("bot-1"))]
     name: String,
     role: Role,
     #[serde(default)]
@@ -104,7 +106,7 @@ pub(crate) struct NewUser {
     request_id: Option<String>,
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct RightsChange {
     /// The role stays if there is none.
@@ -120,11 +122,12 @@ pub(crate) struct RightsChange {
     request_id: Option<String>,
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct NewPassword {
     /// Null removes the password. The field is required, so that an empty body does not.
     #[serde(deserialize_with = "Option::deserialize")]
+    #[schema(required)]
     password_hash: Option<String>,
     #[serde(default)]
     actor: String,
@@ -133,16 +136,15 @@ pub(crate) struct NewPassword {
     request_id: Option<String>,
 }
 
-pub(crate) async fn list(State(access): State<Access>) -> Result<Response, Refusal> {
+pub(crate) async fn list(State(access): State<Access>) -> Result<List<User>, Refusal> {
     let listed = access.list_users(Request::new(v1::ListUsersRequest {})).await?.into_inner();
-    let users: Vec<User> = listed.users.into_iter().map(User::from).collect();
-    Ok((headers(listed.header), Json(users)).into_response())
+    Ok(List::new(listed.header, listed.users))
 }
 
 pub(crate) async fn add(
     State(access): State<Access>,
     Body(body): Body<NewUser>,
-) -> Result<Response, Refusal> {
+) -> Result<Reply<Done<'static>>, Refusal> {
     let NewUser { name, role, lease_prefixes, accounts, all_accounts, actor, reason, request_id } = body;
     let (reason, request_id) = ChangeReason { actor, reason, request_id }.into_wire()?;
     let scope = Some(v1::AccessScope { lease_prefixes, accounts, all_accounts });
@@ -150,7 +152,7 @@ pub(crate) async fn add(
     let user = Some(v1::User { name: name.clone(), role, scope, ..v1::User::default() });
     let request = v1::AddUserRequest { user, reason, request_id };
     let added = access.add_user(Request::new(request)).await.map_err(refusal)?.into_inner();
-    Ok(done(added.header, &name, "added"))
+    Ok(Reply::new(added.header, Done { user: &name, done: "added" }))
 }
 
 /// Takes rights away first, so that a scope can be replaced in one request.
@@ -158,7 +160,7 @@ pub(crate) async fn change_rights(
     State(access): State<Access>,
     Name(user): Name,
     Body(body): Body<RightsChange>,
-) -> Result<Response, Refusal> {
+) -> Result<Reply<ChangedRights>, Refusal> {
     let RightsChange { role, revoked, granted, actor, reason, request_id } = body;
     let (reason, request_id) = ChangeReason { actor, reason, request_id }.into_wire()?;
     let role = role.map_or(v1::UserRole::Unspecified, v1::UserRole::from).into();
@@ -166,7 +168,7 @@ pub(crate) async fn change_rights(
     let request = v1::ChangeRightsRequest { user: user.clone(), role, revoked, granted, reason, request_id };
     let v1::ChangeRightsResponse { header, changed } =
         access.change_rights(Request::new(request)).await.map_err(refusal)?.into_inner();
-    Ok((headers(header), Json(ChangedRights { user, changed })).into_response())
+    Ok(Reply::new(header, ChangedRights { user, changed }))
 }
 
 /// Removes a user. Needs no body, like everything that only takes access away.
@@ -174,18 +176,18 @@ pub(crate) async fn remove(
     State(access): State<Access>,
     Name(user): Name,
     OptionalBody(why): OptionalBody<ChangeReason>,
-) -> Result<Response, Refusal> {
+) -> Result<Reply<Done<'static>>, Refusal> {
     let (reason, request_id) = why.into_wire()?;
     let request = v1::RemoveUserRequest { user: user.clone(), reason, request_id };
     let removed = access.remove_user(Request::new(request)).await.map_err(refusal)?.into_inner();
-    Ok(done(removed.header, &user, "removed"))
+    Ok(Reply::new(removed.header, Done { user: &user, done: "removed" }))
 }
 
 pub(crate) async fn set_password(
     State(access): State<Access>,
     Name(user): Name,
     Body(body): Body<NewPassword>,
-) -> Result<Response, Refusal> {
+) -> Result<Reply<Done<'static>>, Refusal> {
     let NewPassword { password_hash, actor, reason, request_id } = body;
     if password_hash.as_deref() == Some("") {
         return Err(invalid_request("password_hash: is empty; use null to remove the password"));
@@ -195,11 +197,7 @@ pub(crate) async fn set_password(
     let password_hash = password_hash.unwrap_or_default();
     let request = v1::SetPasswordRequest { user: user.clone(), password_hash, reason, request_id };
     let set = access.set_password(Request::new(request)).await.map_err(refusal)?.into_inner();
-    Ok(done(set.header, &user, done_now))
-}
-
-fn done(header: Option<v1::ReplyHeader>, user: &str, done: &str) -> Response {
-    (headers(header), Json(Done { user, done })).into_response()
+    Ok(Reply::new(set.header, Done { user: &user, done: done_now }))
 }
 
 /// Converts a refusal. The general advice is about orders and the state of the cluster.

@@ -4,16 +4,18 @@
 use std::collections::BTreeMap;
 
 use serde::Serialize;
+use utoipa::ToSchema;
 use wire::v1;
 
 use crate::order::rfc3339;
 
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 pub struct Position {
     pub account: String,
     /// Null in the row of the whole account.
     pub strategy: Option<String>,
     pub symbol: String,
+    /// Bought less sold, after fees in the base asset, with the adjustments of operators.
     pub quantity: String,
     pub by_hand: String,
     pub restored: String,
@@ -21,12 +23,13 @@ pub struct Position {
     pub open_sell: String,
     pub cost: Option<String>,
     pub price: Option<String>,
+    /// Realised and unrealised profit in the quote asset. Null until the symbol has a price.
     pub profit: Option<String>,
     pub fees: BTreeMap<String, String>,
     pub limits: Vec<LimitUsage>,
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 pub struct LimitUsage {
     pub limit: String,
     pub scope: String,
@@ -35,12 +38,15 @@ pub struct LimitUsage {
     pub share: f64,
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 pub struct Balance {
     pub account: String,
     pub asset: String,
+    /// The sum of `opening`, `fills`, `transfers` and `adjustments`, less `fees`.
     pub expected: String,
+    /// The balance that the exchange has last reported.
     pub actual: String,
+    /// `agrees`, `finding`, `pending` or `provisional`.
     pub state: String,
     pub opening: String,
     pub fills: String,
@@ -49,7 +55,7 @@ pub struct Balance {
     pub adjustments: String,
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 pub struct Finding {
     pub id: u64,
     pub account: String,
@@ -60,13 +66,13 @@ pub struct Finding {
     pub effect: String,
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 pub struct Accepted {
     pub id: u64,
     pub accepted: bool,
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 pub struct Transfer {
     pub account: String,
     pub asset: String,
@@ -74,14 +80,15 @@ pub struct Transfer {
     pub at: Option<String>,
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
+#[schema(as = Reconciliation)]
 pub struct Report {
     pub account: String,
     pub agrees: bool,
     pub discrepancies: Vec<Discrepancy>,
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 pub struct Discrepancy {
     pub code: String,
     pub what: String,

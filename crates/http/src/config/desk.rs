@@ -6,33 +6,39 @@
 //! `mod.rs` parses the bodies of requests with it, and `tenure desk` its files. After an error here the service is not called.
 
 use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
 use wire::v1;
 
 use super::strict::{Number, RecordsByName};
+use crate::openapi::words::OrderType as OrderTypeWord;
 
 /// The whole configuration of a desk.
 ///
 /// All four fields are required, though the maps may be empty. Otherwise an empty file would remove everything, and a file
 /// without the offset would move the beginning of the trading day.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct Desk {
     day_offset_minutes: i32,
+    #[schema(value_type = BTreeMap<String, Venue>)]
     venues: RecordsByName<Venue>,
+    #[schema(value_type = BTreeMap<String, Account>)]
     accounts: RecordsByName<Account>,
+    #[schema(value_type = BTreeMap<String, Strategy>)]
     strategies: RecordsByName<Strategy>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 struct Venue {
     #[serde(default)]
     kind: String,
     #[serde(default, skip_serializing_if = "RecordsByName::is_empty")]
+    #[schema(value_type = BTreeMap<String, Instrument>)]
     symbols: RecordsByName<Instrument>,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 struct Instrument {
     #[serde(default)]
@@ -50,6 +56,7 @@ struct Instrument {
     #[serde(default)]
     notional_min: Number,
     #[serde(default)]
+    #[schema(value_type = Vec<OrderTypeWord>)]
     order_types: Vec<OrderType>,
     #[serde(skip_serializing_if = "Option::is_none")]
     reference_price: Option<Number>,
@@ -69,7 +76,7 @@ enum OrderType {
     TakeProfitLimit,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 struct Account {
     #[serde(default)]
@@ -90,17 +97,18 @@ struct Account {
     #[serde(default, skip_serializing_if = "Limits::are_none")]
     limits: Limits,
     #[serde(default, skip_serializing_if = "RecordsByName::is_empty")]
+    #[schema(value_type = BTreeMap<String, Limits>)]
     symbol_limits: RecordsByName<Limits>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "lowercase")]
 enum AccountMode {
     Gateway,
     Direct,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(rename_all = "kebab-case")]
 enum OnDifference {
     Warn,
@@ -108,7 +116,7 @@ enum OnDifference {
     CancelOnly,
 }
 
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 struct Strategy {
     #[serde(default)]
@@ -122,10 +130,11 @@ struct Strategy {
     #[serde(default, skip_serializing_if = "Limits::are_none")]
     limits: Limits,
     #[serde(default, skip_serializing_if = "RecordsByName::is_empty")]
+    #[schema(value_type = BTreeMap<String, Limits>)]
     symbol_limits: RecordsByName<Limits>,
 }
 
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 struct Limits {
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -148,7 +157,7 @@ struct Limits {
     duplicate_window_ms: Option<u64>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 struct MessageRate {
     count: u32,

@@ -1,15 +1,14 @@
 //! `/api/v1/config`: the desk's configuration as JSON. Bodies have the format of `tenure desk … -o json`.
 
-use axum::Json;
 use axum::extract::State;
-use axum::response::{IntoResponse, Response};
 use serde::{Deserialize, Serialize};
 use tonic::Request;
+use utoipa::ToSchema;
 use wire::v1;
 
 use crate::input::{Body, parse_request_id};
 use crate::refusal::Refusal;
-use crate::reply::headers;
+use crate::reply::Reply;
 use crate::services::Config;
 
 mod desk;
@@ -19,7 +18,8 @@ pub mod switch;
 pub use desk::Desk;
 
 /// The current configuration and its revision.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
+#[schema(as = Configuration)]
 pub struct Shown {
     pub revision: String,
     pub configuration: Desk,
@@ -32,7 +32,7 @@ impl From<v1::ShowResponse> for Shown {
 }
 
 /// The result of applying a configuration, or of a dry run.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 pub struct Applied {
     pub revision: String,
     /// One line for each change: `+` added, `-` removed, `~` changed.
@@ -50,10 +50,12 @@ impl Applied {
     }
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
+#[schema(as = ApplyConfiguration)]
 pub(crate) struct Apply {
     configuration: Desk,
+    /// Only checks the configuration and lists the changes.
     #[serde(default)]
     dry_run: bool,
     /// Apply only if this is the current revision.
@@ -65,20 +67,20 @@ pub(crate) struct Apply {
     request_id: Option<String>,
 }
 
-pub(crate) async fn show(State(config): State<Config>) -> Result<Response, Refusal> {
+pub(crate) async fn show(State(config): State<Config>) -> Result<Reply<Shown>, Refusal> {
     let shown = config.show(Request::new(v1::ShowRequest {})).await?.into_inner();
-    Ok((headers(shown.header.clone()), Json(Shown::from(shown))).into_response())
+    Ok(Reply::new(shown.header.clone(), Shown::from(shown)))
 }
 
 /// Replaces the whole configuration. Removes everything that is not in the body.
 pub(crate) async fn apply(
     State(config): State<Config>,
     Body(body): Body<Apply>,
-) -> Result<Response, Refusal> {
+) -> Result<Reply<Applied>, Refusal> {
     let Apply { configuration, dry_run, expected, actor, reason, request_id } = body;
     let request_id = parse_request_id(request_id.as_deref())?;
     let (configuration, reason) = (Some(configuration.into()), Some(v1::Reason { actor, text: reason }));
     let request = v1::ApplyRequest { configuration, dry_run, reason, request_id, expected };
     let response = config.apply(Request::new(request)).await?.into_inner();
-    Ok((headers(response.header.clone()), Json(Applied::new(response, dry_run))).into_response())
+    Ok(Reply::new(response.header.clone(), Applied::new(response, dry_run)))
 }

@@ -6,6 +6,7 @@ use std::marker::PhantomData;
 
 use serde::de::{Error, MapAccess, Visitor};
 use serde::{Deserialize, Deserializer, Serialize};
+use utoipa::ToSchema;
 
 /// Records by name. Rejects a duplicate name, which a plain map would accept.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -13,8 +14,9 @@ use serde::{Deserialize, Deserializer, Serialize};
 pub(super) struct RecordsByName<T>(BTreeMap<String, T>);
 
 /// A decimal as a string, so that it is never parsed as binary floating point.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(transparent)]
+#[schema(as = Decimal)]
 pub(super) struct Number(pub(super) String);
 
 impl<T> Default for RecordsByName<T> {

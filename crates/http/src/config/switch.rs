@@ -10,17 +10,17 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
-use axum::Json;
 use axum::extract::State;
-use axum::response::{IntoResponse, Response};
 use serde::{Deserialize, Serialize};
 use tonic::Request;
+use utoipa::openapi::{RefOr, Schema};
+use utoipa::{PartialSchema, ToSchema};
 use wire::v1;
 
 use crate::input::{Body, ChangeReason, Name, OptionalBody, invalid_request};
 use crate::order::rfc3339;
 use crate::refusal::Refusal;
-use crate::reply::headers;
+use crate::reply::{List, Reply};
 use crate::services::Config;
 
 /// The scope of a switch: `all`, or a kind and a name such as `venue:sim`.
@@ -84,7 +84,7 @@ impl fmt::Display for Mode {
 }
 
 /// Actor, reason and time of a switch's last change. Null if it has its default state.
-#[derive(Clone, Debug, Default, Serialize)]
+#[derive(Clone, Debug, Default, Serialize, ToSchema)]
 pub struct Note {
     pub actor: Option<String>,
     pub reason: Option<String>,
@@ -99,19 +99,21 @@ impl From<v1::Switch> for Note {
     }
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 pub struct KillSwitch {
     pub scope: String,
     pub engaged: bool,
     #[serde(flatten)]
     pub note: Note,
     #[serde(flatten)]
+    #[schema(value_type = Progress)]
     pub mass_cancel: Option<MassCancel>,
 }
 
-/// The progress of a kill switch that cancels orders. `proto/tenure/v1/common.proto` describes the fields.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize)]
+/// The progress of a kill switch that cancels orders.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
 pub struct MassCancel {
+    /// `engaged`; `drained` when no order of the scope is being sent; `canceled` when all are closed.
     pub stage: String,
     pub canceled: u64,
     pub filled: u64,
@@ -120,6 +122,21 @@ pub struct MassCancel {
     pub unknown: u64,
     pub not_canceled: u64,
     pub not_canceled_orders: Vec<u64>,
+}
+
+/// The schema of a [`MassCancel`] that is flattened into another object, or missing: none of its fields is required.
+enum Progress {}
+
+impl ToSchema for Progress {}
+
+impl PartialSchema for Progress {
+    fn schema() -> RefOr<Schema> {
+        let mut schema = MassCancel::schema();
+        if let RefOr::T(Schema::Object(object)) = &mut schema {
+            object.required.clear();
+        }
+        schema
+    }
 }
 
 impl From<v1::MassCancel> for MassCancel {
@@ -156,7 +173,7 @@ impl From<v1::Switch> for KillSwitch {
     }
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 pub struct TradingMode {
     pub scope: String,
     pub mode: String,
@@ -181,7 +198,7 @@ impl TradingMode {
     }
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 pub struct Breaker {
     pub venue: String,
     /// `forced_open` by a person, or a state set by the elected node: `closed`, `throttled`, `open`, `half_open`, `banned` or
@@ -231,7 +248,7 @@ fn scope_of(switch: &v1::Switch) -> String {
 }
 
 /// The new state of a kill switch.
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 pub struct SwitchedKillSwitch {
     pub scope: String,
     pub engaged: bool,
@@ -241,6 +258,7 @@ pub struct SwitchedKillSwitch {
     #[serde(skip_serializing_if = "String::is_empty")]
     pub warning: String,
     #[serde(flatten)]
+    #[schema(value_type = Progress)]
     pub mass_cancel: Option<MassCancel>,
 }
 
@@ -262,14 +280,14 @@ impl SwitchedKillSwitch {
     }
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 pub struct SwitchedMode {
     pub scope: String,
     pub mode: String,
     pub changed: bool,
 }
 
-#[derive(Debug, Serialize)]
+#[derive(Debug, Serialize, ToSchema)]
 pub struct SwitchedBreaker {
     pub venue: String,
     pub state: String,
@@ -288,9 +306,10 @@ impl SwitchedBreaker {
     }
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct SetMode {
+    #[schema(pattern = "^(normal|reduce-only|cancel-only|halted)$")]
     mode: String,
     #[serde(default)]
     actor: String,
@@ -299,9 +318,10 @@ pub(crate) struct SetMode {
     request_id: Option<String>,
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, ToSchema)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct Engage {
+    /// Also cancels the open orders of the scope.
     cancel: bool,
     actor: String,
     reason: String,
@@ -316,16 +336,16 @@ fn parsed<T: FromStr<Err = String>>(field: &str, text: &str) -> Result<T, Refusa
     text.parse().map_err(|error| invalid_request(format!("{field}: {error}")))
 }
 
-pub(crate) async fn kill_switches(State(config): State<Config>) -> Result<Response, Refusal> {
+pub(crate) async fn kill_switches(State(config): State<Config>) -> Result<List<KillSwitch>, Refusal> {
     let switches = switches(&config).await?;
-    Ok((headers(switches.header.clone()), Json(KillSwitch::engaged(switches))).into_response())
+    Ok(List::new(switches.header.clone(), KillSwitch::engaged(switches)))
 }
 
 pub(crate) async fn engage(
     State(config): State<Config>,
     Name(scope): Name,
     OptionalBody(Engage { cancel, actor, reason, request_id }): OptionalBody<Engage>,
-) -> Result<Response, Refusal> {
+) -> Result<Reply<SwitchedKillSwitch>, Refusal> {
     let request = v1::SetKillSwitchRequest { engaged: true, cancel, ..Default::default() };
     set_kill_switch(&config, &scope, request, ChangeReason { actor, reason, request_id }).await
 }
@@ -335,7 +355,7 @@ pub(crate) async fn release(
     State(config): State<Config>,
     Name(scope): Name,
     Body(why): Body<ChangeReason>,
-) -> Result<Response, Refusal> {
+) -> Result<Reply<SwitchedKillSwitch>, Refusal> {
     set_kill_switch(&config, &scope, v1::SetKillSwitchRequest::default(), why).await
 }
 
@@ -344,19 +364,18 @@ async fn set_kill_switch(
     scope: &str,
     request: v1::SetKillSwitchRequest,
     why: ChangeReason,
-) -> Result<Response, Refusal> {
+) -> Result<Reply<SwitchedKillSwitch>, Refusal> {
     let scope: Scope = parsed("scope", scope)?;
     let (reason, request_id) = why.into_wire()?;
     let subject = Some(scope.0.clone());
     let request = v1::SetKillSwitchRequest { subject, reason, request_id, ..request };
     let response = config.set_kill_switch(Request::new(request.clone())).await?.into_inner();
-    Ok((headers(response.header.clone()), Json(SwitchedKillSwitch::new(&scope, &request, response)))
-        .into_response())
+    Ok(Reply::new(response.header.clone(), SwitchedKillSwitch::new(&scope, &request, response)))
 }
 
-pub(crate) async fn modes(State(config): State<Config>) -> Result<Response, Refusal> {
+pub(crate) async fn modes(State(config): State<Config>) -> Result<List<TradingMode>, Refusal> {
     let switches = switches(&config).await?;
-    Ok((headers(switches.header.clone()), Json(TradingMode::set(switches))).into_response())
+    Ok(List::new(switches.header.clone(), TradingMode::set(switches)))
 }
 
 /// Sets the mode. `normal` needs a reason.
@@ -364,7 +383,7 @@ pub(crate) async fn set_mode(
     State(config): State<Config>,
     Name(scope): Name,
     Body(body): Body<SetMode>,
-) -> Result<Response, Refusal> {
+) -> Result<Reply<SwitchedMode>, Refusal> {
     let SetMode { mode, actor, reason, request_id } = body;
     let (scope, mode): (Scope, Mode) = (parsed("scope", &scope)?, parsed("mode", &mode)?);
     let (reason, request_id) = ChangeReason { actor, reason, request_id }.into_wire()?;
@@ -372,22 +391,22 @@ pub(crate) async fn set_mode(
     let request = v1::SetModeRequest { subject, mode: mode.0.into(), reason, request_id };
     let v1::SetModeResponse { header, changed } = config.set_mode(Request::new(request)).await?.into_inner();
     let switched = SwitchedMode { scope: scope.to_string(), mode: mode.to_string(), changed };
-    Ok((headers(header), Json(switched)).into_response())
+    Ok(Reply::new(header, switched))
 }
 
-pub(crate) async fn breakers(State(config): State<Config>) -> Result<Response, Refusal> {
+pub(crate) async fn breakers(State(config): State<Config>) -> Result<List<Breaker>, Refusal> {
     let shown = config.show(Request::new(v1::ShowRequest {})).await?.into_inner();
     let switches = switches(&config).await?;
     let header = switches.header.clone();
     let breakers = Breaker::all(shown.configuration.unwrap_or_default(), switches);
-    Ok((headers(header), Json(breakers)).into_response())
+    Ok(List::new(header, breakers))
 }
 
 pub(crate) async fn trip(
     State(config): State<Config>,
     Name(venue): Name,
     OptionalBody(why): OptionalBody<ChangeReason>,
-) -> Result<Response, Refusal> {
+) -> Result<Reply<SwitchedBreaker>, Refusal> {
     set_breaker(&config, venue, true, why).await
 }
 
@@ -396,7 +415,7 @@ pub(crate) async fn reset(
     State(config): State<Config>,
     Name(venue): Name,
     Body(why): Body<ChangeReason>,
-) -> Result<Response, Refusal> {
+) -> Result<Reply<SwitchedBreaker>, Refusal> {
     set_breaker(&config, venue, false, why).await
 }
 
@@ -405,12 +424,12 @@ async fn set_breaker(
     venue: String,
     forced_open: bool,
     why: ChangeReason,
-) -> Result<Response, Refusal> {
+) -> Result<Reply<SwitchedBreaker>, Refusal> {
     let (reason, request_id) = why.into_wire()?;
     let request = v1::SetBreakerRequest { venue: venue.clone(), forced_open, reason, request_id };
     let response = config.set_breaker(Request::new(request)).await?.into_inner();
     let switched = SwitchedBreaker::new(venue, forced_open, &response);
-    Ok((headers(response.header), Json(switched)).into_response())
+    Ok(Reply::new(response.header, switched))
 }
 
 #[cfg(test)]

@@ -4,86 +4,128 @@
 //! `mod.rs` parses each body with it. An unknown field or an unknown value of an enum gets 400, and the service is not called.
 
 use axum::body::Bytes;
-use serde::{Deserialize, Deserializer};
+use serde::{Deserialize, Deserializer, Serialize};
+use utoipa::ToSchema;
+use utoipa::openapi::schema::{Object, SchemaType, Type};
+use utoipa::openapi::{RefOr, Schema};
 use wire::v1;
 
 use crate::input::{invalid_request, parse_request_id};
+use crate::openapi::words::{OrderType, Side, TimeInForce};
 use crate::refusal::Refusal;
 
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, ToSchema)]
 #[serde(default, deny_unknown_fields)]
 pub(crate) struct NewOrder {
+    /// The idempotency key, unique in the strategy: the time in milliseconds, `-`, and any suffix.
+    #[schema(required, examples("1798088894946-1"))]
     key: String,
+    #[schema(required, examples("main"))]
     account: String,
+    #[schema(required, examples("manual"))]
     strategy: String,
+    /// The algorithm that decided on the order.
+    #[schema(required, examples("quoter"))]
     algorithm: String,
+    /// The person who is responsible for it.
+    #[schema(required, examples("ann"))]
     trader: String,
+    #[schema(required, examples("BTCUSDT"))]
     symbol: String,
+    #[schema(required, value_type = Side)]
     side: String,
+    #[schema(required, value_type = OrderType)]
     r#type: String,
+    /// Default: `GTC`.
+    #[schema(value_type = TimeInForce)]
     time_in_force: String,
+    /// A decimal, and a multiple of the symbol's `step`.
+    #[schema(required, examples("0.001"))]
     quantity: String,
+    /// The limit price, for the types that have one. A multiple of the symbol's `tick`.
     price: Option<String>,
+    /// The trigger price, for `STOP_…` and `TAKE_PROFIT…`.
     stop_price: Option<String>,
+    /// Refuses the order unless it reduces the position of the strategy.
     reduce_only: bool,
+    /// The lease of the strategy.
+    #[schema(required, examples("manual"))]
     lease: String,
+    /// The token under which the caller holds it.
+    #[schema(required)]
     token: u64,
+    /// Holds the order for so long while trading is stopped, instead of refusing it. At most 3600000.
     hold_ms: u64,
     request_id: Option<String>,
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Batch {
+    #[schema(min_items = 1, max_items = 20)]
     orders: Vec<NewOrder>,
     request_id: Option<String>,
 }
 
-#[derive(Deserialize)]
+#[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
+#[schema(as = CancelOrder)]
 pub(crate) struct Cancel {
     pub(crate) lease: String,
     pub(crate) token: u64,
     pub(crate) request_id: Option<String>,
 }
 
-/// The replacement for the order in the path.
-#[derive(Deserialize)]
-pub(crate) struct Replace(pub(crate) NewOrder);
-
-#[derive(Deserialize)]
+#[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Reports {
+    #[schema(min_items = 1, max_items = 20)]
     reports: Vec<Report>,
     request_id: Option<String>,
 }
 
-#[derive(Default, Deserialize)]
+#[derive(Default, Deserialize, ToSchema)]
 #[serde(default, deny_unknown_fields)]
+#[schema(as = OrderReport)]
 struct Report {
+    /// The order. Set either this or `client_order_id`.
     order_id: Option<u64>,
     client_order_id: Option<String>,
+    /// The exchange has the order.
     acknowledged: bool,
     #[serde(deserialize_with = "string_or_number")]
+    #[schema(value_type = Option<StringOrNumber>)]
     venue_order_id: Option<String>,
+    /// The total quantity filled so far.
     cumulative_quantity: Option<String>,
     fills: Vec<Fill>,
+    /// The order is closed: `FILLED`, `CANCELED`, `EXPIRED` or `REJECTED`.
     ended: String,
     #[serde(deserialize_with = "string_or_number")]
+    #[schema(value_type = Option<StringOrNumber>)]
     code: Option<String>,
+    /// The error message of the exchange.
     reason: String,
+    /// The outcome is unknown: `TIMEOUT`, `RESET`, `SERVER_ERROR`, `SENDER_LOST` or `NOT_UNDERSTOOD`.
     unknown: String,
+    /// The order was certainly never sent.
     not_sent: bool,
+    /// The result of the last cancel: `DONE`, `REFUSED` or `UNKNOWN`.
     cancel: String,
+    /// The exchange's time in milliseconds since 1970.
     time_ms: i64,
 }
 
-#[derive(Default, Deserialize)]
+/// A trade, as the exchange has reported it.
+#[derive(Default, Serialize, Deserialize, ToSchema)]
 #[serde(default, deny_unknown_fields)]
+#[schema(as = ReportedFill)]
 struct Fill {
     #[serde(deserialize_with = "string_or_number")]
+    #[schema(value_type = Option<StringOrNumber>)]
     trade_id: Option<String>,
     #[serde(deserialize_with = "string_or_number")]
+    #[schema(value_type = Option<StringOrNumber>)]
     venue_order_id: Option<String>,
     quantity: String,
     price: String,
@@ -225,15 +267,25 @@ impl Fill {
     }
 }
 
+/// An id or a code of an exchange.
+#[derive(Deserialize)]
+#[serde(untagged, expecting = "a string or a whole number")]
+enum StringOrNumber {
+    Text(String),
+    Positive(u64),
+    Negative(i64),
+}
+
+impl utoipa::PartialSchema for StringOrNumber {
+    fn schema() -> RefOr<Schema> {
+        Object::builder().schema_type(SchemaType::from_iter([Type::String, Type::Integer])).into()
+    }
+}
+
+impl ToSchema for StringOrNumber {}
+
 /// Parses a venue's id or code from a string or a number. Most venues use numbers, and bots may forward them unchanged.
 fn string_or_number<'de, D: Deserializer<'de>>(input: D) -> Result<Option<String>, D::Error> {
-    #[derive(Deserialize)]
-    #[serde(untagged, expecting = "a string or a whole number")]
-    enum StringOrNumber {
-        Text(String),
-        Positive(u64),
-        Negative(i64),
-    }
     Ok(Option::<StringOrNumber>::deserialize(input)?.map(|said| match said {
         StringOrNumber::Text(text) => text,
         StringOrNumber::Positive(number) => number.to_string(),

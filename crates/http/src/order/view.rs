@@ -5,16 +5,21 @@ use std::collections::BTreeMap;
 use std::time::{Duration, UNIX_EPOCH};
 
 use serde::Serialize;
+use utoipa::ToSchema;
 use wire::v1;
+
+use crate::openapi::words::{OrderStatus, OrderType, Side, TimeInForce};
 
 /// First timestamp with a five-digit year, which RFC 3339 cannot express, in milliseconds since 1970.
 const END_OF_TIME_MS: i64 = 253_402_300_800_000;
 
 /// An order. Decimals are strings, times are RFC 3339 in UTC, and unknown values are null.
-#[derive(Serialize)]
+#[derive(Serialize, ToSchema)]
+#[schema(as = Order)]
 pub struct View {
     pub order_id: u64,
     pub key: Option<String>,
+    /// The id that the order has at the exchange.
     pub client_order_id: Option<String>,
     pub venue: Option<String>,
     pub account: Option<String>,
@@ -22,33 +27,43 @@ pub struct View {
     pub algorithm: Option<String>,
     pub trader: Option<String>,
     pub symbol: Option<String>,
+    #[schema(value_type = Option<Side>)]
     pub side: Option<&'static str>,
+    #[schema(value_type = Option<OrderType>)]
     pub r#type: Option<&'static str>,
+    #[schema(value_type = Option<TimeInForce>)]
     pub time_in_force: Option<&'static str>,
     pub quantity: Option<String>,
     pub price: Option<String>,
     pub stop_price: Option<String>,
     pub reduce_only: bool,
+    #[schema(value_type = Option<OrderStatus>)]
     pub status: Option<&'static str>,
     pub flags: Vec<String>,
+    /// The reason why the order was refused or closed, or why its outcome is unknown.
     pub reason: Option<String>,
     pub filled_quantity: String,
+    /// The exchange's own id.
     pub venue_order_id: Option<String>,
     pub lease: Option<String>,
     pub token: Option<u64>,
+    /// The sequence number of the authorisation.
     pub authorized_serial: Option<u64>,
+    /// The sequence number of the last change.
     pub serial: u64,
     pub updated_at: Option<String>,
     pub submitted_at: Option<String>,
+    /// The time of the authorisation. The order can reach the exchange for `window_ms` after it.
     pub timestamp_ms: Option<i64>,
     pub window_ms: Option<u64>,
     pub average_price: Option<String>,
+    /// The fees of the fills, by asset.
     pub fees: BTreeMap<String, String>,
     pub fills: Vec<Fill>,
 }
 
 /// A fill of an order.
-#[derive(Serialize)]
+#[derive(Serialize, ToSchema)]
 pub struct Fill {
     pub trade_id: String,
     pub venue_order_id: String,
@@ -62,17 +77,18 @@ pub struct Fill {
 }
 
 /// The result of submitting an order.
-#[derive(Serialize)]
+#[derive(Serialize, ToSchema)]
 pub struct Submitted {
     #[serde(flatten)]
     pub order: View,
+    /// The key was in use: this is that order, and nothing was sent again.
     pub existing: bool,
     /// For a held order: the reasons why it is not sent yet.
     pub waits_for: Vec<Denial>,
 }
 
 /// The canceled order and its replacement.
-#[derive(Serialize)]
+#[derive(Serialize, ToSchema)]
 pub struct Replaced {
     pub canceled: View,
     pub order: View,
@@ -80,7 +96,7 @@ pub struct Replaced {
 }
 
 /// The order that is being canceled, with the timestamp and window to sign.
-#[derive(Serialize)]
+#[derive(Serialize, ToSchema)]
 pub struct Canceled {
     pub order: View,
     pub timestamp_ms: Option<i64>,
@@ -88,7 +104,7 @@ pub struct Canceled {
 }
 
 /// The result for one order of a batch. Without an order there are denials.
-#[derive(Serialize)]
+#[derive(Serialize, ToSchema)]
 pub struct BatchResult {
     pub order: Option<View>,
     pub existing: bool,
@@ -96,7 +112,7 @@ pub struct BatchResult {
 }
 
 /// A reason why an order is refused or held.
-#[derive(Serialize)]
+#[derive(Serialize, ToSchema)]
 pub struct Denial {
     pub reason: String,
     pub message: String,

@@ -1,0 +1,102 @@
+//! [`Schemas`]: the schemas of the JSON types, as utoipa derives them, completed with the conventions of this API.
+//!
+//! A type needs a name that no other has: `#[schema(as = Name)]`. Two types under one name fail the tests of `router.rs`.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::{Value, json};
+use utoipa::ToSchema;
+use utoipa::openapi::{RefOr, Schema};
+
+/// A UUID, with or without hyphens.
+const REQUEST_ID: &str = "^([0-9a-fA-F]{32}|[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12})$";
+
+/// Fields that most requests have, with their description.
+const COMMON_FIELDS: [(&str, &str); 3] = [
+    ("actor", "The author of the change, for the audit history. A login replaces it."),
+    ("reason", "The reason for the change, for the audit history."),
+    ("request_id", "A new UUIDv7. Repeated under the same id within 30 s, the request runs once."),
+];
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Direction {
+    Request,
+    Response,
+}
+
+#[derive(Default)]
+pub(super) struct Schemas {
+    by_name: BTreeMap<String, Value>,
+    /// The names of those that are part of a request.
+    requested: BTreeSet<String>,
+}
+
+impl Schemas {
+    /// Adds `T` and the types of its fields. Returns a reference to it.
+    pub(super) fn add<T: ToSchema>(&mut self, direction: Direction) -> Value {
+        let mut schemas = vec![(T::name().into_owned(), T::schema())];
+        T::schemas(&mut schemas);
+        self.insert(schemas, direction);
+        json!({"$ref": format!("#/components/schemas/{}", T::name())})
+    }
+
+    fn insert(&mut self, schemas: Vec<(String, RefOr<Schema>)>, direction: Direction) {
+        for (name, schema) in schemas {
+            let schema = json!(schema);
+            let known = self.by_name.entry(name.clone()).or_insert_with(|| schema.clone());
+            assert!(*known == schema, "two types have the schema name {name}");
+            if direction == Direction::Request {
+                self.requested.insert(name);
+            }
+        }
+    }
+
+    pub(super) fn into_json(mut self) -> Value {
+        for (name, schema) in &mut self.by_name {
+            match self.requested.contains(name) {
+                true => complete_request(schema),
+                false => require_nullable_fields(schema),
+            }
+        }
+        json!(self.by_name)
+    }
+}
+
+/// Describes the common fields, and removes empty defaults: they only stand for a missing field.
+fn complete_request(schema: &mut Value) {
+    let required = schema["required"].as_array().cloned().unwrap_or_default();
+    let Some(fields) = schema.get_mut("properties").and_then(Value::as_object_mut) else { return };
+    for (name, field) in fields {
+        let Some(field) = field.as_object_mut() else { continue };
+        let is_empty = field.get("default").is_some_and(|default| default.is_null() || default == "");
+        if is_empty || required.iter().any(|it| it == name) {
+            field.remove("default");
+        }
+        if let Some((_, about)) = COMMON_FIELDS.iter().find(|(common, _)| common == name) {
+            field.entry("description").or_insert_with(|| json!(about));
+        }
+        if name == "request_id" {
+            field.insert("pattern".into(), REQUEST_ID.into());
+        }
+    }
+}
+
+/// Marks the fields that can be null as required, because a response always has them. utoipa takes every `Option` for a field that
+/// can be missing. A field that is left out instead of being null has `#[schema(nullable = false)]`.
+fn require_nullable_fields(schema: &mut Value) {
+    if let Some(parts) = schema.get_mut("allOf").and_then(Value::as_array_mut) {
+        parts.iter_mut().for_each(require_nullable_fields);
+    }
+    let Some(fields) = schema["properties"].as_object() else { return };
+    let listed = schema["required"].as_array().cloned().unwrap_or_default();
+    let required =
+        fields.iter().filter(|(name, field)| is_nullable(field) || listed.iter().any(|it| it == *name));
+    schema["required"] = required.map(|(name, _)| name.as_str()).collect();
+}
+
+fn is_nullable(field: &Value) -> bool {
+    let any = |key: &str, is_null: fn(&Value) -> bool| {
+        field[key].as_array().is_some_and(|it| it.iter().any(is_null))
+    };
+    any("type", |it| it == "null") || any("oneOf", |it| it["type"] == "null")
+}

@@ -1,0 +1,36 @@
+//! Schemas of strings from a closed list. The lists are those of the enums in the .proto files, so a new value appears by itself.
+//!
+//! A field of the type `String` names one with `#[schema(value_type = …)]`.
+
+use utoipa::openapi::schema::{Object, Type};
+use utoipa::openapi::{RefOr, Schema};
+use utoipa::{PartialSchema, ToSchema};
+use wire::v1;
+
+macro_rules! words {
+    ($($name:ident = $prefix:literal, $about:literal;)+) => {$(
+        #[doc = $about]
+        pub(crate) enum $name {}
+
+        impl ToSchema for $name {}
+
+        impl PartialSchema for $name {
+            fn schema() -> RefOr<Schema> {
+                // 0 is the unspecified value, and the others follow without a gap.
+                let names = (1..).map_while(|number| v1::$name::try_from(number).ok()).map(|it| it.as_str_name());
+                schema($about, names.map(|name| name.trim_start_matches($prefix)).collect())
+            }
+        }
+    )+};
+}
+
+words! {
+    Side = "SIDE_", "The side of an order. A request can have it in lower case.";
+    OrderType = "ORDER_TYPE_", "The type of an order. `LIMIT_MAKER` is post-only. A request can have it in lower case.";
+    TimeInForce = "TIME_IN_FORCE_", "The time in force of a limit order. A request can have it in lower case.";
+    OrderStatus = "ORDER_STATUS_", "The status of an order.";
+}
+
+fn schema(about: &str, words: Vec<&str>) -> RefOr<Schema> {
+    Object::builder().schema_type(Type::String).description(Some(about)).enum_values(Some(words)).into()
+}
