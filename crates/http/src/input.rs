@@ -107,6 +107,11 @@ impl<T: ToSchema> Describe for OptionalBody<T> {
     }
 }
 
+/// The body of a request without fields.
+#[derive(Default, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Empty {}
+
 /// Author and reason of a change, for the audit history, and its request id. The whole body of a request that needs nothing else.
 #[derive(Default, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]

@@ -9,12 +9,14 @@
 use axum::extract::State;
 use axum::http::{HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
+use futures_util::TryStreamExt;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use tonic::Request;
 use utoipa::{IntoParams, ToSchema};
 use wire::v1;
 
+use crate::events::{EventData, Events};
 use crate::input::{Body, Name, Parameters, parse_request_id};
 use crate::openapi::{Describe, Operation};
 use crate::refusal::Refusal;
@@ -184,6 +186,17 @@ pub(crate) async fn release(
     let request = v1::ReleaseRequest { name: name.clone(), holder, token, request_id };
     let v1::ReleaseResponse { header } = leases.release(Request::new(request)).await?.into_inner();
     Ok(Reply::new(header, View::new(name, None)))
+}
+
+/// Sends the present state, then each change of holder or token. The events have no id: a client that reconnects gets the present
+/// state again.
+pub(crate) async fn watch(State(leases): State<Leases>, Name(name): Name) -> Result<Events<View>, Refusal> {
+    let changes = leases.watch(Request::new(v1::WatchRequest { name: name.clone() })).await?.into_inner();
+    Ok(Events::new(changes.map_ok(move |change| (View::new(name.clone(), change.lease), None))))
+}
+
+impl EventData for View {
+    const EVENT: &'static str = "lease";
 }
 
 fn next_page(prefix: &str, after: &str, limit: Option<u32>) -> HeaderValue {

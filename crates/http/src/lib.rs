@@ -7,6 +7,7 @@
 //! * [`limits`]: all limits with their reasons;
 //! * `server`: connections; `router`: the table of routes; `routes`: logins, permissions and deadlines; `services`;
 //! * `health` (`/livez`, `/readyz`), `leadership` (`/leader`, `/active`), `status`, `upgrade`, `lease`, `order`, `config`, `account`;
+//! * `cluster`: members, leaders and the view of a node; `audit`, `venue`, `backup`;
 //! * `user`, `token` and `enforcement`: users, their rights and their access tokens;
 //! * `input`, `reply`, `events` and `refusal`: extractors, responses, event streams and error responses;
 //! * `openapi`: the document that is derived from the routes and their types;
@@ -16,6 +17,9 @@
 //! never makes one. There are no cookies and no CORS headers, so no web page of another origin can read an answer or post JSON.
 
 pub mod account;
+mod audit;
+mod backup;
+mod cluster;
 mod config;
 mod enforcement;
 mod events;
@@ -37,6 +41,7 @@ mod status;
 mod token;
 pub mod upgrade;
 pub mod user;
+mod venue;
 
 pub use config::{Applied, Desk, Shown, switch};
 pub use enforcement::WouldBeRefused;

@@ -30,6 +30,10 @@ pub const BODY_TIMEOUT: Duration = Duration::from_secs(5);
 /// requests that hang elsewhere.
 pub const REQUEST_DEADLINE: Duration = Duration::from_secs(20);
 
+/// Timeout of a request that checks exchanges or the audit history. The former takes up to a minute, and the latter reads all sealed
+/// files. It is below [`CONNECTION_AGE_MAX`], so that a new connection outlasts it.
+pub const INSPECTION_DEADLINE: Duration = Duration::from_secs(300);
+
 /// Maximum age of a connection. After it no further request is accepted, so that a client that does not read its answers cannot
 /// occupy a connection forever.
 pub const CONNECTION_AGE_MAX: Duration = Duration::from_secs(600);

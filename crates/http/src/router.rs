@@ -17,6 +17,7 @@ use serde_json::Value;
 use utoipa::ToSchema;
 use wire::Method;
 
+use crate::cluster::{self, node};
 use crate::config::switch;
 use crate::limits::BODY_BYTES_MAX;
 use crate::metrics::Metrics;
@@ -25,7 +26,8 @@ use crate::routes::{Routes, Row, get, post, probe, put};
 use crate::server::Options;
 use crate::services::{Services, Shared};
 use crate::{
-    account, config, enforcement, health, leadership, lease, metrics, order, status, token, upgrade, user,
+    account, audit, backup, config, enforcement, health, leadership, lease, metrics, order, status, token,
+    upgrade, user, venue,
 };
 
 pub(crate) fn router(replica: Replica, services: Services, options: Options) -> Router {
@@ -42,6 +44,7 @@ pub(crate) fn router(replica: Replica, services: Services, options: Options) -> 
 /// Returns all routes. The checks of `docs/http-api.md` and of the role matrix read this text, so verb and path stay on one line.
 fn table() -> Routes {
     let set_kill_switch = Method::ConfigSetKillSwitch;
+    let reload_certificates = Method::ClusterReloadCertificates;
     Routes::default()
         .section("Health")
         .route("/livez", probe(Endpoint::Livez, health::live))
@@ -59,6 +62,10 @@ fn table() -> Routes {
         .section("Status")
         .route("/api/v1/status", get(Method::ClusterStatus, status::show))
         .describe("Returns the cluster as this node sees it, also without a quorum")
+        .route("/api/v1/node", get(Method::ClusterStatus, node::show))
+        .describe("Returns this node's whole view: also accounts, switches, exchanges and certificates")
+        .route("/api/v1/events", get(Method::ClusterWatch, node::watch))
+        .describe("Streams that view after each change of term, leader, role, members or drain")
         .route("/api/v1/upgrade", get(Method::ClusterUpgradeStatus, upgrade::show))
         .describe("Returns the version of each member, and the next step of an upgrade")
         .route("/api/v1/upgrade/finish", post(Method::ClusterFinishUpgrade, upgrade::finish))
@@ -74,6 +81,8 @@ fn table() -> Routes {
         .describe("Extends a lease from now on")
         .route("/api/v1/leases/{name}/release", post(Method::LeaseRelease, lease::release))
         .describe("Releases a lease")
+        .route("/api/v1/leases/{name}/watch", get(Method::LeaseWatch, lease::watch))
+        .describe("Streams a lease: its present state, then each change of holder or token")
         .section("Orders")
         .route("/api/v1/orders", get(Method::OrderList, order::list))
         .describe("Returns a page of orders, the newest first")
@@ -93,11 +102,17 @@ fn table() -> Routes {
         .describe("Cancels an order")
         .route("/api/v1/orders/{id}/replace", post(Method::OrderReplace, order::replace))
         .describe("Cancels an order and submits another one: both or neither")
+        .route("/api/v1/orders/{id}/resolve", post(Method::OrderResolve, order::resolve))
+        .describe("Closes an order whose state at the exchange is unknown; needs a reason")
         .section("Configuration")
         .route("/api/v1/config", get(Method::ConfigShow, config::show))
         .describe("Returns venues, accounts, strategies and limits, with their revision")
         .route("/api/v1/config", put(Method::ConfigApply, config::apply))
         .describe("Replaces the whole configuration")
+        .route("/api/v1/venues/{venue}/symbols", post(Method::VenueSymbols, venue::symbols))
+        .describe("Asks an exchange for the trading rules of symbols")
+        .route("/api/v1/venues/check", post(Method::VenueCheck, venue::check))
+        .describe("Checks this node's ways to the exchanges, their clocks, API keys and event streams")
         .section("Switches")
         .route("/api/v1/kill-switches", get(Method::ConfigSwitches, switch::kill_switches))
         .describe("Returns the engaged kill switches")
@@ -153,6 +168,35 @@ fn table() -> Routes {
         .describe("Enforces rights, or stops enforcing them")
         .route("/api/v1/access/dry-run", get(Method::AccessDryRun, enforcement::dry_run))
         .describe("Returns the requests that this node would have refused since its start")
+        .route("/api/v1/audits", get(Method::ConfigAudits, audit::list))
+        .describe("Returns a page of the audit history, the newest first")
+        .route("/api/v1/audits/verify", post(Method::AccessVerifyAudits, audit::verify))
+        .describe("Compares this node's sealed history files with the hash chain")
+        .section("Cluster")
+        .route("/api/v1/cluster/init", post(Method::ClusterInit, cluster::init))
+        .describe("Founds the cluster, once; all founding members must be running")
+        .route("/api/v1/members", get(Method::ClusterMembers, cluster::members))
+        .describe("Returns the members, as a quorum round has confirmed them")
+        .route("/api/v1/members", post(Method::ClusterAddMember, cluster::add))
+        .describe("Adds a learner, and returns the id for its configuration file")
+        .route("/api/v1/members/{id}/promote", post(Method::ClusterPromoteMember, cluster::promote))
+        .describe("Makes a learner a voter, once it has caught up with the log")
+        .route("/api/v1/members/{id}/update", post(Method::ClusterUpdateMember, cluster::update))
+        .describe("Changes the name or the addresses of a member")
+        .route("/api/v1/members/{id}/remove", post(Method::ClusterRemoveMember, cluster::remove))
+        .describe("Removes a member for good")
+        .route("/api/v1/members/{id}/drain", post(Method::ClusterDrain, cluster::drain))
+        .describe("Drains a node: it reports not ready, and gives up leadership")
+        .route("/api/v1/members/{id}/undrain", post(Method::ClusterDrain, cluster::undrain))
+        .describe("Ends the drain of a node")
+        .route("/api/v1/leader/transfer", post(Method::ClusterTransferLeader, cluster::transfer))
+        .describe("Hands leadership over to another voter")
+        .route("/api/v1/history", get(Method::ClusterHistory, cluster::history))
+        .describe("Returns the last 1000 changes of leader, the oldest first")
+        .route("/api/v1/certificates/reload", post(reload_certificates, node::reload_certificates))
+        .describe("Loads this node's TLS certificates from their files at once")
+        .route("/api/v1/backup", get(Method::BackupDescribeBackup, backup::show))
+        .describe("Returns this node's position in the log, and the data that it has for a backup")
         .section("Status")
         .route("/metrics", get(Endpoint::Metrics, metrics::show))
         .describe("Returns the metrics for Prometheus")
@@ -197,6 +241,24 @@ async fn finish(State(metrics): State<Arc<Metrics>>, request: Request, next: Nex
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    /// The methods without a route. They stream the files of a backup, which only `tenure backup` can use.
+    const ONLY_GRPC: [Method; 4] =
+        [Method::BackupReadSnapshot, Method::BackupReadLog, Method::BackupReadHistory, Method::BackupRestore];
+
+    #[test]
+    fn every_grpc_method_has_a_route() {
+        let mut routed = Vec::new();
+        objects(&table().document(), &mut |object| routed.extend(object.get("x-grpc-method").cloned()));
+        for method in Method::ALL {
+            let has_route = routed.iter().any(|name| name == method.name());
+            assert!(
+                has_route != ONLY_GRPC.contains(&method),
+                "{} needs either a route or a place in ONLY_GRPC",
+                method.name()
+            );
+        }
+    }
 
     /// Calls `visit` with each object in a JSON value.
     fn objects(value: &Value, visit: &mut impl FnMut(&serde_json::Map<String, Value>)) {

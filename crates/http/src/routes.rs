@@ -4,7 +4,9 @@
 //! `router.rs` lists them. Before a handler runs, the request is logged in by its access token or its TLS certificate, and refused
 //! with 401 or 403 if the role is too low. The services behind the handlers then check the leases and accounts in it.
 //!
-//! After 20 s without an answer the client gets 504. The outcome of a request that changes something is then unknown.
+//! If the deadline passes without an answer, the client gets 504. The outcome of a request that changes something is then unknown.
+
+use std::time::Duration;
 
 use access::{Caller, Endpoint, Gate, Refused};
 use axum::Router;
@@ -19,7 +21,7 @@ use serde_json::{Value, json};
 use tokio::time::timeout;
 use wire::Method;
 
-use crate::limits::REQUEST_DEADLINE;
+use crate::limits::{INSPECTION_DEADLINE, REQUEST_DEADLINE};
 use crate::openapi::{Document, Operation, Signature};
 use crate::refusal::Refusal;
 use crate::services::Shared;
@@ -183,13 +185,24 @@ async fn admit(State(admission): State<Admission>, request: Request, next: Next)
     if let Err(refused) = admitted {
         return refusal(&refused, row).into_response();
     }
-    match timeout(REQUEST_DEADLINE, caller.scope(next.run(request))).await {
+    let (deadline, changes) = deadline(verb, row);
+    match timeout(deadline, caller.scope(next.run(request))).await {
         Ok(response) => response,
-        Err(_) if verb != "GET" => {
+        Err(_) if changes => {
             Refusal::outcome_unknown("timeout: it is unknown whether the request was executed")
                 .into_response()
         }
         Err(_) => Refusal::timed_out("timeout: no answer").into_response(),
+    }
+}
+
+/// Returns the deadline of a request, and whether the request can change something.
+fn deadline(verb: &str, row: Row) -> (Duration, bool) {
+    match row {
+        Row::Method(Method::AccessVerifyAudits | Method::VenueCheck | Method::VenueSymbols) => {
+            (INSPECTION_DEADLINE, false)
+        }
+        _ => (REQUEST_DEADLINE, verb != "GET"),
     }
 }
 

@@ -8,6 +8,7 @@ use axum::extract::State;
 use consensus::{Member, Replica};
 use serde::Serialize;
 use utoipa::ToSchema;
+use wire::v1;
 
 use crate::leadership::confirm_leader;
 
@@ -53,7 +54,7 @@ struct Node {
 
 #[derive(Serialize, ToSchema)]
 #[schema(as = Member)]
-struct MemberView {
+pub(crate) struct MemberView {
     id: u64,
     name: String,
     voter: bool,
@@ -102,4 +103,10 @@ pub(crate) async fn show(State(replica): State<Replica>) -> Json<View> {
 fn view_member(member: Member) -> MemberView {
     let Member { id, name, peer, api, redis, sentinel, http, voter } = member;
     MemberView { id: id.0, name, voter, api, peer, redis, sentinel, http }
+}
+
+impl From<v1::Member> for MemberView {
+    fn from(v1::Member { id, name, api, peer, redis, http, voter, sentinel }: v1::Member) -> Self {
+        Self { id, name, voter, api, peer, redis, sentinel, http }
+    }
 }

@@ -40,7 +40,7 @@ struct Venue {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-struct Instrument {
+pub(crate) struct Instrument {
     #[serde(default)]
     base: String,
     #[serde(default)]
@@ -220,7 +220,7 @@ impl Instrument {
         }
     }
 
-    fn from_wire(it: v1::Instrument) -> (String, Self) {
+    pub(crate) fn from_wire(it: v1::Instrument) -> (String, Self) {
         let order_types = it.order_types().filter_map(OrderType::from_wire).collect();
         let instrument = Self {
             base: it.base,

@@ -16,6 +16,7 @@ mod strict;
 pub mod switch;
 
 pub use desk::Desk;
+pub(crate) use desk::Instrument;
 
 /// The current configuration and its revision.
 #[derive(Debug, Serialize, ToSchema)]

@@ -10,7 +10,7 @@ use utoipa::IntoParams;
 use wire::v1;
 
 use crate::events::{EventData, Events, LastEventId};
-use crate::input::{Body, Name, Parameters, invalid_request, parse_request_id};
+use crate::input::{Body, ChangeReason, Name, Parameters, invalid_request, parse_request_id};
 use crate::order::body::{Batch, Cancel, NewOrder, Reports};
 use crate::refusal::Refusal;
 use crate::reply::{List, Paged, Reply, next_link};
@@ -124,10 +124,25 @@ pub(crate) async fn replace(
     Ok(Reply::new(reply.header.take(), Replaced::from(reply)))
 }
 
+/// Closes an order whose state at the exchange is unknown, on the word of an operator. Needs a reason.
+pub(crate) async fn resolve(
+    State(orders): State<Orders>,
+    Name(name): Name,
+    Body(why): Body<ChangeReason>,
+) -> Result<Reply<View>, Refusal> {
+    let (reason, request_id) = why.into_wire()?;
+    // The method takes no client order id.
+    let order_id = match name.parse() {
+        Ok(id) => id,
+        Err(_) => find(&orders, name).await?.order.unwrap_or_default().order_id,
+    };
+    let request = v1::ResolveRequest { order_id, reason, request_id };
+    let reply = orders.resolve(Request::new(request)).await?.into_inner();
+    Ok(Reply::new(reply.header, View::from(reply.order.unwrap_or_default())))
+}
+
 pub(crate) async fn show(State(orders): State<Orders>, Name(name): Name) -> Result<Reply<View>, Refusal> {
-    use v1::get_order_request::Which;
-    let which = Some(identify_order(name, Which::OrderId, Which::ClientOrderId));
-    let reply = orders.get(Request::new(v1::GetOrderRequest { which })).await?.into_inner();
+    let reply = find(&orders, name).await?;
     Ok(Reply::new(reply.header, View::from(reply.order.unwrap_or_default())))
 }
 
@@ -162,6 +177,12 @@ pub(crate) async fn watch(
 
 impl EventData for View {
     const EVENT: &'static str = "order";
+}
+
+async fn find(orders: &Orders, name: String) -> Result<v1::GetOrderResponse, Refusal> {
+    use v1::get_order_request::Which;
+    let which = Some(identify_order(name, Which::OrderId, Which::ClientOrderId));
+    Ok(orders.get(Request::new(v1::GetOrderRequest { which })).await?.into_inner())
 }
 
 async fn present_serial(orders: &Orders) -> Result<u64, Refusal> {

@@ -53,3 +53,26 @@ pub(crate) fn parse(answer: &[u8]) -> Answer {
     let status = head.split(' ').nth(1).unwrap().parse().unwrap();
     Answer { status, head: head.into(), body: body.into() }
 }
+
+/// A stream of events, with all text that it has sent so far.
+pub(crate) struct EventStream {
+    socket: DuplexStream,
+    pub(crate) text: String,
+}
+
+impl EventStream {
+    pub(crate) async fn open(mut socket: DuplexStream, path: &str) -> Self {
+        socket.write_all(format!("GET {path} HTTP/1.1\r\nhost: node\r\n\r\n").as_bytes()).await.unwrap();
+        Self { socket, text: String::new() }
+    }
+
+    pub(crate) async fn read_until(&mut self, text: &str) {
+        while !self.text.contains(text) {
+            let mut bytes = [0; 4096];
+            let count =
+                timeout(Duration::from_secs(20), self.socket.read(&mut bytes)).await.unwrap().unwrap();
+            assert!(count > 0, "the stream ended with {:?}", self.text);
+            self.text += std::str::from_utf8(&bytes[..count]).unwrap();
+        }
+    }
+}

@@ -1,6 +1,7 @@
 use serde_json::{Value, json};
 use store::FaultyDisk;
 
+use crate::client::EventStream;
 use crate::world::{Network, pair, single, start};
 
 #[track_caller]
@@ -137,4 +138,15 @@ async fn lease_requests_need_quorum() {
         answer.assert_refused(503, "NO_QUORUM", "leader");
         assert_eq!(answer.header("retry-after"), Some("1"));
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn lease_changes_are_sent_as_events() {
+    let node = single().await;
+    let mut events = EventStream::open(node.open(), "/api/v1/leases/desk%2Fa/watch").await;
+    events.read_until("event: lease\ndata: {\"name\":\"desk/a\",\"holder\":null").await;
+    node.post("/api/v1/leases/desk%2Fa/acquire", r#"{"holder": "bot", "ttl_ms": 600000}"#).await;
+    events.read_until(r#""holder":"bot""#).await;
+    node.replica.drain().await;
+    events.read_until("DRAINING").await;
 }

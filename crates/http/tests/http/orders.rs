@@ -4,8 +4,8 @@ use domain::trading::{Draft, Subject};
 use domain::{Action, Answer};
 use serde_json::{Value, json};
 use testing::desk::{audit, name};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
+use crate::client::EventStream;
 use crate::world::{Node, single};
 
 async fn trading(node: &Node, action: TradingAction) {
@@ -212,29 +212,30 @@ async fn changes_are_sent_as_events() {
     let (node, token) = desk().await;
     let path = "/api/v1/orders/authorize";
     let first = node.post(path, &order("k1", "bots", token).to_string()).await.json();
-    let mut socket = node.open();
     let after = first["serial"].as_u64().unwrap() - 1;
-    let request = format!("GET /api/v1/orders/watch?after={after} HTTP/1.1\r\nhost: node\r\n\r\n");
-    socket.write_all(request.as_bytes()).await.unwrap();
-    let mut told = String::new();
-    let mut read_until = async |text: &str| {
-        while !told.contains(text) {
-            let mut bytes = [0; 4096];
-            let count = tokio::time::timeout(std::time::Duration::from_secs(20), socket.read(&mut bytes));
-            let count = count.await.unwrap().unwrap();
-            assert!(count > 0, "the stream ended with {told:?}");
-            told += std::str::from_utf8(&bytes[..count]).unwrap();
-        }
-    };
-    read_until(&format!("id: {}\n", after + 1)).await;
+    let mut events = EventStream::open(node.open(), &format!("/api/v1/orders/watch?after={after}")).await;
+    events.read_until(&format!("id: {}\n", after + 1)).await;
     let second = node.post(path, &order("k2", "bots", token).to_string()).await.json();
-    read_until(&format!("id: {}\n", second["serial"])).await;
+    events.read_until(&format!("id: {}\n", second["serial"])).await;
     node.replica.drain().await;
-    read_until("event: error").await;
-    read_until("DRAINING").await;
+    events.read_until("event: error").await;
+    events.read_until("DRAINING").await;
+    let told = events.text;
     assert!(told.contains("text/event-stream") && told.contains("\"key\":\"k2\""), "{told:?}");
 
     let bad =
         "GET /api/v1/orders/watch HTTP/1.1\r\nhost: node\r\nconnection: close\r\nlast-event-id: x\r\n\r\n";
     node.send(bad).await.assert_refused(400, "INVALID", "last-event-id");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn resolve_takes_either_id() {
+    let (node, token) = desk().await;
+    let placed = node.post("/api/v1/orders/authorize", &order("k1", "bots", token).to_string()).await.json();
+    let about = format!("order {} is not unresolved", placed["order_id"]);
+    for id in [placed["order_id"].to_string(), placed["client_order_id"].as_str().unwrap().to_owned()] {
+        let path = format!("/api/v1/orders/{id}/resolve");
+        node.post(&path, "{}").await.assert_refused(400, "INVALID", "reason: missing");
+        node.post(&path, r#"{"reason": "checked"}"#).await.assert_refused(409, "ORDER_STATE", &about);
+    }
 }

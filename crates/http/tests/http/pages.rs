@@ -1,3 +1,4 @@
+use serde_json::json;
 use store::FaultyDisk;
 
 use crate::world::{Network, start};
@@ -55,4 +56,21 @@ async fn requests_are_counted_by_status() {
     }
     let counts = [Success, ClientError, ServerError].map(|class| node.metrics.requests(class));
     assert_eq!(counts, [2, 1, 1]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn document_describes_routes_and_types() {
+    let node = start(1, &Network::default(), &FaultyDisk::new(1)).await;
+    let document = node.get("/api/v1/openapi.json").await.json();
+    let acquire = &document["paths"]["/api/v1/leases/{name}/acquire"]["post"];
+    assert_eq!(
+        (&acquire["x-grpc-method"], &acquire["x-role"]),
+        (&json!("LeaseService/Acquire"), &json!("trader"))
+    );
+    let schemas = &document["components"]["schemas"];
+    assert_eq!(schemas["AcquireLease"]["required"], json!(["holder", "ttl_ms"]));
+    assert_eq!(schemas["AcquireLease"]["additionalProperties"], false);
+    let always = json!(["holder", "name", "remaining_ms", "token", "ttl_ms"]);
+    assert_eq!(schemas["Lease"]["required"], always, "null is present, and `acquired` can be missing");
+    assert_eq!(schemas["Side"]["enum"], json!(["BUY", "SELL"]));
 }

@@ -1,0 +1,83 @@
+//! `/api/v1/audits`: the audit history, and the check of its hash chain on this node.
+//!
+//! `router.rs` calls it for these paths. The check reads all sealed files, so it takes POST: a web page cannot start it with a link.
+
+use axum::extract::State;
+use serde::{Deserialize, Serialize};
+use tonic::Request;
+use utoipa::{IntoParams, ToSchema};
+use wire::v1;
+
+use crate::input::{Empty, OptionalBody, Parameters};
+use crate::order::rfc3339;
+use crate::refusal::Refusal;
+use crate::reply::{List, Paged, Reply, next_link};
+use crate::services::{Access, Config};
+
+#[derive(Default, Deserialize, IntoParams)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct Page {
+    /// Only actions that begin with it, such as `breaker`.
+    action: String,
+    /// Only records of this subject.
+    subject: String,
+    /// Only records with a lower `serial`.
+    before: u64,
+    /// The page size. Default and maximum: 100.
+    limit: Option<u32>,
+}
+
+/// An action of an operator or of the cluster itself.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct AuditRecord {
+    serial: u64,
+    at: Option<String>,
+    actor: String,
+    action: String,
+    /// The object of the action, such as a member or a venue.
+    subject: String,
+    reason: String,
+    term: u64,
+}
+
+/// The sealed files and records that match the hash chain.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct AuditsVerified {
+    files: u64,
+    records: u64,
+    /// The number of the first file that does not match. Null if all do.
+    broken_file: Option<u64>,
+}
+
+pub(crate) async fn list(
+    State(config): State<Config>,
+    Parameters(Page { action, subject, before, limit }): Parameters<Page>,
+) -> Result<Paged<AuditRecord>, Refusal> {
+    let request = v1::AuditsRequest { action, subject, before, limit: limit.unwrap_or(0) };
+    let v1::AuditsResponse { header, records, next } =
+        config.audits(Request::new(request.clone())).await?.into_inner();
+    let parameters = [
+        ("action", request.action),
+        ("subject", request.subject),
+        ("before", next.to_string()),
+        ("limit", limit.map(|limit| limit.to_string()).unwrap_or_default()),
+    ];
+    let parameters = parameters.into_iter().filter(|(_, value)| !value.is_empty());
+    Ok(Paged(List::new(header, records), (next > 0).then(|| next_link("/api/v1/audits", parameters))))
+}
+
+pub(crate) async fn verify(
+    State(access): State<Access>,
+    _: OptionalBody<Empty>,
+) -> Result<Reply<AuditsVerified>, Refusal> {
+    let v1::VerifyAuditsResponse { header, files, records, broken_file } =
+        access.verify_audits(Request::new(v1::VerifyAuditsRequest {})).await?.into_inner();
+    Ok(Reply::new(header, AuditsVerified { files, records, broken_file }))
+}
+
+impl From<v1::AuditRecord> for AuditRecord {
+    fn from(record: v1::AuditRecord) -> Self {
+        let v1::AuditRecord { serial, at_ms, actor, action, subject, reason, term } = record;
+        Self { serial, at: rfc3339(at_ms), actor, action, subject, reason, term }
+    }
+}

@@ -1,0 +1,272 @@
+//! `/api/v1/members`, `leader`, `cluster/init` and `history`: the members of the cluster and its leaders. `node.rs` has the routes
+//! that concern only the node that answers.
+//!
+//! `router.rs` calls it for these paths. These changes take no `request_id`: after an unknown outcome the caller reads the members.
+
+use axum::extract::State;
+use serde::{Deserialize, Serialize};
+use tonic::{Request, Status};
+use utoipa::{IntoParams, ToSchema};
+use wire::{Reason, reason_of, v1};
+
+use crate::input::{Body, Name, Parameters, invalid_request};
+use crate::order::rfc3339;
+use crate::refusal::Refusal;
+use crate::reply::{List, Reply, lower_case};
+use crate::services::Cluster;
+use crate::status::MemberView;
+
+pub(crate) mod node;
+mod view;
+
+/// Author and reason of a change of the cluster.
+#[derive(Default, Deserialize, ToSchema)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct ClusterChange {
+    actor: String,
+    reason: String,
+}
+
+/// The name and the addresses of a member. An address is HOST:PORT, as others reach it.
+#[derive(Default, Deserialize, ToSchema)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct MemberChange {
+    name: String,
+    /// gRPC between nodes. Required for a new member.
+    peer: String,
+    /// gRPC for clients. Required for a new member.
+    api: String,
+    redis: String,
+    sentinel: String,
+    http: String,
+    actor: String,
+    reason: String,
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct InitCluster {
+    /// All founding members, with the ids 1 to N. The node that answers must be among them.
+    members: Vec<Founder>,
+    /// Makes all fencing tokens greater than this one: the greatest token of a lost cluster that this one replaces.
+    tokens_above: Option<u64>,
+}
+
+/// A founding member. An address is HOST:PORT, as others reach it.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+struct Founder {
+    id: u64,
+    name: String,
+    peer: String,
+    api: String,
+    #[serde(default)]
+    redis: String,
+    #[serde(default)]
+    sentinel: String,
+    #[serde(default)]
+    http: String,
+}
+
+#[derive(Default, Deserialize, ToSchema)]
+#[serde(default, deny_unknown_fields)]
+pub(crate) struct TransferLeader {
+    /// The id of the new leader. Default: the voter whose log is most up to date.
+    to: Option<u64>,
+    actor: String,
+    reason: String,
+}
+
+#[derive(Deserialize, IntoParams)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Since {
+    /// Only changes at or after this time, in milliseconds since 1970.
+    from_ms: Option<i64>,
+}
+
+/// A change of the cluster that took place.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct MemberChanged {
+    /// The id of the node concerned: for `added` the new member, for `leader` the new leader.
+    node: u64,
+    /// `added`, `promoted`, `updated`, `removed`, `draining`, `no longer draining` or `leader`.
+    done: &'static str,
+}
+
+#[derive(Serialize, ToSchema)]
+pub(crate) struct Founded {
+    cluster_id: String,
+}
+
+/// A change of leader. The `_ms` fields are milliseconds since the last sign of life of the old leader.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct LeaderChange {
+    term: u64,
+    /// The old leader. Null for the first one of the cluster.
+    from: Option<u64>,
+    to: u64,
+    /// `start`, `crash`, `timeout`, `transfer` or `drain`.
+    cause: String,
+    detected_ms: u64,
+    elected_ms: u64,
+    applied_ms: u64,
+    reconciled_ms: u64,
+    active_ms: u64,
+    total_ms: u64,
+    at: Option<String>,
+}
+
+type Changed = Result<Reply<MemberChanged>, Refusal>;
+
+pub(crate) async fn members(State(cluster): State<Cluster>) -> Result<List<MemberView>, Refusal> {
+    let listed = cluster.members(Request::new(v1::MembersRequest {})).await?.into_inner();
+    Ok(List::new(listed.header, listed.members))
+}
+
+pub(crate) async fn init(
+    State(cluster): State<Cluster>,
+    Body(InitCluster { members, tokens_above }): Body<InitCluster>,
+) -> Result<Reply<Founded>, Refusal> {
+    let member = |Founder { id, name, peer, api, redis, sentinel, http }| v1::Member {
+        id,
+        name,
+        peer,
+        api,
+        redis,
+        sentinel,
+        http,
+        voter: true,
+    };
+    let request = v1::InitRequest { members: members.into_iter().map(member).collect(), tokens_above };
+    let header = cluster.init(Request::new(request)).await.map_err(refusal)?.into_inner().header;
+    let cluster_id = header.clone().unwrap_or_default().cluster_id;
+    Ok(Reply::new(header, Founded { cluster_id }))
+}
+
+pub(crate) async fn add(State(cluster): State<Cluster>, Body(body): Body<MemberChange>) -> Changed {
+    let (member, reason) = body.into_wire(0);
+    let added = cluster.add_member(Request::new(v1::AddMemberRequest { member, reason })).await;
+    let v1::AddMemberResponse { header, id } = added.map_err(refusal)?.into_inner();
+    changed(header, id, "added")
+}
+
+/// Changes the fields that the body has.
+pub(crate) async fn update(
+    State(cluster): State<Cluster>,
+    id: Name,
+    Body(body): Body<MemberChange>,
+) -> Changed {
+    let id = node_id(id)?;
+    let (member, reason) = body.into_wire(id);
+    let updated = cluster.update_member(Request::new(v1::UpdateMemberRequest { member, reason })).await;
+    changed(updated.map_err(refusal)?.into_inner().header, id, "updated")
+}
+
+pub(crate) async fn promote(
+    State(cluster): State<Cluster>,
+    id: Name,
+    Body(why): Body<ClusterChange>,
+) -> Changed {
+    let (id, reason) = (node_id(id)?, why.into_wire());
+    let promoted = cluster.promote_member(Request::new(v1::PromoteMemberRequest { id, reason })).await;
+    changed(promoted.map_err(refusal)?.into_inner().header, id, "promoted")
+}
+
+pub(crate) async fn remove(
+    State(cluster): State<Cluster>,
+    id: Name,
+    Body(why): Body<ClusterChange>,
+) -> Changed {
+    let (id, reason) = (node_id(id)?, why.into_wire());
+    let removed = cluster.remove_member(Request::new(v1::RemoveMemberRequest { id, reason })).await;
+    changed(removed.map_err(refusal)?.into_inner().header, id, "removed")
+}
+
+pub(crate) async fn drain(
+    State(cluster): State<Cluster>,
+    id: Name,
+    Body(why): Body<ClusterChange>,
+) -> Changed {
+    let (node, reason) = (node_id(id)?, why.into_wire());
+    let drained = cluster.drain(Request::new(v1::DrainRequest { node, undo: false, reason })).await;
+    changed(drained.map_err(refusal)?.into_inner().header, node, "draining")
+}
+
+pub(crate) async fn undrain(
+    State(cluster): State<Cluster>,
+    id: Name,
+    Body(why): Body<ClusterChange>,
+) -> Changed {
+    let (node, reason) = (node_id(id)?, why.into_wire());
+    let undrained = cluster.drain(Request::new(v1::DrainRequest { node, undo: true, reason })).await;
+    changed(undrained.map_err(refusal)?.into_inner().header, node, "no longer draining")
+}
+
+pub(crate) async fn transfer(State(cluster): State<Cluster>, Body(body): Body<TransferLeader>) -> Changed {
+    let TransferLeader { to, actor, reason } = body;
+    let request = v1::TransferLeaderRequest { to, reason: ClusterChange { actor, reason }.into_wire() };
+    let v1::TransferLeaderResponse { header, leader } =
+        cluster.transfer_leader(Request::new(request)).await.map_err(refusal)?.into_inner();
+    changed(header, leader, "leader")
+}
+
+pub(crate) async fn history(
+    State(cluster): State<Cluster>,
+    Parameters(Since { from_ms }): Parameters<Since>,
+) -> Result<List<LeaderChange>, Refusal> {
+    let request = v1::HistoryRequest { since_unix_ms: from_ms.unwrap_or(0) };
+    let history = cluster.history(Request::new(request)).await?.into_inner();
+    Ok(List::new(history.header, history.tenures))
+}
+
+fn node_id(Name(id): Name) -> Result<u64, Refusal> {
+    id.parse().map_err(|_| {
+        invalid_request(format!("{id:?} is not the id of a node; GET /api/v1/members lists them"))
+    })
+}
+
+fn changed(header: Option<v1::ReplyHeader>, node: u64, done: &'static str) -> Changed {
+    Ok(Reply::new(header, MemberChanged { node, done }))
+}
+
+/// Converts a refusal. The general advice is about leases, and about a `request_id`.
+fn refusal(refused: Status) -> Refusal {
+    let next = match reason_of(&refused) {
+        Some(Reason::NotFound) => "GET /api/v1/members",
+        Some(Reason::OutcomeUnknown) => "GET /api/v1/status, and repeat the request if it has had no effect",
+        _ => return refused.into(),
+    };
+    Refusal::from(refused).with_next(next)
+}
+
+impl ClusterChange {
+    fn into_wire(self) -> Option<v1::Reason> {
+        Some(v1::Reason { actor: self.actor, text: self.reason })
+    }
+}
+
+impl MemberChange {
+    fn into_wire(self, id: u64) -> (Option<v1::Member>, Option<v1::Reason>) {
+        let Self { name, peer, api, redis, sentinel, http, actor, reason } = self;
+        let member = v1::Member { id, name, peer, api, redis, sentinel, http, voter: false };
+        (Some(member), ClusterChange { actor, reason }.into_wire())
+    }
+}
+
+impl From<v1::Tenure> for LeaderChange {
+    fn from(it: v1::Tenure) -> Self {
+        Self {
+            term: it.term,
+            from: it.from,
+            to: it.to,
+            cause: lower_case(it.cause().as_str_name(), "CAUSE_"),
+            detected_ms: it.detected_ms,
+            elected_ms: it.elected_ms,
+            applied_ms: it.applied_ms,
+            reconciled_ms: it.reconciled_ms,
+            active_ms: it.active_ms,
+            total_ms: it.active_ms,
+            at: rfc3339(it.at_unix_ms),
+        }
+    }
+}

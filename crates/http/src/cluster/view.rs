@@ -1,0 +1,276 @@
+//! JSON format of a node's view of itself, of the cluster and of trading: everything in `StatusResponse` of
+//! `proto/tenure/v1/cluster.proto`. `node.rs` returns it. Nothing can fail here.
+
+use serde::Serialize;
+use utoipa::ToSchema;
+use wire::v1;
+
+use crate::account::Finding;
+use crate::config::switch::{KillSwitch, TradingMode, breaker_word};
+use crate::order::rfc3339;
+use crate::reply::lower_case;
+use crate::status::MemberView;
+
+/// A node's view. It shows the log as this node has applied it, so only `proven` is certain to be current.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct NodeView {
+    node: NodeState,
+    /// The result of a quorum round. Null without a quorum, and in events.
+    proven: Option<Proven>,
+    members: Vec<MemberView>,
+    /// Only at the leader: the members that have durably acknowledged an entry in the last 3 s.
+    up: Vec<u64>,
+    /// Only at the leader: the wall clocks of the other members.
+    clocks: Vec<MemberClock>,
+    accounts: Vec<GatewayAccount>,
+    findings: Vec<Finding>,
+    /// The circuit breakers that are not closed.
+    breakers: Vec<OpenBreaker>,
+    kill_switches: Vec<KillSwitch>,
+    modes: Vec<TradingMode>,
+    ways: Vec<Way>,
+    exchange_clocks: Vec<ExchangeClock>,
+    key_faults: Vec<KeyFault>,
+    /// Only at the leader: observations that stop no trading.
+    notes: Vec<TradingNote>,
+    certificates: Vec<Certificate>,
+    /// The listeners beyond loopback that also serve clients without TLS.
+    optional_tls: Vec<String>,
+}
+
+/// A node as it sees itself.
+#[derive(Serialize, ToSchema)]
+struct NodeState {
+    #[serde(flatten)]
+    member: MemberView,
+    /// `leader`, `follower`, `learner` or `candidate`.
+    role: String,
+    term: u64,
+    /// The leader as far as this node knows. No quorum round has confirmed it.
+    presumed_leader: Option<u64>,
+    last_log: u64,
+    committed: u64,
+    applied: u64,
+    digest: Option<String>,
+    digest_index: Option<u64>,
+    snapshot_index: u64,
+    purged_index: u64,
+    log_bytes: u64,
+    draining: bool,
+    out_of_service: bool,
+    /// The reason why the node is out of service.
+    fault: Option<String>,
+    disk_low: bool,
+    version: String,
+    /// The feature level of the cluster, and the newest that this node can read.
+    level: u32,
+    newest_level: u32,
+    pid: u32,
+    uptime_ms: u64,
+}
+
+/// The leader that a quorum round has confirmed for this request.
+#[derive(Serialize, ToSchema)]
+struct Proven {
+    term: u64,
+    leader: u64,
+    /// The same node, once it has completed the failover.
+    active: Option<u64>,
+}
+
+#[derive(Serialize, ToSchema)]
+struct MemberClock {
+    node: u64,
+    /// The lead of its clock over the leader's. Negative: behind.
+    ahead_ms: i64,
+}
+
+#[derive(Serialize, ToSchema)]
+struct ExchangeClock {
+    venue: String,
+    /// The lead of its clock over this node's. Negative: behind.
+    ahead_ms: i64,
+}
+
+/// An account whose orders the cluster sends.
+#[derive(Serialize, ToSchema)]
+struct GatewayAccount {
+    account: String,
+    /// The account is reconciled in the present term and takes orders.
+    reconciled: bool,
+    /// The number of orders whose state at the exchange is unknown. 1000 means 1000 or more.
+    unresolved: u32,
+    /// The reason why the whole account takes no orders. Null during an ordinary failover.
+    closure: Option<Closure>,
+    closed_symbols: Vec<ClosedSymbol>,
+}
+
+/// The reason why an account or a symbol takes no new orders. docs/reconciliation.md lists the codes.
+#[derive(Clone, Serialize, ToSchema)]
+struct Closure {
+    code: String,
+    cause: String,
+    next: String,
+}
+
+#[derive(Serialize, ToSchema)]
+struct ClosedSymbol {
+    symbol: String,
+    #[serde(flatten)]
+    closure: Closure,
+}
+
+#[derive(Serialize, ToSchema)]
+struct OpenBreaker {
+    venue: String,
+    state: String,
+    reason: String,
+}
+
+/// The way of this node to one exchange.
+#[derive(Serialize, ToSchema)]
+struct Way {
+    venue: String,
+    address: String,
+    /// The reason why the node does not reach the exchange.
+    fault: Option<String>,
+    /// The request weight that the node's address has used in this minute.
+    weight_used: u32,
+    weight_per_minute: u32,
+}
+
+/// An account whose API key is missing or rejected on this node.
+#[derive(Serialize, ToSchema)]
+struct KeyFault {
+    account: String,
+    fault: String,
+}
+
+#[derive(Serialize, ToSchema)]
+struct TradingNote {
+    is_warning: bool,
+    what: String,
+    next: String,
+}
+
+/// A TLS certificate that the node uses: its own, or that of an authority.
+#[derive(Serialize, ToSchema)]
+pub(crate) struct Certificate {
+    file: String,
+    subject: String,
+    ends_at: Option<String>,
+}
+
+impl From<v1::StatusResponse> for NodeView {
+    fn from(status: v1::StatusResponse) -> Self {
+        let v1::StatusResponse {
+            header: _,
+            node,
+            members,
+            proven_leader,
+            proven_active: active,
+            proven_term,
+            accounts,
+            breakers,
+            kill_switches,
+            modes,
+            exchange_clocks,
+            key_faults,
+            ways,
+            notes,
+            findings,
+            up,
+            clocks,
+            certificates,
+            optional_tls,
+        } = status;
+        Self {
+            node: node.unwrap_or_default().into(),
+            proven: proven_term.zip(proven_leader).map(|(term, leader)| Proven { term, leader, active }),
+            members: each(members, Into::into),
+            up,
+            clocks: each(clocks, |v1::MemberClock { node, ahead_ms }| MemberClock { node, ahead_ms }),
+            accounts: each(accounts, Into::into),
+            findings: each(findings, Into::into),
+            breakers: each(breakers, |it| OpenBreaker {
+                state: breaker_word(it.state()),
+                venue: it.venue,
+                reason: it.reason,
+            }),
+            kill_switches: each(kill_switches, Into::into),
+            modes: each(modes, Into::into),
+            ways: each(ways, Into::into),
+            exchange_clocks: each(exchange_clocks, |it| ExchangeClock {
+                venue: it.venue,
+                ahead_ms: it.ahead_ms,
+            }),
+            key_faults: each(key_faults, |v1::KeyFault { account, fault }| KeyFault { account, fault }),
+            notes: each(notes, |it| TradingNote { is_warning: it.is_warning, what: it.what, next: it.next }),
+            certificates: each(certificates, Into::into),
+            optional_tls,
+        }
+    }
+}
+
+impl From<v1::NodeStatus> for NodeState {
+    fn from(it: v1::NodeStatus) -> Self {
+        let has_digest = !it.digest.is_empty();
+        Self {
+            role: lower_case(it.role().as_str_name(), "ROLE_"),
+            member: it.member.unwrap_or_default().into(),
+            term: it.term,
+            presumed_leader: it.leader,
+            last_log: it.last_log,
+            committed: it.committed,
+            applied: it.applied,
+            digest: has_digest.then_some(it.digest),
+            digest_index: has_digest.then_some(it.digest_index),
+            snapshot_index: it.snapshot_index,
+            purged_index: it.purged_index,
+            log_bytes: it.log_bytes,
+            draining: it.draining,
+            out_of_service: it.out_of_service,
+            fault: Some(it.fault).filter(|fault| !fault.is_empty()),
+            disk_low: it.disk_low,
+            version: it.version,
+            level: it.level,
+            newest_level: it.newest_level,
+            pid: it.pid,
+            uptime_ms: it.uptime_ms,
+        }
+    }
+}
+
+impl From<v1::GatewayAccount> for GatewayAccount {
+    fn from(it: v1::GatewayAccount) -> Self {
+        let v1::GatewayAccount { account, reconciled, unresolved, closure, closed_symbols } = it;
+        let closed_symbols = closed_symbols.into_iter().flat_map(|v1::ClosedSymbols { closure, symbols }| {
+            let closure = Closure::from(closure.unwrap_or_default());
+            each(symbols, |symbol| ClosedSymbol { symbol, closure: closure.clone() })
+        });
+        let (closure, closed_symbols) = (closure.map(Closure::from), closed_symbols.collect());
+        Self { account, reconciled, unresolved, closure, closed_symbols }
+    }
+}
+
+impl From<v1::Closure> for Closure {
+    fn from(v1::Closure { code, cause, next }: v1::Closure) -> Self {
+        Self { code, cause, next }
+    }
+}
+
+impl From<v1::Way> for Way {
+    fn from(v1::Way { venue, address, fault, weight_used, weight_per_minute }: v1::Way) -> Self {
+        Self { venue, address, fault, weight_used, weight_per_minute }
+    }
+}
+
+impl From<v1::Certificate> for Certificate {
+    fn from(v1::Certificate { file, subject, ends_unix_ms }: v1::Certificate) -> Self {
+        Self { file, subject, ends_at: rfc3339(ends_unix_ms) }
+    }
+}
+
+fn each<W, T>(rows: Vec<W>, view: impl FnMut(W) -> T) -> Vec<T> {
+    rows.into_iter().map(view).collect()
+}
