@@ -41,7 +41,7 @@ impl Document {
 
     pub(crate) fn into_json(self) -> Value {
         let token = json!({"type": "http", "scheme": "bearer", "description": "An access token: `tenure token issue`."});
-        json!({
+        let mut document = json!({
             "openapi": "3.1.0",
             "info": {"title": "Tenure", "version": env!("CARGO_PKG_VERSION"), "description": ABOUT},
             // The token is optional: rights may not be enforced, and a TLS certificate is a login, too.
@@ -52,7 +52,22 @@ impl Document {
                 "responses": self.responses,
                 "securitySchemes": {"token": token},
             },
-        })
+        });
+        widen_unsigned(&mut document);
+        document
+    }
+}
+
+/// Describes each `u32` as an `int64` with a maximum. utoipa gives it the format `int32`, which lacks the upper half of its range.
+fn widen_unsigned(value: &mut Value) {
+    if value["format"] == "int32" && value["minimum"] == 0 {
+        value["format"] = "int64".into();
+        value["maximum"] = u32::MAX.into();
+    }
+    match value {
+        Value::Object(fields) => fields.values_mut().for_each(widen_unsigned),
+        Value::Array(values) => values.iter_mut().for_each(widen_unsigned),
+        _ => {}
     }
 }
 

@@ -76,7 +76,14 @@ impl<'a> Operation<'a> {
 
     /// Adds the fields of `T` as query parameters.
     pub(crate) fn query<T: IntoParams>(&mut self) {
-        self.parameters.extend(T::into_params(|| Some(ParameterIn::Query)).iter().map(|it| json!(it)));
+        for parameter in T::into_params(|| Some(ParameterIn::Query)) {
+            let mut parameter = json!(parameter);
+            // An `Option` can be left out of a query, but cannot be null there.
+            if let Some(kind) = parameter["schema"]["type"].get(0).cloned() {
+                parameter["schema"]["type"] = kind;
+            }
+            self.parameters.push(parameter);
+        }
     }
 
     /// Sets `T` as the body of the request.
