@@ -72,8 +72,8 @@ pub async fn serve(
             );
             continue;
         }
-        // Each request of the connection carries its other end.
-        let router = router.clone().layer(Extension(remote));
+        // Each request of the connection carries its other end. A layer on the router itself would copy every route.
+        let router = Router::new().fallback_service(router.clone()).layer(Extension(remote));
         connections.spawn(serve_connection(socket, router, stopped.clone()));
         metrics.connections_open.store(connections.len() as u64, Relaxed);
     };
