@@ -58,11 +58,13 @@ impl Document {
     }
 }
 
-/// Describes each `u32` as an `int64` with a maximum. utoipa gives it the format `int32`, which lacks the upper half of its range.
+/// Gives unsigned numbers their range. utoipa gives them the formats of signed ones, which lack its upper half.
 fn widen_unsigned(value: &mut Value) {
-    if value["format"] == "int32" && value["minimum"] == 0 {
-        value["format"] = "int64".into();
-        value["maximum"] = u32::MAX.into();
+    for (signed, unsigned, maximum) in [("int32", "uint32", u32::MAX.into()), ("int64", "uint64", u64::MAX)] {
+        if value["format"] == signed && value["minimum"].is_u64() {
+            value["format"] = unsigned.into();
+            value["maximum"] = maximum.into();
+        }
     }
     match value {
         Value::Object(fields) => fields.values_mut().for_each(widen_unsigned),
