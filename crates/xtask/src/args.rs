@@ -108,6 +108,11 @@ pub(crate) enum Task {
         #[arg(long)]
         test: bool,
     },
+    /// Send requests that schemathesis derives from the OpenAPI document, and compare each answer with the document
+    Openapi {
+        /// Test this program instead of a new build
+        program: Option<PathBuf>,
+    },
     /// Install the program with `cargo install --git`, and flood its nodes with scripts that loop and allocate (15 minutes)
     Installed,
     /// Write a data directory, which later builds must open

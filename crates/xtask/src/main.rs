@@ -15,6 +15,7 @@ mod documents;
 mod libraries;
 mod linters;
 mod on_request;
+mod openapi;
 mod planted;
 mod profile;
 mod rules;
@@ -82,6 +83,7 @@ fn dispatch(task: Task) -> Result<bool> {
         Task::Upgrade { released } => on_request::upgrade(released.as_deref()),
         Task::Dist { test: true, .. } => dist::test(),
         Task::Dist { binary, .. } => dist::dist(binary.as_deref()),
+        Task::Openapi { program } => openapi::check(&program.map_or_else(|| Profile::Ci.program(), Ok)?),
         Task::Installed => on_request::installed(),
         Task::Fixture { format } => on_request::fixture(format),
         Task::Replies { version, released } => on_request::replies(&version, released.as_deref()),
