@@ -28,7 +28,7 @@ const STARTERS_LOOK: Duration = Duration::from_secs(1);
 static MACHINE: RwLock<()> = RwLock::new(());
 
 /// Runs a test while others may run too.
-pub fn beside<F: Future<Output = Result<()>>>(name: &str, test: F) {
+pub fn parallel<F: Future<Output = Result<()>>>(name: &str, test: F) {
     if can_run(name) {
         let _machine = MACHINE.read().unwrap_or_else(PoisonError::into_inner);
         run(name, test);
@@ -36,7 +36,7 @@ pub fn beside<F: Future<Output = Result<()>>>(name: &str, test: F) {
 }
 
 /// Runs a test alone.
-pub fn alone<F: Future<Output = Result<()>>>(name: &str, test: F) {
+pub fn exclusive<F: Future<Output = Result<()>>>(name: &str, test: F) {
     if can_run(name) {
         let _machine = MACHINE.write().unwrap_or_else(PoisonError::into_inner);
         run(name, test);
@@ -45,9 +45,9 @@ pub fn alone<F: Future<Output = Result<()>>>(name: &str, test: F) {
 
 /// Runs a test that takes long or writes into the repository. It runs alone, and only if `cargo xtask` sets `variable`,
 /// whose value the test receives.
-pub fn asked<F: Future<Output = Result<()>>>(name: &str, variable: &str, test: impl FnOnce(String) -> F) {
+pub fn long<F: Future<Output = Result<()>>>(name: &str, variable: &str, test: impl FnOnce(String) -> F) {
     match env::var(variable) {
-        Ok(value) => alone(name, test(value)),
+        Ok(value) => exclusive(name, test(value)),
         Err(_) => skipped(
             name,
             &format!("{variable} is not set; `cargo xtask help` shows the command that sets it"),

@@ -1,6 +1,6 @@
 //! Long tests that run only on request, because they take long, need root or write into the repository: `cargo xtask
 //! soak …`, `differential`, `power`, `orders`, `gateway`, `upgrade`, `installed`, `clients`, `fixture N` and `replies
-//! VERSION`. Each but `installed` runs a test in the module `asked` of the end-to-end tests, and passes its parameters as
+//! VERSION`. Each but `installed` runs a test in the module `long` of the end-to-end tests, and passes its parameters as
 //! environment variables.
 
 use std::path::{Path, PathBuf};
@@ -98,7 +98,7 @@ pub(crate) fn installed() -> Result<bool> {
     if !succeeds(install.arg(&place).arg("tenure"))? {
         bail!("`cargo install` failed; see the errors above");
     }
-    test::with_program(&place.join("bin/tenure"), &["beside::scripts::"], Vec::new())
+    test::with_program(&place.join("bin/tenure"), &["parallel::redis::scripts::"], Vec::new())
 }
 
 /// Tests the locks of every Redis library and updates the page with the results.
@@ -126,13 +126,13 @@ pub(crate) fn replies(version: &str, released: Option<&Path>) -> Result<bool> {
     )
 }
 
-/// Runs a test of the module `asked` on the release build, and shows its output.
+/// Runs a test of the module `long` on the release build, and shows its output.
 fn run(name: &str, environment: Environment) -> Result<bool> {
     run_on(&Profile::Release.program()?, name, environment)
 }
 
 fn run_on(program: &Path, name: &str, environment: Environment) -> Result<bool> {
-    let name = format!("asked::{name}");
+    let name = format!("long::{name}");
     let cargo = |option| {
         let mut cargo = cargo_ci("test");
         cargo.args(["--test", END_TO_END, "--", "--exact", &name, option]);

@@ -30,12 +30,12 @@ const POWER_CUTS: u64 = 10;
 const POWER_CUTS_QUICK: u64 = 5;
 
 /// Name prefix of each kind of end-to-end tests.
-const BESIDE: &str = "beside::";
-const ALONE: &str = "alone::";
-const ASKED: &str = "asked::";
+const PARALLEL: &str = "parallel::";
+const EXCLUSIVE: &str = "exclusive::";
+const LONG: &str = "long::";
 
 /// Number of end-to-end tests at a time. They mostly wait for timers.
-const BESIDE_THREADS: usize = 3;
+const PARALLEL_THREADS: usize = 3;
 
 /// Niceness of the simulation: the lowest priority.
 const BACKGROUND: i32 = 19;
@@ -70,10 +70,10 @@ pub(crate) fn test(extent: Extent, filter: Option<&str>) -> Result<bool> {
     std::thread::scope(|scope| {
         let simulates = is_wanted("simulation") && extent != Extent::Quick;
         let simulation = simulates.then(|| scope.spawn(|| simulate(extent)));
-        runner.run(&Selection { filters, except: &[BESIDE, ALONE, ASKED], ..Selection::default() })?;
+        runner.run(&Selection { filters, except: &[PARALLEL, EXCLUSIVE, LONG], ..Selection::default() })?;
         parts.end("tests of the crates");
-        runner.run(&end_to_end(&[ALONE, ASKED], BESIDE_THREADS))?;
-        parts.end(format!("end-to-end tests {BESIDE}"));
+        runner.run(&end_to_end(&[EXCLUSIVE, LONG], PARALLEL_THREADS))?;
+        parts.end(format!("end-to-end tests {PARALLEL}"));
         if is_wanted("power") {
             cut_power(&mut runner, &program, extent)?;
             parts.end("power cuts");
@@ -84,8 +84,8 @@ pub(crate) fn test(extent: Extent, filter: Option<&str>) -> Result<bool> {
         }
         anyhow::Ok(())
     })?;
-    runner.run(&end_to_end(&[BESIDE, ASKED], 1))?;
-    parts.end(format!("end-to-end tests {ALONE}"));
+    runner.run(&end_to_end(&[PARALLEL, LONG], 1))?;
+    parts.end(format!("end-to-end tests {EXCLUSIVE}"));
 
     let totals = runner.totals()?;
     println!("{parts}\n{totals}");

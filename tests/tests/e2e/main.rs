@@ -1,8 +1,8 @@
 //! End-to-end tests of the real binary.
 //!
-//! [`alone`] measures times under faults, one test at a time. The tests in [`beside`] may run at the same time. [`asked`]
-//! runs only if `cargo xtask` requests it.
+//! The tests in [`parallel`] may run at the same time. Each test in [`exclusive`] needs the machine for itself. Those in [`long`]
+//! run only if `cargo xtask` requests them.
 
-mod alone;
-mod asked;
-mod beside;
+mod exclusive;
+mod long;
+mod parallel;

@@ -44,7 +44,7 @@ pub(crate) fn test() -> Result<bool> {
     install_archive(&result(".tar.gz")?)?;
     cluster::install(&package)?;
     // Another linker and another C++ library than in all other tests: errors of scripts are C++ exceptions.
-    crate::test::with_program(&program::stripped(), &["beside::scripts::"], Vec::new())
+    crate::test::with_program(&program::stripped(), &["parallel::redis::scripts::"], Vec::new())
 }
 
 /// Returns the file with this ending that `cargo xtask dist` has built.

@@ -1,0 +1,158 @@
+//! Desk of a fixture: its configuration, its switches, and orders in every status that clients can cause.
+
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use serde_json::Value;
+use tests::cli::Cli;
+use tests::node::NodeFile;
+use tests::wait;
+
+use crate::parallel::interfaces::formats::{self, Printed};
+
+const DESK: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../cluster/desk.toml");
+
+/// Key of an order, its reports (separated by `/`), and the status that follows.
+const REPORTS: [(&str, &str, &str); 11] = [
+    ("sent", "", "SUBMITTING"),
+    ("unknown", "--unknown timeout", "SUBMIT_UNKNOWN"),
+    ("open", "--acknowledged --venue-order-id v-open", "OPEN"),
+    (
+        "part",
+        "--venue-order-id v-part --filled 0.0004 --fill t1,0.0004,60000.5,0.0001,BNB",
+        "PARTIALLY_FILLED",
+    ),
+    (
+        "filled",
+        "--ended filled --venue-order-id v-filled --filled 0.001 --fill t2,0.0004,60000 --fill t3,0.0006,59999.99",
+        "FILLED",
+    ),
+    ("canceled", "--ended canceled --filled 0", "CANCELED"),
+    ("expired", "--ended expired --filled 0 --reason over", "EXPIRED"),
+    ("rejected", "--ended rejected --code -2010 --reason balance", "REJECTED"),
+    ("never-sent", "--not-sent", "DENIED"),
+    ("overfilled", "--ended canceled --filled 0.002", "FILLED"),
+    ("quarantined", "--ended rejected --code -1 / --acknowledged", "OPEN"),
+];
+
+/// Orders that are closed. They are in the history a day later.
+const CLOSED: [&str; 5] = ["filled", "canceled", "expired", "rejected", "never-sent"];
+
+/// Commands whose output is recorded.
+const QUESTIONS: [&str; 9] = [
+    "config show",
+    "kill-switch show",
+    "mode show",
+    "breaker list",
+    "order list",
+    "order unresolved",
+    "breaker history sim",
+    "user list",
+    "token list",
+];
+
+/// Trader whose orders are held by a kill switch.
+const STOPPED: &str = "eve";
+
+const ARCHIVED_WITHIN: Duration = Duration::from_secs(60);
+
+/// Configures the desk, and stops one trader, one symbol and, for a while, one venue.
+pub(crate) async fn open(cli: &Cli) -> Result<()> {
+    cli.json(&["config", "apply", DESK, "--reason", "fixture"]).await?;
+    run(cli, &format!("kill-switch engage --scope trader:{STOPPED} --yes --reason drill")).await?;
+    run(cli, "mode set reduce-only --scope symbol:ETHUSDT --yes --reason drill").await?;
+    run(cli, "breaker trip sim --yes --reason drill").await?;
+    run(cli, "breaker reset sim --reason over").await?;
+    Ok(())
+}
+
+/// Creates the orders of one life of the node, under the lease `exclusive_bots`. Returns the numbers of those that are closed.
+pub(crate) async fn trade(cli: &Cli, life: &str, token: i64) -> Result<Vec<String>> {
+    let new = |key: &str, other: &str| {
+        format!(
+            "order authorize --account sim --strategy mm --symbol BTCUSDT --side buy --type limit --quantity 0.001 \
+             --price 60000 --lease desk --token {token} --key {key}-{life} {other}"
+        )
+    };
+    let mut closed = Vec::new();
+    for (key, report, status) in REPORTS {
+        let mut order = run(cli, &new(key, "--trader ann")).await?;
+        let id = number(&order)?;
+        for report in report.split('/').filter(|report| !report.is_empty()) {
+            order = run(cli, &format!("order report {id} {report}")).await?;
+        }
+        ensure!(order["status"] == status, "{key} is not {status}: {order}");
+        if CLOSED.contains(&key) {
+            closed.push(id);
+        }
+    }
+    let canceled = number(&run(cli, &new("cancel", "--trader ann")).await?)?;
+    let canceled = run(cli, &format!("order cancel {canceled} --lease desk --token {token}")).await?;
+    ensure!(canceled["order"]["status"] == "PENDING_CANCEL", "{canceled}");
+    let replaced = number(&run(cli, &new("replace", "--trader ann")).await?)?;
+    run(cli, &format!("order report {replaced} --acknowledged")).await?;
+    run(
+        cli,
+        &format!("order replace {replaced} --key new-{life} --price 60001 --lease desk --token {token}"),
+    )
+    .await?;
+    let words = new("held", &format!("--trader {STOPPED} --hold 1h"));
+    let held = cli.run_json(&words.split_whitespace().collect::<Vec<_>>()).await?.expect(8, "KILLED")?;
+    ensure!(held.json()?["status"] == "INTENT", "{held:?}");
+    let words = new("denied", "--trader ann").replace("--quantity 0.001", "--quantity 2");
+    cli.run_json(&words.split_whitespace().collect::<Vec<_>>()).await?.expect(8, "LIMIT")?;
+    Ok(closed)
+}
+
+/// Waits until these orders are in the history.
+pub(crate) async fn archived(cli: &Cli, closed: &[String]) -> Result<()> {
+    wait::until(ARCHIVED_WITHIN, "closed orders in the history", || async {
+        for id in closed {
+            let order = run(cli, &format!("order get {id}")).await?;
+            if !order["flags"].as_array().is_some_and(|flags| flags.contains(&"archived".into())) {
+                return Ok(None);
+            }
+        }
+        Ok(Some(()))
+    })
+    .await
+}
+
+/// Returns the output of the build that wrote the directory, after it has opened a copy. The copy is not part of the
+/// fixture.
+pub(crate) async fn printed(file: NodeFile, cli: &Cli) -> Result<Vec<Printed>> {
+    let copy = file.data.with_file_name("copy");
+    copy_all(&file.data, &copy)?;
+    let node = NodeFile { data: copy, ..file }.start().await?;
+    formats::active(cli).await?;
+    let mut printed = Vec::new();
+    for question in QUESTIONS {
+        let command = question.split(' ').map(str::to_owned).collect();
+        printed.push(Printed::run(cli, command).await?);
+    }
+    node.kill().await?;
+    Ok(printed)
+}
+
+pub(crate) async fn run(cli: &Cli, words: &str) -> Result<Value> {
+    cli.json(&words.split_whitespace().collect::<Vec<_>>()).await
+}
+
+fn number(order: &Value) -> Result<String> {
+    Ok(order["order_id"].as_u64().with_context(|| format!("no order: {order}"))?.to_string())
+}
+
+fn copy_all(from: &Path, to: &Path) -> Result<()> {
+    std::fs::create_dir_all(to)?;
+    for entry in std::fs::read_dir(from)? {
+        let entry = entry?;
+        let (to, kind) = (to.join(entry.file_name()), entry.file_type()?);
+        if kind.is_dir() {
+            copy_all(&entry.path(), &to)?;
+        } else if kind.is_file() {
+            std::fs::copy(entry.path(), to)?;
+        }
+    }
+    Ok(())
+}

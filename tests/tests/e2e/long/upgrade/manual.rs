@@ -1,0 +1,27 @@
+//! Runs every command of `docs/upgrading.md` on nodes of the last release and compares its output with the text there.
+
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+use anyhow::{Context, ensure};
+use tests::manual::{Site, sections};
+use tests::suite;
+
+const MANUAL: &str = include_str!("../../../../../docs/upgrading.md");
+
+#[test]
+fn manual_shows_real_output() {
+    suite::long("upgrade manual", "TENURE_RELEASED", |released| async move {
+        let released = PathBuf::from(released);
+        let builds = BTreeMap::from([("tenure-0.2.0", released.clone()), ("tenure-0.3.0", suite::binary())]);
+        let steps: Vec<_> = sections(MANUAL).into_iter().flat_map(|(_, steps)| steps).collect();
+        ensure!(steps.len() > 15, "the manual has too few commands");
+        // One cluster goes through the whole document, back and forward again.
+        let mut site = Site::start_with(released, true).await?;
+        for step in &steps {
+            let ran = site.run(step, &builds).await;
+            ran.with_context(|| format!("{}$ {}", step.host, step.command))?;
+        }
+        Ok(())
+    });
+}

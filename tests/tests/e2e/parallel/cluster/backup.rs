@@ -1,0 +1,360 @@
+//! `tenure backup`: all nodes are lost and restored, restores to a time, killed runs, and input that must be refused.
+
+use std::path::Path;
+use std::process::Stdio;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use serde_json::{Value, json};
+use tests::cli::Cli;
+use tests::node::{Node, NodeFile};
+use tests::ports::Ports;
+use tests::resp::Connection;
+use tests::{figures, suite, wait};
+use tokio::process::Command;
+
+const SERVES_WITHIN: Duration = Duration::from_secs(20);
+
+/// Acts of operators after which a history file is sealed.
+const HISTORY_RECORDS_PER_FILE: usize = 4096;
+
+/// Three nodes without a cluster.
+struct Nodes {
+    nodes: Vec<Node>,
+    cli: Cli,
+    _ports: Ports,
+}
+
+impl Nodes {
+    async fn start(directory: &Path) -> Result<Self> {
+        let ports = Ports::claim()?;
+        std::fs::create_dir_all(directory)?;
+        let mut nodes = Vec::new();
+        for id in 1..=3_u16 {
+            let data = directory.join(format!("node{id}"));
+            let mut file = NodeFile::new(id.into(), data, ports.base + 100 * id + 1);
+            file.settings += "[redis]\nallow_flush = true\n";
+            nodes.push(file.start().await?);
+        }
+        let endpoints: Vec<String> = nodes.iter().map(|node| node.file.api()).collect();
+        Ok(Self { nodes, cli: Cli::new(&endpoints), _ports: ports })
+    }
+
+    async fn founded(directory: &Path) -> Result<Self> {
+        let nodes = Self::start(directory).await?;
+        nodes.cli.json(&["init"]).await?;
+        Ok(nodes)
+    }
+
+    /// Kills all nodes at once.
+    async fn lose(self) -> Result<()> {
+        for node in self.nodes {
+            node.kill().await?;
+        }
+        Ok(())
+    }
+
+    async fn acquire(&self, name: &str, ttl: &str) -> Result<u64> {
+        let take = ["lease", "acquire", name, "--holder", "bot", "--ttl", ttl];
+        let taken = wait::until(SERVES_WITHIN, "a lease", || async {
+            let ran = self.cli.run_json(&take).await?;
+            Ok((ran.code == 0).then_some(ran))
+        });
+        taken.await?.json()?["token"].as_u64().context("a token")
+    }
+
+    /// Fills a history file: each flush is an act of an operator.
+    async fn seal_history(&self) -> Result<()> {
+        let mut connection = Connection::open(self.nodes[0].file.redis_port()).await?;
+        connection.ask(&["SELECT", "9"]).await?;
+        for _ in 0..HISTORY_RECORDS_PER_FILE {
+            connection.push(&[b"FLUSHDB"]);
+        }
+        connection.flush().await?;
+        for _ in 0..HISTORY_RECORDS_PER_FILE {
+            ensure!(connection.next().await?.is_ok(), "a database was not flushed");
+        }
+        Ok(())
+    }
+
+    /// Waits until the log has some more entries, with later times.
+    async fn commit_more(&self) -> Result<()> {
+        let applied = || async {
+            let status = self.cli.status().await?;
+            anyhow::Ok(status.nodes.iter().filter_map(|node| node.applied).max().unwrap_or(0))
+        };
+        let before = applied().await?;
+        wait::until(SERVES_WITHIN, "more entries", || async {
+            Ok((applied().await? > before + 3).then_some(()))
+        })
+        .await
+    }
+
+    async fn back_up(&self, directory: &str) -> Result<Value> {
+        self.cli.json(&["backup", "run", directory]).await
+    }
+
+    async fn restore(&self, directory: &str, more: &[&str]) -> Result<Value> {
+        let restore = ["backup", "restore", directory, "--reason", "all machines are gone", "--yes"];
+        self.cli.json(&[&restore, more].concat()).await
+    }
+}
+
+fn number(value: &Value, name: &str) -> Result<u64> {
+    value[name].as_u64().with_context(|| format!("{name} in {value}"))
+}
+
+#[test]
+fn lost_cluster_is_restored_from_last_backup() {
+    suite::parallel("backup_restore", async {
+        let directory = tempfile::tempdir()?;
+        let backups = directory.path().join("backups");
+        let dir = backups.to_str().context("a path of text")?;
+        let old = Nodes::founded(&directory.path().join("old")).await?;
+        let token = old.acquire("desk", "10m").await?;
+        old.seal_history().await?;
+        let load = old.cli.clone();
+        let load = tokio::spawn(async move {
+            load.run_json(&["bench", "orders", "--duration", "20s", "--rate", "300"]).await
+        });
+        let has_orders = || async {
+            let orders = old.cli.run_json(&["order", "list", "--limit", "1"]).await?;
+            Ok((orders.code == 0 && orders.json()?[0]["order_id"].is_number()).then_some(()))
+        };
+        wait::until(SERVES_WITHIN, "orders", has_orders).await?;
+        let first = old.back_up(dir).await?;
+        let began = Instant::now();
+        let last = old.back_up(dir).await?;
+        let run_ms = figures::millis(began.elapsed());
+        ensure!(last["since_serial"] == first["serial"], "{last} after {first}");
+        let backed_up = Instant::now();
+        let saved = number(&last, "serial")?;
+        let newest = wait::until(SERVES_WITHIN, "orders after the backup", || async {
+            let orders = old.cli.json(&["order", "list", "--limit", "1"]).await?;
+            Ok(orders[0]["order_id"].as_u64().filter(|newest| *newest > saved + 500))
+        })
+        .await?;
+        let lost_ms = figures::millis(backed_up.elapsed());
+        old.lose().await?;
+        drop(load.await?);
+
+        let lost = Instant::now();
+        let new = Nodes::start(&directory.path().join("new")).await?;
+        let restored = new.restore(dir, &[]).await?;
+        let next = new.acquire("other", "10m").await?;
+        let recovery_ms = figures::millis(lost.elapsed());
+        ensure!(restored["serial"] == last["serial"] && restored["history_files_missing"] == 0, "{restored}");
+        let point = newest_point(&backups, last["cluster_id"].as_str().context("an id")?)?;
+        ensure!(restored["digest"] == point["digest"], "{restored} instead of {point}");
+        ensure!(next > token && next > number(&restored, "tokens_above")?, "token {next} after {token}");
+        let renew = ["lease", "renew", "desk", "--holder", "bot", "--token", &token.to_string()];
+        new.cli.run_json(&renew).await?.expect(6, "FENCED")?;
+
+        let history = |node: &Node| node.file.data.join("history/000000000001.hist").exists();
+        wait::until(SERVES_WITHIN, "the history at every node", || async {
+            Ok(new.nodes.iter().all(history).then_some(()))
+        })
+        .await?;
+
+        // The desk trades again after a person has looked.
+        let bench = ["bench", "orders", "--duration", "1s", "--rate", "50"];
+        let stopped = new.cli.json(&["kill-switch", "show"]).await?;
+        ensure!(stopped.to_string().contains("all machines are gone"), "{stopped}");
+        new.cli.json(&["kill-switch", "release", "--reason", "orders compared"]).await?;
+        // The lease of the strategy is blocked for a minute, so it trades under another one.
+        let desk = new.cli.run(&["desk", "show"]).await?.stdout.replace("bench-orders", "bench-again");
+        let file = directory.path().join("desk.toml");
+        std::fs::write(&file, desk)?;
+        let file = file.to_str().context("a path of text")?;
+        new.cli.json(&["desk", "apply", file, "--reason", "another lease"]).await?;
+        new.cli.json(&bench).await?;
+        let orders = new.cli.json(&["order", "list", "--limit", "1"]).await?;
+        let order = orders[0]["order_id"].as_u64().context("an order id")?;
+        ensure!(
+            order > newest && order > number(&restored, "order_ids_above")?,
+            "order {order} after {newest}"
+        );
+        new.back_up(dir).await?;
+        let verified = new.cli.json(&["backup", "verify", dir]).await?;
+        ensure!(verified["history_files"] == 2, "one of each cluster: {verified}");
+        figures::record(
+            "backup_restore",
+            &json!({
+                "recovery_ms": recovery_ms,
+                "restore_ms": restored["took_ms"],
+                "lost_ms": lost_ms,
+                "lost_serials": newest - saved,
+                "run_ms": run_ms,
+                "bytes": last["bytes"],
+            }),
+        )
+    });
+}
+
+/// Returns the file of the last restore point.
+fn newest_point(backups: &Path, cluster: &str) -> Result<Value> {
+    let files = std::fs::read_dir(backups.join(cluster))?.collect::<Result<Vec<_>, _>>()?;
+    let points =
+        files.iter().map(|file| file.path()).filter(|path| path.to_string_lossy().contains("/point-"));
+    let newest = points.max().context("a restore point")?;
+    Ok(serde_json::from_slice(&std::fs::read(newest)?)?)
+}
+
+/// Returns the time as an operator would write it.
+async fn now() -> Result<String> {
+    let date = Command::new("date").args(["-u", "+%Y-%m-%dT%H:%M:%S.%3NZ"]).output().await?;
+    Ok(String::from_utf8(date.stdout)?.trim().to_owned())
+}
+
+#[test]
+fn state_between_two_backups_is_restored_twice() {
+    suite::parallel("backup_time", async {
+        let directory = tempfile::tempdir()?;
+        let dir = directory.path().join("backups");
+        let dir = dir.to_str().context("a path of text")?;
+        let old = Nodes::founded(&directory.path().join("old")).await?;
+        old.back_up(dir).await?;
+        old.acquire("early", "10m").await?;
+        old.commit_more().await?;
+        let time = now().await?;
+        old.commit_more().await?;
+        let late = old.acquire("late", "10m").await?;
+        old.back_up(dir).await?;
+        let alive = ["backup", "restore", dir, "--reason", "a test", "--yes"];
+        let new = Nodes::start(&directory.path().join("first")).await?;
+        new.cli.run_json(&alive).await?.expect(6, "NODE_ALIVE")?;
+        old.cli.run_json(&alive).await?.expect(6, "NODE_HAS_DATA")?;
+        old.lose().await?;
+
+        new.restore(dir, &["--to-time", &time]).await?;
+        let first = new.acquire("late", "10m").await?;
+        ensure!(first > late, "token {first} after {late}");
+        new.cli
+            .run_json(&["lease", "acquire", "early", "--holder", "other", "--ttl", "1s"])
+            .await?
+            .expect(6, "HELD")?;
+        new.lose().await?;
+
+        let again = Nodes::start(&directory.path().join("second")).await?;
+        let serial = late & ((1 << 44) - 1);
+        let restored = again.restore(dir, &["--to-serial", &serial.to_string()]).await?;
+        ensure!(restored["serial"] == serial, "{restored}");
+        again
+            .cli
+            .run_json(&["lease", "acquire", "late", "--holder", "other", "--ttl", "1s"])
+            .await?
+            .expect(6, "HELD")?;
+        let second = again.acquire("new", "10m").await?;
+        ensure!(second >> 44 > first >> 44, "token {second} after {first}");
+        Ok(())
+    });
+}
+
+#[test]
+fn unwritable_backup_needs_greatest_token() {
+    suite::parallel("backup_unwritable", async {
+        let directory = tempfile::tempdir()?;
+        let dir = directory.path().join("backups");
+        let dir = dir.to_str().context("a path of text")?;
+        let old = Nodes::founded(&directory.path().join("old")).await?;
+        let token = old.acquire("desk", "10m").await?;
+        old.back_up(dir).await?;
+        old.lose().await?;
+        let new = Nodes::start(&directory.path().join("new")).await?;
+        let endpoints: Vec<String> = new.nodes.iter().map(|node| node.file.api()).collect();
+        // Root may write everywhere, but not beyond this limit.
+        let restore = async |more: &[&str]| {
+            let mut command = Command::new("sh");
+            command.args(["-c", "trap '' XFSZ; ulimit -f 0; exec \"$0\" \"$@\""]).arg(suite::binary());
+            command.args(["-o", "json", "backup", "restore", dir, "--reason", "a test", "--yes"]).args(more);
+            command.env("TENURE_ENDPOINTS", endpoints.join(",")).stdin(Stdio::null()).output().await
+        };
+        let refused = restore(&[]).await?;
+        let said = String::from_utf8_lossy(&refused.stderr).into_owned();
+        ensure!(refused.status.code() == Some(2) && said.contains("--tokens-above"), "{refused:?}");
+        let seen = (5_u64 << 44) + token;
+        let restored = restore(&["--tokens-above", &seen.to_string()]).await?;
+        ensure!(restored.status.success(), "{restored:?}");
+        let next = new.acquire("other", "10m").await?;
+        ensure!(next > seen, "token {next} after {seen}");
+        Ok(())
+    });
+}
+
+#[test]
+fn killed_run_is_completed_by_next() {
+    suite::parallel("backup_killed", async {
+        let directory = tempfile::tempdir()?;
+        let dir = directory.path().join("backups");
+        let dir = dir.to_str().context("a path of text")?;
+        let nodes = Nodes::founded(&directory.path().join("nodes")).await?;
+        nodes.back_up(dir).await?;
+        let endpoints: Vec<String> = nodes.nodes.iter().map(|node| node.file.api()).collect();
+        for delay_ms in (0..60).step_by(6) {
+            nodes.acquire(&format!("lease{delay_ms}"), "10m").await?;
+            let mut run = Command::new(suite::binary());
+            run.args(["backup", "run", dir]).env("TENURE_ENDPOINTS", endpoints.join(","));
+            let mut run = run.stdout(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true).spawn()?;
+            if tokio::time::timeout(Duration::from_millis(delay_ms), run.wait()).await.is_err() {
+                run.kill().await?;
+            }
+            nodes.cli.json(&["backup", "verify", dir]).await?;
+        }
+        let last = nodes.back_up(dir).await?;
+        let verified = nodes.cli.json(&["backup", "verify", dir]).await?;
+        ensure!(verified["gaps"] == 0 && last["done"] == true, "{verified} {last}");
+        let skipped = nodes.cli.json(&["backup", "run", dir, "--if-older-than", "55m"]).await?;
+        ensure!(skipped["done"] == false && skipped["serial"] == last["serial"], "{skipped}");
+        Ok(())
+    });
+}
+
+#[test]
+fn wrong_backup_is_refused() {
+    suite::parallel("backup_input", async {
+        let directory = tempfile::tempdir()?;
+        let path = |name: &str| directory.path().join(name).to_string_lossy().into_owned();
+        let (empty, dir) = (path("empty"), path("backups"));
+        std::fs::create_dir(&empty)?;
+        let nodes = Nodes::founded(&directory.path().join("nodes")).await?;
+        let cli = &nodes.cli;
+        for command in [&["list"][..], &["verify"], &["prune", "--keep-for", "30d"]] {
+            let command = [&["backup"], command, &[empty.as_str()]].concat();
+            cli.run_json(&command).await?.expect(3, "NO_BACKUP")?;
+        }
+        let check = cli.run_json(&["check", "backup", &empty]).await?;
+        ensure!(check.code == 2 && check.json()?["status"] == "critical", "{check:?}");
+        nodes.back_up(&dir).await?;
+        let last = nodes.back_up(&dir).await?;
+        ensure!(cli.run_json(&["check", "backup", &dir]).await?.code == 0, "a backup was just made");
+        ensure!(
+            cli.run_json(&["check", "backup", &dir, "--max-age", "0s"]).await?.code == 2,
+            "it is too old"
+        );
+
+        let other = Nodes::founded(&directory.path().join("others")).await?;
+        other.cli.run_json(&["backup", "run", &dir]).await?.expect(6, "OTHER_CLUSTER")?;
+        other.lose().await?;
+        let new = Nodes::start(&directory.path().join("new")).await?;
+        let restore = |more: &[&'static str]| {
+            let restore = ["backup", "restore", &dir, "--yes"].map(str::to_owned);
+            restore.into_iter().chain(more.iter().map(|it| (*it).to_owned())).collect::<Vec<String>>()
+        };
+        for (more, code, reason) in [
+            (&["--reason", "x", "--to-serial", "1"][..], 3, "NOT_IN_BACKUP"),
+            (&["--reason", "x", "--to-time", "2020-01-01T00:00:00Z"], 3, "NOT_IN_BACKUP"),
+            (&["--reason", "x", "--to-time", "yesterday"], 2, "USAGE"),
+            (&["--reason", "x", "--tokens-above", "9007199254740992"], 2, "USAGE"),
+            (&[], 2, "USAGE"),
+        ] {
+            let command = restore(more);
+            let command: Vec<&str> = command.iter().map(String::as_str).collect();
+            let error = new.cli.run_json(&command).await?.expect(code, reason)?.error()?;
+            if reason == "NOT_IN_BACKUP" {
+                let range = format!("to {}", last["serial"]);
+                ensure!(error["message"].to_string().contains(&range), "{error}");
+            }
+        }
+        Ok(())
+    });
+}

@@ -1,0 +1,10 @@
+//! Operation of a cluster: status, leadership, members, backups and recovery.
+
+mod backup;
+mod checks;
+mod leadership;
+mod members;
+mod operations;
+mod recovery;
+mod snapshot;
+pub(crate) mod status;

@@ -1,0 +1,94 @@
+//! Runs every command of `docs/operations.md` and compares its output with the text. Each section starts with three new
+//! nodes.
+
+use std::collections::BTreeMap;
+
+use anyhow::{Context, Result, ensure};
+use tests::manual::{SHOWN_WITHIN, Site, sections};
+use tests::{suite, wait};
+
+const MANUAL: &str = include_str!("../../../../../docs/operations.md");
+
+async fn prepare(title: &str) -> Result<Site> {
+    let mut site = Site::start(title != "All nodes are lost").await?;
+    match title {
+        "Replace a node" => {
+            site.lose(3).await?;
+            site.install(4, 0);
+        }
+        "Two of three nodes are lost" => {
+            site.lose(2).await?;
+            site.lose(3).await?;
+        }
+        "A virtual machine or backup was restored" => {
+            site.systemctl(2, "stop").await?;
+            let data = site.stopped[&2].data.clone();
+            let copy = data.with_extension("copy");
+            copy_directory(&data, &copy)?;
+            site.systemctl(2, "start").await?;
+            for _ in 0..20 {
+                site.cli()
+                    .json(&["lease", "acquire", "desk", "--holder", "a", "--ttl", "1s", "--take-over"])
+                    .await?;
+            }
+            let digest = wait::until(SHOWN_WITHIN, "node 2 to catch up", || async {
+                let status = site.cli().status().await?;
+                Ok((status.failure_tolerance == 1).then_some(()))
+            });
+            digest.await?;
+            site.systemctl(2, "stop").await?;
+            std::fs::remove_dir_all(&data)?;
+            std::fs::rename(&copy, &data)?;
+            site.systemctl(2, "start").await?;
+        }
+        "The addresses have changed" => {
+            site.systemctl(2, "stop").await?;
+            let mut file = site.stopped.remove(&2).context("it was stopped")?;
+            file.first_port = site.ports.base + 501;
+            site.stopped.insert(2, file);
+            site.systemctl(2, "start").await?;
+        }
+        _ => {}
+    }
+    Ok(site)
+}
+
+fn copy_directory(from: &std::path::Path, to: &std::path::Path) -> Result<()> {
+    std::fs::create_dir_all(to)?;
+    for entry in std::fs::read_dir(from)? {
+        let entry = entry?;
+        match entry.file_type()?.is_dir() {
+            true => copy_directory(&entry.path(), &to.join(entry.file_name()))?,
+            false if !entry.file_type()?.is_file() => {}
+            false => drop(std::fs::copy(entry.path(), to.join(entry.file_name()))?),
+        }
+    }
+    Ok(())
+}
+
+#[test]
+fn manual_shows_real_output() {
+    suite::parallel("operations", async {
+        let sections = sections(MANUAL);
+        ensure!(
+            sections.iter().map(|(_, steps)| steps.len()).sum::<usize>() > 20,
+            "the manual has too few commands"
+        );
+        for (title, steps) in sections.into_iter().filter(|(_, steps)| !steps.is_empty()) {
+            let mut site = prepare(title).await.with_context(|| title.to_owned())?;
+            for step in &steps {
+                let ran = site.run(step, &BTreeMap::new()).await;
+                ran.with_context(|| format!("{title}: {}$ {}", step.host, step.command))?;
+                if step.command == "tenure member add" || step.command.starts_with("tenure member add ") {
+                    let id = site.added.context("no id")?;
+                    site.install(4, id);
+                }
+                // The last command of that section runs on a stopped node.
+                if step.command.starts_with("tenure member update 2") && step.host == "desk" {
+                    site.systemctl(1, "stop").await?;
+                }
+            }
+        }
+        Ok(())
+    });
+}

@@ -1,0 +1,288 @@
+//! The present build opens the data directories of earlier formats and finds all their data.
+//!
+//! `tests/fixtures/formats/N` has the directory of one node, which was killed while it worked, and the expected data. `cargo
+//! xtask fixture N` writes it (`long/fixture.rs`).
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use serde::{Deserialize, Serialize};
+use serde_json::Value;
+use tests::cli::Cli;
+use tests::node::{Node, NodeFile};
+use tests::ports::Ports;
+use tests::recorded::{Rule, difference};
+use tests::resp::{Connection, Value as Reply};
+use tests::{figures, http, suite, wait};
+
+/// Directory of node 1, as a tar file compressed with zstd, because a log is mostly zeros.
+pub(crate) const DATA: &str = "data.tar.zst";
+
+pub(crate) const EXPECTED: &str = "expected.json";
+
+/// State store for a fast restart. It may be lost or unreadable; then the node rebuilds the state from snapshot and log.
+const STATE: &str = "sled";
+
+/// Time until a group of one node has a leader: it elects itself after the longest election timeout.
+const ACTIVE_WITHIN: Duration = Duration::from_secs(20);
+
+/// Time from the start of a node until it returns closed orders.
+const INDEXED_WITHIN: Duration = Duration::from_secs(20);
+
+/// Log messages that show damage. A node that opens an intact directory has none of them. It may warn that it cut off an
+/// unacknowledged write, or that it cannot read the state store of another layout.
+const COMPLAINTS: [&str; 2] = ["\"level\":\"ERROR\"", "history files are missing"];
+
+/// Expected data of a directory.
+#[derive(Debug, Default, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Expected {
+    pub(crate) cluster_id: String,
+    pub(crate) keys: Vec<Key>,
+    /// Counters, each with its last value.
+    pub(crate) counters: Vec<Counter>,
+    pub(crate) leases: Vec<Lease>,
+    /// Largest token that was ever granted, whether or not its lease is still held.
+    pub(crate) token_max: i64,
+    /// Output of `tenure history -o json`, oldest change first.
+    pub(crate) tenures: Vec<Value>,
+    /// Files in the directory that never change.
+    pub(crate) sealed: Vec<String>,
+    /// Requests whose replies never change. Formats before 2 have none.
+    #[serde(default)]
+    pub(crate) answers: Vec<RecordedReply>,
+    /// Output of operators' commands. Formats before 3 have none.
+    #[serde(default)]
+    pub(crate) commands: Vec<Printed>,
+    /// Formats before 4 have no users.
+    #[serde(default)]
+    pub(crate) logins: Vec<Login>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Login {
+    pub(crate) user: String,
+    pub(crate) secret: Secret,
+    pub(crate) is_valid: bool,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(crate) enum Secret {
+    Password(String),
+    Token(String),
+}
+
+impl Login {
+    async fn works(&self, node: &NodeFile) -> Result<bool> {
+        match &self.secret {
+            Secret::Password(password) => {
+                let mut redis = Connection::open(node.redis_port()).await?;
+                Ok(redis.call(&["AUTH", &self.user, password]).await?.is_ok())
+            }
+            Secret::Token(token) => {
+                let header = format!("Authorization: Bearer {token}\r\n");
+                let sent = http::send_as(node.http_port(), "GET /api/v1/access", &header, "").await?;
+                let access: Value = serde_json::from_str(&sent.response().await?.body)?;
+                Ok(access["user"]["name"] == self.user)
+            }
+        }
+    }
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Printed {
+    pub(crate) command: Vec<String>,
+    pub(crate) json: Value,
+}
+
+impl Printed {
+    /// Runs the command with `-o json`, again while the node still indexes its history.
+    pub(crate) async fn run(cli: &Cli, command: Vec<String>) -> Result<Self> {
+        let words: Vec<&str> = command.iter().map(String::as_str).collect();
+        let ran = wait::until(INDEXED_WITHIN, "an indexed history", || async {
+            let ran = cli.run_json(&words).await?;
+            Ok((!ran.stderr.contains("HISTORY_INCOMPLETE")).then_some(ran))
+        });
+        let mut json = ran.await?.expect(0, "")?.json()?;
+        forget_wall_times(&mut json);
+        Ok(Self { command, json })
+    }
+}
+
+/// Removes the wall times of orders, which the present leader computes from log time by its own clock.
+fn forget_wall_times(json: &mut Value) {
+    for order in json.as_array_mut().into_iter().flatten().filter_map(Value::as_object_mut) {
+        order.remove("updated_at");
+    }
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct RecordedReply {
+    pub(crate) request: Vec<String>,
+    pub(crate) reply: Value,
+}
+
+impl RecordedReply {
+    pub(crate) async fn ask(redis: &mut Connection, request: Vec<String>) -> Result<Self> {
+        let words: Vec<&str> = request.iter().map(String::as_str).collect();
+        let reply = as_json(&redis.ask(&words).await?)?;
+        Ok(Self { request, reply })
+    }
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Key {
+    pub(crate) database: u8,
+    pub(crate) key: String,
+    pub(crate) value: String,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Counter {
+    pub(crate) key: String,
+    pub(crate) count: i64,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Lease {
+    pub(crate) name: String,
+    pub(crate) holder: String,
+    pub(crate) token: i64,
+}
+
+#[test]
+fn old_formats_open_with_all_data() {
+    suite::parallel("formats", async {
+        let mut formats: Vec<PathBuf> =
+            std::fs::read_dir(directory())?.map(|entry| Ok(entry?.path())).collect::<Result<_>>()?;
+        formats.sort();
+        ensure!(!formats.is_empty(), "no fixtures in {}", directory().display());
+        for format in &formats {
+            let name = format.display();
+            opens(format, None).await.with_context(|| name.to_string())?;
+            let rest = opens(format, Some(STATE)).await;
+            rest.with_context(|| format!("{name} without {STATE}: snapshot and log alone"))?;
+        }
+        figures::record("formats", &serde_json::json!({ "opened": formats.len() }))
+    });
+}
+
+/// Returns the directory of all fixtures.
+pub(crate) fn directory() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/formats")
+}
+
+/// Waits until a group of one node has an active leader.
+pub(crate) async fn active(cli: &Cli) -> Result<()> {
+    wait::until(ACTIVE_WITHIN, "an active leader", || async { Ok(cli.status().await?.active) }).await?;
+    Ok(())
+}
+
+/// Opens a fixture and checks its data. `unused` is removed first, to show that the rest is enough.
+async fn opens(format: &Path, unused: Option<&str>) -> Result<()> {
+    let mut expected: Expected = serde_json::from_slice(&std::fs::read(format.join(EXPECTED))?)?;
+    let ports = Ports::claim()?;
+    let place = tempfile::Builder::new().prefix("tenure-e2e-").tempdir()?;
+    let data = place.path().join("node1");
+    let archive = std::fs::File::open(format.join(DATA))?;
+    tar::Archive::new(zstd::Decoder::new(archive)?).unpack(&data)?;
+    if let Some(unused) = unused {
+        std::fs::remove_dir_all(data.join(unused))?;
+    }
+    let sealed = read_all(&data, &expected.sealed)?;
+
+    let node = NodeFile::new(1, data.clone(), ports.base + 101).start().await?;
+    holds(&node, &mut expected).await?;
+    let log = std::fs::read_to_string(node.file.log())?;
+    let complaint = log.lines().find(|line| COMPLAINTS.iter().any(|what| line.contains(what)));
+    ensure!(complaint.is_none(), "the node logged damage: {complaint:?}");
+    // The second start finds what the present build has written into the directory, also after a kill.
+    let node = node.kill().await?.start().await?;
+    holds(&node, &mut expected).await.context("after a restart of the present build")?;
+    finish_upgrade(&node).await?;
+    let node = node.kill().await?.start().await?;
+    holds(&node, &mut expected).await.context("at the newest feature level")?;
+    ensure!(read_all(&data, &expected.sealed)? == sealed, "sealed files changed");
+    drop(node);
+    suite::keep_on_failure(place);
+    Ok(())
+}
+
+/// Raises the feature level from that of the fixture to the newest, in one step.
+async fn finish_upgrade(node: &Node) -> Result<()> {
+    let finished =
+        Cli::new(&[node.file.api()]).json(&["upgrade", "finish", "--reason", "test", "--yes"]).await?;
+    ensure!(finished["level"] == wire::FORMAT_VERSION, "{finished}");
+    Ok(())
+}
+
+/// Compares the data with the expected data. Then it increments the counters and acquires a new lease.
+async fn holds(node: &Node, expected: &mut Expected) -> Result<()> {
+    let cli = Cli::new(&[node.file.api()]);
+    active(&cli).await?;
+    let id = cli.status().await?.cluster_id;
+    ensure!(id.as_ref() == Some(&expected.cluster_id), "cluster {id:?}");
+    let mut redis = Connection::open(node.file.redis_port()).await?;
+    for Key { database, key, value } in &expected.keys {
+        redis.ask(&["SELECT", &database.to_string()]).await?;
+        let found = redis.ask(&["GET", key]).await?;
+        ensure!(found == Reply::Bulk(value.clone().into_bytes()), "{key} of {database} is {found:?}");
+    }
+    redis.ask(&["SELECT", "0"]).await?;
+    for Counter { key, count } in &mut expected.counters {
+        *count += 1;
+        let found = redis.ask(&["INCR", key]).await?.integer()?;
+        ensure!(found == *count, "{key} is {found} instead of {count}");
+    }
+    for Lease { name, holder, token } in &expected.leases {
+        let found = redis.ask(&["LEASE.TOKEN", name, holder]).await?;
+        ensure!(found == Reply::Integer(*token), "the lease {name} of {holder}: {found:?}");
+    }
+    for RecordedReply { request, reply } in &expected.answers {
+        let found = RecordedReply::ask(&mut redis, request.clone()).await?.reply;
+        ensure!(found == *reply, "{request:?} is answered with {found} instead of {reply}");
+    }
+    for Printed { command, json } in &expected.commands {
+        let found = Printed::run(&cli, command.clone()).await?.json;
+        ensure!(holds_all(&found, json), "{command:?} prints {found} instead of {json}");
+    }
+    for login in &expected.logins {
+        ensure!(login.works(&node.file).await? == login.is_valid, "{login:?} no longer holds");
+    }
+    let name = format!("new:{}", expected.token_max);
+    let grant = redis.ask(&["LEASE.ACQUIRE", &name, "holder", "PX", "60000"]).await?;
+    let token = grant.array()?[1].integer()?;
+    ensure!(token > expected.token_max, "token {token} after {}", expected.token_max);
+    expected.token_max = token;
+    let history = cli.json(&["history"]).await?;
+    let history = history.as_array().context("a history is a list")?;
+    let tells_all = history.len() > expected.tenures.len()
+        && expected.tenures.iter().zip(history).all(|(recorded, told)| holds_all(told, recorded));
+    ensure!(tells_all, "{history:?} does not begin with {:?} and end with the present", expected.tenures);
+    Ok(())
+}
+
+fn as_json(reply: &Reply) -> Result<Value> {
+    Ok(match reply {
+        Reply::Null => Value::Null,
+        Reply::Array(replies) => Value::Array(replies.iter().map(as_json).collect::<Result<_>>()?),
+        Reply::Integer(integer) => (*integer).into(),
+        text => text.text()?.into(),
+    })
+}
+
+/// Whether an output still has everything that was recorded. Later builds may add fields.
+fn holds_all(found: &Value, recorded: &Value) -> bool {
+    let rule = |object: &Value, key: &str| match key {
+        "reason" => Rule::of_reason(object),
+        _ => Rule::Equal,
+    };
+    difference(found, recorded, &rule).is_none()
+}
+
+fn read_all(data: &Path, names: &[String]) -> Result<Vec<Vec<u8>>> {
+    let read = |name| std::fs::read(data.join(name)).with_context(|| format!("{name:?} is not there"));
+    names.iter().map(read).collect()
+}

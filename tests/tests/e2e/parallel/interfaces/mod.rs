@@ -1,0 +1,7 @@
+//! gRPC and HTTP, and compatibility with the data and the replies of released builds.
+
+pub(crate) mod formats;
+mod grpc;
+mod health;
+mod http_api;
+pub(crate) mod recorded_replies;

@@ -1,0 +1,218 @@
+//! The present build answers HTTP requests and Redis commands as each released build did.
+//!
+//! `tests/fixtures/replies/VERSION.json` has the requests with the replies of a release. `cargo xtask replies VERSION` writes it
+//! (`asked/replies`). Later builds may add fields and reword texts for people. Everything else is a promise: status codes,
+//! headers, keys, types, reason codes and values. [`correct`] lists the replies that were wrong in a release.
+
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use serde::{Deserialize, Serialize};
+use serde_json::{Map, Value, json};
+use tests::cli::Cli;
+use tests::node::NodeFile;
+use tests::ports::Ports;
+use tests::recorded::{Rule, difference};
+use tests::replay::{Conversation, HttpExchange, RedisExchange};
+use tests::{figures, http, suite, wait};
+
+use super::formats;
+
+/// Time from the election of a leader until it exports all metrics.
+const MEASURED_WITHIN: Duration = Duration::from_secs(20);
+
+/// Last metric that a new leader exports: it counts the voters that are up some time after its election.
+const LAST_METRIC: &str = "tenure_cluster_failure_tolerance ";
+
+/// Keys and headers whose values differ in each run or build: ids, tokens, times, addresses and texts for people.
+const VARYING: &str = "api applied at authorized_serial changes client_order_id cluster_id commands_waiting committed http id issued_at \
+     last_log level log_bytes message newest_level next order_id peer pid proof purged_index redis remaining_ms retry-after \
+     retry_after_ms revision sentinel serial snapshot_index submitted_at tenure-cluster-id tenure-log-index tenure-serial tenure-term \
+     term timestamp_ms token updated_at version";
+
+/// Redis commands whose replies contain times, tokens or addresses.
+const MEASURING: &str = "CLIENT EXPIRETIME HELLO LEASE.ACQUIRE LEASE.INFO LEASE.LEADER LEASE.RENEW LEASE.TOKEN PEXPIRETIME PTTL TTL";
+
+/// Fields of `INFO` by whose values clients decide. Of all others only the names are a promise.
+const INFO: &str = "cluster_enabled loading maxmemory_policy redis_mode redis_version role";
+
+/// Errors that Redis does not have, by a part of their texts in any release. Of all other errors the whole text is a promise.
+const OWN_ERRORS: [&str; 7] = [
+    "No Raft leader",
+    "a WATCH before it failed",
+    "a script cannot acquire a lease",
+    "keys under 'tenure:' are read-only",
+    "not allowed between MULTI and EXEC; send it before",
+    "the token of a key",
+    "users are the same on all nodes",
+];
+
+/// Requests to a new group of one node, with their replies.
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Recording {
+    pub(crate) before_init: Conversation,
+    /// Requests to the leader.
+    pub(crate) active: Conversation,
+}
+
+#[test]
+fn replies_equal_those_of_releases() {
+    suite::parallel("recorded_replies", async {
+        let mut compared = 0;
+        for file in std::fs::read_dir(directory())? {
+            let file = file?.path();
+            let mut recording: Recording = serde_json::from_slice(&std::fs::read(&file)?)?;
+            let present = replay(&recording).await.with_context(|| file.display().to_string())?;
+            let mut differences = compare(&present.before_init, &mut recording.before_init);
+            differences.extend(compare(&present.active, &mut recording.active));
+            let (count, file) = (differences.len(), file.display());
+            ensure!(count == 0, "{count} replies differ from {file}:\n{}", differences.join("\n"));
+            compared += recording.active.http.len() + recording.active.redis.len();
+        }
+        ensure!(compared > 0, "no recordings in {}", directory().display());
+        figures::record("recorded_replies", &json!({ "compared": compared }))
+    });
+}
+
+/// Returns the directory of all recordings.
+pub(crate) fn directory() -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/replies")
+}
+
+/// Sends the requests of a recording to a new group of one node, and returns them with the present replies.
+pub(crate) async fn replay(recording: &Recording) -> Result<Recording> {
+    let (ports, place) = (Ports::claim()?, tempfile::Builder::new().prefix("tenure-e2e-").tempdir()?);
+    let mut file = NodeFile::new(1, place.path().join("node1"), ports.base + 101);
+    file.settings = format!("[redis]\nallow_flush = true\n{}", file.settings);
+    let node = file.start().await?;
+    let (http_port, redis_port) = (node.file.http_port(), node.file.redis_port());
+    let before_init = recording.before_init.replay(http_port, redis_port).await?;
+    let cli = Cli::new(&[node.file.api()]);
+    cli.json(&["init"]).await?;
+    formats::active(&cli).await?;
+    wait::until(MEASURED_WITHIN, "all metrics of a leader", || async {
+        let metrics = http::get(http_port, "/metrics").await?.body;
+        Ok(metrics.lines().any(|line| line.starts_with(LAST_METRIC)).then_some(()))
+    })
+    .await?;
+    let active = recording.active.replay(http_port, redis_port).await?;
+    drop(node);
+    suite::keep_on_failure(place);
+    Ok(Recording { before_init, active })
+}
+
+fn compare(present: &Conversation, recorded: &mut Conversation) -> Vec<String> {
+    let http = present.http.iter().zip(&mut recorded.http).filter_map(|(present, recorded)| {
+        correct(present, recorded);
+        let what = difference(&comparable_http(present), &comparable_http(recorded), &http_rule)?;
+        Some(format!("{} {}: {what}", recorded.request, recorded.body))
+    });
+    let mut differences: Vec<String> = http.collect();
+    differences.extend(present.redis.iter().zip(&recorded.redis).filter_map(|(present, recorded)| {
+        let [now, then] = [present, recorded].map(comparable_redis);
+        let what = difference(&now, &then, &|_, _| Rule::Equal)?;
+        Some(format!("{}: {what}", recorded.0.join(" ")))
+    }));
+    differences
+}
+
+/// Corrects replies of releases that were wrong, each for a reason that the changelog names.
+fn correct(present: &HttpExchange, recorded: &mut HttpExchange) {
+    // 0.1.0 refused an order beyond a limit of size with 429 and a time to retry, so clients repeated forever what could never
+    // pass.
+    if recorded.response["reason"] == "LIMIT" && (recorded.status, present.status) == (429, 422) {
+        recorded.status = 422;
+        recorded.response["code"] = 422.into();
+        recorded.headers.remove("retry-after");
+    }
+}
+
+fn comparable_http(exchange: &HttpExchange) -> Value {
+    let HttpExchange { status, response, .. } = exchange;
+    let mut headers = exchange.headers.clone();
+    if let Some(link) = headers.get_mut("link") {
+        // The next page begins at the id of an order.
+        *link = link.replace(|letter: char| letter.is_ascii_digit(), "");
+    }
+    let response = match response {
+        Value::String(checks) => comparable_checks(checks),
+        json => json.clone(),
+    };
+    json!({ "status": status, "headers": headers, "response": response })
+}
+
+/// Returns the results of health checks by their names, without the reasons of failed ones.
+fn comparable_checks(text: &str) -> Value {
+    let results = text.lines().filter_map(|line| line.strip_prefix('[')?.split_once(']'));
+    let results = results.map(|(result, check)| {
+        let name = check.split(' ').next().unwrap_or_default();
+        (name.to_owned(), Value::from(result))
+    });
+    let results: Map<_, _> = results.collect();
+    if results.is_empty() { text.into() } else { results.into() }
+}
+
+fn http_rule(object: &Value, key: &str) -> Rule {
+    match key {
+        "reason" => Rule::of_reason(object),
+        // Null until the first checkpoint.
+        "digest" | "digest_index" => Rule::Present,
+        _ if has(VARYING, key) => Rule::Type,
+        _ => Rule::Equal,
+    }
+}
+
+/// Whether a list of words has this one.
+fn has(words: &str, word: &str) -> bool {
+    words.split(' ').any(|it| it == word)
+}
+
+fn comparable_redis(RedisExchange(request, reply): &RedisExchange) -> Value {
+    let command = request.first().map(|word| word.to_ascii_uppercase()).unwrap_or_default();
+    let is_about_lease = request.iter().any(|word| word.contains("lease."));
+    match (command.as_str(), reply) {
+        ("INFO", Value::String(text)) => fields(text),
+        ("CLIENT", Value::String(text)) if text.contains(" laddr=") => fields(text),
+        ("CONFIG", Value::Array(settings)) => {
+            let pairs = settings.chunks_exact(2).map(|pair| (pair[0].to_string(), pair[1].clone()));
+            pairs.filter(|(name, _)| name != "\"$port\"").collect::<Map<_, _>>().into()
+        }
+        ("COMMAND", Value::String(_)) => comparable_reply(reply, true),
+        ("TIME", _) => reply.as_array().map_or(0, Vec::len).into(),
+        (command, _) => comparable_reply(reply, is_about_lease || has(MEASURING, command)),
+    }
+}
+
+/// Returns the fields of a text with `name:value` or `name=value`, most of them without their values.
+fn fields(text: &str) -> Value {
+    let fields = text.split([' ', '\n', ',']).filter_map(|field| field.trim_end().split_once([':', '=']));
+    let fields = fields.map(|(name, value)| {
+        let value = has(INFO, name).then_some(value);
+        (name.to_owned(), Value::from(value))
+    });
+    fields.collect::<Map<_, _>>().into()
+}
+
+/// Returns a reply without the texts of own errors and, if it is `measured`, without the values of positive numbers.
+fn comparable_reply(reply: &Value, measured: bool) -> Value {
+    match reply {
+        Value::Array(items) => items.iter().map(|item| comparable_reply(item, measured)).collect(),
+        Value::Object(map) => {
+            map.iter().map(|(key, value)| (key.clone(), comparable_reply(value, measured))).collect()
+        }
+        Value::String(text) if text.starts_with('-') && OWN_ERRORS.iter().any(|own| text.contains(own)) => {
+            text.split(' ').next().unwrap_or_default().into()
+        }
+        Value::String(text) if measured && text.starts_with(':') => {
+            if text[1..].parse().is_ok_and(|number: i64| number > 0) {
+                ":positive".into()
+            } else {
+                reply.clone()
+            }
+        }
+        Value::String(text) if measured && text.starts_with("$127.0.0.1:") => "$address".into(),
+        other => other.clone(),
+    }
+}

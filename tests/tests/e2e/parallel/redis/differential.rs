@@ -1,0 +1,103 @@
+//! Replies must equal those of redis-server 7.0.15 byte by byte, for random requests.
+
+use std::path::Path;
+use std::time::Instant;
+
+use anyhow::{Context, Result, ensure};
+use serde_json::json;
+use tests::cluster::Cluster;
+use tests::differential::{self, Connection, Statistics, Stream};
+use tests::redis_server::RedisServer;
+use tests::{figures, suite};
+use tokio::net::TcpStream;
+use tokio::task::JoinSet;
+
+/// Number of parallel streams. Each has its own database, and every other one uses RESP3.
+const STREAMS: u64 = 12;
+
+/// Number of steps of all streams together; a quick test has fewer.
+const STEPS: usize = 100_000;
+
+/// Largest percentage of errors among the replies: more of them would prove nothing.
+const ERRORS_PERCENT_MAX: u64 = 30;
+
+/// Always the same requests, so that a change is not blamed for a difference that it did not make. `cargo xtask differential` draws
+/// new ones.
+const SEED_OF_EVERY_RUN: u64 = 1;
+
+/// Variable with the seed of the requests.
+pub(crate) const SEED: &str = "TENURE_DIFFERENTIAL_SEED";
+
+#[test]
+fn replies_equal_redis() {
+    let Some(cli) = suite::tool("differential", "TENURE_REDIS_CLI") else { return };
+    suite::parallel("differential", async move {
+        run(Path::new(&cli), suite::times(STEPS), SEED_OF_EVERY_RUN).await
+    });
+}
+
+#[test]
+fn comparison_detects_a_difference() {
+    let Some(cli) = suite::tool("differential_difference", "TENURE_REDIS_CLI") else { return };
+    suite::parallel("differential_difference", async move {
+        let redis = RedisServer::start(Path::new(&cli)).await?;
+        let (mut one, mut other) =
+            (Connection::new(redis.connect().await?), Connection::new(redis.connect().await?));
+        let hashes = one.begin(0, "2").await?;
+        other.begin(1, "2").await?;
+        for key in 0..8 {
+            other.ask(&["SET", &format!("k{key}"), "another"]).await?;
+        }
+        let compared = differential::compare(&mut one, &mut other, &mut Stream::new(1, hashes), 1000).await;
+        ensure!(
+            compared.is_err_and(|error| error.to_string().contains("the other server replied")),
+            "the difference was not detected"
+        );
+        Ok(())
+    });
+}
+
+/// Compares `steps` requests, distributed over all streams.
+pub(crate) async fn run(cli: &Path, steps: usize, seed: u64) -> Result<()> {
+    let started = Instant::now();
+    let seen = compare(cli, steps as u64, seed).await.with_context(|| {
+        format!("seed {seed}; again: cargo xtask differential --steps {steps} --seed {seed}")
+    })?;
+    ensure!(seen.errors * 100 <= ERRORS_PERCENT_MAX * seen.steps, "too many errors: {seen:?}");
+    for kind in ["GET", "SET", "EXEC", "EVAL", "EVALSHA", "RENAME", "APPEND", "HSET", "LPUSH", "SADD", "ZADD"]
+    {
+        ensure!(seen.answered.contains_key(kind), "{kind} never succeeded: {seen:?}");
+    }
+    let Statistics { steps, errors, answered } = seen;
+    let commands = answered.len();
+    let seconds = started.elapsed().as_secs();
+    figures::record(
+        "differential",
+        &json!({ "seed": seed, "steps": steps, "errors": errors, "commands": commands, "seconds": seconds }),
+    )
+}
+
+async fn compare(cli: &Path, steps: u64, seed: u64) -> Result<Statistics> {
+    let cluster = Cluster::start().await?;
+    let redis = RedisServer::start(cli).await?;
+    let mut streams = JoinSet::new();
+    for number in 0..STREAMS {
+        let here = TcpStream::connect(("127.0.0.1", cluster.redis(1 + number % 3))).await?;
+        here.set_nodelay(true)?;
+        let (mut here, mut there) = (Connection::new(here), Connection::new(redis.connect().await?));
+        streams.spawn(async move {
+            let protocol = if number % 2 == 0 { "2" } else { "3" };
+            let database = usize::try_from(number)?;
+            let hashes = here.begin(database, protocol).await?;
+            there.begin(database, protocol).await?;
+            let mut stream = Stream::new(seed.wrapping_add(number), hashes);
+            let compared = differential::compare(&mut here, &mut there, &mut stream, steps / STREAMS);
+            compared.await.with_context(|| format!("stream {number}, RESP{protocol}"))
+        });
+    }
+    let mut seen = Statistics::default();
+    while let Some(stream) = streams.join_next().await {
+        seen.add(stream??);
+    }
+    Ok(seen)
+}

@@ -1,0 +1,166 @@
+//! `tenure redis doctor` against Debian's redis-server, which supports the whole catalogue, and against this cluster.
+
+use std::path::Path;
+
+use anyhow::{Context, Result, ensure};
+use serde_json::Value;
+use tests::cli::{Cli, CommandResult};
+use tests::cluster::{Cluster, Options};
+use tests::ports::Ports;
+use tests::redis_server::RedisServer;
+use tests::{figures, resp, suite};
+use tokio::io::AsyncWriteExt;
+use tokio::net::TcpListener;
+
+use crate::parallel::security::access::{add_roles_with, enforce, run_as};
+
+/// Libraries that may fail here: they need channels, or wait for an element of a list.
+const MAY_FAIL: [&str; 3] = ["StackExchange.Redis", "python-redis-lock", "Redisson RLock"];
+
+fn at(port: u16) -> String {
+    format!("127.0.0.1:{port}")
+}
+
+async fn doctor(arguments: &[&str]) -> Result<CommandResult> {
+    Cli::new(&[]).run_json(&[&["redis", "doctor"], arguments].concat()).await
+}
+
+/// Returns the libraries that do not work with an endpoint.
+fn failing(report: &Value, endpoint: usize) -> Result<Vec<&Value>> {
+    let libraries = report["endpoints"][endpoint]["libraries"].as_array().context("libraries")?;
+    ensure!(libraries.len() > 35, "{} libraries", libraries.len());
+    for library in libraries {
+        ensure!(library["works"] == library["failed"].is_null(), "{library}");
+    }
+    Ok(libraries.iter().filter(|library| library["works"] == false).collect())
+}
+
+fn warned(report: &Value, what: &str) -> bool {
+    let warnings = report["warnings"].as_array().map(Vec::as_slice).unwrap_or_default();
+    warnings.iter().any(|warning| warning["what"].as_str().is_some_and(|said| said.contains(what)))
+}
+
+async fn leaves_nothing(port: u16) -> Result<()> {
+    let left = resp::ask(port, &["KEYS", "tenure-doctor:*"]).await?;
+    ensure!(left.array()?.is_empty(), "the doctor left keys: {left:?}");
+    Ok(())
+}
+
+#[test]
+fn doctor_passes_redis_server() {
+    let Some(cli) = suite::tool("doctor_redis_server", "TENURE_REDIS_CLI") else { return };
+    suite::parallel("doctor_redis_server", async {
+        let ports = Ports::claim()?;
+        let _server = RedisServer::start_at(Path::new(&cli), ports.base, &[]).await?;
+        let report = doctor(&[&at(ports.base)]).await?.expect(0, "")?.json()?;
+        ensure!(failing(&report, 0)?.is_empty() && report["works"] == true, "{report:#}");
+        ensure!(
+            report["endpoints"][0]["server"] == "redis" && report["endpoints"][0]["resp3"] == true,
+            "{report:#}"
+        );
+        ensure!(warned(&report, "FLUSHALL is allowed") && warned(&report, "after a restart"), "{report:#}");
+        leaves_nothing(ports.base).await
+    });
+}
+
+#[test]
+fn doctor_uses_password_file() {
+    let Some(cli) = suite::tool("doctor_password", "TENURE_REDIS_CLI") else { return };
+    suite::parallel("doctor_password", async {
+        let ports = Ports::claim()?;
+        let _server =
+            RedisServer::start_at(Path::new(&cli), ports.base, &["--requirepass", "secret"]).await?;
+        let address = at(ports.base);
+        let only = ["--only", "redlock-py", &address];
+        doctor(&only).await?.expect(4, "NOT_PERMITTED")?;
+        let directory = tempfile::tempdir()?;
+        let file = directory.path().join("password");
+        let path = file.to_str().context("a temporary directory has a plain name")?;
+        std::fs::write(&file, "wrong\n")?;
+        let wrong =
+            doctor(&[&only[..], &["--password-file", path]].concat()).await?.expect(4, "NOT_PERMITTED")?;
+        ensure!(wrong.error()?["message"].to_string().contains("WRONGPASS"), "{wrong:?}");
+        std::fs::write(&file, "secret\n")?;
+        for user in [&[][..], &["--user", "default"]] {
+            let report = doctor(&[&only[..], user, &["--password-file", path]].concat()).await?;
+            ensure!(report.expect(0, "")?.json()?["works"] == true, "a library failed with the password");
+        }
+        Ok(())
+    });
+}
+
+#[test]
+fn doctor_recognizes_nodes_as_one_server() {
+    suite::parallel("doctor", async {
+        let cluster = Cluster::start().await?;
+        let all = cluster.redis_ports().map(at);
+        let report = doctor(&[&all[0], &all[1], &all[2]]).await?;
+        let code = report.code;
+        let report = report.json()?;
+        ensure!(code == i32::from(report["works"] == false), "exit code {code}");
+        for endpoint in 0..3 {
+            ensure!(report["endpoints"][endpoint]["server"] == "tenure", "{report:#}");
+            for library in failing(&report, endpoint)? {
+                let may_fail = MAY_FAIL.iter().any(|name| library["library"] == *name);
+                ensure!(may_fail, "{library:#}");
+            }
+        }
+        ensure!(
+            warned(&report, "they are one server") && warned(&report, "FLUSHALL is allowed"),
+            "{report:#}"
+        );
+        figures::record("doctor", &serde_json::json!({ "failing": failing(&report, 0)? }))?;
+
+        let some = doctor(&["--only", "redis-py,redlock,Lettuce", &all[1]]).await?.expect(0, "")?.json()?;
+        ensure!(some["works"] == true && !warned(&some, "they are one server"), "{some:#}");
+        let none = doctor(&["--only", "no such library", &all[1]]).await?.expect(2, "USAGE")?;
+        ensure!(none.stdout.is_empty(), "{none:?}");
+
+        let sentinel = doctor(&[&at(cluster.sentinel(1))]).await?.expect(1, "INCOMPATIBLE")?.json()?;
+        ensure!(warned(&sentinel, "this is a Sentinel"), "{sentinel:#}");
+        doctor(&[&at(cluster.api(1))]).await?.expect(5, "UNREACHABLE")?;
+        leaves_nothing(cluster.redis(3)).await
+    });
+}
+
+#[test]
+fn doctor_connects_over_tls_as_user() {
+    suite::parallel("doctor_tls", async {
+        let cluster = Cluster::start_with(Options { tls: true, ..Options::default() }).await?;
+        let tokens = add_roles_with(&cluster, &["--lease-prefix", "tenure-doctor:"]).await?;
+        let directory = tempfile::tempdir()?;
+        let (password, authority) =
+            (directory.path().join("password"), cluster.authority().join("authority.crt"));
+        std::fs::write(&password, "secret\n")?;
+        for user in ["viewer", "trader"] {
+            run_as(&cluster, &tokens[3], "secret\n", &["user", "password", user]).await?.expect(0, "")?;
+        }
+        enforce(&cluster, &tokens[3]).await?;
+        let address = at(cluster.redis(2));
+        let (password, authority) =
+            (password.to_str().context("a plain name")?, authority.to_str().context("a plain name")?);
+        let examine = async |user: &str, tls: &[&str]| {
+            doctor(&[&["--user", user, "--password-file", password, &address], tls].concat()).await
+        };
+        let tls = ["--tls-authority", authority];
+        let report = examine("trader", &tls).await?;
+        let report = report.json()?;
+        for library in failing(&report, 0)? {
+            ensure!(MAY_FAIL.iter().any(|name| library["library"] == *name), "{library:#}");
+        }
+        let refused = examine("viewer", &tls).await?.expect(4, "NOT_PERMITTED")?;
+        ensure!(refused.error()?["next"].to_string().contains("tenure user grant"), "{refused:?}");
+        let plain = examine("trader", &[]).await?.expect(5, "UNREACHABLE")?;
+        ensure!(plain.error()?["next"].to_string().contains("--tls-authority"), "{plain:?}");
+
+        // TENURE_TLS_AUTHORITY of the shell also counts for a server without TLS.
+        let server = TcpListener::bind("127.0.0.1:0").await?;
+        let address = server.local_addr()?.to_string();
+        let answer = async { server.accept().await?.0.write_all(b"-ERR Protocol error\r\n").await };
+        let arguments = [&tls[..], &[&address]].concat();
+        let (refused, _) = tokio::join!(doctor(&arguments), answer);
+        let refused = refused?.expect(5, "UNREACHABLE")?;
+        ensure!(refused.error()?["next"].to_string().contains("unset TENURE_TLS_AUTHORITY"), "{refused:?}");
+        Ok(())
+    });
+}

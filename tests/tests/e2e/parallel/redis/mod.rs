@@ -1,0 +1,14 @@
+//! The Redis and Sentinel ports, with unmodified clients and lock libraries.
+
+mod bad_input;
+mod clients;
+pub(crate) mod differential;
+mod doctor;
+mod election;
+mod large_answers;
+pub(crate) mod libraries;
+mod messages;
+mod scripts;
+mod sentinel;
+mod three_masters;
+mod transactions;

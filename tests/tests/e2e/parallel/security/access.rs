@@ -1,0 +1,386 @@
+//! Users and their rights over gRPC, HTTP and the command line: who may send which request, the dry run, and the change to enforced
+//! rights on a running cluster.
+
+use std::process::Stdio;
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use serde_json::Value;
+use tests::cli::CommandResult;
+use tests::cluster::{Cluster, Options};
+use tests::{grpc, http, suite, wait};
+use tokio::io::AsyncWriteExt;
+use tokio::process::Command;
+use tonic::client::Grpc;
+use tonic::codec::{Codec, DecodeBuf, Decoder, EncodeBuf, Encoder};
+use tonic::codegen::http::uri::PathAndQuery;
+use tonic::metadata::{Ascii, MetadataValue};
+use tonic::{Request, Status};
+use tonic_health::pb::HealthCheckRequest;
+use tonic_health::pb::health_client::HealthClient;
+use wire::Method;
+
+/// The role matrix: each method and route, with the roles that may send it.
+const MATRIX: &str = include_str!("access_matrix.txt");
+
+const ROUTER: &str = include_str!("../../../../../crates/http/src/router.rs");
+
+pub(super) const ROLES: [&str; 4] = ["viewer", "trader", "operator", "admin"];
+
+/// Time in which a denial arrives. A request that is allowed may take longer.
+const DENIED_WITHIN: Duration = Duration::from_secs(2);
+
+/// A command as a user: with an access token, and with text on standard input.
+pub(super) async fn run_as(
+    cluster: &Cluster,
+    token: &str,
+    input: &str,
+    arguments: &[&str],
+) -> Result<CommandResult> {
+    let mut command = Command::new(suite::binary());
+    command.args(["-o", "json"]).args(arguments).env("TENURE_ENDPOINTS", cluster.endpoints().join(","));
+    command.env_remove("TENURE_TOKEN").envs((!token.is_empty()).then_some(("TENURE_TOKEN", token)));
+    let authority = cluster.authority().join("authority.crt");
+    command.envs(authority.exists().then_some(("TENURE_TLS_AUTHORITY", authority)));
+    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
+    let mut child = command.spawn()?;
+    let mut stdin = child.stdin.take().context("standard input is piped")?;
+    // A command that reads nothing may have ended already.
+    let _ = stdin.write_all(input.as_bytes()).await;
+    drop(stdin);
+    let output = child.wait_with_output().await?;
+    Ok(CommandResult {
+        code: output.status.code().context("it ended by a signal")?,
+        stdout: String::from_utf8(output.stdout)?,
+        stderr: String::from_utf8(output.stderr)?,
+        took: Duration::ZERO,
+    })
+}
+
+pub(crate) async fn json_as(cluster: &Cluster, token: &str, arguments: &[&str]) -> Result<Value> {
+    let ran = run_as(cluster, token, "", arguments).await?;
+    ensure!(ran.code == 0, "{arguments:?}: {ran:?}");
+    ran.json()
+}
+
+/// Adds a user for each role, all with the leases under `desk/` and the account `main`. Returns their tokens.
+pub(crate) async fn add_roles(cluster: &Cluster) -> Result<Vec<String>> {
+    add_roles_with(cluster, &["--lease-prefix", "desk/", "--account", "main"]).await
+}
+
+/// Adds a user for each role, all with this scope.
+pub(super) async fn add_roles_with(cluster: &Cluster, scope: &[&str]) -> Result<Vec<String>> {
+    let mut tokens = Vec::new();
+    for role in ROLES {
+        json_as(cluster, "", &[&["user", "add", role, "--role", role], scope].concat()).await?;
+        let issued = json_as(cluster, "", &["token", "issue", role]).await?;
+        tokens.push(issued["token"].as_str().context("the token")?.to_owned());
+    }
+    Ok(tokens)
+}
+
+pub(crate) async fn enforce(cluster: &Cluster, admin: &str) -> Result<()> {
+    let enforced = json_as(cluster, admin, &["user", "enforce", "on", "--reason", "test"]).await?;
+    ensure!(enforced["nodes"].as_array().is_some_and(|nodes| nodes.len() == 3), "{enforced}");
+    Ok(())
+}
+
+#[test]
+fn matrix_shows_who_may_send_what() {
+    suite::parallel("role_matrix", async {
+        let cluster = Cluster::start_with(Options { with_desk: true, ..Options::default() }).await?;
+        let tokens = add_roles_with(&cluster, &["--all-leases", "--all-accounts"]).await?;
+        enforce(&cluster, &tokens[3]).await?;
+        let mut matrix = String::new();
+        for method in Method::ALL {
+            let mut allowed = Vec::new();
+            for (role, token) in
+                [("anyone", "")].into_iter().chain(ROLES.into_iter().zip(tokens.iter().map(|it| &**it)))
+            {
+                if is_method_allowed(cluster.api(1), method, token).await? {
+                    allowed.push(role);
+                }
+            }
+            matrix += &format!("{}: {}\n", method.name(), shortest(&allowed));
+        }
+        for (verb, path) in routes() {
+            let mut allowed = Vec::new();
+            for (role, token) in
+                [("anyone", "")].into_iter().chain(ROLES.into_iter().zip(tokens.iter().map(|it| &**it)))
+            {
+                if is_route_allowed(cluster.http(1), verb, path, token).await? {
+                    allowed.push(role);
+                }
+            }
+            matrix += &format!("{verb} {path}: {}\n", shortest(&allowed));
+        }
+        ensure!(matrix == MATRIX, "the matrix has changed; access_matrix.txt must have:\n{matrix}");
+        Ok(())
+    });
+}
+
+/// Returns the first role that is allowed. Each one includes those before it.
+fn shortest(allowed: &[&'static str]) -> String {
+    let all = ["anyone", "viewer", "trader", "operator", "admin"];
+    match allowed.first() {
+        Some(first) if all.ends_with(allowed) => (*first).to_owned(),
+        _ => format!("{allowed:?}"),
+    }
+}
+
+/// Returns the routes with a verb for each handler.
+fn routes() -> Vec<(&'static str, &'static str)> {
+    let routes = ROUTER.split(".route(\"").skip(1).flat_map(|route| {
+        let (path, rest) = route.split_once('"').unwrap_or_default();
+        let handlers = rest.split("))").next().unwrap_or_default();
+        let verbs = [("get(", "GET"), ("probe(", "GET"), ("post(", "POST"), ("put(", "PUT")];
+        verbs.into_iter().filter(|(handler, _)| handlers.contains(handler)).map(move |(_, verb)| (verb, path))
+    });
+    routes.collect()
+}
+
+async fn is_route_allowed(port: u16, verb: &str, path: &str, token: &str) -> Result<bool> {
+    let path =
+        path.replace("{name}", "desk%2Fa").replace("{scope}", "account:main").replace("{venue}", "sim");
+    let path = path.replace("{check}", "state").replace("{id}", "1");
+    let authorization =
+        if token.is_empty() { String::new() } else { format!("authorization: Bearer {token}\r\n") };
+    // Without a body no request changes anything.
+    let sent = http::send_as(port, &format!("{verb} {path}"), &authorization, "").await?;
+    let answer = match tokio::time::timeout(DENIED_WITHIN, sent.response()).await {
+        Ok(answer) => answer?,
+        // A stream of events.
+        Err(_) => return Ok(true),
+    };
+    Ok(!["LOGIN_REQUIRED", "ACCESS_DENIED"].iter().any(|reason| answer.body.contains(reason)))
+}
+
+/// Calls a method with a request that changes nothing.
+async fn is_method_allowed(port: u16, method: Method, token: &str) -> Result<bool> {
+    let body = match method {
+        // An empty request would end the enforcement, and another one hand over to any node.
+        Method::AccessEnforce => &[8, 1][..],
+        Method::ClusterTransferLeader => &[8, 99],
+        _ => &[],
+    };
+    let mut client = Grpc::new(grpc::channel(port)?);
+    client.ready().await?;
+    let mut request = Request::new(body);
+    if !token.is_empty() {
+        let value: MetadataValue<Ascii> = format!("Bearer {token}").parse()?;
+        request.metadata_mut().insert("authorization", value);
+    }
+    let path = PathAndQuery::from_static(method.path());
+    let call = async {
+        let mut answers = client.server_streaming(request, path, Raw).await?.into_inner();
+        answers.message().await
+    };
+    let refused = match tokio::time::timeout(DENIED_WITHIN, call).await {
+        Ok(Err(refused)) => grpc::reason(&refused),
+        Ok(Ok(_)) | Err(_) => None,
+    };
+    Ok(!matches!(refused.as_deref(), Some("LOGIN_REQUIRED" | "ACCESS_DENIED")))
+}
+
+/// Sends encoded messages, and ignores the content of answers.
+struct Raw;
+
+impl Codec for Raw {
+    type Encode = &'static [u8];
+    type Decode = ();
+    type Encoder = Self;
+    type Decoder = Self;
+
+    fn encoder(&mut self) -> Self {
+        Self
+    }
+
+    fn decoder(&mut self) -> Self {
+        Self
+    }
+}
+
+impl Encoder for Raw {
+    type Item = &'static [u8];
+    type Error = Status;
+
+    fn encode(&mut self, message: &'static [u8], out: &mut EncodeBuf<'_>) -> Result<(), Status> {
+        bytes::BufMut::put_slice(out, message);
+        Ok(())
+    }
+}
+
+impl Decoder for Raw {
+    type Item = ();
+    type Error = Status;
+
+    fn decode(&mut self, message: &mut DecodeBuf<'_>) -> Result<Option<()>, Status> {
+        let length = bytes::Buf::remaining(message);
+        bytes::Buf::advance(message, length);
+        Ok(Some(()))
+    }
+}
+
+#[test]
+fn dry_run_lists_requests_of_bot() {
+    suite::parallel("dry_run", async {
+        let cluster = Cluster::start().await?;
+        json_as(&cluster, "", &["user", "add", "root", "--role", "admin"]).await?;
+        json_as(&cluster, "", &["user", "add", "bot-1", "--role", "trader", "--lease-prefix", "desk/"])
+            .await?;
+        let root = json_as(&cluster, "", &["token", "issue", "root"]).await?["token"].clone();
+        let bot =
+            json_as(&cluster, "", &["token", "issue", "bot-1", "--expires", "90d"]).await?["token"].clone();
+        let (root, bot) = (root.as_str().context("a token")?, bot.as_str().context("a token")?);
+        for name in ["desk/a", "other"] {
+            json_as(&cluster, bot, &["lease", "acquire", name, "--holder", "h", "--ttl", "10m"]).await?;
+            json_as(&cluster, bot, &["lease", "get", name]).await?;
+        }
+        let rows = json_as(&cluster, root, &["user", "enforce", "--dry-run"]).await?;
+        let of_bot: Vec<_> = rows
+            .as_array()
+            .context("a list")?
+            .iter()
+            .filter(|row| row["user"] == "bot-1")
+            .map(|row| format!("{} {} {}", row["address"], row["request"], row["count"]))
+            .collect();
+        let expected = ["Acquire", "Get"].map(|method| format!("\"127.0.0.1\" \"LeaseService/{method}\" 1"));
+        ensure!(of_bot == expected, "{rows}");
+
+        // Without the login of an admin in the same command nothing is enforced.
+        for token in ["", bot] {
+            run_as(&cluster, token, "", &["user", "enforce", "on"]).await?.expect(4, "LOGIN_REQUIRED")?;
+        }
+        enforce(&cluster, root).await?;
+        run_as(&cluster, bot, "", &["lease", "get", "other"]).await?.expect(4, "ACCESS_DENIED")?;
+        run_as(&cluster, "", "", &["lease", "get", "desk/a"]).await?.expect(4, "LOGIN_REQUIRED")?;
+        json_as(&cluster, bot, &["lease", "get", "desk/a"]).await?;
+        let seen = json_as(&cluster, bot, &["lease", "list"]).await?;
+        ensure!(seen.as_array().is_some_and(|leases| leases.len() == 1), "{seen}");
+        // Load balancers do not log in.
+        for path in ["/livez", "/readyz", "/metrics"] {
+            ensure!(http::code(cluster.http(1), path).await? == 200, "{path}");
+        }
+        Ok(())
+    });
+}
+
+#[test]
+fn last_admin_stays() {
+    suite::parallel("last_admin", async {
+        let cluster = Cluster::start().await?;
+        let tokens = add_roles(&cluster).await?;
+        let admin = &tokens[3];
+        enforce(&cluster, admin).await?;
+        run_as(&cluster, admin, "", &["user", "remove", "admin", "--yes"]).await?.expect(6, "REFUSED")?;
+        run_as(&cluster, admin, "", &["user", "grant", "admin", "--role", "viewer"])
+            .await?
+            .expect(6, "REFUSED")?;
+        run_as(&cluster, &tokens[2], "", &["user", "list"]).await?.expect(4, "ACCESS_DENIED")?;
+        let denied = wait::until(Duration::from_secs(10), "the audit record of the denial", || async {
+            let records = json_as(&cluster, admin, &["audit", "list", "--action", "access denied"]).await?;
+            Ok(records.as_array().and_then(|records| records.first().cloned()))
+        })
+        .await?;
+        ensure!(
+            denied["actor"].as_str().is_some_and(|actor| actor.starts_with("operator (token ")),
+            "{denied}"
+        );
+        ensure!(denied["subject"] == "AccessService/ListUsers", "{denied}");
+        Ok(())
+    });
+}
+
+#[test]
+fn stream_ends_with_the_right() {
+    suite::parallel("revoked_stream", async {
+        let cluster = Cluster::start().await?;
+        let tokens = add_roles(&cluster).await?;
+        enforce(&cluster, &tokens[3]).await?;
+        let mut request = Request::new(wire::v1::WatchRequest { name: "desk/a".into() });
+        let value: MetadataValue<Ascii> = format!("Bearer {}", tokens[0]).parse()?;
+        request.metadata_mut().insert("authorization", value);
+        let mut watch = grpc::leases(cluster.api(1))?.watch(request).await?.into_inner();
+        ensure!(watch.message().await?.is_some(), "the present state");
+        let revoke = ["user", "revoke", "viewer", "--lease-prefix", "desk/"];
+        json_as(&cluster, &tokens[3], &revoke).await?;
+        let ended = tokio::time::timeout(Duration::from_secs(10), watch.message()).await?;
+        let reason = ended.err().and_then(|status| grpc::reason(&status));
+        ensure!(reason.as_deref() == Some("ACCESS_DENIED"), "{reason:?}");
+        Ok(())
+    });
+}
+
+#[test]
+fn closed_endpoints_need_a_login() {
+    suite::parallel("closed_endpoints", async {
+        let set = vec!["access.without_login = [\"livez\", \"readyz\"]"];
+        let cluster = Cluster::start_with(Options { set, ..Options::default() }).await?;
+        let tokens = add_roles(&cluster).await?;
+        let health = async |token: &str| {
+            let mut request = Request::new(HealthCheckRequest::default());
+            if !token.is_empty() {
+                let value: MetadataValue<Ascii> = format!("Bearer {token}").parse()?;
+                request.metadata_mut().insert("authorization", value);
+            }
+            let answer = HealthClient::new(grpc::channel(cluster.api(1))?).check(request).await;
+            anyhow::Ok(
+                answer.map_or_else(|refused| grpc::reason(&refused).unwrap_or_default(), |_| "ok".into()),
+            )
+        };
+        let metrics = async |token: &str| {
+            let authorization = format!("authorization: Bearer {token}\r\n");
+            anyhow::Ok(
+                http::send_as(cluster.http(1), "GET /metrics", &authorization, "")
+                    .await?
+                    .response()
+                    .await?
+                    .code,
+            )
+        };
+        ensure!(metrics("").await? == 200 && health("").await? == "ok", "rights are not enforced");
+        let rows = json_as(&cluster, &tokens[3], &["user", "enforce", "--dry-run"]).await?.to_string();
+        ensure!(rows.contains("GET /metrics") && rows.contains("grpc.health.v1.Health"), "{rows}");
+
+        enforce(&cluster, &tokens[3]).await?;
+        ensure!(metrics("").await? == 401 && health("").await? == "LOGIN_REQUIRED", "closed");
+        ensure!(metrics(&tokens[0]).await? == 200 && health(&tokens[0]).await? == "ok", "a viewer may read");
+        ensure!(http::code(cluster.http(1), "/readyz").await? == 200, "/readyz stays open");
+        Ok(())
+    });
+}
+
+#[test]
+fn dev_opens_data_with_enforced_rights() {
+    suite::parallel("dev_enforced", async {
+        let mut cluster = Cluster::start_with(Options { with_desk: true, ..Options::default() }).await?;
+        let tokens = add_roles(&cluster).await?;
+        enforce(&cluster, &tokens[3]).await?;
+        cluster.stop().await?;
+        cluster.start_again().await?;
+        let said = cluster.announced.join("\n");
+        ensure!(said.contains("TENURE_TOKEN"), "{said}");
+        // The command that it suggests issues a token without a login.
+        let suggested = said.lines().find_map(|line| line.trim().strip_prefix("tenure token issue NAME "));
+        let [option, endpoint] = suggested.context("a command")?.split(' ').collect::<Vec<_>>()[..] else {
+            anyhow::bail!("{said}");
+        };
+        let issued = json_as(&cluster, "", &["token", "issue", "trader", option, endpoint]).await?;
+        let token = issued["token"].as_str().context("the token")?;
+        json_as(&cluster, token, &["lease", "list"]).await?;
+        Ok(())
+    });
+}
+
+#[test]
+fn dev_starts_without_sockets() {
+    suite::parallel("dev_without_sockets", async {
+        let mut cluster = Cluster::start().await?;
+        cluster.stop().await?;
+        // A directory at its path keeps a node from opening its socket.
+        for node in 1..=3 {
+            std::fs::create_dir(cluster.data().join(format!("node{node}/admin.sock")))?;
+        }
+        cluster.start_again().await
+    });
+}

@@ -1,0 +1,6 @@
+//! TLS, users and their rights, and secrets.
+
+pub(crate) mod access;
+pub(crate) mod access_redis;
+mod secrets;
+mod tls;

@@ -1,0 +1,158 @@
+//! Orders of a gateway account, while nodes crash at every step of sending them. Each order must reach the exchange at most
+//! once.
+
+use std::process::Stdio;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use serde_json::{Value, json};
+use tests::cluster::{Cluster, Options};
+use tests::gateway::{ACCOUNT, Order, judge, market_order};
+use tests::{figures, gateway, http, suite, wait};
+use tokio::process::Command;
+use tokio::time::sleep;
+
+/// Steps after which a node ends itself, one after the other; the names of `controller::Step`.
+const STEPS: [&str; 5] = ["proposed", "authorized", "sent", "answered", "recorded"];
+
+/// Number of orders that are requested at the same time.
+const WORKERS: usize = 2;
+
+/// Time from the last fault until every order has a known outcome.
+const RESOLVED_WITHIN: Duration = Duration::from_secs(60);
+
+/// Time for which an order may wait for its account.
+const HOLD_MS: u64 = 60_000;
+
+#[test]
+fn dev_prints_a_working_order_command() {
+    suite::parallel("gateway_command", async {
+        let cluster = Cluster::start_with(Options { with_desk: true, ..Options::default() }).await?;
+        let line = cluster.announced.iter().find(|line| line.contains("order submit"));
+        let line = line.context("`tenure dev` prints an order command")?;
+        let shell = Command::new("sh").arg("-c").arg(line.trim()).stdin(Stdio::null()).output().await?;
+        let printed = String::from_utf8_lossy(&shell.stdout).into_owned();
+        ensure!(shell.status.success() && printed.contains("FILLED"), "{line}: {shell:?}");
+        Ok(())
+    });
+}
+
+#[test]
+fn orders_are_sent_once_despite_crashes() {
+    suite::parallel("gateway", run(300, 10));
+}
+
+/// Sends `orders` orders while nodes end themselves `kills` times, then compares the log with the exchange.
+pub(crate) async fn run(orders: usize, kills: usize) -> Result<()> {
+    let directory = tempfile::tempdir()?;
+    let crash = directory.path().join("crash");
+    let environment = vec![("TENURE_TEST_CRASH".into(), crash.clone().into_os_string())];
+    let options = Options { with_desk: true, environment, ..Options::default() };
+    let cluster = Cluster::start_with(options).await?;
+    let token = gateway::acquire(&cluster).await?;
+    let control = cluster.base_port() + 901;
+    let fault = |act: Value, chance: &str| json!({"on": "request", "match": {"path": "/api/v3/order"}, "count": null, "chance": chance, "do": act});
+    let faults = [
+        fault(json!("drop_response"), "0.05"),
+        fault(json!({"cut_body": {"after_bytes": 9}}), "0.05"),
+        fault(json!({"answer": {"signal": "backend_timeout", "executed": true}}), "0.05"),
+        fault(json!("drop_request"), "0.02"),
+    ];
+    http::post(control, "/faults", &json!({ "faults": faults })).await?;
+
+    let (begun, killed) = (AtomicUsize::new(0), AtomicUsize::new(0));
+    let work = (0..WORKERS).map(|_| async {
+        loop {
+            let number = begun.fetch_add(1, Ordering::Relaxed);
+            if number >= orders {
+                return anyhow::Ok(());
+            }
+            if number % (orders / kills) == orders / kills / 2 {
+                let kill = killed.fetch_add(1, Ordering::Relaxed);
+                std::fs::write(&crash, STEPS[kill % STEPS.len()])?;
+            }
+            submit(&cluster, token, number).await?;
+        }
+    });
+    futures_util::future::try_join_all(work).await?;
+    ensure!(killed.load(Ordering::Relaxed) >= kills, "too few nodes ended themselves");
+
+    http_delete(control, "/faults").await?;
+    cluster.wait_ready().await?;
+    let resolved = wait::until(RESOLVED_WITHIN, "an outcome of every order", || async {
+        Ok(list(&cluster, "unresolved").await?.is_empty().then_some(()))
+    });
+    resolved.await?;
+    let ledger = serde_json::from_str(&http::get(control, "/ledger").await?.body)?;
+    let verdict = judge(&list(&cluster, "list").await?, &ledger)?;
+    ensure!(verdict.sent * 100 >= verdict.orders * 95, "too few reached the exchange: {verdict:?}");
+    figures::record("gateway", &json!({ "kills": kills, "verdict": verdict }))
+}
+
+/// Submits an order. Every third one rests in the book and is cancelled.
+async fn submit(cluster: &Cluster, token: u64, number: usize) -> Result<()> {
+    let rests = number.is_multiple_of(3);
+    let id = place(cluster, token, number, rests).await?;
+    if rests {
+        cancel(cluster, token, id).await;
+    }
+    Ok(())
+}
+
+/// Submits an order under one key until the log has authorised it, and returns its number.
+pub(crate) async fn place(cluster: &Cluster, token: u64, number: usize, rests: bool) -> Result<u64> {
+    let buys = number.is_multiple_of(2);
+    let mut order = market_order(&format!("k{number}"), token);
+    order["hold_ms"] = json!(HOLD_MS);
+    order["side"] = json!(if buys { "BUY" } else { "SELL" });
+    if rests {
+        order["type"] = json!("LIMIT");
+        order["price"] = json!(if buys { "57000" } else { "63000" });
+    }
+    // While its account is not reconciled an order waits. Each further request with its key tries it again.
+    wait::until(RESOLVED_WITHIN, "an authorised order", || async {
+        let answer = ask(cluster, "", &order).await?;
+        let order = if answer["order"].is_object() { &answer["order"] } else { &answer };
+        let is_authorized = order["status"] != "INTENT";
+        // Random faults can come so close together that they open the breaker, and again for minutes.
+        if answer.to_string().contains("circuit breaker") {
+            cluster.cli().json(&["breaker", "reset", "sim", "--reason", "the faults are random"]).await?;
+        }
+        Ok(order["order_id"].as_u64().filter(|_| is_authorized))
+    })
+    .await
+}
+
+/// Requests a cancel. The order may be closed already: then there is nothing to cancel.
+pub(crate) async fn cancel(cluster: &Cluster, token: u64, id: u64) {
+    let _ = ask(cluster, &format!("/{id}/cancel"), &json!({ "lease": "manual", "token": token })).await;
+}
+
+/// Returns the first answer of any node.
+async fn ask(cluster: &Cluster, path: &str, body: &Value) -> Result<Value> {
+    let mut last = String::new();
+    for attempt in 0..600 {
+        let port = cluster.http(1 + attempt % 3);
+        if let Ok(answer) = http::post(port, &format!("/api/v1/orders{path}"), body).await {
+            match answer.code {
+                200 => return Ok(serde_json::from_str(&answer.body)?),
+                400..=499 => anyhow::bail!("orders{path}: {}", answer.body),
+                _ => last = answer.body,
+            }
+        }
+        sleep(Duration::from_millis(50)).await;
+    }
+    anyhow::bail!("orders{path}: no answer in time; the last was {last}")
+}
+
+/// Returns the account's orders as `tenure order list` or `tenure order unresolved` prints them.
+async fn list(cluster: &Cluster, verb: &str) -> Result<Vec<Order>> {
+    Ok(serde_json::from_value(cluster.cli().json(&["order", verb, "--account", ACCOUNT]).await?)?)
+}
+
+async fn http_delete(port: u16, path: &str) -> Result<()> {
+    let response = http::request(port, "DELETE", path).await?;
+    ensure!(response.code == 200, "{}", response.body);
+    Ok(())
+}

@@ -1,0 +1,21 @@
+//! Orders, the desk, its switches, and the exchange.
+
+mod bot;
+mod breaker;
+mod cancel_all;
+pub(crate) mod closed_orders;
+mod desk;
+mod exchange;
+pub(crate) mod gateway;
+mod gateway_clients;
+mod keys;
+mod order_input;
+mod order_watch;
+mod orders;
+mod orders_bench;
+mod positions;
+mod reconcile;
+mod switches;
+mod trades;
+mod venue_check;
+mod ways;

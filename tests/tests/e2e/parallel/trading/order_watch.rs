@@ -1,0 +1,93 @@
+//! `tenure order tail`, and submissions that wait for the outcome at the venue, also while the node that answers is killed.
+
+use std::process::Stdio;
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use rustix::process::Signal;
+use serde_json::Value;
+use tests::order_desk::Desk;
+use tests::suite;
+use tokio::io::{AsyncBufReadExt, BufReader, Lines};
+use tokio::process::{Child, ChildStdout, Command};
+use tokio::time::timeout;
+
+/// Time for an election, and for finding a node that lives.
+const TOLD_WITHIN: Duration = Duration::from_secs(30);
+
+struct Tail {
+    _child: Child,
+    lines: Lines<BufReader<ChildStdout>>,
+}
+
+impl Tail {
+    /// Starts after a serial, so that the time of the start does not matter.
+    fn start(desk: &Desk, after: u64) -> Result<Self> {
+        let mut command = Command::new(suite::binary());
+        command.args(["-o", "jsonl", "order", "tail", "--strategy", "mm", "--after", &after.to_string()]);
+        command.env("TENURE_ENDPOINTS", desk.cluster.endpoints().join(","));
+        command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).kill_on_drop(true);
+        let mut child = command.spawn().context("`tenure order tail` cannot be started")?;
+        let stdout = child.stdout.take().context("standard output is not piped")?;
+        Ok(Self { _child: child, lines: BufReader::new(stdout).lines() })
+    }
+
+    /// Returns the key, status and serial of the next change.
+    async fn next(&mut self) -> Result<(String, String, u64)> {
+        let line = timeout(TOLD_WITHIN, self.lines.next_line()).await.context("no change was reported")??;
+        let order: Value = serde_json::from_str(&line.context("`tenure order tail` ended")?)?;
+        let text = |name: &str| order[name].as_str().unwrap_or_default().to_owned();
+        Ok((text("key"), text("status"), order["serial"].as_u64().context("a serial")?))
+    }
+}
+
+#[test]
+fn order_tail_survives_node_kill() {
+    suite::parallel("order_tail", async {
+        let mut desk = Desk::open().await?;
+        let first = desk.authorized("k0").await?["serial"].as_u64().context("a serial")?;
+        let mut tail = Tail::start(&desk, first - 1)?;
+        ensure!(tail.next().await? == ("k0".into(), "SUBMITTING".into(), first), "the first change is wrong");
+        // The command watches at the first endpoint, which is node 1.
+        let mut serials = vec![first];
+        for round in 0..3 {
+            let keys = [0, 1, 2].map(|at| format!("r{round}-{at}"));
+            if round == 1 {
+                desk.cluster.signal(1, Signal::KILL).await?;
+            }
+            for key in &keys {
+                desk.authorized(key).await?;
+            }
+            for key in &keys {
+                let (told, status, serial) = tail.next().await?;
+                ensure!(told == *key && status == "SUBMITTING", "{told} {status} instead of {key}");
+                serials.push(serial);
+            }
+        }
+        ensure!(serials.is_sorted_by(|a, b| a < b), "{serials:?}");
+        Ok(())
+    });
+}
+
+#[test]
+fn submit_waits_for_venue_outcome() {
+    suite::parallel("order_wait", async {
+        let desk = Desk::open().await?;
+        let wait = [("--wait", "acknowledged"), ("--wait-timeout", "30s")];
+        for (key, words, exit, reason, status) in [
+            ("k1", &["--acknowledged"][..], 0, "", "OPEN"),
+            ("k2", &["--ended", "rejected", "--code", "-2010"], 1, "REJECTED", "REJECTED"),
+        ] {
+            let submitted = desk.ask("submit", "desk", key, &[]).await?.expect(0, "")?.json()?;
+            let id = submitted["order_id"].to_string();
+            let cli = desk.cli();
+            let report = [&["order", "report", &id], words].concat();
+            // A repeated submission returns the same order and waits for the same outcome.
+            let (waited, told) = tokio::join!(desk.ask("submit", "desk", key, &wait), cli.json(&report));
+            told?;
+            let waited = waited?.expect(exit, reason)?.json()?;
+            ensure!(waited["status"] == status, "{waited}");
+        }
+        Ok(())
+    });
+}

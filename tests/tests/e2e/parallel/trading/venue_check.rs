@@ -1,0 +1,200 @@
+//! `tenure venue check` and `tenure desk symbols`, at a running node and from its file.
+
+use anyhow::{Context, Result, ensure};
+use serde_json::{Value, json};
+use tests::cli::{Cli, CommandResult};
+use tests::exchange::Exchange;
+use tests::node::{Node, NodeFile};
+use tests::ports::Ports;
+use tests::trader::{self, RESTING, Trader};
+use tests::{http, suite};
+
+use crate::parallel::interfaces::formats;
+
+/// Desk without symbols.
+const DESK: &str = r#"
+day_offset_minutes = 0
+accounts.main = { venue = "sim", mode = "gateway" }
+strategies.manual = { accounts = ["main"], lease = "manual" }
+[venues.sim]
+kind = "binance-spot"
+"#;
+
+const ALL_WELL: &str = "way ok, clock ok, key ok, events ok";
+
+/// Cluster of one node without a desk.
+struct Site {
+    node: Node,
+    trader: Trader,
+    ports: Ports,
+}
+
+#[test]
+fn printed_symbols_make_a_desk() {
+    suite::parallel("desk_symbols", async {
+        let site = Site::start().await?;
+        let Site { trader, node, .. } = &site;
+        trader.control("/halt", &json!({"symbol": "ETHUSDT"})).await?;
+        for source in ["".into(), format!("--config {}", node.file.path().display())] {
+            let trading = trader.run(&format!("desk symbols sim {source}")).await?;
+            ensure!(trading[0]["symbol"] == "BTCUSDT" && trading[0]["tick"] == "0.01", "{trading}");
+            ensure!(trading[1].is_null(), "a halted symbol is listed: {trading}");
+            let named = trader.attempt(&format!("desk symbols sim ETHUSDT {source}")).await?;
+            ensure!(named.json()?[0]["trading"] == false && named.stderr.contains("ETHUSDT"), "{named:?}");
+            for (names, unknown) in [("sim BTCUSDT BTCUSTD", "BTCUSTD"), ("other", "[venues.other]")] {
+                let refused = trader
+                    .attempt(&format!("desk symbols {names} {source}"))
+                    .await?
+                    .expect(3, "UNKNOWN_NAME")?;
+                ensure!(refused.stdout.is_empty() && refused.stderr.contains(unknown), "{refused:?}");
+            }
+        }
+        site.apply(DESK).await?;
+        trader.place(RESTING, "OPEN").await.map(drop)
+    });
+}
+
+#[test]
+fn check_names_faults_of_exchange() {
+    suite::parallel("venue_check", async {
+        let site = Site::start().await?;
+        let key = |permission| ("/keys", json!({"account": "main", "permission": permission}));
+        let block = |what| ("/firewall", json!({ "block": what }));
+        let skew = |ms| ("/settings", json!({ "clock_skew_ms": ms }));
+        let steps = [
+            (key("read_only"), "way ok, clock ok, key critical", "can read, but not trade"),
+            (key("revoked"), "way ok, clock ok, key critical", "is refused"),
+            (key("trade"), ALL_WELL, "may trade"),
+            (skew(60_000), "way ok, clock warning, key ok, events ok", "NTP"),
+            (skew(0), ALL_WELL, "subscribed"),
+            (block("websockets"), "way ok, clock ok, key ok, events warning", "403"),
+            (block("location"), "way critical", "451"),
+        ];
+        for ((path, body), expected, cause) in steps {
+            site.trader.control(path, &body).await?;
+            finds(&site.trader.attempt("venue check").await?, expected, cause)?;
+            finds(&site.check_file(str::to_owned).await?, expected, cause)?;
+        }
+        ensure!(site.ledger().await?["orders"] == json!([]), "a check placed an order");
+        Ok(())
+    });
+}
+
+#[test]
+fn check_names_faults_of_file() {
+    suite::parallel("venue_check_file", async {
+        let site = Site::start().await?;
+        let (exchange, closed) =
+            (site.trader.exchange.address(), format!("127.0.0.1:{}", site.ports.base + 900));
+        finds(&site.check_file(|file| file.replace(&exchange, &closed)).await?, "way critical", &closed)?;
+
+        let ways = format!("{closed}\"\nfallback_urls = [\"http://{exchange}\"]");
+        let checked = site.check_file(|file| file.replace(&format!("{exchange}\""), &ways)).await?;
+        finds(&checked, &format!("way warning, {ALL_WELL}"), &closed)?;
+
+        let checked = site.check_file(|file| file.replace("/secret", "/lost")).await?;
+        finds(&checked, "way ok, clock ok, key critical", "/lost")?;
+
+        let (_, key) =
+            site.node.file.settings.split_once("[accounts.main]").context("the file has the account")?;
+        let checked = site.check_file(|file| format!("{file}[accounts.twin]{key}")).await?;
+        finds(&checked, &format!("{ALL_WELL}, key critical"), "as does that of main")?;
+
+        let one_down =
+            Cli::new(&[site.node.file.api(), closed.clone()]).run_json(&["venue", "check"]).await?;
+        finds(&one_down, &format!("{ALL_WELL}, node critical"), &closed)?;
+        Cli::new(&[closed]).run_json(&["venue", "check"]).await?.expect(5, "UNREACHABLE")?;
+
+        site.apply(&format!("accounts.new = {{ venue = \"sim\", mode = \"gateway\" }}{DESK}")).await?;
+        finds(
+            &site.trader.attempt("venue check sim").await?,
+            &format!("{ALL_WELL}, key critical"),
+            "[accounts.new]",
+        )
+    });
+}
+
+#[test]
+fn check_logs_and_obeys_ban() {
+    suite::parallel("venue_check_ban", async {
+        let site = Site::start().await?;
+        let trader = &site.trader;
+        site.apply(DESK).await?;
+        trader.place(RESTING, "OPEN").await?;
+        let ban = json!({"answer": {"signal": "banned", "executed": false}});
+        let fault = json!({"on": "request", "match": {"path": "/api/v3/order/test"}, "do": ban});
+        trader.control("/faults", &json!({ "faults": [fault] })).await?;
+        trader.attempt("venue check").await?.expect(1, "CHECK_FAILED")?;
+        trader.wait_for("breaker list", |breakers| breakers[0]["state"] == "banned").await?;
+
+        let under_way = site.ledger().await?["requests_while_banned"].clone();
+        finds(&trader.attempt("venue check").await?, "way critical", "banned")?;
+        trader.attempt("desk symbols sim").await?.expect(8, "BREAKER_OPEN")?;
+        ensure!(
+            site.ledger().await?["requests_while_banned"] == under_way,
+            "a request was sent during the ban"
+        );
+        Ok(())
+    });
+}
+
+#[test]
+fn check_leaves_out_foreign_accounts() {
+    suite::parallel("venue_check_scope", async {
+        let site = Site::start().await?;
+        let log_in = async |role: &str| {
+            site.trader.run(&format!("user add {role} --role {role}")).await?;
+            let issued = site.trader.run(&format!("token issue {role}")).await?;
+            anyhow::Ok(site.trader.cli.clone().with_token(issued["token"].as_str().context("a token")?))
+        };
+        let (admin, operator) = (log_in("admin").await?, log_in("operator").await?);
+        admin.json(&["user", "enforce", "on", "--reason", "test"]).await?;
+        site.trader.attempt("venue check").await?.expect(4, "LOGIN_REQUIRED")?;
+        finds(&admin.run_json(&["venue", "check"]).await?, ALL_WELL, "main")?;
+        finds(&operator.run_json(&["venue", "check"]).await?, "way ok, clock ok", "sim")
+    });
+}
+
+impl Site {
+    async fn start() -> Result<Self> {
+        let (ports, place) = (Ports::claim()?, tempfile::Builder::new().prefix("tenure-e2e-").tempdir()?);
+        let exchange = Exchange::start().await?;
+        let mut file = NodeFile::new(1, place.path().join("node1"), ports.base + 101);
+        file.settings += &trader::settings(&exchange, "sim", &["main"], place.path()).await?;
+        suite::keep_on_failure(place);
+        let (cli, node) = (Cli::new(&[file.api()]), file.start().await?);
+        cli.json(&["init"]).await?;
+        formats::active(&cli).await?;
+        Ok(Self { node, trader: Trader::begin(exchange, cli).await?, ports })
+    }
+
+    /// Applies a desk with the symbols that the exchange publishes.
+    async fn apply(&self, desk: &str) -> Result<()> {
+        let symbols = self.trader.cli.run(&["desk", "symbols", "sim"]).await?.expect(0, "")?.stdout;
+        let file = self.node.file.data.with_file_name("desk.toml");
+        std::fs::write(&file, format!("{desk}{symbols}"))?;
+        self.trader.run(&format!("desk apply {} --reason test", file.display())).await.map(drop)
+    }
+
+    /// Checks a changed copy of the node's file.
+    async fn check_file(&self, change: impl FnOnce(&str) -> String) -> Result<CommandResult> {
+        let copy = self.node.file.data.with_file_name("copy.toml");
+        std::fs::write(&copy, change(&std::fs::read_to_string(self.node.file.path())?))?;
+        self.trader.attempt(&format!("venue check --config {}", copy.display())).await
+    }
+
+    async fn ledger(&self) -> Result<Value> {
+        Ok(serde_json::from_str(&http::get(self.trader.exchange.control_port(), "/ledger").await?.body)?)
+    }
+}
+
+/// Fails unless the checks have these results and the exit code that follows, each fault has a remedy, and the cause is named.
+fn finds(checked: &CommandResult, expected: &str, cause: &str) -> Result<()> {
+    let findings: Vec<Value> = serde_json::from_value(checked.json()?)?;
+    let results: Vec<_> = findings.iter().map(|it| format!("{} {}", it["check"], it["status"])).collect();
+    ensure!(results.join(", ").replace('"', "") == expected, "not {expected}: {checked:?}");
+    ensure!(checked.code == i32::from(expected.contains("critical")), "{checked:?}");
+    ensure!(findings.iter().all(|it| (it["status"] == "ok") == (it["next"] == "")), "{checked:?}");
+    ensure!(checked.stdout.contains(cause), "{cause} is not named: {checked:?}");
+    Ok(())
+}
