@@ -1,7 +1,7 @@
 //! Logging to standard error: lines on a terminal, JSON otherwise. The filter comes from `TENURE_LOG`, else from `node.log` of
 //! the node's file.
 //!
-//! `main.rs` starts it in every process. `node.rs` applies `node.log` when the node starts and on SIGHUP. With an invalid
+//! `main.rs` starts it in every process. `node/mod.rs` applies `node.log` when the node starts and on SIGHUP. With an invalid
 //! `TENURE_LOG` the default filter applies. An invalid `node.log` is an error of the node's file.
 
 use std::io::IsTerminal;

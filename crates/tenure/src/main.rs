@@ -1,33 +1,13 @@
-//! `tenure`: the node (`node`), a local cluster (`dev`), programs under a lease (`lease exec`) and the operator's commands.
+//! `tenure`: the [`node`], and the command line ([`cli`]). The node uses nothing of the command line.
 //!
 //! `main` parses the arguments, runs one command and turns its error into an exit code (`failure.rs`).
 
 #![allow(unreachable_pub, reason = "in a binary `pub` says what a module offers to the others")]
 
-mod args;
-mod command;
-mod config;
-mod core_files;
-mod descriptors;
-mod dev;
-mod doctor;
-#[cfg(test)]
-mod documented;
-mod exchanges;
-mod exec;
+mod cli;
 mod failure;
-mod inspector;
 mod logging;
 mod node;
-mod output;
-#[cfg(test)]
-mod reference;
-mod security;
-mod systemd;
-mod telemetry;
-mod transport;
-mod venue_sim;
-mod watchdog;
 mod world;
 
 use std::path::Path;
@@ -36,7 +16,8 @@ use std::process::ExitCode;
 use clap::Parser;
 use mimalloc::MiMalloc;
 
-use crate::args::{Args, Command, Lease, Node};
+use crate::cli::args::{Args, Command, Lease, Node};
+use crate::cli::{command, dev, exec, venue_sim};
 use crate::failure::{Exit, Failure};
 
 /// The allocator of the C library returns memory to the system and takes it back many times a second, and each change stops all

@@ -1,7 +1,7 @@
 //! The real environment that the library crates receive: clocks, random numbers, sockets, threads and the crash handler. Tests
 //! and the simulation pass in others.
 //!
-//! `node.rs` creates it when a node starts; other commands use parts of it. A library that cannot continue calls `crash`, which
+//! `node/mod.rs` creates it when a node starts; other commands use parts of it. A library that cannot continue calls `crash`, which
 //! aborts the process, and the supervisor restarts it. A connection that cannot be accepted is logged, and the listener stays
 //! open.
 

@@ -26,13 +26,13 @@ const INTERFACES: [Interface; 4] = [
     },
     Interface {
         what: "metric",
-        source: "crates/tenure/src/telemetry/catalogue.rs",
+        source: "crates/tenure/src/node/telemetry/catalogue.rs",
         before: "\"tenure_",
         page: "docs/metrics.md",
     },
     Interface {
         what: "metric",
-        source: "crates/tenure/src/telemetry/listeners.rs",
+        source: "crates/tenure/src/node/telemetry/listeners.rs",
         before: "\"tenure_",
         page: "docs/metrics.md",
     },

@@ -1,6 +1,6 @@
 //! Opens the data directory of a node and recovers the replica in it: log, snapshots, state store and history index.
 //!
-//! `node.rs` calls it once at start; `command/stopped.rs` uses the same log options on a stopped node. A directory that this user
+//! `node/mod.rs` calls it once at start; `command/stopped.rs` uses the same log options on a stopped node. A directory that this user
 //! cannot write ends the process with exit code 78. Without its state store or history index the node starts all the same.
 
 use std::os::unix::fs::DirBuilderExt;
@@ -14,8 +14,8 @@ use store::{HistoryIndex, RealDisk, SledIndex, SledState, StateStore, WalOptions
 use tls::Dialer;
 use tokio::runtime::Handle;
 
-use crate::config::Config;
 use crate::failure::{Exit, Failure};
+use crate::node::config::Config;
 use crate::world;
 
 /// Recovers the replica. Call it on the runtime that Raft is to run on.

@@ -1,6 +1,6 @@
 //! The five listeners of a node: binds their ports before the recovery, and opens them after it.
 //!
-//! `node.rs` calls it at start. A port that is in use ends the process, and the supervisor tries again.
+//! `node/mod.rs` calls it at start. A port that is in use ends the process, and the supervisor tries again.
 
 use std::collections::BTreeMap;
 use std::net::ToSocketAddrs;
@@ -9,7 +9,7 @@ use anyhow::{Context, Result};
 use tokio::net::{TcpListener, TcpSocket};
 use tokio::runtime::{Builder, Handle};
 
-use crate::config::{Config, Listener};
+use crate::node::config::{Config, Listener};
 
 /// Length of the queue of connections that are not accepted yet. After the loss of a node all its clients connect at once, and
 /// one that finds the queue full retries only a second later. The kernel has its own limit as well.

@@ -1,6 +1,6 @@
 //! The servers of a node: gRPC, peers, Redis, Sentinel and HTTP, and the controller of orders.
 //!
-//! `node.rs` starts them once the node has recovered, and drains them on a signal. A drain answers every request that was read.
+//! `node/mod.rs` starts them once the node has recovered, and drains them on a signal. A drain answers every request that was read.
 //! It takes at most [`STOP_TIMEOUT`]; the rest is then abandoned as in a crash, which loses nothing acknowledged.
 
 use std::io;
@@ -22,12 +22,12 @@ use tokio::time::timeout;
 use super::listeners::{Listeners, start_runtime};
 use super::local_socket;
 use super::this_node::ThisNode;
-use crate::config::{Config, ConfigError, Listener};
-use crate::descriptors::ClientLimits;
-use crate::exchanges::Exchanges;
-use crate::inspector::Inspector;
-use crate::security::Security;
-use crate::telemetry::{OrderSteps, RespMetrics, Telemetry};
+use crate::node::config::{Config, ConfigError, Listener};
+use crate::node::descriptors::ClientLimits;
+use crate::node::exchanges::Exchanges;
+use crate::node::inspector::Inspector;
+use crate::node::security::Security;
+use crate::node::telemetry::{OrderSteps, RespMetrics, Telemetry};
 use crate::world::{self, accept_any, accept_secured};
 
 /// Time for clients to close their connections after a drain, before they are closed here. All requests that were read have been

@@ -8,8 +8,8 @@ use controller::{Controller, Keys, Note, WayStatus};
 use tls::CertificateInfo;
 use wire::v1;
 
-use crate::inspector::Inspector;
-use crate::security::Security;
+use crate::node::inspector::Inspector;
+use crate::node::security::Security;
 use crate::world;
 
 pub struct ThisNode {

@@ -1,0 +1,62 @@
+//! The section `[access]` of a node's file: which health checks and metrics need no login.
+//!
+//! `config/mod.rs` parses it, and `node/servers.rs` passes it to the gate of the node. It has no effect while rights are not enforced.
+
+use std::collections::BTreeSet;
+
+use access::Endpoint;
+use serde::{Deserialize, Deserializer};
+
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields, default)]
+pub struct Access {
+    /// Endpoints that answer everybody, also when rights are enforced. The others need a login.
+    #[serde(deserialize_with = "endpoints")]
+    pub without_login: BTreeSet<Endpoint>,
+}
+
+impl Default for Access {
+    fn default() -> Self {
+        Self { without_login: Endpoint::all() }
+    }
+}
+
+fn endpoints<'de, D: Deserializer<'de>>(from: D) -> Result<BTreeSet<Endpoint>, D::Error> {
+    let names = Vec::<String>::deserialize(from)?;
+    let endpoints = names.iter().map(|name| name.parse());
+    endpoints
+        .collect::<Result<_, String>>()
+        .map_err(|why| serde::de::Error::custom(format!("access.without_login: {why}")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn parse(text: &str) -> Result<BTreeSet<Endpoint>, String> {
+        toml::from_str::<Access>(text).map(|access| access.without_login).map_err(|error| error.to_string())
+    }
+
+    #[test]
+    fn every_endpoint_is_open_by_default() {
+        assert_eq!(parse(""), Ok(Endpoint::all()));
+    }
+
+    #[test]
+    fn list_closes_the_other_endpoints() {
+        let open = parse("without_login = [\"livez\", \"grpc-health\"]");
+        assert_eq!(open, Ok([Endpoint::Livez, Endpoint::GrpcHealth].into()));
+        assert_eq!(parse("without_login = []"), Ok(BTreeSet::new()));
+    }
+
+    #[test]
+    fn unknown_endpoint_is_named() {
+        let wrong = parse("without_login = [\"livez\", \"/metrics\"]").unwrap_err();
+        assert!(
+            wrong.contains("access.without_login: \"/metrics\"") && wrong.contains("grpc-health"),
+            "{wrong}"
+        );
+        assert!(parse("without_login = \"livez\"").unwrap_err().contains("without_login"));
+        assert!(parse("with_login = []").unwrap_err().contains("with_login"));
+    }
+}

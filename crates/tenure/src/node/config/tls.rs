@@ -1,0 +1,159 @@
+//! The section `[tls]` of a node's file: which listeners speak TLS, and where the certificates are.
+//!
+//! `config/mod.rs` parses and checks it, and `security.rs` opens the files. Without the section nothing is encrypted.
+
+use std::path::{Path, PathBuf};
+
+use serde::Deserialize;
+use tls::{Files, Mode};
+
+use super::Listener;
+
+/// Settings of TLS. The three files are required as soon as one listener uses it.
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Tls {
+    /// Mode of every listener without a mode of its own. Default: required.
+    mode: Option<TlsMode>,
+    api: Option<TlsMode>,
+    peer: Option<TlsMode>,
+    redis: Option<TlsMode>,
+    sentinel: Option<TlsMode>,
+    http: Option<TlsMode>,
+    certificate: Option<PathBuf>,
+    key: Option<PathBuf>,
+    authority: Option<PathBuf>,
+    /// Whether every client must show a certificate. Other nodes always must.
+    #[serde(default)]
+    pub client_certificates: ClientCertificates,
+    /// Other files for the connections between the nodes. Default: the same.
+    peers: Option<PeerFiles>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+enum TlsMode {
+    Off,
+    Optional,
+    Required,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum ClientCertificates {
+    #[default]
+    Optional,
+    Required,
+}
+
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct PeerFiles {
+    certificate: PathBuf,
+    key: PathBuf,
+    authority: PathBuf,
+}
+
+impl Tls {
+    /// Returns the mode of a listener.
+    pub fn mode(&self, door: Listener) -> Mode {
+        let own = match door {
+            Listener::Api => self.api,
+            Listener::Peer => self.peer,
+            Listener::Redis => self.redis,
+            Listener::Sentinel => self.sentinel,
+            Listener::Http => self.http,
+        };
+        match own.or(self.mode) {
+            Some(TlsMode::Off) => Mode::Off,
+            Some(TlsMode::Optional) => Mode::Optional,
+            Some(TlsMode::Required) => Mode::Required,
+            None if self.certificate.is_some() => Mode::Required,
+            None => Mode::Off,
+        }
+    }
+
+    /// Returns these settings with TLS required between the nodes.
+    pub fn with_secured_peers(self) -> Self {
+        Self { peer: Some(TlsMode::Required), ..self }
+    }
+
+    /// Returns the files for clients; `None` if no listener uses TLS.
+    pub fn files(&self) -> Option<Files> {
+        if Listener::ALL.into_iter().all(|door| self.mode(door) == Mode::Off) {
+            return None;
+        }
+        let (certificate, key, authority) =
+            (self.certificate.clone()?, self.key.clone()?, self.authority.clone()?);
+        Some(Files { certificate, key, authority })
+    }
+
+    /// Returns the files for the connections between the nodes, if they are others.
+    pub fn peer_files(&self) -> Option<Files> {
+        let PeerFiles { certificate, key, authority } = self.peers.clone()?;
+        Some(Files { certificate, key, authority })
+    }
+
+    /// Returns the settings that name files with a secret.
+    pub fn keys(&self) -> impl Iterator<Item = (&'static str, &Path)> {
+        let peers = self.peers.as_ref().map(|peers| ("tls.peers.key", peers.key.as_path()));
+        self.key.as_deref().map(|key| ("tls.key", key)).into_iter().chain(peers)
+    }
+
+    pub(super) fn check(&self) -> Result<(), String> {
+        let files = [("certificate", &self.certificate), ("key", &self.key), ("authority", &self.authority)];
+        let missing = files.iter().find(|(_, file)| file.is_none());
+        let is_named = self.peers.is_some() || files.iter().any(|(_, file)| file.is_some());
+        let is_used = self.mode.is_none() && is_named
+            || Listener::ALL.into_iter().any(|door| self.mode(door) != Mode::Off);
+        match missing {
+            Some((name, _)) if is_used => {
+                Err(format!("tls.{name} is missing; `tenure cert issue` makes the files that [tls] needs"))
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const FILES: &str = "certificate = \"a\"\nkey = \"b\"\nauthority = \"c\"\n";
+
+    fn parse(text: &str) -> Result<Tls, String> {
+        let tls: Tls = toml::from_str(text).map_err(|error| error.to_string())?;
+        tls.check()?;
+        Ok(tls)
+    }
+
+    #[test]
+    fn files_alone_require_tls_everywhere() {
+        let tls = parse(FILES).unwrap();
+        assert!(Listener::ALL.into_iter().all(|door| tls.mode(door) == Mode::Required));
+        assert!(tls.files().is_some() && tls.peer_files().is_none());
+    }
+
+    #[test]
+    fn listener_overrides_general_mode() {
+        let tls = parse(&format!("mode = \"optional\"\nredis = \"off\"\n{FILES}")).unwrap();
+        assert_eq!(tls.mode(Listener::Redis), Mode::Off);
+        assert_eq!(tls.mode(Listener::Api), Mode::Optional);
+    }
+
+    #[test]
+    fn missing_file_is_named() {
+        assert!(parse("mode = \"required\"").unwrap_err().contains("tls.certificate"));
+        assert!(parse("certificate = \"a\"\nkey = \"b\"").unwrap_err().contains("tls.authority"));
+        assert!(parse("redis = \"optional\"").unwrap_err().contains("tls.certificate"));
+        assert!(parse("mode = \"off\"\nredis = \"required\"").unwrap_err().contains("tls.certificate"));
+        assert!(parse("key = \"b\"").unwrap_err().contains("tls.certificate"));
+        assert!(parse("mode = \"on\"").unwrap_err().contains("required"));
+    }
+
+    #[test]
+    fn node_without_tls_needs_no_files() {
+        assert!(parse("").unwrap().files().is_none());
+        assert!(parse("mode = \"off\"").unwrap().files().is_none());
+    }
+}
