@@ -26,7 +26,7 @@ atexit.register(lambda: print("Routes that only refused:", ", ".join(sorted(neve
 # A node connects to the addresses of its members, so they must never be random. This port is reserved and refuses connections.
 reserved = socket.socket()
 reserved.bind(("127.0.0.1", 0))
-MEMBER_ADDRESS = "127.0.0.1:%d" % reserved.getsockname()[1]
+MEMBER_ADDRESS = f"127.0.0.1:{reserved.getsockname()[1]}"
 
 
 def call(verb, route, name="", /, **body):

@@ -31,7 +31,7 @@ pub(super) const ROLES: [&str; 4] = ["viewer", "trader", "operator", "admin"];
 const DENIED_WITHIN: Duration = Duration::from_secs(2);
 
 /// A command as a user: with an access token, and with text on standard input.
-pub(super) async fn run_as(
+pub(crate) async fn run_as(
     cluster: &Cluster,
     token: &str,
     input: &str,
@@ -69,7 +69,7 @@ pub(crate) async fn add_roles(cluster: &Cluster) -> Result<Vec<String>> {
 }
 
 /// Adds a user for each role, all with this scope.
-pub(super) async fn add_roles_with(cluster: &Cluster, scope: &[&str]) -> Result<Vec<String>> {
+pub(crate) async fn add_roles_with(cluster: &Cluster, scope: &[&str]) -> Result<Vec<String>> {
     let mut tokens = Vec::new();
     for role in ROLES {
         json_as(cluster, "", &[&["user", "add", role, "--role", role], scope].concat()).await?;
