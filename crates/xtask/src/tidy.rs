@@ -17,6 +17,9 @@ const LINES_MAX: usize = 450;
 /// Maximum number of lines of `ARCHITECTURE.md`.
 const ARCHITECTURE_LINES_MAX: usize = 250;
 
+/// Crates that programs of users depend on.
+const PUBLISHED: [&str; 2] = ["tenure-client", "tenure-proto"];
+
 /// Returns forbidden texts, and the reason for each. They are put together here, so that this file does not contain
 /// them.
 fn never() -> [(String, &'static str); 6] {
@@ -89,7 +92,7 @@ fn look_at_source(name: &str, text: &str) -> Vec<String> {
     findings
 }
 
-/// Checks that every crate uses the lints of the workspace, is not published and has a description.
+/// Checks that every crate uses the lints of the workspace, has a description, and is published only if it is for users.
 fn manifests(root: &Path) -> Result<Vec<String>> {
     let mut findings = Vec::new();
     let mut manifests: Vec<PathBuf> = vec![root.join("tests/Cargo.toml")];
@@ -99,7 +102,9 @@ fn manifests(root: &Path) -> Result<Vec<String>> {
     manifests.sort();
     for manifest in manifests {
         let text = std::fs::read_to_string(&manifest).with_context(|| manifest.display().to_string())?;
-        for line in ["[lints]\nworkspace = true", "publish.workspace = true", "description = "] {
+        let is_for_users = PUBLISHED.iter().any(|name| manifest.ends_with(Path::new(name).join("Cargo.toml")));
+        let publish = if is_for_users { "publish = true" } else { "publish.workspace = true" };
+        for line in ["[lints]\nworkspace = true", publish, "description = "] {
             if !text.contains(line) {
                 let name = manifest.strip_prefix(root).unwrap_or(&manifest).display();
                 findings.push(format!("{name}: the manifest must contain {line:?}"));
