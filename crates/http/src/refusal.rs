@@ -252,7 +252,7 @@ const HANDLER_ERRORS: &Errors = &[
     (422, "The order exceeds a limit of the desk. A retry cannot succeed."),
     (429, "A rate limit is exceeded, or the node is overloaded."),
     (503, "There is no quorum, or this node cannot serve the request. Nothing was executed."),
-    (507, "The disks or the order store are full."),
+    (507, "The disks or the order store are full, or a limit of users, tokens or scopes is reached."),
 ];
 
 impl Refusal {

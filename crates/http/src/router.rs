@@ -218,7 +218,7 @@ async fn no_such_path(uri: Uri) -> Refusal {
     let next = if uri.path().starts_with("/api/v1/leases/") {
         "write a / in the lease's name as %2F: GET /api/v1/leases/NAME, POST /api/v1/leases/NAME/acquire|renew|release"
     } else {
-        "GET /api/v1/status, /api/v1/leases, /api/v1/orders, /api/v1/config, /api/v1/kill-switches, /api/v1/users, /readyz?verbose, /livez, /leader, /active or /metrics"
+        "GET /api/v1/openapi.json lists all routes, such as /api/v1/status, /api/v1/leases, /api/v1/orders, /readyz and /metrics"
     };
     Refusal::not_found(format!("unknown path {}", uri.path()), next)
 }
