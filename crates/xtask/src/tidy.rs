@@ -102,7 +102,8 @@ fn manifests(root: &Path) -> Result<Vec<String>> {
     manifests.sort();
     for manifest in manifests {
         let text = std::fs::read_to_string(&manifest).with_context(|| manifest.display().to_string())?;
-        let is_for_users = PUBLISHED.iter().any(|name| manifest.ends_with(Path::new(name).join("Cargo.toml")));
+        let is_for_users =
+            PUBLISHED.iter().any(|name| manifest.ends_with(Path::new(name).join("Cargo.toml")));
         let publish = if is_for_users { "publish = true" } else { "publish.workspace = true" };
         for line in ["[lints]\nworkspace = true", publish, "description = "] {
             if !text.contains(line) {

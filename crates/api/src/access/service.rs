@@ -35,13 +35,16 @@ impl AccessControl {
         Ok(read_state(&self.replica, &reading, |state, _| show(state.access())))
     }
 
-    /// Executes a command. Returns its answer, or a rejection as an error.
+    /// Executes a command. Returns its answer, or a rejection as an error, once this node has applied it: the caller's next request may
+    /// log in with a new token.
     async fn execute(
         &self,
         request_id: &[u8],
         action: AccessAction,
     ) -> Result<(v1::ReplyHeader, AccessAnswer), Status> {
         let outcome = propose(&self.replica, request_id, Action::Access(Box::new(action))).await?;
+        // The outcome holds even if the quorum is lost now.
+        let _ = self.replica.read().await;
         let header = header(&self.replica, &outcome);
         let Answer::Access(answer) = outcome.answer else { return Err(reused_request_id()) };
         match answer {
@@ -207,7 +210,14 @@ impl AccessService for AccessControl {
         faults.into_result(Reason::Invalid)?;
         let (credential, audit) = (Credential::Token { hash, expires_ms }, self.audit("token issue", reason));
         let action = AccessAction::SetCredential { user: name(&user)?, credential, audit };
-        match self.execute(&request_id, action).await? {
+        // The state answers a hash that it has as it answers a full table.
+        let name_duplicate = |refusal: Status| match wire::reason_of(&refusal) {
+            Some(Reason::Full) if self.gate.access().tokens.contains_key(&hash) => {
+                Reason::Refused.status("a token with this hash exists already; create a new token")
+            }
+            _ => refusal,
+        };
+        match self.execute(&request_id, action).await.map_err(name_duplicate)? {
             (header, AccessAnswer::Issued(id)) => {
                 Ok(Response::new(v1::IssueTokenResponse { header: Some(header), id: id.0 }))
             }

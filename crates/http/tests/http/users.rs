@@ -53,6 +53,7 @@ async fn token_is_issued_listed_and_revoked() {
     let issued = node.post(TOKENS, &body.to_string()).await.json();
     let (id, expires_at) = (&issued["id"], "2027-01-15T08:00:00.000Z");
     assert_eq!(issued, json!({"id": id, "user": "bot", "expires_at": expires_at}));
+    node.post(TOKENS, &body.to_string()).await.assert_refused(409, "REFUSED", "a token with this hash");
     let listed = node.get(TOKENS).await;
     let issued_at = "2026-09-21T14:13:20.000Z";
     let expected = json!([{"id": id, "user": "bot", "issued_at": issued_at, "expires_at": expires_at}]);
