@@ -81,8 +81,10 @@ pub enum Order {
     },
     /// Print each order after each change. Continues when nodes fail.
     Tail {
+        /// Only orders of this account.
         #[arg(long, default_value = "")]
         account: String,
+        /// Only orders of this strategy.
         #[arg(long, default_value = "")]
         strategy: String,
         /// Start after this sequence number: the `serial` of the last change you have. Default: now.
