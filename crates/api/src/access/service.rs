@@ -212,7 +212,7 @@ impl AccessService for AccessControl {
         let action = AccessAction::SetCredential { user: name(&user)?, credential, audit };
         // The state answers a hash that it has as it answers a full table.
         let name_duplicate = |refusal: Status| match wire::reason_of(&refusal) {
-            Some(Reason::Full) if self.gate.access().tokens.contains_key(&hash) => {
+            Some(Reason::Full) if self.replica.local().access().tokens.contains_key(&hash) => {
                 Reason::Refused.status("a token with this hash exists already; create a new token")
             }
             _ => refusal,
