@@ -26,7 +26,7 @@ const BAD: [(&str, &str, &str, &str); 14] = [
     ("venue = \"sim\"", "venue = \"x\"", "venue = \"x\"", "accounts.sim.venue: there is no venue x"),
     ("[\"sim\"]", "[\"sim\", \"x\"]", "[\"sim\", \"x\"]", "strategies.mm.accounts: there is no account x"),
     ("count = 50", "count = 1", "count = 1", "accounts.sim.limits.message_rate.count: must be from 2 to"),
-    ("limits.ETHUSDT", "limits.XRP", "limits.XRP", "strategies.mm.symbol_limits.XRP: it may not trade"),
+    ("limits.ETHUSDT", "limits.XRP", "limits.XRP", "strategies.mm.symbol_limits.XRP: the strategy does not"),
 ];
 
 const TICK: &str = "tick = \"0.01\" ";
