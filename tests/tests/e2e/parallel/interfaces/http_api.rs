@@ -160,6 +160,8 @@ fn has_keys(shown: &Value, value: &Value, ids: &mut Ids) -> bool {
             (has_more || shown.len() == value.len())
                 && shown.iter().zip(value).all(|(shown, value)| has_keys(shown, value, ids))
         }
+        // The exchange can confirm a cancel before the node has written its reply.
+        (Value::String(word), _) if word == "PENDING_CANCEL" => shown == value || value == "CANCELED",
         (Value::String(word), _) if word.chars().all(|c| c.is_ascii_uppercase() || c == '_') => {
             shown == value
         }
