@@ -26,16 +26,19 @@ async fn prepare(title: &str) -> Result<Site> {
             let copy = data.with_extension("copy");
             copy_directory(&data, &copy)?;
             site.systemctl(2, "start").await?;
+            // Without the other follower a write needs the confirmation of node 2, so the leader knows of it.
+            let other = if site.cli().status().await?.leader == Some(3) { 1 } else { 3 };
+            site.systemctl(other, "stop").await?;
+            let acquire = ["lease", "acquire", "desk", "--holder", "a", "--ttl", "1s", "--take-over"];
             for _ in 0..20 {
-                site.cli()
-                    .json(&["lease", "acquire", "desk", "--holder", "a", "--ttl", "1s", "--take-over"])
+                wait::until(SHOWN_WITHIN, "a write", || async { site.cli().json(&acquire).await.map(Some) })
                     .await?;
             }
-            let digest = wait::until(SHOWN_WITHIN, "node 2 to catch up", || async {
-                let status = site.cli().status().await?;
-                Ok((status.failure_tolerance == 1).then_some(()))
+            site.systemctl(other, "start").await?;
+            let caught_up = wait::until(SHOWN_WITHIN, "all nodes to catch up", || async {
+                Ok(site.cli().status().await?.nodes.iter().all(|node| node.lag == Some(0)).then_some(()))
             });
-            digest.await?;
+            caught_up.await?;
             site.systemctl(2, "stop").await?;
             std::fs::remove_dir_all(&data)?;
             std::fs::rename(&copy, &data)?;
