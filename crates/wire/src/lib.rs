@@ -4,7 +4,7 @@
 //! [`DecodeError`] that names the field, never a panic and never a silent default. No other crate encodes log entries or
 //! snapshots.
 //!
-//! In reading order: [`v1`] (the API for clients and operators), [`method`] (all of its methods), [`peer`] (the protocol between nodes), [`log`] (the storage
+//! In reading order: [`v1`] (the API for clients and operators), [`method`] (all of its methods), [`switch`] (its words for switches), [`peer`] (the protocol between nodes), [`log`] (the storage
 //! format); then the conversions: [`command`], [`outcome`] and their parts ([`key`], `value`, [`request_id`], [`record`], [`access`]); and the
 //! encodings of a log entry ([`payload`]), of the feature level that it needs ([`level`]), and of the state in a snapshot
 //! ([`image`]) and row by row ([`rows`]).
@@ -26,6 +26,7 @@ pub mod request_id;
 pub mod rows;
 mod sorted_rows;
 mod streaming;
+pub mod switch;
 pub mod trading;
 mod transaction;
 mod unicode_names;

@@ -3,10 +3,11 @@
 
 use serde::Serialize;
 use utoipa::ToSchema;
+use wire::switch::breaker_word;
 use wire::v1;
 
 use crate::account::Finding;
-use crate::config::switch::{KillSwitch, TradingMode, breaker_word};
+use crate::config::switch::{KillSwitch, TradingMode};
 use crate::order::rfc3339;
 use crate::reply::lower_case;
 use crate::status::MemberView;

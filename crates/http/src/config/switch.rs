@@ -7,7 +7,6 @@
 //! `refusal.rs` converts the refusals of the service.
 
 use std::collections::BTreeMap;
-use std::fmt;
 use std::str::FromStr;
 
 use axum::extract::State;
@@ -15,6 +14,7 @@ use serde::{Deserialize, Serialize};
 use tonic::Request;
 use utoipa::openapi::{RefOr, Schema};
 use utoipa::{PartialSchema, ToSchema};
+use wire::switch::{Mode, Scope, breaker_word, scope_of};
 use wire::v1;
 
 use crate::input::{Body, ChangeReason, Name, OptionalBody, invalid_request};
@@ -22,66 +22,6 @@ use crate::order::rfc3339;
 use crate::refusal::Refusal;
 use crate::reply::{List, Reply};
 use crate::services::Config;
-
-/// The scope of a switch: `all`, or a kind and a name such as `venue:sim`.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Scope(pub v1::Subject);
-
-const SCOPES: &str =
-    "must be all, venue:NAME, account:NAME, strategy:NAME, trader:NAME or symbol:NAME (at every venue)";
-
-impl FromStr for Scope {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        let (kind, name) = text.split_once(':').unwrap_or((text, ""));
-        let is_word = kind.bytes().all(|byte| byte.is_ascii_lowercase());
-        let scope = v1::Scope::from_str_name(&format!("SCOPE_{}", kind.to_ascii_uppercase()));
-        let scope = scope.filter(|scope| is_word && *scope != v1::Scope::Unspecified);
-        match scope {
-            Some(scope) if (scope == v1::Scope::All) == (text == kind) => {
-                Ok(Self(v1::Subject { scope: scope.into(), name: name.to_owned() }))
-            }
-            _ => Err(format!("{text:?} is not a scope; it {SCOPES}")),
-        }
-    }
-}
-
-impl fmt::Display for Scope {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let kind = self.0.scope().as_str_name().trim_start_matches("SCOPE_").to_ascii_lowercase();
-        if self.0.name.is_empty() { f.write_str(&kind) } else { write!(f, "{kind}:{}", self.0.name) }
-    }
-}
-
-/// The trading mode: `normal`, `reduce-only`, `cancel-only` or `halted`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Mode(pub v1::TradingMode);
-
-impl FromStr for Mode {
-    type Err = String;
-
-    fn from_str(text: &str) -> Result<Self, String> {
-        use v1::TradingMode::{CancelOnly, Halted, Normal, ReduceOnly};
-        let mode =
-            [Normal, ReduceOnly, CancelOnly, Halted].map(Self).into_iter().find(|it| it.to_string() == text);
-        mode.ok_or_else(|| {
-            format!("{text:?} is not a mode; it must be normal, reduce-only, cancel-only or halted")
-        })
-    }
-}
-
-impl fmt::Display for Mode {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self.0 {
-            // The service omits the mode of a scope that was never set.
-            v1::TradingMode::Unspecified | v1::TradingMode::Normal => "normal",
-            v1::TradingMode::ReduceOnly => "reduce-only",
-            v1::TradingMode::CancelOnly => "cancel-only",
-            v1::TradingMode::Halted => "halted",
-        })
-    }
-}
 
 /// Actor, reason and time of a switch's last change. Null if it has its default state.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
@@ -236,15 +176,6 @@ impl Breaker {
         }
         all.into_values().collect()
     }
-}
-
-/// Returns the name of a state, such as `half_open`.
-pub fn breaker_word(state: v1::BreakerState) -> String {
-    state.as_str_name().trim_start_matches("BREAKER_STATE_").to_ascii_lowercase()
-}
-
-fn scope_of(switch: &v1::Switch) -> String {
-    Scope(switch.subject.clone().unwrap_or_default()).to_string()
 }
 
 /// The new state of a kill switch.
@@ -430,30 +361,4 @@ async fn set_breaker(
     let response = config.set_breaker(Request::new(request)).await?.into_inner();
     let switched = SwitchedBreaker::new(venue, forced_open, &response);
     Ok(Reply::new(response.header, switched))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn scope_round_trips_as_text() {
-        for text in ["all", "venue:sim", "account:a.b", "strategy:mm", "trader:ann", "symbol:BTC:USDT"] {
-            assert_eq!(text.parse::<Scope>().map(|scope| scope.to_string()).as_deref(), Ok(text));
-        }
-        for wrong in
-            ["", "all:", "all:x", "venue", "Venue:sim", "unspecified", "unspecified:x", "desk:x", ":x"]
-        {
-            let told = wrong.parse::<Scope>().unwrap_err();
-            assert!(told.contains("venue:NAME"), "{wrong}: {told}");
-        }
-    }
-
-    #[test]
-    fn mode_round_trips_as_text() {
-        for text in ["normal", "reduce-only", "cancel-only", "halted"] {
-            assert_eq!(text.parse::<Mode>().map(|mode| mode.to_string()).as_deref(), Ok(text));
-        }
-        assert!("HALTED".parse::<Mode>().is_err() && "".parse::<Mode>().is_err());
-    }
 }

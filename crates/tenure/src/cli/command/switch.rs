@@ -11,10 +11,11 @@ use std::collections::BTreeSet;
 use anyhow::Result;
 use api::Reason;
 use clap::Subcommand;
-use http::switch::{self, Breaker, KillSwitch, Note, Scope, TradingMode};
+use http::switch::{Breaker, KillSwitch, Note, TradingMode};
 use http::switch::{SwitchedBreaker, SwitchedKillSwitch, SwitchedMode};
 use serde::Serialize;
 use tenure_client::{Client, request_id};
+use wire::switch::{self, Scope};
 use wire::v1;
 
 use super::{audit_reason, audits, confirmed, desk, mass_cancel, reason};

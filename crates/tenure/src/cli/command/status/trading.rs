@@ -4,8 +4,9 @@
 //! that does not answer is left out.
 
 use http::account::Finding;
-use http::switch::{KillSwitch, TradingMode, breaker_word};
+use http::switch::{KillSwitch, TradingMode};
 use serde::Serialize;
+use wire::switch::breaker_word;
 use wire::v1;
 
 use super::Problem;
