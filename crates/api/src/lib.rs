@@ -13,7 +13,6 @@ pub mod cluster;
 pub mod config;
 mod connection;
 mod faults;
-mod gateway;
 pub mod lease;
 pub mod limits;
 pub mod order;

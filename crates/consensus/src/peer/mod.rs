@@ -8,6 +8,7 @@ mod convert;
 pub(crate) mod incoming;
 mod refusals;
 mod server;
+mod snapshot;
 
 pub(crate) use channels::{Channels, ConnectionPurpose};
 pub(crate) use client::Network;

@@ -14,6 +14,7 @@ use tonic::{Request, Response, Status, Streaming};
 use wire::peer::{self, peer_service_server::PeerService};
 
 use super::convert;
+use super::snapshot::receive;
 use crate::admin::Admin;
 use crate::environment::Remote;
 use crate::health::fault_check;
@@ -24,7 +25,7 @@ use crate::shared::Shared;
 use crate::storage::machine::decode_meta;
 use crate::storage::raft::Raft;
 use crate::storage::sealed::HistoryFiles;
-use crate::types::{SnapshotMeta, TypeConfig, stored_id};
+use crate::types::TypeConfig;
 use crate::write::backlog::size;
 use crate::write::link;
 use crate::write::sequencer::Sequencer;
@@ -370,53 +371,4 @@ fn appends(
             }
         }
     })
-}
-
-/// Writes the blocks of a snapshot to a file of this node, not on the thread that votes. tonic shows a canceled stream
-/// as a clean end, so only the end message with the right checksums makes a snapshot whole.
-async fn receive(
-    shared: &Shared,
-    snapshots: &store::Snapshots,
-    meta: &SnapshotMeta,
-    encoded_meta: Vec<u8>,
-    mut chunks: Streaming<peer::SnapshotChunk>,
-) -> Result<store::Snapshot, Status> {
-    use peer::snapshot_chunk::Chunk;
-    let id = stored_id(&meta.last_log_id.ok_or_else(|| convert::missing("log id of the snapshot"))?);
-    let snapshots = snapshots.clone();
-    let mut writer = run_blocking(shared, move || snapshots.create(id)).await?;
-    let mut sums = peer::SnapshotEnd::default();
-    while let Some(chunk) = chunks.message().await? {
-        match chunk.chunk {
-            Some(Chunk::Block(block)) => {
-                sums.blocks += 1;
-                sums.bytes += block.len() as u64;
-                sums.checksum = crc32c::crc32c_append(sums.checksum, &block);
-                writer = run_blocking(shared, move || writer.write_block(&block).map(|()| writer)).await?;
-            }
-            Some(Chunk::End(end)) if end == sums => {
-                let finish = move || {
-                    let snapshot = writer.finish(&encoded_meta)?;
-                    snapshot.verify().map(|()| snapshot)
-                };
-                return run_blocking(shared, finish).await;
-            }
-            Some(Chunk::End(end)) => {
-                return Err(Status::data_loss(format!(
-                    "the snapshot arrived damaged: received {sums:?}, sent {end:?}"
-                )));
-            }
-            Some(Chunk::Head(_)) | None => return Err(convert::missing("block")),
-        }
-    }
-    Err(Status::cancelled("the snapshot ended before its end message"))
-}
-
-async fn run_blocking<T: Send + 'static>(
-    shared: &Shared,
-    work: impl FnOnce() -> Result<T, store::Error> + Send + 'static,
-) -> Result<T, Status> {
-    let done = shared.environment.blocking("receive snapshot", work).await;
-    let done = done.ok_or_else(|| Status::unavailable("the node is stopping"))?;
-    done.map_err(|error| Status::internal(error.to_string()))
 }

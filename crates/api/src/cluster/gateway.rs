@@ -1,4 +1,4 @@
-//! The gateway accounts in a node's status, with their closures. `cluster.rs` calls it. Nothing can fail here.
+//! The gateway accounts in a node's status, with their closures. `status.rs` calls it. Nothing can fail here.
 
 use std::collections::BTreeMap;
 

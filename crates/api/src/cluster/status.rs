@@ -1,0 +1,110 @@
+//! The status of a node: its view of itself, of the cluster and of trading. It needs no quorum, and nothing can fail here.
+
+use std::time::Duration;
+
+use consensus::{Reading, Role};
+use domain::trading::{Phase, SwitchNote};
+use domain::{AccountId, State, VenueId};
+use tokio::time::timeout;
+use wire::v1;
+
+use super::gateway::gateway_accounts;
+use super::{Cluster, LocalFacts, contact_to_wire, member_to_wire};
+use crate::account::balance::findings;
+use crate::call::local_header;
+use crate::config::switch::{breaker_state, standing_switches};
+use crate::limits::QUORUM_WAIT_MAX;
+
+impl Cluster {
+    pub(super) async fn view(&self, quorum_wait: Duration) -> v1::StatusResponse {
+        let proven: Option<Reading> = match quorum_wait {
+            Duration::ZERO => None,
+            wait => timeout(wait.min(QUORUM_WAIT_MAX), self.replica.read()).await.ok().and_then(Result::ok),
+        };
+        let status = self.replica.status();
+        let me = status.members.iter().find(|member| member.id == status.node);
+        let voter = me.is_some_and(|member| member.voter);
+        let (accounts, findings, breakers, (kill_switches, modes)) = {
+            let state = self.replica.local();
+            let switches = &state.trading().switches;
+            (
+                gateway_accounts(&state, status.term),
+                findings(state.trading()),
+                standing_breakers(&state),
+                standing_switches(switches),
+            )
+        };
+        let LocalFacts { exchange_clocks, key_faults, ways, notes, certificates, optional_tls } =
+            self.local.facts();
+        let clock =
+            |(venue, ahead_ms): (VenueId, i64)| v1::ExchangeClock { venue: venue.to_string(), ahead_ms };
+        let key_fault =
+            |(account, fault): (AccountId, String)| v1::KeyFault { account: account.to_string(), fault };
+        let uptime_ms = u64::try_from((self.wall_ms)() - self.started_ms).unwrap_or(0);
+        v1::StatusResponse {
+            header: Some(local_header(&self.replica)),
+            members: status.members.iter().map(member_to_wire).collect(),
+            proven_leader: proven.as_ref().map(|reading| reading.leader.0),
+            proven_active: proven.as_ref().and_then(|reading| reading.active()).map(|node| node.0),
+            proven_term: proven.as_ref().map(|reading| reading.term),
+            accounts,
+            breakers,
+            kill_switches,
+            modes,
+            exchange_clocks: exchange_clocks.into_iter().map(clock).collect(),
+            key_faults: key_faults.into_iter().map(key_fault).collect(),
+            ways,
+            notes,
+            findings,
+            certificates,
+            optional_tls: optional_tls.into_iter().map(str::to_owned).collect(),
+            clocks: status
+                .clocks
+                .iter()
+                .map(|(node, ahead_ms)| v1::MemberClock { node: node.0, ahead_ms: *ahead_ms })
+                .collect(),
+            up: status.up.iter().flatten().map(|node| node.0).collect(),
+            node: Some(v1::NodeStatus {
+                member: Some(contact_to_wire(status.node, &status.contact, voter)),
+                role: role_to_wire(status.role).into(),
+                term: status.term,
+                leader: status.leader.map(|leader| leader.0),
+                last_log: status.last_log,
+                committed: status.committed,
+                applied: status.applied,
+                digest: status.digest.map(|(_, digest)| digest.to_string()).unwrap_or_default(),
+                digest_index: status.digest.map_or(0, |(index, _)| index),
+                version: status.version,
+                pid: status.pid,
+                draining: status.draining,
+                out_of_service: status.out_of_service,
+                fault: status.fault.map(|fault| fault.to_string()).unwrap_or_default(),
+                snapshot_index: status.snapshot,
+                purged_index: status.purged,
+                log_bytes: status.log_bytes,
+                disk_low: status.disk_low,
+                uptime_ms,
+                level: self.replica.local().level().0,
+                newest_level: self.replica.newest_level().0,
+            }),
+        }
+    }
+}
+
+fn standing_breakers(state: &State) -> Vec<v1::StandingBreaker> {
+    let breaker = |(venue, phase, note): (&VenueId, Option<Phase>, &SwitchNote)| v1::StandingBreaker {
+        venue: venue.to_string(),
+        state: breaker_state(phase).into(),
+        reason: note.reason.clone(),
+    };
+    state.trading().standing_breakers().map(breaker).collect()
+}
+
+fn role_to_wire(role: Role) -> v1::Role {
+    match role {
+        Role::Leader => v1::Role::Leader,
+        Role::Follower => v1::Role::Follower,
+        Role::Candidate => v1::Role::Candidate,
+        Role::Learner => v1::Role::Learner,
+    }
+}
