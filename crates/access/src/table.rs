@@ -68,7 +68,9 @@ pub fn permission(method: Method) -> Permission {
         Method::VenueSymbols | Method::VenueCheck => Operate,
 
         // Every client can ask for the nodes and the leader, as a load balancer can.
-        Method::ClusterStatus | Method::ClusterMembers | Method::ClusterWatch => Connect,
+        Method::ClusterStatus | Method::ClusterDiagnose | Method::ClusterMembers | Method::ClusterWatch => {
+            Connect
+        }
         Method::ClusterHistory | Method::ClusterUpgradeStatus => Read,
         Method::ClusterTransferLeader | Method::ClusterDrain | Method::ClusterReloadCertificates => Operate,
         Method::ClusterInit

@@ -7,8 +7,8 @@ use std::io;
 use std::sync::Arc;
 
 use access::Gate;
-use consensus::Replica;
 use consensus::environment::Accepted;
+use consensus::{Replica, StatusSource};
 use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
 use futures_util::{Stream, StreamExt};
@@ -97,6 +97,9 @@ async fn serve_all(
     let reflection_v1 = reflection().build_v1().expect("the descriptors are our own");
     // Python's client and older clients use this version.
     let reflection_v1alpha = reflection().build_v1alpha().expect("the descriptors are our own");
+    let status: Arc<dyn StatusSource> =
+        Arc::new(Cluster::new(replica.clone(), wall_ms.clone(), local.clone()));
+    replica.answer_status(&status);
     let Services { leases, orders, config, accounts, access, cluster, backups, venues } =
         Services::new(&gate, &replica, &wall_ms, local);
     let bounds = BoundsLayer::new(&[

@@ -63,6 +63,9 @@ pub const OUTCOME_WAIT: Duration = Duration::from_millis(domain::limits::VALID_M
 /// How long a member may take to describe itself. After that it counts as silent, and no change relies on it.
 pub const DESCRIBE_WAIT: Duration = Duration::from_secs(1);
 
+/// Time for a member's status, beyond its quorum round. After that a diagnosis reports it as silent.
+pub const STATUS_WAIT: Duration = Duration::from_millis(500);
+
 /// Pause before a command is offered again to a leader that refused it or whose connection broke.
 pub const RETRY_PAUSE: Duration = Duration::from_millis(20);
 

@@ -6,16 +6,17 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
+use std::time::Duration;
 
 use bytes::Bytes;
 use domain::{Access, Digest, Integrity, LogTime, NodeId, State, VenueId};
 use parking_lot::{Mutex, RwLock};
 use tokio::sync::watch;
 use tokio::time::Instant;
-use wire::peer;
+use wire::{peer, v1};
 
-use crate::environment::Environment;
+use crate::environment::{BoxFuture, Environment};
 use crate::health::space::VoterSpace;
 use crate::health::withdrawal::Fault;
 use crate::journal::Journal;
@@ -53,6 +54,12 @@ pub(crate) struct Withdrawal {
 /// Counts this node's subscribers for each name. The number selects the family of names, whose meaning only the calling
 /// edge knows.
 pub type SubscriberCounter = Arc<dyn Fn(u32, &[Arc<[u8]>]) -> Vec<u64> + Send + Sync>;
+
+/// The source of this node's status. It knows more than this crate: the desk, the exchanges and the certificates.
+pub trait StatusSource: Send + Sync {
+    /// Returns the status, after a quorum round of at most `quorum_wait`.
+    fn status(&self, quorum_wait: Duration) -> BoxFuture<'_, v1::StatusResponse>;
+}
 
 pub(crate) struct Shared {
     pub(crate) node: NodeId,
@@ -101,6 +108,8 @@ pub(crate) struct Shared {
     /// New addresses of members, until the log has them.
     pub(crate) moved: RwLock<AddressOverrides>,
     pub(crate) counter: OnceLock<SubscriberCounter>,
+    /// Weak, because the source holds the replica.
+    pub(crate) status_source: OnceLock<Weak<dyn StatusSource>>,
     pub(crate) refusals: Refusals,
     pub(crate) trading_stops: TradingStops,
 }
@@ -156,6 +165,7 @@ impl Shared {
             replaced,
             moved: RwLock::new(moved),
             counter: OnceLock::new(),
+            status_source: OnceLock::new(),
             refusals: Refusals::default(),
             trading_stops: TradingStops::default(),
             options,

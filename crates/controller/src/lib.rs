@@ -42,5 +42,5 @@ mod way;
 
 pub use controller::{Account, Accounts, Controller, Observer, Step};
 pub use keys::{Keys, NewKey};
-pub use notes::Note;
+pub use notes::{Note, NoteKind};
 pub use way::WayStatus;

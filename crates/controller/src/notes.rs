@@ -16,10 +16,46 @@ use crate::rules::Rules;
 /// An observation, with the operator's next step.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Note {
-    /// Whether health checks report it.
-    pub is_warning: bool,
+    pub kind: NoteKind,
     pub what: String,
     pub next: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum NoteKind {
+    UnknownVenueKind,
+    LossLimit,
+    RestoredOrders,
+    AbandonedOrders,
+    NoEvents,
+    NoComparison,
+    NotSent,
+    RulesDiffer,
+}
+
+impl NoteKind {
+    /// Whether health checks report it.
+    pub fn is_warning(self) -> bool {
+        self != Self::RulesDiffer
+    }
+
+    /// Returns the code in a diagnosis. Programs match on it, so it is never renamed.
+    pub fn code(self) -> &'static str {
+        match self {
+            Self::UnknownVenueKind => "venue_kind_unknown",
+            Self::LossLimit => "loss_limit_reached",
+            Self::RestoredOrders => "orders_restored",
+            Self::AbandonedOrders => "orders_abandoned",
+            Self::NoEvents => "events_interrupted",
+            Self::NoComparison => "comparison_failed",
+            Self::NotSent => "orders_not_sent",
+            Self::RulesDiffer => "rules_differ",
+        }
+    }
+
+    fn note(self, what: String, next: impl Into<String>) -> Note {
+        Note { kind: self, what, next: next.into() }
+    }
 }
 
 impl Controller {
@@ -41,7 +77,7 @@ impl Controller {
             if kind.as_str() != spot && site.accounts.iter().any(|account| self.sends_for(account, id)) {
                 let what =
                     format!("venue {id} has the unknown kind {kind}: its orders are sent as to {spot}");
-                notes.push(Note { is_warning: true, what, next: "correct the kind in the desk file".into() });
+                notes.push(NoteKind::UnknownVenueKind.note(what, "correct the kind in the desk file"));
             }
             notes.extend(rule_notes(venue, &site.rules.borrow()));
         }
@@ -62,7 +98,10 @@ impl Controller {
                 "{} is beyond its daily_loss_max of {allowed} {}: only reducing orders pass",
                 key.limit, key.quote
             );
-            Some((what, "wait for the next trading day, or raise the limit in the desk file".to_owned()))
+            Some(
+                NoteKind::LossLimit
+                    .note(what, "wait for the next trading day, or raise the limit in the desk file"),
+            )
         });
         let restored = trading.counters.positions.keys().chain(state.exposures().positions());
         let restored = restored.filter(|key| key.holder == Holder::Restored);
@@ -72,9 +111,9 @@ impl Controller {
             let what = format!(
                 "account {account} has orders from after the backup, which count for all its strategies"
             );
-            (what, "tenure reconcile report".to_owned())
+            NoteKind::RestoredOrders.note(what, "tenure reconcile report")
         });
-        losses.chain(restored).map(|(what, next)| Note { is_warning: true, what, next }).collect()
+        losses.chain(restored).collect()
     }
 
     /// Warns of an account that was removed from the desk while it had open orders.
@@ -86,33 +125,34 @@ impl Controller {
         let count: usize = state.orders().symbols_in_use(account).map(|(_, it)| it.resting.len()).sum();
         let what =
             format!("account {account} was removed with {count} open orders: their fills are not recorded");
-        let next = "add it to the desk file again, and cancel them".into();
-        (count > 0).then_some(Note { is_warning: true, what, next })
+        (count > 0)
+            .then(|| NoteKind::AbandonedOrders.note(what, "add it to the desk file again, and cancel them"))
     }
 
     fn account_warnings(&self, handle: &AccountHandle) -> Vec<Note> {
         let (account, faults) = (&handle.account, handle.faults.lock().clone());
         let is_logged = self.0.replica.local().level() >= level::CLOSURES;
+        let events = faults
+            .events
+            .map(|error| format!("account {account} gets no events, and is polled instead: {error}"));
+        let comparison = faults
+            .comparison
+            .map(|error| format!("account {account} cannot be compared with its exchange: {error}"));
+        let closure =
+            handle.closure_after(None).filter(|_| !is_logged && self.sends_for(account, &handle.site.venue));
+        let not_sent = closure.map(|it| format!("orders of account {account} are not sent: {it}"));
         let warnings = [
-            faults
-                .events
-                .map(|error| format!("account {account} gets no events, and is polled instead: {error}")),
-            faults
-                .comparison
-                .map(|error| format!("account {account} cannot be compared with its exchange: {error}")),
-            handle
-                .closure_after(None)
-                .filter(|_| !is_logged && self.sends_for(account, &handle.site.venue))
-                .map(|it| format!("orders of account {account} are not sent: {it}")),
+            (NoteKind::NoEvents, events),
+            (NoteKind::NoComparison, comparison),
+            (NoteKind::NotSent, not_sent),
         ];
-        let warning = |what| Note { is_warning: true, what, next: "tenure venue check".into() };
-        warnings.into_iter().flatten().map(warning).collect()
+        warnings.into_iter().filter_map(|(kind, what)| Some(kind.note(what?, "tenure venue check"))).collect()
     }
 }
 
 fn rule_notes(venue: &Venue, rules: &Rules) -> Vec<Note> {
     let id = &venue.id;
-    let note = |what, next| Note { is_warning: false, what, next };
+    let note = |what, next: String| NoteKind::RulesDiffer.note(what, next);
     let mut differing = venue.symbols.iter().filter_map(|(symbol, desk)| {
         let excesses = match rules.get(symbol)? {
             Some(rules) => excesses(desk, rules.instrument.as_ref()?),

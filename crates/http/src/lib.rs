@@ -7,7 +7,7 @@
 //! * [`limits`]: all limits with their reasons;
 //! * `server`: connections; `router`: the table of routes; `routes`: logins, permissions and deadlines; `services`;
 //! * `health` (`/livez`, `/readyz`), `leadership` (`/leader`, `/active`), `status`, `upgrade`, `lease`, `order`, `config`, `account`;
-//! * `cluster`: members, leaders and the view of a node; `audit`, `venue`, `backup`;
+//! * `cluster`: members, leaders, the view of a node and the diagnosis; `audit`, `venue`, `backup`;
 //! * `user`, `token` and `enforcement`: users, their rights and their access tokens;
 //! * `input`, `reply`, `events` and `refusal`: extractors, responses, event streams and error responses;
 //! * `openapi`: the document that is derived from the routes and their types;
@@ -43,6 +43,8 @@ pub mod upgrade;
 pub mod user;
 mod venue;
 
+pub use cluster::diagnosis::{Diagnosis, Node};
+pub use cluster::trading::GatewayAccount;
 pub use config::{Applied, Desk, Shown, switch};
 pub use enforcement::WouldBeRefused;
 pub use metrics::{Metrics, StatusClass};

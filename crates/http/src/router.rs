@@ -17,7 +17,7 @@ use serde_json::Value;
 use utoipa::ToSchema;
 use wire::Method;
 
-use crate::cluster::{self, node};
+use crate::cluster::{self, diagnosis, node};
 use crate::config::switch;
 use crate::limits::BODY_BYTES_MAX;
 use crate::metrics::Metrics;
@@ -60,6 +60,8 @@ fn table() -> Routes {
         .route("/active", probe(Endpoint::Active, leadership::active))
         .describe("Answers 200 if this node leads and has completed the failover")
         .section("Status")
+        .route("/api/v1/cluster", get(Method::ClusterDiagnose, diagnosis::show))
+        .describe("Returns all nodes, the failure tolerance and the problems, also without a quorum")
         .route("/api/v1/status", get(Method::ClusterStatus, status::show))
         .describe("Returns the cluster as this node sees it, also without a quorum")
         .route("/api/v1/node", get(Method::ClusterStatus, node::show))

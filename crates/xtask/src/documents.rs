@@ -1,4 +1,4 @@
-//! Checks that the documents know every route, metric and reason code, and that the terms of the glossary lead somewhere.
+//! Checks that the documents know every route, metric, reason code and problem code, and that the terms of the glossary lead somewhere.
 //!
 //! The sources are read as text. A name that the code has and its page lacks fails `cargo xtask check`.
 
@@ -17,7 +17,7 @@ struct Interface {
     page: &'static str,
 }
 
-const INTERFACES: [Interface; 4] = [
+const INTERFACES: [Interface; 6] = [
     Interface {
         what: "route",
         source: "crates/http/src/router.rs",
@@ -41,6 +41,18 @@ const INTERFACES: [Interface; 4] = [
         source: "crates/tenure-proto/src/reason.rs",
         before: " = \"",
         page: "docs/reasons.md",
+    },
+    Interface {
+        what: "problem",
+        source: "crates/diagnosis/src/problem.rs",
+        before: " => \"",
+        page: "docs/problems.md",
+    },
+    Interface {
+        what: "problem",
+        source: "crates/controller/src/notes.rs",
+        before: " => \"",
+        page: "docs/problems.md",
     },
 ];
 

@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::run::{cargo, output};
 
 /// Each crate with the workspace crates that it may use. Crates of the same level never use each other.
-const OURS: [(&str, &[&str]); 23] = [
+const OURS: [(&str, &[&str]); 24] = [
     // Below all others; it leaves nothing in the product.
     ("planted", &[]),
     ("domain", &["planted"]),
@@ -21,6 +21,7 @@ const OURS: [(&str, &[&str]); 23] = [
     ("consensus", &["domain", "wire", "store", "planted"]),
     ("backup", &["domain", "wire", "store"]),
     ("access", &["domain", "wire", "consensus"]),
+    ("diagnosis", &["domain", "wire", "consensus"]),
     ("venue", &["domain", "planted"]),
     ("controller", &["domain", "consensus", "venue", "planted"]),
     // Pure mechanism: it knows no other crate.
@@ -29,10 +30,10 @@ const OURS: [(&str, &[&str]); 23] = [
     // Simulates another party's system: it knows no other crate either.
     ("venue-sim", &[]),
     ("redis", &["domain", "consensus", "access", "lua"]),
-    ("api", &["domain", "wire", "consensus", "access"]),
+    ("api", &["domain", "wire", "consensus", "access", "diagnosis"]),
     // Only tests use it: no crate lists it here.
     ("testing", &["domain", "store", "consensus"]),
-    ("tenure-http", &["domain", "wire", "consensus", "access"]),
+    ("tenure-http", &["domain", "wire", "consensus", "access", "diagnosis"]),
     (
         "tenure",
         &[
@@ -41,6 +42,7 @@ const OURS: [(&str, &[&str]); 23] = [
             "store",
             "consensus",
             "backup",
+            "diagnosis",
             "venue",
             "controller",
             "access",

@@ -54,6 +54,12 @@ guarded! {
         Ok(status)
     }
 
+    async fn diagnose(&self, mut request: Request<v1::DiagnoseRequest>) -> Result<Response<v1::DiagnoseResponse>, Status> {
+        // Problems name accounts in their texts, so the service must hide them before it diagnoses.
+        request.extensions_mut().insert(self.gate.sight(&Caller::current()));
+        self.service.diagnose(request).await
+    }
+
     async fn watch(
         &self,
         request: Request<v1::ClusterServiceWatchRequest>,
@@ -70,7 +76,7 @@ guarded! {
     }
 }
 
-fn hide_accounts(sight: &Sight, status: &mut v1::StatusResponse) {
+pub(crate) fn hide_accounts(sight: &Sight, status: &mut v1::StatusResponse) {
     let v1::StatusResponse { accounts, kill_switches, modes, key_faults, findings, notes, .. } = status;
     if sight.has_all_accounts() {
         return;

@@ -18,6 +18,7 @@ mod order;
 mod request;
 mod service;
 
+pub(crate) use cluster::hide_accounts;
 pub use guard::Guarded;
 use login::status_of;
 pub use service::AccessControl;

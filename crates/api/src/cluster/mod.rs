@@ -1,13 +1,14 @@
 //! `tenure.v1.ClusterService`: status, members, leadership, upgrades and the history of leaders. Every change is recorded in the
 //! audit history.
 //!
-//! `server.rs` registers it, and the operator's commands of `tenure` call it. Without a quorum, `Status`, `UpgradeStatus`,
-//! `History` and `Watch` still answer, and changes fail.
+//! `server.rs` registers it, and the operator's commands of `tenure` call it. Without a quorum, `Status`, `Diagnose`,
+//! `UpgradeStatus`, `History` and `Watch` still answer, and changes fail.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use access::Sight;
 use consensus::{AdminError, Build, Change, Contact, Member, Replica};
 use domain::{AccountId, Audit, Cause, NodeId, Tenure, Token, VenueId};
 use tokio::sync::mpsc;
@@ -121,6 +122,15 @@ impl ClusterService for Cluster {
     ) -> Result<Response<v1::StatusResponse>, Status> {
         let wait = Duration::from_millis(request.into_inner().quorum_wait_ms.into());
         Ok(Response::new(self.view(wait).await))
+    }
+
+    async fn diagnose(
+        &self,
+        request: Request<v1::DiagnoseRequest>,
+    ) -> Result<Response<v1::DiagnoseResponse>, Status> {
+        let survey = self.survey(request.extensions().get().unwrap_or(&Sight::Everything)).await;
+        let diagnosis = Some(diagnosis::diagnose(survey, (self.wall_ms)()));
+        Ok(Response::new(v1::DiagnoseResponse { header: Some(local_header(&self.replica)), diagnosis }))
     }
 
     async fn init(&self, request: Request<v1::InitRequest>) -> Result<Response<v1::InitResponse>, Status> {

@@ -1,21 +1,42 @@
-//! The status of a node: its view of itself, of the cluster and of trading. It needs no quorum, and nothing can fail here.
+//! The status of a node: its view of itself, of the cluster and of trading, and the same of all members for a diagnosis.
+//!
+//! It needs no quorum, and nothing can fail here.
 
 use std::time::Duration;
 
-use consensus::{Reading, Role};
+use access::Sight;
+use consensus::environment::BoxFuture;
+use consensus::{PeerStatus, Reading, Role, StatusSource};
+use diagnosis::Survey;
+use diagnosis::limits::QUORUM_WAIT;
 use domain::trading::{Phase, SwitchNote};
 use domain::{AccountId, State, VenueId};
 use tokio::time::timeout;
 use wire::v1;
 
 use super::gateway::gateway_accounts;
-use super::{Cluster, LocalFacts, contact_to_wire, member_to_wire};
+use super::{Cluster, LocalFacts, build_to_wire, contact_to_wire, member_to_wire};
+use crate::access::hide_accounts;
 use crate::account::balance::findings;
 use crate::call::local_header;
 use crate::config::switch::{breaker_state, standing_switches};
 use crate::limits::QUORUM_WAIT_MAX;
 
 impl Cluster {
+    /// Collects the status of all members, without the accounts that the caller must not see.
+    pub(super) async fn survey(&self, sight: &Sight) -> Survey {
+        let (own, peers) = tokio::join!(self.view(QUORUM_WAIT), self.replica.peer_statuses(QUORUM_WAIT));
+        let mut survey = Survey::from(vec![own]);
+        for peer in peers {
+            match peer {
+                PeerStatus::Whole(status) => survey.answers.push(*status),
+                PeerStatus::Older(member, build) => survey.builds.push(build_to_wire((member, Some(build)))),
+            }
+        }
+        survey.answers.iter_mut().for_each(|status| hide_accounts(sight, status));
+        survey
+    }
+
     pub(super) async fn view(&self, quorum_wait: Duration) -> v1::StatusResponse {
         let proven: Option<Reading> = match quorum_wait {
             Duration::ZERO => None,
@@ -88,6 +109,12 @@ impl Cluster {
                 newest_level: self.replica.newest_level().0,
             }),
         }
+    }
+}
+
+impl StatusSource for Cluster {
+    fn status(&self, quorum_wait: Duration) -> BoxFuture<'_, v1::StatusResponse> {
+        Box::pin(self.view(quorum_wait))
     }
 }
 

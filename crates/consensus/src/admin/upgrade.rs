@@ -100,7 +100,7 @@ impl Admin {
         Build { version: options.version.clone(), newest_level: options.newest_level }
     }
 
-    async fn ask_build(&self, member: &Member) -> Option<Build> {
+    pub(crate) async fn ask_build(&self, member: &Member) -> Option<Build> {
         let mut client =
             self.shared.channels.client(member.id, &member.peer, ConnectionPurpose::Commands).ok()?;
         let request = peer::DescribeBuildRequest { route: Some(self.shared.route(member.id.0)) };

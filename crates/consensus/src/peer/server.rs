@@ -4,14 +4,17 @@
 //! `replica/serve.rs` starts it with the node, and the other nodes call it. A wrong request is refused with the reason, and
 //! counted. While this node has not asked about its own past, votes and entries wait.
 
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
 
 use domain::{Command, NodeId};
 use futures_util::{Stream, StreamExt};
 use openraft::base::BoxStream;
+use prost::Message;
 use store::Wal;
 use tonic::{Request, Response, Status, Streaming};
 use wire::peer::{self, peer_service_server::PeerService};
+use wire::v1;
 
 use super::convert;
 use super::snapshot::receive;
@@ -171,8 +174,7 @@ impl PeerService for Peer {
         };
         self.shared.check(&remote, head.route.as_ref())?;
         let vote = convert::vote_from_wire(head.vote)?;
-        let encoded =
-            prost::Message::encode_to_vec(&head.meta.ok_or_else(|| convert::missing("snapshot meta"))?);
+        let encoded = head.meta.ok_or_else(|| convert::missing("snapshot meta"))?.encode_to_vec();
         let meta = decode_meta(&encoded).map_err(|error| Status::invalid_argument(error.to_string()))?;
         // One snapshot at a time: a sender that gave up and retries must not make this node write twice.
         let Ok(_receiving) = self.receiving.try_lock() else {
@@ -306,6 +308,24 @@ impl PeerService for Peer {
         Ok(Response::new(told))
     }
 
+    async fn describe_status(
+        &self,
+        request: Request<peer::DescribeStatusRequest>,
+    ) -> Result<Response<peer::DescribeStatusResponse>, Status> {
+        let (remote, request) = (remote(&request), request.into_inner());
+        // No further check: a node that refuses all other requests must be able to report why.
+        let route = request.route.ok_or_else(|| convert::missing("route"))?;
+        self.shared.check_sender(&remote, &route)?;
+        let source = self.shared.status_source.get().and_then(Weak::upgrade);
+        let source = source.ok_or_else(|| Status::unavailable("the node serves no clients"))?;
+        let mut status = source.status(Duration::from_millis(request.quorum_wait_ms.into())).await;
+        let is_of_cluster = self.shared.cluster_id.get().is_some_and(|id| route.cluster_id == id[..]);
+        if !is_of_cluster || !status.members.iter().any(|member| member.id == route.from) {
+            status = without_trading(status);
+        }
+        Ok(Response::new(peer::DescribeStatusResponse { status: status.encode_to_vec().into() }))
+    }
+
     async fn count_subscribers(
         &self,
         request: Request<peer::CountSubscribersRequest>,
@@ -325,6 +345,20 @@ impl PeerService for Peer {
         let (remote, request) = (remote(&request), request.into_inner());
         self.shared.check(&remote, request.route.as_ref())?;
         Ok(Response::new(Box::pin(self.sealed.clone().pieces(request.number, request.offset))))
+    }
+}
+
+/// Returns the part of a status that a node outside the cluster may see. Such a node still accepts logins that were revoked since.
+fn without_trading(status: v1::StatusResponse) -> v1::StatusResponse {
+    let v1::StatusResponse { header, node, members, proven_leader, proven_active, proven_term, .. } = status;
+    v1::StatusResponse {
+        header,
+        node,
+        members,
+        proven_leader,
+        proven_active,
+        proven_term,
+        ..Default::default()
     }
 }
 

@@ -7,6 +7,7 @@
 pub(crate) mod backup;
 mod changes;
 mod controller_api;
+pub(crate) mod peer_status;
 mod restoring;
 mod serve;
 pub(crate) mod start;

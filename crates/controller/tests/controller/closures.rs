@@ -195,7 +195,7 @@ async fn harmless_faults_only_leave_notes() {
     {
         let has_note = async || {
             let notes = desk.gateways[&desk.world.leader().await].controller.notes();
-            notes.iter().any(|note| note.is_warning == is_warning && note.what.contains(part))
+            notes.iter().any(|note| note.kind.is_warning() == is_warning && note.what.contains(part))
         };
         within(6, part, has_note).await;
     }
@@ -236,5 +236,8 @@ async fn removed_account_with_orders_warns() {
     desk.rest().await;
     desk.configure(|draft| (draft.accounts, draft.strategies) = Default::default()).await;
     let notes = desk.gateways[&desk.world.leader().await].controller.notes();
-    assert!(notes.iter().any(|it| it.is_warning && it.what.contains("removed with 1 open")), "{notes:?}");
+    assert!(
+        notes.iter().any(|it| it.kind.is_warning() && it.what.contains("removed with 1 open")),
+        "{notes:?}"
+    );
 }

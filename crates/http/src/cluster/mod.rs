@@ -16,7 +16,9 @@ use crate::reply::{List, Reply, lower_case};
 use crate::services::Cluster;
 use crate::status::MemberView;
 
+pub(crate) mod diagnosis;
 pub(crate) mod node;
+pub(crate) mod trading;
 mod view;
 
 /// Author and reason of a change of the cluster.

@@ -3,9 +3,9 @@
 
 use serde::Serialize;
 use utoipa::ToSchema;
-use wire::switch::breaker_word;
 use wire::v1;
 
+use super::trading::{GatewayAccount, OpenBreaker, TradingNote};
 use crate::account::Finding;
 use crate::config::switch::{KillSwitch, TradingMode};
 use crate::order::rfc3339;
@@ -93,41 +93,6 @@ struct ExchangeClock {
     ahead_ms: i64,
 }
 
-/// An account whose orders the cluster sends.
-#[derive(Serialize, ToSchema)]
-struct GatewayAccount {
-    account: String,
-    /// The account is reconciled in the present term and takes orders.
-    reconciled: bool,
-    /// The number of orders whose state at the exchange is unknown. 1000 means 1000 or more.
-    unresolved: u32,
-    /// The reason why the whole account takes no orders. Null during an ordinary failover.
-    closure: Option<Closure>,
-    closed_symbols: Vec<ClosedSymbol>,
-}
-
-/// The reason why an account or a symbol takes no new orders. docs/reconciliation.md lists the codes.
-#[derive(Clone, Serialize, ToSchema)]
-struct Closure {
-    code: String,
-    cause: String,
-    next: String,
-}
-
-#[derive(Serialize, ToSchema)]
-struct ClosedSymbol {
-    symbol: String,
-    #[serde(flatten)]
-    closure: Closure,
-}
-
-#[derive(Serialize, ToSchema)]
-struct OpenBreaker {
-    venue: String,
-    state: String,
-    reason: String,
-}
-
 /// The way of this node to one exchange.
 #[derive(Serialize, ToSchema)]
 struct Way {
@@ -145,13 +110,6 @@ struct Way {
 struct KeyFault {
     account: String,
     fault: String,
-}
-
-#[derive(Serialize, ToSchema)]
-struct TradingNote {
-    is_warning: bool,
-    what: String,
-    next: String,
 }
 
 /// A TLS certificate that the node uses: its own, or that of an authority.
@@ -193,11 +151,7 @@ impl From<v1::StatusResponse> for NodeView {
             clocks: each(clocks, |v1::MemberClock { node, ahead_ms }| MemberClock { node, ahead_ms }),
             accounts: each(accounts, Into::into),
             findings: each(findings, Into::into),
-            breakers: each(breakers, |it| OpenBreaker {
-                state: breaker_word(it.state()),
-                venue: it.venue,
-                reason: it.reason,
-            }),
+            breakers: each(breakers, Into::into),
             kill_switches: each(kill_switches, Into::into),
             modes: each(modes, Into::into),
             ways: each(ways, Into::into),
@@ -206,7 +160,7 @@ impl From<v1::StatusResponse> for NodeView {
                 ahead_ms: it.ahead_ms,
             }),
             key_faults: each(key_faults, |v1::KeyFault { account, fault }| KeyFault { account, fault }),
-            notes: each(notes, |it| TradingNote { is_warning: it.is_warning, what: it.what, next: it.next }),
+            notes: each(notes, Into::into),
             certificates: each(certificates, Into::into),
             optional_tls,
         }
@@ -242,24 +196,6 @@ impl From<v1::NodeStatus> for NodeState {
     }
 }
 
-impl From<v1::GatewayAccount> for GatewayAccount {
-    fn from(it: v1::GatewayAccount) -> Self {
-        let v1::GatewayAccount { account, reconciled, unresolved, closure, closed_symbols } = it;
-        let closed_symbols = closed_symbols.into_iter().flat_map(|v1::ClosedSymbols { closure, symbols }| {
-            let closure = Closure::from(closure.unwrap_or_default());
-            each(symbols, |symbol| ClosedSymbol { symbol, closure: closure.clone() })
-        });
-        let (closure, closed_symbols) = (closure.map(Closure::from), closed_symbols.collect());
-        Self { account, reconciled, unresolved, closure, closed_symbols }
-    }
-}
-
-impl From<v1::Closure> for Closure {
-    fn from(v1::Closure { code, cause, next }: v1::Closure) -> Self {
-        Self { code, cause, next }
-    }
-}
-
 impl From<v1::Way> for Way {
     fn from(v1::Way { venue, address, fault, weight_used, weight_per_minute }: v1::Way) -> Self {
         Self { venue, address, fault, weight_used, weight_per_minute }
@@ -272,6 +208,6 @@ impl From<v1::Certificate> for Certificate {
     }
 }
 
-fn each<W, T>(rows: Vec<W>, view: impl FnMut(W) -> T) -> Vec<T> {
+pub(super) fn each<W, T>(rows: Vec<W>, view: impl FnMut(W) -> T) -> Vec<T> {
     rows.into_iter().map(view).collect()
 }

@@ -26,9 +26,6 @@ use venue::{Breaker, Connect, Endpoint, Endpoints, Socket};
 
 use crate::node::config::{Config, exchange};
 
-/// Clock difference from an exchange above which the node's time service is probably not working.
-pub const CLOCK_DIFFERENCE_MAX_MS: u64 = 500;
-
 /// The accounts in the node's file.
 pub struct Exchanges(BTreeMap<AccountId, OpenAccount>);
 

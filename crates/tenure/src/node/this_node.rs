@@ -40,8 +40,8 @@ impl LocalNode for ThisNode {
     }
 }
 
-fn note_to_wire(Note { is_warning, what, next }: Note) -> v1::TradingNote {
-    v1::TradingNote { is_warning, what, next }
+fn note_to_wire(Note { kind, what, next }: Note) -> v1::TradingNote {
+    v1::TradingNote { is_warning: kind.is_warning(), code: kind.code().into(), what, next }
 }
 
 fn way_to_wire(WayStatus { venue, endpoint, fault, weight }: WayStatus) -> v1::Way {

@@ -66,30 +66,6 @@ pub enum CertCommand {
     },
 }
 
-/// Days before the end of a certificate at which `status`, `check cert` and `node check` warn, and report it as critical.
-const WARNING_DAYS: u64 = 30;
-const CRITICAL_DAYS: u64 = 7;
-
-/// Time until a certificate ends.
-pub struct Remaining {
-    /// Whole days; 0 if it has ended.
-    pub days: u64,
-    /// `None`: long enough.
-    pub severity: Option<&'static str>,
-    /// The remedy. Empty: none is needed.
-    pub next: &'static str,
-}
-
-impl Remaining {
-    pub fn of(ends_at: SystemTime, now: SystemTime) -> Self {
-        let days = ends_at.duration_since(now).unwrap_or_default().as_secs() / DAY.as_secs();
-        let severity =
-            if days < CRITICAL_DAYS { Some("critical") } else { (days < WARNING_DAYS).then_some("warning") };
-        let next = if severity.is_some() { "renew it: tenure cert issue" } else { "" };
-        Self { days, severity, next }
-    }
-}
-
 #[derive(Serialize)]
 struct Issued {
     owner: String,
@@ -246,8 +222,13 @@ fn show(format: Format, issued: Issued) -> Result<()> {
 
 fn view(info: CertificateInfo, now: SystemTime) -> CertificateView {
     let CertificateInfo { file, subject, ends_at } = info;
-    let days_left = Remaining::of(ends_at, now).days;
+    let days_left = days_left(ends_at, now);
     CertificateView { file, subject, ends_at: rfc3339(ends_at), days_left }
+}
+
+/// Returns the whole days until a certificate expires; 0 if it has.
+pub fn days_left(ends_at: SystemTime, now: SystemTime) -> u64 {
+    ends_at.duration_since(now).unwrap_or_default().as_secs() / DAY.as_secs()
 }
 
 fn table(certificates: &[CertificateView]) -> Table {

@@ -9,11 +9,13 @@ use std::time::Duration;
 
 use ::backup::Timestamp;
 use anyhow::Result;
+use diagnosis::security::severity;
+use http::{Diagnosis, Node};
 use serde::Serialize;
 use tenure_client::Client;
 use tonic::Status;
+use wire::v1::Severity;
 
-use super::status::{Cluster, Node};
 use crate::cli::args::Check;
 use crate::cli::output::{Format, Table};
 use crate::failure::Failure;
@@ -55,16 +57,16 @@ pub async fn run(client: &Client, check: Check, format: Format) -> Result<i32> {
 
 async fn health(client: &Client) -> Answer {
     let check = "health";
-    let cluster = match super::status::look(client).await {
+    let cluster = match super::status::diagnose(client).await {
         Ok(cluster) => cluster,
         Err(error) => return Answer { check, status: Level::Critical, message: error.to_string() },
     };
-    let level = |severity| match severity {
+    let level = |severity: &str| match severity {
         "critical" => Level::Critical,
         "warning" => Level::Warning,
         _ => Level::Ok,
     };
-    let status = cluster.problems.iter().map(|problem| level(problem.severity)).max().unwrap_or(Level::Ok);
+    let status = cluster.problems.iter().map(|problem| level(&problem.severity)).max().unwrap_or(Level::Ok);
     let said: Vec<&str> = cluster.problems.iter().map(|problem| problem.what.as_str()).collect();
     let message = if said.is_empty() {
         format!("no problems on {} nodes", cluster.nodes.len())
@@ -76,7 +78,7 @@ async fn health(client: &Client) -> Answer {
 
 async fn quorum(client: &Client) -> Answer {
     let check = "quorum";
-    match super::status::look(client).await {
+    match super::status::diagnose(client).await {
         Ok(cluster) if !cluster.quorum => Answer {
             check,
             status: Level::Critical,
@@ -118,7 +120,7 @@ fn backup(directory: &Path, max_age: Duration) -> Answer {
 
 async fn cert(client: &Client) -> Answer {
     let check = "cert";
-    let cluster = match super::status::look(client).await {
+    let cluster = match super::status::diagnose(client).await {
         Ok(cluster) => cluster,
         Err(error) => return Answer { check, status: Level::Critical, message: error.to_string() },
     };
@@ -126,9 +128,9 @@ async fn cert(client: &Client) -> Answer {
     findings.push(match cluster.certificates.iter().min_by_key(|it| it.days_left) {
         None => (Level::Ok, "the nodes that answer use no certificates".into()),
         Some(first) => {
-            let level = match first.severity {
+            let level = match severity(first.days_left) {
                 None => Level::Ok,
-                Some("warning") => Level::Warning,
+                Some(Severity::Warning) => Level::Warning,
                 Some(_) => Level::Critical,
             };
             (level, format!("{} of {} ends in {} days", first.file, first.node, first.days_left))
@@ -141,7 +143,7 @@ async fn cert(client: &Client) -> Answer {
 }
 
 /// Asks each member that did not answer once more, for the reason. After its certificate has expired, the handshake names that.
-async fn silent_nodes(client: &Client, cluster: &Cluster) -> Vec<(Level, String)> {
+async fn silent_nodes(client: &Client, cluster: &Diagnosis) -> Vec<(Level, String)> {
     let silent = || cluster.nodes.iter().filter(|node| node.member && !node.reachable);
     let asked = match client.at(silent().map(|node| node.api.clone()).collect()) {
         Ok(client) => client.statuses(Duration::ZERO).await,

@@ -154,7 +154,7 @@ async fn list(client: &Client, format: Format) -> Result<()> {
 pub async fn leader(client: &Client, leader: Leader, format: Format) -> Result<()> {
     match leader {
         Leader::Show => {
-            let cluster = super::status::look(client).await?;
+            let cluster = super::status::diagnose(client).await?;
             match cluster.leader {
                 Some(node) => print(format, "leader", node),
                 None => Err(Failure::new(Exit::NoQuorum, "NO_QUORUM", "no leader", "tenure status").into()),

@@ -12,8 +12,9 @@ use std::time::SystemTime;
 
 use anyhow::Result;
 use tls::CertificateInfo;
+use wire::v1::Severity;
 
-use super::cert::Remaining;
+use super::cert::days_left;
 use super::desk_file::DeskFile;
 use super::finding::{self, Finding, Level};
 use crate::cli::output::Format;
@@ -65,12 +66,13 @@ pub async fn run_with_peers(file: &Path, endpoints: &[String], format: Format) -
 }
 
 fn check_certificate(name: &str, certificate: &CertificateInfo) -> Finding {
-    let Remaining { days, severity, next } = Remaining::of(certificate.ends_at, SystemTime::now());
+    let days = days_left(certificate.ends_at, SystemTime::now());
     let message = format!("{}: {} ends in {days} days", certificate.file.display(), certificate.subject);
-    let level = match severity {
-        None => Level::Ok,
-        Some("warning") => Level::Warning,
-        Some(_) => Level::Critical,
+    let renew = "renew it: tenure cert issue";
+    let (level, next) = match diagnosis::security::severity(days) {
+        None => (Level::Ok, ""),
+        Some(Severity::Warning) => (Level::Warning, renew),
+        Some(_) => (Level::Critical, renew),
     };
     Finding::new(name, "certificate", level, message, next)
 }

@@ -4,6 +4,7 @@
 
 use anyhow::Result;
 use clap::Subcommand;
+use http::GatewayAccount;
 use http::account::{Accepted, Finding, Report};
 use http::order::View;
 use serde::Serialize;
@@ -47,7 +48,7 @@ pub enum ReconcileCommand {
 #[derive(Serialize)]
 struct Account {
     #[serde(flatten)]
-    account: status::trading::Account,
+    account: GatewayAccount,
     /// The first unresolved orders.
     orders: Vec<u64>,
     findings: Vec<Finding>,
@@ -75,10 +76,10 @@ pub async fn run(client: &Client, command: ReconcileCommand, format: Format) -> 
 }
 
 async fn show(client: &Client, format: Format) -> Result<()> {
-    let mut trading = status::look(client).await?.trading;
+    let mut cluster = status::diagnose(client).await?;
     let mut accounts = Vec::new();
-    for account in trading.accounts {
-        let findings = trading.findings.extract_if(.., |it| it.account == account.account).collect();
+    for account in cluster.accounts {
+        let findings = cluster.findings.extract_if(.., |it| it.account == account.account).collect();
         let orders =
             if account.unresolved == 0 { Vec::new() } else { unresolved(client, &account.account).await? };
         accounts.push(Account { account, orders, findings });

@@ -10,11 +10,12 @@ use clap::Subcommand;
 use consensus::{Build, Contact};
 use domain::{FeatureLevel, NodeId};
 use http::upgrade::{Finished, Upgrade};
+use http::{Diagnosis, Node};
 use tenure_client::Client;
 use wire::v1;
 
 use super::confirmed;
-use super::status::{Cluster, Node, look};
+use super::status::diagnose;
 use crate::cli::args::Why;
 use crate::cli::output::{Format, Table, or_dash};
 use crate::failure::{Exit, Failure};
@@ -46,7 +47,7 @@ pub async fn run(client: &Client, command: UpgradeCommand, format: Format) -> Re
     match command {
         UpgradeCommand::Status => Ok(format.one(&status(client).await?, table)?),
         UpgradeCommand::Plan { to } => {
-            let plan = Plan::new(&look(client).await?, &status(client).await?, &to);
+            let plan = Plan::new(&diagnose(client).await?, &status(client).await?, &to);
             Ok(format.one(&plan, plan::table)?)
         }
         UpgradeCommand::Finish { reason: text, yes } => {
@@ -59,7 +60,7 @@ async fn status(client: &Client) -> Result<Upgrade> {
     let ask = async |channel| Client::cluster(channel).upgrade_status(v1::UpgradeStatusRequest {}).await;
     match client.call(ask).await.map_err(Failure::from) {
         Ok(upgrade) => Ok(upgrade.into()),
-        Err(failure) if is_unsupported(&failure) => Ok(from_versions(&look(client).await?)),
+        Err(failure) if is_unsupported(&failure) => Ok(from_versions(&diagnose(client).await?)),
         Err(failure) => Err(failure.into()),
     }
 }
@@ -70,7 +71,7 @@ fn is_unsupported(failure: &Failure) -> bool {
 }
 
 /// Returns the progress of the upgrade from the versions that the nodes report themselves.
-fn from_versions(cluster: &Cluster) -> Upgrade {
+fn from_versions(cluster: &Diagnosis) -> Upgrade {
     let member = |node: &Node| {
         let contact = Contact { name: node.name.clone(), ..Contact::default() };
         let build = |(version, newest): (&String, u32)| Build {

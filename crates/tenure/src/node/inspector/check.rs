@@ -8,6 +8,7 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use api::venue::AccountFilter;
+use diagnosis::limits::EXCHANGE_CLOCK_DIFFERENCE_MAX_MS;
 use domain::{AccountId, AccountNumber, Symbol, VenueId};
 use tonic::Status;
 use venue::binance::{Account, Site};
@@ -17,7 +18,7 @@ use wire::v1::VenueFinding;
 
 use super::Inspector;
 use super::visit::Visit;
-use crate::node::exchanges::{self, CLOCK_DIFFERENCE_MAX_MS};
+use crate::node::exchanges;
 use crate::world;
 
 /// Symbol of the test order. The exchange checks the key first, so the account need not trade it.
@@ -174,7 +175,7 @@ fn clock(site: &Site) -> Verdict {
         site.now_ms().ok_or_else(|| critical("the exchange's time is unknown".into(), "run this again"))?;
     let difference_ms = now_ms.abs_diff(world::wall_ms());
     let found = format!("this machine's clock differs from the exchange's by {difference_ms} ms");
-    if difference_ms > CLOCK_DIFFERENCE_MAX_MS {
+    if difference_ms > EXCHANGE_CLOCK_DIFFERENCE_MAX_MS {
         return Err(Fault { level: Warning, cause: found, remedy: "check its time service (NTP)" });
     }
     Ok(found)

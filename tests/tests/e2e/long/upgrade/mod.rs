@@ -106,6 +106,11 @@ fn nodes_upgrade_one_by_one_under_load() {
         let refused = group.cli.run_json(&["upgrade", "finish", "--reason", "too early", "--yes"]).await?;
         let why = refused.expect(6, "REFUSED")?.stderr;
         ensure!(why.contains("node 2") && why.contains("runs 0.2.0"), "{why}");
+        let diagnosis = tests::http::get(group.nodes[0].file.http_port(), "/api/v1/cluster").await?.body;
+        ensure!(
+            diagnosis.contains("versions_differ") && !diagnosis.contains("node_unreachable"),
+            "{diagnosis}"
+        );
         // The old leader sends its snapshot and its history to a new node.
         group.replace_far_behind(3, 2, &present).await?;
         group.agree().await?;

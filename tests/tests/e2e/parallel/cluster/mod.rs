@@ -2,6 +2,7 @@
 
 mod backup;
 mod checks;
+mod diagnosis;
 mod leadership;
 mod members;
 mod operations;

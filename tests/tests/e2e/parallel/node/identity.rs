@@ -7,7 +7,7 @@ use rustix::process::Signal;
 use tests::cluster::{Cluster, Options};
 use tests::node::NodeFile;
 use tests::ports::Ports;
-use tests::{suite, wait};
+use tests::{http, suite, wait};
 
 #[test]
 fn second_node_on_directory_is_refused() {
@@ -65,6 +65,11 @@ fn node_of_other_cluster_stays_out() {
         ensure!(status.leader == Some(leader), "{status:?}");
         let status = ours.status().await?;
         ensure!(!status.problems.is_empty(), "the foreign node is not reported as a problem: {status:?}");
+        wait::until(Duration::from_secs(20), "the foreign node in the leader's diagnosis", || async {
+            let diagnosis = http::get(ours.http(leader), "/api/v1/cluster").await?.body;
+            Ok(diagnosis.contains("node_of_other_cluster").then_some(()))
+        })
+        .await?;
         let lease = ours.cli_at(leader).json(&["lease", "get", "desk"]).await?;
         ensure!(lease["holder"] == "alice", "{lease}");
         drop(node);

@@ -4,9 +4,9 @@
 //! last, so that leadership moves once. Nothing is changed here.
 
 use http::upgrade::Upgrade;
+use http::{Diagnosis, Node};
 use serde::Serialize;
 
-use crate::cli::command::status::{Cluster, Node};
 use crate::cli::output::Table;
 
 #[derive(Debug, PartialEq, Eq, Serialize)]
@@ -30,7 +30,7 @@ pub struct Step {
 }
 
 impl Plan {
-    pub fn new(cluster: &Cluster, upgrade: &Upgrade, to: &str) -> Self {
+    pub fn new(cluster: &Diagnosis, upgrade: &Upgrade, to: &str) -> Self {
         let mut nodes: Vec<&Node> = cluster.nodes.iter().filter(|node| node.member).collect();
         nodes.sort_by_key(|node| (Some(node.id) == cluster.leader, node.id));
         let runs_new = |node: &Node| node.version.as_deref() == Some(to);
@@ -53,7 +53,7 @@ impl Plan {
 }
 
 /// Returns the next step and its reason.
-fn next(cluster: &Cluster, nodes: &[&Node], to: &str, is_finished: bool) -> (Option<String>, String) {
+fn next(cluster: &Diagnosis, nodes: &[&Node], to: &str, is_finished: bool) -> (Option<String>, String) {
     let step = |next: String, why: &str| (Some(next), why.to_owned());
     if let Some(down) = nodes.iter().find(|node| !node.reachable) {
         return step(
@@ -140,7 +140,7 @@ mod tests {
             next: (level < 4).then(|| "tenure upgrade finish".into()),
             members: Vec::new(),
         };
-        Plan::new(&Cluster::new(&answers, &[]), &upgrade, "2")
+        Plan::new(&diagnosis::diagnose(answers.into(), 0).into(), &upgrade, "2")
     }
 
     #[test]

@@ -1,0 +1,38 @@
+//! The diagnosis of a cluster: the view of all nodes, the failure tolerance, and the problems with their next steps.
+//!
+//! [`diagnose`] is a pure function of the nodes' answers, and cannot fail. A node collects them from its peers, and serves the result
+//! over gRPC and HTTP. The command line collects them from its endpoints, so it also works with nodes of older versions.
+//!
+//! In reading order: `survey` (the answers), `view` (the nodes and the quorum), `problem` (the codes), and the problems of the
+//! `cluster`, of `trading` and of [`security`]; [`limits`] has the thresholds.
+
+mod cluster;
+pub mod limits;
+mod problem;
+pub mod security;
+mod survey;
+mod trading;
+mod view;
+
+pub use survey::Survey;
+use wire::v1;
+
+/// Returns the diagnosis at a wall-clock time, in milliseconds since 1970.
+pub fn diagnose(mut survey: Survey, now_ms: i64) -> v1::Diagnosis {
+    let strangers = survey.remove_strangers();
+    let view = view::of(&survey, now_ms);
+    let problems = match view.cluster_id.is_empty() {
+        true => vec![cluster::not_initialized()],
+        false => {
+            [cluster::problems(&view), trading::problems(&view), Vec::from_iter(cluster::upgrade(&view))]
+                .concat()
+        }
+    };
+    let strangers = strangers.iter().map(|answer| cluster::stranger(answer, &view)).collect();
+    v1::Diagnosis { problems: [problems, security::problems(&view), strangers].concat(), ..view }
+}
+
+/// Returns the name of a node.
+fn name(node: &v1::DiagnosedNode) -> &str {
+    node.member.as_ref().map_or("", |member| &member.name)
+}

@@ -1,0 +1,49 @@
+//! The problems of TLS: certificates that expire soon, and listeners that still serve clients without TLS.
+//!
+//! `tenure check cert` and `node check` judge a certificate with the same [`severity`].
+
+use wire::v1::{self, Problem, Severity};
+
+use crate::limits::{CERTIFICATE_CRITICAL_DAYS, CERTIFICATE_WARNING_DAYS};
+use crate::name;
+use crate::problem::Code;
+
+const DAY_MS: i64 = 24 * 60 * 60 * 1000;
+
+/// Returns the whole days until a certificate expires; 0 if it has. Times are milliseconds since 1970.
+pub fn days_left(ends_ms: i64, now_ms: i64) -> u64 {
+    u64::try_from(ends_ms.saturating_sub(now_ms) / DAY_MS).unwrap_or(0)
+}
+
+/// Returns the severity of a certificate with so many days left, or `None` if it needs no renewal yet.
+pub fn severity(days_left: u64) -> Option<Severity> {
+    match days_left {
+        ..CERTIFICATE_CRITICAL_DAYS => Some(Severity::Critical),
+        CERTIFICATE_CRITICAL_DAYS..CERTIFICATE_WARNING_DAYS => Some(Severity::Warning),
+        _ => None,
+    }
+}
+
+pub(crate) fn problems(view: &v1::Diagnosis) -> Vec<Problem> {
+    let certificates = view.nodes.iter().flat_map(|node| {
+        node.certificates.iter().filter_map(|it| certificate(name(node), it, view.at_unix_ms))
+    });
+    certificates.chain(view.nodes.iter().filter_map(optional_tls)).collect()
+}
+
+fn certificate(node: &str, certificate: &v1::Certificate, now_ms: i64) -> Option<Problem> {
+    let v1::Certificate { file, subject, ends_unix_ms } = certificate;
+    let days = days_left(*ends_unix_ms, now_ms);
+    let what = match days {
+        0 => format!("a certificate of {node} has ended or ends today: {subject}, {file}"),
+        _ => format!("a certificate of {node} ends in {days} days: {subject}, {file}"),
+    };
+    Some(Code::CertificateExpiring.problem(severity(days)?, what, "tenure cert issue; see docs/tls.md"))
+}
+
+/// Returns the problem of a node that serves clients with and without TLS, as while a cluster is switched over.
+fn optional_tls(node: &v1::DiagnosedNode) -> Option<Problem> {
+    let listeners = Some(node.optional_tls.join(", ")).filter(|listeners| !listeners.is_empty())?;
+    let what = format!("{} also serves clients without TLS: {listeners}", name(node));
+    Some(Code::TlsOptional.warning(what, "set tls.mode = \"required\" in its file"))
+}

@@ -1,0 +1,184 @@
+//! The diagnosis of three nodes whose answers a test changes.
+
+use diagnosis::limits::{
+    CERTIFICATE_CRITICAL_DAYS, CERTIFICATE_WARNING_DAYS, EXCHANGE_CLOCK_DIFFERENCE_MAX_MS, LAG_MAX,
+    SYMBOLS_NAMED_MAX,
+};
+use diagnosis::{Survey, diagnose};
+use wire::v1::{self, Severity};
+
+const LEVEL: u32 = 5;
+const DAY_MS: i64 = 86_400_000;
+
+fn member(id: u64) -> v1::Member {
+    v1::Member {
+        id,
+        name: format!("node{id}"),
+        api: format!("host{id}:7101"),
+        voter: true,
+        ..Default::default()
+    }
+}
+
+/// Returns the answer of a node in a healthy cluster that node 1 leads.
+fn answer(id: u64) -> v1::StatusResponse {
+    let node = v1::NodeStatus {
+        member: Some(member(id)),
+        version: "0.3.0".into(),
+        level: LEVEL,
+        newest_level: LEVEL,
+        ..Default::default()
+    };
+    v1::StatusResponse {
+        header: Some(v1::ReplyHeader { cluster_id: "ours".into(), ..Default::default() }),
+        node: Some(node),
+        members: (1..=3).map(member).collect(),
+        proven_leader: Some(1),
+        proven_active: Some(1),
+        proven_term: Some(1),
+        up: if id == 1 { vec![1, 2, 3] } else { Vec::new() },
+        ..Default::default()
+    }
+}
+
+fn changed(change: impl FnOnce(&mut Vec<v1::StatusResponse>)) -> v1::Diagnosis {
+    let mut answers = (1..=3).map(answer).collect();
+    change(&mut answers);
+    diagnose(answers.into(), 0)
+}
+
+fn node(answer: &mut v1::StatusResponse) -> &mut v1::NodeStatus {
+    answer.node.get_or_insert_default()
+}
+
+fn codes(diagnosis: &v1::Diagnosis) -> Vec<&str> {
+    diagnosis.problems.iter().map(|problem| &*problem.code).collect()
+}
+
+#[test]
+fn healthy_cluster_has_no_problems() {
+    let healthy = changed(|_| {});
+    assert_eq!((healthy.leader, healthy.failure_tolerance, healthy.nodes.len()), (Some(1), 1, 3));
+    assert_eq!(healthy.problems, []);
+}
+
+#[test]
+fn order_and_repetition_change_nothing() {
+    let draining = |answers: &mut Vec<_>| answers.iter_mut().for_each(|answer| node(answer).draining = true);
+    let shuffled = changed(|answers| {
+        *answers = [3, 1, 2, 3].map(answer).into();
+        draining(answers);
+    });
+    assert_eq!(shuffled, changed(draining));
+}
+
+#[test]
+fn silent_node_costs_the_tolerance() {
+    let one_down = changed(|answers| answers.truncate(2));
+    assert_eq!(codes(&one_down), ["node_unreachable", "no_failure_tolerance"]);
+    assert_eq!(one_down.problems[0].what, "node3 does not answer at host3:7101");
+    let not_replicating = changed(|answers| answers[0].up = vec![1, 2]);
+    assert_eq!(codes(&not_replicating), ["node_not_replicating", "no_failure_tolerance"]);
+}
+
+#[test]
+fn lone_node_reports_no_quorum() {
+    let alone = changed(|answers| {
+        *answers = vec![v1::StatusResponse {
+            proven_leader: None,
+            proven_active: None,
+            proven_term: None,
+            ..answer(2)
+        }];
+    });
+    assert_eq!(codes(&alone), ["no_quorum", "node_unreachable", "node_unreachable"]);
+    assert_eq!((alone.leader, alone.problems[0].severity()), (None, Severity::Critical));
+}
+
+#[test]
+fn older_peer_counts_as_reachable() {
+    let build =
+        v1::MemberBuild { id: 3, name: "node3".into(), version: Some("0.2.0".into()), newest_level: Some(4) };
+    let mixed = diagnose(Survey { answers: vec![answer(1), answer(2)], builds: vec![build] }, 0);
+    assert_eq!((codes(&mixed), mixed.failure_tolerance), (vec!["versions_differ"], 1));
+}
+
+#[test]
+fn upgrade_waits_for_silent_node() {
+    let unfinished =
+        |answers: &mut Vec<_>| answers.iter_mut().for_each(|answer| node(answer).level = LEVEL - 1);
+    assert_eq!(codes(&changed(unfinished)), ["upgrade_unfinished"]);
+    let one_down = changed(|answers| {
+        answers.truncate(2);
+        unfinished(answers);
+    });
+    assert!(!codes(&one_down).contains(&"upgrade_unfinished"), "{one_down:?}");
+}
+
+#[test]
+fn strangers_count_as_no_voters() {
+    for (id, cluster, code) in
+        [(3, "theirs", "node_of_other_cluster"), (3, "", "node_data_lost"), (4, "", "node_not_added")]
+    {
+        let diagnosis = changed(|answers| {
+            answers[2] = v1::StatusResponse { proven_term: None, ..answer(id) };
+            answers[2].header.get_or_insert_default().cluster_id = cluster.into();
+        });
+        assert_eq!(codes(&diagnosis), ["node_unreachable", "no_failure_tolerance", code]);
+    }
+    let removed = changed(|answers| answers.push(answer(4)));
+    assert_eq!((codes(&removed), removed.failure_tolerance), (vec!["node_removed"], 1));
+}
+
+#[test]
+fn thresholds_hold_at_their_values() {
+    for (excess, expected) in [(0, vec![]), (1, vec!["node_lagging", "exchange_clock_skew"])] {
+        let diagnosis = changed(|answers| {
+            for answer in &mut answers[..2] {
+                (node(answer).last_log, node(answer).applied) = (LAG_MAX + excess, LAG_MAX + excess);
+            }
+            let ahead_ms = -(EXCHANGE_CLOCK_DIFFERENCE_MAX_MS + excess).cast_signed();
+            answers[1].exchange_clocks.push(v1::ExchangeClock { venue: "sim".into(), ahead_ms });
+        });
+        assert_eq!(codes(&diagnosis), expected);
+    }
+}
+
+#[test]
+fn certificate_severity_grows_towards_expiry() {
+    let [warning_ms, critical_ms] =
+        [CERTIFICATE_WARNING_DAYS, CERTIFICATE_CRITICAL_DAYS].map(|days| days.cast_signed() * DAY_MS);
+    for (ends_unix_ms, expected) in [
+        (warning_ms, None),
+        (warning_ms - 1, Some(Severity::Warning)),
+        (critical_ms, Some(Severity::Warning)),
+        (critical_ms - 1, Some(Severity::Critical)),
+        (i64::MIN, Some(Severity::Critical)),
+    ] {
+        let certificate = v1::Certificate { ends_unix_ms, ..Default::default() };
+        let diagnosis = changed(|answers| answers[1].certificates.push(certificate));
+        assert_eq!(diagnosis.problems.first().map(v1::Problem::severity), expected, "{ends_unix_ms}");
+    }
+}
+
+#[test]
+fn closed_symbols_make_one_problem() {
+    for (count, end) in [(SYMBOLS_NAMED_MAX, "S9: halted"), (SYMBOLS_NAMED_MAX + 1, "S9 and 1 more: halted")]
+    {
+        let closure =
+            Some(v1::Closure { code: "halted".into(), cause: "halted".into(), next: String::new() });
+        let group =
+            |number| v1::ClosedSymbols { closure: closure.clone(), symbols: vec![format!("S{number}")] };
+        let account = v1::GatewayAccount {
+            reconciled: true,
+            closed_symbols: (0..count).map(group).collect(),
+            ..Default::default()
+        };
+        let diagnosis = changed(|answers| {
+            node(&mut answers[1]).applied = 1;
+            answers[1].accounts.push(account);
+        });
+        assert_eq!(codes(&diagnosis), ["symbols_closed"]);
+        assert!(diagnosis.problems[0].what.ends_with(end), "{:?}", diagnosis.problems);
+    }
+}
