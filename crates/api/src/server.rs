@@ -1,6 +1,6 @@
 //! gRPC server: registers all services, the health protocol and reflection, and serves them on a given listener.
 //!
-//! `node.rs` of `tenure` starts it with the node, and stops it on SIGTERM. An error on a connection ends only that connection.
+//! The crate `node` starts it with the node, and stops it on SIGTERM. An error on a connection ends only that connection.
 //! The health protocol reports when this node cannot serve clients.
 
 use std::io;

@@ -1,8 +1,8 @@
 //! Interfaces to the outside world: clocks, random numbers, connections, tasks, and the end of the process.
 //!
-//! No crate below `tenure` creates any of these by itself, so that a simulation can supply its own.
+//! No crate below `node` creates any of these by itself, so that a simulation can supply its own.
 //!
-//! `world.rs` in `tenure` implements them for a node, and `node.rs` passes them in at the start. The end of the process
+//! `world.rs` in `node` implements them for a node, and `data.rs` passes them in at the start. The end of the process
 //! is `crash`: this crate and the log writer call it when the node cannot go on. A supervisor then restarts the node.
 
 use std::fmt;

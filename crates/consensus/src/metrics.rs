@@ -1,6 +1,6 @@
-//! Counters and gauges of this crate. The `tenure` binary exports them.
+//! Counters and gauges of this crate. The crate `node` exports them.
 //!
-//! The other files of this crate count here, and `telemetry` in `tenure` reads the numbers whenever Prometheus asks.
+//! The other files of this crate count here, and `telemetry` in `node` reads the numbers whenever Prometheus asks.
 //! Nothing can fail here. A restart begins at zero.
 
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -1,6 +1,6 @@
 //! Settings of a node, such as heartbeat and election timeout, and the openraft configuration that follows from them.
 //!
-//! `node/mod.rs` in `tenure` fills them from the configuration file, and `replica/start.rs` converts them for openraft at every
+//! The crate `node` fills them from the configuration file, and `replica/start.rs` converts them for openraft at every
 //! start. If openraft rejects them, the node does not start.
 
 use std::time::Duration;

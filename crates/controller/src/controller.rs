@@ -1,7 +1,7 @@
 //! Life cycle of the controller: standby until this node leads, then one reconciler for each account, until
 //! another node leads.
 //!
-//! The `tenure` binary starts it once. Orders without an answer when this node stops or is deposed are resolved by the
+//! The crate `node` starts it once. Orders without an answer when this node stops or is deposed are resolved by the
 //! next leader.
 
 use std::collections::BTreeMap;

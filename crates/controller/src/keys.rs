@@ -1,7 +1,7 @@
 //! The API keys of this node: checks them while it does not lead, so that a key that does not work is found before a
 //! failover, and checks a new key before it replaces the old one.
 //!
-//! `tenure` starts it with the node, and offers the keys that have changed at each SIGHUP. A key passes if it belongs to
+//! `node` starts it with the node, and offers the keys that have changed at each SIGHUP. A key passes if it belongs to
 //! the account that the log knows, and may trade. Otherwise it is logged as an error, and `tenure status` shows it. A
 //! check without an answer is repeated after 5 s.
 

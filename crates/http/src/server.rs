@@ -1,6 +1,6 @@
 //! HTTP/1.1 server: accepts connections from a stream, limits their number and age, and drains them when it stops.
 //!
-//! `node.rs` of `tenure` starts it with the node, on a thread of its own. A connection beyond the limit is closed at once. An
+//! The crate `node` starts it with the node, on a thread of its own. A connection beyond the limit is closed at once. An
 //! error on a connection ends only that connection.
 
 use std::io;

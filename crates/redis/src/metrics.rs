@@ -1,4 +1,4 @@
-//! Counters of the Redis server. The `tenure` binary exports them as metrics.
+//! Counters of the Redis server. The crate `node` exports them as metrics.
 //!
 //! `batch.rs` counts each reply; the other files count connections, scripts and messages. `INFO` shows some of them, and
 //! `CONFIG RESETSTAT` resets them. Nothing can fail here.

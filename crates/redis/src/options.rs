@@ -1,6 +1,6 @@
 //! Options of the Redis server, from the node's configuration file.
 //!
-//! `node.rs` of the `tenure` binary sets them when a node starts, once for each listener. Nothing can fail here:
+//! The crate `node` sets them when a node starts, once for each listener. Nothing can fail here:
 //! `config.rs` there has already refused an invalid file.
 
 use access::Gate;

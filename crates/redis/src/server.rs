@@ -1,6 +1,6 @@
 //! Redis server of one node: accepts connections, enforces the connection limit, and drains on shutdown.
 //!
-//! When a node starts, `node.rs` of the `tenure` binary creates two: one for keys and one as a Sentinel. It hands in the
+//! When a node starts, the crate `node` creates two: one for keys and one as a Sentinel. It hands in the
 //! listener, the clocks and the task spawner ([`Environment`]). A client above the limit gets an error and is closed. A
 //! failed accept is logged, and the server goes on. A drain answers every request that was read before it closes the
 //! connections.

@@ -1,6 +1,6 @@
 //! All limits of this crate, each with its reason.
 //!
-//! The other files of this crate check them at each call, and `config.rs` in `tenure` takes the defaults of the log from here. A
+//! The other files of this crate check them at each call, and `config` in `node` takes the defaults of the log from here. A
 //! value that is too large is refused with `Error::TooLarge` before anything is written. Appends to a full queue of the log wait.
 
 /// Largest payload of a log entry. An entry holds a batch of commands and travels in one message of at most 8 MiB;

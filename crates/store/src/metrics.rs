@@ -1,6 +1,6 @@
 //! Metrics of the write-ahead log.
 //!
-//! Its writer updates them after each write. `telemetry` in `tenure` reads them whenever Prometheus asks, and the health check of
+//! Its writer updates them after each write. `telemetry` in `node` reads them whenever Prometheus asks, and the health check of
 //! the disk in `http` reads `waits_for_space`. Any thread may read them, and nothing can fail here.
 
 use std::sync::atomic::{AtomicU64, Ordering};

@@ -1,6 +1,6 @@
 //! State store on sled: a cache of the applied state, for a fast restart.
 //!
-//! It may lag behind or be lost, and has a marker until its digest is verified (`sled_cache`). `node/mod.rs` in `tenure` opens it at
+//! It may lag behind or be lost, and has a marker until its digest is verified (`sled_cache`). The crate `node` opens it at
 //! every start, and `state_writer.rs` in `consensus` writes to it about every second, but only state that the log has synced. If
 //! the content is ahead of the log nevertheless, it is rebuilt too, from snapshot and log. If it cannot be opened, the node
 //! starts without it, only slower. After a failed write nothing more is written until the next start.

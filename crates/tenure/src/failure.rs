@@ -153,8 +153,12 @@ impl Failure {
         error.status().cloned().map_or_else(|| error.into(), Self::from_status)
     }
 
-    /// Turns an error of the client that a command has passed on into a failure, with its exit code. Keeps any other error.
+    /// Turns an error of the client or of the node that a command has passed on into a failure, with its exit code. Keeps any other
+    /// error.
     pub fn wrap(error: anyhow::Error) -> anyhow::Error {
+        if let Some(node::Misconfigured { message, next }) = error.downcast_ref() {
+            return Self::new(Exit::Configuration, "CONFIGURATION", message, next).into();
+        }
         error.downcast::<Error>().map_or_else(|other| other, |error| Self::from(error).into())
     }
 
@@ -212,6 +216,13 @@ mod tests {
                 "the page has\n{row}\ninstead of\n{expected}"
             );
         }
+    }
+
+    #[test]
+    fn unit_does_not_restart_misconfigured_node() {
+        let unit = include_str!("../../../deploy/tenure.service");
+        let code = Exit::Configuration as u8;
+        assert!(unit.lines().any(|line| line == format!("RestartPreventExitStatus={code}")));
     }
 
     /// Returns the name that the gRPC documentation gives a code: `FAILED_PRECONDITION` for `FailedPrecondition`.

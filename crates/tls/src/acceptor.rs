@@ -1,6 +1,6 @@
 //! Handshakes with clients and other nodes, for one listener.
 //!
-//! `tenure` passes every accepted connection through it. A client that fails is disconnected, and the log says why: at most once a
+//! `node` passes every accepted connection through it. A client that fails is disconnected, and the log says why: at most once a
 //! minute for the same reason. A silent client delays nobody: it has no turn among the [`Handshakes`] yet.
 
 use std::io;

@@ -1,6 +1,6 @@
 //! The credentials that a node uses now. Replaced files take effect for the next handshake; open connections stay.
 //!
-//! `tenure` calls [`Keyring::refresh`] every few seconds and on SIGHUP. Files that do not fit together, as in the middle of a
+//! `node` calls [`Keyring::refresh`] every few seconds and on SIGHUP. Files that do not fit together, as in the middle of a
 //! renewal, change nothing: the node keeps the old credentials, and the caller logs the error.
 
 use std::os::unix::fs::MetadataExt;

@@ -26,13 +26,13 @@ const INTERFACES: [Interface; 6] = [
     },
     Interface {
         what: "metric",
-        source: "crates/tenure/src/node/telemetry/catalogue.rs",
+        source: "crates/node/src/telemetry/catalogue.rs",
         before: "\"tenure_",
         page: "docs/metrics.md",
     },
     Interface {
         what: "metric",
-        source: "crates/tenure/src/node/telemetry/listeners.rs",
+        source: "crates/node/src/telemetry/listeners.rs",
         before: "\"tenure_",
         page: "docs/metrics.md",
     },

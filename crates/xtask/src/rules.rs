@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::run::{cargo, output};
 
 /// Each crate with the workspace crates that it may use. Crates of the same level never use each other.
-const OURS: [(&str, &[&str]); 24] = [
+const OURS: [(&str, &[&str]); 25] = [
     // Below all others; it leaves nothing in the product.
     ("planted", &[]),
     ("domain", &["planted"]),
@@ -35,8 +35,26 @@ const OURS: [(&str, &[&str]); 24] = [
     ("testing", &["domain", "store", "consensus"]),
     ("tenure-http", &["domain", "wire", "consensus", "access", "diagnosis"]),
     (
+        "tenure-node",
+        &[
+            "domain",
+            "wire",
+            "store",
+            "consensus",
+            "diagnosis",
+            "venue",
+            "controller",
+            "access",
+            "redis",
+            "api",
+            "tenure-http",
+            "tls",
+        ],
+    ),
+    (
         "tenure",
         &[
+            "tenure-node",
             "domain",
             "wire",
             "store",
@@ -44,9 +62,7 @@ const OURS: [(&str, &[&str]); 24] = [
             "backup",
             "diagnosis",
             "venue",
-            "controller",
             "access",
-            "redis",
             "api",
             "tenure-http",
             "tenure-client",
@@ -88,9 +104,9 @@ const THEIRS: [(&str, &[&str]); 14] = [
     ("axum", &["tenure-http", "venue-sim"]),
     ("rcgen", &["tls"]),
     ("clap", &["tenure", "bench", "xtask"]),
-    ("opentelemetry", &["tenure"]),
-    ("prometheus", &["tenure"]),
-    ("tracing-subscriber", &["tenure", "simulation"]),
+    ("opentelemetry", &["tenure-node"]),
+    ("prometheus", &["tenure-node"]),
+    ("tracing-subscriber", &["tenure-node", "simulation"]),
     ("prost", &["tenure-proto", "wire", "consensus", "bench"]),
     (
         "tonic",
@@ -102,12 +118,13 @@ const THEIRS: [(&str, &[&str]); 14] = [
             "api",
             "tenure-http",
             "tenure",
+            "tenure-node",
             "tests",
             "bench",
             "simulation",
         ],
     ),
-    ("anyhow", &["tenure", "tests", "bench", "xtask", "simulation"]),
+    ("anyhow", &["tenure", "tenure-node", "tests", "bench", "xtask", "simulation"]),
 ];
 
 /// Returns the violations of the rules.

@@ -3,7 +3,7 @@
 //! openraft does not report that the task of its state machine hangs, and a node that votes but does not apply is worse
 //! than none. A snapshot that replaces the state may take up to 120 s.
 //!
-//! `replica/start.rs` starts the check with the node, and it runs every second. `main.rs` in `tenure` calls `abort_on_panic`
+//! `replica/start.rs` starts the check with the node, and it runs every second. `lib.rs` in `tenure` calls `abort_on_panic`
 //! first of all, so that a panic ends the process, too.
 
 use std::sync::Arc;

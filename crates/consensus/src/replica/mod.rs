@@ -1,6 +1,6 @@
 //! [`Replica`]: the interface of a Raft node to the rest of the process.
 //!
-//! `node/mod.rs` in `tenure` starts it, and exits with the [`Error`](crate::Error) if that fails. The edges, the controller and the
+//! The crate `node` starts it, and exits with the [`Error`](crate::Error) if that fails. The edges, the controller and the
 //! binary use it to propose commands, read the state, watch for changes, and change the group. A refused proposal was
 //! certainly not executed; [`ProposeError::Unknown`] means that it may have been.
 

@@ -1,6 +1,6 @@
 //! Options and callbacks of the log, and what it reports about its disk.
 //!
-//! `node/mod.rs` in `tenure` fills the options from the configuration, and [`crate::Wal::open`] checks them at every start. With a
+//! The crate `node` fills the options from the configuration, and [`crate::Wal::open`] checks them at every start. With a
 //! size that the format cannot hold, the log is not opened and the node does not start.
 
 use super::sector::SECTOR_BYTES;

@@ -1,6 +1,6 @@
 //! Binance as seen from one address: connections, clock and rate limits, shared by all accounts of a node.
 //!
-//! `tenure/src/node/exchanges.rs` creates it when the node starts. Every REST request passes [`Site::send`], which asks the circuit
+//! `node/src/exchanges.rs` creates it when the node starts. Every REST request passes [`Site::send`], which asks the circuit
 //! breaker before it and reports to the breaker after it. Queries are retried up to [`READ_RETRIES`] times. Requests that change
 //! something are never retried.
 

@@ -1,0 +1,254 @@
+//! Access checks of `tenure node check`: can the node read its secrets and write its data? Runs before the node does, so it
+//! reports only what it can prove then.
+//!
+//! `command/node_check.rs` calls it after the file was loaded. A read-only or too small disk and an unreadable password file fail
+//! the check. A file that the node's user may not be able to access causes a warning, and so does a secret that everybody can read.
+
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+
+use rustix::fs::{Access, StatVfsMountFlags, access, statvfs};
+use rustix::process::geteuid;
+
+use super::exchange::Secret;
+use super::{Config, ConfigError, Size, password};
+
+/// Data directory that `deploy/tenure.service` creates and gives to the node's user, also when a disk is mounted there.
+const STATE_DIRECTORY: &str = "/var/lib/tenure";
+
+/// Directory in which systemd places the credentials of a service while it runs.
+const CREDENTIALS: &str = "/run/credentials/";
+
+/// User and group of the node under `deploy/tenure.service`. The Debian package creates them.
+const NODE_USER: &str = "tenure";
+
+/// A permission, as a bit in the last digit of the file mode.
+#[derive(Clone, Copy)]
+enum Right {
+    Read = 4,
+    Write = 2,
+    Search = 1,
+}
+
+impl Config {
+    /// Fails if the file system of the data directory is read-only, or smaller than `log.reserve`.
+    pub fn check_data(&self) -> Result<(), String> {
+        let data = &self.node.data;
+        // The start of the node reports a path that cannot be examined.
+        let Ok(place) = statvfs(existing(data)) else { return Ok(()) };
+        if place.f_flag.contains(StatVfsMountFlags::RDONLY) {
+            return Err(format!(
+                "node.data = {data:?} is on a read-only file system; mount it read-write or use another directory"
+            ));
+        }
+        let total = Size(place.f_blocks.saturating_mul(place.f_frsize) >> 20 << 20);
+        if self.log.reserve.0 >= total.0 {
+            return Err(format!(
+                "log.reserve is {}, but the disk of node.data = {data:?} has only {total}: the node would reject all new data; lower it or use a larger disk",
+                self.log.reserve
+            ));
+        }
+        Ok(())
+    }
+
+    /// Reads the password files, except those that systemd provides only when it starts the node.
+    pub fn check_passwords(&self) -> Result<(), ConfigError> {
+        for file in [&self.redis.password_file, &self.sentinel.password_file].into_iter().flatten() {
+            if !file.starts_with(CREDENTIALS) || file.exists() {
+                password(Some(file))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns a warning for each file that the node's user may not be able to read or write, and for each secret that every user
+    /// can read. Root checks for the user `tenure`, any other user for itself.
+    pub fn access_warnings(&self, file: &Path) -> Vec<String> {
+        let node_user = geteuid().is_root().then(User::of_node);
+        let mut warnings: Vec<String> =
+            warning("the file", file, node_user.as_ref(), false).into_iter().collect();
+        for (name, path) in self.secret_files() {
+            if !path.starts_with(CREDENTIALS) {
+                warnings.extend(warning(&name, &path, node_user.as_ref(), true));
+            }
+        }
+        warnings.extend(self.data_warning(node_user.as_ref()));
+        warnings
+    }
+
+    /// Returns the files with passwords and keys, with the names of their settings.
+    fn secret_files(&self) -> Vec<(String, PathBuf)> {
+        let passwords = [
+            ("redis.password_file", &self.redis.password_file),
+            ("sentinel.password_file", &self.sentinel.password_file),
+        ];
+        let mut files: Vec<(String, PathBuf)> =
+            passwords.into_iter().filter_map(|(name, path)| Some((name.to_owned(), path.clone()?))).collect();
+        files.extend(self.tls.keys().map(|(name, path)| (name.to_owned(), path.to_owned())));
+        for (id, account) in &self.accounts {
+            for (name, secret) in [("api_key", &account.api_key), ("secret", &account.secret)] {
+                if let Secret::File(path) = secret {
+                    files.push((format!("accounts.{id}.{name}"), path.clone()));
+                }
+            }
+        }
+        files
+    }
+
+    fn data_warning(&self, node_user: Option<&User>) -> Option<String> {
+        let data = &self.node.data;
+        let is_prepared_by_systemd = data.starts_with(STATE_DIRECTORY);
+        if is_prepared_by_systemd && (node_user.is_some() || !data.exists()) {
+            return None;
+        }
+        let place = existing(data);
+        let may_write = |user: &User| user.has(Right::Write, &place) && unit_allows(data);
+        if node_user.is_some_and(|user| !may_write(user)) {
+            return Some(format!(
+                "node.data = {data:?} is not writable by the node under systemd, where it runs as {NODE_USER}: {}",
+                self.data_advice()
+            ));
+        }
+        let is_allowed = access(&place, Access::WRITE_OK | Access::EXEC_OK).is_ok();
+        (!is_allowed).then(|| {
+            format!("node.data = {data:?} is not writable by this user; run the node as a user who can write to it")
+        })
+    }
+
+    /// Returns what to do about a data directory that the node cannot write.
+    pub fn data_advice(&self) -> String {
+        let data = self.node.data.display();
+        if self.node.data.starts_with(STATE_DIRECTORY) {
+            return format!("give the directory to the node's user: chown -R {NODE_USER}: {data}");
+        }
+        format!(
+            "keep node.data = {STATE_DIRECTORY:?} and mount the disk there, or add the line `{data} {STATE_DIRECTORY} none bind` to \
+             /etc/fstab; under systemd any other directory needs ReadWritePaths= (docs/install.md)"
+        )
+    }
+}
+
+/// Returns a warning if the node cannot read a file, or if it is a secret that everybody can read.
+fn warning(name: &str, path: &Path, node_user: Option<&User>, is_secret: bool) -> Option<String> {
+    if let Err(error) = std::fs::File::open(path) {
+        return Some(format!("{name} = {path:?} cannot be read: {error}"));
+    }
+    let file = path.display();
+    if node_user.is_some_and(|user| !user.has(Right::Read, path)) {
+        return Some(format!(
+            "{name} = {path:?} is not readable by the user {NODE_USER}, who runs the node under systemd: \
+             `chgrp {NODE_USER} {file} && chmod 640 {file}`, or load it with LoadCredential= (docs/install.md)"
+        ));
+    }
+    (is_secret && User::UNKNOWN.has(Right::Read, path))
+        .then(|| format!("{name} = {path:?} is readable by every user of this machine: `chmod 640 {file}`"))
+}
+
+/// Returns the path, or its nearest parent directory that exists.
+fn existing(path: &Path) -> PathBuf {
+    let found = path.ancestors().find(|path| path.exists());
+    found.map_or_else(|| PathBuf::from("."), Path::to_owned)
+}
+
+/// Whether `deploy/tenure.service` lets the node write to a directory: only if a drop-in says so. Without the unit nothing forbids it.
+fn unit_allows(data: &Path) -> bool {
+    let read = |path: PathBuf| std::fs::read_to_string(path).unwrap_or_default();
+    let drop_ins = std::fs::read_dir("/etc/systemd/system/tenure.service.d").into_iter().flatten().flatten();
+    !Path::new("/lib/systemd/system/tenure.service").exists()
+        || drop_ins.map(|file| read(file.path())).any(|text| names_writable(&text, data))
+}
+
+/// Whether a line `ReadWritePaths=` of a drop-in contains the directory or one above it.
+fn names_writable(drop_in: &str, data: &Path) -> bool {
+    let lines = drop_in.lines().filter_map(|line| line.trim().strip_prefix("ReadWritePaths="));
+    lines.flat_map(str::split_whitespace).any(|path| data.starts_with(path.trim_start_matches(['-', '+'])))
+}
+
+/// A user, whose rights to files are computed without being that user.
+struct User {
+    uid: u32,
+    groups: Vec<u32>,
+}
+
+impl User {
+    /// A user who owns nothing and is in no group: it has only the rights of everybody.
+    const UNKNOWN: Self = Self { uid: u32::MAX, groups: Vec::new() };
+
+    /// Returns the user who runs the node under systemd. Before that user is created, it is [`User::UNKNOWN`].
+    fn of_node() -> Self {
+        let read = |file| std::fs::read_to_string(file).unwrap_or_default();
+        Self::parse(&read("/etc/passwd"), &read("/etc/group"))
+    }
+
+    fn parse(passwd: &str, group: &str) -> Self {
+        let fields = |line: &str| line.split(':').map(str::to_owned).collect::<Vec<_>>();
+        let user = passwd.lines().map(fields).find(|user| user[0] == NODE_USER);
+        let number = |at: usize| user.as_ref().and_then(|user| user.get(at)?.parse().ok());
+        let is_member = |group: &Vec<String>| {
+            group.get(3).is_some_and(|members| members.split(',').any(|member| member == NODE_USER))
+        };
+        let others = group.lines().map(fields).filter(is_member).filter_map(|group| group[2].parse().ok());
+        Self { uid: number(2).unwrap_or(u32::MAX), groups: number(3).into_iter().chain(others).collect() }
+    }
+
+    /// Whether the user has a right to this file, and may search every directory above it.
+    fn has(&self, right: Right, path: &Path) -> bool {
+        let Ok(path) = path.canonicalize() else { return false };
+        let is_granted = |path: &Path, right: Right| {
+            std::fs::metadata(path).is_ok_and(|it| self.is_granted(it.uid(), it.gid(), it.mode(), right))
+        };
+        is_granted(&path, right) && path.ancestors().skip(1).all(|above| is_granted(above, Right::Search))
+    }
+
+    /// Applies the first class that fits, as the kernel does: owner, group, others.
+    fn is_granted(&self, owner: u32, group: u32, mode: u32, right: Right) -> bool {
+        let shift = match () {
+            () if owner == self.uid => 6,
+            () if self.groups.contains(&group) => 3,
+            () => 0,
+        };
+        mode >> shift & right as u32 != 0
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rights_follow_owner_group_and_others() {
+        let user = User { uid: 990, groups: vec![990, 44] };
+        for (owner, group, mode, right, expected) in [
+            (0, 0, 0o600, Right::Read, false),
+            (0, 0, 0o644, Right::Read, true),
+            (0, 990, 0o640, Right::Read, true),
+            (0, 44, 0o640, Right::Read, true),
+            (0, 990, 0o604, Right::Read, false),
+            (990, 0, 0o600, Right::Read, true),
+            (0, 0, 0o755, Right::Write, false),
+            (0, 0, 0o1777, Right::Write, true),
+            (0, 990, 0o2750, Right::Search, true),
+            (0, 0, 0o700, Right::Search, false),
+        ] {
+            assert_eq!(user.is_granted(owner, group, mode, right), expected, "{owner}:{group} {mode:o}");
+        }
+    }
+
+    #[test]
+    fn node_user_has_its_groups() {
+        let passwd =
+            "root:x:0:0:root:/root:/bin/sh\ntenure:x:990:991:Tenure:/var/lib/tenure:/usr/sbin/nologin\n";
+        let user = User::parse(passwd, "tenure:x:991:\nssl-cert:x:110:postgres,tenure\nadm:x:4:root\n");
+        assert_eq!((user.uid, user.groups), (990, vec![991, 110]));
+        let missing = User::parse("root:x:0:0::/:/bin/sh\n", "");
+        assert!(!missing.is_granted(0, 0, 0o640, Right::Read));
+    }
+
+    #[test]
+    fn drop_in_allows_directories_below_its_paths() {
+        let drop_in = "[Service]\nReadWritePaths=/srv -/mnt/nvme\n";
+        for (data, expected) in [("/mnt/nvme/tenure", true), ("/srv", true), ("/mnt/nvme2", false)] {
+            assert_eq!(names_writable(drop_in, Path::new(data)), expected, "{data}");
+        }
+    }
+}

@@ -1,0 +1,252 @@
+//! Exchange settings of a node's file: addresses, and where the API keys of gateway accounts are stored. Never the keys
+//! themselves.
+//!
+//! A real exchange needs `live = true`, so that nobody trades with real money by mistake.
+//!
+//! `config/mod.rs` checks these settings whenever it loads the file, and a node does not start with a wrong one. `exchanges.rs` reads
+//! the keys when the node starts, and at each SIGHUP.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::path::PathBuf;
+
+use domain::{AccountId, VenueId};
+use serde::Deserialize;
+use venue::{Endpoint, Endpoints};
+
+/// Public test exchanges, each with its hosts for requests and events. Orders there use no real money.
+const TEST_HOSTS: [[&str; 2]; 2] = [
+    ["testnet.binance.vision", "ws-api.testnet.binance.vision"],
+    ["demo-api.binance.com", "demo-ws-api.binance.com"],
+];
+
+const EVENTS_URL: &str = "events_url";
+
+/// Environment variable in which systemd names the directory of a service's credentials.
+const CREDENTIALS_DIRECTORY: &str = "CREDENTIALS_DIRECTORY";
+
+/// An exchange, listed under the venue name of the desk's file.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Venue {
+    /// `https://HOST`, or `http://127.0.0.1:PORT` for the simulated exchange.
+    pub url: String,
+    /// Other URLs of the same exchange, for when `url` fails.
+    #[serde(default)]
+    pub fallback_urls: Vec<String>,
+    /// `wss://HOST[:PORT]` of the event stream. Default: derived from the other URLs.
+    pub events_url: Option<String>,
+    /// `http://HOST:PORT` of a proxy for all connections to the exchange.
+    pub proxy: Option<String>,
+    /// `USER:PASSWORD` for the proxy.
+    pub proxy_login: Option<Secret>,
+    /// Must be true to trade with real money.
+    #[serde(default)]
+    pub live: bool,
+}
+
+/// The API key of a gateway account.
+#[derive(Clone, Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Account {
+    /// Venue of the account.
+    pub venue: String,
+    pub api_key: Secret,
+    /// The secret of an HMAC key, or an Ed25519 private key in PEM.
+    pub secret: Secret,
+}
+
+/// Location of a secret.
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Secret {
+    File(PathBuf),
+    /// Name of a systemd credential.
+    Credential(String),
+    /// Name of an environment variable.
+    Env(String),
+}
+
+/// Returns the text of an error in a node's file. It never quotes a line that may have a secret in place of its location.
+pub(super) fn without_secret(file: &str, error: &toml::de::Error) -> String {
+    let line = error.span().map(|span| file.bytes().take(span.start).filter(|it| *it == b'\n').count());
+    let sets =
+        |text: &str, key: &str| text.split('=').rev().skip(1).any(|name| name.trim_end().ends_with(key));
+    let quoted = line.and_then(|it| file.lines().nth(it)).unwrap_or_default();
+    match line.zip(["api_key", "secret", "proxy_login"].into_iter().find(|key| sets(quoted, key))) {
+        Some((line, key)) => format!(
+            "line {} is wrong, and is not shown because it sets {key}: name where the secret is, as in {key} = {{ file = \"PATH\" }}, \
+             or with env or credential",
+            line + 1
+        ),
+        None => error.to_string(),
+    }
+}
+
+impl Secret {
+    /// Reads the secret. The error names the location, never the content.
+    pub fn read(&self) -> Result<String, String> {
+        let read = |path: PathBuf| {
+            std::fs::read_to_string(&path).map_err(|error| format!("{}: {error}", path.display()))
+        };
+        match self {
+            Self::File(path) => read(path.clone()),
+            Self::Credential(name) => match std::env::var_os(CREDENTIALS_DIRECTORY) {
+                Some(directory) => read(PathBuf::from(directory).join(name)),
+                None => Err(format!(
+                    "credential {name}: ${CREDENTIALS_DIRECTORY} is not set; start the node with systemd"
+                )),
+            },
+            Self::Env(name) => std::env::var(name).map_err(|_| format!("${name} is not set")),
+        }
+    }
+}
+
+impl Venue {
+    /// Returns the addresses of the exchange. The error begins with the name of the setting.
+    pub fn endpoints(&self) -> Result<Endpoints, String> {
+        let primary = self.endpoint("url", &self.url)?;
+        let other = |setting: &str, url: &str| {
+            let endpoint = self.endpoint(setting, url)?;
+            if test_network(&endpoint) != test_network(&primary) {
+                return Err(format!(
+                    "{setting} = {url:?} is another exchange than url; correct or remove it"
+                ));
+            }
+            Ok(endpoint)
+        };
+        let fallbacks = self.fallback_urls.iter().map(|url| other("fallback_urls", url));
+        let fallbacks = fallbacks.collect::<Result<_, _>>()?;
+        let events = self.events_url.as_ref().map(|url| other(EVENTS_URL, url)).transpose()?;
+        Ok(Endpoints { primary, fallbacks, events })
+    }
+
+    /// Returns the address of the proxy. The error does not repeat the setting, which may contain a password.
+    pub fn proxy(&self) -> Result<Option<Endpoint>, String> {
+        match self.proxy.as_deref().map(str::parse::<Endpoint>) {
+            None if self.proxy_login.is_some() => {
+                Err("proxy_login is set without a proxy; set proxy or remove it".into())
+            }
+            None => Ok(None),
+            Some(Ok(proxy)) if !proxy.is_encrypted => Ok(Some(proxy)),
+            Some(_) => {
+                Err("proxy must be http://HOST:PORT; a user and password belong in proxy_login".into())
+            }
+        }
+    }
+
+    fn endpoint(&self, setting: &str, url: &str) -> Result<Endpoint, String> {
+        let (endpoint, scheme) = match url.strip_prefix("ws").filter(|_| setting == EVENTS_URL) {
+            Some(rest) => (
+                format!("http{rest}")
+                    .parse()
+                    .map_err(|_| "must be wss://HOST[:PORT], without user, path or query".to_owned()),
+                "wss",
+            ),
+            None => (url.parse::<Endpoint>().map_err(|error| error.to_string()), "https"),
+        };
+        let endpoint = endpoint.map_err(|error| format!("{setting} = {url:?} {error}"))?;
+        if !is_loopback(&endpoint) && !endpoint.is_encrypted {
+            return Err(format!("{setting} = {url:?} is not encrypted; use {scheme}://"));
+        }
+        let is_real = !is_loopback(&endpoint) && test_network(&endpoint).is_none();
+        match (is_real, self.live) {
+            (true, false) => Err(format!(
+                "{setting} = {url:?} may be a real exchange; to trade there with real money, set live = true"
+            )),
+            (false, true) => Err(format!(
+                "live = true, but {url:?} is a test exchange; remove live or correct the {setting}"
+            )),
+            _ => Ok(endpoint),
+        }
+    }
+}
+
+fn is_loopback(Endpoint { host, .. }: &Endpoint) -> bool {
+    host == "localhost" || host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback())
+}
+
+/// Returns the place of the endpoint's exchange in [`TEST_HOSTS`].
+fn test_network(endpoint: &Endpoint) -> Option<usize> {
+    TEST_HOSTS.iter().position(|hosts| hosts.contains(&endpoint.host.as_str()))
+}
+
+/// Checks all venues and accounts. The error begins with the name of the setting.
+pub(super) fn check(
+    venues: &BTreeMap<String, Venue>,
+    accounts: &BTreeMap<String, Account>,
+) -> Result<(), String> {
+    for (id, venue) in venues {
+        id.parse::<VenueId>().map_err(|error| format!("venues.{id}: {error}"))?;
+        venue.endpoints().and(venue.proxy()).map_err(|error| format!("venues.{id}.{error}"))?;
+    }
+    for (id, account) in accounts {
+        id.parse::<AccountId>().map_err(|error| format!("accounts.{id}: {error}"))?;
+        if !venues.contains_key(&account.venue) {
+            return Err(format!(
+                "accounts.{id}.venue = {:?} is unknown; add a table [venues.{}] with its url",
+                account.venue, account.venue
+            ));
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use crate::config::Config;
+
+    fn parse(more: &str) -> Result<Config, String> {
+        Config::parse(&format!("[node]\nid = 1\ndata = \"x\"\n{more}"))
+    }
+
+    #[test]
+    fn real_exchange_needs_live() {
+        let venue = |rest: &str| parse(&format!("[venues.x]\n{rest}")).map(drop);
+        assert_eq!(venue("url = \"http://127.0.0.1:7900\""), Ok(()));
+        assert_eq!(venue("url = \"https://testnet.binance.vision\""), Ok(()));
+        assert_eq!(venue("url = \"https://api.binance.com\"\nlive = true"), Ok(()));
+        assert!(venue("url = \"https://api.binance.com\"").unwrap_err().contains("live = true"));
+        assert!(venue("url = \"http://api.binance.com\"\nlive = true").unwrap_err().contains("https"));
+        assert!(venue("url = \"http://127.0.0.1:7900\"\nlive = true").unwrap_err().contains("test exchange"));
+        assert!(venue("url = \"api.binance.com\"").unwrap_err().contains("venues.x.url"));
+    }
+
+    #[test]
+    fn every_way_is_checked_like_url() {
+        let venue = |rest: &str| {
+            parse(&format!("[venues.x]\nurl = 'https://testnet.binance.vision'\n{rest}")).map(drop)
+        };
+        assert_eq!(
+            venue("events_url = 'wss://ws-api.testnet.binance.vision:9443'\nproxy = 'http://proxy:3128'"),
+            Ok(())
+        );
+        for (setting, advice) in [
+            ("fallback_urls = ['https://api1.binance.com']", "live = true"),
+            ("fallback_urls = ['https://demo-api.binance.com']", "another exchange"),
+            ("fallback_urls = ['http://testnet.binance.vision']", "use https://"),
+            ("events_url = 'ws://ws-api.testnet.binance.vision'", "use wss://"),
+            ("events_url = 'wss://ws-api.testnet.binance.vision/ws-api/v3'", "wss://HOST"),
+            ("proxy = 'https://proxy'", "http://HOST:PORT"),
+            ("proxy = 'http://ann:hidden@proxy'", "proxy_login"),
+            ("proxy_login = { env = 'LOGIN' }", "without a proxy"),
+        ] {
+            let error = venue(setting).unwrap_err();
+            assert!(error.contains(advice) && !error.contains("hidden"), "{setting}: {error}");
+        }
+    }
+
+    #[test]
+    fn account_needs_venue_and_key_location() {
+        let keys = "api_key = { file = \"k\" }\nsecret = { env = \"S\" }";
+        let venue = "[venues.sim]\nurl = \"http://127.0.0.1:7900\"\n";
+        assert!(parse(&format!("{venue}[accounts.main]\nvenue = \"sim\"\n{keys}")).is_ok());
+        let lost = parse(&format!("[accounts.main]\nvenue = \"sim\"\n{keys}")).unwrap_err();
+        assert!(lost.contains("[venues.sim]"), "{lost}");
+        for inline in ["secret = 'hidden'", "api_key = hidden", "secret = { hidden = 1 }", "secret = 'hidden"]
+        {
+            let error = parse(&format!("{venue}[accounts.main]\n{inline}")).unwrap_err();
+            assert!(error.contains("line 7") && !error.contains("hidden"), "{error}");
+        }
+    }
+}

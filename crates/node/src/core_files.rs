@@ -1,0 +1,19 @@
+//! Core files: a node writes none, because they would hold passwords, keys and orders.
+//!
+//! `lib.rs` calls it when a node starts. The hard limit stays: `prlimit --pid PID --core=unlimited` allows a core file again.
+
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+
+/// The kernel then passes no core to a program like systemd-coredump either. With a limit of 0 it would.
+const NONE: u64 = 1;
+
+pub(crate) fn forbid() {
+    let Rlimit { maximum, .. } = getrlimit(Resource::Core);
+    // An administrator's 0 cannot be raised.
+    if maximum == Some(0) {
+        return;
+    }
+    if let Err(error) = setrlimit(Resource::Core, Rlimit { current: Some(NONE), maximum }) {
+        tracing::warn!(%error, "core files cannot be forbidden: one would hold passwords and keys");
+    }
+}

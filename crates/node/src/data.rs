@@ -1,0 +1,104 @@
+//! Opens the data directory of a node and recovers the replica in it: log, snapshots, state store and history index.
+//!
+//! `lib.rs` calls it once at start; `command/stopped.rs` uses the same log options on a stopped node. A directory that this user
+//! cannot write ends the process with exit code 78. Without its state store or history index the node starts all the same.
+
+use std::os::unix::fs::DirBuilderExt;
+use std::path::Path;
+use std::sync::Arc;
+
+use anyhow::{Context, Result};
+use consensus::{Options, Replica, Start};
+use domain::NodeId;
+use store::{HistoryIndex, RealDisk, SledIndex, SledState, StateStore, WalOptions};
+use tls::Dialer;
+use tokio::runtime::Handle;
+
+use crate::Misconfigured;
+use crate::config::Config;
+use crate::world;
+
+/// Recovers the replica. Call it on the runtime that Raft is to run on.
+pub(crate) async fn recover(config: &Config, dialer: Dialer) -> Result<Replica> {
+    let started = async { anyhow::Ok(Replica::start(start(config, dialer)?).await?) };
+    started.await.map_err(|error| unwritable(config, error))
+}
+
+fn start(config: &Config, dialer: Dialer) -> Result<Start> {
+    let data = &config.node.data;
+    // Only the node's user may read the log: it contains every lease with its token.
+    let mut directory = std::fs::DirBuilder::new();
+    directory.recursive(true).mode(0o700);
+    directory.create(data).with_context(|| format!("node.data = {data:?} cannot be created"))?;
+    let disk = Arc::new(RealDisk::open(data)?);
+    if disk.copies_on_write() {
+        tracing::warn!(
+            "node.data is on a copy-on-write file system, where a full disk crashes this node; use ext4 or XFS"
+        );
+    }
+    let options = Options {
+        timeouts: config.timeouts(),
+        snapshot_entries: config.raft.snapshot_entries,
+        snapshot_bytes: config.raft.snapshot_bytes.0,
+        version: env!("CARGO_PKG_VERSION").into(),
+        newest_level: domain::FeatureLevel::NEWEST,
+        pid: std::process::id(),
+    };
+    Ok(Start {
+        node: NodeId(config.node.id),
+        contact: config.contact(),
+        disk,
+        wal: log_options(config),
+        state_store: state_store(&data.join("sled")),
+        history_index: history_index(&data.join("history-index")),
+        options,
+        environment: world::environment(Handle::current(), dialer),
+    })
+}
+
+pub fn log_options(config: &Config) -> WalOptions {
+    let origin = std::time::Instant::now();
+    WalOptions {
+        segment_bytes: config.log.segment.0,
+        retain_bytes: config.log.retain.0,
+        reserve_bytes: config.log.reserve.0,
+        now: Some(Arc::new(move || origin.elapsed())),
+        ..WalOptions::default()
+    }
+}
+
+/// Opens the state store. Without it the node starts too, only slower.
+fn state_store(path: &Path) -> Option<Box<dyn StateStore>> {
+    match SledState::open(path) {
+        Ok(store) => Some(Box::new(store)),
+        Err(error) => {
+            tracing::error!(%error, path = %path.display(), "the state store cannot be opened: this start takes longer");
+            None
+        }
+    }
+}
+
+/// Opens the history index. Without it the node starts too, but answers no queries about history.
+fn history_index(path: &Path) -> Option<Box<dyn HistoryIndex>> {
+    match SledIndex::open(path) {
+        Ok(index) => Some(Box::new(index)),
+        Err(error) => {
+            tracing::error!(%error, path = %path.display(), "the history index cannot be opened: no queries about history");
+            None
+        }
+    }
+}
+
+/// Turns a lack of permission for the data directory into an error after which the supervisor does not restart.
+fn unwritable(config: &Config, error: anyhow::Error) -> anyhow::Error {
+    let is_refusal = |cause: &std::io::Error| {
+        use std::io::ErrorKind::{NotADirectory, PermissionDenied, ReadOnlyFilesystem};
+        matches!(cause.kind(), NotADirectory | PermissionDenied | ReadOnlyFilesystem)
+    };
+    if !error.chain().filter_map(|cause| cause.downcast_ref()).any(is_refusal) {
+        return error;
+    }
+    let (data, user) = (&config.node.data, rustix::process::geteuid().as_raw());
+    let message = format!("node.data = {data:?} is not writable by user {user}: {error:#}");
+    Misconfigured { message, next: config.data_advice() }.into()
+}

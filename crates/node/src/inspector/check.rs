@@ -1,0 +1,207 @@
+//! The checks of one venue: each way, the clock, and the API key and the event stream of each account.
+//!
+//! A finding is critical if the node could not trade, or if that could not be found out. A check that depends on a failed one is
+//! left out.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Instant;
+
+use api::venue::AccountFilter;
+use diagnosis::limits::EXCHANGE_CLOCK_DIFFERENCE_MAX_MS;
+use domain::{AccountId, AccountNumber, Symbol, VenueId};
+use tonic::Status;
+use venue::binance::{Account, Site};
+use venue::{Endpoint, Endpoints, Exchange, Purpose, Queries, ReadError, Signal, WeightBudget};
+use wire::v1::FindingLevel::{self, Critical, Warning};
+use wire::v1::VenueFinding;
+
+use super::Inspector;
+use super::visit::Visit;
+use crate::exchanges;
+use crate::world;
+
+/// Symbol of the test order. The exchange checks the key first, so the account need not trade it.
+const TEST_SYMBOL: &str = "BTCUSDT";
+
+/// Share of the address's request weight, in percent, from which keys are not checked. The rest is for trading.
+const WEIGHT_PERCENT_MAX: u64 = 80;
+
+const MEND_WAY: &str = "check the URL, and the DNS, firewall and proxy of this machine";
+const MEND_KEY: &str =
+    "allow the key Spot trading from this machine's address, or replace it and send SIGHUP";
+const REPLACE_KEY: &str = "correct the key and send SIGHUP";
+const WAIT: &str = "run this again after the pause; `tenure breaker list` shows its end";
+
+/// Result of a check: what was found, for people.
+type Verdict = Result<String, Fault>;
+
+struct Fault {
+    level: FindingLevel,
+    cause: String,
+    remedy: &'static str,
+}
+
+struct Check<'a> {
+    inspector: &'a Inspector,
+    visit: Visit,
+    /// The exchange's numbers of the accounts that were checked.
+    numbers: BTreeMap<AccountNumber, AccountId>,
+}
+
+pub(super) async fn venue(
+    inspector: &Inspector,
+    venue: VenueId,
+    is_visible: &AccountFilter,
+) -> Result<Vec<VenueFinding>, Status> {
+    let finding = |check: &str, subject: &str, verdict: Verdict| {
+        let (level, message, next) = match verdict {
+            Ok(message) => (FindingLevel::Ok, message, ""),
+            Err(Fault { level, cause, remedy }) => (level, cause, remedy),
+        };
+        let (node, check, subject) = (inspector.config.name(), check.into(), subject.into());
+        VenueFinding { node, check, subject, level: level.into(), message, next: next.into() }
+    };
+    let mut check =
+        Check { inspector, visit: Visit::begin(inspector, venue.clone())?, numbers: BTreeMap::new() };
+    let (ways, site) = check.ways().await?;
+    let mut findings: Vec<_> = ways.into_iter().map(|way| finding("way", venue.as_str(), way)).collect();
+    let Some(site) = site else { return Ok(findings) };
+    findings.push(finding("clock", venue.as_str(), clock(&site)));
+    for id in check.accounts().into_iter().filter(is_visible) {
+        let key = inspector.exchanges.key_in_use(&venue, &id).unwrap_or_default();
+        let account = Account::new(id.clone(), key, site.clone());
+        let key = check.key(&id, &account).await;
+        let works = key.is_ok();
+        findings.push(finding("key", id.as_str(), key));
+        if works {
+            findings.push(finding("events", id.as_str(), check.events(&account).await));
+        }
+    }
+    Ok(findings)
+}
+
+impl Check<'_> {
+    /// Tries each URL. Also returns the exchange at the first one that answers.
+    async fn ways(&self) -> Result<(Vec<Verdict>, Option<Arc<Site>>), Status> {
+        let all = &self.visit.endpoints;
+        let (mut verdicts, mut working) = (Vec::new(), None);
+        for endpoint in [&all.primary].into_iter().chain(&all.fallbacks) {
+            let alone =
+                Endpoints { primary: endpoint.clone(), fallbacks: Vec::new(), events: all.events.clone() };
+            let site = self.visit.site(alone)?;
+            let verdict = self.way(endpoint, &site).await;
+            working = working.or(verdict.is_ok().then_some(site));
+            verdicts.push(verdict);
+        }
+        if working.is_some() && self.visit.pause().is_none() {
+            verdicts.iter_mut().filter_map(|it| it.as_mut().err()).for_each(|fault| fault.level = Warning);
+        }
+        Ok((verdicts, working))
+    }
+
+    async fn way(&self, endpoint: &Endpoint, site: &Site) -> Verdict {
+        let failed = |error| self.failed(Critical, format!("{endpoint}: {error}"), MEND_WAY);
+        // The first request also pays for DNS, TCP and TLS.
+        site.measure_clock(Purpose::Question).await.map_err(failed)?;
+        let started = Instant::now();
+        site.measure_clock(Purpose::Question).await.map_err(failed)?;
+        Ok(format!("{endpoint} answers in {} ms", started.elapsed().as_millis()))
+    }
+
+    /// Returns the accounts of the venue that the node's file has, or must have.
+    fn accounts(&self) -> BTreeSet<AccountId> {
+        let in_file =
+            self.inspector.exchanges.accounts().into_iter().map(|(id, account)| (id, account.venue));
+        let all = in_file.chain(self.inspector.gateway_accounts());
+        all.filter(|(_, venue)| *venue == self.visit.venue).map(|(id, _)| id).collect()
+    }
+
+    async fn key(&mut self, id: &AccountId, account: &Account) -> Verdict {
+        if !account.has_key() {
+            return Err(self.missing_key(id));
+        }
+        leave_weight(account.allowance())?;
+        let failed = |what: &str, error: ReadError| match error.signal {
+            Signal::Unauthorized => critical(format!("the key {what}: {error}"), MEND_KEY),
+            _ => self.failed(Critical, format!("the key was not checked: {error}"), "run this again"),
+        };
+        let number = account.holdings().await.map_err(|error| failed("is refused", error))?.number;
+        let symbol: Symbol = TEST_SYMBOL.parse().expect("it is a valid name");
+        account.check_key(&symbol).await.map_err(|error| failed("can read, but not trade", error))?;
+
+        let owner = format!("the key belongs to account {number} of the exchange");
+        let logged =
+            self.inspector.replica.as_ref().and_then(|it| it.local().trading().ledgers.number(id).cloned());
+        if let Some(logged) = logged.filter(|logged| *logged != number) {
+            return Err(critical(format!("{owner}, and not to {logged}"), REPLACE_KEY));
+        }
+        match self.numbers.insert(number, id.clone()) {
+            Some(other) => Err(critical(format!("{owner}, as does that of {other}"), REPLACE_KEY)),
+            None => Ok(format!("{owner}, and may trade")),
+        }
+    }
+
+    fn missing_key(&self, id: &AccountId) -> Fault {
+        let venue = self.visit.venue.as_str();
+        let settings = self.inspector.config.accounts.get(id.as_str()).filter(|it| it.venue == venue);
+        match settings.map(exchanges::key) {
+            None => critical(
+                format!("the node's file has no [accounts.{id}] at {venue}"),
+                "add it and restart the node",
+            ),
+            Some(Err(error)) => critical(format!("the key cannot be read: {error}"), REPLACE_KEY),
+            Some(Ok(_)) => {
+                critical("the node has not loaded the key".into(), "send SIGHUP; see `tenure status`")
+            }
+        }
+    }
+
+    async fn events(&self, account: &Account) -> Verdict {
+        let remedy = "fills are seen late, by polling: let the firewall pass WebSockets, or set events_url";
+        let subscribed = account.events().await.map(|_| "subscribed".into());
+        subscribed.map_err(|error| self.failed(Warning, error.message, remedy))
+    }
+
+    /// Returns the fault of a request that failed. During a pause, that is its cause.
+    fn failed(&self, level: FindingLevel, cause: String, remedy: &'static str) -> Fault {
+        self.visit.pause().map_or(Fault { level, cause, remedy }, |pause| critical(pause, WAIT))
+    }
+}
+
+/// Orders carry the exchange's time, so a wrong clock does not stop them.
+fn clock(site: &Site) -> Verdict {
+    let now_ms =
+        site.now_ms().ok_or_else(|| critical("the exchange's time is unknown".into(), "run this again"))?;
+    let difference_ms = now_ms.abs_diff(world::wall_ms());
+    let found = format!("this machine's clock differs from the exchange's by {difference_ms} ms");
+    if difference_ms > EXCHANGE_CLOCK_DIFFERENCE_MAX_MS {
+        return Err(Fault { level: Warning, cause: found, remedy: "check its time service (NTP)" });
+    }
+    Ok(found)
+}
+
+fn leave_weight(WeightBudget { weight_per_minute, used }: WeightBudget) -> Result<(), Fault> {
+    if u64::from(used) * 100 < u64::from(weight_per_minute) * WEIGHT_PERCENT_MAX {
+        return Ok(());
+    }
+    let cause = format!(
+        "the key was not checked: this address has used {used} of {weight_per_minute} request weight"
+    );
+    Err(critical(cause, "run this again in the next minute"))
+}
+
+fn critical(cause: String, remedy: &'static str) -> Fault {
+    Fault { level: Critical, cause, remedy }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn last_fifth_of_weight_stays_unused() {
+        let is_checked = |used| leave_weight(WeightBudget { weight_per_minute: 6_000, used }).is_ok();
+        assert_eq!([4_799, 4_800].map(is_checked), [true, false]);
+    }
+}

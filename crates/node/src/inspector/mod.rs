@@ -1,0 +1,142 @@
+//! [`Inspector`]: asks the exchanges in a node's file for an operator: `tenure desk symbols` and `tenure venue check`.
+//!
+//! A running node answers `VenueService` with it; with `--config` the command uses one itself. It places no order. Each inspection
+//! has a thread and connections of its own, so it delays neither Raft nor orders, and its failures open no circuit breaker.
+//!
+//! `inspector/visit.rs` connects and obeys pauses; `inspector/check.rs` makes the findings.
+
+mod check;
+mod visit;
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use api::Reason;
+use api::venue::{AccountFilter, LocalVenues};
+use consensus::Replica;
+use domain::trading::account::AccountMode;
+use domain::{AccountId, Symbol, VenueId};
+use futures_util::future::try_join_all;
+use tokio::runtime::Builder;
+use tokio::sync::Mutex;
+use tokio::time::timeout;
+use tonic::Status;
+use wire::v1;
+
+use self::visit::Visit;
+use crate::config::Config;
+use crate::exchanges::Exchanges;
+
+/// Timeout of an inspection. It covers several requests that each get no answer.
+pub const CHECK_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Time in which a node that lags learns of a ban. Without a quorum it goes by the log that it has.
+const CATCH_UP_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// Cheap to clone.
+#[derive(Clone)]
+pub struct Inspector {
+    config: Arc<Config>,
+    exchanges: Arc<Exchanges>,
+    /// `None` outside a node.
+    replica: Option<Replica>,
+    /// Lets one inspection run at a time.
+    turn: Arc<Mutex<()>>,
+}
+
+#[tonic::async_trait]
+impl LocalVenues for Inspector {
+    async fn symbols(
+        &self,
+        venue: VenueId,
+        names: BTreeSet<Symbol>,
+    ) -> Result<Vec<v1::ListedSymbol>, Status> {
+        self.inspect(async move |inspector| list(&Visit::begin(&inspector, venue)?, &names).await).await
+    }
+
+    async fn check(
+        &self,
+        venue: Option<VenueId>,
+        accounts: Box<AccountFilter>,
+    ) -> Result<Vec<v1::VenueFinding>, Status> {
+        let venues = venue.map_or_else(|| self.venues(), |venue| [venue].into());
+        if venues.is_empty() {
+            let node = self.config.name();
+            return Err(Reason::UnknownName.status(format!("the file of {node} has no table [venues.NAME]")));
+        }
+        self.inspect(async move |inspector| {
+            let checks = venues.into_iter().map(|venue| check::venue(&inspector, venue, &*accounts));
+            Ok(try_join_all(checks).await?.concat())
+        })
+        .await
+    }
+}
+
+impl Inspector {
+    pub fn new(config: &Config, exchanges: Arc<Exchanges>, replica: Option<Replica>) -> Self {
+        Self { config: Arc::new(config.clone()), exchanges, replica, turn: Arc::default() }
+    }
+
+    /// Returns an inspector without a cluster. It knows no desk and no logged ban.
+    pub fn of_file(file: &Path) -> anyhow::Result<Self> {
+        let config = Config::load(file)?;
+        Ok(Self::new(&config, Arc::new(Exchanges::open(&config)?), None))
+    }
+
+    /// Returns the venues that the node's file has, or must have.
+    fn venues(&self) -> BTreeSet<VenueId> {
+        let in_file = self.config.venues.keys().filter_map(|name| name.parse().ok());
+        in_file.chain(self.gateway_accounts().into_iter().map(|(_, venue)| venue)).collect()
+    }
+
+    /// Returns the gateway accounts of the desk.
+    fn gateway_accounts(&self) -> Vec<(AccountId, VenueId)> {
+        let Some(state) = self.replica.as_ref().map(Replica::local) else { return Vec::new() };
+        let accounts = state.trading().configuration.accounts().filter(|it| it.mode == AccountMode::Gateway);
+        accounts.map(|it| (it.id.clone(), it.venue.clone())).collect()
+    }
+
+    /// Runs `work` on a runtime of its own, with which its connections end.
+    async fn inspect<T: Send + 'static>(
+        &self,
+        work: impl AsyncFnOnce(Self) -> Result<T, Status> + Send + 'static,
+    ) -> Result<T, Status> {
+        let (inspector, turn) = (self.clone(), self.turn.clone().lock_owned().await);
+        if let Some(replica) = &self.replica {
+            let _ = timeout(CATCH_UP_TIMEOUT, replica.read()).await;
+        }
+        let inspection = tokio::task::spawn_blocking(move || {
+            let runtime = Builder::new_current_thread().enable_all().build()?;
+            let result = runtime.block_on(async { timeout(CHECK_TIMEOUT, work(inspector)).await });
+            // A name lookup may hang for longer.
+            runtime.shutdown_background();
+            drop(turn);
+            result.map_err(|_| {
+                Reason::Refused.status(format!("the exchange did not answer within {CHECK_TIMEOUT:?}"))
+            })?
+        });
+        inspection.await.map_err(|_| Reason::Draining.status("this node is stopping"))?
+    }
+}
+
+async fn list(visit: &Visit, names: &BTreeSet<Symbol>) -> Result<Vec<v1::ListedSymbol>, Status> {
+    let venue = &visit.venue;
+    let read = visit.site(visit.endpoints.clone())?.symbol_rules(names).await;
+    let mut rules = read.map_err(|error| match visit.pause() {
+        Some(pause) => Reason::BreakerOpen.status(pause),
+        None => Reason::Refused.status(format!("cannot read the symbols of {venue}: {error}")),
+    })?;
+    rules.retain(|symbol, it| it.instrument.is_some() && (it.halted.is_none() || names.contains(symbol)));
+    let unknown = names.iter().filter(|name| !rules.contains_key(*name));
+    let messages: Vec<_> = unknown.map(|name| format!("{venue} publishes no rules for {name}")).collect();
+    if !messages.is_empty() {
+        return Err(api::refusal::status_of_all(Reason::UnknownName, &messages));
+    }
+    let listed = rules.iter().map(|(symbol, rules)| v1::ListedSymbol {
+        instrument: rules.instrument.as_ref().map(|it| api::config::instrument_to_wire(symbol, it)),
+        trading: rules.halted.is_none(),
+    });
+    Ok(listed.collect())
+}

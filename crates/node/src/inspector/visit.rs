@@ -1,0 +1,86 @@
+//! [`Visit`]: the connections of one inspection to one exchange. They send nothing during a ban or a rate limit.
+
+use std::sync::{Arc, OnceLock};
+
+use api::Reason;
+use consensus::Replica;
+use domain::VenueId;
+use domain::trading::Phase;
+use tonic::Status;
+use venue::binance::Site;
+use venue::{Breaker, Endpoints, NotSentReason, Purpose, Signal};
+
+use super::Inspector;
+use crate::config::exchange;
+use crate::exchanges;
+
+pub(super) struct Visit {
+    pub venue: VenueId,
+    pub endpoints: Endpoints,
+    settings: exchange::Venue,
+    pauses: Arc<dyn Breaker>,
+}
+
+/// Obeys the pauses that the exchange demands, and shares them with the node. Other failures stay with the inspection: a wrong
+/// fallback URL must not stop trading.
+struct Pauses {
+    venue: VenueId,
+    replica: Option<Replica>,
+    /// The node has a breaker only for a venue with accounts in its file.
+    of_node: Option<Arc<dyn Breaker>>,
+    /// Cause of a pause that this inspection has met. It holds to the end of the inspection.
+    met: OnceLock<String>,
+}
+
+impl Visit {
+    /// Fails if the node's file does not have the venue.
+    pub(super) fn begin(inspector: &Inspector, venue: VenueId) -> Result<Self, Status> {
+        let Inspector { config, exchanges, replica, .. } = inspector;
+        let settings = config.venues.get(venue.as_str()).cloned().ok_or_else(|| {
+            Reason::UnknownName.status(format!("the file of {} has no table [venues.{venue}]", config.name()))
+        })?;
+        let endpoints = settings.endpoints().map_err(Status::internal)?;
+        let of_node = exchanges.breaker(&venue);
+        let pauses = Pauses { venue: venue.clone(), replica: replica.clone(), of_node, met: OnceLock::new() };
+        Ok(Self { venue, endpoints, settings, pauses: Arc::new(pauses) })
+    }
+
+    /// Returns the exchange at these of its addresses.
+    pub(super) fn site(&self, endpoints: Endpoints) -> Result<Arc<Site>, Status> {
+        let site = exchanges::site(&self.settings, endpoints)
+            .map_err(|error| Status::internal(error.to_string()))?;
+        site.obey(Arc::downgrade(&self.pauses));
+        Ok(site)
+    }
+
+    /// Returns why no request may be sent now.
+    pub(super) fn pause(&self) -> Option<String> {
+        self.pauses.admit(Purpose::Question).err().map(|NotSentReason(cause)| cause)
+    }
+}
+
+impl Breaker for Pauses {
+    fn admit(&self, _: Purpose) -> Result<(), NotSentReason> {
+        if let Some(breaker) = &self.of_node {
+            breaker.admit(Purpose::Question)?;
+        }
+        self.met.get().cloned().or_else(|| self.logged()).map_or(Ok(()), |cause| Err(NotSentReason(cause)))
+    }
+
+    fn observe(&self, purpose: Purpose, signal: Signal, cause: &str) {
+        let (Signal::Throttled(pause) | Signal::Banned(pause)) = signal else { return };
+        self.met.get_or_init(|| format!("{} demands a pause of {} s: {cause}", self.venue, pause.as_secs()));
+        if let Some(breaker) = &self.of_node {
+            breaker.observe(purpose, signal, cause);
+        }
+    }
+}
+
+impl Pauses {
+    fn logged(&self) -> Option<String> {
+        let state = self.replica.as_ref()?.local();
+        let breaker = state.trading().breakers.get(&self.venue)?;
+        let holds = matches!(breaker.phase, Phase::Throttled | Phase::Banned) && state.now() < breaker.until;
+        holds.then(|| format!("the circuit breaker of {} is {}", self.venue, breaker.phase.as_str()))
+    }
+}

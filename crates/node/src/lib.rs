@@ -1,0 +1,139 @@
+//! One node in the foreground (`tenure node`): opens the data directory, serves all listeners, and drains on SIGTERM (graceful
+//! shutdown). The crate `tenure` runs it for systemd, for `tenure dev` or for an operator.
+//!
+//! A wrong configuration ends it with exit code 78, which systemd does not restart. Any other failure ends the process, and the
+//! supervisor starts it again.
+//!
+//! `data.rs` opens the data directory, `listeners.rs` binds the ports, and `servers.rs` serves and drains them. [`world`] has the clocks,
+//! random numbers, sockets and threads that the other library crates receive.
+
+pub mod config;
+mod core_files;
+mod data;
+mod descriptors;
+pub mod exchanges;
+pub mod inspector;
+mod listeners;
+mod local_socket;
+pub mod logging;
+pub mod security;
+mod servers;
+mod systemd;
+mod telemetry;
+mod this_node;
+mod watchdog;
+pub mod world;
+
+use std::path::Path;
+
+use anyhow::Result;
+use tokio::runtime::Builder;
+use tokio::signal::unix::{SignalKind, signal};
+
+use self::config::{Config, ConfigError};
+pub use self::data::log_options;
+use self::descriptors::ClientLimits;
+use self::listeners::Sockets;
+pub use self::local_socket::NAME as LOCAL_SOCKET;
+use self::security::Security;
+use self::servers::{Passwords, Servers};
+use self::systemd::Recovering;
+
+/// An error that only a change of the node's file, its certificates or its data directory can mend. A restart cannot.
+#[derive(Debug, thiserror::Error)]
+#[error("{message}")]
+pub struct Misconfigured {
+    pub message: String,
+    /// The operator's next step.
+    pub next: String,
+}
+
+/// Runs until SIGTERM or SIGINT, then drains.
+pub fn run(file: &Path) -> Result<()> {
+    let config = Config::load(file).map_err(misconfigured)?;
+    logging::set(config.node.log.as_deref());
+    if let Some(stopwatch) = std::env::var_os(world::TEST_STOPWATCH) {
+        anyhow::ensure!(
+            config.is_on_loopback(),
+            "{} is only for tests on one machine, but this node has a listener beyond loopback; unset it",
+            world::TEST_STOPWATCH
+        );
+        world::follow_test_stopwatch(stopwatch.into())?;
+    }
+    let runtime = Builder::new_current_thread().enable_all().build()?;
+    let served = runtime.block_on(serve(config, file));
+    // Do not wait for file operations of the runtime: nobody needs their results now.
+    runtime.shutdown_background();
+    served
+}
+
+/// Recovers the node, serves it until a signal arrives, and drains it. The main thread runs Raft, the peers and gRPC: to wake
+/// another thread costs more than a gRPC request.
+async fn serve(config: Config, file: &Path) -> Result<()> {
+    core_files::forbid();
+    let clients = ClientLimits::allowed()?;
+    // Bind first: a port that is in use must be reported before the log is opened.
+    let sockets = Sockets::bind(&config)?;
+    let passwords = Passwords::read(&config).map_err(misconfigured)?;
+    let security = Security::open(&config).map_err(unusable)?;
+    tokio::spawn(security.clone().keep_fresh());
+
+    let recovering = Recovering::begin()?;
+    let replica = data::recover(&config, security.dialer()).await?;
+    drop(recovering);
+    tracing::info!(node = config.node.id, data = %config.node.data.display(), "this node has recovered");
+    watchdog::start()?;
+
+    // Listen only now: clients connect once they can be answered.
+    let listeners = sockets.listen(&config)?;
+    let servers = Servers::start(&config, replica.clone(), listeners, passwords, clients, &security)?;
+    systemd::ready(&replica);
+
+    tokio::select! {
+        stopped = world::wait_for_signal() => stopped?,
+        reloading = reload(file, &security, &servers) => reloading?,
+        () = systemd::report_role(&replica) => unreachable!("the report never ends"),
+    }
+    tracing::info!("draining");
+    systemd::stopping();
+    servers.drain().await;
+    Ok(())
+}
+
+/// Reloads the log filter, the certificates and the API keys on each SIGHUP. All other settings need a restart.
+async fn reload(file: &Path, security: &Security, servers: &Servers) -> std::io::Result<()> {
+    let mut hangup = signal(SignalKind::hangup())?;
+    while hangup.recv().await.is_some() {
+        security.refresh();
+        match Config::load(file) {
+            Ok(config) => {
+                logging::set(config.node.log.as_deref());
+                servers.reload_keys(&config);
+                tracing::info!(
+                    filter = config.node.log,
+                    "reloaded node.log; new certificates and API keys take effect if they are right; other settings need a restart"
+                );
+            }
+            Err(error) => {
+                tracing::error!(%error, "the configuration was not reloaded; the old log filter stays")
+            }
+        }
+    }
+    std::future::pending().await
+}
+
+/// Turns an error that only a change of the file can fix into one after which the supervisor does not restart. An unknown host
+/// name is not such an error: it may resolve later.
+fn misconfigured(error: ConfigError) -> anyhow::Error {
+    if matches!(error, ConfigError::UnknownHost { .. }) {
+        return error.into();
+    }
+    let message = format!("{:#}", anyhow::Error::from(error));
+    Misconfigured { message, next: "tenure node check FILE".into() }.into()
+}
+
+/// Turns wrong certificates into an error after which the supervisor does not restart.
+fn unusable(error: tls::Error) -> anyhow::Error {
+    let message = format!("{:#}", anyhow::Error::from(error));
+    Misconfigured { message, next: "tenure cert status FILE".into() }.into()
+}

@@ -1,0 +1,73 @@
+//! A Unix socket that serves gRPC to root and to the node's own user, without TLS: the way in when all certificates have expired.
+//!
+//! `servers.rs` opens it with the other listeners. `tenure --endpoints unix:PATH …` connects to it. Without it the node runs all the
+//! same, and logs why.
+
+use std::fs::{self, Permissions};
+use std::io;
+use std::os::unix::fs::PermissionsExt;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+use consensus::environment::Accepted;
+use futures_util::Stream;
+use futures_util::stream::{BoxStream, pending, unfold};
+use tokio::net::UnixListener;
+use tokio::time::sleep;
+
+pub const NAME: &str = "admin.sock";
+
+/// An open socket, whose file is removed at the end.
+struct Socket {
+    listener: UnixListener,
+    path: PathBuf,
+}
+
+impl Drop for Socket {
+    fn drop(&mut self) {
+        // The next start removes it otherwise.
+        let _ = fs::remove_file(&self.path);
+    }
+}
+
+/// Pause after a connection that could not be accepted.
+const PAUSE: Duration = Duration::from_millis(50);
+
+/// Opens the socket in the directory that systemd made for the service (`RuntimeDirectory=`), or else in the data directory. Both
+/// are closed to other users.
+pub(crate) fn open(data: &Path) -> BoxStream<'static, io::Result<Accepted>> {
+    let directory = std::env::var_os("RUNTIME_DIRECTORY").map_or_else(|| data.to_owned(), PathBuf::from);
+    let path = directory.join(NAME);
+    match bind(&path) {
+        Ok(listener) => Box::pin(accept(Socket { listener, path })),
+        Err(error) => {
+            tracing::warn!(%error, path = %path.display(), "the socket for root cannot be opened");
+            Box::pin(pending())
+        }
+    }
+}
+
+fn bind(path: &Path) -> io::Result<UnixListener> {
+    // The socket of a node that was killed. No other node can run: this one has locked the data directory.
+    match fs::remove_file(path) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
+        _ => {}
+    }
+    let listener = UnixListener::bind(path)?;
+    fs::set_permissions(path, Permissions::from_mode(0o600))?;
+    Ok(listener)
+}
+
+fn accept(socket: Socket) -> impl Stream<Item = io::Result<Accepted>> + Send {
+    unfold(socket, async |socket| {
+        loop {
+            match socket.listener.accept().await {
+                Ok((connection, _)) => return Some((Ok(connection.into()), socket)),
+                Err(error) => {
+                    tracing::warn!(%error, "a connection to the socket for root could not be accepted");
+                    sleep(PAUSE).await;
+                }
+            }
+        }
+    })
+}

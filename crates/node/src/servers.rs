@@ -1,0 +1,273 @@
+//! The servers of a node: gRPC, peers, Redis, Sentinel and HTTP, and the controller of orders.
+//!
+//! `lib.rs` starts them once the node has recovered, and drains them on a signal. A drain answers every request that was read.
+//! It takes at most [`STOP_TIMEOUT`]; the rest is then abandoned as in a crash, which loses nothing acknowledged.
+
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use access::Gate;
+use anyhow::Result;
+use consensus::Replica;
+use consensus::environment::BoxFuture;
+use controller::{Controller, Keys};
+use futures_util::future::join_all;
+use futures_util::{Stream, StreamExt};
+use tls::Dialer;
+use tokio::runtime::Handle;
+use tokio::sync::watch;
+use tokio::time::timeout;
+
+use super::listeners::{Listeners, start_runtime};
+use super::local_socket;
+use super::this_node::ThisNode;
+use crate::config::{Config, ConfigError, Listener};
+use crate::descriptors::ClientLimits;
+use crate::exchanges::Exchanges;
+use crate::inspector::Inspector;
+use crate::security::Security;
+use crate::telemetry::{OrderSteps, RespMetrics, Telemetry};
+use crate::world::{self, accept_any, accept_secured};
+
+/// Time for clients to close their connections after a drain, before they are closed here. All requests that were read have been
+/// answered by then.
+const STOP_GRACE: Duration = Duration::from_secs(5);
+
+/// Limit of a planned stop, shorter than that of the supervisor (`TimeoutStopSec` in `deploy/tenure.service`).
+const STOP_TIMEOUT: Duration = Duration::from_secs(25);
+
+/// Passwords of the Redis protocol. None: clients need no password.
+pub(crate) struct Passwords {
+    redis: Option<String>,
+    sentinel: Option<String>,
+}
+
+impl Passwords {
+    pub(crate) fn read(config: &Config) -> Result<Self, ConfigError> {
+        Ok(Self { redis: config.redis_password()?, sentinel: config.sentinel_password()? })
+    }
+}
+
+/// All servers of a running node.
+pub(crate) struct Servers {
+    replica: Replica,
+    controller: Controller,
+    exchanges: Arc<Exchanges>,
+    api_keys: Keys,
+    redis: redis::Server<Replica>,
+    sentinel: redis::Server<Replica>,
+    /// The ends of the servers for clients.
+    clients_served: Vec<BoxFuture<'static, ()>>,
+    peers_served: BoxFuture<'static, ()>,
+    stop_clients: watch::Sender<bool>,
+    stop_peers: watch::Sender<bool>,
+}
+
+impl Servers {
+    /// Starts all servers. Call it on the runtime that Raft runs on.
+    pub(crate) fn start(
+        config: &Config,
+        replica: Replica,
+        listeners: Listeners,
+        passwords: Passwords,
+        clients: ClientLimits,
+        security: &Security,
+    ) -> Result<Self> {
+        let spawn = world::spawn(Handle::current());
+        let steps = Arc::new(OrderSteps::default());
+        let (counted, crash_test) = (steps.clone(), world::crash_test(config.is_on_loopback())?);
+        let observer = Arc::new(move |step| {
+            counted.count(step);
+            crash_test(step);
+        });
+        let exchanges = Arc::new(Exchanges::open(config)?);
+        let background = world::spawn(start_runtime("reconciliation")?);
+        let controller =
+            Controller::start(replica.clone(), spawn, &*background, exchanges.accounts(), observer);
+        let api_keys = Keys::watch(controller.clone());
+
+        let acceptor = |listener| security.acceptor(listener, &listeners.handshake_runtime);
+        let (stop_clients, stopped) = watch::channel(false);
+        let (stop_peers, peers_stopped) = watch::channel(false);
+        let peers = {
+            let replica = replica.clone();
+            let incoming = accept_any(listeners.peer, acceptor(Listener::Peer));
+            tokio::spawn(async move { replica.serve_peers(incoming, until(peers_stopped)).await })
+        };
+        let wall_ms: api::cluster::WallClock = Arc::new(world::wall_ms);
+        let local = Arc::new(ThisNode {
+            controller: controller.clone(),
+            keys: api_keys.clone(),
+            inspector: Inspector::new(config, exchanges.clone(), Some(replica.clone())),
+            security: security.clone(),
+        });
+        let environment = world::environment(Handle::current(), Dialer::plain());
+        let gate = Gate::new(&replica, &environment, config.access.without_login.clone());
+        let api = tokio::spawn(api::serve_guarded(
+            gate.clone(),
+            replica.clone(),
+            wall_ms.clone(),
+            local.clone(),
+            accept_any(listeners.api, acceptor(Listener::Api)),
+            until(stopped.clone()),
+        ));
+
+        let local_api = tokio::spawn(api::serve(
+            replica.clone(),
+            wall_ms.clone(),
+            local.clone(),
+            local_socket::open(&config.node.data),
+            until(stopped.clone()),
+        ));
+
+        let [keys, master] = redis_options(config, passwords, clients, gate.clone());
+        let runtime = &listeners.redis_runtime;
+        let incoming = accept_secured(listeners.redis, acceptor(Listener::Redis));
+        let (redis, redis_served) = serve_redis(keys, incoming, &replica, runtime);
+        let incoming = accept_secured(listeners.sentinel, acceptor(Listener::Sentinel));
+        let (sentinel, sentinel_served) = serve_redis(master, incoming, &replica, runtime);
+
+        let metrics = Arc::new(http::Metrics::default());
+        let resp_metrics = RespMetrics { redis: redis.metrics(), sentinel: sentinel.metrics() };
+        let telemetry = Telemetry::new(replica.clone(), resp_metrics, metrics.clone(), steps, local.clone());
+        let http = listeners.http_runtime.spawn(http::serve(
+            replica.clone(),
+            services_of_http(api::Services::new(&gate, &replica, &wall_ms, local)),
+            http::Options { metrics, metrics_text: Arc::new(move || telemetry.text()), gate },
+            accept_any(listeners.http, acceptor(Listener::Http)),
+            until(stopped),
+        ));
+        Ok(Self {
+            replica,
+            controller,
+            exchanges,
+            api_keys,
+            redis,
+            sentinel,
+            clients_served: vec![ended(api), ended(local_api), ended(http), redis_served, sentinel_served],
+            peers_served: ended(peers),
+            stop_clients,
+            stop_peers,
+        })
+    }
+
+    /// Reads the API keys again. Each new one is used as soon as the exchange has confirmed it.
+    pub(crate) fn reload_keys(&self, config: &Config) {
+        self.api_keys.offer(self.exchanges.new_keys(config));
+    }
+
+    /// Transfers leadership first, so that the new leader answers the pending requests. Then closes the listeners, each after its
+    /// last answer, then Raft.
+    pub(crate) async fn drain(self) {
+        let stopping = async {
+            self.replica.drain().await;
+            let _ = self.stop_clients.send(true);
+            let clients = async {
+                tokio::join!(self.redis.drain(), self.sentinel.drain());
+                join_all(self.clients_served).await;
+            };
+            let clients = async {
+                if timeout(STOP_GRACE, clients).await.is_err() {
+                    tracing::warn!("closed connections that clients had left open");
+                }
+            };
+            tokio::join!(clients, self.controller.finish());
+            self.replica.shutdown().await;
+            let _ = self.stop_peers.send(true);
+            let _ = timeout(STOP_GRACE, self.peers_served).await;
+        };
+        match timeout(STOP_TIMEOUT, stopping).await {
+            Ok(()) => tracing::info!("stopped"),
+            Err(_) => {
+                tracing::warn!(limit = ?STOP_TIMEOUT, "the planned stop timed out; the rest is abandoned")
+            }
+        }
+    }
+}
+
+fn services_of_http(services: api::Services) -> http::Services {
+    http::Services {
+        leases: Arc::new(services.leases),
+        orders: Arc::new(services.orders),
+        config: Arc::new(services.config),
+        accounts: Arc::new(services.accounts),
+        access: Arc::new(services.access),
+        cluster: Arc::new(services.cluster),
+        backups: Arc::new(services.backups),
+        venues: Arc::new(services.venues),
+    }
+}
+
+/// Waits for the end of a server, whatever its result: a drain cannot mend it.
+fn ended<T: Send + 'static>(task: tokio::task::JoinHandle<T>) -> BoxFuture<'static, ()> {
+    Box::pin(async move { drop(task.await) })
+}
+
+/// Returns the options of the Redis listener and of the Sentinel listener.
+fn redis_options(
+    config: &Config,
+    passwords: Passwords,
+    clients: ClientLimits,
+    gate: Gate,
+) -> [redis::Options; 2] {
+    let run_id = format!("{:040x}", rand::random::<u128>());
+    let keys = redis::Options {
+        password: passwords.redis,
+        gate,
+        allow_flush: config.redis.allow_flush,
+        connections_max: clients.redis,
+        notify_keyspace_events: config.redis.notify_keyspace_events.clone(),
+        port: port(config, Listener::Redis),
+        run_id: run_id.clone(),
+        ..redis::Options::default()
+    };
+    let sentinel = redis::Options {
+        purpose: redis::Purpose::Sentinel { master: config.sentinel.master.clone() },
+        password: passwords.sentinel,
+        connections_max: clients.sentinel,
+        port: port(config, Listener::Sentinel),
+        run_id,
+        ..redis::Options::default()
+    };
+    [keys, sentinel]
+}
+
+/// Returns the advertised port, which clients can ask for.
+fn port(config: &Config, listener: Listener) -> u16 {
+    let address = config.advertise(listener);
+    let port = address.rsplit_once(':').and_then(|(_, port)| port.parse().ok());
+    port.unwrap_or_else(|| listener.default_port())
+}
+
+/// Serves a listener of the Redis protocol.
+fn serve_redis(
+    options: redis::Options,
+    incoming: impl Stream<Item = io::Result<tls::Accepted>> + Send + Unpin + 'static,
+    replica: &Replica,
+    runtime: &Handle,
+) -> (redis::Server<Replica>, BoxFuture<'static, ()>) {
+    let (beside, started) = (runtime.clone(), std::time::Instant::now());
+    let environment = redis::Environment {
+        wall_ms: Arc::new(world::wall_ms),
+        spawn: Arc::new(|task| drop(tokio::spawn(task))),
+        aside: Arc::new(move |work| drop(beside.spawn_blocking(work))),
+        clock: Arc::new(world::thread_time),
+        monotonic: Arc::new(move || started.elapsed()),
+        sleep: Arc::new(|time| Box::pin(tokio::time::sleep(time))),
+    };
+    let server = redis::Server::new(replica.clone(), environment, options);
+    let serving = server.clone();
+    let served = async move { serving.serve(incoming.map(as_accepted)).await };
+    (server, ended(runtime.spawn(served)))
+}
+
+fn as_accepted(accepted: io::Result<tls::Accepted>) -> io::Result<redis::Accepted<tls::Stream>> {
+    let tls::Accepted { stream, peer, local, owner } = accepted?;
+    Ok(redis::Accepted { stream, peer, local, identity: owner.map(world::identity) })
+}
+
+async fn until(mut stopped: watch::Receiver<bool>) {
+    // A dropped sender means that the process is exiting anyway.
+    let _ = stopped.wait_for(|stopped| *stopped).await;
+}

@@ -1,0 +1,57 @@
+//! [`ThisNode`]: knowledge and acts of this node that are not in the log: clocks of the exchanges, API keys and certificates.
+
+use std::time::UNIX_EPOCH;
+
+use api::cluster::{LocalFacts, LocalNode};
+use api::venue::LocalVenues;
+use controller::{Controller, Keys, Note, WayStatus};
+use tls::CertificateInfo;
+use wire::v1;
+
+use crate::inspector::Inspector;
+use crate::security::Security;
+use crate::world;
+
+pub(crate) struct ThisNode {
+    pub controller: Controller,
+    pub keys: Keys,
+    pub inspector: Inspector,
+    pub security: Security,
+}
+
+impl LocalNode for ThisNode {
+    fn facts(&self) -> LocalFacts {
+        LocalFacts {
+            exchange_clocks: self.controller.clock_differences(world::wall_ms()),
+            key_faults: self.keys.faults(),
+            ways: self.controller.ways().into_iter().map(way_to_wire).collect(),
+            notes: self.controller.notes().into_iter().map(note_to_wire).collect(),
+            certificates: self.security.certificates().into_iter().map(to_wire).collect(),
+            optional_tls: self.security.half_open().collect(),
+        }
+    }
+
+    fn venues(&self) -> Option<&dyn LocalVenues> {
+        Some(&self.inspector)
+    }
+
+    fn reload_certificates(&self) -> Result<(), String> {
+        self.security.reload()
+    }
+}
+
+fn note_to_wire(Note { kind, what, next }: Note) -> v1::TradingNote {
+    v1::TradingNote { is_warning: kind.is_warning(), code: kind.code().into(), what, next }
+}
+
+fn way_to_wire(WayStatus { venue, endpoint, fault, weight }: WayStatus) -> v1::Way {
+    let (venue, address) = (venue.to_string(), endpoint.to_string());
+    v1::Way { venue, address, fault, weight_used: weight.used, weight_per_minute: weight.weight_per_minute }
+}
+
+fn to_wire(certificate: CertificateInfo) -> v1::Certificate {
+    let CertificateInfo { file, subject, ends_at } = certificate;
+    let ends = ends_at.duration_since(UNIX_EPOCH).unwrap_or_default();
+    let ends_unix_ms = i64::try_from(ends.as_millis()).unwrap_or(i64::MAX);
+    v1::Certificate { file: file.display().to_string(), subject, ends_unix_ms }
+}

@@ -1,0 +1,257 @@
+//! The real environment that the library crates receive: clocks, random numbers, sockets, threads and the crash handler. Tests
+//! and the simulation pass in others.
+//!
+//! `lib.rs` creates it when a node starts; other commands use parts of it. A library that cannot continue calls `crash`, which
+//! aborts the process, and the supervisor restarts it. A connection that cannot be accepted is logged, and the listener stays
+//! open.
+
+use std::io;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use consensus::Environment;
+use consensus::environment::{Accepted, BoxFuture, Clock, Connect, Identity, Random, Remote, Socket, Spawn};
+use controller::{Observer, Step};
+use domain::NodeId;
+use futures_util::{Stream, StreamExt};
+use rustix::net::sockopt;
+use rustix::time::{ClockId, clock_gettime};
+use tls::{Acceptor, Dialer, Owner};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::runtime::Handle;
+use tokio::signal::unix::{SignalKind, signal};
+
+/// Environment variable for tests that need days of log time. It names a file with the number of milliseconds by which the nodes'
+/// monotonic clocks are ahead. A node that listens beyond loopback refuses to start with it: every lease would expire early.
+pub const TEST_STOPWATCH: &str = "TENURE_TEST_STOPWATCH";
+
+const TEST_STOPWATCH_LOOK: Duration = Duration::from_millis(50);
+
+/// The last value read from [`TEST_STOPWATCH`], in nanoseconds. It only grows.
+static TEST_AHEAD_NS: AtomicU64 = AtomicU64::new(0);
+
+/// The monotonic clock and the wall clock of this machine.
+pub struct SystemClock;
+
+impl Clock for SystemClock {
+    fn monotonic_ns(&self) -> u64 {
+        let now = clock_gettime(ClockId::MonotonicRaw);
+        let part = |part: i64| u64::try_from(part).expect("the monotonic clock counts from boot");
+        part(now.tv_sec) * 1_000_000_000 + part(now.tv_nsec) + TEST_AHEAD_NS.load(Ordering::Relaxed)
+    }
+
+    fn wall_ns(&self) -> i64 {
+        let since = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+        i64::try_from(since.as_nanos()).unwrap_or(i64::MAX)
+    }
+}
+
+/// Starts a thread that reads the file of [`TEST_STOPWATCH`] and sets the monotonic clock ahead.
+pub fn follow_test_stopwatch(file: PathBuf) -> io::Result<()> {
+    tracing::error!(?file, "a test controls the clock of the log: leases expire early");
+    let follow = move || {
+        loop {
+            let ms = std::fs::read_to_string(&file).ok().and_then(|text| text.trim().parse::<u64>().ok());
+            TEST_AHEAD_NS.fetch_max(ms.unwrap_or(0).saturating_mul(1_000_000), Ordering::Relaxed);
+            std::thread::sleep(TEST_STOPWATCH_LOOK);
+        }
+    };
+    std::thread::Builder::new().name("test stopwatch".into()).spawn(follow).map(drop)
+}
+
+/// Environment variable for tests that crash nodes while they send orders. It names a file with the name of a [`Step`]. The node
+/// that reaches this step removes the file and aborts, or hangs forever if the file says `hang STEP`. A node that listens beyond
+/// loopback refuses to start with it.
+pub const TEST_CRASH: &str = "TENURE_TEST_CRASH";
+
+/// Returns the observer that crashes the node for [`TEST_CRASH`]. Without that variable it does nothing.
+pub fn crash_test(is_on_loopback: bool) -> io::Result<Observer> {
+    let Some(file) = std::env::var_os(TEST_CRASH).map(PathBuf::from) else { return Ok(Arc::new(|_| ())) };
+    if !is_on_loopback {
+        return Err(io::Error::other(format!("{TEST_CRASH} is only for tests on one machine; unset it")));
+    }
+    Ok(Arc::new(move |step| {
+        let wanted = std::fs::read_to_string(&file).unwrap_or_default();
+        let (name, hangs) = wanted.strip_prefix("hang ").map_or((&*wanted, false), |name| (name, true));
+        // Of several nodes only one succeeds in removing it.
+        if name.trim() == step.name() && std::fs::remove_file(&file).is_ok() {
+            if hangs {
+                loop {
+                    std::thread::park();
+                }
+            } else if step == Step::Sent {
+                // Abort in another task, so that the first bytes are sent before.
+                tokio::spawn(async { std::process::abort() });
+            } else {
+                std::process::abort();
+            }
+        }
+    }))
+}
+
+/// Waits for SIGTERM or SIGINT.
+pub async fn wait_for_signal() -> io::Result<()> {
+    let mut terminate = signal(SignalKind::terminate())?;
+    let mut interrupt = signal(SignalKind::interrupt())?;
+    tokio::select! {
+        _ = terminate.recv() => {}
+        _ = interrupt.recv() => {}
+    }
+    Ok(())
+}
+
+/// Returns the wall-clock time in milliseconds since 1970.
+pub fn wall_ms() -> i64 {
+    SystemClock.wall_ms()
+}
+
+/// Returns the processor time of this thread. Scripts are limited by it, so that load of other processes does not count.
+pub fn thread_time() -> Duration {
+    let time = clock_gettime(ClockId::ThreadCPUTime);
+    Duration::try_from(time).unwrap_or_default()
+}
+
+struct SystemRandom;
+
+impl Random for SystemRandom {
+    fn u64(&self) -> u64 {
+        rand::random()
+    }
+}
+
+/// Connections to the other nodes, with TLS if this node uses it.
+struct Peers(Arc<Dialer>);
+
+impl Connect for Peers {
+    fn connect(&self, node: NodeId, address: String) -> BoxFuture<'static, io::Result<Box<dyn Socket>>> {
+        let dialer = self.0.clone();
+        Box::pin(async move { Ok(Box::new(dialer.connect(node.0, &address).await?) as Box<dyn Socket>) })
+    }
+}
+
+/// Spawns tasks on one runtime, and blocking work on threads.
+struct Threads(Handle);
+
+impl Spawn for Threads {
+    fn task(&self, _name: &'static str, task: BoxFuture<'static, ()>) {
+        self.0.spawn(task);
+    }
+
+    fn blocking(&self, _name: &'static str, work: Box<dyn FnOnce() + Send>) {
+        self.0.spawn_blocking(work);
+    }
+
+    fn log_writer(&self, writer: store::Writer) {
+        let thread = std::thread::Builder::new().name("log writer".into());
+        thread.spawn(move || writer.run()).expect("a thread can be made at start");
+    }
+}
+
+/// Returns the tasks and threads of a node that runs on `runtime`.
+pub fn spawn(runtime: Handle) -> Arc<dyn Spawn> {
+    Arc::new(Threads(runtime))
+}
+
+/// Returns the environment of a node that runs on `runtime`.
+pub fn environment(runtime: Handle, dialer: Dialer) -> Environment {
+    Environment {
+        clock: Arc::new(SystemClock),
+        random: Arc::new(SystemRandom),
+        connect: Arc::new(Peers(Arc::new(dialer))),
+        spawn: spawn(runtime),
+        crash: Arc::new(crash),
+    }
+}
+
+/// Aborts the process. A supervisor restarts it, and it recovers from its disk.
+pub fn crash(reason: &str) {
+    tracing::error!(reason, "this node must stop");
+    eprintln!("tenure: this node must stop: {reason}");
+    std::process::abort();
+}
+
+/// Makes the kernel kill this process when its parent exits for any reason. Fails if `parent` has already exited.
+pub fn end_with_parent(parent: u32) -> io::Result<()> {
+    rustix::process::set_parent_process_death_signal(Some(rustix::process::Signal::KILL))?;
+    // The parent may have exited before the call above.
+    let now = rustix::process::getppid().map(|pid| pid.as_raw_nonzero().get().unsigned_abs());
+    if now == Some(parent) { Ok(()) } else { Err(io::Error::other("the parent process has already exited")) }
+}
+
+/// Idle time before the first TCP keepalive probe, as in Redis. A client whose machine vanished is disconnected after this time
+/// and three probes. Until then it would still receive elements that it waits for.
+const CLIENT_IDLE_MAX: Duration = Duration::from_secs(300);
+
+fn keep_alive(socket: &TcpStream) -> io::Result<()> {
+    sockopt::set_socket_keepalive(socket, true)?;
+    sockopt::set_tcp_keepidle(socket, CLIENT_IDLE_MAX)?;
+    sockopt::set_tcp_keepintvl(socket, CLIENT_IDLE_MAX / 3)?;
+    Ok(sockopt::set_tcp_keepcnt(socket, 3)?)
+}
+
+/// Accepts connections. After an error of one connection, or with too many open files, it pauses and continues: such an error
+/// must not close the listener.
+pub fn accept(listener: TcpListener) -> impl Stream<Item = io::Result<TcpStream>> + Send + Unpin {
+    let accepted = futures_util::stream::unfold(listener, |listener| async move {
+        loop {
+            match listener.accept().await {
+                Ok((socket, _)) => {
+                    if socket.set_nodelay(true).is_ok() && keep_alive(&socket).is_ok() {
+                        return Some((Ok(socket), listener));
+                    }
+                }
+                Err(error) => {
+                    tracing::warn!(%error, "a connection could not be accepted");
+                    tokio::time::sleep(Duration::from_millis(50)).await;
+                }
+            }
+        }
+    });
+    Box::pin(accepted)
+}
+
+/// Accepts connections, with TLS if this listener uses it.
+pub fn accept_secured(
+    listener: TcpListener,
+    acceptor: Acceptor,
+) -> impl Stream<Item = io::Result<tls::Accepted>> + Send + Unpin {
+    Box::pin(acceptor.secure(accept(listener)))
+}
+
+/// Converts the owner of a certificate.
+pub fn identity(owner: Owner) -> Identity {
+    match owner {
+        Owner::Node(id) => Identity::Node(NodeId(id)),
+        Owner::User(name) => Identity::User(name.into()),
+    }
+}
+
+/// Like [`accept_secured`], with sockets as trait objects.
+pub fn accept_any(
+    listener: TcpListener,
+    acceptor: Acceptor,
+) -> impl Stream<Item = io::Result<Accepted>> + Send + Unpin {
+    accept_secured(listener, acceptor).map(|accepted| {
+        let tls::Accepted { stream, peer, owner, .. } = accepted?;
+        let identity = owner.map(identity);
+        Ok(Accepted { socket: Box::new(stream), remote: Remote { address: Some(peer), identity } })
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn accepted_connections_notice_a_dead_client() {
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a free port");
+        let client =
+            TcpStream::connect(listener.local_addr().expect("it is bound")).await.expect("connected");
+        let accepted = accept(listener).next().await.expect("a connection").expect("it is well");
+        assert_eq!(sockopt::socket_keepalive(&accepted), Ok(true));
+        assert_eq!(sockopt::tcp_keepidle(&accepted), Ok(CLIENT_IDLE_MAX));
+        drop(client);
+    }
+}

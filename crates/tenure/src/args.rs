@@ -1,0 +1,223 @@
+//! The command line: every command of `tenure`, and the flags that they share. The arguments of a command stand in its file.
+//! The doc comments are the texts of `--help`.
+//!
+//! `lib.rs` parses it at the start of every process. An invalid command line ends the process with exit code 2 before a command
+//! runs.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use clap::{Parser, Subcommand};
+
+use crate::command::audits::AuditCommand;
+use crate::command::backup::BackupCommand;
+use crate::command::balance::BalanceCommand;
+use crate::command::bench::Bench;
+use crate::command::cert::CertCommand;
+use crate::command::check::Check;
+use crate::command::cluster::{Leader, Member};
+use crate::command::desk::{Config, DeskCommand};
+use crate::command::lease::Lease;
+use crate::command::order::args::Order;
+use crate::command::position::PositionCommand;
+use crate::command::reconcile::ReconcileCommand;
+use crate::command::role::RoleCommand;
+use crate::command::switch::{BreakerCommand, KillSwitchCommand, ModeCommand};
+use crate::command::token::TokenCommand;
+use crate::command::upgrade::UpgradeCommand;
+use crate::command::user::UserCommand;
+use crate::command::venue::VenueCommand;
+use crate::dev::Dev;
+use crate::doctor::Doctor;
+use crate::exec::Guard;
+use crate::output::Format;
+use crate::transport::TlsFlags;
+use crate::venue_sim::VenueSim;
+
+/// Heading of the options that every command has. Without one they would stand between those of the command.
+pub const GLOBAL: &str = "Global options";
+
+/// Leader election with leases and fencing tokens, and an order gateway for trading desks.
+#[derive(Parser, Debug)]
+#[command(name = "tenure", version, max_term_width = 100)]
+pub struct Args {
+    /// gRPC addresses of nodes, separated by commas: HOST:PORT, or unix:PATH on the machine of a node. One that answers is enough. The
+    /// default is the cluster of `tenure dev`.
+    #[arg(
+        long,
+        global = true,
+        help_heading = GLOBAL,
+        env = "TENURE_ENDPOINTS",
+        value_delimiter = ',',
+        default_values = ["127.0.0.1:7101", "127.0.0.1:7201", "127.0.0.1:7301"]
+    )]
+    pub endpoints: Vec<String>,
+    #[command(flatten)]
+    pub tls: TlsFlags,
+    /// Output format.
+    #[arg(short, long, global = true, help_heading = GLOBAL, env = "TENURE_OUTPUT", default_value = "table")]
+    pub output: Format,
+    #[command(subcommand)]
+    pub command: Command,
+}
+
+#[derive(Subcommand, Debug)]
+pub enum Command {
+    /// Start a three-node cluster on this machine, for trying things out.
+    Dev(Dev),
+    /// Run one node in the foreground, or check its configuration file.
+    Node(Node),
+    /// Create the cluster from the nodes at the endpoints. Run it once, with all nodes up.
+    Init {
+        /// The greatest fencing token of a lost cluster. Every new token will be greater.
+        #[arg(long, value_name = "TOKEN")]
+        tokens_above: Option<u64>,
+    },
+    /// Start a new cluster from one stopped node, after a majority was lost for good.
+    Recover {
+        /// The node's configuration file.
+        #[arg(long, value_name = "FILE")]
+        config: PathBuf,
+        #[command(flatten)]
+        why: Why,
+    },
+    /// List, add, update, promote and remove the members of the cluster.
+    #[command(subcommand)]
+    Member(Member),
+    /// Show the cluster's nodes, leader and problems. Works while only some nodes answer.
+    Status,
+    /// Show every change of leader and how long each phase of the failover took.
+    History {
+        /// Show changes of the last DURATION, such as 24h.
+        #[arg(long, value_parser = humantime::parse_duration, default_value = "365d")]
+        since: Duration,
+    },
+    /// Show the leader, or transfer leadership.
+    #[command(subcommand)]
+    Leader(Leader),
+    /// Prepare a node for maintenance: it transfers leadership and does not become leader.
+    Drain {
+        /// Id of the node.
+        node: u64,
+        /// Stop draining: the node may lead again.
+        #[arg(long)]
+        undo: bool,
+        #[command(flatten)]
+        why: Why,
+    },
+    /// Back up the cluster to a directory, and create a new cluster from a backup.
+    #[command(subcommand)]
+    Backup(BackupCommand),
+    /// Show the next step of an upgrade, and finish it.
+    #[command(subcommand)]
+    Upgrade(UpgradeCommand),
+    /// Acquire, renew, release and watch leases. A lease has at most one holder, and its fencing token only grows.
+    #[command(subcommand)]
+    Lease(Lease),
+    /// Submit, cancel, list and export orders. Each order is recorded before it reaches an exchange.
+    #[command(subcommand)]
+    Order(Order),
+    /// The guard process of `lease exec`. Started by it, never by hand.
+    #[command(hide = true)]
+    LeaseGuard(Guard),
+    /// Checks for monitoring systems. Exit code: 0 ok, 1 warning, 2 critical, 3 unknown.
+    #[command(subcommand)]
+    Check(Check),
+    /// Show and change the desk: venues, accounts, strategies and limits.
+    #[command(subcommand)]
+    Desk(DeskCommand),
+    /// The older name of `desk` and `node check`.
+    #[command(subcommand, hide = true)]
+    Config(Config),
+    /// Stop all orders, or those of one scope, and release them again.
+    #[command(subcommand)]
+    KillSwitch(KillSwitchCommand),
+    /// Show or set the trading mode: normal, reduce-only, cancel-only or halted.
+    #[command(subcommand)]
+    Mode(ModeCommand),
+    /// Show or set the circuit breakers of venues. An open one stops new orders.
+    #[command(subcommand)]
+    Breaker(BreakerCommand),
+    /// Show what operators and the cluster did, and the reasons given.
+    #[command(subcommand)]
+    Audit(AuditCommand),
+    /// Show and change users and their rights, and enforce them.
+    #[command(subcommand)]
+    User(UserCommand),
+    /// Issue, list and revoke access tokens, with which programs log in.
+    #[command(subcommand)]
+    Token(TokenCommand),
+    /// Show the roles of users.
+    #[command(subcommand)]
+    Role(RoleCommand),
+    /// Show positions with their profit and limits, and assign quantities to strategies.
+    #[command(subcommand)]
+    Position(PositionCommand),
+    /// Show the balances that the log expects, those of the exchange, and transfers.
+    #[command(subcommand)]
+    Balance(BalanceCommand),
+    /// Show where accounts differ from their exchange, resolve orders, and accept findings.
+    #[command(subcommand)]
+    Reconcile(ReconcileCommand),
+    /// Create an authority, issue certificates for nodes and users, and show when they end.
+    #[command(subcommand)]
+    Cert(CertCommand),
+    /// Help with the migration from a Redis server.
+    #[command(subcommand)]
+    Redis(Redis),
+    /// Check whether the nodes can trade at their exchanges, or cancel all orders without a cluster.
+    #[command(subcommand)]
+    Venue(VenueCommand),
+    /// Run a simulated exchange with the wire format of Binance Spot.
+    VenueSim(VenueSim),
+    /// Measure throughput and latency under load.
+    #[command(subcommand)]
+    Bench(Bench),
+    /// Print the completion script of a shell.
+    Completion {
+        /// Shell that reads the script.
+        shell: clap_complete::Shell,
+    },
+}
+
+#[derive(clap::Args, Debug)]
+#[command(subcommand_negates_reqs = true, args_conflicts_with_subcommands = true)]
+pub struct Node {
+    /// The node's configuration file (TOML).
+    #[arg(long, env = "TENURE_CONFIG", required = true)]
+    pub config: Option<PathBuf>,
+    /// Exit when the process with this id exits.
+    #[arg(long, hide = true)]
+    pub end_with: Option<u32>,
+    #[command(subcommand)]
+    pub command: Option<NodeCommand>,
+}
+
+#[derive(Subcommand, Debug)]
+pub enum NodeCommand {
+    /// Check a node's configuration file, its data directory and its passwords.
+    Check {
+        /// The node's configuration file.
+        file: PathBuf,
+        /// Also check the disk, and try every listener of the nodes at the endpoints. Run it on each machine before `tenure init`.
+        #[arg(long)]
+        peers: bool,
+    },
+}
+
+/// The reason, which is kept in the audit history, and the answer to the question.
+#[derive(clap::Args, Debug, Clone)]
+pub struct Why {
+    /// Reason for the change, kept in the audit history.
+    #[arg(long, default_value = "")]
+    pub reason: String,
+    /// Do not ask for confirmation.
+    #[arg(long)]
+    pub yes: bool,
+}
+
+#[derive(Subcommand, Debug)]
+pub enum Redis {
+    /// Test which clients and lock libraries work with a server. Exit code: 0 all, 1 not all, 4 wrong password, 5 unreachable.
+    Doctor(Doctor),
+}

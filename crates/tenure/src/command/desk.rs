@@ -1,0 +1,198 @@
+//! `tenure desk …`: shows and changes the desk's configuration, which is replicated. `tenure config …` is its older name.
+//!
+//! `command/mod.rs` runs it, and `dev/mod.rs` applies the example through it. `apply` begins with a dry run. If the file has errors,
+//! or the revision has changed since, the command fails and nothing is applied.
+
+use std::path::PathBuf;
+
+use anyhow::Result;
+use api::Reason;
+use clap::{Args, Subcommand};
+use http::{Applied, Desk, Shown};
+use serde::Serialize;
+use tenure_client::{Client, request_id};
+use tonic::Response;
+use wire::v1;
+
+use super::confirmed;
+use super::desk_file::{self, DeskFile};
+use super::desk_symbols::{self, Symbols};
+use crate::args::Why;
+use crate::failure::Failure;
+use crate::output::{Format, Table};
+
+#[derive(Subcommand, Debug)]
+pub enum DeskCommand {
+    /// Set the whole desk from a file: venues, accounts, strategies and limits. Removes everything that is not in the file.
+    Apply(Apply),
+    /// Show the desk in the format that `apply` reads.
+    Show,
+    /// Print an annotated example with every key. It works with `tenure dev`.
+    Schema,
+    /// Print the trading rules that an exchange publishes for its symbols, as tables for the desk file.
+    Symbols(Symbols),
+}
+
+/// The older names of `tenure desk …` and `tenure node check`.
+#[derive(Subcommand, Debug)]
+pub enum Config {
+    #[command(flatten)]
+    Desk(DeskCommand),
+    /// Check a node's configuration file.
+    Check { file: PathBuf },
+}
+
+#[derive(Args, Debug)]
+pub struct Apply {
+    /// TOML file in the format of `tenure desk schema`, or `-` for standard input.
+    file: PathBuf,
+    /// Show what would change, without applying it.
+    #[arg(long)]
+    dry_run: bool,
+    /// Apply only if this is still the current revision, as `desk show` prints it. Default: the revision in the file's first
+    /// line; without one, the revision at the start of the command.
+    #[arg(long, value_name = "REVISION")]
+    expected: Option<String>,
+    /// Reason for the change, kept in the audit history.
+    #[arg(long, required_unless_present = "dry_run", default_value_if("dry_run", "true", ""))]
+    reason: Option<String>,
+    /// Do not ask for confirmation before something is removed.
+    #[arg(long)]
+    yes: bool,
+}
+
+/// The body of an HTTP request that sets the desk.
+#[derive(Serialize)]
+struct Example {
+    configuration: Desk,
+}
+
+pub async fn run(client: &Client, command: DeskCommand, format: Format) -> Result<()> {
+    match command {
+        DeskCommand::Apply(arguments) => apply(client, arguments, format).await,
+        DeskCommand::Show => show(client, format).await,
+        DeskCommand::Symbols(arguments) => desk_symbols::run(client, arguments, format).await,
+        DeskCommand::Schema => unreachable!("it asks no node"),
+    }
+}
+
+/// Prints an annotated example rather than a JSON schema, because the next step is to copy and change it. With JSON output it is
+/// the same desk.
+pub fn schema(format: Format) -> Result<()> {
+    let configuration = toml::from_str(desk_file::EXAMPLE)?;
+    Ok(format.one(&Example { configuration }, |_| desk_file::EXAMPLE)?)
+}
+
+async fn show(client: &Client, format: Format) -> Result<()> {
+    Ok(format.one(&Shown::from(shown(client).await?), desk_file::render)?)
+}
+
+pub(super) async fn shown(client: &Client) -> Result<v1::ShowResponse, Failure> {
+    Ok(client.call_any(|c| async { Client::config(c).show(v1::ShowRequest {}).await }).await?)
+}
+
+/// Applies the example to a new cluster. Keeps a desk that exists.
+pub async fn set_up_example(client: &Client) -> Result<()> {
+    let standing = shown(client).await?;
+    let is_new = standing.configuration.as_ref().is_none_or(|desk| desk.accounts.is_empty());
+    if !is_new {
+        return Ok(());
+    }
+    let desk: Desk = toml::from_str(desk_file::EXAMPLE)?;
+    let request = v1::ApplyRequest {
+        configuration: Some(desk.into()),
+        dry_run: false,
+        reason: Some(super::audit_reason("example of tenure dev".into())),
+        request_id: request_id(),
+        expected: Some(standing.revision),
+    };
+    client.call(|c| async { Client::config(c).apply(request.clone()).await }).await?;
+    Ok(())
+}
+
+/// Applies a file to the desk. A dry run comes first, to show the changes and ask about removals. The change itself is applied
+/// only if the revision is still the one that the dry run compared with.
+async fn apply(client: &Client, arguments: Apply, format: Format) -> Result<()> {
+    let Apply { file, dry_run, expected, reason, yes } = arguments;
+    let file = DeskFile::read(&file)?;
+    let of_file = file.revision().filter(|_| expected.is_none());
+    let expected = match expected.or_else(|| of_file.map(|revision| revision.to_string())) {
+        Some(expected) => expected,
+        None => shown(client).await?.revision,
+    };
+    let mut request = v1::ApplyRequest {
+        configuration: Some(file.desk.clone().into()),
+        dry_run: true,
+        reason: None,
+        request_id: request_id(),
+        expected: Some(expected),
+    };
+    let outdated = |failure: Failure| match of_file {
+        Some(_) if failure.reason == Reason::StaleRevision.name() => file.outdated(),
+        _ => failure,
+    };
+    let tried = send(client, &file, &request).await.map_err(outdated)?;
+    for warning in file.warnings() {
+        eprintln!("tenure: warning: {warning}");
+    }
+    if dry_run {
+        return print(format, &Applied::new(tried, true));
+    }
+    let mut gone: Vec<&str> =
+        tried.changes.iter().map(String::as_str).filter(|it| it.starts_with("- ")).collect();
+    // The example needs no confirmation: nobody wrote it, and `tenure desk schema` prints it again.
+    if !gone.is_empty() && is_example(shown(client).await?) {
+        gone.clear();
+    }
+    let why = Why { reason: reason.unwrap_or_default(), yes };
+    request.reason = Some(match gone.is_empty() {
+        true => super::reason(why),
+        false => {
+            confirmed(why, &format!("{}\nThese entries are not in the file. Remove them?", gone.join("\n")))?
+        }
+    });
+    request.dry_run = false;
+    let response = send(client, &file, &request).await.map_err(outdated)?;
+    print(format, &Applied::new(response, false))
+}
+
+fn is_example(standing: v1::ShowResponse) -> bool {
+    let text = |desk: &Desk| toml::to_string(desk).ok();
+    let example: Option<Desk> = toml::from_str(desk_file::EXAMPLE).ok();
+    example.is_some_and(|example| text(&example) == text(&Shown::from(standing).configuration))
+}
+
+async fn send(
+    client: &Client,
+    file: &DeskFile,
+    request: &v1::ApplyRequest,
+) -> Result<v1::ApplyResponse, Failure> {
+    let call = async |channel| {
+        match Client::config(channel).apply(request.clone()).await {
+            // Errors in the file are reported with their line numbers.
+            Err(status) if api::reason_of(&status) == Some(Reason::Invalid) => Ok(Response::new(Err(status))),
+            answered => answered.map(|response| response.map(Ok)),
+        }
+    };
+    let answered = if request.dry_run { client.call_any(call).await? } else { client.call(call).await? };
+    answered.map_err(|status| {
+        let all: Vec<String> = api::all_reasons(&status).into_iter().map(|(_, message)| message).collect();
+        if all.is_empty() { Failure::from_status(status) } else { file.wrong(&all) }
+    })
+}
+
+fn print(format: Format, applied: &Applied) -> Result<()> {
+    Ok(format.one(applied, |applied| {
+        let mut table = Table::default();
+        for line in &applied.changes {
+            table.row([line.clone()]);
+        }
+        match (applied.repeated, applied.changes.is_empty()) {
+            (true, _) => table.row(["already applied by an earlier request"]),
+            (false, true) => table.row(["no changes"]),
+            (false, false) if applied.dry_run => table.row(["dry run: nothing was applied"]),
+            (false, false) => table.row([format!("applied; revision {}", applied.revision)]),
+        }
+        table
+    })?)
+}

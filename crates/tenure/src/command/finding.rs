@@ -1,0 +1,76 @@
+//! Results of checks, one a line, as `tenure node check --peers` and `tenure venue check` print them.
+
+use anyhow::Result;
+use serde::Serialize;
+
+use crate::failure::{Exit, Failure};
+use crate::output::{Format, Table};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Level {
+    Ok,
+    /// The cluster would work, but not as well as it should.
+    Warning,
+    Critical,
+}
+
+/// The result of one check.
+#[derive(Debug, Serialize)]
+pub struct Finding {
+    /// The name of the node, or its address if it does not answer.
+    pub node: String,
+    pub check: String,
+    /// The venue or the account that was checked.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub subject: Option<String>,
+    pub status: Level,
+    pub message: String,
+    /// The remedy. Empty: none is needed.
+    pub next: String,
+}
+
+impl Finding {
+    pub fn ok(node: &str, check: &str, message: impl Into<String>) -> Self {
+        Self::new(node, check, Level::Ok, message, "")
+    }
+
+    pub fn new(
+        node: &str,
+        check: &str,
+        status: Level,
+        message: impl Into<String>,
+        next: impl Into<String>,
+    ) -> Self {
+        let (message, next) = (message.into(), next.into());
+        Self { node: node.into(), check: check.into(), subject: None, status, message, next }
+    }
+}
+
+/// Prints all findings. Fails if one of them is critical.
+pub fn report(findings: &[Finding], format: Format) -> Result<()> {
+    format.many(findings, table)?;
+    let failed = findings.iter().filter(|finding| finding.status == Level::Critical).count();
+    if failed > 0 {
+        let message = format!("{failed} of {} checks failed", findings.len());
+        return Err(
+            Failure::new(Exit::Error, "CHECK_FAILED", message, "correct them, and run this again").into()
+        );
+    }
+    Ok(())
+}
+
+fn table(findings: &[Finding]) -> Table {
+    let mut table = Table::with_head(&["node", "check", "status", "message"]);
+    for Finding { node, check, subject, status, message, next } in findings {
+        let check = subject.as_ref().map_or_else(|| check.clone(), |subject| format!("{check} {subject}"));
+        let status = format!("{status:?}").to_lowercase();
+        let text = if next.is_empty() {
+            message.clone()
+        } else {
+            format!("{}; {next}", message.trim_end_matches('.'))
+        };
+        table.row([node.clone(), check, status, text]);
+    }
+    table
+}

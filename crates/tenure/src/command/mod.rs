@@ -1,0 +1,165 @@
+//! The operator's commands. Each sends requests to the nodes and prints the answer.
+
+pub mod audits;
+pub mod backup;
+pub mod balance;
+pub mod bench;
+mod break_glass;
+pub mod cert;
+pub mod check;
+pub mod cluster;
+pub mod desk;
+mod desk_file;
+mod desk_symbols;
+mod finding;
+pub mod history;
+pub mod lease;
+mod mass_cancel;
+mod node_check;
+pub mod order;
+pub mod position;
+pub mod reconcile;
+mod recover;
+pub mod role;
+mod status;
+pub mod stopped;
+pub mod switch;
+mod tls_only;
+pub mod token;
+pub mod upgrade;
+pub mod user;
+pub mod venue;
+
+use std::io::{IsTerminal, Write};
+
+use anyhow::Result;
+use clap::CommandFactory;
+use tenure_client::Client;
+
+use self::cert::CertCommand;
+use self::desk::{Config, DeskCommand};
+use crate::args::{Args, Command, Node, NodeCommand, Redis, Why};
+use crate::failure::Failure;
+use wire::v1;
+
+pub fn run(args: Args) -> Result<()> {
+    match &args.command {
+        Command::Completion { shell } => {
+            clap_complete::generate(*shell, &mut Args::command(), "tenure", &mut std::io::stdout());
+            return Ok(());
+        }
+        Command::Config(Config::Check { file })
+        | Command::Node(Node { command: Some(NodeCommand::Check { file, peers: false }), .. }) => {
+            return node_check::run(file);
+        }
+        // Works with endpoints that are wrong or down.
+        Command::Desk(DeskCommand::Schema) | Command::Config(Config::Desk(DeskCommand::Schema)) => {
+            return desk::schema(args.output);
+        }
+        Command::Cert(command) if !matches!(command, CertCommand::Reload) => {
+            return cert::run(command, args.output);
+        }
+        Command::Role(command) => return role::run(command, args.output),
+        Command::Recover { config, why } => return recover::run(config, why.clone(), args.output),
+        _ => {}
+    }
+    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build()?;
+    // `redis doctor` connects to other servers than the endpoints.
+    let asks_nodes = !matches!(args.command, Command::Redis(_));
+    let without_tls = (asks_nodes && args.tls.tls_authority.is_none()).then(|| args.endpoints.clone());
+    let result = runtime.block_on(run_remote(args)).map_err(Failure::wrap);
+    match without_tls {
+        Some(endpoints) => result.map_err(|error| tls_only::explain(error, &endpoints)),
+        None => result,
+    }
+}
+
+async fn run_remote(args: Args) -> Result<()> {
+    let Args { endpoints, tls, output: format, command } = args;
+    if let Command::Redis(Redis::Doctor(doctor)) = command {
+        // It connects to a Redis server, and needs no access token.
+        return crate::doctor::run(doctor, tls.client()?, format).await;
+    }
+    if let Command::Node(Node { command: Some(NodeCommand::Check { file, .. }), .. }) = command {
+        return node_check::run_with_peers(&file, &endpoints, format).await;
+    }
+    let client = Client::new(endpoints, tls.load()?)?;
+    match command {
+        Command::Cert(_) => cert::reload(&client, format).await,
+        Command::Init { tokens_above } => cluster::init(&client, tokens_above, format).await,
+        Command::Member(member) => cluster::member(&client, member, format).await,
+        Command::Leader(leader) => cluster::leader(&client, leader, format).await,
+        Command::Drain { node, undo, why } => cluster::drain(&client, node, undo, why, format).await,
+        Command::Status => status::run(&client, format).await,
+        Command::Backup(command) => backup::run(&client, command, format).await,
+        Command::Upgrade(command) => upgrade::run(&client, command, format).await,
+        Command::History { since } => history::run(&client, since, format).await,
+        Command::Lease(lease) => lease::run(&client, lease, format).await,
+        Command::Order(order) => order::run(&client, order, format).await,
+        Command::Check(check) => match check::run(&client, check, format).await? {
+            0 => Ok(()),
+            level => std::process::exit(level),
+        },
+        Command::Desk(command) | Command::Config(Config::Desk(command)) => {
+            desk::run(&client, command, format).await
+        }
+        Command::KillSwitch(command) => switch::kill_switch(&client, command, format).await,
+        Command::Mode(command) => switch::mode(&client, command, format).await,
+        Command::Breaker(command) => switch::breaker(&client, command, format).await,
+        Command::Audit(command) => audits::run(&client, command, format).await,
+        Command::User(command) => user::run(&client, command, format).await,
+        Command::Token(command) => token::run(&client, command, format).await,
+        Command::Position(command) => position::run(&client, command, format).await,
+        Command::Balance(command) => balance::run(&client, command, format).await,
+        Command::Reconcile(command) => reconcile::run(&client, command, format).await,
+        Command::Venue(command) => venue::run(&client, command, format).await,
+        Command::Bench(bench) => bench::run(&client, bench, format).await,
+        Command::Dev(_)
+        | Command::Node(_)
+        | Command::Config(Config::Check { .. })
+        | Command::VenueSim(_)
+        | Command::Redis(_)
+        | Command::Completion { .. }
+        | Command::Recover { .. }
+        | Command::Role(_)
+        | Command::LeaseGuard(_) => unreachable!("handled before"),
+    }
+}
+
+/// Asks for confirmation unless `--yes` is set, and returns the reason for the audit history. Without a terminal `--yes` is
+/// required.
+fn confirmed(why: Why, question: &str) -> Result<v1::Reason, Failure> {
+    if !why.yes {
+        if !std::io::stdin().is_terminal() {
+            return Err(Failure::usage(format!("{question} Pass --yes to confirm")));
+        }
+        eprint!("{question} [y/N] ");
+        let mut answer = String::new();
+        // Input that cannot be read counts as a no.
+        let _ = std::io::stderr().flush().and_then(|()| std::io::stdin().read_line(&mut answer).map(drop));
+        if !matches!(answer.trim(), "y" | "Y" | "yes") {
+            return Err(Failure::usage("canceled: nothing was changed".into()));
+        }
+    }
+    Ok(reason(why))
+}
+
+/// Returns the reason for the audit history.
+fn reason(why: Why) -> v1::Reason {
+    audit_reason(why.reason)
+}
+
+/// Returns the reason for the audit history, for a command that needs no confirmation.
+fn audit_reason(text: String) -> v1::Reason {
+    v1::Reason { actor: actor(), text }
+}
+
+/// Returns the user name for the audit history, or `unknown`.
+fn actor() -> String {
+    user().unwrap_or_else(|| "unknown".into())
+}
+
+/// Returns the user name, if `$USER` is set.
+fn user() -> Option<String> {
+    std::env::var("USER").ok()
+}

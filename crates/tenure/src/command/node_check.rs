@@ -1,0 +1,78 @@
+//! `tenure node check`: checks a node's configuration file, and what it refers to, without starting the node. With `--peers` it
+//! also checks the disk and tries every listener of the nodes at the endpoints.
+//!
+//! `command/mod.rs` runs it for `node check`, and for its older name `config check`. The first error in the file ends it with exit
+//! code 1. Files that the node's user may not be able to read or write cause only warnings.
+
+mod disk;
+mod peers;
+
+use std::path::Path;
+use std::time::SystemTime;
+
+use anyhow::Result;
+use node::config::{Config, ConfigError};
+use node::security::Security;
+use tls::CertificateInfo;
+use wire::v1::Severity;
+
+use super::cert::days_left;
+use super::desk_file::DeskFile;
+use super::finding::{self, Finding, Level};
+use crate::failure::{Exit, Failure};
+use crate::output::Format;
+
+pub fn run(file: &Path) -> Result<()> {
+    let config = load(file)?;
+    for warning in config.access_warnings(file) {
+        eprintln!("tenure: warning: {warning}");
+    }
+    println!("{}: ok, node {} ({})", file.display(), config.node.id, config.name());
+    Ok(())
+}
+
+fn load(file: &Path) -> Result<Config> {
+    let config = Config::load(file).map_err(|error| match DeskFile::read(file) {
+        Ok(_) => {
+            let message = format!("{}: this file configures a desk, not a node", file.display());
+            let next = format!("tenure desk apply {} --dry-run", file.display());
+            anyhow::Error::from(Failure::new(Exit::Error, "ERROR", message, &next))
+        }
+        Err(_) => error.into(),
+    })?;
+    let wrong = |why| ConfigError::Wrong { file: file.to_owned(), why };
+    config.check_data().map_err(wrong)?;
+    config.check_passwords()?;
+    Ok(config)
+}
+
+/// Checks this machine and the nodes at the endpoints, and prints all findings. Fails if one of them is critical.
+pub async fn run_with_peers(file: &Path, endpoints: &[String], format: Format) -> Result<()> {
+    let config = load(file)?;
+    peers::check_endpoints(&config, endpoints)?;
+    let name = config.name();
+    let mut findings =
+        vec![Finding::ok(&name, "file", format!("{}: node {}", file.display(), config.node.id))];
+    let warnings = config.access_warnings(file);
+    if warnings.is_empty() {
+        findings.push(Finding::ok(&name, "rights", "the node can read its files and write its data"));
+    }
+    findings.extend(warnings.into_iter().map(|text| Finding::new(&name, "rights", Level::Warning, text, "")));
+    findings.push(disk::check(&config));
+    let security = Security::open(&config)?;
+    findings.extend(security.certificates().iter().map(|it| check_certificate(&name, it)));
+    findings.extend(peers::check(&config, security, endpoints).await);
+    finding::report(&findings, format)
+}
+
+fn check_certificate(name: &str, certificate: &CertificateInfo) -> Finding {
+    let days = days_left(certificate.ends_at, SystemTime::now());
+    let message = format!("{}: {} ends in {days} days", certificate.file.display(), certificate.subject);
+    let renew = "renew it: tenure cert issue";
+    let (level, next) = match diagnosis::security::severity(days) {
+        None => (Level::Ok, ""),
+        Some(Severity::Warning) => (Level::Warning, renew),
+        Some(_) => (Level::Critical, renew),
+    };
+    Finding::new(name, "certificate", level, message, next)
+}

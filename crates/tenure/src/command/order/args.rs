@@ -1,0 +1,461 @@
+//! The command line of `tenure order`. The doc comments are the texts of `--help`.
+//!
+//! `args/mod.rs` includes it, and `command/order` gets the result. An invalid argument ends the process with exit code 2 before a
+//! node is asked.
+
+use std::str::FromStr;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use clap::builder::{PossibleValuesParser, TypedValueParser};
+use clap::{Subcommand, ValueEnum};
+use domain::orders::report::UnknownCause;
+use domain::orders::status::Status;
+use domain::orders::{OrderType, Side, TimeInForce};
+use wire::v1;
+
+#[derive(Subcommand, Debug)]
+pub enum Order {
+    /// Submit an order of a gateway account: the cluster records and authorises it, and the elected node sends it.
+    Submit {
+        #[command(flatten)]
+        order: NewOrder,
+        /// Return when the order is committed, or when its venue has acknowledged or closed it.
+        #[arg(long, default_value = "committed")]
+        wait: Wait,
+        /// Timeout of --wait acknowledged.
+        #[arg(long, value_parser = humantime::parse_duration, default_value = "30s")]
+        wait_timeout: Duration,
+    },
+    /// Record and authorise an order of a direct account. Prints the request for you to sign and send.
+    Authorize(NewOrder),
+    /// Report what the venue answered to an order of a direct account.
+    Report(Report),
+    /// Authorise the cancel of one order, or of all orders of a strategy. With a direct account you send the cancel yourself. A
+    /// held order is withdrawn.
+    Cancel {
+        /// Order id, or its client order id at the venue.
+        #[arg(required_unless_present = "all")]
+        id: Option<OrderName>,
+        /// Cancel every open order of the strategy. Orders placed by hand at the exchange stay.
+        #[arg(long, conflicts_with = "id", requires = "strategy")]
+        all: bool,
+        /// With --all: the strategy.
+        #[arg(long, requires = "all")]
+        strategy: Option<String>,
+        /// With --all: only orders of this account.
+        #[arg(long, requires = "all", default_value = "")]
+        account: String,
+        /// With --all: only orders for this symbol.
+        #[arg(long, requires = "all", default_value = "")]
+        symbol: String,
+        #[command(flatten)]
+        authority: Authority,
+    },
+    /// Cancel an order and submit its replacement, both or neither.
+    Replace(Replace),
+    /// Show one order.
+    Get {
+        /// Order id, or its client order id at the venue.
+        #[arg(required_unless_present = "key")]
+        id: Option<OrderName>,
+        /// Find the order by its idempotency key instead.
+        #[arg(long, requires = "strategy", conflicts_with = "id")]
+        key: Option<String>,
+        /// Strategy of the key.
+        #[arg(long, requires = "key")]
+        strategy: Option<String>,
+    },
+    /// List orders, newest first.
+    List {
+        #[command(flatten)]
+        filter: Filter,
+        /// Changed at or after this time: 2026-12-01T08:00:00Z, or an age such as 24h.
+        #[arg(long, value_parser = instant)]
+        since: Option<i64>,
+        /// Changed before this time.
+        #[arg(long, value_parser = instant)]
+        until: Option<i64>,
+        /// At most this many orders. Default: all.
+        #[arg(long)]
+        limit: Option<u64>,
+    },
+    /// Print each order after each change. Continues when nodes fail.
+    Tail {
+        /// Only orders of this account.
+        #[arg(long, default_value = "")]
+        account: String,
+        /// Only orders of this strategy.
+        #[arg(long, default_value = "")]
+        strategy: String,
+        /// Start after this sequence number: the `serial` of the last change you have. Default: now.
+        #[arg(long)]
+        after: Option<u64>,
+    },
+    /// List orders that need attention: their outcome at the venue is unknown, or fills are missing.
+    Unresolved {
+        #[command(flatten)]
+        filter: Filter,
+    },
+    /// Write orders to standard output, newest first. The export is complete only if the exit code is 0.
+    Export(Export),
+}
+
+/// The state of an order at which `submit` returns.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum Wait {
+    Committed,
+    Acknowledged,
+}
+
+/// The lease that authorises the trade. `tenure lease exec` sets both variables for its program.
+#[derive(clap::Args, Debug, Clone)]
+pub struct Authority {
+    /// Lease of the strategy.
+    #[arg(long, env = "TENURE_LEASE")]
+    pub lease: String,
+    /// Fencing token of the lease.
+    #[arg(long, env = "TENURE_FENCING_TOKEN")]
+    pub token: u64,
+}
+
+/// A new order. Regulation requires the algorithm that decided on it and the person responsible for it.
+#[derive(clap::Args, Debug, Clone)]
+pub struct NewOrder {
+    /// Account that trades, as named in the desk.
+    #[arg(long)]
+    pub account: String,
+    /// Strategy that the order belongs to, as named in the desk.
+    #[arg(long)]
+    pub strategy: String,
+    /// Symbol at the venue, such as BTCUSDT.
+    #[arg(long)]
+    pub symbol: String,
+    /// Side of the order.
+    #[arg(long, ignore_case = true, value_parser = words(Side::ALL.map(Side::as_str), "SIDE_", v1::Side::from_str_name))]
+    pub side: v1::Side,
+    /// Type of the order.
+    #[arg(long, ignore_case = true, value_parser = types())]
+    pub r#type: v1::OrderType,
+    /// Quantity in the base asset, as a decimal number.
+    #[arg(long, allow_hyphen_values = true)]
+    pub quantity: String,
+    /// Limit price in the quote asset, for the order types that have one.
+    #[arg(long, allow_hyphen_values = true)]
+    pub price: Option<String>,
+    /// Price that triggers a stop loss or a take profit.
+    #[arg(long, allow_hyphen_values = true)]
+    pub stop_price: Option<String>,
+    /// Time in force. Default: gtc, for order types that have one.
+    #[arg(long, ignore_case = true, value_parser = times_in_force())]
+    pub tif: Option<v1::TimeInForce>,
+    /// Only reduce the position, never open or increase one.
+    #[arg(long)]
+    pub reduce_only: bool,
+    /// Idempotency key, unique within the strategy: a second submission returns the same order. Use keys that begin with a
+    /// timestamp, such as a UUID version 7: they do not take room forever.
+    #[arg(long)]
+    pub key: String,
+    #[command(flatten)]
+    pub authority: Authority,
+    /// Algorithm that decided on the order.
+    #[arg(long, default_value = "manual")]
+    pub algorithm: String,
+    /// Person responsible for the order. Default: $USER. An order without one is refused.
+    #[arg(long, env = "TENURE_TRADER")]
+    pub trader: Option<String>,
+    /// Hold the order for up to this long if all that stops it can pass by itself: a mode, a kill switch, an open circuit
+    /// breaker, a pending reconciliation or differing nodes. It is tried again whenever the same order is submitted again.
+    #[arg(long, value_parser = humantime::parse_duration, default_value = "0s")]
+    pub hold: Duration,
+}
+
+/// Replaces an order. Omitted values are those of the old order.
+#[derive(clap::Args, Debug, Clone)]
+pub struct Replace {
+    /// Order id, or its client order id at the venue.
+    pub id: OrderName,
+    /// Idempotency key of the new order.
+    #[arg(long)]
+    pub key: String,
+    /// New quantity in the base asset.
+    #[arg(long, allow_hyphen_values = true)]
+    pub quantity: Option<String>,
+    /// New limit price.
+    #[arg(long, allow_hyphen_values = true)]
+    pub price: Option<String>,
+    /// New price that triggers the order.
+    #[arg(long, allow_hyphen_values = true)]
+    pub stop_price: Option<String>,
+    #[command(flatten)]
+    pub authority: Authority,
+    /// Algorithm that decided on the order.
+    #[arg(long)]
+    pub algorithm: Option<String>,
+    /// Person responsible for the order.
+    #[arg(long, env = "TENURE_TRADER")]
+    pub trader: Option<String>,
+}
+
+#[derive(clap::Args, Debug, Clone)]
+pub struct Report {
+    /// Order id, or its client order id at the venue.
+    pub id: OrderName,
+    /// The venue has accepted the order, or lists it as open.
+    #[arg(long)]
+    pub acknowledged: bool,
+    /// Order id that the venue assigned.
+    #[arg(long)]
+    pub venue_order_id: Option<String>,
+    /// Total quantity filled so far.
+    #[arg(long, allow_hyphen_values = true)]
+    pub filled: Option<String>,
+    /// One fill: TRADE_ID,QUANTITY,PRICE or TRADE_ID,QUANTITY,PRICE,COMMISSION,ASSET. Repeatable.
+    #[arg(long)]
+    pub fill: Vec<Fill>,
+    /// Final status. All but rejected need --filled.
+    #[arg(long, ignore_case = true, value_parser = ends())]
+    pub ended: Option<v1::OrderStatus>,
+    /// The venue's error code for a rejected order or cancel.
+    #[arg(long, default_value = "", allow_hyphen_values = true)]
+    pub code: String,
+    /// The venue's error message.
+    #[arg(long, default_value = "")]
+    pub reason: String,
+    /// Why it is unknown whether the venue has the order.
+    #[arg(long, ignore_case = true, value_parser = causes())]
+    pub unknown: Option<v1::UnknownCause>,
+    /// The order was certainly never sent.
+    #[arg(long)]
+    pub not_sent: bool,
+    /// Outcome of the order's last cancel.
+    #[arg(long, ignore_case = true, value_parser = cancel_outcomes())]
+    pub cancel: Option<v1::CancelOutcome>,
+}
+
+/// Filters are combined: an order must match all of them.
+#[derive(clap::Args, Debug, Clone)]
+pub struct Filter {
+    /// Only orders of this account.
+    #[arg(long, default_value = "")]
+    pub account: String,
+    /// Only orders of this strategy.
+    #[arg(long, default_value = "")]
+    pub strategy: String,
+    /// Only orders in this symbol.
+    #[arg(long, default_value = "")]
+    pub symbol: String,
+    /// One or more statuses, separated by commas.
+    #[arg(long, ignore_case = true, value_delimiter = ',', value_parser = statuses())]
+    pub status: Vec<v1::OrderStatus>,
+}
+
+#[derive(clap::Args, Debug, Clone)]
+pub struct Export {
+    #[command(flatten)]
+    pub filter: Filter,
+    /// Changed at or after this time: 2026-12-01T08:00:00Z, or an age such as 24h.
+    #[arg(long, value_parser = instant)]
+    pub from: Option<i64>,
+    /// Changed before this time.
+    #[arg(long, value_parser = instant)]
+    pub to: Option<i64>,
+    /// One JSON document a line, or CSV as in RFC 4180.
+    #[arg(long, default_value = "jsonl")]
+    pub format: ExportFormat,
+    /// Write one row for each fill instead of each order.
+    #[arg(long)]
+    pub fills: bool,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub enum ExportFormat {
+    Jsonl,
+    Csv,
+}
+
+/// Names an order: by its id, or by its client order id at the venue.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum OrderName {
+    Id(u64),
+    /// Client order id at the venue.
+    Client(String),
+}
+
+impl FromStr for OrderName {
+    type Err = std::num::ParseIntError;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        match text.bytes().all(|byte| byte.is_ascii_digit()) {
+            true => text.parse().map(Self::Id),
+            false => Ok(Self::Client(text.into())),
+        }
+    }
+}
+
+impl OrderName {
+    /// Converts the name into the field of a request.
+    pub fn which<W>(self, number: impl FnOnce(u64) -> W, client: impl FnOnce(String) -> W) -> W {
+        match self {
+            Self::Id(id) => number(id),
+            Self::Client(name) => client(name),
+        }
+    }
+}
+
+/// One fill, parsed from the value of `--fill`.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Fill(pub v1::Fill);
+
+impl FromStr for Fill {
+    type Err = &'static str;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        let parts: Vec<&str> = text.split(',').map(str::trim).collect();
+        let (trade, commission) = match parts[..] {
+            [trade, quantity, price] => ([trade, quantity, price], None),
+            [trade, quantity, price, amount, asset] => ([trade, quantity, price], Some((amount, asset))),
+            _ => return Err("must be TRADE_ID,QUANTITY,PRICE or TRADE_ID,QUANTITY,PRICE,COMMISSION,ASSET"),
+        };
+        let [trade_id, quantity, price] = trade.map(str::to_owned);
+        let (commission, commission_asset) =
+            commission.map(|(amount, asset)| (amount.to_owned(), asset.to_owned())).unzip();
+        Ok(Self(v1::Fill { trade_id, quantity, price, commission, commission_asset, ..v1::Fill::default() }))
+    }
+}
+
+/// Parses a time, or an age such as `24h`, to milliseconds since 1970.
+fn instant(text: &str) -> Result<i64, String> {
+    let whole = if text.len() == "2026-12-01".len() { format!("{text}T00:00:00Z") } else { text.to_owned() };
+    let at = humantime::parse_rfc3339_weak(&whole).or_else(|_| {
+        let ago = humantime::parse_duration(text).ok();
+        ago.and_then(|ago| SystemTime::now().checked_sub(ago)).ok_or_else(|| {
+            "must be a time such as 2026-12-01T08:00:00Z or 2026-12-01, or an age such as 24h".to_owned()
+        })
+    })?;
+    let since = at.duration_since(UNIX_EPOCH).map_err(|_| "must be after 1970".to_owned())?;
+    i64::try_from(since.as_millis()).map_err(|_| "is too far in the future".to_owned())
+}
+
+/// Parses the words of a protocol enum in either case, without the enum's prefix.
+fn words<E: Clone + Send + Sync + 'static>(
+    spelled: impl IntoIterator<Item = &'static str>,
+    list: &'static str,
+    named: fn(&str) -> Option<E>,
+) -> impl TypedValueParser<Value = E> {
+    let spelled = spelled.into_iter().map(str::to_ascii_lowercase);
+    PossibleValuesParser::new(spelled).map(move |word| {
+        named(&format!("{list}{}", word.to_ascii_uppercase()))
+            .expect("the protocol has every word of the state")
+    })
+}
+
+fn types() -> impl TypedValueParser<Value = v1::OrderType> {
+    words(OrderType::ALL.map(OrderType::as_str), "ORDER_TYPE_", v1::OrderType::from_str_name)
+}
+
+fn times_in_force() -> impl TypedValueParser<Value = v1::TimeInForce> {
+    words(TimeInForce::ALL.map(TimeInForce::as_str), "TIME_IN_FORCE_", v1::TimeInForce::from_str_name)
+}
+
+fn statuses() -> impl TypedValueParser<Value = v1::OrderStatus> {
+    words(Status::ALL.map(Status::as_str), "ORDER_STATUS_", v1::OrderStatus::from_str_name)
+}
+
+/// Final statuses that a venue can report.
+fn ends() -> impl TypedValueParser<Value = v1::OrderStatus> {
+    let ends = [Status::Filled, Status::Canceled, Status::Expired, Status::Rejected];
+    words(ends.map(Status::as_str), "ORDER_STATUS_", v1::OrderStatus::from_str_name)
+}
+
+fn causes() -> impl TypedValueParser<Value = v1::UnknownCause> {
+    words(UnknownCause::ALL.map(UnknownCause::as_str), "UNKNOWN_CAUSE_", v1::UnknownCause::from_str_name)
+}
+
+fn cancel_outcomes() -> impl TypedValueParser<Value = v1::CancelOutcome> {
+    words(["DONE", "REFUSED", "UNKNOWN"], "CANCEL_OUTCOME_", v1::CancelOutcome::from_str_name)
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::{CommandFactory, Parser};
+
+    use super::*;
+    use crate::args::{Args, Command};
+
+    fn parse(line: &str) -> Result<Order, clap::Error> {
+        let words = ["tenure", "order"].into_iter().chain(line.split_ascii_whitespace());
+        Args::try_parse_from(words).map(|args| match args.command {
+            Command::Order(order) => order,
+            other => panic!("{other:?}"),
+        })
+    }
+
+    #[test]
+    fn arguments_are_consistent() {
+        Args::command().debug_assert();
+    }
+
+    #[test]
+    fn enum_words_parse_in_either_case() {
+        for status in Status::ALL {
+            let upper = format!("list --status {status}");
+            let lower = format!("list --status {}", status.as_str().to_ascii_lowercase());
+            assert!(parse(&upper).is_ok() && parse(&lower).is_ok(), "{status}");
+        }
+        for order_type in OrderType::ALL.map(OrderType::as_str) {
+            let line = format!(
+                "submit --account a --strategy s --symbol x --side BUY --type {order_type} --quantity -1 --key k --lease l --token 1"
+            );
+            let Ok(Order::Submit { order, .. }) = parse(&line) else { panic!("{line}") };
+            assert_eq!(order.r#type.as_str_name(), format!("ORDER_TYPE_{order_type}"));
+            assert_eq!((order.side, order.quantity.as_str()), (v1::Side::Buy, "-1"));
+        }
+        for cause in UnknownCause::ALL {
+            assert!(parse(&format!("report 1 --unknown {cause}")).is_ok(), "{cause}");
+        }
+        for outcome in ["done", "refused", "unknown"] {
+            assert!(parse(&format!("report 1 --cancel {outcome}")).is_ok(), "{outcome}");
+        }
+    }
+
+    #[test]
+    fn order_is_named_by_either_id() {
+        assert_eq!("17".parse(), Ok(OrderName::Id(17)));
+        assert_eq!("q1ab00000000000z".parse(), Ok(OrderName::Client("q1ab00000000000z".into())));
+        assert!("99999999999999999999".parse::<OrderName>().is_err());
+        assert!(parse("get").is_err() && parse("get --key k").is_err() && parse("get 1 --key k").is_err());
+        assert!(parse("get --key k --strategy s").is_ok());
+    }
+
+    #[test]
+    fn cancel_needs_order_or_strategy() {
+        let parse = |line: &str| parse(&format!("cancel --lease l --token 1 {line}")).is_ok();
+        assert!(
+            parse("17") && parse("--all --strategy s") && parse("--all --strategy s --symbol x --account a")
+        );
+        for wrong in ["", "--all", "--strategy s", "17 --all --strategy s", "17 --symbol x"] {
+            assert!(!parse(wrong), "{wrong}");
+        }
+    }
+
+    #[test]
+    fn fill_parses_without_commission() {
+        let Fill(fill) = "t1,0.5,100".parse().unwrap();
+        assert_eq!((fill.trade_id.as_str(), fill.price.as_str(), fill.commission), ("t1", "100", None));
+        let Fill(fill) = "t1, 0.5, 100, 0.1, BNB".parse().unwrap();
+        assert_eq!(fill.commission_asset.as_deref(), Some("BNB"));
+        assert!("t1,0.5".parse::<Fill>().is_err() && "t1,0.5,100,1".parse::<Fill>().is_err());
+    }
+
+    #[test]
+    fn instant_parses_date_time_or_age() {
+        assert_eq!(instant("1970-01-02"), Ok(86_400_000));
+        assert_eq!(instant("1970-01-02T00:00:00Z"), Ok(86_400_000));
+        assert_eq!(instant("1970-01-01 00:00:01"), Ok(1000));
+        let (hour, now) = (instant("1h").unwrap(), instant("0s").unwrap());
+        assert!((3_599_000..=3_601_000).contains(&(now - hour)), "{now} {hour}");
+        for wrong in ["", "yesterday", "1969-12-31", "2026-13-01", "999999999999y"] {
+            assert!(instant(wrong).is_err(), "{wrong}");
+        }
+    }
+}

@@ -1,0 +1,73 @@
+//! `tenure order cancel`: one order, or every order of a strategy.
+//!
+//! `order/mod.rs` runs it. With `--all`, an order that was closed meanwhile is skipped. Any other refusal ends the command, after
+//! it has printed the canceled orders.
+
+use anyhow::Result;
+use http::order::Canceled;
+use tenure_client::{Client, request_id};
+use wire::v1::{self, OrderStatus, cancel_request::Which};
+
+use super::read::{self, Pages};
+use super::table;
+use crate::command::order::args::{Authority, Filter, OrderName};
+use crate::failure::Failure;
+use crate::output::Format;
+
+/// Statuses of open orders without a pending cancel.
+const CANCELABLE: [OrderStatus; 5] = [
+    OrderStatus::Intent,
+    OrderStatus::Submitting,
+    OrderStatus::SubmitUnknown,
+    OrderStatus::Open,
+    OrderStatus::PartiallyFilled,
+];
+
+/// Authorises the cancel of one order.
+pub(super) async fn one(client: &Client, id: OrderName, authority: Authority, format: Format) -> Result<()> {
+    let canceled = cancel(client, id.which(Which::OrderId, Which::ClientOrderId), &authority).await?;
+    Ok(format.one(&canceled, table::canceled)?)
+}
+
+/// Authorises a cancel for each open order of the strategy.
+///
+/// The exchange's own "cancel all" is not used: it would also cancel orders that people placed by hand. Stops at the first order
+/// that is refused, after printing the canceled ones.
+pub(super) async fn all(client: &Client, filter: Filter, authority: Authority, format: Format) -> Result<()> {
+    let mut canceled = Vec::new();
+    let result = cancel_each(client, filter, &authority, &mut canceled).await;
+    format.many(&canceled, |canceled| table::many(canceled.iter().map(|canceled| &canceled.order)))?;
+    result.map_err(|failure| {
+        let message = format!("canceling {} orders, then failed: {}", canceled.len(), failure.message);
+        Failure { message, ..failure }.into()
+    })
+}
+
+async fn cancel_each(
+    client: &Client,
+    filter: Filter,
+    authority: &Authority,
+    canceled: &mut Vec<Canceled>,
+) -> Result<(), Failure> {
+    let statuses = CANCELABLE.map(i32::from).into();
+    let request = v1::ListOrdersRequest { statuses, ..read::request(filter, None, None) };
+    let mut pages = Pages::new(client, request, None);
+    while let Some(page) = pages.next().await? {
+        for order in page {
+            match cancel(client, Which::OrderId(order.order_id), authority).await {
+                Ok(order) => canceled.push(order),
+                // The order was closed after the list was made.
+                Err(failure) if ["ORDER_STATE", "UNKNOWN_ORDER"].contains(&failure.reason.as_str()) => {}
+                Err(failure) => return Err(failure),
+            }
+        }
+    }
+    Ok(())
+}
+
+async fn cancel(client: &Client, which: Which, authority: &Authority) -> Result<Canceled, Failure> {
+    let Authority { lease, token } = authority.clone();
+    let request = v1::CancelRequest { which: Some(which), lease, token, request_id: request_id() };
+    let reply = client.cancel(request).await?;
+    Ok(reply.into())
+}

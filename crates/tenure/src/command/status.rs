@@ -1,0 +1,102 @@
+//! `tenure status`: the state of the cluster and its problems, each with the next command. `check`, `leader show` and `reconcile`
+//! read it here, too. Works while one node answers. Without an answer or a quorum the exit code is 5.
+
+use std::time::Duration;
+
+use anyhow::Result;
+use diagnosis::Survey;
+use diagnosis::limits::QUORUM_WAIT;
+use http::Diagnosis;
+use node::world;
+use tenure_client::Client;
+
+use crate::failure::{Exit, Failure};
+use crate::output::{Format, Table, or_dash};
+
+/// Timeout of the quorum round at members that are no endpoints. They are asked after the endpoints, within the same two seconds.
+const SECOND_QUORUM_WAIT: Duration = Duration::from_millis(200);
+
+pub async fn run(client: &Client, format: Format) -> Result<()> {
+    let cluster = diagnose(client).await?;
+    format.one(&cluster, table)?;
+    if !cluster.quorum {
+        let message = "no quorum: no majority of the nodes answers, so nothing can be committed";
+        return Err(
+            Failure::new(Exit::NoQuorum, "NO_QUORUM", message, "start the nodes that are down").into()
+        );
+    }
+    Ok(())
+}
+
+/// Asks every endpoint for its status, then every other member that the answers name. It does not call `Diagnose`: nodes before 0.3.0
+/// lack it, and an operator can reach nodes that do not reach each other.
+pub async fn diagnose(client: &Client) -> Result<Diagnosis> {
+    let mut survey = Survey::default();
+    let mut failed = Failure::usage("no endpoints: set --endpoints".into());
+    for (address, status) in client.statuses(QUORUM_WAIT).await {
+        match status {
+            Ok(status) => survey.answers.push(status),
+            Err(status) => failed = Failure::unreachable(&address, &status),
+        }
+    }
+    if survey.answers.is_empty() {
+        return Err(failed.into());
+    }
+    // A silent endpoint is not asked a second time as a member: that would double the wait.
+    let is_endpoint = |api: &String| client.channels().any(|(address, _)| address == api);
+    let others: Vec<String> =
+        survey.silent_members().map(|it| it.api.clone()).filter(|it| !is_endpoint(it)).collect();
+    if !others.is_empty() {
+        let others = client.at(others)?.statuses(SECOND_QUORUM_WAIT).await;
+        survey.answers.extend(others.into_iter().filter_map(|(_, status)| status.ok()));
+    }
+    Ok(diagnosis::diagnose(survey, world::wall_ms()).into())
+}
+
+fn table(cluster: &Diagnosis) -> Table {
+    let mut table = Table::default();
+    let name = |id: Option<u64>| {
+        id.and_then(|id| cluster.nodes.iter().find(|node| node.id == id))
+            .map_or("none", |node| &node.name)
+            .to_owned()
+    };
+    table.row([
+        format!("cluster {}", or_dash(cluster.cluster_id.clone())),
+        format!("term {}", cluster.term),
+        format!("leader {}", name(cluster.leader)),
+        format!("active {}", name(cluster.active)),
+        format!("failure tolerance {}", cluster.failure_tolerance),
+    ]);
+    let mut text = table.to_string();
+    let mut nodes = Table::with_head(&["id", "name", "role", "applied", "lag", "api", "redis", "http"]);
+    for node in &cluster.nodes {
+        nodes.row([
+            node.id.to_string(),
+            node.name.clone(),
+            node.role.as_deref().unwrap_or("(no answer)").into(),
+            or_dash(node.applied),
+            or_dash(node.lag),
+            node.api.clone(),
+            node.redis.clone(),
+            node.http.clone(),
+        ]);
+    }
+    text += &format!("\n{nodes}\n");
+    if cluster.problems.is_empty() {
+        text += "no problems\n";
+    } else {
+        let mut problems = Table::with_head(&["severity", "problem", "next"]);
+        for problem in &cluster.problems {
+            problems.row([problem.severity.clone(), problem.what.clone(), problem.next.clone()]);
+        }
+        text += &problems.to_string();
+    }
+    for note in &cluster.notes {
+        text += &format!("note: {}; see `{}`\n", note.what, note.next);
+    }
+    let mut all = Table::default();
+    for line in text.lines() {
+        all.row([line]);
+    }
+    all
+}

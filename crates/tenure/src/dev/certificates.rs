@@ -1,0 +1,48 @@
+//! Certificates for `tenure dev --tls`: an authority in the data directory, and a certificate for each node.
+//!
+//! `dev/mod.rs` calls it before it starts the nodes. The authority stays the same for as long as the data directory is kept.
+
+use std::path::{Path, PathBuf};
+use std::time::SystemTime;
+
+use anyhow::Result;
+use tls::Owner;
+
+use crate::command::cert;
+
+/// Validity of the certificates. Every start renews them.
+const CERTIFICATE_DAYS: u32 = 365;
+
+/// Returns the directory of the authority for `--tls`.
+fn authority(data: &Path) -> PathBuf {
+    data.join("authority")
+}
+
+/// Issues new certificates for all nodes, from the authority of the first start.
+pub(super) fn issue(nodes: u16, data: &Path) -> Result<()> {
+    let (authority, now) = (authority(data), SystemTime::now());
+    if !authority.exists() {
+        cert::init(&authority, "tenure dev", now)?;
+    }
+    let hosts = ["localhost", "127.0.0.1"].map(String::from);
+    for id in 1..=nodes {
+        cert::issue(&authority, &Owner::Node(id.into()), &hosts, now, CERTIFICATE_DAYS)?;
+    }
+    Ok(())
+}
+
+/// Returns the file by which clients verify the nodes.
+pub(super) fn trusted(data: &Path) -> PathBuf {
+    authority(data).join("authority.crt")
+}
+
+/// Returns the section `[tls]` of a node.
+pub(super) fn settings(data: &Path, id: u16) -> String {
+    let file = |name| authority(data).join(format!("node{id}")).join(name);
+    format!(
+        "[tls]\ncertificate = {:?}\nkey = {:?}\nauthority = {:?}\n",
+        file("node.crt"),
+        file("node.key"),
+        file("authority.crt")
+    )
+}

@@ -1,0 +1,93 @@
+//! The command line of `tenure`: its definition (`args`), the operator's commands (`command`), a local cluster (`dev`), programs under
+//! a lease (`exec`), the check of a Redis server (`doctor`) and the simulated exchange (`venue_sim`). The node is a crate of its own.
+//!
+//! [`run`] parses the arguments, runs one command and turns its error into an exit code (`failure.rs`).
+
+#![allow(unreachable_pub, reason = "in a program `pub` says what a module offers to the others")]
+
+mod args;
+mod command;
+mod dev;
+mod doctor;
+#[cfg(test)]
+mod documented;
+mod exec;
+mod failure;
+mod output;
+#[cfg(test)]
+mod reference;
+mod transport;
+mod venue_sim;
+
+use std::path::Path;
+use std::process::ExitCode;
+
+use clap::Parser;
+use node::{logging, world};
+
+use crate::args::{Args, Command, Node};
+use crate::command::lease::Lease;
+use crate::failure::{Exit, Failure};
+
+/// Runs the command that the arguments of this process name.
+pub fn run() -> ExitCode {
+    consensus::abort_on_panic();
+    let args = match Args::try_parse() {
+        Ok(args) => args,
+        Err(error) => return usage(&error),
+    };
+    logging::start();
+    let format = args.output;
+    let done = |()| ExitCode::SUCCESS;
+    let result = match &args.command {
+        Command::Node(Node { config: Some(config), end_with, command: None }) => {
+            run_node(config, *end_with).map(done)
+        }
+        Command::Dev(dev) => dev::run(dev).map(done),
+        Command::VenueSim(exchange) => venue_sim::run(exchange).map(done),
+        Command::Lease(Lease::Exec(exec)) => args
+            .tls
+            .load()
+            .map_err(Into::into)
+            .and_then(|options| exec::run(exec, &args.endpoints, options, format)),
+        Command::LeaseGuard(guard) => exec::run_guard(guard, format),
+        _ => command::run(args).map(done),
+    };
+    let error = match result {
+        Ok(code) => return code,
+        Err(error) => error,
+    };
+    let failure = Failure::wrap(error).downcast::<Failure>().unwrap_or_else(|error| {
+        let message = format!("{error:#}");
+        Failure::new(Exit::Error, "ERROR", message, "tenure --help")
+    });
+    failure.print(format.is_json());
+    ExitCode::from(failure.exit as u8)
+}
+
+/// Prints a usage error, the help or the version. Help and version go to standard output, errors to standard error: as JSON if
+/// the command line asks for it.
+fn usage(error: &clap::Error) -> ExitCode {
+    let asked = std::env::args().collect::<Vec<_>>().windows(2).any(|pair| {
+        let flag = matches!(pair[0].as_str(), "-o" | "--output");
+        flag && matches!(pair[1].as_str(), "json" | "jsonl")
+    });
+    let environment = std::env::var("TENURE_OUTPUT").is_ok_and(|format| format.starts_with("json"));
+    if error.use_stderr() && (asked || environment) {
+        let text = error.to_string();
+        let failure = Failure::usage(text.trim_start_matches("error: ").trim_end().to_owned());
+        failure.print(true);
+    } else {
+        // Standard error may be closed.
+        let _ = error.print();
+    }
+    ExitCode::from(if error.use_stderr() { Exit::Usage as u8 } else { 0 })
+}
+
+/// Runs a node. A node of `tenure dev` exits when `tenure dev` exits, for whatever reason.
+fn run_node(config: &Path, end_with: Option<u32>) -> anyhow::Result<()> {
+    if let Some(parent) = end_with {
+        world::end_with_parent(parent)?;
+    }
+    node::run(config)
+}

@@ -1,0 +1,101 @@
+//! Generates `docs/commands.md` from the definition of the command line, and tests that the page is current.
+//!
+//! Part of the unit tests of `tenure`. With `UPDATE_GOLDENFILES=1` the test writes the page.
+
+use std::path::Path;
+
+use clap::{Arg, Command, CommandFactory};
+
+use crate::args::Args;
+
+const HEAD: &str = "\
+# Commands
+
+Every command of `tenure`, with its arguments. `tenure COMMAND --help` shows the same, and explains each value of a choice.
+[reasons.md](reasons.md) has the exit codes.
+
+<!-- Generated: UPDATE_GOLDENFILES=1 cargo test reference_is_current -->
+
+## Global options
+";
+
+#[test]
+fn reference_is_current() {
+    let root = Args::command();
+    let mut page = HEAD.to_owned() + &table(&root);
+    for (name, command) in commands(&root, "tenure") {
+        let level = "#".repeat(name.split(' ').count().min(3));
+        let about = command.get_long_about().or(command.get_about()).map(ToString::to_string);
+        page += &format!("\n{level} {name}\n\n{}\n{}", sentence(&about.unwrap_or_default()), table(command));
+    }
+    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../docs/commands.md");
+    if std::env::var_os("UPDATE_GOLDENFILES").is_some() {
+        std::fs::write(&file, &page).unwrap();
+    }
+    let is_current = std::fs::read_to_string(&file).is_ok_and(|written| written == page);
+    assert!(is_current, "docs/commands.md is outdated; run this test with UPDATE_GOLDENFILES=1");
+}
+
+#[test]
+fn every_argument_has_help() {
+    let root = Args::command();
+    let mut silent = Vec::new();
+    for (name, command) in commands(&root, "tenure") {
+        silent.extend(command.get_about().is_none().then(|| name.clone()));
+        let arguments = arguments(command).filter(|argument| argument.get_help().is_none());
+        silent.extend(arguments.map(|argument| format!("{name} {}", argument.get_id())));
+    }
+    assert!(silent.is_empty(), "no help text: {silent:#?}");
+}
+
+/// Returns all visible commands below one, each with its full name and followed by its own.
+fn commands<'a>(parent: &'a Command, prefix: &str) -> Vec<(String, &'a Command)> {
+    let mut all = Vec::new();
+    for command in parent.get_subcommands().filter(|command| !command.is_hide_set()) {
+        let name = format!("{prefix} {}", command.get_name());
+        all.push((name.clone(), command));
+        all.extend(commands(command, &name));
+    }
+    all
+}
+
+fn arguments(command: &Command) -> impl Iterator<Item = &Arg> {
+    command.get_arguments().filter(|argument| !argument.is_hide_set())
+}
+
+fn table(command: &Command) -> String {
+    let rows: String = arguments(command).map(row).collect();
+    if rows.is_empty() { rows } else { format!("\n| argument | default | meaning |\n|---|---|---|\n{rows}") }
+}
+
+fn row(argument: &Arg) -> String {
+    let takes_value = argument.get_action().takes_values();
+    let value = argument.get_value_names().and_then(|names| names.first()).filter(|_| takes_value);
+    let name =
+        argument.get_long().map(|long| format!("--{long}")).into_iter().chain(value.map(ToString::to_string));
+
+    let defaults: Vec<_> =
+        argument.get_default_values().iter().map(|value| value.to_string_lossy()).collect();
+    let default = match defaults.join(",") {
+        _ if argument.is_required_set() => "required".to_owned(),
+        default if default.is_empty() => default,
+        default => format!("`{default}`"),
+    };
+
+    let help = argument.get_long_help().or(argument.get_help()).map(ToString::to_string);
+    let mut meaning = sentence(&help.unwrap_or_default()).replace('\n', " ").replace('|', "\\|");
+    let choices: Vec<_> =
+        argument.get_possible_values().iter().map(|it| format!("`{}`", it.get_name())).collect();
+    if takes_value && !choices.is_empty() {
+        meaning += &format!(" One of {}.", choices.join(", "));
+    }
+    if let Some(variable) = argument.get_env() {
+        meaning += &format!(" Environment: `{}`.", variable.display());
+    }
+    format!("| `{}` | {default} | {meaning} |\n", name.collect::<Vec<_>>().join(" "))
+}
+
+/// Restores the full stop that clap removes from a short text.
+fn sentence(text: &str) -> String {
+    format!("{}.", text.trim_end().trim_end_matches('.'))
+}

@@ -1,0 +1,224 @@
+//! `tenure venue-sim`: runs the simulated exchange as a program, with an optional journal on disk.
+//!
+//! `main.rs` runs it; `tenure dev` starts it as a process of its own. It ends with an error if a port is in use, or if the
+//! journal cannot be read or written. `tenure dev` then restarts it.
+
+use std::future::pending;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use anyhow::{Context, Result};
+use clap::{Args, value_parser};
+use futures_util::stream::{self, BoxStream, Stream, StreamExt};
+use node::world;
+use store::{Disk, DiskFile, OpenMode, RealDisk};
+use tokio::net::TcpListener;
+use tokio::sync::watch;
+use venue_sim::engine::Symbol;
+use venue_sim::identity::{self, ACCOUNT, API_KEY, SECRET};
+use venue_sim::limits::ACCOUNTS_MAX;
+use venue_sim::{Connection, Journal, Network, Options, Quoting, Storage, Venue};
+
+use crate::output::say;
+
+/// Run a simulated exchange with the wire format of Binance Spot and USD-M futures.
+#[derive(Args, Debug)]
+pub struct VenueSim {
+    /// Address for clients: REST, the WebSocket API at /ws-api/v3, streams at /ws and /stream, and futures below /fstream.
+    #[arg(long, default_value = "127.0.0.1:7900")]
+    listen: String,
+    /// Address for control: ledger, faults and fills. It has no authentication: everybody who can connect controls the exchange.
+    #[arg(long, default_value = "127.0.0.1:7901")]
+    control: String,
+    /// Seed of random prices, names and faults.
+    #[arg(long, default_value_t = 0)]
+    seed: u64,
+    /// Number of spot symbols: BTCUSDT, ETHUSDT, then A0003USDT, A0004USDT and so on.
+    #[arg(long, value_name = "COUNT", default_value_t = 2, value_parser = value_parser!(u16).range(2..))]
+    symbols: u16,
+    /// Also list this asset against USDT. Can be repeated.
+    #[arg(long = "asset", value_name = "NAME", value_parser = parse_asset)]
+    assets: Vec<Symbol>,
+    /// Number of accounts: sim, main, then account3, account4 and so on.
+    #[arg(long, value_name = "COUNT", default_value_t = 2, value_parser = value_parser!(u16).range(2..=ACCOUNTS_MAX as i64))]
+    accounts: u16,
+    /// Time that a request and its answer spend in the network.
+    #[arg(long, value_name = "MS", default_value_t = 0)]
+    round_trip_ms: u32,
+    /// Run without a market maker, so that nobody quotes.
+    #[arg(long)]
+    no_quotes: bool,
+    /// Keep orders, trades, balances and ids in this directory across restarts. Default: start empty each time.
+    #[arg(long, value_name = "DIR")]
+    data: Option<PathBuf>,
+    /// Exit when the process with this id exits.
+    #[arg(long, hide = true)]
+    end_with: Option<u32>,
+}
+
+impl VenueSim {
+    fn options(&self) -> Options {
+        let mut options = Options {
+            seed: self.seed,
+            accounts: identity::accounts(self.accounts.into()),
+            round_trip_ms: self.round_trip_ms,
+            quoting: (!self.no_quotes).then(Quoting::default),
+            ..Options::default()
+        };
+        // Of two symbols with one name the later counts, so `--asset BTC` leaves BTCUSDT as it is.
+        options.spot.symbols = [self.assets.clone(), Symbol::many(self.symbols.into())].concat();
+        options
+    }
+}
+
+fn parse_asset(name: &str) -> Result<Symbol, &'static str> {
+    if name.is_empty() || name == "USDT" || !name.chars().all(char::is_alphanumeric) {
+        return Err("the name must consist of letters and digits of any script, and must not be USDT");
+    }
+    Ok(Symbol::of_asset(name))
+}
+
+pub fn run(args: &VenueSim) -> Result<()> {
+    if let Some(parent) = args.end_with {
+        world::end_with_parent(parent)?;
+    }
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    runtime.block_on(serve(args))
+}
+
+async fn serve(args: &VenueSim) -> Result<()> {
+    let bind = async |address: &str| {
+        TcpListener::bind(address).await.with_context(|| format!("cannot listen on {address}"))
+    };
+    let (exchange, control) = (bind(&args.listen).await?, bind(&args.control).await?);
+    let options = args.options();
+    let (venue, journal) = match &args.data {
+        Some(data) => open(data, options)?,
+        None => (Venue::new(options, world::wall_ms()), None),
+    };
+    for line in announcement(&exchange.local_addr()?.to_string(), &control.local_addr()?.to_string()) {
+        say(&line);
+    }
+    say("ready");
+    let stop = async {
+        if let Err(error) = world::wait_for_signal().await {
+            tracing::warn!(%error, "cannot receive signals; stop this process with SIGKILL");
+            pending::<()>().await;
+        }
+    };
+    let clock = Arc::new(world::wall_ms);
+    let clients = accept_unless_refused(exchange, venue.network())?;
+    let served = venue_sim::serve_venue(venue, journal, clock, clients, accept(control), stop).await;
+    served.with_context(|| match &args.data {
+        Some(data) => format!("the simulated exchange stopped; its data is in {}", data.display()),
+        None => "the simulated exchange stopped".into(),
+    })
+}
+
+/// Opens an exchange with the state of its journal, also after a crash.
+fn open(data: &Path, options: Options) -> Result<(Venue, Option<Journal>)> {
+    let storage = JournalFile::open(data)?;
+    let opened = Journal::open(Box::new(storage), options, world::wall_ms());
+    let (journal, venue) = opened.with_context(|| {
+        let file = data.join(JOURNAL);
+        format!(
+            "{} cannot be used; choose another --data, or move the file away to start empty",
+            file.display()
+        )
+    })?;
+    Ok((venue, Some(journal)))
+}
+
+/// The journal's file, and the temporary file that replaces it.
+const JOURNAL: &str = "exchange.journal";
+const NEW_JOURNAL: &str = "exchange.journal.new";
+
+/// The journal of an exchange. Its directory is locked for other processes.
+struct JournalFile {
+    disk: RealDisk,
+    file: Arc<dyn DiskFile>,
+    length: u64,
+}
+
+impl JournalFile {
+    fn open(data: &Path) -> Result<JournalFile> {
+        let disk = RealDisk::open(data)?;
+        let file = disk.open(JOURNAL, OpenMode::Create);
+        let file = file.with_context(|| format!("{} cannot be opened", disk.locate(JOURNAL)))?;
+        Ok(JournalFile { length: file.len()?, disk, file })
+    }
+}
+
+impl Storage for JournalFile {
+    fn read(&mut self) -> io::Result<Vec<u8>> {
+        let mut bytes = vec![0; usize::try_from(self.length).map_err(io::Error::other)?];
+        self.file.read_at(&mut bytes, 0)?;
+        Ok(bytes)
+    }
+
+    /// Appends without a sync: data survives `kill -9`, but not a power cut. A simulation does not need a sync for each order.
+    fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
+        self.file.write_at(bytes, self.length)?;
+        self.length += bytes.len() as u64;
+        Ok(())
+    }
+
+    fn replace(&mut self, bytes: &[u8]) -> io::Result<()> {
+        let file = self.disk.open(NEW_JOURNAL, OpenMode::Truncate)?;
+        file.write_at(bytes, 0)?;
+        file.sync()?;
+        self.disk.rename(NEW_JOURNAL, JOURNAL)?;
+        self.disk.sync_dir("")?;
+        (self.file, self.length) = (file, bytes.len() as u64);
+        Ok(())
+    }
+}
+
+/// Returns the lines with the addresses of the exchange and the API key of its account.
+pub fn announcement(listen: &str, control: &str) -> [String; 2] {
+    let symbols: Vec<String> =
+        Options::default().spot.symbols.into_iter().map(|symbol| symbol.name).collect();
+    [
+        format!("exchange: http://{listen}  ws://{listen}/ws-api/v3  control http://{control}"),
+        format!(
+            "  account {ACCOUNT}, symbols {}, API key {API_KEY}, secret {SECRET}; account main and Ed25519 keys: http://{control}/identity",
+            symbols.join(" and ")
+        ),
+    ]
+}
+
+/// Accepts clients. Closes the port while the network refuses all connections, and fails if it cannot open it again.
+fn accept_unless_refused(
+    listener: TcpListener,
+    network: watch::Receiver<Network>,
+) -> io::Result<impl Stream<Item = io::Result<Connection>> + Send + Unpin> {
+    let address = listener.local_addr()?;
+    let next = move |(mut clients, mut network): (
+        BoxStream<'static, io::Result<Connection>>,
+        watch::Receiver<Network>,
+    )| async move {
+        loop {
+            let accepted = tokio::select! {
+                client = clients.next() => client,
+                _ = network.wait_for(Network::refuses_all) => None,
+            };
+            if let Some(client) = accepted {
+                return Ok(Some((client?, (clients, network))));
+            }
+            drop(clients);
+            network.wait_for(|network| !network.refuses_all()).await.map_err(io::Error::other)?;
+            clients = accept(TcpListener::bind(address).await?).boxed();
+        }
+    };
+    Ok(Box::pin(stream::try_unfold((accept(listener).boxed(), network), next)))
+}
+
+/// Accepts connections, each with the client's IP address.
+fn accept(listener: TcpListener) -> impl Stream<Item = io::Result<Connection>> + Send + Unpin {
+    world::accept(listener).map(|socket| {
+        let socket = socket?;
+        let address = socket.peer_addr().map(|peer| peer.ip().to_string()).unwrap_or_default();
+        Ok(Connection { address, socket: Box::new(socket) })
+    })
+}
