@@ -52,7 +52,7 @@ pub(crate) fn test(extent: Extent, filter: Option<&str>) -> Result<bool> {
     match extent {
         Extent::Quick => environment.push(("TENURE_QUICK", "1".into())),
         Extent::Standard => {}
-        Extent::Whole => environment.push(new_seed()),
+        Extent::Whole => environment.extend([("TENURE_WHOLE", "1".into()), new_seed()]),
     }
     let mut runner = Runner::new(environment)?;
     parts.end("build of the program and its tests, and installation of foreign clients");

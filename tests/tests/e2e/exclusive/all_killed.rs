@@ -16,7 +16,7 @@ fn data_survives_kill_of_all_nodes() {
         let mut cluster = Cluster::start().await?;
         let mut books: Vec<ClientHistory> = Vec::new();
         let mut outages = Vec::new();
-        for round in 0..suite::times(20) {
+        for round in 0..suite::rounds(20) {
             cluster.wait_ready().await?;
             let pids = cluster.pids().await?;
             let name = format!("all{round}");

@@ -10,7 +10,7 @@ use tests::{figures, goal, process, suite, wait};
 fn dev_announces_its_ports_when_ready() {
     suite::exclusive("dev_ready", async {
         let mut taken = Vec::new();
-        for _ in 0..suite::times(5) {
+        for _ in 0..suite::rounds(5) {
             let cluster = Cluster::start().await?;
             taken.push(cluster.ready_after);
             let announced = cluster.announced.join("\n");

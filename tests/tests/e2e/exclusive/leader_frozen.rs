@@ -18,7 +18,7 @@ fn followers_serve_while_leader_is_frozen() {
     suite::exclusive("leader_frozen", async {
         let mut cluster = Cluster::start().await?;
         let mut taken = Vec::new();
-        for round in 0..suite::times(10) {
+        for round in 0..suite::rounds(10) {
             taken.push(freeze(&mut cluster, round).await.with_context(|| format!("round {round}"))?);
         }
         let (median, worst) = figures::median_and_worst(&taken);

@@ -29,7 +29,7 @@ fn planned_leader_stop_disturbs_no_client() {
         let pulse = StallMonitor::start()?;
         let (mut gaps, mut stalls, mut return_gaps) = (Vec::new(), Vec::new(), Vec::new());
         let (mut answered, mut unread) = (0, 0);
-        for round in 0..suite::times(20) {
+        for round in 0..suite::rounds(20) {
             let stopped =
                 stop_the_leader(&mut cluster, round).await.with_context(|| format!("round {round}"))?;
             gaps.push(stopped.gap);
