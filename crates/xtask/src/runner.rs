@@ -146,9 +146,13 @@ pub(crate) struct Totals {
 }
 
 impl Totals {
-    /// Returns whether tests ran, and all of them passed. A misspelt name selects no test, which cargo calls a success.
+    /// Returns whether tests were selected, and none failed. A misspelt name selects no test, which cargo calls a success.
+    pub(crate) fn none_failed(&self) -> bool {
+        self.passed + self.skipped.len() > 0 && self.failed == 0
+    }
+
     pub(crate) fn all_passed(&self) -> bool {
-        self.passed > 0 && self.failed == 0 && self.skipped.is_empty()
+        self.none_failed() && self.skipped.is_empty()
     }
 }
 

@@ -89,7 +89,7 @@ pub(crate) fn test(extent: Extent, filter: Option<&str>) -> Result<bool> {
 
     let totals = runner.totals()?;
     println!("{parts}\n{totals}");
-    Ok(if tools::is_ci() { totals.all_passed() } else { totals.failed == 0 })
+    Ok(if tools::is_ci() { totals.all_passed() } else { totals.none_failed() })
 }
 
 fn join<T>(thread: ScopedJoinHandle<'_, T>) -> T {
