@@ -97,10 +97,9 @@ impl Admin {
             Ok(response) => {
                 let peer::DescribeReadinessResponse { unfit, wall_ms, disk_low, exchanges, .. } =
                     response.into_inner();
-                // The member answered half way between the request and now.
-                let ahead_ms = wall_ms - (asked_ms + clock.wall_ms()) / 2;
+                let ahead_ms = clock_ahead_ms(asked_ms, wall_ms, clock.wall_ms());
                 let unfit = Some(unfit).filter(|it| !it.is_empty());
-                Some(Readiness { unfit, ahead_ms: Some(ahead_ms), is_disk_low: disk_low, exchanges })
+                Some(Readiness { unfit, ahead_ms, is_disk_low: disk_low, exchanges })
             }
             // The member runs an earlier build, and refuses leadership itself if it has to.
             Err(status) if status.code() == Code::Unimplemented => {
@@ -169,6 +168,13 @@ impl Admin {
     }
 }
 
+/// Returns by how much a member's clock is ahead, assuming that it answered half way between request and reply. `None` after a slow
+/// round trip: a delay in one direction would look like a wrong clock.
+fn clock_ahead_ms(asked_ms: i64, member_ms: i64, answered_ms: i64) -> Option<i64> {
+    (asked_ms.abs_diff(answered_ms) <= CLOCK_DIFFERENCE_MAX_MS)
+        .then(|| member_ms - (asked_ms + answered_ms) / 2)
+}
+
 /// Returns by how much the clocks of a majority of the voters are ahead of this node's: 0 if it belongs to that majority, and
 /// `None` if no majority agrees. `others` has the differences of the other voters that have answered.
 fn majority_ahead_ms(others: Vec<i64>, voters: usize) -> Option<i64> {
@@ -181,6 +187,13 @@ fn majority_ahead_ms(others: Vec<i64>, voters: usize) -> Option<i64> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn slow_answer_measures_no_clock() {
+        let limit_ms = CLOCK_DIFFERENCE_MAX_MS.cast_signed();
+        assert_eq!(clock_ahead_ms(0, 5000 + limit_ms / 2, limit_ms), Some(5000));
+        assert_eq!(clock_ahead_ms(0, 0, limit_ms + 1), None);
+    }
 
     #[test]
     fn only_majority_overrules_own_clock() {
