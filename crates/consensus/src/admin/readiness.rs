@@ -27,7 +27,7 @@ use crate::types::Member;
 pub(super) struct Readiness {
     /// Reason why it would not lead, as in "is draining".
     pub(super) unfit: Option<String>,
-    /// Milliseconds by which its wall clock is ahead of this node's; `None`: it does not say.
+    /// Milliseconds by which its wall clock is ahead of this node's; `None`: it does not say, or answered too slowly.
     pub(super) ahead_ms: Option<i64>,
     /// Whether its disk is below its reserve; `None`: it does not say.
     pub(super) is_disk_low: Option<bool>,

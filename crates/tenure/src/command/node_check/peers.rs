@@ -81,7 +81,7 @@ async fn check_node(config: &Config, security: &Security, endpoint: &str) -> (Ve
         find_tls_error(security, peer.member.id, peers),
         try_redis(security, Listener::Redis, redis, config.redis.password_file.is_some()),
         try_redis(security, Listener::Sentinel, sentinel, config.sentinel.password_file.is_some()),
-        read_clock(security, http),
+        measure_clock(security, http),
     );
     let by_http = clock.as_ref().map(drop).map_err(copy);
     for (listener, address, result) in [
@@ -183,6 +183,14 @@ async fn try_redis(
         true if !has_password => differs("it asks for a password, and this machine's file sets none"),
         false if has_password => differs("it asks for no password, and this machine's file sets one"),
         _ => Ok(()),
+    }
+}
+
+/// Reads the clock of a node, and a second time if it differs: a stall of either process looks like a clock that is behind.
+async fn measure_clock(security: &Security, address: &str) -> io::Result<i64> {
+    match read_clock(security, address).await? {
+        ahead_ms if ahead_ms.unsigned_abs() > CLOCK_DIFFERENCE_MAX_MS => read_clock(security, address).await,
+        ahead_ms => Ok(ahead_ms),
     }
 }
 
