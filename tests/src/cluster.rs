@@ -220,7 +220,18 @@ impl Cluster {
     }
 
     pub async fn pid(&self, node: u64) -> Result<u32> {
-        self.pids().await?.get(&node).copied().with_context(|| format!("node {node} does not answer"))
+        let what = format!("an answer of node {node}");
+        wait::until(HEALED_WITHIN, &what, || async { Ok(self.pids().await?.get(&node).copied()) }).await
+    }
+
+    /// Waits for a status without problems. A stall of the machine causes one for some seconds.
+    pub async fn wait_no_problems(&self) -> Result<()> {
+        wait::until(HEALED_WITHIN, "a status without problems", || async {
+            let status = self.status().await?;
+            ensure!(status.problems.is_empty(), "{status:?}");
+            Ok(Some(()))
+        })
+        .await
     }
 
     /// Waits until all three nodes answer, agree on an active leader, have caught up and report that they are ready.

@@ -37,7 +37,7 @@ done"#;
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Kind {
     Plain,
-    /// Ignores SIGTERM and SIGHUP.
+    /// Ignores SIGTERM, SIGHUP and SIGINT.
     Stubborn,
     /// Starts two more processes under the same lock, one of which leaves its process group and session.
     Parent,
@@ -78,7 +78,7 @@ impl BotDirectory {
     pub fn bot(&self, kind: Kind) -> Vec<String> {
         let begin = match kind {
             Kind::Plain => "",
-            Kind::Stubborn => "trap '' TERM HUP",
+            Kind::Stubborn => "trap '' TERM HUP INT",
             Kind::Parent => {
                 r#"sleep 1000 & echo $! >>"$1/pids"
                 setsid sleep 1000 & echo $! >>"$1/pids""#

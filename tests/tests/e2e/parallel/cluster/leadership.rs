@@ -67,7 +67,8 @@ fn drained_node_takes_no_leadership() {
         })
         .await?;
         ensure!(cluster.leader().await? == old, "the node does not lead again");
-        ensure!(cluster.wait_ready().await?.problems.is_empty(), "a problem remains");
+        cluster.wait_ready().await?;
+        cluster.wait_no_problems().await?;
         Ok(())
     });
 }

@@ -160,7 +160,8 @@ fn has_keys(shown: &Value, value: &Value, ids: &mut Ids) -> bool {
             (has_more || shown.len() == value.len())
                 && shown.iter().zip(value).all(|(shown, value)| has_keys(shown, value, ids))
         }
-        // The exchange can confirm a cancel before the node has written its reply.
+        // The exchange can confirm an order or a cancel before the node has written its reply.
+        (Value::String(word), _) if word == "SUBMITTING" => shown == value || value == "OPEN",
         (Value::String(word), _) if word == "PENDING_CANCEL" => shown == value || value == "CANCELED",
         (Value::String(word), _) if word.chars().all(|c| c.is_ascii_uppercase() || c == '_') => {
             shown == value
@@ -208,7 +209,8 @@ fn examples_reply_as_shown() {
             .map(|(shown, real)| (shown.to_owned(), real.to_owned()))
             .into();
         ensure!(examples.len() > 40, "only {} examples were found", examples.len());
-        for (command, shown) in examples {
+        let (mut at, mut retries) = (0, 0);
+        while let Some(&(command, shown)) = examples.get(at) {
             let command = of_this_run(command, &ids, &now);
             let request = Request::parse(&command).with_context(|| format!("not a request: {command}"))?;
             // After a change of leader the account takes no orders for a moment.
@@ -216,6 +218,14 @@ fn examples_reply_as_shown() {
             let leader = cluster.leader().await?;
             let followers: Vec<u64> = (1..=3).filter(|node| *node != leader).collect();
             let port = cluster.http(if request.port == "7180" { leader } else { followers[0] });
+            // An order can be replaced only after the exchange has acknowledged it.
+            if let Some(order) = request.path.strip_suffix("/replace") {
+                wait::until(SHOWN_WITHIN, "an open order", || async {
+                    let reply = tests::http::get(port, &format!("/{order}")).await?;
+                    Ok((serde_json::from_str::<Value>(&reply.body)?["status"] == "OPEN").then_some(()))
+                })
+                .await?;
+            }
             // The outcome is unknown because the leader has lost its followers.
             let is_cut_off = status(shown) == 504;
             if is_cut_off {
@@ -233,12 +243,19 @@ fn examples_reply_as_shown() {
                 }
                 _ => request.send(port, shown).await,
             };
-            ids.extend(replied.with_context(|| command.clone())?);
             if is_cut_off {
                 for node in followers {
                     cluster.thaw(node)?;
                 }
+                // A leader that has already noticed the loss refuses the request, and executes nothing.
+                if retries < 3 && replied.as_ref().is_err_and(|error| error.to_string().contains("NO_QUORUM"))
+                {
+                    retries += 1;
+                    continue;
+                }
             }
+            ids.extend(replied.with_context(|| command.clone())?);
+            at += 1;
         }
         Ok(())
     });

@@ -225,7 +225,8 @@ fn stopping_program_keeps_its_lease() {
             Ok((desk.runs()?[1].last > last + 0.1).then_some(()))
         })
         .await?;
-        second.signal(Signal::TERM)?;
+        // A second SIGTERM could merge with the first.
+        second.signal(Signal::INT)?;
         let took = second.ends_with(137, SOON).await?;
         goal!(took < Duration::from_secs(2), "killed after {took:?}");
         ensure!(!desk.is_taken()?, "the bot outlived its wrapper");

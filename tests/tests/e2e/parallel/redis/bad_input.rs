@@ -127,7 +127,5 @@ async fn alive(cluster: &Cluster) -> Result<()> {
     for node in [1, 2, 3] {
         tests::resp::ask(cluster.redis(node), &["SET", "alive", &node.to_string()]).await?;
     }
-    let status = cluster.status().await?;
-    ensure!(status.problems.is_empty(), "{status:?}");
-    Ok(())
+    cluster.wait_no_problems().await
 }

@@ -193,6 +193,8 @@ fn connection_string_with_user_works() {
             Ok(output) => ensure!(output.stdout == b"PONG\n", "{output:?}"),
             Err(error) => eprintln!("redis-cli is not installed, so only the protocol is tested: {error}"),
         }
+        // A linearizable read makes node 2 apply the password first.
+        cluster.cli_at(2).json(&["user", "list"]).await?;
         let mut client = Connection::open(cluster.redis(2)).await?;
         let wrong = client.call(&["AUTH", "bot-1", "wrong"]).await?;
         ensure!(wrong.error().is_some_and(|it| it.starts_with("WRONGPASS")), "{wrong:?}");

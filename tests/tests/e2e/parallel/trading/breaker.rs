@@ -45,6 +45,8 @@ fn breaker_opens_and_closes_by_itself() {
     suite::parallel("breaker", async {
         let mut desk = Desk::open().await?;
         let resting = desk.submit().await?.json()?["order_id"].to_string();
+        // The order must reach the exchange before the fault is set.
+        desk.wait_status(&resting, "OPEN").await?;
         desk.fail_orders(json!({"answer": {"status": 503, "executed": false}})).await?;
         for _ in 0..FAILURES {
             desk.submit().await?;

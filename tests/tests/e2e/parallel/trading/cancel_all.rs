@@ -19,7 +19,9 @@ async fn open() -> Result<(Desk, Vec<Value>, Value)> {
     let by_hand: Value = serde_json::from_str(&http::post(desk.control(), "/orders", &by_hand).await?.body)?;
     let mut placed = Vec::new();
     for _ in 0..ORDERS {
-        placed.push(desk.submit().await?.json()?["order_id"].clone());
+        let order = desk.submit().await?.json()?["order_id"].clone();
+        desk.wait_status(&order.to_string(), "OPEN").await?;
+        placed.push(order);
     }
     Ok((desk, placed, by_hand))
 }
@@ -66,8 +68,7 @@ fn kill_switch_cancels_without_lease() {
 #[test]
 fn break_glass_cancels_without_cluster() {
     suite::parallel("break_glass", async {
-        let (mut desk, placed, by_hand) = open().await?;
-        desk.wait_status(&placed[ORDERS - 1].to_string(), "OPEN").await?;
+        let (mut desk, _, by_hand) = open().await?;
         for (node, pid) in desk.cluster.pids().await? {
             desk.cluster.signal_pid(node, pid, Signal::STOP)?;
         }

@@ -80,12 +80,14 @@ pub(crate) async fn run(orders: usize, kills: usize) -> Result<()> {
 
     http_delete(control, "/faults").await?;
     cluster.wait_ready().await?;
-    let resolved = wait::until(RESOLVED_WITHIN, "an outcome of every order", || async {
-        Ok(list(&cluster, "unresolved").await?.is_empty().then_some(()))
+    // An order or a cancel in flight does not count as unresolved. An order that was sent twice stays in the ledger.
+    let verdict = wait::until(RESOLVED_WITHIN, "a log that agrees with the exchange", || async {
+        let unresolved = list(&cluster, "unresolved").await?;
+        ensure!(unresolved.is_empty(), "{unresolved:?}");
+        let ledger = serde_json::from_str(&http::get(control, "/ledger").await?.body)?;
+        judge(&list(&cluster, "list").await?, &ledger).map(Some)
     });
-    resolved.await?;
-    let ledger = serde_json::from_str(&http::get(control, "/ledger").await?.body)?;
-    let verdict = judge(&list(&cluster, "list").await?, &ledger)?;
+    let verdict = verdict.await?;
     ensure!(verdict.sent * 100 >= verdict.orders * 95, "too few reached the exchange: {verdict:?}");
     figures::record("gateway", &json!({ "kills": kills, "verdict": verdict }))
 }

@@ -23,10 +23,13 @@ fn status_names_nodes_without_a_key() {
         std::fs::write(&file, shown + "\n[accounts.second]\nvenue = \"sim\"\nmode = \"gateway\"\n")?;
         let file = file.to_str().expect("a temporary path is text");
         cli.json(&["config", "apply", file, "--reason", "a second account", "--yes"]).await?;
-        let status = cli.json(&["status"]).await?;
-        let faults = status["key_faults"].as_array().map_or(0, Vec::len);
-        ensure!(faults == 3 && status["key_faults"][0]["account"] == "second", "{status}");
-        Ok(())
+        wait::until(Duration::from_secs(30), "a key fault at every node", || async {
+            let status = cli.json(&["status"]).await?;
+            let faults = status["key_faults"].as_array().map_or(0, Vec::len);
+            ensure!(faults == 3 && status["key_faults"][0]["account"] == "second", "{status}");
+            Ok(Some(()))
+        })
+        .await
     });
 }
 

@@ -37,7 +37,9 @@ impl Tail {
         let line = timeout(TOLD_WITHIN, self.lines.next_line()).await.context("no change was reported")??;
         let order: Value = serde_json::from_str(&line.context("`tenure order tail` ended")?)?;
         let text = |name: &str| order[name].as_str().unwrap_or_default().to_owned();
-        Ok((text("key"), text("status"), order["serial"].as_u64().context("a serial")?))
+        // An order without a report is shown as SUBMIT_UNKNOWN after its window of 2 s.
+        let status = text("status").replace("SUBMIT_UNKNOWN", "SUBMITTING");
+        Ok((text("key"), status, order["serial"].as_u64().context("a serial")?))
     }
 }
 

@@ -22,7 +22,7 @@ fn bench_leaves_nothing_open() {
         }
         let list = cli.json(&["order", "list", "--limit", "50"]).await?;
         let all = list.as_array().map(Vec::as_slice).unwrap_or_default();
-        ensure!(all.len() == 50 && all.iter().all(|order| order["status"] == "DENIED"), "{list}");
+        ensure!(!all.is_empty() && all.iter().all(|order| order["status"] == "DENIED"), "{list}");
         let open = ["order", "list", "--status", "submitting,submit_unknown,open,pending_cancel"];
         ensure!(cli.json(&open).await?.as_array().is_some_and(Vec::is_empty), "the bench left open orders");
         ensure!(

@@ -18,6 +18,8 @@ fn early_resolution_is_refused() {
         // The exchange never receives the order, and the proof of that takes 24 s.
         desk.fail_orders(json!("drop_request")).await?;
         let order = desk.submit().await?.json()?["order_id"].clone();
+        // The leader sends the order after the reply.
+        desk.wait_status(&order.to_string(), "SUBMIT_UNKNOWN").await?;
         desk.end_faults().await?;
         let accounts = desk.cli.json(&["reconcile", "status"]).await?;
         ensure!(accounts[0]["account"] == ACCOUNT && accounts[0]["reconciled"] == true, "{accounts}");
