@@ -63,6 +63,10 @@ pub const OUTCOME_WAIT: Duration = Duration::from_millis(domain::limits::VALID_M
 /// How long a member may take to describe itself. After that it counts as silent, and no change relies on it.
 pub const DESCRIBE_WAIT: Duration = Duration::from_secs(1);
 
+/// How long an empty node refuses to found a cluster after another one has called it as a member. Every member calls once in
+/// [`SURVEY_INTERVAL`].
+pub const CLAIM_TIMEOUT: Duration = SURVEY_INTERVAL.saturating_mul(2);
+
 /// Time for a member's status, beyond its quorum round. After that a diagnosis reports it as silent.
 pub const STATUS_WAIT: Duration = Duration::from_millis(500);
 

@@ -110,6 +110,8 @@ pub(crate) struct Shared {
     pub(crate) counter: OnceLock<SubscriberCounter>,
     /// Weak, because the source holds the replica.
     pub(crate) status_source: OnceLock<Weak<dyn StatusSource>>,
+    /// The last time that a cluster called this node as a member, while it belonged to none.
+    pub(crate) claimed_at: Mutex<Option<Instant>>,
     pub(crate) refusals: Refusals,
     pub(crate) trading_stops: TradingStops,
 }
@@ -166,6 +168,7 @@ impl Shared {
             moved: RwLock::new(moved),
             counter: OnceLock::new(),
             status_source: OnceLock::new(),
+            claimed_at: Mutex::default(),
             refusals: Refusals::default(),
             trading_stops: TradingStops::default(),
             options,

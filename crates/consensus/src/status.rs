@@ -63,6 +63,8 @@ pub struct Status {
     pub out_of_service: bool,
     /// The reason for being out of service.
     pub fault: Option<Fault>,
+    /// The data directory is empty, although a running cluster lists this node as a member.
+    pub data_lost: bool,
     pub disk_low: bool,
     pub log_bytes: u64,
     pub commands_waiting: usize,

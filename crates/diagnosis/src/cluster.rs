@@ -7,11 +7,15 @@ use wire::v1::{self, Problem};
 
 use crate::limits::LAG_MAX;
 use crate::problem::Code;
-use crate::survey::{cluster_id, sender};
+use crate::survey::{Survey, cluster_id, sender};
 use crate::view::is_voter;
 
-pub(crate) fn not_initialized() -> Problem {
-    Code::NotInitialized.critical("the cluster is not initialized", "tenure init")
+/// Returns the problem of nodes that belong to no cluster. A member that lost its data must not found one.
+pub(crate) fn without_id(survey: &Survey, view: &v1::Diagnosis) -> Problem {
+    match survey.answers.iter().find(|answer| answer.node.as_ref().is_some_and(|node| node.data_lost)) {
+        Some(answer) => stranger(answer, view),
+        None => Code::NotInitialized.critical("the cluster is not initialized", "tenure init"),
+    }
 }
 
 pub(crate) fn problems(view: &v1::Diagnosis) -> Vec<Problem> {

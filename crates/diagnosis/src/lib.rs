@@ -22,7 +22,7 @@ pub fn diagnose(mut survey: Survey, now_ms: i64) -> v1::Diagnosis {
     let strangers = survey.remove_strangers();
     let view = view::of(&survey, now_ms);
     let problems = match view.cluster_id.is_empty() {
-        true => vec![cluster::not_initialized()],
+        true => vec![cluster::without_id(&survey, &view)],
         false => {
             [cluster::problems(&view), trading::problems(&view), Vec::from_iter(cluster::upgrade(&view))]
                 .concat()

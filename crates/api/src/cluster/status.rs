@@ -104,6 +104,7 @@ impl Cluster {
                 purged_index: status.purged,
                 log_bytes: status.log_bytes,
                 disk_low: status.disk_low,
+                data_lost: status.data_lost,
                 uptime_ms,
                 level: self.replica.local().level().0,
                 newest_level: self.replica.newest_level().0,

@@ -16,7 +16,7 @@ use wire::peer;
 
 use super::Admin;
 use crate::AdminError;
-use crate::limits::LEADER_WAIT;
+use crate::limits::{CLAIM_TIMEOUT, LEADER_WAIT};
 use crate::peer::ConnectionPurpose;
 use crate::types::{Contact, Member};
 
@@ -31,6 +31,13 @@ impl Admin {
         let refuse = |why: String| Err(AdminError::Refused(why));
         if self.raft.is_initialized().await.unwrap_or(true) {
             return refuse("this node already belongs to a cluster; init is done only once".into());
+        }
+        if self.is_claimed() {
+            return refuse(format!(
+                "node {} has lost its data, and its cluster is still running; a second cluster would grant the same leases again. \
+                 Remove the member at the other nodes, and add it under a new id",
+                self.shared.node
+            ));
         }
         self.check_founders(founders)?;
         let begin = tokens_above.map(|token| self.epoch_above(token)).transpose()?;
@@ -53,6 +60,12 @@ impl Admin {
                  directories, and found it again"
             )),
         }
+    }
+
+    /// Whether this node has no data, although a running cluster lists it as a member.
+    pub(crate) fn is_claimed(&self) -> bool {
+        self.shared.cluster_id.get().is_none()
+            && self.shared.claimed_at.lock().is_some_and(|at| at.elapsed() < CLAIM_TIMEOUT)
     }
 
     /// Refuses founders that are not numbered from 1, or without this node.

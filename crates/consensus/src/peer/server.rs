@@ -12,6 +12,7 @@ use futures_util::{Stream, StreamExt};
 use openraft::base::BoxStream;
 use prost::Message;
 use store::Wal;
+use tokio::time::Instant;
 use tonic::{Request, Response, Status, Streaming};
 use wire::peer::{self, peer_service_server::PeerService};
 use wire::v1;
@@ -58,6 +59,9 @@ impl Shared {
         };
         let node = self.node;
         let Some(cluster_id) = self.cluster_id.get() else {
+            if route.to == node.0 {
+                *self.claimed_at.lock() = Some(Instant::now());
+            }
             return refuse(format!(
                 "node {node} has an empty data directory and belongs to no cluster; if it was a member before, \
                  remove it and add it under a new id"

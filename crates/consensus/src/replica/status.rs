@@ -57,6 +57,7 @@ impl Replica {
             draining: self.shared.is_draining(),
             out_of_service: fault.is_some(),
             fault,
+            data_lost: self.admin.is_claimed(),
             disk_low: self.shared.space.is_low(self.shared.node),
             log_bytes: self.wal.retained_bytes(),
             commands_waiting: self.router.waiting(),

@@ -321,6 +321,7 @@ pub(crate) mod tests {
             draining: false,
             out_of_service: false,
             fault: None,
+            data_lost: false,
             disk_low: false,
             log_bytes: 0,
             commands_waiting: 0,

@@ -102,6 +102,16 @@ fn wiped_member_cannot_vote() {
         let status = cluster.status().await?;
         ensure!(status.failure_tolerance == 0, "an empty member must not count as a voter: {status:?}");
 
+        // Asked alone, it must neither advise nor found a second cluster.
+        let alone = cluster.cli_at(follower);
+        wait::until(Duration::from_secs(20), "the loss in its own status", || async {
+            let status = alone.run_json(&["status"]).await?.json()?;
+            Ok((status["problems"][0]["code"] == "node_data_lost").then_some(()))
+        })
+        .await?;
+        let refused = alone.run_json(&["init"]).await?.expect(6, "REFUSED")?;
+        ensure!(refused.stderr.contains("its cluster is still running"), "{refused:?}");
+
         // With one of the two others gone there is no majority, whatever the empty node answers.
         let other =
             cluster.followers().await?.into_iter().find(|node| *node != follower).context("another")?;
