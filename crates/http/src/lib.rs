@@ -43,7 +43,7 @@ pub mod upgrade;
 pub mod user;
 mod venue;
 
-pub use cluster::diagnosis::{Diagnosis, Node};
+pub use cluster::diagnosis::{Diagnosis, Node, Problem};
 pub use cluster::trading::GatewayAccount;
 pub use config::{Applied, Desk, Shown, switch};
 pub use enforcement::WouldBeRefused;

@@ -148,9 +148,9 @@ impl Client {
         AccessServiceClient::new(channel)
     }
 
-    /// Returns the stub for status and members.
+    /// Returns the stub for status and members. It accepts answers of any size, as [`Self::accounts`] does.
     pub fn cluster(channel: Channel) -> ClusterServiceClient<Channel> {
-        ClusterServiceClient::new(channel)
+        ClusterServiceClient::new(channel).max_decoding_message_size(usize::MAX)
     }
 }
 

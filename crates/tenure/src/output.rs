@@ -92,7 +92,10 @@ impl Display for Table {
             .map(|column| self.rows.iter().map(|row| cell_width(row, column)).max().unwrap_or(0))
             .collect();
         for row in &self.rows {
-            let cells = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:<width$}"));
+            // A width in a format string panics above 65,535.
+            let padded =
+                |(cell, width): (&String, &usize)| cell.clone() + &" ".repeat(width - cell.chars().count());
+            let cells = row.iter().zip(&widths).map(padded);
             let line = cells.collect::<Vec<_>>().join("  ");
             writeln!(f, "{}", line.trim_end())?;
         }
@@ -110,4 +113,18 @@ pub fn say(line: &str) {
     let mut out = io::stdout().lock();
     // The reader may have closed the pipe; the caller continues all the same.
     let _ = writeln!(out, "{line}").and_then(|()| out.flush());
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn table_takes_very_wide_cell() {
+        let wide = "x".repeat(usize::from(u16::MAX) + 1);
+        let mut table = Table::default();
+        table.row([&*wide, "a"]);
+        table.row(["", "b"]);
+        assert_eq!(table.to_string(), format!("{wide}  a\n{}  b\n", " ".repeat(wide.len())));
+    }
 }

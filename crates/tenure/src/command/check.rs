@@ -11,7 +11,7 @@ use ::backup::Timestamp;
 use anyhow::Result;
 use clap::Subcommand;
 use diagnosis::security::severity;
-use http::{Diagnosis, Node};
+use http::{Diagnosis, Node, Problem};
 use serde::Serialize;
 use tenure_client::Client;
 use tonic::Status;
@@ -20,6 +20,9 @@ use wire::v1::Severity;
 use crate::command::backup::Directory;
 use crate::failure::Failure;
 use crate::output::{Format, Table};
+
+/// Maximum number of problems in the line of `check health`. Monitoring systems cut long lines; `tenure status` lists all.
+const PROBLEMS_NAMED_MAX: usize = 20;
 
 #[derive(Subcommand, Debug)]
 pub enum Check {
@@ -88,19 +91,26 @@ async fn health(client: &Client) -> Answer {
         Ok(cluster) => cluster,
         Err(error) => return Answer { check, status: Level::Critical, message: error.to_string() },
     };
-    let level = |severity: &str| match severity {
-        "critical" => Level::Critical,
-        "warning" => Level::Warning,
-        _ => Level::Ok,
-    };
-    let status = cluster.problems.iter().map(|problem| level(&problem.severity)).max().unwrap_or(Level::Ok);
-    let said: Vec<&str> = cluster.problems.iter().map(|problem| problem.what.as_str()).collect();
-    let message = if said.is_empty() {
-        format!("no problems on {} nodes", cluster.nodes.len())
-    } else {
-        said.join("; ")
-    };
-    Answer { check, status, message }
+    match cluster.problems.is_empty() {
+        true => Answer {
+            check,
+            status: Level::Ok,
+            message: format!("no problems on {} nodes", cluster.nodes.len()),
+        },
+        false => summary(cluster.problems),
+    }
+}
+
+/// Returns the answer of `check health` for these problems: the critical ones first.
+fn summary(mut problems: Vec<Problem>) -> Answer {
+    let level =
+        |problem: &Problem| if problem.severity == "critical" { Level::Critical } else { Level::Warning };
+    problems.sort_by_key(|problem| Reverse(level(problem)));
+    let status = problems.first().map_or(Level::Ok, level);
+    let more = problems.len().saturating_sub(PROBLEMS_NAMED_MAX);
+    let named = problems.into_iter().take(PROBLEMS_NAMED_MAX).map(|problem| problem.what);
+    let rest = (more > 0).then(|| format!("{more} more, see tenure status"));
+    Answer { check: "health", status, message: Vec::from_iter(named.chain(rest)).join("; ") }
 }
 
 async fn quorum(client: &Client) -> Answer {
@@ -197,5 +207,28 @@ async fn lease(client: &Client, name: String, wanted: Option<String>) -> Answer 
             }
             Some(holder) => answer(Level::Ok, format!("{name} is held by {holder}")),
         },
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn long_line_keeps_critical_problems() {
+        let problem = |severity: Severity, what: &str| {
+            wire::v1::Problem { severity: severity.into(), what: what.into(), ..Default::default() }.into()
+        };
+        for (warnings, end) in
+            [(PROBLEMS_NAMED_MAX - 1, "; minor"), (PROBLEMS_NAMED_MAX, "; 1 more, see tenure status")]
+        {
+            let minor = (0..warnings).map(|_| problem(Severity::Warning, "minor"));
+            let Answer { status, message, .. } =
+                summary(minor.chain([problem(Severity::Critical, "major")]).collect());
+            assert!(
+                status == Level::Critical && message.starts_with("major; ") && message.ends_with(end),
+                "{message}"
+            );
+        }
     }
 }
