@@ -1,6 +1,7 @@
 //! [`Survey`]: the answers of the nodes, and the choice between answers that differ.
 
-use std::collections::BTreeMap;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 
 use wire::v1;
 
@@ -22,6 +23,17 @@ impl Survey {
     /// Returns the members that the answers name, and that have given none.
     pub fn silent_members(&self) -> impl Iterator<Item = &v1::Member> {
         self.members().iter().filter(|member| self.answer_of(member.id).is_none())
+    }
+
+    /// Drops the state of trading from each answer but the newest of its cluster. The diagnosis uses no other.
+    pub fn drop_older_trading(&mut self) {
+        self.answers.sort_by_key(|answer| Reverse(applied(answer)));
+        let mut clusters = BTreeSet::new();
+        for answer in self.answers.iter_mut().filter(|answer| !clusters.insert(cluster_id(answer).to_owned()))
+        {
+            let v1::StatusResponse { accounts, findings, breakers, kill_switches, modes, .. } = answer;
+            (*accounts, *findings, *breakers, *kill_switches, *modes) = Default::default();
+        }
     }
 
     /// Removes and returns the answers of nodes outside the cluster. The cluster is the one with a confirmed leader, else the one with
@@ -52,9 +64,18 @@ impl Survey {
         self.answer_of(self.proven()?.proven_leader?)
     }
 
-    /// Returns the answer of the node that has applied the most.
+    /// Returns the answer of the node that has applied the most. Among equals it is one that has the state of trading.
     pub(crate) fn newest(&self) -> Option<&v1::StatusResponse> {
-        self.answers.iter().max_by_key(|answer| answer.node.as_ref().map(|node| node.applied))
+        self.answers.iter().max_by_key(|it| {
+            (
+                applied(it),
+                it.accounts.len()
+                    + it.findings.len()
+                    + it.breakers.len()
+                    + it.kill_switches.len()
+                    + it.modes.len(),
+            )
+        })
     }
 
     /// Returns the members as the leader lists them. Without its answer, as the newest node lists them.
@@ -66,6 +87,10 @@ impl Survey {
 /// Returns the node that gave the answer, as it describes itself.
 pub(crate) fn sender(answer: &v1::StatusResponse) -> Option<&v1::Member> {
     answer.node.as_ref()?.member.as_ref()
+}
+
+fn applied(answer: &v1::StatusResponse) -> u64 {
+    answer.node.as_ref().map_or(0, |node| node.applied)
 }
 
 fn id_of(answer: &v1::StatusResponse) -> u64 {

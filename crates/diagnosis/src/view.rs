@@ -56,7 +56,8 @@ fn nodes(survey: &Survey) -> Vec<v1::DiagnosedNode> {
 
 fn node(survey: &Survey, member: v1::Member) -> v1::DiagnosedNode {
     let id = member.id;
-    let answer = survey.answer_of(id).cloned().unwrap_or_default();
+    let silent = v1::StatusResponse::default();
+    let answer = survey.answer_of(id).unwrap_or(&silent);
     let build = match &answer.node {
         Some(status) => Some((status.version.clone(), known_level(status.newest_level))),
         None => {
@@ -75,12 +76,12 @@ fn node(survey: &Survey, member: v1::Member) -> v1::DiagnosedNode {
         version,
         newest_level,
         lag: answer.node.as_ref().map(|status| last_log.saturating_sub(status.applied)),
-        status: answer.node,
-        exchange_clocks: answer.exchange_clocks,
-        key_faults: answer.key_faults,
-        ways: answer.ways,
-        certificates: answer.certificates,
-        optional_tls: answer.optional_tls,
+        status: answer.node.clone(),
+        exchange_clocks: answer.exchange_clocks.clone(),
+        key_faults: answer.key_faults.clone(),
+        ways: answer.ways.clone(),
+        certificates: answer.certificates.clone(),
+        optional_tls: answer.optional_tls.clone(),
     }
 }
 

@@ -182,3 +182,18 @@ fn closed_symbols_make_one_problem() {
         assert!(diagnosis.problems[0].what.ends_with(end), "{:?}", diagnosis.problems);
     }
 }
+
+#[test]
+fn dropping_older_trading_changes_nothing() {
+    for applied in [[1, 1, 1], [2, 1, 1], [1, 2, 2]] {
+        let mut survey = Survey::from(Vec::from_iter((1..=3).map(answer)));
+        for (answer, applied) in survey.answers.iter_mut().zip(applied) {
+            node(answer).applied = applied;
+            answer.kill_switches.push(v1::Switch { serial: applied, ..Default::default() });
+        }
+        let whole = diagnose(survey.clone(), 0);
+        survey.drop_older_trading();
+        assert_eq!(survey.answers.iter().flat_map(|answer| &answer.kill_switches).count(), 1);
+        assert_eq!(diagnose(survey, 0), whole);
+    }
+}

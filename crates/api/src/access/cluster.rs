@@ -1,6 +1,7 @@
 //! `tenure.v1.ClusterService` with proven actors in the audit history, and without foreign accounts in the status.
 
 use access::{Caller, Sight};
+use consensus::Replica;
 use futures_util::StreamExt;
 use futures_util::stream::BoxStream;
 use tonic::{Request, Response, Status};
@@ -50,7 +51,7 @@ guarded! {
 
     async fn status(&self, request: Request<v1::StatusRequest>) -> Result<Response<v1::StatusResponse>, Status> {
         let mut status = self.service.status(request).await?;
-        hide_accounts(&self.gate.sight(&Caller::current()), status.get_mut());
+        hide_accounts(&self.gate.sight(&Caller::current()), &self.replica, status.get_mut());
         Ok(status)
     }
 
@@ -65,10 +66,10 @@ guarded! {
         request: Request<v1::ClusterServiceWatchRequest>,
     ) -> Result<Response<Self::WatchStream>, Status> {
         let changes = self.service.watch(request).await?.into_inner();
-        let (gate, caller) = (self.gate.clone(), Caller::current());
+        let (gate, replica, caller) = (self.gate.clone(), self.replica.clone(), Caller::current());
         let seen = changes.map(move |mut change| {
             if let Some(status) = change.as_mut().ok().and_then(|change| change.status.as_mut()) {
-                hide_accounts(&gate.sight(&caller), status);
+                hide_accounts(&gate.sight(&caller), &replica, status);
             }
             change
         });
@@ -76,7 +77,7 @@ guarded! {
     }
 }
 
-pub(crate) fn hide_accounts(sight: &Sight, status: &mut v1::StatusResponse) {
+pub(crate) fn hide_accounts(sight: &Sight, replica: &Replica, status: &mut v1::StatusResponse) {
     let v1::StatusResponse { accounts, kill_switches, modes, key_faults, findings, notes, .. } = status;
     if sight.has_all_accounts() {
         return;
@@ -87,5 +88,5 @@ pub(crate) fn hide_accounts(sight: &Sight, status: &mut v1::StatusResponse) {
     findings.retain(|finding| is_own(&finding.account));
     // Their texts can name any account.
     notes.clear();
-    retain_visible(sight, [kill_switches, modes]);
+    retain_visible(sight, replica, [kill_switches, modes]);
 }

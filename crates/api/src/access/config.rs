@@ -54,7 +54,7 @@ guarded! {
     ) -> Result<Response<v1::SwitchesResponse>, Status> {
         let mut shown = self.service.switches(request).await?;
         let v1::SwitchesResponse { kill_switches, modes, .. } = shown.get_mut();
-        retain_visible(&self.gate.sight(&Caller::current()), [kill_switches, modes]);
+        retain_visible(&self.gate.sight(&Caller::current()), &self.replica, [kill_switches, modes]);
         Ok(shown)
     }
 }
@@ -69,8 +69,12 @@ impl<S> Guarded<S> {
     }
 }
 
-/// Removes the switches of foreign accounts, and of strategies and traders, which may belong to one.
-pub(super) fn retain_visible<const N: usize>(sight: &access::Sight, switches: [&mut Vec<v1::Switch>; N]) {
+/// Removes the switches of foreign accounts, of strategies that trade only on those, and of traders, which may belong to one.
+pub(super) fn retain_visible<const N: usize>(
+    sight: &access::Sight,
+    replica: &consensus::Replica,
+    switches: [&mut Vec<v1::Switch>; N],
+) {
     if sight.has_all_accounts() {
         return;
     }
@@ -79,7 +83,12 @@ pub(super) fn retain_visible<const N: usize>(sight: &access::Sight, switches: [&
         match subject.scope() {
             v1::Scope::All | v1::Scope::Venue | v1::Scope::Symbol => true,
             v1::Scope::Account => subject.name.parse().is_ok_and(|account| sight.has_account(&account)),
-            v1::Scope::Strategy | v1::Scope::Trader | v1::Scope::Unspecified => false,
+            v1::Scope::Strategy => subject.name.parse().is_ok_and(|id| {
+                let state = replica.local();
+                let strategy = state.trading().configuration.strategy(&id);
+                strategy.is_some_and(|it| it.accounts.iter().any(|account| sight.has_account(account)))
+            }),
+            v1::Scope::Trader | v1::Scope::Unspecified => false,
         }
     };
     for switches in switches {

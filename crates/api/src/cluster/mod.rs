@@ -11,7 +11,7 @@ use std::time::Duration;
 use access::Sight;
 use consensus::{AdminError, Build, Change, Contact, Member, Replica};
 use domain::{AccountId, Audit, Cause, NodeId, Tenure, Token, VenueId};
-use tokio::sync::mpsc;
+use tokio::sync::{Mutex, mpsc};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 use wire::v1::{self, cluster_service_server::ClusterService};
@@ -24,6 +24,7 @@ use crate::venue::LocalVenues;
 
 mod gateway;
 mod status;
+mod survey;
 
 /// Returns the wall-clock time in milliseconds since 1970, for audit records.
 pub type WallClock = Arc<dyn Fn() -> i64 + Send + Sync>;
@@ -70,12 +71,14 @@ pub struct Cluster {
     wall_ms: WallClock,
     local: Arc<dyn LocalNode>,
     started_ms: i64,
+    turns: Arc<Mutex<()>>,
+    pending_survey: Arc<Mutex<survey::PendingSurvey>>,
 }
 
 impl Cluster {
     pub fn new(replica: Replica, wall_ms: WallClock, local: Arc<dyn LocalNode>) -> Self {
         let started_ms = wall_ms();
-        Self { replica, wall_ms, local, started_ms }
+        Self { replica, wall_ms, local, started_ms, turns: Arc::default(), pending_survey: Arc::default() }
     }
 
     async fn change(
@@ -128,8 +131,7 @@ impl ClusterService for Cluster {
         &self,
         request: Request<v1::DiagnoseRequest>,
     ) -> Result<Response<v1::DiagnoseResponse>, Status> {
-        let survey = self.survey(request.extensions().get().unwrap_or(&Sight::Everything)).await;
-        let diagnosis = Some(diagnosis::diagnose(survey, (self.wall_ms)()));
+        let diagnosis = Some(self.diagnosis(request.extensions().get().unwrap_or(&Sight::Everything)).await);
         Ok(Response::new(v1::DiagnoseResponse { header: Some(local_header(&self.replica)), diagnosis }))
     }
 

@@ -1,40 +1,29 @@
-//! The status of a node: its view of itself, of the cluster and of trading, and the same of all members for a diagnosis.
-//!
-//! It needs no quorum, and nothing can fail here.
+//! The status of a node: its view of itself, of the cluster and of trading. It needs no quorum, and nothing can fail here.
 
 use std::time::Duration;
 
-use access::Sight;
 use consensus::environment::BoxFuture;
-use consensus::{PeerStatus, Reading, Role, StatusSource};
-use diagnosis::Survey;
-use diagnosis::limits::QUORUM_WAIT;
+use consensus::{Reading, Role, StatusSource};
 use domain::trading::{Phase, SwitchNote};
 use domain::{AccountId, State, VenueId};
+use tokio::sync::MutexGuard;
 use tokio::time::timeout;
 use wire::v1;
 
 use super::gateway::gateway_accounts;
-use super::{Cluster, LocalFacts, build_to_wire, contact_to_wire, member_to_wire};
-use crate::access::hide_accounts;
+use super::{Cluster, LocalFacts, contact_to_wire, member_to_wire};
 use crate::account::balance::findings;
 use crate::call::local_header;
 use crate::config::switch::{breaker_state, standing_switches};
 use crate::limits::QUORUM_WAIT_MAX;
 
 impl Cluster {
-    /// Collects the status of all members, without the accounts that the caller must not see.
-    pub(super) async fn survey(&self, sight: &Sight) -> Survey {
-        let (own, peers) = tokio::join!(self.view(QUORUM_WAIT), self.replica.peer_statuses(QUORUM_WAIT));
-        let mut survey = Survey::from(vec![own]);
-        for peer in peers {
-            match peer {
-                PeerStatus::Whole(status) => survey.answers.push(*status),
-                PeerStatus::Older(member, build) => survey.builds.push(build_to_wire((member, Some(build)))),
-            }
-        }
-        survey.answers.iter_mut().for_each(|status| hide_accounts(sight, status));
-        survey
+    /// Waits for the turn of a request that copies the state of trading. With thousands of switches that takes milliseconds, and
+    /// hundreds of such requests in a row would keep Raft from its heartbeats: they share a thread.
+    pub(super) async fn turn(&self) -> MutexGuard<'_, ()> {
+        let turn = self.turns.lock().await;
+        tokio::task::yield_now().await;
+        turn
     }
 
     pub(super) async fn view(&self, quorum_wait: Duration) -> v1::StatusResponse {
@@ -42,6 +31,7 @@ impl Cluster {
             Duration::ZERO => None,
             wait => timeout(wait.min(QUORUM_WAIT_MAX), self.replica.read()).await.ok().and_then(Result::ok),
         };
+        let _turn = self.turn().await;
         let status = self.replica.status();
         let me = status.members.iter().find(|member| member.id == status.node);
         let voter = me.is_some_and(|member| member.voter);

@@ -39,18 +39,18 @@ fn diagnosis_hides_accounts_of_others() {
         let cluster = Cluster::start_with(Options { with_desk: true, ..Options::default() }).await?;
         let tokens = add_roles(&cluster).await?;
         let (viewer, admin) = (&tokens[0], &tokens[3]);
-        let engage = ["kill-switch", "engage", "--scope", "account:sim", "--reason", "test", "--yes"];
-        json_as(&cluster, "", &engage).await?;
+        // The strategy trades on the viewer's account.
+        for scope in ["account:sim", "strategy:manual"] {
+            json_as(&cluster, "", &["kill-switch", "engage", "--scope", scope, "--reason", "test", "--yes"])
+                .await?;
+        }
         enforce(&cluster, admin).await?;
         for (token, sees_account) in [(admin, true), (viewer, false)] {
             let authorization = format!("authorization: Bearer {token}\r\n");
             let sent = http::send_as(cluster.http(1), "GET /api/v1/cluster", &authorization, "").await?;
             let answer = sent.response().await?;
-            ensure!(
-                answer.code == 200 && answer.body.contains("account:sim") == sees_account,
-                "{}",
-                answer.body
-            );
+            let shown = ["account:sim", "strategy:manual"].map(|scope| answer.body.contains(scope));
+            ensure!(shown == [sees_account, true], "{}", answer.body);
         }
         Ok(())
     });

@@ -1,0 +1,60 @@
+//! Collects the status of all members for a diagnosis. A member that does not answer is left out, so nothing can fail here.
+//!
+//! Concurrent requests share one question to the other members: each answer can have megabytes.
+
+use std::sync::Arc;
+
+use access::Sight;
+use consensus::{PeerStatus, Replica};
+use diagnosis::Survey;
+use diagnosis::limits::QUORUM_WAIT;
+use futures_util::FutureExt;
+use futures_util::future::{BoxFuture, WeakShared};
+use wire::v1;
+
+use super::{Cluster, build_to_wire};
+use crate::access::hide_accounts;
+
+/// The question to the other members, as long as a request waits for it.
+pub(super) type PendingSurvey = Option<WeakShared<BoxFuture<'static, Arc<Survey>>>>;
+
+impl Cluster {
+    /// Returns the diagnosis, without the accounts that the caller must not see.
+    pub(super) async fn diagnosis(&self, sight: &Sight) -> v1::Diagnosis {
+        let (own, (peers, began_earlier)) = tokio::join!(self.view(QUORUM_WAIT), self.survey_peers());
+        let _turn = self.turn().await;
+        let mut survey = Survey::clone(&peers);
+        // A quorum round proves a leader only to requests that arrived before it.
+        if began_earlier {
+            for answer in &mut survey.answers {
+                (answer.proven_term, answer.proven_leader, answer.proven_active) = (None, None, None);
+            }
+        }
+        survey.answers.push(own);
+        survey.answers.iter_mut().for_each(|status| hide_accounts(sight, &self.replica, status));
+        diagnosis::diagnose(survey, (self.wall_ms)())
+    }
+
+    /// Returns the answers of the other members, and whether the question began before this call.
+    async fn survey_peers(&self) -> (Arc<Survey>, bool) {
+        let mut pending = self.pending_survey.lock().await;
+        let earlier = pending.as_ref().and_then(WeakShared::upgrade).filter(|it| it.peek().is_none());
+        let began_earlier = earlier.is_some();
+        let survey = earlier.unwrap_or_else(|| ask_peers(self.replica.clone()).boxed().shared());
+        *pending = survey.downgrade();
+        drop(pending);
+        (survey.await, began_earlier)
+    }
+}
+
+async fn ask_peers(replica: Replica) -> Arc<Survey> {
+    let mut survey = Survey::default();
+    for peer in replica.peer_statuses(QUORUM_WAIT).await {
+        match peer {
+            PeerStatus::Whole(status) => survey.answers.push(*status),
+            PeerStatus::Older(member, build) => survey.builds.push(build_to_wire((member, Some(build)))),
+        }
+    }
+    survey.drop_older_trading();
+    Arc::new(survey)
+}
