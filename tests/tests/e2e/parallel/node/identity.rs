@@ -20,6 +20,7 @@ fn second_node_on_directory_is_refused() {
             said.contains("node1") && said.contains("use"),
             "the error must name the directory and the reason: {said}"
         );
+        cluster.wait_ready().await?;
         cluster.wait_no_problems().await.context("the first node is disturbed")
     });
 }

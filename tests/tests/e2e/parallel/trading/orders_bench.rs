@@ -12,8 +12,10 @@ fn bench_leaves_nothing_open() {
         let cluster = Cluster::start().await?;
         let cli = cluster.cli();
         let bench = ["bench", "orders", "--duration", "1s", "--clients", "2", "--rate", "100"];
+        let mut orders = 0;
         for _ in 0..2 {
             let report = cli.json(&bench).await?;
+            orders += report["operations"].as_u64().unwrap_or_default();
             for of in [&report, &report["leases"]] {
                 ensure!(of["operations"].as_u64() > Some(0) && of["errors"] == 0, "{report}");
                 ensure!(of["latency_us"]["p50"].as_u64() > Some(0), "{report}");
@@ -22,7 +24,8 @@ fn bench_leaves_nothing_open() {
         }
         let list = cli.json(&["order", "list", "--limit", "50"]).await?;
         let all = list.as_array().map(Vec::as_slice).unwrap_or_default();
-        ensure!(!all.is_empty() && all.iter().all(|order| order["status"] == "DENIED"), "{list}");
+        ensure!(all.len() as u64 >= orders.min(50), "{orders} orders were placed: {list}");
+        ensure!(all.len() <= 50 && all.iter().all(|order| order["status"] == "DENIED"), "{list}");
         let open = ["order", "list", "--status", "submitting,submit_unknown,open,pending_cancel"];
         ensure!(cli.json(&open).await?.as_array().is_some_and(Vec::is_empty), "the bench left open orders");
         ensure!(
