@@ -42,7 +42,7 @@ impl FromStr for Endpoint {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        Self::ALL.into_iter().find(|endpoint| endpoint.name() == text).ok_or_else(|| {
+        Self::ALL.into_iter().find(|endpoint| endpoint.name().eq_ignore_ascii_case(text)).ok_or_else(|| {
             format!("{text:?} is not an endpoint; it must be {}", Self::ALL.map(Self::name).join(", "))
         })
     }

@@ -52,8 +52,11 @@ pub fn parse_hash(text: &str) -> Result<PasswordHash, String> {
     PasswordHash::new(text).ok_or_else(|| wrong("it is too long"))
 }
 
+/// A client that reads its password from a file can send a byte order mark before it. Version 0.2.0 hashed that mark, too.
 fn is_right(password: &[u8], hash: &PasswordHash) -> bool {
-    Argon2::default().verify_password(password, hash.as_str()).is_ok()
+    let matches = |password| Argon2::default().verify_password(password, hash.as_str()).is_ok();
+    let bare = text::file::without_mark(password);
+    matches(password) || (bare != password && matches(bare))
 }
 
 /// Result of a verification.

@@ -187,6 +187,10 @@ impl FromStr for Decimal {
     type Err = InvalidDecimal;
 
     fn from_str(text: &str) -> Result<Self, InvalidDecimal> {
+        // People leave out the zero of 0.01.
+        if let Some((sign @ ("" | "-"), fraction)) = text.split_once('.') {
+            return format!("{sign}0.{fraction}").parse();
+        }
         let (whole, scale) = digits(text)?;
         if whole + scale > DECIMAL_DIGITS_MAX || scale > DECIMAL_SCALE_MAX {
             return Err(InvalidDecimal::TooLong);
@@ -265,8 +269,13 @@ mod tests {
     }
 
     #[test]
+    fn zero_before_point_is_optional() {
+        assert_eq!([".01", "-.50"].map(|text| decimal(text).to_string()), ["0.01", "-0.50"]);
+    }
+
+    #[test]
     fn invalid_numbers_are_rejected() {
-        for text in ["", "-", ".", "1.", ".5", "+1", "1e3", "1,5", " 1", "1.2.3", "NaN", "٣"] {
+        for text in ["", "-", ".", "1.", "..5", "+1", "1e3", "1,5", " 1", "1.2.3", "NaN", "٣"] {
             assert_eq!(text.parse::<Decimal>(), Err(InvalidDecimal::Grammar), "{text}");
         }
         for text in ["123456789012345678901", "0.1234567890123456789"] {

@@ -52,13 +52,15 @@ pub(crate) struct ChangedRights {
 }
 
 #[derive(Clone, Copy, Deserialize, ToSchema)]
-#[serde(rename_all = "lowercase")]
+#[serde(remote = "Self", rename_all = "lowercase")]
 enum Role {
     Viewer,
     Trader,
     Operator,
     Admin,
 }
+
+text::any_case!(Role);
 
 impl From<Role> for v1::UserRole {
     fn from(role: Role) -> Self {

@@ -41,6 +41,9 @@ pub struct ConnectOptions {
     connector: Option<Connector>,
 }
 
+/// Some editors begin a file with it.
+const BYTE_ORDER_MARK: char = '\u{feff}';
+
 type Connector = Arc<dyn Fn(String) -> BoxFuture<'static, io::Result<Box<dyn Socket>>> + Send + Sync>;
 
 trait Socket: AsyncRead + AsyncWrite + Send + Unpin {}
@@ -60,7 +63,7 @@ impl ConnectOptions {
 
     /// Sends this access token with each request. `tenure token issue` makes one.
     pub fn with_token(self, token: &str) -> Result<Self, Error> {
-        let value = format!("Bearer {}", token.trim()).parse::<MetadataValue<Ascii>>();
+        let value = format!("Bearer {}", token.trim_start_matches(BYTE_ORDER_MARK).trim()).parse::<MetadataValue<Ascii>>();
         let mut value = value.map_err(|_| Error::Config("not an access token".into()))?;
         value.set_sensitive(true);
         Ok(Self { authorization: Authorization(Some(value)), ..self })

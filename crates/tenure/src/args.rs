@@ -55,7 +55,7 @@ pub struct Args {
     #[command(flatten)]
     pub tls: TlsFlags,
     /// Output format.
-    #[arg(short, long, global = true, help_heading = GLOBAL, env = "TENURE_OUTPUT", default_value = "table")]
+    #[arg(short, long, global = true, help_heading = GLOBAL, env = "TENURE_OUTPUT", ignore_case = true, default_value = "table")]
     pub output: Format,
     #[command(subcommand)]
     pub command: Command,
@@ -176,6 +176,7 @@ pub enum Command {
     /// Print the completion script of a shell.
     Completion {
         /// Shell that reads the script.
+        #[arg(ignore_case = true)]
         shell: clap_complete::Shell,
     },
 }
@@ -220,4 +221,23 @@ pub struct Why {
 pub enum Redis {
     /// Test which clients and lock libraries work with a server. Exit code: 0 all, 1 not all, 4 wrong password, 5 unreachable.
     Doctor(Doctor),
+}
+
+#[cfg(test)]
+mod tests {
+    use clap::CommandFactory;
+
+    use super::*;
+
+    #[test]
+    fn closed_lists_ignore_case() {
+        let mut commands = vec![Args::command()];
+        while let Some(command) = commands.pop() {
+            for argument in command.get_arguments().filter(|it| it.get_action().takes_values()) {
+                let is_closed = !argument.get_possible_values().is_empty();
+                assert!(!is_closed || argument.is_ignore_case_set(), "{command} {}", argument.get_id());
+            }
+            commands.extend(command.get_subcommands().cloned());
+        }
+    }
 }

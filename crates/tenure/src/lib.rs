@@ -70,9 +70,9 @@ pub fn run() -> ExitCode {
 fn usage(error: &clap::Error) -> ExitCode {
     let asked = std::env::args().collect::<Vec<_>>().windows(2).any(|pair| {
         let flag = matches!(pair[0].as_str(), "-o" | "--output");
-        flag && matches!(pair[1].as_str(), "json" | "jsonl")
+        flag && matches!(&*pair[1].to_lowercase(), "json" | "jsonl")
     });
-    let environment = std::env::var("TENURE_OUTPUT").is_ok_and(|format| format.starts_with("json"));
+    let environment = std::env::var("TENURE_OUTPUT").is_ok_and(|format| format.to_lowercase().starts_with("json"));
     if error.use_stderr() && (asked || environment) {
         let text = error.to_string();
         let failure = Failure::usage(text.trim_start_matches("error: ").trim_end().to_owned());

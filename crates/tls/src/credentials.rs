@@ -47,90 +47,18 @@ pub struct CertificateInfo {
 
 impl CertificateInfo {
     /// Reads all certificates in a PEM file.
-    pub fn read(file: &Path) -> Result<Vec<Self>, Error> {
-        Ok(read_certificates(file)?.0)
-    }
-}
-
-#[derive(Debug, thiserror::Error)]
-pub enum Error {
-    #[error("{}: the file cannot be read", file.display())]
-    Unreadable { file: PathBuf, source: std::io::Error },
-    #[error("{}: {why}", file.display())]
-    Wrong { file: PathBuf, why: String },
-    #[error("{}: the key does not belong to the certificate {}", key.display(), certificate.display())]
-    Mismatch { certificate: PathBuf, key: PathBuf },
-    #[error("{}: the certificate has expired", file.display())]
-    Expired { file: PathBuf },
-}
-
-impl Credentials {
-    /// Reads the files. An expired certificate is no error: a node must be able to start with it and say so.
-    pub fn load(files: &Files) -> Result<Self, Error> {
-        let (mut certificates, chain) = read_certificates(&files.certificate)?;
-        // Intermediate certificates end later, and belong to nobody.
-        certificates.truncate(1);
-        let (authorities, roots) = read_authorities(&files.authority)?;
-        certificates.extend(authorities);
-        let key = read_key(&files.key)?;
-        let key = any_supported_type(&key).map_err(|error| wrong(&files.key, error))?;
-        let certified = CertifiedKey::new(chain, key);
-        match certified.keys_match() {
-            Ok(()) | Err(rustls::Error::InconsistentKeys(rustls::InconsistentKeys::Unknown)) => {}
-            Err(_) => {
-                let (certificate, key) = (files.certificate.clone(), files.key.clone());
-                return Err(Error::Mismatch { certificate, key });
-            }
-        }
-        Ok(Self { certified: Arc::new(certified), authorities: Arc::new(roots), certificates })
-    }
-
-    /// Fails if the certificate itself is no longer valid at this time.
-    pub(crate) fn check_valid(&self, now: SystemTime) -> Result<(), Error> {
-        match self.certificates.first() {
-            Some(own) if own.ends_at <= now => Err(Error::Expired { file: own.file.clone() }),
-            _ => Ok(()),
-        }
-    }
-}
-
-/// Reads certificates in PEM. There is at least one.
-fn read_certificates(file: &Path) -> Result<(Vec<CertificateInfo>, Vec<CertificateDer<'static>>), Error> {
-    let text = read(file)?;
-    let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&text).collect();
-    let chain = chain.map_err(|error| wrong(file, format!("not a PEM file: {error}")))?;
-    if chain.is_empty() {
-        return Err(wrong(file, "no certificate in it; it must begin with -----BEGIN CERTIFICATE-----"));
-    }
-    let described = chain.iter().map(|certificate| describe(file, certificate)).collect::<Result<_, _>>()?;
-    Ok((described, chain))
-}
-
-/// Reads the authorities whose certificates are accepted.
-pub(crate) fn read_authorities(file: &Path) -> Result<(Vec<CertificateInfo>, RootCertStore), Error> {
-    let (described, certificates) = read_certificates(file)?;
-    let mut roots = RootCertStore::empty();
-    for certificate in certificates {
-        roots.add(certificate).map_err(|error| wrong(file, error))?;
-    }
-    Ok((described, roots))
-}
-
-fn read_key(file: &Path) -> Result<PrivateKeyDer<'static>, Error> {
-    // The text of this error can contain a part of the file.
-    PrivateKeyDer::from_pem_slice(&read(file)?)
-        .map_err(|_| wrong(file, "no private key in it; it must hold an unencrypted key in PEM"))
-}
-
+    pub /// Reads a PEM file. It can be joined from files that begin with a byte order mark, or end without a line break.
 fn read(file: &Path) -> Result<Vec<u8>, Error> {
     let unreadable = |source| Error::Unreadable { file: file.to_owned(), source };
-    let mut text = Vec::new();
+    let mut bytes = Vec::new();
     let opened = std::fs::File::open(file).map_err(unreadable)?;
-    opened.take(FILE_BYTES_MAX + 1).read_to_end(&mut text).map_err(unreadable)?;
-    if text.len() as u64 > FILE_BYTES_MAX {
+    opened.take(FILE_BYTES_MAX + 1).read_to_end(&mut bytes).map_err(unreadable)?;
+    if bytes.len() as u64 > FILE_BYTES_MAX {
         return Err(wrong(file, format!("larger than {FILE_BYTES_MAX} bytes")));
     }
-    Ok(text)
+    // Comments between the blocks can have any encoding.
+    let pem = text::file::read_from(&bytes[..]).unwrap_or_else(|_| String::from_utf8_lossy(&bytes).into());
+    Ok(pem.replace(text::file::MARK, "").replace("-----BEGIN", "\n-----BEGIN").into())
 }
 
 fn describe(file: &Path, certificate: &CertificateDer<'_>) -> Result<CertificateInfo, Error> {

@@ -20,9 +20,8 @@ impl FromStr for Scope {
 
     fn from_str(text: &str) -> Result<Self, String> {
         let (kind, name) = text.split_once(':').unwrap_or((text, ""));
-        let is_word = kind.bytes().all(|byte| byte.is_ascii_lowercase());
         let scope = v1::Scope::from_str_name(&format!("SCOPE_{}", kind.to_ascii_uppercase()));
-        let scope = scope.filter(|scope| is_word && *scope != v1::Scope::Unspecified);
+        let scope = scope.filter(|scope| *scope != v1::Scope::Unspecified);
         match scope {
             Some(scope) if (scope == v1::Scope::All) == (text == kind) => {
                 Ok(Self(v1::Subject { scope: scope.into(), name: name.to_owned() }))
@@ -48,8 +47,10 @@ impl FromStr for Mode {
 
     fn from_str(text: &str) -> Result<Self, String> {
         use v1::TradingMode::{CancelOnly, Halted, Normal, ReduceOnly};
-        let mode =
-            [Normal, ReduceOnly, CancelOnly, Halted].map(Self).into_iter().find(|it| it.to_string() == text);
+        let mode = [Normal, ReduceOnly, CancelOnly, Halted]
+            .map(Self)
+            .into_iter()
+            .find(|it| it.to_string().eq_ignore_ascii_case(text));
         mode.ok_or_else(|| {
             format!("{text:?} is not a mode; it must be normal, reduce-only, cancel-only or halted")
         })
@@ -87,9 +88,7 @@ mod tests {
         for text in ["all", "venue:sim", "account:a.b", "strategy:mm", "trader:ann", "symbol:BTC:USDT"] {
             assert_eq!(text.parse::<Scope>().map(|scope| scope.to_string()).as_deref(), Ok(text));
         }
-        for wrong in
-            ["", "all:", "all:x", "venue", "Venue:sim", "unspecified", "unspecified:x", "desk:x", ":x"]
-        {
+        for wrong in ["", "all:", "all:x", "venue", "unspecified", "unspecified:x", "desk:x", ":x"] {
             let told = wrong.parse::<Scope>().unwrap_err();
             assert!(told.contains("venue:NAME"), "{wrong}: {told}");
         }
@@ -100,6 +99,12 @@ mod tests {
         for text in ["normal", "reduce-only", "cancel-only", "halted"] {
             assert_eq!(text.parse::<Mode>().map(|mode| mode.to_string()).as_deref(), Ok(text));
         }
-        assert!("HALTED".parse::<Mode>().is_err() && "".parse::<Mode>().is_err());
+        assert!("halt".parse::<Mode>().is_err() && "".parse::<Mode>().is_err());
+    }
+
+    #[test]
+    fn only_names_keep_their_case() {
+        assert_eq!("HALTED".parse(), Ok(Mode(v1::TradingMode::Halted)));
+        assert_eq!("Venue:Sim".parse::<Scope>().unwrap().to_string(), "venue:Sim");
     }
 }

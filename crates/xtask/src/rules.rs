@@ -9,10 +9,11 @@ use serde_json::Value;
 use crate::run::{cargo, output};
 
 /// Each crate with the workspace crates that it may use. Crates of the same level never use each other.
-const OURS: [(&str, &[&str]); 25] = [
+const OURS: [(&str, &[&str]); 26] = [
     // Below all others; it leaves nothing in the product.
     ("planted", &[]),
     ("domain", &["planted"]),
+    ("text", &[]),
     // Other programs depend on these two: they must bring nothing of the server.
     ("tenure-proto", &[]),
     ("tenure-client", &["tenure-proto"]),
@@ -20,20 +21,20 @@ const OURS: [(&str, &[&str]); 25] = [
     ("store", &["planted"]),
     ("consensus", &["domain", "wire", "store", "planted"]),
     ("backup", &["domain", "wire", "store"]),
-    ("access", &["domain", "wire", "consensus"]),
+    ("access", &["domain", "text", "wire", "consensus"]),
     ("diagnosis", &["domain", "wire", "consensus"]),
     ("venue", &["domain", "planted"]),
     ("controller", &["domain", "consensus", "venue", "planted"]),
     // Pure mechanism: it knows no other crate.
     ("lua", &[]),
-    ("tls", &[]),
-    // Simulates another party's system: it knows no other crate either.
+    ("tls", &["text"]),
+    // Simulates another party's system: it knows no other crate.
     ("venue-sim", &[]),
-    ("redis", &["domain", "consensus", "access", "lua"]),
+    ("redis", &["domain", "text", "consensus", "access", "lua"]),
     ("api", &["domain", "wire", "consensus", "access", "diagnosis"]),
     // Only tests use it: no crate lists it here.
     ("testing", &["domain", "store", "consensus"]),
-    ("tenure-http", &["domain", "wire", "consensus", "access", "diagnosis"]),
+    ("tenure-http", &["domain", "text", "wire", "consensus", "access", "diagnosis"]),
     (
         "tenure-node",
         &[
@@ -48,6 +49,7 @@ const OURS: [(&str, &[&str]); 25] = [
             "redis",
             "api",
             "tenure-http",
+            "text",
             "tls",
         ],
     ),
@@ -66,6 +68,7 @@ const OURS: [(&str, &[&str]); 25] = [
             "api",
             "tenure-http",
             "tenure-client",
+            "text",
             "tls",
             "venue-sim",
             "planted",

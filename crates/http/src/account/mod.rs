@@ -59,12 +59,14 @@ pub(crate) struct Adjust {
 
 /// The origin of a quantity: trades by hand, or orders found after a restore.
 #[derive(Serialize, Deserialize, ToSchema)]
-#[serde(rename_all = "kebab-case")]
+#[serde(remote = "Self", rename_all = "kebab-case")]
 #[schema(as = PositionSource)]
 enum Source {
     ByHand,
     Restored,
 }
+
+text::any_case!(Source and Serialize);
 
 pub(crate) async fn positions(
     State(accounts): State<Accounts>,

@@ -201,7 +201,7 @@ async fn invalid_switch_is_refused() {
         ("kill-switches/all/engage", r#"{"why": "x"}"#, 400, "INVALID", "unknown field `why`"),
         ("kill-switches/all/engage", r#"{"request_id": "x"}"#, 400, "INVALID", "request_id"),
         ("modes/all/set", "{}", 400, "INVALID", "missing field `mode`"),
-        ("modes/all/set", r#"{"mode": "HALTED"}"#, 400, "INVALID", "reduce-only"),
+        ("modes/all/set", r#"{"mode": "halt"}"#, 400, "INVALID", "reduce-only"),
         ("breakers/nowhere/trip", "{}", 404, "UNKNOWN_NAME", "nothing with this name"),
         ("breakers/sim/break", "{}", 404, "NOT_FOUND", "unknown path"),
     ];

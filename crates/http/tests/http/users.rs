@@ -85,7 +85,7 @@ async fn invalid_user_requests_are_refused() {
     node.post(USERS, r#"{"name": "ann", "role": "admin"}"#).await;
     let cases = [
         ("users", r#"{"name": "a"}"#, 400, "INVALID", "missing field `role`"),
-        ("users", r#"{"name": "a", "role": "Admin"}"#, 400, "INVALID", "unknown variant `Admin`"),
+        ("users", r#"{"name": "a", "role": "Root"}"#, 400, "INVALID", "unknown variant `Root`"),
         ("users", r#"{"name": "a b", "role": "admin"}"#, 400, "INVALID", "user.name"),
         ("users", r#"{"name": "a", "role": "admin", "password": "x"}"#, 400, "INVALID", "unknown field"),
         ("users/ann/rights", r#"{"granted": {"acounts": []}}"#, 400, "INVALID", "unknown field `acounts`"),

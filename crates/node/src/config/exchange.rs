@@ -86,9 +86,8 @@ pub(super) fn without_secret(file: &str, error: &toml::de::Error) -> String {
 impl Secret {
     /// Reads the secret. The error names the location, never the content.
     pub fn read(&self) -> Result<String, String> {
-        let read = |path: PathBuf| {
-            std::fs::read_to_string(&path).map_err(|error| format!("{}: {error}", path.display()))
-        };
+        let read =
+            |path: PathBuf| text::file::read(&path).map_err(|error| format!("{}: {error}", path.display()));
         match self {
             Self::File(path) => read(path.clone()),
             Self::Credential(name) => match std::env::var_os(CREDENTIALS_DIRECTORY) {

@@ -133,12 +133,14 @@ impl Default for Raft {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "lowercase")]
+#[serde(remote = "Self", rename_all = "lowercase")]
 pub enum Profile {
     Lan,
     Robust,
     Wan,
 }
+
+text::any_case!(Profile);
 
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields, default)]
@@ -191,7 +193,7 @@ impl std::str::FromStr for Size {
         let (number, unit) = text.split_at(digits);
         let factor = match unit.trim() {
             "" => Some(1),
-            unit => SIZE_UNITS.iter().find(|(name, _)| *name == unit).map(|(_, bytes)| *bytes),
+            unit => SIZE_UNITS.iter().find(|(name, _)| name.eq_ignore_ascii_case(unit)).map(|(_, bytes)| *bytes),
         };
         let bytes =
             number.parse::<u64>().ok().zip(factor).and_then(|(number, factor)| number.checked_mul(factor));
@@ -274,7 +276,7 @@ impl Config {
     /// Reads and checks a configuration file.
     pub fn load(file: &Path) -> Result<Self, ConfigError> {
         let unreadable = |source| ConfigError::Unreadable { file: file.to_owned(), source };
-        let text = std::fs::read_to_string(file).map_err(unreadable)?;
+        let text = text::file::read(file).map_err(unreadable)?;
         let config = Self::parse_unresolved(&text);
         let config = config.map_err(|why| ConfigError::Wrong { file: file.to_owned(), why })?;
         config.check_hosts().map_err(|why| ConfigError::UnknownHost { file: file.to_owned(), why })?;
@@ -417,10 +419,10 @@ impl Config {
     }
 }
 
-/// Reads a password: the first line of the file.
+/// Reads a password: the file without its byte order mark and its last line break.
 fn password(file: Option<&Path>) -> Result<Option<String>, ConfigError> {
     let Some(file) = file else { return Ok(None) };
-    let text = std::fs::read_to_string(file)
+    let text = text::file::read(file)
         .map_err(|source| ConfigError::Unreadable { file: file.to_owned(), source })?;
     let password = text.trim_end_matches(['\r', '\n']);
     if password.is_empty() {

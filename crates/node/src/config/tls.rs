@@ -31,7 +31,7 @@ pub struct Tls {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "lowercase")]
+#[serde(remote = "Self", rename_all = "lowercase")]
 enum TlsMode {
     Off,
     Optional,
@@ -39,12 +39,14 @@ enum TlsMode {
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Deserialize)]
-#[serde(rename_all = "lowercase")]
+#[serde(remote = "Self", rename_all = "lowercase")]
 pub enum ClientCertificates {
     #[default]
     Optional,
     Required,
 }
+
+text::any_case!(TlsMode, ClientCertificates);
 
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]

@@ -95,9 +95,11 @@ fn authenticate(
     let (gate, own) = (&node.options.gate, &node.options.password);
     let is_default = user.is_none_or(|user| user == DEFAULT_USER.as_bytes());
     let name = user.map_or(DEFAULT_USER.into(), String::from_utf8_lossy);
+    // A client may read the same file as the node, and keep its byte order mark.
+    let bare = text::file::without_mark(password);
     let login = match own {
         // The password in the node's file comes first, so that a node can always be reached with it.
-        Some(expected) if is_default && equal_in_constant_time(expected.as_bytes(), password) => {
+        Some(expected) if is_default && equal_in_constant_time(expected.as_bytes(), bare) => {
             let login = DEFAULT_USER.parse().map(|user| Login { user, proof: Proof::NodePassword });
             call.session.log_in(login.ok());
             return Ok(None);

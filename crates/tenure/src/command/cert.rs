@@ -153,7 +153,7 @@ pub fn issue(
 ) -> Result<(PathBuf, PathBuf)> {
     let [certificate, key] = AUTHORITY.map(|file| {
         let file = directory.join(file);
-        fs::read_to_string(&file)
+        text::file::read(&file)
             .with_context(|| format!("{file:?}: create the authority with `tenure cert init`"))
     });
     let authority = Pair { certificate: certificate?, key: key? };

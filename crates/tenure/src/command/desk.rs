@@ -49,8 +49,8 @@ pub struct Apply {
     /// Show what would change, without applying it.
     #[arg(long)]
     dry_run: bool,
-    /// Apply only if this is still the current revision, as `desk show` prints it. Default: the revision in the file's first
-    /// line; without one, the revision at the start of the command.
+    /// Apply only if this is still the current revision, as `desk show` prints it. Default: the revision that `desk show` wrote
+    /// into the file; without one, the revision at the start of the command.
     #[arg(long, value_name = "REVISION")]
     expected: Option<String>,
     /// Reason for the change, kept in the audit history.
@@ -116,7 +116,7 @@ async fn apply(client: &Client, arguments: Apply, format: Format) -> Result<()> 
     let Apply { file, dry_run, expected, reason, yes } = arguments;
     let file = DeskFile::read(&file)?;
     let of_file = file.revision().filter(|_| expected.is_none());
-    let expected = match expected.or_else(|| of_file.map(|revision| revision.to_string())) {
+    let expected = match expected.or_else(|| of_file.map(|(revision, _)| revision.to_string())) {
         Some(expected) => expected,
         None => shown(client).await?.revision,
     };
@@ -128,7 +128,7 @@ async fn apply(client: &Client, arguments: Apply, format: Format) -> Result<()> 
         expected: Some(expected),
     };
     let outdated = |failure: Failure| match of_file {
-        Some(_) if failure.reason == Reason::StaleRevision.name() => file.outdated(),
+        Some((_, line)) if failure.reason == Reason::StaleRevision.name() => file.outdated(line),
         _ => failure,
     };
     let tried = send(client, &file, &request).await.map_err(outdated)?;

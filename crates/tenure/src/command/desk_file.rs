@@ -3,7 +3,7 @@
 //! `desk.rs` uses it for `apply`, `show` and `schema`. `node_check.rs` recognises with it a desk file that was passed by mistake.
 //! A file with errors ends the command with exit code 2, and nothing is applied.
 
-use std::io::{self, Read};
+use std::io;
 use std::path::Path;
 
 use api::Reason;
@@ -36,11 +36,9 @@ impl DeskFile {
     /// Reads a file, or standard input for `-`.
     pub fn read(file: &Path) -> Result<Self, Failure> {
         let (name, text) = if file == Path::new("-") {
-            let mut text = String::new();
-            let read = io::stdin().read_to_string(&mut text);
-            ("standard input".to_owned(), read.map(|_| text))
+            ("standard input".to_owned(), text::file::read_from(io::stdin()))
         } else {
-            (file.display().to_string(), std::fs::read_to_string(file))
+            (file.display().to_string(), text::file::read(file))
         };
         let text = text.map_err(|error| wrong(format!("{name}: cannot be read: {error}")))?;
         let desk = toml::from_str(&text)
@@ -48,15 +46,16 @@ impl DeskFile {
         Ok(Self { name, text, desk })
     }
 
-    /// Returns the revision in the file's first line, as `tenure desk show` writes it.
-    pub fn revision(&self) -> Option<Revision> {
-        self.text.lines().next()?.strip_prefix(REVISION)?.trim().parse().ok()
+    /// Returns the revision that `tenure desk show` has written into the file, with the number of its line.
+    pub fn revision(&self) -> Option<(Revision, usize)> {
+        let revision = |line: &str| line.trim().strip_prefix(REVISION)?.split_whitespace().next()?.parse().ok();
+        self.text.lines().zip(1..).find_map(|(line, number)| Some((revision(line)?, number)))
     }
 
     /// Returns the error for a file that was made from an older revision.
-    pub fn outdated(&self) -> Failure {
+    pub fn outdated(&self, line: usize) -> Failure {
         let message = format!(
-            "{}:1: revision conflict: the configuration has changed since this revision; nothing was applied. Merge the \
+            "{}:{line}: revision conflict: the configuration has changed since this revision; nothing was applied. Merge the \
              changes into the file, or delete this line to overwrite them",
             self.name
         );
@@ -236,7 +235,8 @@ mod tests {
             let shown = render(&Shown { revision, configuration: configuration.clone() });
             assert_eq!(toml::from_str::<Desk>(&shown).unwrap(), configuration, "{shown}");
             let file = |text| DeskFile { name: "desk.toml".into(), text, desk: configuration.clone() };
-            assert_eq!(file(shown).revision(), Some(Revision(7)));
+            assert_eq!(file(format!("# my desk\r\n\r\n{shown}")).revision(), Some((Revision(7), 3)));
+            assert_eq!(file(shown).revision(), Some((Revision(7), 1)));
             assert_eq!(file(text.to_owned()).revision(), None);
         }
     }

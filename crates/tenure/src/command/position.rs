@@ -43,7 +43,7 @@ pub enum PositionCommand {
         #[arg(long, value_name = "QUANTITY", allow_negative_numbers = true)]
         by: String,
         /// Take the quantity from these trades. The position of the account then stays as it is.
-        #[arg(long)]
+        #[arg(long, ignore_case = true)]
         from: Option<Source>,
         /// Cost of one unit. Default: the market price.
         #[arg(long)]

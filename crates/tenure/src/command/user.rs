@@ -36,7 +36,7 @@ pub enum UserCommand {
         /// Name of the user: a person or a program.
         name: String,
         /// Role of the user. Each includes the ones before it.
-        #[arg(long)]
+        #[arg(long, ignore_case = true)]
         role: UserRole,
         #[command(flatten)]
         scope: Scope,
@@ -56,7 +56,7 @@ pub enum UserCommand {
         /// Name of the user.
         name: String,
         /// New role of the user.
-        #[arg(long)]
+        #[arg(long, ignore_case = true)]
         role: Option<UserRole>,
         #[command(flatten)]
         scope: Scope,
@@ -95,7 +95,7 @@ pub enum UserCommand {
     /// Refuse requests without the necessary rights, or stop refusing them. Needs the access token of an admin in TENURE_TOKEN.
     Enforce {
         /// Whether rights are enforced.
-        #[arg(required_unless_present = "dry_run")]
+        #[arg(ignore_case = true, required_unless_present = "dry_run")]
         state: Option<OnOff>,
         /// Only list the requests that would have been refused since the start of each node.
         #[arg(long, conflicts_with = "state")]
@@ -269,7 +269,7 @@ fn read_password(name: &str) -> Result<String, Failure> {
     } else {
         let mut line = String::new();
         std::io::stdin().lock().read_line(&mut line).map_err(unreadable)?;
-        line.trim_end_matches(['\r', '\n']).to_owned()
+        line.trim_start_matches(text::file::MARK).trim_end_matches(['\r', '\n']).to_owned()
     };
     if password.is_empty() { Err(Failure::usage("the password is empty".into())) } else { Ok(password) }
 }

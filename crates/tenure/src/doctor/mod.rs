@@ -82,7 +82,7 @@ fn chosen(only: &[String]) -> Result<Vec<Library>, Failure> {
 
 fn password(doctor: &Doctor) -> Result<Option<String>> {
     let Some(file) = &doctor.password_file else { return Ok(None) };
-    let text = std::fs::read_to_string(file).with_context(|| file.display().to_string())?;
+    let text = text::file::read(file).with_context(|| file.display().to_string())?;
     Ok(Some(text.trim_end_matches(['\r', '\n']).to_owned()))
 }
 

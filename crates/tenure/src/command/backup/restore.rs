@@ -24,6 +24,7 @@ use wire::v1::{self, StatusResponse};
 use super::{Directory, failure, repository};
 use crate::args::Why;
 use crate::command::confirmed;
+use crate::command::order::args::instant;
 use crate::failure::{Exit, Failure};
 use crate::output::{Format, Table};
 
@@ -43,9 +44,9 @@ pub struct Restore {
     /// Restore the state after this serial. Default: the last restore point.
     #[arg(long, value_name = "SERIAL", conflicts_with = "to_time")]
     pub to_serial: Option<u64>,
-    /// Restore the state at this time, such as 2026-12-24T08:30:00Z.
-    #[arg(long, value_name = "TIME")]
-    pub to_time: Option<Timestamp>,
+    /// Restore the state at this time, such as 2026-12-24T08:30:00Z or 2026-12-24T09:30+01:00.
+    #[arg(long, value_name = "TIME", value_parser = instant)]
+    pub to_time: Option<i64>,
     /// The greatest fencing token that was ever seen. Every new token will be greater. Required if DIR cannot be written.
     #[arg(long, value_name = "TOKEN")]
     pub tokens_above: Option<u64>,
@@ -84,7 +85,7 @@ pub async fn run(client: &Client, restore: Restore, format: Format) -> Result<()
     let above = above.transpose()?;
     let target = match (to_serial, to_time) {
         (Some(serial), _) => Target::Serial(serial),
-        (None, Some(time)) => Target::Time(time),
+        (None, Some(time)) => Target::Time(Timestamp(time)),
         (None, None) => Target::Latest,
     };
     let repository = repository(&directory.dir);

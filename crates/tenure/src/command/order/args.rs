@@ -20,7 +20,7 @@ pub enum Order {
         #[command(flatten)]
         order: NewOrder,
         /// Return when the order is committed, or when its venue has acknowledged or closed it.
-        #[arg(long, default_value = "committed")]
+        #[arg(long, ignore_case = true, default_value = "committed")]
         wait: Wait,
         /// Timeout of --wait acknowledged.
         #[arg(long, value_parser = humantime::parse_duration, default_value = "30s")]
@@ -260,7 +260,7 @@ pub struct Export {
     #[arg(long, value_parser = instant)]
     pub to: Option<i64>,
     /// One JSON document a line, or CSV as in RFC 4180.
-    #[arg(long, default_value = "jsonl")]
+    #[arg(long, ignore_case = true, default_value = "jsonl")]
     pub format: ExportFormat,
     /// Write one row for each fill instead of each order.
     #[arg(long)]
@@ -324,14 +324,11 @@ impl FromStr for Fill {
 }
 
 /// Parses a time, or an age such as `24h`, to milliseconds since 1970.
-fn instant(text: &str) -> Result<i64, String> {
-    let whole = if text.len() == "2026-12-01".len() { format!("{text}T00:00:00Z") } else { text.to_owned() };
-    let at = humantime::parse_rfc3339_weak(&whole).or_else(|_| {
-        let ago = humantime::parse_duration(text).ok();
-        ago.and_then(|ago| SystemTime::now().checked_sub(ago)).ok_or_else(|| {
-            "must be a time such as 2026-12-01T08:00:00Z or 2026-12-01, or an age such as 24h".to_owned()
-        })
-    })?;
+pub fn instant(text: &str) -> Result<i64, String> {
+    let ago = || SystemTime::now().checked_sub(humantime::parse_duration(text).ok()?);
+    let at = text::parse_time(text).or_else(ago);
+    let at =
+        at.ok_or("must be a time such as 2026-12-01T08:00:00+02:00 or 2026-12-01, or an age such as 24h")?;
     let since = at.duration_since(UNIX_EPOCH).map_err(|_| "must be after 1970".to_owned())?;
     i64::try_from(since.as_millis()).map_err(|_| "is too far in the future".to_owned())
 }

@@ -310,7 +310,7 @@ fn switches() -> Vec<HttpExchange> {
         post("modes/all/set", json!({"mode": "normal"})),
         post("modes/all/set", json!({"mode": "normal", "reason": "over"})),
         post("modes/symbol:BTCUSDT/set", json!({"mode": "normal", "reason": "over"})),
-        post("modes/all/set", json!({"mode": "HALTED"})),
+        post("modes/all/set", json!({"mode": "halt"})),
         post("modes/all/set", json!({})),
         post("breakers/sim/trip", why()),
         post("breakers/sim/trip", why()),

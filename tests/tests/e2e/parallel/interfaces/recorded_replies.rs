@@ -64,6 +64,11 @@ fn replies_equal_those_of_releases() {
         for file in std::fs::read_dir(directory())? {
             let file = file?.path();
             let mut recording: Recording = serde_json::from_slice(&std::fs::read(&file)?)?;
+            // The recording tries an unknown mode with a word in capitals, which has since become valid.
+            for exchange in recording.active.http.iter_mut().filter(|it| it.body == json!({"mode": "HALTED"}))
+            {
+                exchange.body = json!({"mode": "halt"});
+            }
             let present = replay(&recording).await.with_context(|| file.display().to_string())?;
             let mut differences = compare(&present.before_init, &mut recording.before_init);
             differences.extend(compare(&present.active, &mut recording.active));

@@ -26,7 +26,7 @@ const WRONG: [Wrong; 14] = [
     ),
     (&["kill-switch", "release"], 2, "USAGE", "--reason"),
     (&["kill-switch", "release", "--reason", ""], 2, "INVALID", "say why"),
-    (&["mode", "set", "HALTED", "--yes"], 2, "USAGE", "reduce-only"),
+    (&["mode", "set", "halt", "--yes"], 2, "USAGE", "reduce-only"),
     (&["mode", "set", "halted"], 2, "USAGE", "--yes"),
     (&["mode", "set", "normal", "--yes"], 2, "INVALID", "say why"),
     (&["breaker", "trip", "nowhere", "--yes"], 3, "UNKNOWN_NAME", "nothing with this name"),

@@ -1,0 +1,14 @@
+//! Text as people write and read it. Every edge uses these functions, so that the same text means the same everywhere.
+//!
+//! Input: [`file`](mod@file) (byte order marks), [`parse_time`], [`any_case!`] (words of closed lists), [`nearest`] (typing errors).
+//! Output: [`printable`] (control characters), [`csv_cell`] (formulas).
+
+pub mod closed_list;
+mod escape;
+pub mod file;
+mod names;
+mod time;
+
+pub use escape::{csv_cell, printable};
+pub use names::nearest;
+pub use time::parse_time;

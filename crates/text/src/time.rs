@@ -1,0 +1,64 @@
+//! Parses times as people write them.
+
+use std::time::{Duration, SystemTime};
+
+const DATE: usize = "2026-12-01".len();
+
+/// Parses a date, or a date and a time with an optional offset: `2026-12-01T08:00:00+02:00`. Seconds are optional, and the default
+/// offset is UTC.
+pub fn parse_time(text: &str) -> Option<SystemTime> {
+    let text = text.to_ascii_uppercase();
+    let (date, rest) = text.split_at_checked(DATE)?;
+    let rest = if rest.is_empty() { "00:00" } else { rest.strip_prefix(['T', ' '])? };
+    let (clock, offset) = rest.split_at(rest.find(['Z', '+', '-']).unwrap_or(rest.len()));
+    let clock = clock.trim_end();
+    let seconds = if clock.len() == "08:00".len() { ":00" } else { "" };
+    let local = humantime::parse_rfc3339_weak(&format!("{date}T{clock}{seconds}")).ok()?;
+    match offset.split_at_checked(1) {
+        None | Some(("Z", "")) => Some(local),
+        Some(("+", offset)) => local.checked_sub(parse_offset(offset)?),
+        Some(("-", offset)) => local.checked_add(parse_offset(offset)?),
+        Some(_) => None,
+    }
+}
+
+/// Parses `02`, `0200` or `02:00`.
+fn parse_offset(text: &str) -> Option<Duration> {
+    let (hours, minutes) = text.split_at_checked(2)?;
+    let minutes = if minutes.is_empty() { "00" } else { minutes.strip_prefix(':').unwrap_or(minutes) };
+    let number = |digits: &str, end: u64| {
+        let is_two_digits = digits.len() == 2 && digits.bytes().all(|byte| byte.is_ascii_digit());
+        digits.parse::<u64>().ok().filter(|number| is_two_digits && *number < end)
+    };
+    Some(Duration::from_mins(60 * number(hours, 24)? + number(minutes, 60)?))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn spellings_name_the_same_instant() {
+        for text in [
+            "1970-01-02",
+            "1970-01-02t00:00:00z",
+            "1970-01-02 00:00:00.000",
+            "1970-01-02T00:00",
+            "1970-01-02T02:00:00+02:00",
+            "1970-01-02 05:30:00 +0530",
+            "1970-01-01T19:00-05",
+        ] {
+            assert_eq!(parse_time(text), Some(SystemTime::UNIX_EPOCH + Duration::from_hours(24)), "{text}");
+        }
+    }
+
+    #[test]
+    fn malformed_time_is_refused() {
+        for text in ["", "yesterday", "2026-13-01", "2026-12-01T", "2026-12-0ä"] {
+            assert_eq!(parse_time(text), None, "{text}");
+        }
+        for offset in ["+2", "+24:00", "+02:60", "+02:", "Z+02", "++2", " CET"] {
+            assert_eq!(parse_time(&format!("2026-12-01T08:00:00{offset}")), None, "{offset}");
+        }
+    }
+}
