@@ -145,7 +145,9 @@ impl Failure {
         let reason =
             reason.map_or_else(|| format!("{:?}", status.code()).to_uppercase(), |r| r.name().into());
         let (reasons, retry_after) = (api::all_reasons(&status), api::retry_after(&status));
-        Self { exit, reason, message: status.message().into(), next: next.into(), reasons, retry_after }
+        // It can quote the name of a holder, or the reason of an operator.
+        let message = text::printable(status.message()).into();
+        Self { exit, reason, message, next: next.into(), reasons, retry_after }
     }
 
     /// Like `from`, but an unreachable node is reported by its status, as any other failure of the connection.
@@ -171,7 +173,8 @@ impl Failure {
             let json = Json { code: *exit as i32, reason, message, next, reasons, retry_after_ms };
             eprintln!("{}", serde_json::to_string(&json).expect("strings and a number"));
         } else {
-            eprintln!("tenure: {}\n  next: {}", self.message, self.next);
+            let lines: Vec<_> = self.message.lines().map(text::printable).collect();
+            eprintln!("tenure: {}\n  next: {}", lines.join("\n"), text::printable(&self.next));
         }
     }
 }

@@ -65,7 +65,10 @@ fn write(text: &str) -> io::Result<()> {
     }
 }
 
-/// A table: columns are as wide as their widest cell, two spaces apart.
+/// Maximum width to which a column is padded. A longer cell moves only the rest of its own row.
+const COLUMN_WIDTH_MAX: usize = 512;
+
+/// A table: columns are as wide as their widest cell, two spaces apart. Control characters are escaped, so a row is one line.
 #[derive(Default)]
 pub struct Table {
     rows: Vec<Vec<String>>,
@@ -79,7 +82,7 @@ impl Table {
     }
 
     pub fn row<S: Into<String>>(&mut self, cells: impl IntoIterator<Item = S>) {
-        self.rows.push(cells.into_iter().map(Into::into).collect());
+        self.rows.push(cells.into_iter().map(|cell| text::printable(&cell.into()).into()).collect());
     }
 }
 
@@ -89,13 +92,17 @@ impl Display for Table {
         let cell_width =
             |row: &Vec<String>, column: usize| row.get(column).map_or(0, |cell| cell.chars().count());
         let widths: Vec<usize> = (0..columns)
-            .map(|column| self.rows.iter().map(|row| cell_width(row, column)).max().unwrap_or(0))
+            .map(|column| {
+                self.rows
+                    .iter()
+                    .map(|row| cell_width(row, column))
+                    .filter(|width| *width <= COLUMN_WIDTH_MAX)
+                    .max()
+                    .unwrap_or(0)
+            })
             .collect();
         for row in &self.rows {
-            // A width in a format string panics above 65,535.
-            let padded =
-                |(cell, width): (&String, &usize)| cell.clone() + &" ".repeat(width - cell.chars().count());
-            let cells = row.iter().zip(&widths).map(padded);
+            let cells = row.iter().zip(&widths).map(|(cell, width)| format!("{cell:width$}"));
             let line = cells.collect::<Vec<_>>().join("  ");
             writeln!(f, "{}", line.trim_end())?;
         }
@@ -106,6 +113,11 @@ impl Display for Table {
 /// Returns the cell, or `-` if there is no value.
 pub fn or_dash<T: ToString>(cell: Option<T>) -> String {
     cell.map_or_else(|| "-".into(), |cell| cell.to_string())
+}
+
+/// Prints a warning to standard error.
+pub fn warn(warning: impl Display) {
+    eprintln!("tenure: warning: {}", text::printable(&warning.to_string()));
 }
 
 /// Prints a line and flushes it, so that the reader of a pipe gets it at once.
@@ -125,6 +137,13 @@ mod tests {
         let mut table = Table::default();
         table.row([&*wide, "a"]);
         table.row(["", "b"]);
-        assert_eq!(table.to_string(), format!("{wide}  a\n{}  b\n", " ".repeat(wide.len())));
+        assert_eq!(table.to_string(), format!("{wide}  a\n  b\n"));
+    }
+
+    #[test]
+    fn row_stays_one_plain_line() {
+        let mut table = Table::default();
+        table.row(["\x1b[31m\n", "a"]);
+        assert_eq!(table.to_string(), "\\u001b[31m\\n  a\n");
     }
 }

@@ -19,7 +19,7 @@ use super::desk_file::{self, DeskFile};
 use super::desk_symbols::{self, Symbols};
 use crate::args::Why;
 use crate::failure::Failure;
-use crate::output::{Format, Table};
+use crate::output::{self, Format, Table};
 
 #[derive(Subcommand, Debug)]
 pub enum DeskCommand {
@@ -133,7 +133,7 @@ async fn apply(client: &Client, arguments: Apply, format: Format) -> Result<()> 
     };
     let tried = send(client, &file, &request).await.map_err(outdated)?;
     for warning in file.warnings() {
-        eprintln!("tenure: warning: {warning}");
+        output::warn(warning);
     }
     if dry_run {
         return print(format, &Applied::new(tried, true));

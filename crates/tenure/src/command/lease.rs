@@ -181,7 +181,7 @@ async fn acquire(
             return Ok(());
         }
         let holder = view.holder.unwrap_or_default();
-        let message = format!("{} is held by {holder}", view.name);
+        let message = format!("{} is held by {}", text::printable(&view.name), text::printable(&holder));
         let next = format!("tenure lease acquire {} --holder H --ttl 10s --wait 30s", view.name);
         return Err(Failure::new(Exit::Conflict, "HELD", message, &next).into());
     }

@@ -20,12 +20,12 @@ use super::cert::days_left;
 use super::desk_file::DeskFile;
 use super::finding::{self, Finding, Level};
 use crate::failure::{Exit, Failure};
-use crate::output::Format;
+use crate::output::{self, Format};
 
 pub fn run(file: &Path) -> Result<()> {
     let config = load(file)?;
     for warning in config.access_warnings(file) {
-        eprintln!("tenure: warning: {warning}");
+        output::warn(warning);
     }
     println!("{}: ok, node {} ({})", file.display(), config.node.id, config.name());
     Ok(())

@@ -53,7 +53,7 @@ pub async fn diagnose(client: &Client) -> Result<Diagnosis> {
     Ok(diagnosis::diagnose(survey, world::wall_ms()).into())
 }
 
-fn table(cluster: &Diagnosis) -> Table {
+fn table(cluster: &Diagnosis) -> String {
     let mut table = Table::default();
     let name = |id: Option<u64>| {
         id.and_then(|id| cluster.nodes.iter().find(|node| node.id == id))
@@ -92,11 +92,7 @@ fn table(cluster: &Diagnosis) -> Table {
         text += &problems.to_string();
     }
     for note in &cluster.notes {
-        text += &format!("note: {}; see `{}`\n", note.what, note.next);
+        text += &format!("note: {}; see `{}`\n", text::printable(&note.what), note.next);
     }
-    let mut all = Table::default();
-    for line in text.lines() {
-        all.row([line]);
-    }
-    all
+    text
 }

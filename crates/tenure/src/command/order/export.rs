@@ -1,7 +1,7 @@
 //! `tenure order export`: writes orders or their fills as JSON lines or CSV (RFC 4180).
 //!
 //! Columns are never moved or renamed; new ones are added at the end. Decimals keep all their digits. Unknown values are empty in
-//! CSV and null in JSON. Only one page is in memory at a time.
+//! CSV and null in JSON. In CSV an apostrophe precedes text that would be a formula. Only one page is in memory at a time.
 //!
 //! `order/mod.rs` runs it. If a page cannot be fetched, the command fails, and the output ends after the page before.
 
@@ -10,6 +10,7 @@ use std::io::{self, BufWriter, Write};
 use anyhow::Result;
 use http::order::{Fill, View};
 use serde::Serialize;
+use serde_json::Value;
 use tenure_client::Client;
 
 use super::columns::{order_column_names, order_columns};
@@ -81,6 +82,16 @@ impl<'a> FillRow<'a> {
             at: &fill.at,
         }
     }
+
+    fn columns(&self) -> Vec<String> {
+        let mut fields = serde_json::json!(self);
+        let cell = |name| match fields[name].take() {
+            Value::Null => String::new(),
+            Value::String(text) => text,
+            other => other.to_string(),
+        };
+        FILL_COLUMNS.map(cell).into()
+    }
 }
 
 /// Writer of rows in one of the formats.
@@ -104,11 +115,14 @@ impl<W: Write> Rows<W> {
         })
     }
 
-    fn row(&mut self, row: &impl Serialize) -> io::Result<()> {
+    /// Writes a record: in CSV its `columns`.
+    fn row(&mut self, record: &impl Serialize, columns: impl FnOnce() -> Vec<String>) -> io::Result<()> {
         match self {
-            Self::Csv(csv) => csv.serialize(row).map_err(written),
+            Self::Csv(csv) => csv
+                .write_record(columns().iter().map(|cell| text::csv_cell(cell).into_owned()))
+                .map_err(written),
             Self::Jsonl(to) => {
-                serde_json::to_writer(&mut *to, row)?;
+                serde_json::to_writer(&mut *to, record)?;
                 to.write_all(b"\n")
             }
         }
@@ -136,20 +150,20 @@ pub(super) async fn run(client: &Client, asked: Export) -> Result<()> {
     let mut rows = Rows::new(format, &columns, BufWriter::new(io::stdout()))?;
     while let Some(page) = pages.next().await? {
         for order in page.into_iter().map(View::from) {
-            write(&mut rows, format, &order, fills)?;
+            write(&mut rows, &order, fills)?;
         }
         rows.flush()?;
     }
     Ok(rows.flush()?)
 }
 
-fn write<W: Write>(rows: &mut Rows<W>, format: ExportFormat, order: &View, fills: bool) -> io::Result<()> {
-    match format {
-        _ if fills => order.fills.iter().try_for_each(|fill| rows.row(&FillRow::new(order, fill))),
-        ExportFormat::Csv => rows.row(&order_columns(order).map(|(_, value)| value)),
+fn write<W: Write>(rows: &mut Rows<W>, order: &View, fills: bool) -> io::Result<()> {
+    if !fills {
         // An order as JSON always includes its fills.
-        ExportFormat::Jsonl => rows.row(order),
+        return rows.row(order, || order_columns(order).map(|(_, value)| value).into());
     }
+    let mut fills = order.fills.iter().map(|fill| FillRow::new(order, fill));
+    fills.try_for_each(|fill| rows.row(&fill, || fill.columns()))
 }
 
 #[cfg(test)]
@@ -193,7 +207,7 @@ mod tests {
         let mut to = Vec::new();
         let mut rows = Rows::new(format, &columns, &mut to).unwrap();
         for order in orders {
-            write(&mut rows, format, order, fills).unwrap();
+            write(&mut rows, order, fills).unwrap();
         }
         rows.flush().unwrap();
         drop(rows);
@@ -237,11 +251,11 @@ mod tests {
         assert_eq!(
             lines.collect::<String>(),
             "7,k1,q1ab00000000000z,,bots,,,,BTCUSDT,BUY,,,0.20,,,false,PARTIALLY_FILLED,fills_pending quarantined,\
-             \"-2010: said \"\"no\"\", then\nyes\",0.10,,,,,0,1970-01-01T00:00:00.000Z,,,,,\r\n"
+             \"'-2010: said \"\"no\"\", then\nyes\",0.10,,,,,0,1970-01-01T00:00:00.000Z,,,,,\r\n"
         );
         let mut reader = csv::Reader::from_reader(csv.as_bytes());
         let row = reader.records().next().unwrap().unwrap();
-        assert_eq!((row.len(), &row[18]), (order_column_names().len(), "-2010: said \"no\", then\nyes"));
+        assert_eq!((row.len(), &row[18]), (order_column_names().len(), "'-2010: said \"no\", then\nyes"));
     }
 
     #[test]
@@ -255,7 +269,7 @@ mod tests {
         };
         assert_eq!(rows, [row("t1", false), row("t2", true)]);
         let lines = exported(ExportFormat::Jsonl, true, &[order()]);
-        let first: serde_json::Value = serde_json::from_str(lines.lines().next().unwrap()).unwrap();
+        let first: Value = serde_json::from_str(lines.lines().next().unwrap()).unwrap();
         assert_eq!((&first["price"], &first["bust"]), (&"64000.000000000000000001".into(), &false.into()));
     }
 
