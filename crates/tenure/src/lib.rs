@@ -16,13 +16,14 @@ mod failure;
 mod output;
 #[cfg(test)]
 mod reference;
+mod slips;
 mod transport;
 mod venue_sim;
 
 use std::path::Path;
 use std::process::ExitCode;
 
-use clap::Parser;
+use clap::{CommandFactory, FromArgMatches};
 use node::{logging, world};
 
 use crate::args::{Args, Command, Node};
@@ -32,10 +33,12 @@ use crate::failure::{Exit, Failure};
 /// Runs the command that the arguments of this process name.
 pub fn run() -> ExitCode {
     consensus::abort_on_panic();
-    let args = match Args::try_parse() {
-        Ok(args) => args,
+    let matches = Args::command().try_get_matches();
+    let (args, matches) = match matches.and_then(|it| Ok((Args::from_arg_matches(&it)?, it))) {
+        Ok(parsed) => parsed,
         Err(error) => return usage(&error),
     };
+    slips::warn_of_months(&matches);
     logging::start();
     let format = args.output;
     let done = |()| ExitCode::SUCCESS;
@@ -51,7 +54,7 @@ pub fn run() -> ExitCode {
             .map_err(Into::into)
             .and_then(|options| exec::run(exec, &args.endpoints, options, format)),
         Command::LeaseGuard(guard) => exec::run_guard(guard, format),
-        _ => command::run(args).map(done),
+        _ => command::run(args, &slips::Names::of(&matches)).map(done),
     };
     let error = match result {
         Ok(code) => return code,
@@ -72,7 +75,8 @@ fn usage(error: &clap::Error) -> ExitCode {
         let flag = matches!(pair[0].as_str(), "-o" | "--output");
         flag && matches!(&*pair[1].to_lowercase(), "json" | "jsonl")
     });
-    let environment = std::env::var("TENURE_OUTPUT").is_ok_and(|format| format.to_lowercase().starts_with("json"));
+    let environment =
+        std::env::var("TENURE_OUTPUT").is_ok_and(|format| format.to_lowercase().starts_with("json"));
     if error.use_stderr() && (asked || environment) {
         let text = error.to_string();
         let failure = Failure::usage(text.trim_start_matches("error: ").trim_end().to_owned());

@@ -87,7 +87,7 @@ async fn show(client: &Client, format: Format) -> Result<()> {
     Ok(format.one(&Shown::from(shown(client).await?), desk_file::render)?)
 }
 
-pub(super) async fn shown(client: &Client) -> Result<v1::ShowResponse, Failure> {
+pub async fn shown(client: &Client) -> Result<v1::ShowResponse, Failure> {
     Ok(client.call_any(|c| async { Client::config(c).show(v1::ShowRequest {}).await }).await?)
 }
 

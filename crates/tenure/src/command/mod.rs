@@ -38,11 +38,14 @@ use tenure_client::Client;
 
 use self::cert::CertCommand;
 use self::desk::{Config, DeskCommand};
+use self::order::args::Order;
 use crate::args::{Args, Command, Node, NodeCommand, Redis, Why};
 use crate::failure::Failure;
+use crate::output::Format;
+use crate::slips::Names;
 use wire::v1;
 
-pub fn run(args: Args) -> Result<()> {
+pub fn run(args: Args, names: &Names) -> Result<()> {
     match &args.command {
         Command::Completion { shell } => {
             clap_complete::generate(*shell, &mut Args::command(), "tenure", &mut std::io::stdout());
@@ -67,14 +70,14 @@ pub fn run(args: Args) -> Result<()> {
     // `redis doctor` connects to other servers than the endpoints.
     let asks_nodes = !matches!(args.command, Command::Redis(_));
     let without_tls = (asks_nodes && args.tls.tls_authority.is_none()).then(|| args.endpoints.clone());
-    let result = runtime.block_on(run_remote(args)).map_err(Failure::wrap);
+    let result = runtime.block_on(run_remote(args, names)).map_err(Failure::wrap);
     match without_tls {
         Some(endpoints) => result.map_err(|error| tls_only::explain(error, &endpoints)),
         None => result,
     }
 }
 
-async fn run_remote(args: Args) -> Result<()> {
+async fn run_remote(args: Args, names: &Names) -> Result<()> {
     let Args { endpoints, tls, output: format, command } = args;
     if let Command::Redis(Redis::Doctor(doctor)) = command {
         // It connects to a Redis server, and needs no access token.
@@ -84,36 +87,45 @@ async fn run_remote(args: Args) -> Result<()> {
         return node_check::run_with_peers(&file, &endpoints, format).await;
     }
     let client = Client::new(endpoints, tls.load()?)?;
+    if let Command::Order(Order::Tail { .. }) = command {
+        // It never ends.
+        names.explain(&client, Ok(())).await?;
+    }
+    let result = ask_cluster(&client, command, format).await;
+    names.explain(&client, result).await
+}
+
+async fn ask_cluster(client: &Client, command: Command, format: Format) -> Result<()> {
     match command {
-        Command::Cert(_) => cert::reload(&client, format).await,
-        Command::Init { tokens_above } => cluster::init(&client, tokens_above, format).await,
-        Command::Member(member) => cluster::member(&client, member, format).await,
-        Command::Leader(leader) => cluster::leader(&client, leader, format).await,
-        Command::Drain { node, undo, why } => cluster::drain(&client, node, undo, why, format).await,
-        Command::Status => status::run(&client, format).await,
-        Command::Backup(command) => backup::run(&client, command, format).await,
-        Command::Upgrade(command) => upgrade::run(&client, command, format).await,
-        Command::History { since } => history::run(&client, since, format).await,
-        Command::Lease(lease) => lease::run(&client, lease, format).await,
-        Command::Order(order) => order::run(&client, order, format).await,
-        Command::Check(check) => match check::run(&client, check, format).await? {
+        Command::Cert(_) => cert::reload(client, format).await,
+        Command::Init { tokens_above } => cluster::init(client, tokens_above, format).await,
+        Command::Member(member) => cluster::member(client, member, format).await,
+        Command::Leader(leader) => cluster::leader(client, leader, format).await,
+        Command::Drain { node, undo, why } => cluster::drain(client, node, undo, why, format).await,
+        Command::Status => status::run(client, format).await,
+        Command::Backup(command) => backup::run(client, command, format).await,
+        Command::Upgrade(command) => upgrade::run(client, command, format).await,
+        Command::History { since } => history::run(client, since, format).await,
+        Command::Lease(lease) => lease::run(client, lease, format).await,
+        Command::Order(order) => order::run(client, order, format).await,
+        Command::Check(check) => match check::run(client, check, format).await? {
             0 => Ok(()),
             level => std::process::exit(level),
         },
         Command::Desk(command) | Command::Config(Config::Desk(command)) => {
-            desk::run(&client, command, format).await
+            desk::run(client, command, format).await
         }
-        Command::KillSwitch(command) => switch::kill_switch(&client, command, format).await,
-        Command::Mode(command) => switch::mode(&client, command, format).await,
-        Command::Breaker(command) => switch::breaker(&client, command, format).await,
-        Command::Audit(command) => audits::run(&client, command, format).await,
-        Command::User(command) => user::run(&client, command, format).await,
-        Command::Token(command) => token::run(&client, command, format).await,
-        Command::Position(command) => position::run(&client, command, format).await,
-        Command::Balance(command) => balance::run(&client, command, format).await,
-        Command::Reconcile(command) => reconcile::run(&client, command, format).await,
-        Command::Venue(command) => venue::run(&client, command, format).await,
-        Command::Bench(bench) => bench::run(&client, bench, format).await,
+        Command::KillSwitch(command) => switch::kill_switch(client, command, format).await,
+        Command::Mode(command) => switch::mode(client, command, format).await,
+        Command::Breaker(command) => switch::breaker(client, command, format).await,
+        Command::Audit(command) => audits::run(client, command, format).await,
+        Command::User(command) => user::run(client, command, format).await,
+        Command::Token(command) => token::run(client, command, format).await,
+        Command::Position(command) => position::run(client, command, format).await,
+        Command::Balance(command) => balance::run(client, command, format).await,
+        Command::Reconcile(command) => reconcile::run(client, command, format).await,
+        Command::Venue(command) => venue::run(client, command, format).await,
+        Command::Bench(bench) => bench::run(client, bench, format).await,
         Command::Dev(_)
         | Command::Node(_)
         | Command::Config(Config::Check { .. })

@@ -20,7 +20,8 @@ use wire::v1;
 use super::{audit_reason, confirmed};
 use crate::args::Why;
 use crate::failure::{Exit, Failure};
-use crate::output::{Format, Table};
+use crate::output::{self, Format, Table};
+use crate::slips::unmatched;
 
 /// Time in which all nodes apply a change. A node that takes longer is reported.
 const APPLIED_WITHIN: Duration = Duration::from_secs(10);
@@ -141,9 +142,26 @@ pub struct Scope {
     all_accounts: bool,
 }
 
+impl Scope {
+    /// Returns a message for each lease prefix and each account that is not listed for the user.
+    fn not_granted(&self, user: &User) -> impl Iterator<Item = String> {
+        let each = |kind: &str, named: &[String], granted: &[String]| {
+            let kind = format!("{kind} that was granted to {}", user.name);
+            named.iter().filter_map(|name| unmatched(&kind, name, granted)).collect::<Vec<_>>()
+        };
+        let prefixes = each("lease prefix", &self.lease_prefix, &user.lease_prefixes);
+        prefixes.into_iter().chain(each("account", &self.account, &user.accounts))
+    }
+}
+
 impl From<Scope> for v1::AccessScope {
     fn from(scope: Scope) -> Self {
         let Scope { mut lease_prefix, all_leases, account, all_accounts } = scope;
+        if lease_prefix.contains(&String::new()) {
+            output::warn(
+                "an empty --lease-prefix stands for all leases and keys; write --all-leases for that",
+            );
+        }
         lease_prefix.extend(all_leases.then(String::new));
         Self { lease_prefixes: lease_prefix, accounts: account, all_accounts }
     }
@@ -207,6 +225,10 @@ pub async fn run(client: &Client, command: UserCommand, format: Format) -> Resul
             show(client, &name, format).await
         }
         UserCommand::Revoke { name, scope, reason } => {
+            if let Some(user) = users(client).await.unwrap_or_default().iter().find(|user| user.name == name)
+            {
+                scope.not_granted(user).for_each(output::warn);
+            }
             let request = v1::ChangeRightsRequest {
                 user: name.clone(),
                 revoked: Some(scope.into()),
@@ -344,12 +366,12 @@ async fn dry_run(client: &Client, format: Format) -> Result<()> {
             Ok(Ok(answer)) => answer.into_inner(),
             Ok(Err(status)) => return Err(Failure::from_status(status).into()),
             Err(_) => {
-                eprintln!("warning: no answer from {address}; its requests are missing");
+                output::warn(format_args!("no answer from {address}; its requests are missing"));
                 continue;
             }
         };
         if answer.truncated {
-            eprintln!("warning: {address} has more kinds of requests than it lists");
+            output::warn(format_args!("{address} has more kinds of requests than it lists"));
         }
         for row in answer.refusals {
             let key = (row.user.clone(), row.address.clone(), row.call.clone());
