@@ -36,6 +36,23 @@ pub(super) fn from_wire(configuration: &v1::Configuration, faults: &mut RequestE
     draft
 }
 
+/// Returns a warning for each setting that is replaced by its safe value. Desk files of version 0.1.0 can have them.
+pub(super) fn warnings(configuration: &v1::Configuration) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for account in configuration.accounts.iter().filter(|it| it.mode() == v1::AccountMode::Gateway) {
+        let mut warn = |text| warnings.push(format!("accounts.{}.{text}; remove the setting", account.id));
+        if account.trust_bot_reports {
+            warn(
+                "trust_bot_reports: true is ignored, because only the exchange reports on a gateway account",
+            );
+        }
+        if account.reconciliation == Some(false) {
+            warn("reconciliation: false is ignored, because a gateway account is always reconciled");
+        }
+    }
+    warnings
+}
+
 fn venue(venue: &v1::Venue, faults: &mut RequestErrors) -> Option<Venue> {
     let at = format!("venues.{}", venue.id);
     faults.set_prefix(&at);
@@ -98,26 +115,16 @@ fn account(account: &v1::Account, faults: &mut RequestErrors) -> Option<Account>
     faults.set_prefix(&at);
     faults.known::<v1::OnDifference>("on_difference", account.on_difference);
     let mode = mode?;
-    if mode == AccountMode::Gateway {
-        // The cluster sends the orders of a gateway account, and the exchange reports their outcome to it.
-        if account.trust_bot_reports {
-            faults.add_error(
-                "trust_bot_reports",
-                "must not be true for a gateway account: only reports of its exchange count",
-            );
-        }
-        if account.reconciliation == Some(false) {
-            faults.add_error("reconciliation", "must not be false for a gateway account");
-        }
-    }
+    // `warnings` names the settings that a gateway account ignores.
+    let is_gateway = mode == AccountMode::Gateway;
     Some(Account {
         id: id?,
         venue: venue?,
         mode,
         lease: lease.flatten(),
         window_ms: account.window_ms.unwrap_or(WINDOW_MS_DEFAULT),
-        bot_reports: if account.trust_bot_reports { Weight::Evidence } else { Weight::Hint },
-        reconciliation: account.reconciliation.unwrap_or(mode.reconciliation_default()),
+        bot_reports: if account.trust_bot_reports && !is_gateway { Weight::Evidence } else { Weight::Hint },
+        reconciliation: is_gateway || account.reconciliation.unwrap_or(mode.reconciliation_default()),
         watch: account.watch,
         on_difference: match account.on_difference() {
             v1::OnDifference::Unspecified => OnDifference::Warn,

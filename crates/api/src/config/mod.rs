@@ -151,7 +151,8 @@ impl ConfigService for Config {
         // Validate without the lock: it takes long for thousands of records.
         let new = Configuration::try_from(draft.clone()).map_err(|problems| misconfigured(&problems))?;
         let changes = now.diff(&new).iter().map(ToString::to_string).collect();
-        let response = v1::ApplyResponse { header: None, changes, revision: new.revision().to_string() };
+        let (revision, warnings) = (new.revision().to_string(), draft::warnings(&configuration));
+        let response = v1::ApplyResponse { header: None, changes, revision, warnings };
         if dry_run {
             return match expected {
                 Some(expected) if expected != now.revision() => Err(stale(expected)),

@@ -131,16 +131,15 @@ async fn invalid_configuration_lists_all_errors() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn gateway_account_rejects_bot_reports() {
+async fn gateway_account_ignores_unsafe_settings() {
     let world = World::new().await;
     let before = world.shown().await;
     let mut careless = before.clone();
-    for account in &mut careless.accounts {
+    for account in careless.accounts.iter_mut().filter(|it| it.mode() == v1::AccountMode::Gateway) {
         account.trust_bot_reports = true;
         account.reconciliation = Some(false);
     }
-    let refused = world.apply(careless, false).await.unwrap_err();
-    let told: Vec<_> = api::all_reasons(&refused).into_iter().map(|(_, message)| message).collect();
+    let told = world.apply(careless, false).await.unwrap().warnings;
     assert_eq!(told.len(), 2, "{told:?}");
     assert!(told[0].starts_with("accounts.desk.trust_bot_reports: "), "{told:?}");
     assert!(told[1].starts_with("accounts.desk.reconciliation: "), "{told:?}");

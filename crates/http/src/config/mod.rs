@@ -42,12 +42,15 @@ pub struct Applied {
     pub dry_run: bool,
     /// Whether the request had already run. Its changes are not listed again.
     pub repeated: bool,
+    /// Settings that were ignored, each with its path and the cause.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub warnings: Vec<String>,
 }
 
 impl Applied {
     pub fn new(response: v1::ApplyResponse, dry_run: bool) -> Self {
-        let v1::ApplyResponse { header, changes, revision } = response;
-        Self { revision, changes, dry_run, repeated: header.is_some_and(|header| header.repeated) }
+        let v1::ApplyResponse { header, changes, revision, warnings } = response;
+        Self { revision, changes, dry_run, repeated: header.is_some_and(|header| header.repeated), warnings }
     }
 }
 

@@ -79,8 +79,7 @@ pub async fn run(client: &Client, command: DeskCommand, format: Format) -> Resul
 /// Prints an annotated example rather than a JSON schema, because the next step is to copy and change it. With JSON output it is
 /// the same desk.
 pub fn schema(format: Format) -> Result<()> {
-    let configuration = toml::from_str(desk_file::EXAMPLE)?;
-    Ok(format.one(&Example { configuration }, |_| desk_file::EXAMPLE)?)
+    Ok(format.one(&Example { configuration: example() }, |_| desk_file::EXAMPLE)?)
 }
 
 async fn show(client: &Client, format: Format) -> Result<()> {
@@ -98,9 +97,8 @@ pub async fn set_up_example(client: &Client) -> Result<()> {
     if !is_new {
         return Ok(());
     }
-    let desk: Desk = toml::from_str(desk_file::EXAMPLE)?;
     let request = v1::ApplyRequest {
-        configuration: Some(desk.into()),
+        configuration: Some(example().into()),
         dry_run: false,
         reason: Some(super::audit_reason("example of tenure dev".into())),
         request_id: request_id(),
@@ -132,16 +130,17 @@ async fn apply(client: &Client, arguments: Apply, format: Format) -> Result<()> 
         _ => failure,
     };
     let tried = send(client, &file, &request).await.map_err(outdated)?;
-    for warning in file.warnings() {
-        output::warn(warning);
-    }
+    file.warnings()
+        .into_iter()
+        .chain(tried.warnings.iter().map(|it| file.located(it)))
+        .for_each(output::warn);
     if dry_run {
         return print(format, &Applied::new(tried, true));
     }
     let mut gone: Vec<&str> =
         tried.changes.iter().map(String::as_str).filter(|it| it.starts_with("- ")).collect();
     // The example needs no confirmation: nobody wrote it, and `tenure desk schema` prints it again.
-    if !gone.is_empty() && is_example(shown(client).await?) {
+    if !gone.is_empty() && is_example(client, request.expected.clone()).await {
         gone.clear();
     }
     let why = Why { reason: reason.unwrap_or_default(), yes };
@@ -156,10 +155,16 @@ async fn apply(client: &Client, arguments: Apply, format: Format) -> Result<()> 
     print(format, &Applied::new(response, false))
 }
 
-fn is_example(standing: v1::ShowResponse) -> bool {
-    let text = |desk: &Desk| toml::to_string(desk).ok();
-    let example: Option<Desk> = toml::from_str(desk_file::EXAMPLE).ok();
-    example.is_some_and(|example| text(&example) == text(&Shown::from(standing).configuration))
+/// Whether the desk with this revision is the example. Only a node knows the defaults that the example leaves out.
+async fn is_example(client: &Client, revision: Option<String>) -> bool {
+    let request =
+        v1::ApplyRequest { configuration: Some(example().into()), dry_run: true, ..Default::default() };
+    let tried = client.call_any(|c| async { Client::config(c).apply(request.clone()).await }).await;
+    tried.is_ok_and(|tried| Some(tried.revision) == revision)
+}
+
+fn example() -> Desk {
+    toml::from_str(desk_file::EXAMPLE).expect("a test parses it")
 }
 
 async fn send(

@@ -48,7 +48,8 @@ impl DeskFile {
 
     /// Returns the revision that `tenure desk show` has written into the file, with the number of its line.
     pub fn revision(&self) -> Option<(Revision, usize)> {
-        let revision = |line: &str| line.trim().strip_prefix(REVISION)?.split_whitespace().next()?.parse().ok();
+        let revision =
+            |line: &str| line.trim().strip_prefix(REVISION)?.split_whitespace().next()?.parse().ok();
         self.text.lines().zip(1..).find_map(|(line, number)| Some((revision(line)?, number)))
     }
 
@@ -65,7 +66,10 @@ impl DeskFile {
     /// Returns warnings about settings that are valid but probably typing errors.
     pub fn warnings(&self) -> Vec<String> {
         let desk: v1::Configuration = self.desk.clone().into();
-        let unknown = desk.venues.iter().filter(|venue| !KINDS.contains(&&*venue.kind));
+        let unknown = desk
+            .venues
+            .iter()
+            .filter(|venue| !KINDS.iter().any(|kind| kind.eq_ignore_ascii_case(&venue.kind)));
         let warning = |venue: &v1::Venue| {
             let known = KINDS.join(", ");
             let kind = &venue.kind;
@@ -79,7 +83,8 @@ impl DeskFile {
         wrong(problems.iter().map(|problem| self.located(problem)).collect::<Vec<_>>().join("\n"))
     }
 
-    fn located(&self, problem: &str) -> String {
+    /// Puts the file and the line before a message that begins with the path of a setting.
+    pub fn located(&self, problem: &str) -> String {
         match line_of(&self.text, problem) {
             Some(line) => format!("{}:{line}: {problem}", self.name),
             None => format!("{}: {problem}", self.name),
