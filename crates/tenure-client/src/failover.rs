@@ -1,17 +1,20 @@
 //! Failover between the nodes of a cluster: one after the other, or hedged.
 //!
 //! A call begins at the node that answered last, or at the one after a node that failed. The caller decides which errors let the
-//! next node be asked; this file never repeats a call on its own judgement.
+//! next node be asked; by itself this file repeats only a call that was refused for lack of a quorum.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
+use tenure_proto::Reason;
+use tenure_proto::v1::StatusRequest;
+use tenure_proto::v1::cluster_service_client::ClusterServiceClient;
 use tokio::time::{sleep, timeout};
 use tonic::{Response, Status};
 
-use crate::limits::CALL_TIMEOUT;
+use crate::limits::{CALL_TIMEOUT, QUORUM_SEARCH};
 use crate::{Channel, ConnectOptions, Error};
 
 /// A channel to every endpoint.
@@ -60,14 +63,17 @@ impl Nodes {
         Ok(response.into_inner())
     }
 
-    /// Sends a call to one node after the other, as long as `tries_next` accepts their errors. A timeout ends it.
+    /// Sends a call to one node after the other, as long as `tries_next` accepts their errors. A timeout ends it. After a node
+    /// without a quorum it goes on at a node that has one: the first may be cut off or removed.
     pub(crate) async fn in_turn<T, F, Fut>(&self, call: F, tries_next: fn(&Error) -> bool) -> Result<T, Error>
     where
         F: Fn(Channel) -> Fut,
         Fut: Future<Output = Result<Response<T>, Status>>,
     {
         let mut failed = None;
-        for index in self.turns() {
+        let mut turns: Vec<usize> = self.turns().collect();
+        while !turns.is_empty() {
+            let index = turns.remove(0);
             let error = match timeout(CALL_TIMEOUT, self.ask(index, &call)).await {
                 Ok(Ok(response)) => return Ok(response),
                 Ok(Err(error)) => error,
@@ -80,7 +86,11 @@ impl Nodes {
                 // Otherwise every retry would go to a node that is cut off from its peers.
                 self.prefer(index + 1);
             }
-            if !tries_next(&error) {
+            if error.reason() == Some(Reason::NoQuorum)
+                && let Some(turn) = self.first_with_quorum(&turns).await
+            {
+                turns.swap(0, turn);
+            } else if !tries_next(&error) {
                 // The answer of this node says nothing about a request whose connection broke at the node before.
                 return Err(failed
                     .filter(|earlier| matches!(earlier, Error::Unknown { .. }))
@@ -89,6 +99,26 @@ impl Nodes {
             failed = Some(error.or_worse(failed));
         }
         Err(failed.unwrap_or_else(Error::no_endpoints))
+    }
+
+    /// Returns the position in `turns` of the node that confirms a quorum first. Each would take seconds to refuse a call without one.
+    async fn first_with_quorum(&self, turns: &[usize]) -> Option<usize> {
+        let quorum_wait_ms = u32::try_from(QUORUM_SEARCH.as_millis()).unwrap_or(u32::MAX);
+        let ask = async |(turn, index): (usize, &usize)| {
+            let mut node = ClusterServiceClient::new(self.channels[*index].1.clone());
+            let status = timeout(QUORUM_SEARCH, node.status(StatusRequest { quorum_wait_ms })).await;
+            status.ok()?.ok()?.into_inner().proven_term.map(|_| turn)
+        };
+        let mut answers = FuturesUnordered::new();
+        for turn in turns.iter().enumerate() {
+            answers.push(ask(turn));
+        }
+        while let Some(answer) = answers.next().await {
+            if answer.is_some() {
+                return answer;
+            }
+        }
+        None
     }
 
     /// Sends a call to the nodes until one succeeds, one fails with an error that `is_final`, or all have failed. The next node is

@@ -15,6 +15,9 @@ pub const CALL_TIMEOUT: Duration = Duration::from_secs(12);
 /// Delay before the next node is asked as well. A node that leads, or knows the leader, has answered by then.
 pub(crate) const HEDGE_AFTER: Duration = Duration::from_secs(1);
 
+/// Time for another node to confirm a quorum, after one has refused a call for lack of it.
+pub(crate) const QUORUM_SEARCH: Duration = Duration::from_millis(500);
+
 /// Time for the answer to a status request, beyond its quorum round.
 pub(crate) const STATUS_TIMEOUT: Duration = Duration::from_millis(500);
 

@@ -69,11 +69,22 @@ async fn retry_leaves_node_without_quorum() {
     let (client, [mut first, mut second]) = cluster();
     let submitted = submit(&client);
     first.expect("Submit").await.refuse(Reason::NoQuorum);
+    second.expect("Status").await.send(v1::StatusResponse::default());
     assert!(matches!(submitted.await.unwrap(), Err(Error::NotExecuted { .. })));
     let submitted = submit(&client);
     second.expect("Submit").await.send(v1::SubmitResponse::default());
     submitted.await.unwrap().unwrap();
     assert!(first.is_unasked());
+}
+
+#[tokio::test]
+async fn call_moves_to_node_with_quorum() {
+    let (client, [mut first, _silent, mut third]) = cluster();
+    let submitted = submit(&client);
+    first.expect("Submit").await.refuse(Reason::NoQuorum);
+    third.expect("Status").await.send(v1::StatusResponse { proven_term: Some(2), ..Default::default() });
+    third.expect("Submit").await.send(v1::SubmitResponse::default());
+    submitted.await.unwrap().unwrap();
 }
 
 #[tokio::test]

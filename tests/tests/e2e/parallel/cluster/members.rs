@@ -67,3 +67,18 @@ async fn member(cluster: &Cluster, id: u64) -> Result<Option<Value>> {
     let members = list.as_array().context("an array")?;
     Ok(members.iter().find(|member| member["id"] == id).cloned())
 }
+
+#[test]
+fn removed_leader_as_first_endpoint_works() {
+    suite::parallel("members_removed_leader", async {
+        let cluster = Cluster::start().await?;
+        let leader = cluster.wait_ready().await?.leader.context("a leader")?;
+        let mut endpoints = cluster.endpoints();
+        endpoints.swap(0, usize::try_from(leader)? - 1);
+        let cli = tests::cli::Cli::new(&endpoints);
+        cli.json(&["lease", "acquire", "desk", "--holder", "alice", "--ttl", "10m"]).await?;
+        cli.json(&["member", "remove", &leader.to_string(), "--yes"]).await?;
+        ensure!(cli.json(&["lease", "get", "desk"]).await?["holder"] == "alice");
+        cli.json(&["lease", "acquire", "other", "--holder", "bob", "--ttl", "10m"]).await.map(drop)
+    });
+}
