@@ -32,7 +32,10 @@ pub(crate) fn problems(view: &v1::Diagnosis) -> Vec<Problem> {
     let voters = view.nodes.iter().filter(|node| is_voter(node)).count();
     if view.leader.is_some() && view.failure_tolerance == 0 && voters > 2 {
         let what = "the next node failure stops the cluster";
-        problems.push(Code::NoFailureTolerance.warning(what, "start the nodes that are down"));
+        problems.push(
+            Code::NoFailureTolerance
+                .warning(what, "start the nodes that are down, or repair their connections"),
+        );
     }
     problems
 }

@@ -4,9 +4,10 @@
 //! over gRPC and HTTP. The command line collects them from its endpoints, so it also works with nodes of older versions.
 //!
 //! In reading order: `survey` (the answers), `view` (the nodes and the quorum), `problem` (the codes), and the problems of the
-//! `cluster`, of `trading` and of [`security`]; [`limits`] has the thresholds.
+//! `cluster`, of `trading`, of [`security`] and of `latent` faults; [`limits`] has the thresholds.
 
 mod cluster;
+mod latent;
 pub mod limits;
 mod problem;
 pub mod security;
@@ -29,7 +30,10 @@ pub fn diagnose(mut survey: Survey, now_ms: i64) -> v1::Diagnosis {
         }
     };
     let strangers = strangers.iter().map(|answer| cluster::stranger(answer, &view)).collect();
-    v1::Diagnosis { problems: [problems, security::problems(&view), strangers].concat(), ..view }
+    v1::Diagnosis {
+        problems: [problems, security::problems(&view), latent::problems(&view), strangers].concat(),
+        ..view
+    }
 }
 
 /// Returns the name of a node.

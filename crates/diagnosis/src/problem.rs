@@ -34,7 +34,10 @@ pub(crate) enum Code {
     ExchangeClockSkew,
     ApiKeyUnusable,
     CertificateExpiring,
+    CertificateUnusable,
     TlsOptional,
+    PeerConnectionFailed,
+    RestartUnsafe,
 }
 
 impl Code {
@@ -86,7 +89,10 @@ impl Code {
             Self::ExchangeClockSkew => "exchange_clock_skew",
             Self::ApiKeyUnusable => "api_key_unusable",
             Self::CertificateExpiring => "certificate_expiring",
+            Self::CertificateUnusable => "certificate_unusable",
             Self::TlsOptional => "tls_optional",
+            Self::PeerConnectionFailed => "peer_connection_failed",
+            Self::RestartUnsafe => "restart_unsafe",
         }
     }
 }

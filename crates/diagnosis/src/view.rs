@@ -6,6 +6,7 @@ use domain::FeatureLevel;
 use domain::trading::ClosureCause;
 use wire::v1;
 
+use crate::latent;
 use crate::survey::{Survey, cluster_id, sender};
 
 /// Returns the diagnosis without its problems.
@@ -14,8 +15,9 @@ pub(crate) fn of(survey: &Survey, now_ms: i64) -> v1::Diagnosis {
     let nodes = nodes(survey);
     let voters = || nodes.iter().filter(|node| is_voter(node));
     // A node that has just failed still counts as up for some seconds.
-    let alive = voters().filter(|node| node.version.is_some() && node.up != Some(false)).count();
-    let failure_tolerance = alive.saturating_sub(voters().count() / 2 + 1);
+    let alive: Vec<_> = voters().filter(|node| node.version.is_some() && node.up != Some(false)).collect();
+    let connected = alive.len() - latent::unconnected(&alive).len();
+    let failure_tolerance = connected.saturating_sub(voters().count() / 2 + 1);
     let newest = survey.newest().cloned().unwrap_or_default();
     v1::Diagnosis {
         cluster_id: cluster_id(&newest).into(),
@@ -82,6 +84,7 @@ fn node(survey: &Survey, member: v1::Member) -> v1::DiagnosedNode {
         ways: answer.ways.clone(),
         certificates: answer.certificates.clone(),
         optional_tls: answer.optional_tls.clone(),
+        latent_faults: latent::confirmed(survey, answer),
     }
 }
 

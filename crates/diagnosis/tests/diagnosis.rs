@@ -197,3 +197,17 @@ fn dropping_older_trading_changes_nothing() {
         assert_eq!(diagnose(survey, 0), whole);
     }
 }
+
+#[test]
+fn failed_connection_counts_once_peer_runs() {
+    let failed = |uptime_ms| {
+        changed(|answers| {
+            let kind = v1::LatentFaultKind::Peer.into();
+            answers[1].latent_faults =
+                vec![v1::LatentFault { kind, peer: Some(3), age_ms: 100, ..Default::default() }];
+            node(&mut answers[2]).uptime_ms = uptime_ms;
+        })
+    };
+    assert_eq!(codes(&failed(101)), ["no_failure_tolerance", "peer_connection_failed"]);
+    assert_eq!(failed(100).problems, [], "node 3 was not running yet");
+}

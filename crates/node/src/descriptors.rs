@@ -62,6 +62,11 @@ impl ClientLimits {
     }
 }
 
+/// Fails if a node that this process starts could not raise its limit of open files far enough.
+pub(crate) fn check_hard_limit() -> Result<(), String> {
+    ConnectionLimits::within(getrlimit(Resource::Nofile).maximum.unwrap_or(u64::MAX)).map(drop)
+}
+
 /// Raises the soft limit of open files to `wanted`, or to the hard limit if that is lower. Returns the resulting limit.
 fn raise(wanted: u64) -> Result<u64> {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);

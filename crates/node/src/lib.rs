@@ -13,9 +13,11 @@ mod data;
 mod descriptors;
 pub mod exchanges;
 pub mod inspector;
+mod latent;
 mod listeners;
 mod local_socket;
 pub mod logging;
+pub mod preflight;
 pub mod security;
 mod servers;
 mod systemd;
@@ -33,6 +35,7 @@ use tokio::signal::unix::{SignalKind, signal};
 use self::config::{Config, ConfigError};
 pub use self::data::log_options;
 use self::descriptors::ClientLimits;
+use self::latent::LatentFaults;
 use self::listeners::Sockets;
 pub use self::local_socket::NAME as LOCAL_SOCKET;
 use self::security::Security;
@@ -76,7 +79,6 @@ async fn serve(config: Config, file: &Path) -> Result<()> {
     let sockets = Sockets::bind(&config)?;
     let passwords = Passwords::read(&config).map_err(misconfigured)?;
     let security = Security::open(&config).map_err(unusable)?;
-    tokio::spawn(security.clone().keep_fresh());
 
     let recovering = Recovering::begin()?;
     let replica = data::recover(&config, security.dialer()).await?;
@@ -86,12 +88,13 @@ async fn serve(config: Config, file: &Path) -> Result<()> {
 
     // Listen only now: clients connect once they can be answered.
     let listeners = sockets.listen(&config)?;
-    let servers = Servers::start(&config, replica.clone(), listeners, passwords, clients, &security)?;
+    let latent = LatentFaults::watch(file.to_owned(), &config, &security, &replica);
+    let servers = Servers::start(&config, replica.clone(), listeners, passwords, clients, &security, &latent)?;
     systemd::ready(&replica);
 
     tokio::select! {
         stopped = world::wait_for_signal() => stopped?,
-        reloading = reload(file, &security, &servers) => reloading?,
+        reloading = reload(file, &latent, &servers) => reloading?,
         () = systemd::report_role(&replica) => unreachable!("the report never ends"),
     }
     tracing::info!("draining");
@@ -101,10 +104,10 @@ async fn serve(config: Config, file: &Path) -> Result<()> {
 }
 
 /// Reloads the log filter, the certificates and the API keys on each SIGHUP. All other settings need a restart.
-async fn reload(file: &Path, security: &Security, servers: &Servers) -> std::io::Result<()> {
+async fn reload(file: &Path, latent: &LatentFaults, servers: &Servers) -> std::io::Result<()> {
     let mut hangup = signal(SignalKind::hangup())?;
     while hangup.recv().await.is_some() {
-        security.refresh();
+        latent.check_now();
         match Config::load(file) {
             Ok(config) => {
                 logging::set(config.node.log.as_deref());

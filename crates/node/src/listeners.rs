@@ -71,7 +71,7 @@ pub(super) fn start_runtime(name: &str) -> Result<Handle> {
 }
 
 /// Binds the port. Connections are refused until the socket listens.
-fn bind(config: &Config, listener: Listener) -> Result<TcpSocket> {
+pub(crate) fn bind(config: &Config, listener: Listener) -> Result<TcpSocket> {
     let bound = (|| {
         let address =
             config.listen(listener).to_socket_addrs()?.next().ok_or(std::io::ErrorKind::NotFound)?;
@@ -85,7 +85,7 @@ fn bind(config: &Config, listener: Listener) -> Result<TcpSocket> {
 
 fn taken(config: &Config, listener: Listener) -> String {
     format!(
-        "listen.{} = {:?} cannot be bound; is another node running?",
+        "listen.{} = {:?} cannot be bound; is another node running, or is it the address of another machine?",
         listener.name(),
         config.listen(listener)
     )

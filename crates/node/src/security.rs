@@ -1,21 +1,18 @@
 //! TLS of a node: the certificates of its file, the acceptor of each listener, and the dialer for the other nodes.
 //!
 //! `lib.rs` opens it at the start; a wrong file is an error of the configuration. Afterwards replaced files take effect by
-//! themselves. If they are wrong, the node keeps the old certificates and logs an error.
+//! themselves. If they are wrong, the node keeps the old certificates, and `latent.rs` reports the fault.
 
+use std::collections::BTreeSet;
 use std::io;
+use std::net::IpAddr;
 use std::sync::Arc;
-use std::time::{Duration, SystemTime};
+use std::time::SystemTime;
 
-use tls::{Acceptor, CertificateInfo, Dialer, Keyring, Mode, Protocol};
+use tls::{Acceptor, CertificateInfo, Dialer, Keyring, Mode, Protocol, Purpose};
 use tokio::runtime::Handle;
-use tokio::sync::Notify;
-use tokio::time::timeout;
 
-use crate::config::{ClientCertificates, Config, Listener, Tls, host_ip};
-
-/// Interval at which the node looks for replaced files.
-const REFRESH_INTERVAL: Duration = Duration::from_secs(10);
+use crate::config::{ClientCertificates, Config, Listener, Tls, host, host_ip};
 
 #[derive(Clone, Default)]
 pub struct Security {
@@ -25,23 +22,29 @@ pub struct Security {
     peers: Option<Arc<Keyring>>,
     /// Listeners beyond loopback that also serve clients without TLS.
     half_open: Vec<Listener>,
-    look_now: Arc<Notify>,
 }
 
 impl Security {
     pub fn open(config: &Config) -> Result<Self, tls::Error> {
         let settings = config.tls.clone();
         let Some(files) = settings.files() else { return Ok(Self::default()) };
-        let clients_need_one = settings.client_certificates == ClientCertificates::Required;
-        let clients = Arc::new(Keyring::open(files, clients_need_one)?);
-        let peers = settings.peer_files().map(|files| Keyring::open(files, true)).transpose()?;
+        let node = (settings.mode(Listener::Peer) != Mode::Off).then_some(config.node.id);
+        let peers =
+            settings.peer_files().map(|files| Keyring::open(files, Purpose { node, ..Purpose::default() }));
+        let peers = peers.transpose()?;
+        let purpose = Purpose {
+            node: node.filter(|_| peers.is_none()),
+            hosts: hosts_for_clients(config),
+            needs_client_certificates: settings.client_certificates == ClientCertificates::Required,
+        };
+        let clients = Arc::new(Keyring::open(files, purpose)?);
         let is_open = |door: &Listener| {
             let is_optional = settings.mode(*door) == Mode::Optional;
             is_optional && !host_ip(&config.listen(*door)).is_some_and(|ip| ip.is_loopback())
         };
         let half_open = Listener::ALL.into_iter().filter(is_open).collect();
         let (clients, peers) = (Some(clients), peers.map(Arc::new));
-        Ok(Self { settings, clients, peers, half_open, look_now: Arc::default() })
+        Ok(Self { settings, clients, peers, half_open })
     }
 
     /// Returns the acceptor of a listener. Handshakes run on `runtime`, except those that must not wait for many others: of the other
@@ -94,36 +97,40 @@ impl Security {
         self.half_open.iter().map(|door| door.name())
     }
 
-    /// Loads the certificates from their files now, and returns the first error.
-    pub fn reload(&self) -> Result<(), String> {
-        if self.clients.is_none() {
-            return Err("this node has no certificates: its file names none in [tls]".into());
-        }
-        let loaded = self.keyrings().try_for_each(|keyring| keyring.reload(SystemTime::now()));
-        loaded.map_err(|error| format!("{:#}; the old ones stay in use", anyhow::Error::from(error)))
+    /// Returns the causes for which peers or clients refuse the certificates in use.
+    pub fn faults(&self) -> Vec<String> {
+        self.keyrings().filter_map(|keyring| keyring.verify(SystemTime::now()).err()).map(describe).collect()
     }
 
-    /// Makes [`Security::keep_fresh`] look for replaced files now.
-    pub fn refresh(&self) {
-        self.look_now.notify_one();
-    }
-
-    /// Loads replaced files, for the life of the process.
-    pub async fn keep_fresh(self) {
-        while self.clients.is_some() {
-            let _ = timeout(REFRESH_INTERVAL, self.look_now.notified()).await;
-            for keyring in self.keyrings() {
-                match keyring.refresh(SystemTime::now()) {
-                    Ok(true) => tracing::info!("new certificates are in use"),
-                    Ok(false) => {}
-                    Err(error) => {
-                        let error = format!("{:#}", anyhow::Error::from(error));
-                        tracing::error!(error, "the new certificates are wrong; the old ones stay in use");
-                    }
+    /// Loads the certificates from their files, and returns the faults of those files.
+    pub(crate) fn reload(&self) -> Vec<String> {
+        let reload = |keyring: &Arc<Keyring>| match keyring.reload(SystemTime::now()) {
+            Ok(is_new) => {
+                if is_new {
+                    tracing::info!("new certificates are in use");
                 }
+                keyring.verify(SystemTime::now()).err().map(describe)
             }
-        }
+            Err(error) => Some(format!("{}; the old ones stay in use until a restart", describe(error))),
+        };
+        self.keyrings().filter_map(reload).collect()
     }
+}
+
+fn describe(error: tls::Error) -> String {
+    format!("{:#}", anyhow::Error::from(error))
+}
+
+/// Returns the advertised hosts of the listeners for clients with TLS. A node on the network may leave unused ones on loopback.
+fn hosts_for_clients(config: &Config) -> Vec<String> {
+    let is_local =
+        |listener| host(&config.advertise(listener)).parse().is_ok_and(|ip: IpAddr| ip.is_loopback());
+    let is_used = |listener: &Listener| {
+        let is_secured = *listener != Listener::Peer && config.tls.mode(*listener) != Mode::Off;
+        is_secured && (!is_local(*listener) || is_local(Listener::Api))
+    };
+    let hosts = Listener::ALL.into_iter().filter(is_used).map(|it| host(&config.advertise(it)).to_owned());
+    BTreeSet::from_iter(hosts).into_iter().collect()
 }
 
 fn protocol(door: Listener) -> Protocol {

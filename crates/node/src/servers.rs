@@ -26,6 +26,7 @@ use crate::config::{Config, ConfigError, Listener};
 use crate::descriptors::ClientLimits;
 use crate::exchanges::Exchanges;
 use crate::inspector::Inspector;
+use crate::latent::LatentFaults;
 use crate::security::Security;
 use crate::telemetry::{OrderSteps, RespMetrics, Telemetry};
 use crate::world::{self, accept_any, accept_secured};
@@ -73,6 +74,7 @@ impl Servers {
         passwords: Passwords,
         clients: ClientLimits,
         security: &Security,
+        latent: &Arc<LatentFaults>,
     ) -> Result<Self> {
         let spawn = world::spawn(Handle::current());
         let steps = Arc::new(OrderSteps::default());
@@ -101,6 +103,7 @@ impl Servers {
             keys: api_keys.clone(),
             inspector: Inspector::new(config, exchanges.clone(), Some(replica.clone())),
             security: security.clone(),
+            latent: latent.clone(),
         });
         let environment = world::environment(Handle::current(), Dialer::plain());
         let gate = Gate::new(&replica, &environment, config.access.without_login.clone());

@@ -1,5 +1,6 @@
 //! [`ThisNode`]: knowledge and acts of this node that are not in the log: clocks of the exchanges, API keys and certificates.
 
+use std::sync::Arc;
 use std::time::UNIX_EPOCH;
 
 use api::cluster::{LocalFacts, LocalNode};
@@ -9,6 +10,7 @@ use tls::CertificateInfo;
 use wire::v1;
 
 use crate::inspector::Inspector;
+use crate::latent::LatentFaults;
 use crate::security::Security;
 use crate::world;
 
@@ -17,6 +19,7 @@ pub(crate) struct ThisNode {
     pub keys: Keys,
     pub inspector: Inspector,
     pub security: Security,
+    pub latent: Arc<LatentFaults>,
 }
 
 impl LocalNode for ThisNode {
@@ -28,6 +31,7 @@ impl LocalNode for ThisNode {
             notes: self.controller.notes().into_iter().map(note_to_wire).collect(),
             certificates: self.security.certificates().into_iter().map(to_wire).collect(),
             optional_tls: self.security.half_open().collect(),
+            latent_faults: self.latent.list(),
         }
     }
 
@@ -36,7 +40,10 @@ impl LocalNode for ThisNode {
     }
 
     fn reload_certificates(&self) -> Result<(), String> {
-        self.security.reload()
+        if self.security.certificates().is_empty() {
+            return Err("this node has no certificates: its file names none in [tls]".into());
+        }
+        self.latent.reload_certificates()
     }
 }
 

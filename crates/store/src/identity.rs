@@ -36,6 +36,11 @@ impl Identity {
         Ok(Some(found))
     }
 
+    /// Reads the identity of a directory that a node may be using, and changes nothing.
+    pub fn read(disk: &dyn Disk) -> Result<Option<Identity>, Error> {
+        read(disk)
+    }
+
     /// Writes the identity of a new directory durably. Writes it again if the node and the cluster are the same, because an
     /// earlier attempt can have failed after the file had its name. Fails if the directory belongs to another node or cluster.
     pub fn create(&self, disk: &dyn Disk) -> Result<(), Error> {

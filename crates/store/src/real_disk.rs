@@ -56,6 +56,14 @@ impl RealDisk {
         RealDisk { root: root.as_ref().to_path_buf(), lock: None }
     }
 
+    /// Whether it is certain that no process has opened this data directory.
+    pub fn is_unused(root: &Path) -> bool {
+        match File::open(root.join(LOCK_FILE)) {
+            Ok(lock) => lock.try_lock_shared().is_ok(),
+            Err(error) => error.kind() == io::ErrorKind::NotFound,
+        }
+    }
+
     fn is_shared(&self) -> bool {
         self.lock.is_none()
     }

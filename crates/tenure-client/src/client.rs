@@ -66,7 +66,7 @@ impl Client {
     }
 
     /// Sends a call to the first node that accepts it. The next node is tried only if this one certainly did nothing: it was
-    /// unreachable, it refuses all calls now, or its version does not support this one.
+    /// unreachable, it refuses all calls now, its version does not support this one, or it has no quorum and another node has.
     ///
     /// ```no_run
     /// # use tenure_client::{Client, Error, v1};

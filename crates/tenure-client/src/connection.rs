@@ -63,7 +63,8 @@ impl ConnectOptions {
 
     /// Sends this access token with each request. `tenure token issue` makes one.
     pub fn with_token(self, token: &str) -> Result<Self, Error> {
-        let value = format!("Bearer {}", token.trim_start_matches(BYTE_ORDER_MARK).trim()).parse::<MetadataValue<Ascii>>();
+        let value = format!("Bearer {}", token.trim_start_matches(BYTE_ORDER_MARK).trim())
+            .parse::<MetadataValue<Ascii>>();
         let mut value = value.map_err(|_| Error::Config("not an access token".into()))?;
         value.set_sensitive(true);
         Ok(Self { authorization: Authorization(Some(value)), ..self })
@@ -135,7 +136,7 @@ fn tls_config(authority: &[u8], identity: Option<(&[u8], &[u8])>) -> Result<Clie
         None => config.with_no_client_auth(),
         Some((certificate, key)) => {
             // The text of this error can contain a part of the key.
-            let key = PrivateKeyDer::from_pem_slice(key)
+            let key = PrivateKeyDer::from_pem_slice(&plain_pem(key))
                 .map_err(|_| Error::Config("TLS key: not an unencrypted private key in PEM".into()))?;
             let config = config.with_client_auth_cert(certificates("certificate", certificate)?, key);
             config.map_err(|error| Error::Config(format!("TLS certificate and key: {error}")))?
@@ -146,10 +147,15 @@ fn tls_config(authority: &[u8], identity: Option<(&[u8], &[u8])>) -> Result<Clie
 }
 
 fn certificates(name: &str, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, Error> {
-    let chain = CertificateDer::pem_slice_iter(pem).collect::<Result<Vec<_>, _>>().ok();
+    let chain = CertificateDer::pem_slice_iter(&plain_pem(pem)).collect::<Result<Vec<_>, _>>().ok();
     chain
         .filter(|chain| !chain.is_empty())
         .ok_or_else(|| Error::Config(format!("TLS {name}: not a certificate in PEM")))
+}
+
+/// PEM can be joined from files that begin with a byte order mark, or end without a line break.
+fn plain_pem(pem: &[u8]) -> Vec<u8> {
+    String::from_utf8_lossy(pem).replace(BYTE_ORDER_MARK, "").replace("-----BEGIN", "\n-----BEGIN").into()
 }
 
 async fn handshake(tls: TlsConnector, address: String) -> io::Result<impl Socket> {

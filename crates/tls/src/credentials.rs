@@ -1,6 +1,6 @@
 //! Certificate, private key and authorities, read from PEM files and checked against each other.
 //!
-//! `keyring.rs` loads them at the start of a node and whenever a file has changed; the operator's commands load them once. Every
+//! `keyring.rs` loads them at the start of a node and at each reload; the operator's commands load them once. Every
 //! error names the file and says what to do. A key never appears in an error or a log.
 
 use std::io::Read;
@@ -47,7 +47,79 @@ pub struct CertificateInfo {
 
 impl CertificateInfo {
     /// Reads all certificates in a PEM file.
-    pub /// Reads a PEM file. It can be joined from files that begin with a byte order mark, or end without a line break.
+    pub fn read(file: &Path) -> Result<Vec<Self>, Error> {
+        Ok(read_certificates(file)?.0)
+    }
+}
+
+#[derive(Debug, thiserror::Error)]
+pub enum Error {
+    #[error("{}: the file cannot be read", file.display())]
+    Unreadable { file: PathBuf, source: std::io::Error },
+    #[error("{}: {why}", file.display())]
+    Wrong { file: PathBuf, why: String },
+    #[error("{}: the key does not belong to the certificate {}", key.display(), certificate.display())]
+    Mismatch { certificate: PathBuf, key: PathBuf },
+    /// Peers or clients refuse the certificate.
+    #[error("{}: {}", file.display(), faults.join("; "))]
+    Refused { file: PathBuf, faults: Vec<String> },
+}
+
+impl Credentials {
+    /// Reads the files, and checks only that the key belongs to the certificate.
+    pub fn load(files: &Files) -> Result<Self, Error> {
+        let (mut certificates, chain) = read_certificates(&files.certificate)?;
+        let (authorities, roots) = read_authorities(&files.authority)?;
+        certificates.extend(authorities);
+        let key = read_key(&files.key)?;
+        let key = any_supported_type(&key).map_err(|error| wrong(&files.key, error))?;
+        let certified = CertifiedKey::new(chain, key);
+        match certified.keys_match() {
+            Ok(()) | Err(rustls::Error::InconsistentKeys(rustls::InconsistentKeys::Unknown)) => {}
+            Err(_) => {
+                let (certificate, key) = (files.certificate.clone(), files.key.clone());
+                return Err(Error::Mismatch { certificate, key });
+            }
+        }
+        Ok(Self { certified: Arc::new(certified), authorities: Arc::new(roots), certificates })
+    }
+
+    pub(crate) fn is_same(&self, other: &Self) -> bool {
+        self.certified.cert == other.certified.cert
+            && self.authorities.roots == other.authorities.roots
+            && self.certificates == other.certificates
+    }
+}
+
+/// Reads certificates in PEM. There is at least one.
+fn read_certificates(file: &Path) -> Result<(Vec<CertificateInfo>, Vec<CertificateDer<'static>>), Error> {
+    let text = read(file)?;
+    let chain: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&text).collect();
+    let chain = chain.map_err(|error| wrong(file, format!("not a PEM file: {error}")))?;
+    if chain.is_empty() {
+        return Err(wrong(file, "no certificate in it; it must begin with -----BEGIN CERTIFICATE-----"));
+    }
+    let described = chain.iter().map(|certificate| describe(file, certificate)).collect::<Result<_, _>>()?;
+    Ok((described, chain))
+}
+
+/// Reads the authorities whose certificates are accepted.
+pub(crate) fn read_authorities(file: &Path) -> Result<(Vec<CertificateInfo>, RootCertStore), Error> {
+    let (described, certificates) = read_certificates(file)?;
+    let mut roots = RootCertStore::empty();
+    for certificate in certificates {
+        roots.add(certificate).map_err(|error| wrong(file, error))?;
+    }
+    Ok((described, roots))
+}
+
+fn read_key(file: &Path) -> Result<PrivateKeyDer<'static>, Error> {
+    // The text of this error can contain a part of the file.
+    PrivateKeyDer::from_pem_slice(&read(file)?)
+        .map_err(|_| wrong(file, "no private key in it; it must hold an unencrypted key in PEM"))
+}
+
+/// Reads a PEM file. It can be joined from files that begin with a byte order mark, or end without a line break.
 fn read(file: &Path) -> Result<Vec<u8>, Error> {
     let unreadable = |source| Error::Unreadable { file: file.to_owned(), source };
     let mut bytes = Vec::new();
@@ -70,7 +142,7 @@ fn describe(file: &Path, certificate: &CertificateDer<'_>) -> Result<Certificate
     Ok(CertificateInfo { file: file.to_owned(), subject, ends_at: UNIX_EPOCH + Duration::from_secs(end_s) })
 }
 
-/// Reads the owner of a certificate that a handshake has verified.
+/// Reads the owner of a certificate, without verifying it.
 pub(crate) fn owner(certificate: &CertificateDer<'_>) -> Option<Owner> {
     Owner::of(&X509Certificate::from_der(certificate).ok()?.1)
 }

@@ -7,7 +7,9 @@ use std::io;
 use std::path::Path;
 use std::sync::Arc;
 
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
+use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::ClientConfig;
 use tokio_rustls::rustls::pki_types::ServerName;
@@ -16,8 +18,12 @@ use tokio_util::either::Either;
 use crate::credentials::{Credentials, Error, Files, read_authorities};
 use crate::failures::{Failures, reason};
 use crate::keyring::client_config;
+use crate::limits::HANDSHAKE_TIMEOUT;
 use crate::owner::node_name;
 use crate::{Keyring, Mode, Protocol, Stream};
+
+/// First bytes of a client of HTTP/2. The server answers with its settings.
+const HTTP2_PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 
 /// Connects a node to its peers.
 pub struct Dialer {
@@ -41,7 +47,24 @@ impl Dialer {
     /// Connects to a node. If TLS is optional and the handshake fails, the connection is made without it: while a cluster is
     /// switched over, the other node may not have a certificate yet.
     pub async fn connect(&self, node: u64, address: &str) -> io::Result<Stream> {
-        let socket = open(address).await?;
+        self.secure(open(address).await?, node, address).await
+    }
+
+    /// Opens a new connection to a node, waits until that node has accepted it, and closes it. A node that takes the connection and
+    /// then hangs is no error: it has neither a wrong certificate nor a firewall before it.
+    pub async fn probe(&self, node: u64, address: &str) -> io::Result<()> {
+        let socket = timeout(HANDSHAKE_TIMEOUT, open(address)).await??;
+        let accepted = async {
+            let mut stream = self.secure(socket, node, address).await?;
+            // With TLS 1.3 the client's handshake ends before the server has verified its certificate.
+            // A refusal can make the write fail; the read then returns its cause.
+            let _ = stream.write_all(HTTP2_PREFACE).await;
+            stream.read_u8().await.map(drop).map_err(|error| io::Error::new(error.kind(), reason(&error)))
+        };
+        timeout(HANDSHAKE_TIMEOUT, accepted).await.unwrap_or(Ok(()))
+    }
+
+    async fn secure(&self, socket: TcpStream, node: u64, address: &str) -> io::Result<Stream> {
         let Some(keyring) = &self.keyring else { return Ok(Either::Left(socket)) };
         let name = ServerName::try_from(node_name(node)).expect("a DNS name");
         let error = match handshake(keyring.client(), name, socket).await {

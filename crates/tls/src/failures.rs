@@ -53,6 +53,13 @@ pub(crate) fn reason(error: &io::Error) -> String {
         Error::AlertReceived(AlertDescription::CertificateExpired) => {
             "the other end says that this node's certificate has expired".into()
         }
+        Error::AlertReceived(
+            alert @ (AlertDescription::UnsupportedCertificate | AlertDescription::DecryptError),
+        ) => {
+            format!(
+                "the other end refuses this node's certificate ({alert:?}); check its key usage and its authority"
+            )
+        }
         Error::InvalidCertificate(why) => certificate_reason(why),
         other => other.to_string(),
     }

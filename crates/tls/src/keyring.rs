@@ -1,14 +1,13 @@
 //! The credentials that a node uses now. Replaced files take effect for the next handshake; open connections stay.
 //!
-//! `node` calls [`Keyring::refresh`] every few seconds and on SIGHUP. Files that do not fit together, as in the middle of a
-//! renewal, change nothing: the node keeps the old credentials, and the caller logs the error.
+//! `node` calls [`Keyring::reload`] every few seconds and on request. Files that do not fit together, as in the middle of a renewal, or
+//! that peers or clients would refuse, change nothing: the node keeps the old credentials, and reports the fault.
 
-use std::os::unix::fs::MetadataExt;
 use std::sync::Arc;
-use std::time::SystemTime;
+use std::time::{Duration, SystemTime};
 
-use parking_lot::{Mutex, RwLock};
-use tokio_rustls::rustls::client::ResolvesClientCert;
+use parking_lot::RwLock;
+use tokio_rustls::rustls::client::{ResolvesClientCert, Resumption};
 use tokio_rustls::rustls::crypto::CryptoProvider;
 use tokio_rustls::rustls::crypto::ring::{self, kx_group};
 use tokio_rustls::rustls::server::WebPkiClientVerifier;
@@ -17,57 +16,64 @@ use tokio_rustls::rustls::{ClientConfig, RootCertStore, ServerConfig};
 
 use crate::Protocol;
 use crate::credentials::{CertificateInfo, Credentials, Error, Files};
+use crate::purpose::{Purpose, is_of_dates};
 
 /// The credentials of one node, shared by its listeners and its connections to other nodes.
 pub struct Keyring {
     files: Files,
-    /// Whether clients, too, must show a certificate. Nodes always must.
-    needs_client_certificates: bool,
+    purpose: Purpose,
     current: RwLock<Arc<Current>>,
-    /// Identity of the files that were last tried, so that an unchanged error is reported once.
-    tried: Mutex<[FileVersion; 3]>,
 }
 
 struct Current {
-    certificates: Vec<CertificateInfo>,
+    credentials: Credentials,
     servers: [Arc<ServerConfig>; Protocol::ALL.len()],
     client: Arc<ClientConfig>,
 }
 
-/// Changes whenever a file is written or replaced, also by a copy that keeps the time of the old one. `None`: the file does not exist.
-type FileVersion = Option<(u64, i64, i64, u64)>;
-
 impl Keyring {
-    /// Loads the files.
-    pub fn open(files: Files, needs_client_certificates: bool) -> Result<Self, Error> {
-        let tried = versions(&files);
-        let current = Current::new(Credentials::load(&files)?, needs_client_certificates)?;
-        let current = RwLock::new(Arc::new(current));
-        Ok(Self { files, needs_client_certificates, current, tried: Mutex::new(tried) })
+    /// Loads the files. A certificate that others refuse is no error: a node must be able to start with it and report that.
+    pub fn open(files: Files, purpose: Purpose) -> Result<Self, Error> {
+        let current = RwLock::new(Arc::new(Current::new(Credentials::load(&files)?, &purpose)));
+        Ok(Self { files, purpose, current })
     }
 
-    /// Loads the files again if one of them has changed, and returns whether the credentials are new. After an error the old ones
-    /// stay in use; an expired certificate never replaces one that may still be valid.
-    pub fn refresh(&self, now: SystemTime) -> Result<bool, Error> {
-        let found = versions(&self.files);
-        if std::mem::replace(&mut *self.tried.lock(), found) == found {
+    /// Fails if peers or clients refuse the certificate in use at this time.
+    pub fn verify(&self, now: SystemTime) -> Result<(), Error> {
+        let faults = self.purpose.faults(&self.current().credentials, now);
+        if faults.is_empty() {
+            Ok(())
+        } else {
+            Err(Error::Refused { file: self.files.certificate.clone(), faults })
+        }
+    }
+
+    /// Loads the files again, and returns whether they have changed. After an error the old credentials stay in use. A fault that
+    /// those have as well is no error, so that they can be renewed.
+    pub fn reload(&self, now: SystemTime) -> Result<bool, Error> {
+        let (new, current) = (Credentials::load(&self.files)?, self.current());
+        if new.is_same(&current.credentials) {
             return Ok(false);
         }
-        self.reload(now)?;
+        // An expiry hides the other faults, so those of an expired certificate are taken from its last second.
+        let chain = current.credentials.certificates.iter().filter(|it| it.file == self.files.certificate);
+        let last_valid = chain.map(|it| it.ends_at - Duration::from_secs(1)).fold(now, SystemTime::min);
+        let (faults, known) =
+            (self.purpose.faults(&new, now), self.purpose.faults(&current.credentials, last_valid));
+        if faults.iter().any(|fault| is_of_dates(fault) || !known.contains(fault)) {
+            return Err(Error::Refused { file: self.files.certificate.clone(), faults });
+        }
+        *self.current.write() = Arc::new(Current::new(new, &self.purpose));
         Ok(true)
     }
 
-    /// Loads the files, also if they have not changed.
-    pub fn reload(&self, now: SystemTime) -> Result<(), Error> {
-        let credentials = Credentials::load(&self.files)?;
-        credentials.check_valid(now)?;
-        *self.current.write() = Arc::new(Current::new(credentials, self.needs_client_certificates)?);
-        Ok(())
+    /// Returns the own certificate, the intermediate ones, then the authorities.
+    pub fn certificates(&self) -> Vec<CertificateInfo> {
+        self.current.read().credentials.certificates.clone()
     }
 
-    /// Returns the own certificate, then the authorities.
-    pub fn certificates(&self) -> Vec<CertificateInfo> {
-        self.current.read().certificates.clone()
+    fn current(&self) -> Arc<Current> {
+        self.current.read().clone()
     }
 
     pub(crate) fn server(&self, protocol: Protocol) -> Arc<ServerConfig> {
@@ -80,15 +86,17 @@ impl Keyring {
 }
 
 impl Current {
-    fn new(credentials: Credentials, needs_client_certificates: bool) -> Result<Self, Error> {
-        let Credentials { certified, authorities, certificates } = credentials;
-        let server = |protocol: Protocol| {
-            let is_optional = protocol != Protocol::Peer && !needs_client_certificates;
-            Arc::new(server_config(protocol, &certified, &authorities, is_optional))
-        };
+    fn new(credentials: Credentials, purpose: &Purpose) -> Self {
+        let Credentials { certified, authorities, .. } = &credentials;
+        let servers = Protocol::ALL.map(|protocol| {
+            let is_optional = protocol != Protocol::Peer && !purpose.needs_client_certificates;
+            Arc::new(server_config(protocol, certified, authorities, is_optional))
+        });
         let mut client = client_config(authorities.clone(), Some(certified.clone()));
         client.alpn_protocols = Protocol::Peer.alpn();
-        Ok(Self { certificates, servers: Protocol::ALL.map(server), client: Arc::new(client) })
+        // A resumed session verifies no certificate, and would hide one that has expired.
+        client.resumption = Resumption::disabled();
+        Self { credentials, servers, client: Arc::new(client) }
     }
 }
 
@@ -123,14 +131,7 @@ pub(crate) fn client_config(authorities: Arc<RootCertStore>, own: Option<Arc<Cer
 
 /// Returns the algorithms of TLS. The default prefers a key exchange on P-384, which takes longer than the rest of the handshake.
 #[expect(deprecated, reason = "the provider with post-quantum algorithms takes minutes to build")]
-fn provider() -> Arc<CryptoProvider> {
+pub(crate) fn provider() -> Arc<CryptoProvider> {
     let kx_groups = vec![kx_group::X25519, kx_group::SECP256R1, kx_group::SECP384R1];
     Arc::new(CryptoProvider { kx_groups, ..ring::default_provider() })
-}
-
-fn versions(files: &Files) -> [FileVersion; 3] {
-    [&files.certificate, &files.key, &files.authority].map(|file| {
-        let found = std::fs::metadata(file).ok()?;
-        Some((found.ino(), found.ctime(), found.ctime_nsec(), found.len()))
-    })
 }

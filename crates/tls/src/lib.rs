@@ -2,7 +2,7 @@
 //!
 //! * [`Owner`]: the node or user that a certificate belongs to.
 //! * [`Files`], [`Credentials`]: certificate, key and authorities, as read from their files.
-//! * [`Keyring`]: the credentials in use; it reads changed files again.
+//! * [`Keyring`]: the credentials in use; it loads changed files that are fit for their [`Purpose`].
 //! * [`Acceptor`], [`Dialer`], [`Client`]: handshakes of listeners, between nodes, and of the operator's commands.
 //! * [`authority`]: issues certificates for clusters that have no authority of their own.
 //!
@@ -18,6 +18,7 @@ mod handshakes;
 mod keyring;
 pub mod limits;
 mod owner;
+mod purpose;
 #[cfg(test)]
 mod tests;
 
@@ -26,6 +27,7 @@ pub use credentials::{CertificateInfo, Credentials, Error, Files};
 pub use dialer::{Client, Dialer};
 pub use keyring::Keyring;
 pub use owner::{Owner, node_name};
+pub use purpose::Purpose;
 
 use tokio::net::TcpStream;
 use tokio_util::either::Either;

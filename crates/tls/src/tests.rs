@@ -19,7 +19,7 @@ use crate::acceptor::Secured;
 use crate::authority::{self, Pair, Request};
 use crate::dialer::{Client, Dialer};
 use crate::limits::{HANDSHAKE_TIMEOUT, HANDSHAKES_MAX};
-use crate::{Acceptor, Credentials, Files, Keyring, Mode, Owner, Protocol};
+use crate::{Acceptor, CertificateInfo, Credentials, Files, Keyring, Mode, Owner, Protocol, Purpose};
 
 const DAY: Duration = Duration::from_secs(86_400);
 
@@ -69,7 +69,7 @@ fn user() -> Owner {
 }
 
 fn keyring(files: &Files) -> Arc<Keyring> {
-    Arc::new(Keyring::open(files.clone(), true).unwrap())
+    Arc::new(Keyring::open(files.clone(), Purpose { needs_client_certificates: true, ..Purpose::default() }).unwrap())
 }
 
 fn secured(protocol: Protocol, mode: Mode, keyring: Arc<Keyring>) -> Arc<Secured> {
@@ -223,21 +223,21 @@ async fn replaced_files_take_effect_once_they_fit_together() {
     let keyring = keyring(&files);
     let shown = || keyring.server(Protocol::Grpc);
     let (now, first) = (SystemTime::now(), shown());
-    assert!(!keyring.refresh(now).unwrap(), "nothing has changed");
+    assert!(!keyring.reload(now).unwrap(), "nothing has changed");
 
     let renewed = Authority { pair: Pair { ..ours.pair }, ..Authority::new("unused") };
     let new = renewed.issue(Owner::Node(1));
     fs::copy(&new.certificate, &files.certificate).unwrap();
-    let refused = keyring.refresh(now).unwrap_err().to_string();
+    let refused = keyring.reload(now).unwrap_err().to_string();
     assert!(refused.contains("does not belong to the certificate"), "{refused}");
-    assert!(Arc::ptr_eq(&first, &shown()) && !keyring.refresh(now).unwrap(), "an error is reported once");
+    assert!(Arc::ptr_eq(&first, &shown()), "the old certificate stays");
     fs::copy(&new.key, &files.key).unwrap();
-    assert!(keyring.refresh(now).unwrap() && !Arc::ptr_eq(&first, &shown()));
+    assert!(keyring.reload(now).unwrap() && !Arc::ptr_eq(&first, &shown()));
 
     let expired = renewed.issue_at(Owner::Node(1), now - 2 * DAY);
     fs::copy(&expired.certificate, &files.certificate).unwrap();
     fs::copy(&expired.key, &files.key).unwrap();
-    assert!(keyring.refresh(now).unwrap_err().to_string().contains("has expired"));
+    assert!(keyring.reload(now).unwrap_err().to_string().contains("has expired"));
 }
 
 #[test]
@@ -251,4 +251,66 @@ fn wrong_file_is_named() {
     assert!(refused(&swapped).contains(".key: no certificate"), "{}", refused(&swapped));
     let missing = Files { authority: "/no/such/file".into(), ..files };
     assert!(refused(&missing).contains("/no/such/file"));
+}
+
+fn install(new: &Files, files: &Files) {
+    fs::copy(&new.certificate, &files.certificate).unwrap();
+    fs::copy(&new.key, &files.key).unwrap();
+}
+
+fn of_node_1(files: &Files, host: &str) -> Keyring {
+    Keyring::open(files.clone(), Purpose { node: Some(1), hosts: vec![host.into()], ..Purpose::default() }).unwrap()
+}
+
+#[test]
+fn renewal_that_others_refuse_is_refused() {
+    let (ours, other, now) = (Authority::new("ours"), Authority::new("other"), SystemTime::now());
+    let (files, namesake) = (ours.issue(Owner::Node(1)), Authority::new("ours"));
+    let keyring = of_node_1(&files, "127.0.0.1");
+    let first = keyring.client();
+    let nameless = Request { owner: &Owner::Node(1), hosts: &[], now, valid_for: DAY };
+    let nameless = ours.write("nameless", &authority::issue(&ours.pair, &nameless).unwrap(), "");
+    for (new, cause) in [
+        (other.issue(Owner::Node(1)), "not signed by an authority"),
+        (namesake.issue(Owner::Node(1)), "not signed by an authority"),
+        (ours.issue(Owner::Node(2)), "belongs to node 2, not to node 1"),
+        (ours.issue(user()), "lacks the extended key usage serverAuth"),
+        (ours.issue_at(Owner::Node(1), now + DAY), "not valid yet"),
+        (nameless, "lacks the name 127.0.0.1"),
+    ] {
+        install(&new, &files);
+        let refused = keyring.reload(now).unwrap_err().to_string();
+        assert!(refused.contains(cause) && Arc::ptr_eq(&first, &keyring.client()), "{cause}: {refused}");
+        let started = of_node_1(&files, "127.0.0.1").verify(now).unwrap_err().to_string();
+        assert_eq!(started, refused, "a node starts with it, and reports the same");
+    }
+}
+
+#[test]
+fn known_fault_does_not_block_renewal() {
+    let (ours, now) = (Authority::new("ours"), SystemTime::now());
+    let files = ours.issue(Owner::Node(1));
+    let keyring = of_node_1(&files, "10.0.0.1");
+    install(&ours.issue(Owner::Node(1)), &files);
+    assert!(keyring.reload(now).unwrap() && keyring.verify(now).is_err());
+}
+
+#[test]
+fn joined_files_keep_every_certificate() {
+    let (old, new) = (Authority::new("old"), Authority::new("new"));
+    let [first, second] = [&old, &new].map(|it| format!("\u{feff}{}", it.pair.certificate.trim().replace('\n', "\r\n")));
+    let joined = old.write("joined", &old.pair, &(first + &second)).authority;
+    let subjects = CertificateInfo::read(&joined).unwrap().into_iter().map(|it| it.subject);
+    assert_eq!(Vec::from_iter(subjects), ["old", "new"]);
+}
+
+#[tokio::test]
+async fn probe_notices_refusal_of_own_certificate() {
+    let (ours, other) = (Authority::new("ours"), Authority::new("other"));
+    let server = ours.issue(Owner::Node(2));
+    let address = echo(Acceptor::new("test", Protocol::Peer, Mode::Required, keyring(&server), None)).await;
+    Dialer::new(Mode::Required, keyring(&ours.issue(Owner::Node(1)))).probe(2, &address).await.unwrap();
+    let foreign = Files { authority: server.authority, ..other.issue(Owner::Node(1)) };
+    let refused = Dialer::new(Mode::Required, keyring(&foreign)).probe(2, &address).await.unwrap_err();
+    assert!(refused.to_string().contains("the other end"), "{refused}");
 }

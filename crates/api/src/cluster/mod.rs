@@ -41,6 +41,7 @@ pub struct LocalFacts {
     pub certificates: Vec<v1::Certificate>,
     /// Listeners beyond loopback that also serve clients without TLS.
     pub optional_tls: Vec<&'static str>,
+    pub latent_faults: Vec<v1::LatentFault>,
 }
 
 /// Knowledge and acts of a node that are not in the log.

@@ -45,8 +45,15 @@ impl Cluster {
                 standing_switches(switches),
             )
         };
-        let LocalFacts { exchange_clocks, key_faults, ways, notes, certificates, optional_tls } =
-            self.local.facts();
+        let LocalFacts {
+            exchange_clocks,
+            key_faults,
+            ways,
+            notes,
+            certificates,
+            optional_tls,
+            latent_faults,
+        } = self.local.facts();
         let clock =
             |(venue, ahead_ms): (VenueId, i64)| v1::ExchangeClock { venue: venue.to_string(), ahead_ms };
         let key_fault =
@@ -68,6 +75,7 @@ impl Cluster {
             notes,
             findings,
             certificates,
+            latent_faults,
             optional_tls: optional_tls.into_iter().map(str::to_owned).collect(),
             clocks: status
                 .clocks

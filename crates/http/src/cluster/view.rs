@@ -37,6 +37,17 @@ pub(crate) struct NodeView {
     certificates: Vec<Certificate>,
     /// The listeners beyond loopback that also serve clients without TLS.
     optional_tls: Vec<String>,
+    latent_faults: Vec<LatentFault>,
+}
+
+/// A fault that does no harm until the next restart or election.
+#[derive(Serialize, ToSchema)]
+struct LatentFault {
+    /// `certificate`, `peer` or `file`.
+    kind: String,
+    what: String,
+    /// The member to which a new connection fails. It may be down.
+    peer: Option<u64>,
 }
 
 /// A node as it sees itself.
@@ -142,6 +153,7 @@ impl From<v1::StatusResponse> for NodeView {
             clocks,
             certificates,
             optional_tls,
+            latent_faults,
         } = status;
         Self {
             node: node.unwrap_or_default().into(),
@@ -163,6 +175,11 @@ impl From<v1::StatusResponse> for NodeView {
             notes: each(notes, Into::into),
             certificates: each(certificates, Into::into),
             optional_tls,
+            latent_faults: each(latent_faults, |it| LatentFault {
+                kind: lower_case(it.kind().as_str_name(), "LATENT_FAULT_KIND_"),
+                what: it.what,
+                peer: it.peer,
+            }),
         }
     }
 }

@@ -1,13 +1,14 @@
 //! Access checks of `tenure node check`: can the node read its secrets and write its data? Runs before the node does, so it
 //! reports only what it can prove then.
 //!
-//! `command/node_check.rs` calls it after the file was loaded. A read-only or too small disk and an unreadable password file fail
+//! `preflight.rs` and `tenure node check` call it after the file was loaded. A read-only or too small disk and an unreadable password file fail
 //! the check. A file that the node's user may not be able to access causes a warning, and so does a secret that everybody can read.
 
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use rustix::fs::{Access, StatVfsMountFlags, access, statvfs};
+use rustix::io::Errno;
 use rustix::process::geteuid;
 
 use super::exchange::Secret;
@@ -31,11 +32,21 @@ enum Right {
 }
 
 impl Config {
-    /// Fails if the file system of the data directory is read-only, or smaller than `log.reserve`.
+    /// Fails if the data directory cannot be written, or if its file system is smaller than `log.reserve`.
     pub fn check_data(&self) -> Result<(), String> {
         let data = &self.node.data;
+        let nearest = existing(data);
+        // Another user than the owner may check the file for the node's user.
+        let is_own = nearest.metadata().is_ok_and(|it| it.uid() == geteuid().as_raw());
+        if !nearest.is_dir()
+            || (is_own && access(&nearest, Access::WRITE_OK | Access::EXEC_OK) == Err(Errno::ACCESS))
+        {
+            return Err(format!(
+                "node.data = {data:?} cannot be written: {nearest:?} is no writable directory"
+            ));
+        }
         // The start of the node reports a path that cannot be examined.
-        let Ok(place) = statvfs(existing(data)) else { return Ok(()) };
+        let Ok(place) = statvfs(nearest) else { return Ok(()) };
         if place.f_flag.contains(StatVfsMountFlags::RDONLY) {
             return Err(format!(
                 "node.data = {data:?} is on a read-only file system; mount it read-write or use another directory"
@@ -54,11 +65,17 @@ impl Config {
     /// Reads the password files, except those that systemd provides only when it starts the node.
     pub fn check_passwords(&self) -> Result<(), ConfigError> {
         for file in [&self.redis.password_file, &self.sentinel.password_file].into_iter().flatten() {
-            if !file.starts_with(CREDENTIALS) || file.exists() {
+            if !is_provided_later(file) {
                 password(Some(file))?;
             }
         }
         Ok(())
+    }
+
+    /// Whether systemd provides one of the files of TLS only when it starts the node.
+    pub fn has_tls_credentials(&self) -> bool {
+        let files = self.tls.files().into_iter().chain(self.tls.peer_files());
+        files.flat_map(|it| [it.certificate, it.key, it.authority]).any(|file| is_provided_later(&file))
     }
 
     /// Returns a warning for each file that the node's user may not be able to read or write, and for each secret that every user
@@ -126,6 +143,10 @@ impl Config {
              /etc/fstab; under systemd any other directory needs ReadWritePaths= (docs/install.md)"
         )
     }
+}
+
+fn is_provided_later(file: &Path) -> bool {
+    file.starts_with(CREDENTIALS) && !file.exists()
 }
 
 /// Returns a warning if the node cannot read a file, or if it is a secret that everybody can read.

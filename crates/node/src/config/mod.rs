@@ -193,7 +193,9 @@ impl std::str::FromStr for Size {
         let (number, unit) = text.split_at(digits);
         let factor = match unit.trim() {
             "" => Some(1),
-            unit => SIZE_UNITS.iter().find(|(name, _)| name.eq_ignore_ascii_case(unit)).map(|(_, bytes)| *bytes),
+            unit => {
+                SIZE_UNITS.iter().find(|(name, _)| name.eq_ignore_ascii_case(unit)).map(|(_, bytes)| *bytes)
+            }
         };
         let bytes =
             number.parse::<u64>().ok().zip(factor).and_then(|(number, factor)| number.checked_mul(factor));
@@ -261,7 +263,7 @@ impl Listener {
         }
     }
 
-    fn of(self, addresses: &Addresses) -> Option<&String> {
+    pub(crate) fn of(self, addresses: &Addresses) -> Option<&String> {
         match self {
             Self::Api => addresses.api.as_ref(),
             Self::Peer => addresses.peer.as_ref(),
@@ -422,14 +424,19 @@ impl Config {
 /// Reads a password: the file without its byte order mark and its last line break.
 fn password(file: Option<&Path>) -> Result<Option<String>, ConfigError> {
     let Some(file) = file else { return Ok(None) };
-    let text = text::file::read(file)
-        .map_err(|source| ConfigError::Unreadable { file: file.to_owned(), source })?;
+    let text =
+        text::file::read(file).map_err(|source| ConfigError::Unreadable { file: file.to_owned(), source })?;
     let password = text.trim_end_matches(['\r', '\n']);
     if password.is_empty() {
         let why = "the file is empty; write the password into it".into();
         return Err(ConfigError::Wrong { file: file.to_owned(), why });
     }
     Ok(Some(password.to_owned()))
+}
+
+/// Returns the host of HOST:PORT, without the brackets of IPv6.
+pub fn host(address: &str) -> &str {
+    address.rsplit_once(':').map_or(address, |(host, _)| host).trim_matches(['[', ']'])
 }
 
 /// Resolves the host of HOST:PORT. Returns none if its name is unknown.

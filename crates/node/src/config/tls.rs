@@ -10,7 +10,7 @@ use tls::{Files, Mode};
 use super::Listener;
 
 /// Settings of TLS. The three files are required as soon as one listener uses it.
-#[derive(Clone, Debug, Default, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Tls {
     /// Mode of every listener without a mode of its own. Default: required.
@@ -48,7 +48,7 @@ pub enum ClientCertificates {
 
 text::any_case!(TlsMode, ClientCertificates);
 
-#[derive(Clone, Debug, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct PeerFiles {
     certificate: PathBuf,

@@ -5,6 +5,7 @@
 use consensus::{Role, Status};
 use domain::NodeId;
 use opentelemetry::KeyValue;
+use wire::v1::LatentFaultKind::{Certificate, File, Peer};
 
 use super::listeners::{HTTP, REDIS};
 use super::{Instrument, atomic, by_way, counter, flag, gauge, labelled, one, optional};
@@ -21,6 +22,14 @@ const NODE: &[Instrument] = &[
         "tenure_active",
         "1 if this node is the active leader, according to itself: it leads and has completed the failover.",
         |seen| flag(seen.active),
+    ),
+    gauge(
+        "tenure_latent_faults",
+        "Faults that do no harm until the next restart or election, by kind: certificate, peer or file.",
+        |seen| {
+            let count = |kind| seen.local.latent_faults.iter().filter(|it| it.kind() == kind).count() as u64;
+            labelled("kind", [("certificate", Certificate), ("peer", Peer), ("file", File)].map(|(name, kind)| (name, count(kind))))
+        },
     ),
     gauge("tenure_draining", "1 if this node is draining.", |seen| flag(seen.status.draining)),
     gauge(

@@ -12,7 +12,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, Result, bail};
 use clap::Subcommand;
-use node::config::{Config, Listener};
+use node::config::{Config, Listener, host};
 use serde::Serialize;
 use tenure_client::Client;
 use tls::authority::{self, Pair, Request};
@@ -114,23 +114,24 @@ pub fn run(command: &CertCommand, format: Format) -> Result<()> {
     }
 }
 
-/// Lets each node at the endpoints load its certificates. Ends at the first that has none or wrong ones.
+/// Lets each node at the endpoints load its certificates. Fails after the last one if some have none or wrong ones.
 pub async fn reload(client: &Client, format: Format) -> Result<()> {
     let now = SystemTime::now();
-    let mut certificates = Vec::new();
+    let (mut certificates, mut failures) = (Vec::new(), Vec::new());
     for (address, channel) in client.channels() {
-        let request = v1::ReloadCertificatesRequest {};
-        let loaded = Client::cluster(channel.clone()).reload_certificates(request).await;
-        let loaded = loaded.map_err(|status| {
-            let failure = Failure::from_status(status);
-            Failure { message: format!("{address}: {}", failure.message), ..failure }
-        })?;
-        certificates.extend(loaded.into_inner().certificates.into_iter().map(|it| {
-            let ends_at = UNIX_EPOCH + Duration::from_millis(it.ends_unix_ms.try_into().unwrap_or(0));
-            view(CertificateInfo { file: it.file.into(), subject: it.subject, ends_at }, now)
-        }));
+        match Client::cluster(channel.clone()).reload_certificates(v1::ReloadCertificatesRequest {}).await {
+            Ok(loaded) => certificates.extend(loaded.into_inner().certificates.into_iter().map(|it| {
+                let ends_at = UNIX_EPOCH + Duration::from_millis(it.ends_unix_ms.try_into().unwrap_or(0));
+                view(CertificateInfo { file: it.file.into(), subject: it.subject, ends_at }, now)
+            })),
+            Err(status) => failures.push((format!("{address}: {}", status.message()), status)),
+        }
     }
-    Ok(format.many(&certificates, table)?)
+    let (messages, statuses): (Vec<_>, Vec<_>) = failures.into_iter().unzip();
+    match statuses.into_iter().next() {
+        Some(first) => Err(Failure { message: messages.join("\n"), ..Failure::from_status(first) }.into()),
+        None => Ok(format.many(&certificates, table)?),
+    }
 }
 
 /// Creates the directory of an authority.
@@ -181,7 +182,7 @@ fn hosts_of(config: &Config, more: &[String]) -> Vec<String> {
     hosts.extend(["localhost".into(), "127.0.0.1".into()]);
     for door in Listener::ALL {
         for address in [config.advertise(door), config.listen(door)] {
-            let host = address.rsplit_once(':').map_or(&*address, |(host, _)| host).trim_matches(['[', ']']);
+            let host = host(&address);
             if !matches!(host, "0.0.0.0" | "::") {
                 hosts.insert(host.to_owned());
             }

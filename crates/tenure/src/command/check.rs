@@ -30,7 +30,7 @@ pub enum Check {
     Health,
     /// Check that a majority answers, and show how many more nodes may fail.
     Quorum,
-    /// Check that no TLS certificate ends soon: warning 30 days before, critical 7 days before.
+    /// Check that no TLS certificate is refused or ends soon: warning 30 days before, critical 7 days before.
     Cert,
     /// Check that a lease is held, and show its holder.
     Lease {
@@ -162,6 +162,8 @@ async fn cert(client: &Client) -> Answer {
         Err(error) => return Answer { check, status: Level::Critical, message: error.to_string() },
     };
     let mut findings = silent_nodes(client, &cluster).await;
+    let refused = cluster.problems.iter().filter(|it| it.code == "certificate_unusable" || it.code == "peer_connection_failed");
+    findings.extend(refused.filter(|_| !cluster.certificates.is_empty()).map(|it| (Level::Warning, it.what.clone())));
     findings.push(match cluster.certificates.iter().min_by_key(|it| it.days_left) {
         None => (Level::Ok, "the nodes that answer use no certificates".into()),
         Some(first) => {

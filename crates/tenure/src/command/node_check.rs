@@ -1,8 +1,8 @@
 //! `tenure node check`: checks a node's configuration file, and what it refers to, without starting the node. With `--peers` it
 //! also checks the disk and tries every listener of the nodes at the endpoints.
 //!
-//! `command/mod.rs` runs it for `node check`, and for its older name `config check`. The first error in the file ends it with exit
-//! code 1. Files that the node's user may not be able to read or write cause only warnings.
+//! `command/mod.rs` runs it for `node check`, and for its older name `config check`. The first cause for which the node would not start,
+//! or for which others would refuse its certificate, ends it with exit code 1. Files that the node's user may not be able to read or write cause only warnings.
 
 mod disk;
 mod peers;
@@ -10,8 +10,9 @@ mod peers;
 use std::path::Path;
 use std::time::SystemTime;
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use node::config::{Config, ConfigError};
+use node::preflight;
 use node::security::Security;
 use tls::CertificateInfo;
 use wire::v1::Severity;
@@ -23,15 +24,18 @@ use crate::failure::{Exit, Failure};
 use crate::output::{self, Format};
 
 pub fn run(file: &Path) -> Result<()> {
-    let config = load(file)?;
-    for warning in config.access_warnings(file) {
-        output::warn(warning);
+    let (config, warnings) = load(file)?;
+    if !config.has_tls_credentials() {
+        let faults = Security::open(&config)?.faults();
+        ensure!(faults.is_empty(), "{}", faults.join("\n"));
     }
+    warnings.into_iter().for_each(output::warn);
     println!("{}: ok, node {} ({})", file.display(), config.node.id, config.name());
     Ok(())
 }
 
-fn load(file: &Path) -> Result<Config> {
+/// Returns the configuration and warnings, or the first cause for which the node would not start.
+fn load(file: &Path) -> Result<(Config, Vec<String>)> {
     let config = Config::load(file).map_err(|error| match DeskFile::read(file) {
         Ok(_) => {
             let message = format!("{}: this file configures a desk, not a node", file.display());
@@ -41,19 +45,17 @@ fn load(file: &Path) -> Result<Config> {
         Err(_) => error.into(),
     })?;
     let wrong = |why| ConfigError::Wrong { file: file.to_owned(), why };
-    config.check_data().map_err(wrong)?;
-    config.check_passwords()?;
-    Ok(config)
+    let warnings = [preflight::check_start(&config).map_err(wrong)?, config.access_warnings(file)].concat();
+    Ok((config, warnings))
 }
 
 /// Checks this machine and the nodes at the endpoints, and prints all findings. Fails if one of them is critical.
 pub async fn run_with_peers(file: &Path, endpoints: &[String], format: Format) -> Result<()> {
-    let config = load(file)?;
+    let (config, warnings) = load(file)?;
     peers::check_endpoints(&config, endpoints)?;
     let name = config.name();
     let mut findings =
         vec![Finding::ok(&name, "file", format!("{}: node {}", file.display(), config.node.id))];
-    let warnings = config.access_warnings(file);
     if warnings.is_empty() {
         findings.push(Finding::ok(&name, "rights", "the node can read its files and write its data"));
     }
@@ -61,7 +63,9 @@ pub async fn run_with_peers(file: &Path, endpoints: &[String], format: Format) -
     findings.push(disk::check(&config));
     let security = Security::open(&config)?;
     findings.extend(security.certificates().iter().map(|it| check_certificate(&name, it)));
-    findings.extend(peers::check(&config, security, endpoints).await);
+    let refused = |fault| Finding::new(&name, "certificate", Level::Critical, fault, "see docs/tls.md");
+    findings.extend(security.faults().into_iter().map(refused));
+    findings.extend(peers::check(&config, security, endpoints).await?);
     finding::report(&findings, format)
 }
 

@@ -5,12 +5,12 @@
 
 use std::collections::BTreeMap;
 use std::io;
-use std::net::{IpAddr, ToSocketAddrs};
+use std::net::IpAddr;
 use std::time::{Duration, SystemTime};
 
 use consensus::limits::CLOCK_DIFFERENCE_MAX_MS;
 use futures_util::future::join_all;
-use node::config::{Config, Listener};
+use node::config::{Config, Listener, host_ip};
 use node::security::Security;
 use tenure_client::{Channel, Client, ConnectOptions};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader};
@@ -19,7 +19,6 @@ use tonic::Status;
 use wire::peer::DescribeReadinessRequest;
 use wire::peer::peer_service_client::PeerServiceClient;
 use wire::v1;
-use wire::v1::cluster_service_client::ClusterServiceClient;
 
 use super::{Finding, Level};
 use crate::failure::Failure;
@@ -37,6 +36,7 @@ struct Peer {
     member: v1::Member,
     version: String,
     cluster_id: String,
+    enforces_rights: bool,
 }
 
 /// Rejects endpoints that cannot be those of this node's cluster.
@@ -55,20 +55,35 @@ pub(super) fn check_endpoints(config: &Config, endpoints: &[String]) -> Result<(
 }
 
 /// Checks all nodes at the same time. The findings are in the order of the endpoints.
-pub(super) async fn check(config: &Config, security: Security, endpoints: &[String]) -> Vec<Finding> {
-    let checked = join_all(endpoints.iter().map(|endpoint| check_node(config, &security, endpoint))).await;
+pub(super) async fn check(
+    config: &Config,
+    security: Security,
+    endpoints: &[String],
+) -> Result<Vec<Finding>, Failure> {
+    let login = ConnectOptions::from_env()?;
+    let checked =
+        join_all(endpoints.iter().map(|endpoint| check_node(config, &security, &login, endpoint))).await;
     let (mut findings, mut peers) = (Vec::new(), Vec::new());
     for (found, peer) in checked {
         findings.extend(found);
         peers.extend(peer);
     }
     findings.extend(compare(config, &peers));
-    findings
+    Ok(findings)
 }
 
-async fn check_node(config: &Config, security: &Security, endpoint: &str) -> (Vec<Finding>, Option<Peer>) {
-    let peer = match identify(security, endpoint).await {
+async fn check_node(
+    config: &Config,
+    security: &Security,
+    login: &ConnectOptions,
+    endpoint: &str,
+) -> (Vec<Finding>, Option<Peer>) {
+    let peer = match identify(security, login, endpoint).await {
         Ok(peer) => peer,
+        Err(why) if why.kind() == io::ErrorKind::PermissionDenied => {
+            let next = "set TENURE_TOKEN; `tenure token issue NAME` makes a token";
+            return (vec![Finding::new(endpoint, "api", Level::Critical, why.to_string(), next)], None);
+        }
         Err(why) => return (vec![unreachable(endpoint, Listener::Api, endpoint, &why)], None),
     };
     let name = &peer.member.name;
@@ -76,10 +91,15 @@ async fn check_node(config: &Config, security: &Security, endpoint: &str) -> (Ve
     let mut findings = vec![Finding::ok(name, "node", identity)];
     let v1::Member { api, peer: peers, redis, sentinel, http, .. } = &peer.member;
     let (by_api, by_peers, tls_error, by_redis, by_sentinel, clock) = tokio::join!(
-        identify(security, api),
+        identify(security, login, api),
         try_peers(security, peer.member.id, peers),
         find_tls_error(security, peer.member.id, peers),
-        try_redis(security, Listener::Redis, redis, config.redis.password_file.is_some()),
+        try_redis(
+            security,
+            Listener::Redis,
+            redis,
+            config.redis.password_file.is_some() || peer.enforces_rights
+        ),
         try_redis(security, Listener::Sentinel, sentinel, config.sentinel.password_file.is_some()),
         measure_clock(security, http),
     );
@@ -114,9 +134,15 @@ async fn check_node(config: &Config, security: &Security, endpoint: &str) -> (Ve
 }
 
 /// Returns a gRPC channel to a listener. `node` counts only for the connections between nodes.
-fn channel(security: &Security, door: Listener, node: u64, address: &str) -> io::Result<Channel> {
+fn channel(
+    security: &Security,
+    login: ConnectOptions,
+    door: Listener,
+    node: u64,
+    address: &str,
+) -> io::Result<Channel> {
     let security = security.clone();
-    let options = ConnectOptions::default().with_connector(move |to| {
+    let options = login.with_connector(move |to| {
         let security = security.clone();
         async move { security.connect(door, node, &to).await }
     });
@@ -125,24 +151,30 @@ fn channel(security: &Security, door: Listener, node: u64, address: &str) -> io:
 }
 
 /// Asks a node who it is.
-async fn identify(security: &Security, address: &str) -> io::Result<Peer> {
-    let channel = channel(security, Listener::Api, 0, address)?;
-    let request = v1::StatusRequest { quorum_wait_ms: 0 };
-    let answer =
-        in_time(async { ClusterServiceClient::new(channel).status(request).await.map_err(connection_error) });
-    let v1::StatusResponse { header, node, .. } = answer.await?.into_inner();
+async fn identify(security: &Security, login: &ConnectOptions, address: &str) -> io::Result<Peer> {
+    let channel = channel(security, login.clone(), Listener::Api, 0, address)?;
+    let (mut cluster, mut access) = (Client::cluster(channel.clone()), Client::access(channel));
+    let (status, caller) = in_time(async {
+        let status =
+            cluster.status(v1::StatusRequest { quorum_wait_ms: 0 }).await.map_err(connection_error)?;
+        Ok((status, access.who_am_i(v1::WhoAmIRequest {}).await))
+    })
+    .await?;
+    let v1::StatusResponse { header, node, .. } = status.into_inner();
     let node = node.unwrap_or_default();
     Ok(Peer {
         endpoint: address.into(),
         member: node.member.unwrap_or_default(),
         version: node.version,
         cluster_id: header.unwrap_or_default().cluster_id,
+        // Version 0.1.0 has no users.
+        enforces_rights: caller.is_ok_and(|caller| caller.get_ref().enforced),
     })
 }
 
 /// Sends an incomplete request to a listener for peers. Its refusal shows that a node listens there.
 async fn try_peers(security: &Security, node: u64, address: &str) -> io::Result<()> {
-    let channel = channel(security, Listener::Peer, node, address)?;
+    let channel = channel(security, ConnectOptions::default(), Listener::Peer, node, address)?;
     let request = DescribeReadinessRequest::default();
     let mut client = PeerServiceClient::new(channel);
     in_time(async {
@@ -309,10 +341,6 @@ fn leads_here(address: &str, endpoint: &str) -> bool {
     is_loopback(address) && !is_loopback(endpoint)
 }
 
-fn host_ip(address: &str) -> Option<IpAddr> {
-    Some(address.to_socket_addrs().ok()?.next()?.ip())
-}
-
 async fn in_time<T>(answer: impl Future<Output = io::Result<T>>) -> io::Result<T> {
     let late = |_| io::Error::new(io::ErrorKind::TimedOut, format!("no answer within {ANSWER_TIMEOUT:?}"));
     timeout(ANSWER_TIMEOUT, answer).await.map_err(late)?
@@ -324,6 +352,9 @@ fn connection_error(status: Status) -> io::Error {
     let causes = std::iter::successors(first, |error| error.source());
     match causes.into_iter().find_map(|error| error.downcast_ref::<io::Error>()) {
         Some(error) => copy(error),
+        None if api::reason_of(&status) == Some(api::Reason::LoginRequired) => {
+            io::Error::new(io::ErrorKind::PermissionDenied, status.message())
+        }
         None => io::Error::other(format!("it is not a node: {}", status.message())),
     }
 }

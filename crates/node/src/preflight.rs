@@ -1,0 +1,80 @@
+//! Finds the causes for which a node would not start, without starting it and without changing anything.
+//!
+//! `tenure node check` calls it before a start, and `latent.rs` while the node runs. It does not read the log or the snapshots. An
+//! error names the setting and the correction.
+
+use std::io::ErrorKind;
+use std::path::Path;
+
+use store::{Identity, RealDisk};
+
+use crate::config::{Config, Listener};
+use crate::{descriptors, listeners};
+
+/// Checks the disk, the owner of the data, the passwords, the limit of open files and the addresses. Returns warnings.
+pub fn check_start(config: &Config) -> Result<Vec<String>, String> {
+    check_files(config)?;
+    descriptors::check_hard_limit()?;
+    let is_stopped = RealDisk::is_unused(&config.node.data);
+    let mut warnings = Vec::new();
+    for listener in Listener::ALL {
+        let Err(error) = listeners::bind(config, listener) else { continue };
+        let message = format!("{error:#}");
+        match error.downcast_ref().map(std::io::Error::kind) {
+            Some(ErrorKind::AddrInUse) if !is_stopped => {}
+            // `tenure dev` has the default ports, too.
+            Some(ErrorKind::AddrInUse) if listener.of(&config.listen).is_none() => warnings.push(message),
+            // The service can have the right to ports below 1024.
+            Some(ErrorKind::PermissionDenied) => warnings.push(message),
+            _ => return Err(message),
+        }
+    }
+    Ok(warnings)
+}
+
+/// Checks that a node which runs with `running` would start from `file` again, as the same member at the same addresses.
+pub(crate) fn check_restart(file: &Path, running: &Config, is_member: bool) -> Result<(), String> {
+    let config = Config::load(file).map_err(describe)?;
+    if let Some(setting) = changed_setting(running, &config) {
+        return Err(format!(
+            "{}: {setting} was edited, and takes effect at the next restart",
+            file.display()
+        ));
+    }
+    match check_files(&config)? {
+        None if is_member => Err(format!("node.data = {:?} has lost its files", config.node.data)),
+        _ => Ok(()),
+    }
+}
+
+/// Returns the first setting that differs, of those on which the other nodes or clients depend.
+fn changed_setting(old: &Config, new: &Config) -> Option<String> {
+    let of_listeners = Listener::ALL.into_iter().flat_map(|it| {
+        let listen = (format!("listen.{}", it.name()), old.listen(it) != new.listen(it));
+        [listen, (format!("advertise.{}", it.name()), old.advertise(it) != new.advertise(it))]
+    });
+    let others = [
+        ("node.id".into(), old.node.id != new.node.id),
+        ("node.data".into(), old.node.data != new.node.data),
+        ("[tls]".into(), old.tls != new.tls),
+    ];
+    others.into_iter().chain(of_listeners).find_map(|(setting, differs)| differs.then_some(setting))
+}
+
+/// Returns the identity in the data directory, if there is one that this user can read.
+fn check_files(config: &Config) -> Result<Option<Identity>, String> {
+    config.check_data()?;
+    config.check_passwords().map_err(describe)?;
+    let (id, data) = (config.node.id, &config.node.data);
+    match Identity::read(&RealDisk::shared(data)) {
+        Ok(Some(Identity { node_id, .. })) if node_id != id => Err(format!(
+            "node.id is {id}, but node.data = {data:?} belongs to node {node_id}; correct one of them"
+        )),
+        Err(store::Error::Io { source, .. }) if source.kind() == ErrorKind::PermissionDenied => Ok(None),
+        read => read.map_err(describe),
+    }
+}
+
+fn describe(error: impl Into<anyhow::Error>) -> String {
+    format!("{:#}", error.into())
+}

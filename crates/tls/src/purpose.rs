@@ -1,0 +1,107 @@
+//! Verifies a node's own certificate as its peers and clients do at their next handshake: chain, names, key usage, dates and owner.
+//!
+//! `keyring.rs` calls it for every set of files. Open connections hide such a fault until a restart or an election.
+
+use std::sync::Arc;
+use std::time::{SystemTime, UNIX_EPOCH};
+
+use tokio_rustls::rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
+use tokio_rustls::rustls::pki_types::{ServerName, UnixTime};
+use tokio_rustls::rustls::server::{ParsedCertificate, WebPkiClientVerifier};
+use tokio_rustls::rustls::{CertificateError, Error, RootCertStore};
+
+use crate::credentials::{Credentials, owner};
+use crate::keyring::provider;
+use crate::{Owner, node_name};
+
+/// The uses of a certificate.
+#[derive(Clone, Debug, Default)]
+pub struct Purpose {
+    /// The node that it must identify to its peers. `None`: it is not used between nodes.
+    pub node: Option<u64>,
+    /// Host names and IP addresses at which clients connect.
+    pub hosts: Vec<String>,
+    /// Whether clients, too, must show a certificate. Nodes always must.
+    pub needs_client_certificates: bool,
+}
+
+const EXPIRED: &str = "the certificate or an intermediate one has expired; renew it";
+const NOT_YET_VALID: &str = "the certificate or an intermediate one is not valid yet; compare the clocks";
+
+impl Purpose {
+    /// Returns the causes for which a peer or a client refuses the certificate at this time.
+    pub(crate) fn faults(&self, credentials: &Credentials, now: SystemTime) -> Vec<String> {
+        let (own, intermediates) =
+            credentials.certified.cert.split_first().expect("a file without one is refused");
+        let now = UnixTime::since_unix_epoch(now.duration_since(UNIX_EPOCH).unwrap_or_default());
+        let parsed = match ParsedCertificate::try_from(own) {
+            Ok(parsed) => parsed,
+            Err(error) => return vec![cause(&error, "server")],
+        };
+        let algorithms = provider().signature_verification_algorithms.all;
+        let as_server = |roots: &RootCertStore| {
+            verify_server_cert_signed_by_trust_anchor(&parsed, roots, intermediates, now, algorithms)
+        };
+        let mut verified = as_server(&credentials.authorities);
+        // Clients can trust another authority than the one that signs their own certificates.
+        if self.node.is_none() && verified == Err(CertificateError::UnknownIssuer.into()) {
+            verified = as_server(&roots_of_machine());
+        }
+        let mut faults = Vec::from_iter(verified.err().map(|error| cause(&error, "server")));
+        if let Some(node) = self.node {
+            let verifier =
+                WebPkiClientVerifier::builder_with_provider(Arc::clone(&credentials.authorities), provider());
+            let verifier = verifier.build().expect("there is an authority, and no revocation list");
+            faults.extend(
+                verifier.verify_client_cert(own, intermediates, now).err().map(|it| cause(&it, "client")),
+            );
+            faults.dedup();
+            let owner = owner(own);
+            if owner != Some(Owner::Node(node)) {
+                let (owner, name) = (owner.map_or("nobody".into(), |it| it.to_string()), node_name(node));
+                faults.push(format!(
+                    "it belongs to {owner}, not to node {node}; it needs {name} as its only name of a node"
+                ));
+            }
+        }
+        let covers = |host: &str| {
+            ServerName::try_from(host).is_ok_and(|name| verify_server_name(&parsed, &name).is_ok())
+        };
+        let uncovered = self.hosts.iter().filter(|host| !covers(host));
+        faults.extend(
+            uncovered.map(|host| format!("it lacks the name {host}, which the node advertises to clients")),
+        );
+        faults
+    }
+}
+
+/// Whether the fault is one of the dates. Other faults can hide behind it.
+pub(crate) fn is_of_dates(fault: &str) -> bool {
+    [EXPIRED, NOT_YET_VALID].contains(&fault)
+}
+
+fn roots_of_machine() -> RootCertStore {
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(rustls_native_certs::load_native_certs().certs);
+    roots
+}
+
+/// Describes the error of a verification for a key usage.
+fn cause(error: &Error, usage: &str) -> String {
+    use CertificateError::*;
+    match error {
+        Error::InvalidCertificate(Expired | ExpiredContext { .. }) => EXPIRED.into(),
+        Error::InvalidCertificate(NotValidYet | NotValidYetContext { .. }) => NOT_YET_VALID.into(),
+        Error::InvalidCertificate(UnknownIssuer | BadSignature) => {
+            "it is not signed by an authority in tls.authority, or its file lacks an intermediate certificate"
+                .into()
+        }
+        Error::InvalidCertificate(InvalidPurpose | InvalidPurposeContext { .. }) => {
+            format!("it lacks the extended key usage {usage}Auth")
+        }
+        Error::InvalidCertificate(Other(why)) => {
+            format!("it cannot be used as the certificate of a node: {why}")
+        }
+        other => format!("it cannot be used as the certificate of a node: {other}"),
+    }
+}
