@@ -65,6 +65,7 @@ where
         // tonic has its own timer, but answers CANCELLED when it fires. This one starts first and is polled first.
         let deadline = timeout_of(request.headers()).map(sleep);
         let room = request.extensions().get::<StreamingRoom>();
+        let room = room.inspect(|room| room.remote().requested.set());
         let room = room.filter(|_| self.streaming.contains(request.uri().path()));
         let permit = match room.map(StreamingRoom::take).transpose() {
             Ok(permit) => permit,

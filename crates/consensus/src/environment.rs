@@ -11,6 +11,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use domain::NodeId;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -57,6 +58,23 @@ pub struct Remote {
     pub address: Option<SocketAddr>,
     /// Identity that its TLS certificate proves. None without TLS.
     pub identity: Option<Identity>,
+    /// Whether the connection has TLS.
+    pub is_encrypted: bool,
+    pub requested: Requested,
+}
+
+/// Whether a connection has sent a request. Its server sets it; a listener at its limit closes only connections without one.
+#[derive(Clone, Debug, Default)]
+pub struct Requested(Arc<AtomicBool>);
+
+impl Requested {
+    pub fn set(&self) {
+        self.0.store(true, Ordering::Relaxed);
+    }
+
+    pub fn is_set(&self) -> bool {
+        self.0.load(Ordering::Relaxed)
+    }
 }
 
 impl Remote {
@@ -139,7 +157,7 @@ mod tests {
 
     #[test]
     fn certificate_allows_one_node_id() {
-        let remote = |identity| Remote { address: None, identity };
+        let remote = |identity| Remote { identity, ..Remote::default() };
         assert!(remote(None).check_node(NodeId(2)).is_ok());
         assert!(remote(Some(Identity::Node(NodeId(2)))).check_node(NodeId(2)).is_ok());
         assert!(remote(Some(Identity::Node(NodeId(3)))).check_node(NodeId(2)).is_err());

@@ -49,8 +49,6 @@ impl From<StatusCode> for StatusClass {
 pub struct Metrics {
     requests: [AtomicU64; StatusClass::ALL.len()],
     pub connections_open: AtomicU64,
-    /// Connections closed at once because the limit was reached.
-    pub connections_refused: AtomicU64,
 }
 
 impl Metrics {

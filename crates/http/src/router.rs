@@ -12,6 +12,7 @@ use axum::middleware::{Next, from_fn_with_state};
 use axum::response::Response;
 use axum::{Json, Router};
 use consensus::Replica;
+use consensus::environment::Remote;
 use serde::Serialize;
 use serde_json::Value;
 use utoipa::ToSchema;
@@ -230,8 +231,9 @@ async fn wrong_method(method: Verb, uri: Uri) -> Refusal {
     Refusal::invalid(StatusCode::METHOD_NOT_ALLOWED, message, "use a method that the header `allow` lists")
 }
 
-/// Counts the response, and forbids caching and content sniffing.
+/// Marks the connection as in use, counts the response, and forbids caching and content sniffing.
 async fn finish(State(metrics): State<Arc<Metrics>>, request: Request, next: Next) -> Response {
+    request.extensions().get::<Remote>().inspect(|remote| remote.requested.set());
     let mut response = next.run(request).await;
     metrics.count(response.status());
     let headers = response.headers_mut();

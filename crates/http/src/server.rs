@@ -1,6 +1,6 @@
-//! HTTP/1.1 server: accepts connections from a stream, limits their number and age, and drains them when it stops.
+//! HTTP/1.1 server: accepts connections from a stream, limits their age, and drains them when it stops.
 //!
-//! The crate `node` starts it with the node, on a thread of its own. A connection beyond the limit is closed at once. An
+//! The crate `node` starts it with the node, on a thread of its own, and limits the number of connections. An
 //! error on a connection ends only that connection.
 
 use std::io;
@@ -21,7 +21,7 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
 use crate::limits::{
-    CONNECTION_AGE_MAX, CONNECTIONS_MAX, HEAD_TIMEOUT, HEADER_BYTES_MAX, HEADERS_MAX, REQUEST_DEADLINE,
+    CONNECTION_AGE_MAX, HEAD_TIMEOUT, HEADER_BYTES_MAX, HEADERS_MAX, REQUEST_DEADLINE,
 };
 use crate::metrics::Metrics;
 use crate::router::router;
@@ -64,14 +64,6 @@ pub async fn serve(
                 None => break Ok(()),
             },
         };
-        if connections.len() >= CONNECTIONS_MAX {
-            metrics.connections_refused.fetch_add(1, Relaxed);
-            tracing::warn!(
-                connections = CONNECTIONS_MAX,
-                "connection limit reached; closed a new connection"
-            );
-            continue;
-        }
         // Each request of the connection carries its other end. A layer on the router itself would copy every route.
         let router = Router::new().fallback_service(router.clone()).layer(Extension(remote));
         connections.spawn(serve_connection(socket, router, stopped.clone()));

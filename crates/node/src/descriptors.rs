@@ -1,70 +1,103 @@
-//! Limits of client connections, derived from the limit of open files (`LimitNOFILE`).
+//! The limits of connections, derived from the limit of open files (`LimitNOFILE`).
 //!
-//! Every connection needs a file descriptor. Without a free one the log could not start its next segment and no peer could
-//! connect. So a fixed number is reserved for them, and clients of Redis and Sentinel share the rest. gRPC clients have no limit
-//! yet. Example: 4096 descriptors allow 1792 Redis and 256 Sentinel clients.
+//! Every connection needs a file descriptor. Without a free one the log could not start its next segment and no peer could connect.
+//! So a fixed number is reserved, and the clients of Redis, Sentinel and gRPC share the rest.
 //!
-//! `lib.rs` calls it first when a node starts. With fewer than 2112 descriptors the node does not start. A client beyond its
-//! limit gets an error and is disconnected.
+//! `lib.rs` calls it first when a node starts. With fewer than 2112 descriptors the node does not start. `admission.rs` enforces the
+//! limits.
 
-use anyhow::{Context, Result};
-use redis::limits::CONNECTIONS_MAX;
+use anyhow::{Context, Error, Result};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 
-/// Descriptors reserved for everything except Redis and Sentinel clients. HTTP takes up to [`http::limits::CONNECTIONS_MAX`], the
-/// rest is for peers, gRPC, the log and other files.
-const OTHERS: u64 = 2048;
+use crate::admission::REFUSALS_MAX;
+use crate::config::Listener;
 
-const _: () = assert!(OTHERS as usize > http::limits::CONNECTIONS_MAX);
+/// Connections of the peer listener. Each other node needs five.
+const PEER_CONNECTIONS_MAX: usize = 128;
 
-/// Smallest useful number of clients. With fewer the node refuses to start, because that is a configuration error.
-const CLIENTS_MIN: u64 = 64;
+/// Connections of the admin socket.
+pub(crate) const ADMIN_CONNECTIONS_MAX: usize = 32;
 
-/// The Sentinel gets at least one eighth of the clients' descriptors. Its clients disconnect soon, or keep one connection.
-const SENTINEL_SHARE: u64 = 8;
+/// Connections of gRPC that the reserve includes.
+const API_CONNECTIONS_MIN: usize = 384;
 
-/// Maximum number of concurrent clients of the Redis and Sentinel listeners.
+/// Connections of each of the listeners for Redis, Sentinel and gRPC, if there are enough descriptors.
+const CLIENTS_MAX: usize = redis::limits::CONNECTIONS_MAX;
+
+/// Descriptors that no listener can take: for the log, other files, and the connections to peers and exchanges.
+const FILES: usize = 448;
+
+/// Descriptors that are not shared among clients: 2048.
+const RESERVE: usize = FILES
+    + PEER_CONNECTIONS_MAX
+    + ADMIN_CONNECTIONS_MAX
+    + API_CONNECTIONS_MIN
+    + http::limits::CONNECTIONS_MAX
+    + 2 * REFUSALS_MAX;
+
+/// Smallest useful number of shared descriptors. With fewer the node refuses to start, because that is a configuration error.
+const SHARED_MIN: usize = 64;
+
+/// The Sentinel gets at least one eighth of the shared descriptors. Its clients disconnect soon, or keep one connection.
+const SENTINEL_SHARE: usize = 8;
+
+/// The limit of open files that a node asks for. What its listeners do not need is left for files and exchanges.
+const FILES_WANTED: u64 = 65_536;
+
+/// Maximum numbers of connections that depend on the limit of open files.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct ClientLimits {
-    pub redis: usize,
-    pub sentinel: usize,
+pub(crate) struct ConnectionLimits {
+    redis: usize,
+    sentinel: usize,
+    api: usize,
 }
 
-impl ClientLimits {
-    const MAX: Self = Self { redis: CONNECTIONS_MAX, sentinel: CONNECTIONS_MAX };
-
+impl ConnectionLimits {
     /// Raises the limit of open files as far as needed and possible, and returns the resulting connection limits.
     pub(crate) fn allowed() -> Result<Self> {
-        let files = raise(OTHERS + (Self::MAX.redis + Self::MAX.sentinel) as u64)?;
-        let clients = Self::within(files).with_context(|| {
-            format!(
-                "the limit of open files is {files}, and this node needs at least {}; raise it (LimitNOFILE, ulimit -Hn)",
-                OTHERS + CLIENTS_MIN
-            )
-        })?;
-        if clients != Self::MAX {
-            let Self { redis, sentinel } = clients;
+        let files = raise(FILES_WANTED)?;
+        let limits @ Self { redis, sentinel, api } = Self::within(files).map_err(Error::msg)?;
+        if [redis, sentinel, api] != [CLIENTS_MAX; 3] {
             tracing::warn!(
                 files,
                 redis,
                 sentinel,
+                api,
                 "the limit of open files restricts the number of clients; raise LimitNOFILE"
             );
         }
-        Ok(clients)
+        Ok(limits)
     }
 
-    fn within(files: u64) -> Option<Self> {
-        let room = files.checked_sub(OTHERS).filter(|room| *room >= CLIENTS_MIN)?;
-        let at_most = |max: usize, room: u64| usize::try_from(room).unwrap_or(max).min(max);
-        let redis = at_most(Self::MAX.redis, room - room / SENTINEL_SHARE);
-        Some(Self { redis, sentinel: at_most(Self::MAX.sentinel, room - redis as u64) })
+    pub(crate) fn of(self, listener: Listener) -> usize {
+        match listener {
+            Listener::Api => self.api,
+            Listener::Peer => PEER_CONNECTIONS_MAX,
+            Listener::Redis => self.redis,
+            Listener::Sentinel => self.sentinel,
+            Listener::Http => http::limits::CONNECTIONS_MAX,
+        }
+    }
+
+    fn within(files: u64) -> Result<Self, String> {
+        let shared = usize::try_from(files).unwrap_or(usize::MAX).saturating_sub(RESERVE);
+        if shared < SHARED_MIN {
+            let least = RESERVE + SHARED_MIN;
+            return Err(format!(
+                "the limit of open files is {files}, and this node needs at least {least}; raise it (LimitNOFILE, ulimit -Hn)"
+            ));
+        }
+        let redis = CLIENTS_MAX.min(shared - shared / SENTINEL_SHARE);
+        let sentinel = CLIENTS_MAX.min((shared / SENTINEL_SHARE).max((shared - redis) / 2));
+        Ok(Self { redis, sentinel, api: CLIENTS_MAX.min(shared - redis - sentinel + API_CONNECTIONS_MIN) })
     }
 }
 
 /// Fails if a node that this process starts could not raise its limit of open files far enough.
 pub(crate) fn check_hard_limit() -> Result<(), String> {
-    ConnectionLimits::within(getrlimit(Resource::Nofile).maximum.unwrap_or(u64::MAX)).map(drop)
+    ConnectionLimits::within(getrlimit(Resource::Nofile).maximum.unwrap_or(u64::MAX))
+        .map(drop)
+        .map_err(|why| format!("in this shell {why}"))
 }
 
 /// Raises the soft limit of open files to `wanted`, or to the hard limit if that is lower. Returns the resulting limit.
@@ -85,12 +118,12 @@ mod tests {
 
     #[test]
     fn clients_share_remaining_descriptors() {
-        let within = |files| ClientLimits::within(files).map(|clients| (clients.redis, clients.sentinel));
-        assert_eq!(within(u64::MAX), Some((10_000, 10_000)));
-        assert_eq!(within(22_048), Some((10_000, 10_000)));
-        assert_eq!(within(20_000), Some((10_000, 7952)));
-        assert_eq!(within(4096), Some((1792, 256)));
-        assert_eq!(within(2112), Some((56, 8)));
+        let within = |files| ConnectionLimits::within(files).map(|it| [it.redis, it.sentinel, it.api]).ok();
+        assert_eq!(within(u64::MAX), Some([10_000; 3]));
+        assert_eq!(within(32_048), Some([10_000; 3]));
+        assert_eq!(within(20_000), Some([10_000, 3976, 4360]));
+        assert_eq!(within(4096), Some([1792, 256, 384]));
+        assert_eq!(within(2112), Some([56, 8, 384]));
         assert_eq!(within(2111), None);
         assert_eq!(within(0), None);
     }

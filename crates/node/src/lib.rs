@@ -7,11 +7,13 @@
 //! `data.rs` opens the data directory, `listeners.rs` binds the ports, and `servers.rs` serves and drains them. [`world`] has the clocks,
 //! random numbers, sockets and threads that the other library crates receive.
 
+mod admission;
 pub mod config;
 mod core_files;
 mod data;
 mod descriptors;
 pub mod exchanges;
+mod incoming;
 pub mod inspector;
 mod latent;
 mod listeners;
@@ -34,7 +36,7 @@ use tokio::signal::unix::{SignalKind, signal};
 
 use self::config::{Config, ConfigError};
 pub use self::data::log_options;
-use self::descriptors::ClientLimits;
+use self::descriptors::ConnectionLimits;
 use self::latent::LatentFaults;
 use self::listeners::Sockets;
 pub use self::local_socket::NAME as LOCAL_SOCKET;
@@ -74,7 +76,7 @@ pub fn run(file: &Path) -> Result<()> {
 /// another thread costs more than a gRPC request.
 async fn serve(config: Config, file: &Path) -> Result<()> {
     core_files::forbid();
-    let clients = ClientLimits::allowed()?;
+    let limits = ConnectionLimits::allowed()?;
     // Bind first: a port that is in use must be reported before the log is opened.
     let sockets = Sockets::bind(&config)?;
     let passwords = Passwords::read(&config).map_err(misconfigured)?;
@@ -89,7 +91,7 @@ async fn serve(config: Config, file: &Path) -> Result<()> {
     // Listen only now: clients connect once they can be answered.
     let listeners = sockets.listen(&config)?;
     let latent = LatentFaults::watch(file.to_owned(), &config, &security, &replica);
-    let servers = Servers::start(&config, replica.clone(), listeners, passwords, clients, &security, &latent)?;
+    let servers = Servers::start(&config, replica.clone(), listeners, passwords, limits, &security, &latent)?;
     systemd::ready(&replica);
 
     tokio::select! {

@@ -9,11 +9,14 @@ use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use consensus::environment::Accepted;
+use consensus::environment::{Accepted, Remote};
 use futures_util::Stream;
 use futures_util::stream::{BoxStream, pending, unfold};
 use tokio::net::UnixListener;
 use tokio::time::sleep;
+
+use crate::admission::Admission;
+use crate::descriptors::ADMIN_CONNECTIONS_MAX;
 
 pub const NAME: &str = "admin.sock";
 
@@ -59,10 +62,16 @@ fn bind(path: &Path) -> io::Result<UnixListener> {
 }
 
 fn accept(socket: Socket) -> impl Stream<Item = io::Result<Accepted>> + Send {
-    unfold(socket, async |socket| {
+    unfold((socket, Admission::new("admin", ADMIN_CONNECTIONS_MAX, false)), async |(socket, admission)| {
         loop {
             match socket.listener.accept().await {
-                Ok((connection, _)) => return Some((Ok(connection.into()), socket)),
+                Ok((connection, _)) => {
+                    let Some(ticket) = admission.admit().await else { continue };
+                    let remote =
+                        Remote { requested: ticket.requested().unwrap_or_default(), ..Remote::default() };
+                    let accepted = Accepted { socket: Box::new(ticket.attach(connection)), remote };
+                    return Some((Ok(accepted), (socket, admission)));
+                }
                 Err(error) => {
                     tracing::warn!(%error, "a connection to the socket for root could not be accepted");
                     sleep(PAUSE).await;

@@ -3,7 +3,6 @@
 //! `lib.rs` starts them once the node has recovered, and drains them on a signal. A drain answers every request that was read.
 //! It takes at most [`STOP_TIMEOUT`]; the rest is then abandoned as in a crash, which loses nothing acknowledged.
 
-use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,7 +12,6 @@ use consensus::Replica;
 use consensus::environment::BoxFuture;
 use controller::{Controller, Keys};
 use futures_util::future::join_all;
-use futures_util::{Stream, StreamExt};
 use tls::Dialer;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
@@ -22,14 +20,16 @@ use tokio::time::timeout;
 use super::listeners::{Listeners, start_runtime};
 use super::local_socket;
 use super::this_node::ThisNode;
+use crate::admission::Admission;
 use crate::config::{Config, ConfigError, Listener};
-use crate::descriptors::ClientLimits;
+use crate::descriptors::ConnectionLimits;
 use crate::exchanges::Exchanges;
+use crate::incoming::Incoming;
 use crate::inspector::Inspector;
 use crate::latent::LatentFaults;
 use crate::security::Security;
 use crate::telemetry::{OrderSteps, RespMetrics, Telemetry};
-use crate::world::{self, accept_any, accept_secured};
+use crate::world;
 
 /// Time for clients to close their connections after a drain, before they are closed here. All requests that were read have been
 /// answered by then.
@@ -72,7 +72,7 @@ impl Servers {
         replica: Replica,
         listeners: Listeners,
         passwords: Passwords,
-        clients: ClientLimits,
+        limits: ConnectionLimits,
         security: &Security,
         latent: &Arc<LatentFaults>,
     ) -> Result<Self> {
@@ -89,12 +89,18 @@ impl Servers {
             Controller::start(replica.clone(), spawn, &*background, exchanges.accounts(), observer);
         let api_keys = Keys::watch(controller.clone());
 
-        let acceptor = |listener| security.acceptor(listener, &listeners.handshake_runtime);
+        let mut admissions = Vec::new();
+        let mut incoming = |listener: Listener, socket| {
+            let has_refusal = matches!(listener, Listener::Redis | Listener::Sentinel);
+            let admission = Admission::new(listener.name(), limits.of(listener), has_refusal);
+            admissions.push(admission.clone());
+            Incoming::new(socket, admission, security.acceptor(listener, &listeners.handshake_runtime))
+        };
         let (stop_clients, stopped) = watch::channel(false);
         let (stop_peers, peers_stopped) = watch::channel(false);
         let peers = {
             let replica = replica.clone();
-            let incoming = accept_any(listeners.peer, acceptor(Listener::Peer));
+            let incoming = incoming(Listener::Peer, listeners.peer).for_http();
             tokio::spawn(async move { replica.serve_peers(incoming, until(peers_stopped)).await })
         };
         let wall_ms: api::cluster::WallClock = Arc::new(world::wall_ms);
@@ -112,7 +118,7 @@ impl Servers {
             replica.clone(),
             wall_ms.clone(),
             local.clone(),
-            accept_any(listeners.api, acceptor(Listener::Api)),
+            incoming(Listener::Api, listeners.api).for_http(),
             until(stopped.clone()),
         ));
 
@@ -124,21 +130,21 @@ impl Servers {
             until(stopped.clone()),
         ));
 
-        let [keys, master] = redis_options(config, passwords, clients, gate.clone());
+        let [keys, master] = redis_options(config, passwords, limits, gate.clone());
         let runtime = &listeners.redis_runtime;
-        let incoming = accept_secured(listeners.redis, acceptor(Listener::Redis));
-        let (redis, redis_served) = serve_redis(keys, incoming, &replica, runtime);
-        let incoming = accept_secured(listeners.sentinel, acceptor(Listener::Sentinel));
-        let (sentinel, sentinel_served) = serve_redis(master, incoming, &replica, runtime);
+        let (redis, redis_served) = serve_redis(keys, incoming(Listener::Redis, listeners.redis), &replica, runtime);
+        let sentinel_clients = incoming(Listener::Sentinel, listeners.sentinel);
+        let (sentinel, sentinel_served) = serve_redis(master, sentinel_clients, &replica, runtime);
+        let http_clients = incoming(Listener::Http, listeners.http).for_http();
 
         let metrics = Arc::new(http::Metrics::default());
         let resp_metrics = RespMetrics { redis: redis.metrics(), sentinel: sentinel.metrics() };
-        let telemetry = Telemetry::new(replica.clone(), resp_metrics, metrics.clone(), steps, local.clone());
+        let telemetry = Telemetry::new(replica.clone(), admissions, resp_metrics, metrics.clone(), steps, local.clone());
         let http = listeners.http_runtime.spawn(http::serve(
             replica.clone(),
             services_of_http(api::Services::new(&gate, &replica, &wall_ms, local)),
             http::Options { metrics, metrics_text: Arc::new(move || telemetry.text()), gate },
-            accept_any(listeners.http, acceptor(Listener::Http)),
+            http_clients,
             until(stopped),
         ));
         Ok(Self {
@@ -211,7 +217,7 @@ fn ended<T: Send + 'static>(task: tokio::task::JoinHandle<T>) -> BoxFuture<'stat
 fn redis_options(
     config: &Config,
     passwords: Passwords,
-    clients: ClientLimits,
+    limits: ConnectionLimits,
     gate: Gate,
 ) -> [redis::Options; 2] {
     let run_id = format!("{:040x}", rand::random::<u128>());
@@ -219,7 +225,7 @@ fn redis_options(
         password: passwords.redis,
         gate,
         allow_flush: config.redis.allow_flush,
-        connections_max: clients.redis,
+        connections_max: limits.of(Listener::Redis),
         notify_keyspace_events: config.redis.notify_keyspace_events.clone(),
         port: port(config, Listener::Redis),
         run_id: run_id.clone(),
@@ -228,7 +234,7 @@ fn redis_options(
     let sentinel = redis::Options {
         purpose: redis::Purpose::Sentinel { master: config.sentinel.master.clone() },
         password: passwords.sentinel,
-        connections_max: clients.sentinel,
+        connections_max: limits.of(Listener::Sentinel),
         port: port(config, Listener::Sentinel),
         run_id,
         ..redis::Options::default()
@@ -246,7 +252,7 @@ fn port(config: &Config, listener: Listener) -> u16 {
 /// Serves a listener of the Redis protocol.
 fn serve_redis(
     options: redis::Options,
-    incoming: impl Stream<Item = io::Result<tls::Accepted>> + Send + Unpin + 'static,
+    incoming: Incoming,
     replica: &Replica,
     runtime: &Handle,
 ) -> (redis::Server<Replica>, BoxFuture<'static, ()>) {
@@ -261,13 +267,8 @@ fn serve_redis(
     };
     let server = redis::Server::new(replica.clone(), environment, options);
     let serving = server.clone();
-    let served = async move { serving.serve(incoming.map(as_accepted)).await };
+    let served = async move { serving.serve(incoming.for_redis()).await };
     (server, ended(runtime.spawn(served)))
-}
-
-fn as_accepted(accepted: io::Result<tls::Accepted>) -> io::Result<redis::Accepted<tls::Stream>> {
-    let tls::Accepted { stream, peer, local, owner } = accepted?;
-    Ok(redis::Accepted { stream, peer, local, identity: owner.map(world::identity) })
 }
 
 async fn until(mut stopped: watch::Receiver<bool>) {

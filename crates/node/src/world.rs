@@ -12,13 +12,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use consensus::Environment;
-use consensus::environment::{Accepted, BoxFuture, Clock, Connect, Identity, Random, Remote, Socket, Spawn};
+use consensus::environment::{BoxFuture, Clock, Connect, Random, Socket, Spawn};
 use controller::{Observer, Step};
 use domain::NodeId;
-use futures_util::{Stream, StreamExt};
+use futures_util::Stream;
 use rustix::net::sockopt;
 use rustix::time::{ClockId, clock_gettime};
-use tls::{Acceptor, Dialer, Owner};
+use tls::Dialer;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Handle;
 use tokio::signal::unix::{SignalKind, signal};
@@ -212,36 +212,10 @@ pub fn accept(listener: TcpListener) -> impl Stream<Item = io::Result<TcpStream>
     Box::pin(accepted)
 }
 
-/// Accepts connections, with TLS if this listener uses it.
-pub fn accept_secured(
-    listener: TcpListener,
-    acceptor: Acceptor,
-) -> impl Stream<Item = io::Result<tls::Accepted>> + Send + Unpin {
-    Box::pin(acceptor.secure(accept(listener)))
-}
-
-/// Converts the owner of a certificate.
-pub fn identity(owner: Owner) -> Identity {
-    match owner {
-        Owner::Node(id) => Identity::Node(NodeId(id)),
-        Owner::User(name) => Identity::User(name.into()),
-    }
-}
-
-/// Like [`accept_secured`], with sockets as trait objects.
-pub fn accept_any(
-    listener: TcpListener,
-    acceptor: Acceptor,
-) -> impl Stream<Item = io::Result<Accepted>> + Send + Unpin {
-    accept_secured(listener, acceptor).map(|accepted| {
-        let tls::Accepted { stream, peer, owner, .. } = accepted?;
-        let identity = owner.map(identity);
-        Ok(Accepted { socket: Box::new(stream), remote: Remote { address: Some(peer), identity } })
-    })
-}
-
 #[cfg(test)]
 mod tests {
+    use futures_util::StreamExt;
+
     use super::*;
 
     #[tokio::test]

@@ -1,7 +1,6 @@
-//! Registry of this node's connections, for `CLIENT LIST`, `CLIENT KILL` and the connection limit.
+//! Registry of this node's connections, for `CLIENT LIST` and `CLIENT KILL`.
 //!
-//! `server.rs` registers each accepted connection, until it ends. At the limit the new client gets
-//! `ERR max number of clients reached` and is disconnected.
+//! `server.rs` registers each accepted connection, until it ends.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -108,18 +107,8 @@ impl Clients {
         Self { table, last_id: AtomicU64::default(), open: Mutex::default() }
     }
 
-    /// Registers a connection, unless there are `max` already. Dropping the guard removes it.
-    pub(crate) fn enter(
-        self: &Arc<Self>,
-        address: SocketAddr,
-        local: SocketAddr,
-        now_ms: i64,
-        max: usize,
-    ) -> Option<Entered> {
-        let mut open = self.open.lock();
-        if open.len() >= max {
-            return None;
-        }
+    /// Registers a connection. Dropping the guard removes it.
+    pub(crate) fn enter(self: &Arc<Self>, address: SocketAddr, local: SocketAddr, now_ms: i64) -> Entered {
         let id = self.last_id.fetch_add(1, Relaxed) + 1;
         let client = Arc::new(Client {
             id,
@@ -138,8 +127,8 @@ impl Clients {
             blocked: Blocked::default(),
             subscriptions: Default::default(),
         });
-        open.insert(id, client.clone());
-        Some(Entered { clients: self.clone(), client })
+        self.open.lock().insert(id, client.clone());
+        Entered { clients: self.clone(), client }
     }
 
     pub(crate) fn len(&self) -> usize {

@@ -15,6 +15,7 @@ use std::task::{Poll, ready};
 
 use access::Login;
 use bytes::BytesMut;
+use consensus::environment::Requested;
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt, ReadBuf, ReadHalf, WriteHalf};
@@ -39,6 +40,7 @@ pub(crate) struct Connection<G, S> {
     group: G,
     node: Arc<Node>,
     client: Arc<Client>,
+    requested: Requested,
     session: Session,
     reader: ReadHalf<S>,
     writer: WriteHalf<S>,
@@ -61,13 +63,20 @@ pub(crate) struct Connection<G, S> {
 }
 
 impl<G: Group, S: AsyncRead + AsyncWrite + Send + 'static> Connection<G, S> {
-    pub(crate) fn new(group: G, node: Arc<Node>, client: Arc<Client>, stream: S) -> Self {
+    pub(crate) fn new(
+        group: G,
+        node: Arc<Node>,
+        client: Arc<Client>,
+        stream: S,
+        requested: Requested,
+    ) -> Self {
         let (reader, writer) = tokio::io::split(stream);
         Self {
             session: Session::new(client.clone(), &node),
             group,
             node,
             client,
+            requested,
             reader,
             writer,
             decoder: Decoder::default(),
@@ -203,7 +212,10 @@ impl<G: Group, S: AsyncRead + AsyncWrite + Send + 'static> Connection<G, S> {
         };
         let mut planned = match next {
             Ok(None) => return None,
-            Ok(Some(request)) => self.session.plan(&self.node, request),
+            Ok(Some(request)) => {
+                self.requested.set();
+                self.session.plan(&self.node, request)
+            }
             Err(error) => {
                 self.node.metrics.protocol_errors.add(1);
                 Planned::goodbye(Some(Error::Protocol(error.0)), self.session.protocol)

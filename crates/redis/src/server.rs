@@ -1,7 +1,7 @@
-//! Redis server of one node: accepts connections, enforces the connection limit, and drains on shutdown.
+//! Redis server of one node: accepts connections, and drains on shutdown.
 //!
 //! When a node starts, the crate `node` creates two: one for keys and one as a Sentinel. It hands in the
-//! listener, the clocks and the task spawner ([`Environment`]). A client above the limit gets an error and is closed. A
+//! listener, the clocks and the task spawner ([`Environment`]). A client above the listener's limit gets an error and is closed. A
 //! failed accept is logged, and the server goes on. A drain answers every request that was read before it closes the
 //! connections.
 
@@ -14,7 +14,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use consensus::environment::Identity;
+use consensus::environment::{Identity, Requested};
 use futures_util::future::BoxFuture;
 use futures_util::{Stream, StreamExt};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
@@ -61,6 +61,8 @@ pub struct Accepted<S> {
     pub local: SocketAddr,
     /// Identity that the TLS certificate of the client proves.
     pub identity: Option<Identity>,
+    /// `None`: the listener is at its limit, and the client gets only that error.
+    pub requested: Option<Requested>,
 }
 
 /// Redis server of one node. Cheap to clone; all clones drain together.
@@ -159,18 +161,18 @@ impl<G: Group> Server<G> {
     where
         S: AsyncRead + AsyncWrite + Send + 'static,
     {
-        let Accepted { stream, peer, local, identity } = accepted;
+        let Accepted { stream, peer, local, identity, requested } = accepted;
         let metrics = &self.node.metrics;
         metrics.connections_accepted.add(1);
-        let max = self.node.options.connections_max;
-        let Some(entered) = self.node.clients.enter(peer, local, self.node.now_ms(), max) else {
+        let Some(requested) = requested else {
             metrics.connections_rejected.add(1);
             (self.environment.spawn)(Box::pin(refuse(stream)));
             return;
         };
+        let entered = self.node.clients.enter(peer, local, self.node.now_ms());
         let answering = Answering::new(self.answering.clone());
         let mut connection =
-            Connection::new(self.group.clone(), self.node.clone(), entered.client.clone(), stream);
+            Connection::new(self.group.clone(), self.node.clone(), entered.client.clone(), stream, requested);
         let gate = &self.node.options.gate;
         // The certificate of an unknown user does not replace the password in the node's file.
         if let Some(login) =

@@ -297,7 +297,7 @@ impl Bench {
         let node = Arc::new(Node::new(options, &environment, seams));
         let address = SocketAddr::from((Ipv4Addr::LOCALHOST, 50_000));
         let local = SocketAddr::from((Ipv4Addr::LOCALHOST, 6379));
-        let entered = node.clients.enter(address, local, node.now_ms(), 10).unwrap();
+        let entered = node.clients.enter(address, local, node.now_ms());
         let session = Session::new(entered.client.clone(), &node);
         Self { model, node, session, _entered: entered }
     }

@@ -357,7 +357,8 @@ fn any(socket: io::Result<TcpStream>) -> io::Result<Accepted> {
 
 fn accepted(socket: io::Result<TcpStream>) -> io::Result<redis::Accepted<TcpStream>> {
     let stream = socket?;
-    Ok(redis::Accepted { peer: stream.peer_addr()?, local: stream.local_addr()?, identity: None, stream })
+    let (peer, local, requested) = (stream.peer_addr()?, stream.local_addr()?, Some(Default::default()));
+    Ok(redis::Accepted { peer, local, identity: None, stream, requested })
 }
 
 async fn until(mut stopped: watch::Receiver<bool>) {

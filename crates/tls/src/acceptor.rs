@@ -7,7 +7,6 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use futures_util::{Stream, StreamExt};
 use tokio::net::TcpStream;
 use tokio::runtime::Handle;
 use tokio::time::timeout;
@@ -17,7 +16,7 @@ use tokio_util::either::Either;
 use crate::credentials::owner;
 use crate::failures::{Failures, late, reason};
 use crate::handshakes::Handshakes;
-use crate::limits::{HANDSHAKE_TIMEOUT, WAITING_MAX};
+use crate::limits::HANDSHAKE_TIMEOUT;
 use crate::{Keyring, Owner};
 
 /// First byte of every TLS connection: a handshake record. No protocol of a node begins with it.
@@ -65,6 +64,12 @@ pub struct Accepted {
     pub owner: Option<Owner>,
 }
 
+impl Accepted {
+    pub fn is_encrypted(&self) -> bool {
+        matches!(self.stream, Either::Right(_))
+    }
+}
+
 /// Secures the connections of one listener.
 #[derive(Clone)]
 pub struct Acceptor(pub(crate) Option<Arc<Secured>>);
@@ -107,32 +112,20 @@ impl Acceptor {
         })))
     }
 
-    /// Completes the handshake of each connection. Those that fail are left out.
-    pub fn secure(
-        self,
-        sockets: impl Stream<Item = io::Result<TcpStream>> + Send,
-    ) -> impl Stream<Item = io::Result<Accepted>> + Send {
-        let handshakes = sockets.map(move |socket| {
-            let acceptor = self.clone();
-            async move { acceptor.accept(socket?).await }
-        });
-        handshakes.buffer_unordered(WAITING_MAX).filter_map(async |accepted| accepted.transpose())
-    }
-
-    /// Returns `None` for a connection that was refused or has ended.
-    async fn accept(&self, socket: TcpStream) -> io::Result<Option<Accepted>> {
+    /// Completes the handshake of a connection. Returns `None` if it was refused or has ended.
+    pub async fn accept(&self, socket: TcpStream) -> Option<Accepted> {
         // A client may have gone already.
-        let (Ok(peer), Ok(local)) = (socket.peer_addr(), socket.local_addr()) else { return Ok(None) };
+        let (peer, local) = socket.peer_addr().ok().zip(socket.local_addr().ok())?;
         let Some(secured) = &self.0 else {
-            return Ok(Some(Accepted { stream: Either::Left(socket), peer, local, owner: None }));
+            return Some(Accepted { stream: Either::Left(socket), peer, local, owner: None });
         };
         match secured.accept(socket).await {
-            Ok((stream, owner)) => Ok(Some(Accepted { stream, peer, local, owner })),
+            Ok((stream, owner)) => Some(Accepted { stream, peer, local, owner }),
             Err(why) => {
                 if secured.failures.is_new(&why) {
                     tracing::warn!(listener = secured.listener, client = %peer, why, "a TLS handshake failed");
                 }
-                Ok(None)
+                None
             }
         }
     }

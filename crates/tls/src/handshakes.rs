@@ -15,6 +15,7 @@ use tokio::sync::Semaphore;
 use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
+use tokio_util::task::AbortOnDropHandle;
 
 use crate::failures::{late, reason};
 use crate::limits::{HANDSHAKE_TIMEOUT, HANDSHAKES_MAX, TURN_MAX};
@@ -46,7 +47,8 @@ impl Handshakes {
             let handshake = acceptor.accept(TcpStream::from_std(socket)?);
             in_turn(&turns, handshake).await
         }));
-        let mut stream = shaken.await.map_err(|error| error.to_string())??;
+        // A listener at its limit drops this future to close the connection.
+        let mut stream = AbortOnDropHandle::new(shaken).await.map_err(|error| error.to_string())??;
         adopt(stream.get_mut().0).map_err(|error| reason(&error))?;
         Ok(stream)
     }

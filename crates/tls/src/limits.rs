@@ -12,9 +12,6 @@ pub const HANDSHAKES_MAX: usize = 256;
 /// Time after which a handshake no longer counts for that limit. It then waits for a slow or broken client.
 pub const TURN_MAX: Duration = Duration::from_millis(500);
 
-/// Connections of a listener that wait for a handshake. Further ones wait in the queue of the kernel.
-pub const WAITING_MAX: usize = 4096;
-
 /// Interval at which the same failure is logged again.
 pub const REPEATED_AFTER: Duration = Duration::from_secs(60);
 

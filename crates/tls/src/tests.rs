@@ -6,7 +6,10 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
-use futures_util::StreamExt;
+use rcgen::{
+    BasicConstraints, CertificateParams, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
+    PKCS_ECDSA_P256_SHA256,
+};
 use tempfile::TempDir;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -19,7 +22,9 @@ use crate::acceptor::Secured;
 use crate::authority::{self, Pair, Request};
 use crate::dialer::{Client, Dialer};
 use crate::limits::{HANDSHAKE_TIMEOUT, HANDSHAKES_MAX};
-use crate::{Acceptor, CertificateInfo, Credentials, Files, Keyring, Mode, Owner, Protocol, Purpose};
+use crate::{
+    Acceptor, CertificateInfo, Credentials, Files, Keyring, Mode, Owner, Protocol, Purpose, node_name,
+};
 
 const DAY: Duration = Duration::from_secs(86_400);
 
@@ -69,7 +74,10 @@ fn user() -> Owner {
 }
 
 fn keyring(files: &Files) -> Arc<Keyring> {
-    Arc::new(Keyring::open(files.clone(), Purpose { needs_client_certificates: true, ..Purpose::default() }).unwrap())
+    Arc::new(
+        Keyring::open(files.clone(), Purpose { needs_client_certificates: true, ..Purpose::default() })
+            .unwrap(),
+    )
 }
 
 fn secured(protocol: Protocol, mode: Mode, keyring: Arc<Keyring>) -> Arc<Secured> {
@@ -157,15 +165,16 @@ async fn node_accepts_only_the_node_it_dials() {
 async fn echo(acceptor: Acceptor) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
-    let sockets = futures_util::stream::unfold(listener, async |listener| {
-        Some((listener.accept().await.map(|(socket, _)| socket), listener))
+    let answer = async |acceptor: Acceptor, socket| {
+        let mut stream = acceptor.accept(socket).await?.stream;
+        let byte = stream.read_u8().await.ok()?;
+        stream.write_u8(byte).await.and(stream.flush().await).ok()
+    };
+    tokio::spawn(async move {
+        while let Ok((socket, _)) = listener.accept().await {
+            tokio::spawn(answer(acceptor.clone(), socket));
+        }
     });
-    tokio::spawn(acceptor.secure(sockets).for_each_concurrent(None, async |accepted| {
-        let mut stream = accepted.unwrap().stream;
-        let byte = stream.read_u8().await.unwrap();
-        stream.write_u8(byte).await.unwrap();
-        stream.flush().await.unwrap();
-    }));
     address
 }
 
@@ -259,7 +268,8 @@ fn install(new: &Files, files: &Files) {
 }
 
 fn of_node_1(files: &Files, host: &str) -> Keyring {
-    Keyring::open(files.clone(), Purpose { node: Some(1), hosts: vec![host.into()], ..Purpose::default() }).unwrap()
+    Keyring::open(files.clone(), Purpose { node: Some(1), hosts: vec![host.into()], ..Purpose::default() })
+        .unwrap()
 }
 
 #[test]
@@ -289,7 +299,11 @@ fn renewal_that_others_refuse_is_refused() {
 #[test]
 fn known_fault_does_not_block_renewal() {
     let (ours, now) = (Authority::new("ours"), SystemTime::now());
-    let files = ours.issue(Owner::Node(1));
+    let authority = Authority::new("other");
+    let files = Files {
+        authority: authority.issue(user()).authority,
+        ..ours.issue_at(Owner::Node(1), now - 2 * DAY)
+    };
     let keyring = of_node_1(&files, "10.0.0.1");
     install(&ours.issue(Owner::Node(1)), &files);
     assert!(keyring.reload(now).unwrap() && keyring.verify(now).is_err());
@@ -298,7 +312,8 @@ fn known_fault_does_not_block_renewal() {
 #[test]
 fn joined_files_keep_every_certificate() {
     let (old, new) = (Authority::new("old"), Authority::new("new"));
-    let [first, second] = [&old, &new].map(|it| format!("\u{feff}{}", it.pair.certificate.trim().replace('\n', "\r\n")));
+    let [first, second] =
+        [&old, &new].map(|it| format!("\u{feff}{}", it.pair.certificate.trim().replace('\n', "\r\n")));
     let joined = old.write("joined", &old.pair, &(first + &second)).authority;
     let subjects = CertificateInfo::read(&joined).unwrap().into_iter().map(|it| it.subject);
     assert_eq!(Vec::from_iter(subjects), ["old", "new"]);
@@ -313,4 +328,37 @@ async fn probe_notices_refusal_of_own_certificate() {
     let foreign = Files { authority: server.authority, ..other.issue(Owner::Node(1)) };
     let refused = Dialer::new(Mode::Required, keyring(&foreign)).probe(2, &address).await.unwrap_err();
     assert!(refused.to_string().contains("the other end"), "{refused}");
+}
+
+/// Returns a chain for node 1 with these key usages, whose intermediate certificate has expired or not.
+fn with_intermediate(root: &Authority, usages: &[ExtendedKeyUsagePurpose], has_expired: bool) -> Files {
+    let issuer = Issuer::from_ca_cert_pem(&root.pair.certificate, KeyPair::from_pem(&root.pair.key).unwrap());
+    let [middle_key, key] = [(); 2].map(|()| KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).unwrap());
+    let mut middle = CertificateParams::default();
+    middle.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+    middle.not_after = (SystemTime::now() - DAY + 2 * DAY * u32::from(!has_expired)).into();
+    let middle_pem = middle.signed_by(&middle_key, &issuer.unwrap()).unwrap().pem();
+    let mut own = CertificateParams::new([node_name(1), "127.0.0.1".into()]).unwrap();
+    own.extended_key_usages = usages.into();
+    let own = own.signed_by(&key, &Issuer::new(middle, middle_key)).unwrap().pem();
+    root.write(
+        "chain",
+        &Pair { certificate: own + &middle_pem, key: key.serialize_pem() },
+        &root.pair.certificate,
+    )
+}
+
+#[test]
+fn whole_chain_and_usage_are_verified() {
+    use ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
+    let (root, now) = (Authority::new("root"), SystemTime::now());
+    let opened = |usages, has_expired| of_node_1(&with_intermediate(&root, usages, has_expired), "127.0.0.1");
+    let sound = opened(&[ServerAuth, ClientAuth], false);
+    sound.verify(now).unwrap();
+    assert!(
+        sound.certificates().iter().any(|it| it.ends_at < now + 2 * DAY),
+        "the intermediate one ends first"
+    );
+    assert!(opened(&[ServerAuth], false).verify(now).unwrap_err().to_string().contains("usage clientAuth"));
+    assert!(opened(&[], true).verify(now).unwrap_err().to_string().contains("has expired"));
 }

@@ -94,9 +94,11 @@ impl Shared {
     }
 }
 
-/// Returns the other end of the connection of a request.
+/// Returns the other end of the connection of a request, and marks that connection as in use.
 fn remote<T>(request: &Request<T>) -> Remote {
-    request.extensions().get().cloned().unwrap_or_default()
+    let remote: Remote = request.extensions().get().cloned().unwrap_or_default();
+    remote.requested.set();
+    remote
 }
 
 #[tonic::async_trait]

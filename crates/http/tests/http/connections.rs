@@ -37,23 +37,6 @@ async fn connection_serves_several_requests() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn excess_connections_are_closed() {
-    let node = start(1, &Network::default(), &FaultyDisk::new(1)).await;
-    let mut open: Vec<_> = (0..http::limits::CONNECTIONS_MAX).map(|_| node.open()).collect();
-    wait_for_open(&node, http::limits::CONNECTIONS_MAX as u64).await;
-    let mut refused = node.open();
-    let mut nothing = Vec::new();
-    refused.read_to_end(&mut nothing).await.unwrap();
-    assert!(nothing.is_empty());
-    assert_eq!(node.metrics.connections_refused.load(Relaxed), 1);
-    assert_eq!(ask(&mut open[0]).await, 200);
-
-    drop(open.split_off(1));
-    wait_for_open(&node, 1).await;
-    assert_eq!(ask(&mut node.open()).await, 200);
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn stop_answers_pending_requests() {
     let node = start(1, &Network::default(), &FaultyDisk::new(1)).await;
     let mut idle = node.open();

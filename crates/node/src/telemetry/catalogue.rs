@@ -7,12 +7,12 @@ use domain::NodeId;
 use opentelemetry::KeyValue;
 use wire::v1::LatentFaultKind::{Certificate, File, Peer};
 
-use super::listeners::{HTTP, REDIS};
+use super::listeners::{CONNECTIONS, HTTP, REDIS};
 use super::{Instrument, atomic, by_way, counter, flag, gauge, labelled, one, optional};
 
 /// All metrics except the histogram of sync times. A new listener adds a table here and its counters to [`ScrapeData`](super::ScrapeData).
 pub(super) const CATALOGUE: &[&[Instrument]] =
-    &[NODE, TLS, RAFT, LEASES, ORDERS, DISK, STATE, REDIS, HTTP, PROCESS];
+    &[NODE, TLS, RAFT, LEASES, ORDERS, DISK, STATE, CONNECTIONS, REDIS, HTTP, PROCESS];
 
 const NODE: &[Instrument] = &[
     gauge("tenure_build_info", "Version of the program; always 1.", |seen| {

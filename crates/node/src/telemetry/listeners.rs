@@ -1,4 +1,4 @@
-//! The metrics of the listeners for clients: connections, commands and requests of the Redis and HTTP ports.
+//! The metrics of the listeners: their connections, and the commands and requests of the Redis and HTTP ports.
 //!
 //! `catalogue.rs` lists them with all others, and its rules for names and labels hold here, too. A scrape only reads counters, so
 //! nothing can fail.
@@ -7,7 +7,33 @@ use std::sync::atomic::Ordering::Relaxed;
 
 use opentelemetry::KeyValue;
 
-use super::{Instrument, atomic, by_door, counter, gauge, labelled};
+use super::{Instrument, Samples, ScrapeData, atomic, by_door, counter, gauge, labelled};
+use crate::admission::Admission;
+use crate::config::Listener;
+
+/// All five listeners, by the label `listener`.
+pub(super) const CONNECTIONS: &[Instrument] = &[
+    gauge("tenure_listener_connections", "Open connections, also those in a TLS handshake.", |seen| {
+        by_listener(seen, |it| it.open() as u64)
+    }),
+    gauge("tenure_listener_connections_max", "Limit of open connections.", |seen| {
+        by_listener(seen, |it| it.max as u64)
+    }),
+    counter(
+        "tenure_listener_connections_evicted_total",
+        "Connections without a request that were closed because the limit was reached.",
+        |seen| by_listener(seen, |it| it.evicted.load(Relaxed)),
+    ),
+    counter(
+        "tenure_listener_connections_refused_total",
+        "New connections that were refused because the limit was reached, and all others had sent a request.",
+        |seen| by_listener(seen, |it| it.refused.load(Relaxed)),
+    ),
+];
+
+fn by_listener(seen: &ScrapeData, count: fn(&Admission) -> u64) -> Samples {
+    labelled("listener", seen.admissions.iter().map(|it| (it.listener, count(it))))
+}
 
 /// Both listeners of the Redis protocol, by the label `door`: `redis`, which serves the keys, and `sentinel`.
 pub(super) const REDIS: &[Instrument] = &[
@@ -115,6 +141,9 @@ pub(super) const HTTP: &[Instrument] = &[
     counter(
         "tenure_http_connections_refused_total",
         "HTTP connections closed because the connection limit was reached.",
-        |seen| atomic(&seen.http.connections_refused),
+        |seen| {
+            let http = seen.admissions.iter().filter(|it| it.listener == Listener::Http.name());
+            http.flat_map(|it| atomic(&it.refused)).collect()
+        },
     ),
 ];

@@ -32,6 +32,7 @@ use opentelemetry_sdk::metrics::SdkMeterProvider;
 use prometheus::{Registry, TextEncoder};
 use store::WalMetrics;
 
+use crate::admission::Admission;
 use catalogue::CATALOGUE;
 use process::Process;
 use syncs::WalSyncs;
@@ -39,6 +40,7 @@ use syncs::WalSyncs;
 /// The metrics of this process. A scrape is cheap: it reads a few hundred numbers.
 pub(crate) struct Telemetry {
     replica: Replica,
+    admissions: Vec<Arc<Admission>>,
     doors: RespMetrics,
     http: Arc<http::Metrics>,
     steps: Arc<OrderSteps>,
@@ -102,6 +104,7 @@ struct ScrapeData {
     outcome_bytes: usize,
     raft: Arc<consensus::Metrics>,
     wal: Arc<WalMetrics>,
+    admissions: Vec<Arc<Admission>>,
     doors: RespMetrics,
     http: Arc<http::Metrics>,
     process: Process,
@@ -110,6 +113,7 @@ struct ScrapeData {
 impl Telemetry {
     pub(crate) fn new(
         replica: Replica,
+        admissions: Vec<Arc<Admission>>,
         doors: RespMetrics,
         http: Arc<http::Metrics>,
         steps: Arc<OrderSteps>,
@@ -134,7 +138,7 @@ impl Telemetry {
         for instrument in CATALOGUE.iter().copied().flatten() {
             instrument.observe(&meter, seen.clone());
         }
-        Self { replica, doors, http, steps, local, seen, registry, _provider: provider }
+        Self { replica, admissions, doors, http, steps, local, seen, registry, _provider: provider }
     }
 
     /// Returns all metrics in the Prometheus text format.
@@ -186,6 +190,7 @@ impl Telemetry {
             outcome_bytes,
             raft: self.replica.metrics(),
             wal: self.replica.log_metrics(),
+            admissions: self.admissions.clone(),
             doors: self.doors.clone(),
             http: self.http.clone(),
             process: Process::read(),

@@ -68,6 +68,8 @@ fn idle_clients_do_not_slow_locks() {
         let busy = Busy::start(&others.iter().map(|node| cluster.redis(*node)).collect::<Vec<_>>()).await?;
         let probe = Probe::open(port)?;
         let mut operator = Connection::open(port).await?;
+        // Without a request it would be closed at the limit.
+        operator.ask(&["PING"]).await?;
         let mut figure = json!({ "idle": IDLE, "busy": BUSY });
 
         let ((), without) = probe.during(look()).await?;

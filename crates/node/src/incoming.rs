@@ -1,0 +1,69 @@
+//! The connections of a listener on their way to its server: within the limit of `admission.rs`, and after their TLS handshake.
+//!
+//! `servers.rs` passes these streams to the servers. A connection that is refused or fails is left out, so the streams have no errors.
+
+use std::future::poll_fn;
+use std::io;
+use std::sync::Arc;
+
+use consensus::environment::{Accepted, Identity, Remote};
+use domain::NodeId;
+use futures_util::future::ready;
+use futures_util::stream::BoxStream;
+use futures_util::{Stream, StreamExt};
+use tls::{Acceptor, Owner};
+use tokio::net::TcpListener;
+
+use crate::admission::{Admission, Admitted, Ticket};
+use crate::world;
+
+pub(crate) struct Incoming(BoxStream<'static, (tls::Accepted, Ticket)>);
+
+impl Incoming {
+    pub(crate) fn new(listener: TcpListener, admission: Arc<Admission>, acceptor: Acceptor) -> Self {
+        let admitted = world::accept(listener).filter_map(move |socket| {
+            let admission = admission.clone();
+            async move { socket.ok().zip(admission.admit().await) }
+        });
+        let handshakes = admitted.map(move |(socket, ticket)| {
+            let acceptor = acceptor.clone();
+            async move {
+                let accepted = tokio::select! {
+                    accepted = acceptor.accept(socket) => accepted?,
+                    () = poll_fn(|context| ticket.poll_evicted(context)) => return None,
+                };
+                Some((accepted, ticket))
+            }
+        });
+        // The tickets limit their number.
+        Self(handshakes.buffer_unordered(usize::MAX).filter_map(ready).boxed())
+    }
+
+    /// Returns the connections for a server of gRPC or HTTP.
+    pub(crate) fn for_http(self) -> impl Stream<Item = io::Result<Accepted>> + Send + Unpin {
+        self.0.map(|(accepted, ticket)| {
+            let (is_encrypted, requested) = (accepted.is_encrypted(), ticket.requested().unwrap_or_default());
+            let tls::Accepted { stream, peer, owner, .. } = accepted;
+            let remote =
+                Remote { address: Some(peer), identity: owner.map(identity), is_encrypted, requested };
+            Ok(Accepted { socket: Box::new(ticket.attach(stream)), remote })
+        })
+    }
+
+    /// Returns the connections for a server of the Redis protocol.
+    pub(crate) fn for_redis(
+        self,
+    ) -> impl Stream<Item = io::Result<redis::Accepted<Admitted<tls::Stream>>>> + Send + Unpin {
+        self.0.map(|(tls::Accepted { stream, peer, local, owner }, ticket)| {
+            let (identity, requested) = (owner.map(identity), ticket.requested());
+            Ok(redis::Accepted { stream: ticket.attach(stream), peer, local, identity, requested })
+        })
+    }
+}
+
+fn identity(owner: Owner) -> Identity {
+    match owner {
+        Owner::Node(id) => Identity::Node(NodeId(id)),
+        Owner::User(name) => Identity::User(name.into()),
+    }
+}
