@@ -19,6 +19,7 @@ mod latent;
 mod listeners;
 mod local_socket;
 pub mod logging;
+mod outbox;
 pub mod preflight;
 pub mod security;
 mod servers;
@@ -65,10 +66,15 @@ pub fn run(file: &Path) -> Result<()> {
         );
         world::follow_test_stopwatch(stopwatch.into())?;
     }
+    logging::queue_lines()?;
+    world::crash_on_panic();
+    systemd::start()?;
     let runtime = Builder::new_current_thread().enable_all().build()?;
     let served = runtime.block_on(serve(config, file));
     // Do not wait for file operations of the runtime: nobody needs their results now.
     runtime.shutdown_background();
+    systemd::flush();
+    logging::flush();
     served
 }
 

@@ -3,14 +3,21 @@
 //!
 //! `tenure` starts it in every process. `lib.rs` applies `node.log` when the node starts and on SIGHUP. With an invalid
 //! `TENURE_LOG` the default filter applies. An invalid `node.log` is an error of the node's file.
+//!
+//! A node never waits for the reader of its log: it queues the lines, and drops them when the queue is full.
 
-use std::io::IsTerminal;
+use std::io::{self, IsTerminal, Write};
 use std::sync::OnceLock;
+use std::sync::atomic::{AtomicBool, Ordering};
 
+use tracing::{Level, Metadata};
+use tracing_subscriber::filter::filter_fn;
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::reload::{self, Handle};
 use tracing_subscriber::util::SubscriberInitExt;
 use tracing_subscriber::{EnvFilter, Layer, Registry, fmt};
+
+use crate::outbox::Outbox;
 
 /// Environment variable with the log filter, such as `info` or `consensus=debug`. It overrides `node.log`.
 const VARIABLE: &str = "TENURE_LOG";
@@ -19,16 +26,76 @@ const DEFAULT: &str = "info,openraft=off,opentelemetry_sdk=warn";
 
 static FILTER: OnceLock<Handle<EnvFilter, Registry>> = OnceLock::new();
 
+static LINES: Outbox = Outbox::new();
+
+static IS_QUEUED: AtomicBool = AtomicBool::new(false);
+
 pub fn start() {
     let filter = EnvFilter::try_from_env(VARIABLE).unwrap_or_else(|_| EnvFilter::new(DEFAULT));
     let (filter, handle) = reload::Layer::new(filter);
     let _ = FILTER.set(handle);
-    let lines = fmt::layer().with_writer(std::io::stderr);
-    let lines = match std::io::stderr().is_terminal() {
+    let lines = fmt::layer().with_ansi(false).with_writer(|| LineWriter);
+    let lines = match io::stderr().is_terminal() {
         true => lines.with_target(false).boxed(),
         false => lines.json().flatten_event(true).boxed(),
     };
-    tracing_subscriber::registry().with(filter).with(lines).init();
+    tracing_subscriber::registry().with(filter).with(filter_fn(has_no_secrets)).with(lines).init();
+}
+
+/// Libraries of protocols trace the bytes that they send, and those contain API keys and passwords. Raft sees only hashes.
+fn has_no_secrets(event: &Metadata<'_>) -> bool {
+    let is_ours = event.file().is_some_and(|file| file.starts_with("crates/"));
+    *event.level() <= Level::INFO || is_ours || event.target().starts_with("openraft")
+}
+
+/// Writes the lines in the background from now on.
+pub(crate) fn queue_lines() -> io::Result<()> {
+    let mut reported = 0;
+    LINES.start("log lines", move |line| {
+        io::stderr().write_all(line.as_bytes())?;
+        // Only when the count has doubled, so that these warnings do not fill the queue themselves.
+        if LINES.dropped() > 2 * reported {
+            reported = LINES.dropped();
+            tracing::warn!(total = reported, "log lines were dropped, because their reader stalled");
+        }
+        Ok(())
+    })?;
+    IS_QUEUED.store(true, Ordering::Relaxed);
+    Ok(())
+}
+
+/// Writes one line, whatever the filter. Control characters are escaped.
+pub(crate) fn write_line(line: &str) {
+    let line = format!("{}\n", text::printable(line));
+    if IS_QUEUED.load(Ordering::Relaxed) {
+        LINES.send(line);
+    } else {
+        // Standard error may be closed.
+        let _ = io::stderr().write_all(line.as_bytes());
+    }
+}
+
+/// Gives the queued lines a moment before the process ends.
+pub(crate) fn flush() {
+    LINES.flush();
+}
+
+pub(crate) fn dropped_lines() -> u64 {
+    LINES.dropped()
+}
+
+/// Receives each event in one call.
+struct LineWriter;
+
+impl Write for LineWriter {
+    fn write(&mut self, line: &[u8]) -> io::Result<usize> {
+        write_line(String::from_utf8_lossy(line).trim_end_matches('\n'));
+        Ok(line.len())
+    }
+
+    fn flush(&mut self) -> io::Result<()> {
+        Ok(())
+    }
 }
 
 /// Applies the filter `node.log`, or the default if the file has none.

@@ -11,6 +11,8 @@ use std::time::{Duration, Instant};
 use consensus::{Replica, Role, Status};
 use sd_notify::NotifyState;
 
+use crate::outbox::Outbox;
+
 /// Pause between two looks at the progress of a recovery.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(2);
 
@@ -27,9 +29,27 @@ fn is_supervised() -> bool {
     std::env::var_os("NOTIFY_SOCKET").is_some()
 }
 
+static REPORTS: Outbox = Outbox::new();
+
+/// Starts the thread that sends the reports: the socket blocks while systemd does not read it.
+pub(crate) fn start() -> io::Result<()> {
+    if !is_supervised() {
+        return Ok(());
+    }
+    REPORTS.start("systemd", |report| {
+        let sent = sd_notify::notify(&[NotifyState::Custom(report)]);
+        sent.inspect_err(|error| tracing::warn!(%error, "systemd cannot be notified"))
+    })
+}
+
+/// Gives the queued reports a moment before the process ends.
+pub(crate) fn flush() {
+    REPORTS.flush();
+}
+
 fn notify(state: &[NotifyState]) {
-    if let Err(error) = sd_notify::notify(state) {
-        tracing::warn!(%error, "systemd cannot be notified");
+    if is_supervised() {
+        REPORTS.send(Vec::from_iter(state.iter().map(ToString::to_string)).join("\n"));
     }
 }
 

@@ -9,6 +9,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use crate::systemd::Heartbeat;
+use crate::world;
 
 /// Interval at which the main thread increments its counter.
 const SIGN_INTERVAL: Duration = Duration::from_millis(250);
@@ -37,8 +38,7 @@ pub(crate) fn start() -> io::Result<()> {
             }
             std::thread::sleep(LOOK_INTERVAL);
         }
-        tracing::error!(seconds = LOOKS_MAX, "the main thread hangs: aborting this node");
-        std::process::abort();
+        world::crash(&format!("the main thread hangs for {LOOKS_MAX} s"));
     };
     std::thread::Builder::new().name("watchdog".into()).spawn(watch).map(drop)
 }

@@ -5,6 +5,7 @@
 //! aborts the process, and the supervisor restarts it. A connection that cannot be accepted is logged, and the listener stays
 //! open.
 
+use std::backtrace::{Backtrace, BacktraceStatus};
 use std::io;
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -22,6 +23,8 @@ use tls::Dialer;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Handle;
 use tokio::signal::unix::{SignalKind, signal};
+
+use crate::logging;
 
 /// Environment variable for tests that need days of log time. It names a file with the number of milliseconds by which the nodes'
 /// monotonic clocks are ahead. A node that listens beyond loopback refuses to start with it: every lease would expire early.
@@ -165,11 +168,20 @@ pub fn environment(runtime: Handle, dialer: Dialer) -> Environment {
     }
 }
 
-/// Aborts the process. A supervisor restarts it, and it recovers from its disk.
+/// Aborts the process, also if nobody reads its log. A supervisor restarts it, and it recovers from its disk.
 pub fn crash(reason: &str) {
     tracing::error!(reason, "this node must stop");
-    eprintln!("tenure: this node must stop: {reason}");
+    logging::write_line(&format!("tenure: this node must stop: {reason}"));
+    logging::flush();
     std::process::abort();
+}
+
+/// Makes a panic in any thread a [`crash`].
+pub(crate) fn crash_on_panic() {
+    std::panic::set_hook(Box::new(|panic| match Backtrace::capture() {
+        frames if frames.status() == BacktraceStatus::Captured => crash(&format!("{panic}\n{frames}")),
+        _ => crash(&panic.to_string()),
+    }));
 }
 
 /// Makes the kernel kill this process when its parent exits for any reason. Fails if `parent` has already exited.

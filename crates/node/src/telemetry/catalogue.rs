@@ -9,6 +9,7 @@ use wire::v1::LatentFaultKind::{Certificate, File, Peer};
 
 use super::listeners::{CONNECTIONS, HTTP, REDIS};
 use super::{Instrument, atomic, by_way, counter, flag, gauge, labelled, one, optional};
+use crate::logging;
 
 /// All metrics except the histogram of sync times. A new listener adds a table here and its counters to [`ScrapeData`](super::ScrapeData).
 pub(super) const CATALOGUE: &[&[Instrument]] =
@@ -28,8 +29,17 @@ const NODE: &[Instrument] = &[
         "Faults that do no harm until the next restart or election, by kind: certificate, peer or file.",
         |seen| {
             let count = |kind| seen.local.latent_faults.iter().filter(|it| it.kind() == kind).count() as u64;
-            labelled("kind", [("certificate", Certificate), ("peer", Peer), ("file", File)].map(|(name, kind)| (name, count(kind))))
+            labelled(
+                "kind",
+                [("certificate", Certificate), ("peer", Peer), ("file", File)]
+                    .map(|(name, kind)| (name, count(kind))),
+            )
         },
+    ),
+    counter(
+        "tenure_log_lines_dropped_total",
+        "Log lines that were dropped because their reader stalled.",
+        |_| one(logging::dropped_lines()),
     ),
     gauge("tenure_draining", "1 if this node is draining.", |seen| flag(seen.status.draining)),
     gauge(

@@ -113,7 +113,11 @@ async fn use_everywhere(cluster: &Cluster, admin: &str) -> Result<String> {
 fn secrets(cluster: &Cluster, tokens: &[String]) -> Result<Vec<String>> {
     let mut secrets = vec![PASSWORD.to_owned()];
     secrets.extend_from_slice(tokens);
-    secrets.push(fs::read_to_string(cluster.data().join("exchange.secret"))?);
+    for file in ["exchange.key", "exchange.secret"] {
+        let secret = fs::read_to_string(cluster.data().join(file))?;
+        // Libraries trace bytes in hexadecimal.
+        secrets.extend([secret.bytes().map(|byte| format!("{byte:02x}")).collect(), secret]);
+    }
     for node in 1..=3 {
         let key = fs::read_to_string(cluster.authority().join(format!("node{node}/node.key")))?;
         secrets.push(key.lines().nth(1).context("a key in PEM")?.to_owned());

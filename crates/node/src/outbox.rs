@@ -1,0 +1,102 @@
+//! A bounded queue of messages with a thread that delivers them, so that a receiver that stalls never blocks the node.
+//!
+//! `logging.rs` has one for standard error, and `systemd.rs` one for its socket. A message that does not fit or cannot be delivered
+//! is dropped and counted.
+
+use std::collections::VecDeque;
+use std::io;
+use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+/// Maximum size of the queued messages: some ten thousand log lines.
+const QUEUED_BYTES_MAX: usize = 4 << 20;
+
+/// Time for the queued messages when the process ends. A receiver that works takes them within milliseconds.
+const FLUSH_TIMEOUT: Duration = Duration::from_millis(500);
+
+pub(crate) struct Outbox {
+    queue: Mutex<Queue>,
+    filled: Condvar,
+    emptied: Condvar,
+}
+
+struct Queue {
+    messages: VecDeque<String>,
+    /// Includes the message that is being delivered.
+    bytes: usize,
+    dropped: u64,
+}
+
+impl Outbox {
+    pub(crate) const fn new() -> Self {
+        let queue = Mutex::new(Queue { messages: VecDeque::new(), bytes: 0, dropped: 0 });
+        Self { queue, filled: Condvar::new(), emptied: Condvar::new() }
+    }
+
+    /// Starts the thread that passes each message to `deliver`.
+    pub(crate) fn start(
+        &'static self,
+        name: &str,
+        mut deliver: impl FnMut(&str) -> io::Result<()> + Send + 'static,
+    ) -> io::Result<()> {
+        let run = move || {
+            loop {
+                let filled = self.filled.wait_while(self.queue(), |queue| queue.messages.is_empty());
+                let message =
+                    filled.unwrap_or_else(PoisonError::into_inner).messages.pop_front().unwrap_or_default();
+                let is_lost = deliver(&message).is_err();
+                let mut queue = self.queue();
+                queue.bytes -= message.len();
+                queue.dropped += u64::from(is_lost);
+                if queue.bytes == 0 {
+                    self.emptied.notify_all();
+                }
+            }
+        };
+        std::thread::Builder::new().name(name.into()).spawn(run).map(drop)
+    }
+
+    pub(crate) fn send(&self, message: String) {
+        let mut queue = self.queue();
+        if queue.bytes + message.len() > QUEUED_BYTES_MAX {
+            queue.dropped += 1;
+            return;
+        }
+        queue.bytes += message.len();
+        queue.messages.push_back(message);
+        self.filled.notify_one();
+    }
+
+    /// Waits until all messages are delivered, for at most [`FLUSH_TIMEOUT`].
+    pub(crate) fn flush(&self) {
+        drop(self.emptied.wait_timeout_while(self.queue(), FLUSH_TIMEOUT, |queue| queue.bytes > 0));
+    }
+
+    pub(crate) fn dropped(&self) -> u64 {
+        self.queue().dropped
+    }
+
+    fn queue(&self) -> MutexGuard<'_, Queue> {
+        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::mpsc::sync_channel;
+
+    use super::*;
+
+    #[test]
+    fn stalled_receiver_costs_only_messages() {
+        static OUTBOX: Outbox = Outbox::new();
+        let (deliver, received) = sync_channel(0);
+        OUTBOX.start("test", move |message| deliver.send(message.len()).map_err(io::Error::other)).unwrap();
+        for bytes in [QUEUED_BYTES_MAX - 1, 2, 1, 1] {
+            OUTBOX.send("x".repeat(bytes));
+        }
+        OUTBOX.flush();
+        assert_eq!(OUTBOX.dropped(), 2);
+        assert_eq!(Vec::from_iter(received.iter().take(2)), [QUEUED_BYTES_MAX - 1, 1]);
+    }
+}
