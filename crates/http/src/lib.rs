@@ -19,6 +19,7 @@
 pub mod account;
 mod audit;
 mod backup;
+mod browser;
 mod cluster;
 mod config;
 mod enforcement;

@@ -18,6 +18,7 @@ use serde_json::Value;
 use utoipa::ToSchema;
 use wire::Method;
 
+use crate::browser::{BrowserGuard, refuse_foreign_host};
 use crate::cluster::{self, diagnosis, node};
 use crate::config::switch;
 use crate::limits::BODY_BYTES_MAX;
@@ -32,13 +33,14 @@ use crate::{
 };
 
 pub(crate) fn router(replica: Replica, services: Services, options: Options) -> Router {
-    let Options { metrics_text, metrics, gate } = options;
+    let Options { metrics_text, metrics, gate, browser_hosts } = options;
     table()
         .into_router(&gate)
         .with_state(Shared { replica, services: Arc::new(services), metrics_text })
         .fallback(no_such_path)
         .method_not_allowed_fallback(wrong_method)
         .layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
+        .layer(from_fn_with_state(BrowserGuard { gate, hosts: browser_hosts.into() }, refuse_foreign_host))
         .layer(from_fn_with_state(metrics, finish))
 }
 

@@ -20,9 +20,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-use crate::limits::{
-    CONNECTION_AGE_MAX, HEAD_TIMEOUT, HEADER_BYTES_MAX, HEADERS_MAX, REQUEST_DEADLINE,
-};
+use crate::limits::{CONNECTION_AGE_MAX, HEAD_TIMEOUT, HEADER_BYTES_MAX, HEADERS_MAX, REQUEST_DEADLINE};
 use crate::metrics::Metrics;
 use crate::router::router;
 use crate::services::Services;
@@ -35,6 +33,8 @@ pub struct Options {
     /// Counters of this crate, which that text includes.
     pub metrics: Arc<Metrics>,
     pub gate: Gate,
+    /// Host names under which browsers can use this node without TLS and without enforced rights.
+    pub browser_hosts: Vec<String>,
 }
 
 /// Serves requests until `stop` resolves or `incoming` ends. Answers pending requests before it returns. An error from `incoming`

@@ -132,18 +132,25 @@ impl Servers {
 
         let [keys, master] = redis_options(config, passwords, limits, gate.clone());
         let runtime = &listeners.redis_runtime;
-        let (redis, redis_served) = serve_redis(keys, incoming(Listener::Redis, listeners.redis), &replica, runtime);
+        let (redis, redis_served) =
+            serve_redis(keys, incoming(Listener::Redis, listeners.redis), &replica, runtime);
         let sentinel_clients = incoming(Listener::Sentinel, listeners.sentinel);
         let (sentinel, sentinel_served) = serve_redis(master, sentinel_clients, &replica, runtime);
         let http_clients = incoming(Listener::Http, listeners.http).for_http();
 
         let metrics = Arc::new(http::Metrics::default());
         let resp_metrics = RespMetrics { redis: redis.metrics(), sentinel: sentinel.metrics() };
-        let telemetry = Telemetry::new(replica.clone(), admissions, resp_metrics, metrics.clone(), steps, local.clone());
+        let telemetry =
+            Telemetry::new(replica.clone(), admissions, resp_metrics, metrics.clone(), steps, local.clone());
         let http = listeners.http_runtime.spawn(http::serve(
             replica.clone(),
             services_of_http(api::Services::new(&gate, &replica, &wall_ms, local)),
-            http::Options { metrics, metrics_text: Arc::new(move || telemetry.text()), gate },
+            http::Options {
+                metrics,
+                metrics_text: Arc::new(move || telemetry.text()),
+                gate,
+                browser_hosts: config.browser_hosts(),
+            },
             http_clients,
             until(stopped),
         ));

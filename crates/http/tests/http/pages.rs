@@ -34,7 +34,7 @@ async fn unknown_paths_and_methods_are_refused() {
 #[tokio::test(flavor = "multi_thread")]
 async fn cross_origin_pages_get_no_access() {
     let node = start(1, &Network::default(), &FaultyDisk::new(1)).await;
-    let origin = "host: n\r\nconnection: close\r\norigin: https://elsewhere.example\r\n";
+    let origin = "host: node\r\nconnection: close\r\norigin: https://elsewhere.example\r\n";
     let preflight = format!(
         "OPTIONS /api/v1/leases/desk/acquire HTTP/1.1\r\n{origin}access-control-request-method: POST\r\n\r\n"
     );

@@ -96,6 +96,7 @@ pub(crate) async fn start_guarded(id: u64, network: &Network, disk: &FaultyDisk,
         }),
         metrics: metrics.clone(),
         gate: gate.clone(),
+        browser_hosts: vec!["node".into()],
     };
     let address = format!("http{id}");
     let wall_ms: api::cluster::WallClock = Arc::new(|| WALL_MS);

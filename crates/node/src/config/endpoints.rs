@@ -1,11 +1,14 @@
-//! The section `[access]` of a node's file: which health checks and metrics need no login.
+//! The section `[access]` of a node's file: which health checks and metrics need no login while rights are enforced, and which host
+//! names browsers can use while they are not.
 //!
-//! `config/mod.rs` parses it, and `node/servers.rs` passes it to the gate of the node. It has no effect while rights are not enforced.
+//! `config/mod.rs` parses it, and `servers.rs` passes it to the gate of the node and to its HTTP server.
 
 use std::collections::BTreeSet;
 
 use access::Endpoint;
 use serde::{Deserialize, Deserializer};
+
+use super::{Config, Listener, host};
 
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields, default)]
@@ -13,11 +16,21 @@ pub struct Access {
     /// Endpoints that answer everybody, also when rights are enforced. The others need a login.
     #[serde(deserialize_with = "endpoints")]
     pub without_login: BTreeSet<Endpoint>,
+    /// Further host names of this node, for browsers. A port is ignored.
+    browser_hosts: Vec<String>,
+}
+
+impl Config {
+    /// Returns every host name of this node that its file has.
+    pub fn browser_hosts(&self) -> Vec<String> {
+        let addresses = Listener::ALL.into_iter().flat_map(|it| [self.listen(it), self.advertise(it)]);
+        addresses.chain(self.access.browser_hosts.clone()).map(|address| host(&address).to_owned()).collect()
+    }
 }
 
 impl Default for Access {
     fn default() -> Self {
-        Self { without_login: Endpoint::all() }
+        Self { without_login: Endpoint::all(), browser_hosts: Vec::new() }
     }
 }
 
