@@ -2,6 +2,7 @@
 //!
 //! `command/backup/run.rs` in `tenure` fetches the data from a node. An [`Archive`] is the work of one run: each file that it
 //! stores is durable at once, and the next run uses it. If a run is killed, its last restore point is that of the run before.
+//! A run reads the files on which it builds, and fetches anew what is damaged or missing.
 
 use std::sync::Arc;
 
@@ -9,6 +10,7 @@ use bytes::Bytes;
 use domain::{Epoch, Serial};
 use store::{BlockFile, DiskFile, History, LogId, OpenMode};
 
+use crate::limits::HISTORY_FILES_CHECKED;
 use crate::point::{ClusterId, Gap, Hex, LogFile, Point, SnapshotFile, Timestamp, history_name};
 use crate::repository::Repository;
 use crate::{Error, LogWriter};
@@ -38,6 +40,8 @@ pub struct Offer {
     pub first_log_index: u64,
     /// Term and index of the latest snapshot.
     pub snapshot: Option<(u64, u64)>,
+    /// Whether a quorum has confirmed that the node had every acknowledged write when the run began.
+    pub is_proven: bool,
 }
 
 /// One run of a backup.
@@ -49,6 +53,9 @@ pub struct Archive {
     gap: Option<Gap>,
     snapshot: Option<SnapshotFile>,
     log: Vec<LogFile>,
+    /// The log entry after the files of earlier runs. `None`: this run does not build on them.
+    next: Option<u64>,
+    damage: Vec<Error>,
 }
 
 impl Repository {
@@ -72,27 +79,54 @@ impl Repository {
         self.add_cluster(offer.cluster_id)?;
         self.remove_unfinished(&directory)?;
         let last = self.points(offer.cluster_id)?.pop();
-        let snapshot = last.as_ref().and_then(|last| last.snapshot);
-        let log = last.as_ref().map(|last| last.log.clone()).unwrap_or_default();
-        let repository = self.clone();
-        let mut archive = Archive { repository, directory, offer, last, gap: None, snapshot, log };
-        archive.find_gap();
+        let (repository, log, damage) = (self.clone(), Vec::new(), Vec::new());
+        let mut archive = Archive {
+            repository,
+            directory,
+            offer,
+            last,
+            gap: None,
+            snapshot: None,
+            log,
+            next: None,
+            damage,
+        };
+        if let Some(last) = archive.last.clone() {
+            archive.build_on(&last);
+        }
         Ok(archive)
     }
 }
 
 impl Archive {
-    /// Records a gap if the node no longer has the entry after the last archived one.
-    fn find_gap(&mut self) {
-        let first = self.offer.first_log_index;
-        if let Some(last) = &self.last
-            && first > last.index + 1
-        {
+    /// Takes over the sound files of the last restore point, if the node still has the log after them. Records a gap if it no longer
+    /// has the entry after that point.
+    fn build_on(&mut self, last: &Point) {
+        let (id, first) = (last.cluster_id, self.offer.first_log_index);
+        if first > last.index + 1 {
             // The log continues after the node's snapshot, and an entry that was purged is certainly in it.
             let snapshot = self.offer.snapshot.map_or(first, |(_, index)| index);
             self.gap = Some(Gap { first: last.index + 1, last: snapshot.max(last.index + 1) });
-            (self.snapshot, self.log) = (None, Vec::new());
+            return;
         }
+        let mut is_sound = |file: Result<BlockFile, Error>| {
+            file.and_then(|file| Ok(file.verify()?)).map_err(|error| self.damage.push(error)).is_ok()
+        };
+        if last.snapshot.is_some_and(|file| !is_sound(self.repository.snapshot(id, &file))) {
+            return;
+        }
+        let log: Vec<LogFile> =
+            last.log.iter().copied().take_while(|file| is_sound(self.repository.log(id, file))).collect();
+        let ends = log.iter().map(|file| file.last).chain(last.snapshot.map(|file| file.index));
+        let next = ends.max().map_or(0, |end| end + 1);
+        if first <= next {
+            (self.snapshot, self.log, self.next) = (last.snapshot, log, Some(next));
+        }
+    }
+
+    /// Returns the faults of the files on which this run would have built.
+    pub fn damage(&self) -> &[Error] {
+        &self.damage
     }
 
     /// Returns the log entries that were purged before any run has archived them.
@@ -133,12 +167,8 @@ impl Archive {
 
     /// Returns the first and the last log entry that the repository lacks. Ask after the snapshot is stored.
     pub fn wanted_log(&self) -> Option<(u64, u64)> {
-        let archived = self.log.iter().map(|file| file.last + 1).max();
-        let after_snapshot = self.snapshot.map(|snapshot| snapshot.index + 1);
         // The log before a new snapshot is archived too, so that every serial between two runs can be restored.
-        let from =
-            archived.or_else(|| self.last.as_ref().filter(|_| self.gap.is_none()).map(|last| last.index + 1));
-        let from = from.or(after_snapshot).unwrap_or(0);
+        let from = self.next.or(self.snapshot.map(|snapshot| snapshot.index + 1)).unwrap_or(0);
         (from <= self.offer.position.index).then_some((from, self.offer.position.index))
     }
 
@@ -165,20 +195,22 @@ impl Archive {
         self.repository.temporary(&self.directory, "log")
     }
 
-    /// Returns the numbers of the first and the last sealed history file that the repository lacks.
-    pub fn wanted_history(&self) -> Result<Option<(u64, u64)>, Error> {
-        let last = self.offer.position.history_files;
-        let mut from = self.last.as_ref().map_or(0, |point| point.history_files) + 1;
+    /// Returns the numbers of the sealed history files that are missing or damaged in the repository.
+    pub fn wanted_history(&self) -> Result<Vec<u64>, Error> {
+        let known = self.last.as_ref().map_or(0, |point| point.history_files);
         let names = self.repository.list(&self.directory)?;
-        // Files of an interrupted run.
-        while from <= last && names.binary_search(&history_name(from)).is_ok() {
-            let name = format!("{}/{}", self.directory, history_name(from));
-            if History::decode(&name, &self.repository.read(&name)?).is_err() {
-                break;
-            }
-            from += 1;
-        }
-        Ok((from <= last).then_some((from, last)))
+        // Files beyond the known ones are those of an interrupted run.
+        let is_read = |number: u64| {
+            number > known || (number + self.repository.run % known) % known < HISTORY_FILES_CHECKED
+        };
+        let is_sound = |number| {
+            let name = format!("{}/{}", self.directory, history_name(number));
+            self.repository.read(&name).is_ok_and(|bytes| History::decode(&name, &bytes).is_ok())
+        };
+        let is_held = |number| {
+            names.binary_search(&history_name(number)).is_ok() && (!is_read(number) || is_sound(number))
+        };
+        Ok((1..=self.offer.position.history_files).filter(|number| !is_held(*number)).collect())
     }
 
     /// Verifies a history file and stores it durably.
@@ -194,7 +226,9 @@ impl Archive {
 
     /// Writes the restore point. All files that it names must be stored.
     pub fn finish(self) -> Result<Point, Error> {
-        let Offer { cluster_id, position, .. } = self.offer;
+        let Offer { cluster_id, position, is_proven, .. } = self.offer;
+        // Without a quorum a node knows only the time at which its last leader took over.
+        let after_last = self.last.as_ref().map(|last| Timestamp(last.time.0 + 1).min(self.repository.now));
         // The file of this run stays, even if the snapshot covers it: it leads from the last point to this one.
         let base = self.snapshot.map(|snapshot| snapshot.index);
         let is_needed =
@@ -202,7 +236,7 @@ impl Archive {
         let log = self.log.iter().filter(is_needed).copied().collect();
         let point = Point {
             cluster_id,
-            time: position.time,
+            time: after_last.map_or(position.time, |earliest| earliest.max(position.time)),
             term: position.term,
             index: position.index,
             serial: position.serial,
@@ -217,6 +251,7 @@ impl Archive {
             history_files: position.history_files,
             members: position.members,
             previous: self.last.as_ref().map(Point::name),
+            unproven: !is_proven,
         };
         let text = crate::document::encode(&point);
         self.repository.write(&self.directory, &point.name(), text.as_bytes())?;

@@ -24,15 +24,22 @@ impl Repository {
     /// Returns the beginning of a cluster after all that this repository knows, and after the token `above`.
     pub fn next_beginning(&self, above: Option<Token>) -> Result<Beginning, Error> {
         let (mut epoch, mut serial) = above.map_or((0, 0), |token| (token.epoch().get(), token.serial().0));
-        for origin in self.origins()? {
-            epoch = epoch.max(origin.epoch);
-            serial = serial.max(origin.serials_above.unwrap_or(0));
+        let mut unknown_restores = 0;
+        for file in self.origins()? {
+            epoch = epoch.max(file.epoch);
+            unknown_restores += u64::from(file.epoch > 0 && file.content.is_err());
+            serial = serial.max(file.content.ok().and_then(|origin| origin.serials_above).unwrap_or(0));
         }
-        for point in self.clusters()?.iter().flat_map(|cluster| &cluster.points) {
-            // `tenure recover` may have begun another epoch since. It skips at most as many as there are members.
-            epoch = epoch.max(point.epoch + point.members.len() as u16);
-            serial = serial.max(point.serial);
+        for cluster in self.clusters()? {
+            for point in &cluster.points {
+                // `tenure recover` may have begun another epoch since. It skips at most as many as there are members. One more
+                // recovery can hide in the points that cannot be read.
+                let recoveries = 1 + u16::from(!cluster.unreadable.is_empty());
+                epoch = epoch.max(point.epoch + recoveries * point.members.len() as u16);
+                serial = serial.max(point.serial);
+            }
         }
+        serial += unknown_restores * SERIALS_SKIPPED;
         let serials_above = Serial(serial + SERIALS_SKIPPED);
         let epoch = Epoch::new(epoch + 1).filter(|_| serials_above.0 <= SERIALS_MAX);
         epoch.map(|epoch| Beginning { epoch, serials_above }).ok_or(Error::NoEpochLeft)

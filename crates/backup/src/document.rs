@@ -38,9 +38,7 @@ pub(crate) fn decode<T: DeserializeOwned>(file: &str, bytes: &[u8]) -> Result<T,
     let text = format!("{body}\n}}");
     let Version { format } = serde_json::from_str(&text).map_err(|error| damaged(error.to_string()))?;
     if format > FORMAT {
-        return Err(damaged(format!(
-            "it has format {format}, and this version reads {FORMAT}: use a newer version"
-        )));
+        return Err(Error::NewerFormat { file: file.to_owned(), format });
     }
     let Versioned { content, .. } =
         serde_json::from_str(&text).map_err(|error| damaged(error.to_string()))?;

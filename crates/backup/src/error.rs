@@ -2,13 +2,20 @@
 //!
 //! `command/backup` in `tenure` prints it, with the exit code and the next command.
 
+use crate::limits::FORMAT;
 use crate::point::{ClusterId, Timestamp};
 
-#[derive(Debug, thiserror::Error)]
+#[derive(Clone, Debug, thiserror::Error)]
 pub enum Error {
     /// The content of a file is wrong. Restore from another point, or from a copy of the repository.
     #[error("{file} is damaged: {why}")]
     Damaged { file: String, why: String },
+    /// A later version has written the file. It must not be skipped like a damaged one.
+    #[error("{file} has format {format}, and this version reads {FORMAT}: use a newer version")]
+    NewerFormat { file: String, format: u32 },
+    /// The last restore point cannot be restored. An earlier one loses more, so the operator must choose it.
+    #[error("the last backup cannot be restored: {cause}; an earlier one has serial {serial}")]
+    LastDamaged { cause: Box<Error>, serial: u64 },
     /// A file that a restore point needs does not exist.
     #[error("{file} is missing")]
     Missing { file: String },

@@ -2,9 +2,9 @@
 //! its successors.
 //!
 //! `command/backup` in `tenure` asks a node for the data and writes it here, and restores a state from here. This crate does no
-//! network and reads no clock: the time and a random number come in as arguments. It never changes a file that has its final
-//! name, so any number of processes and machines can use one repository at a time. A damaged or missing file is an error that
-//! names it.
+//! network and reads no clock: the time and a random number come in as arguments. It never changes a sound file that has its final
+//! name, so any number of processes and machines can use one repository at a time. A damaged or missing file costs only the restore
+//! points that need it, and the error names it.
 //!
 //! ```text
 //! clusters/<epoch>-<cluster id>.json       one for each cluster, with the token epoch that its restore began; 000 for none
@@ -19,15 +19,18 @@
 //! have a default, and what an older build must not ignore gets the next number.
 //!
 //! In reading order: `repository` (directory, clusters), `point` (restore points), `log_file`, `archive` (adds a restore
-//! point), `target` and `replay` (the state at any position), `beginning` (tokens and order ids after a restore), `verify`, `prune`; `document` (JSON with a checksum), `error`,
+//! point), `target` and `replay` (the state at any position), `beginning` (tokens and order ids after a restore), `logins` (revocations),
+//! `damage`, `verify`, `prune`; `document` (JSON with a checksum), `error`,
 //! [`limits`].
 
 mod archive;
 mod beginning;
+mod damage;
 mod document;
 mod error;
 pub mod limits;
 mod log_file;
+mod logins;
 mod point;
 mod prune;
 mod replay;
@@ -39,6 +42,7 @@ pub use archive::{Archive, Offer, Position};
 pub use beginning::Beginning;
 pub use error::Error;
 pub use log_file::LogWriter;
+pub use logins::KeptOut;
 pub use point::{ClusterId, Gap, LogFile, Point, SnapshotFile, Timestamp};
 pub use prune::{Keep, Pruned};
 pub use replay::Replayed;

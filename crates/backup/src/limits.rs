@@ -9,6 +9,9 @@ pub const ENTRY_BYTES_MAX: usize = store::limits::ENTRY_BYTES_MAX;
 /// Age after which the unfinished file of another run is removed. No run takes this long.
 pub const UNFINISHED_MS_MAX: i64 = 24 * 60 * 60 * 1000;
 
+/// History files of earlier runs that a run reads again: 64 MiB. Each run draws others, and notices every missing one.
+pub const HISTORY_FILES_CHECKED: u64 = 64;
+
 /// Serials that a restore leaves out. The lost cluster may have used serials after its last backup, and no order id may stand for
 /// two orders. This is enough for 19 days at 10,000 commands a second.
 pub const SERIALS_SKIPPED: u64 = 1 << 34;

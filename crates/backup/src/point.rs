@@ -41,6 +41,9 @@ pub struct Point {
     pub members: Vec<String>,
     /// File name of the restore point before this one.
     pub previous: Option<String>,
+    /// No quorum confirmed the position, so writes that were acknowledged before the run can be missing.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub unproven: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -1,6 +1,6 @@
 //! Removes old restore points, and the files that no other one needs.
 //!
-//! `tenure backup prune` calls it. The last restore point of each cluster stays, and with it every file on which a run that works
+//! `tenure backup prune` calls it. The last restore point of each cluster stays, and the last one that has all its files. So does every file on which a run that works
 //! at the same time can build. Points are removed first, and their files after that: if it is interrupted, the next call goes on.
 //! Sealed history files stay as long as their cluster: they hold the closed orders and the audit, and every later state names them.
 
@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use crate::Error;
+use crate::damage::time_in_name;
 use crate::point::{Point, Timestamp};
 use crate::repository::{Cluster, Repository};
 
@@ -33,11 +34,23 @@ impl Repository {
     pub fn prune(&self, keep: Keep, is_dry: bool) -> Result<Pruned, Error> {
         let mut pruned = Pruned::default();
         for mut cluster in self.clusters()? {
-            let kept = cluster.points.split_off(count_old(&cluster.points, keep, self.now));
+            // Its owner may be wrong, or the share may fail for a moment. The files of such a point must stay.
+            let errors = cluster.unreadable.iter().map(|(_, error)| error);
+            errors.filter(|error| matches!(error, Error::Io(_))).cloned().try_for_each(Err)?;
+            let sound = self.last_sound(&cluster.points).unwrap_or(usize::MAX);
+            let kept = cluster.points.split_off(count_old(&cluster.points, keep, self.now).min(sound));
             let old = std::mem::replace(&mut cluster.points, kept);
             let directory = cluster.id.to_string();
             if !is_dry {
-                old.iter().try_for_each(|point| self.remove(&directory, &point.name()))?;
+                let unreadable = cluster.unreadable.iter().map(|(name, _)| name.clone());
+                let is_old = |name: &str| {
+                    time_in_name(name).is_some_and(|time| self.now.since(time) > keep.younger_than)
+                };
+                let unreadable = unreadable.filter(|name| *name < cluster.points[0].name() && is_old(name));
+                old.iter()
+                    .map(Point::name)
+                    .chain(unreadable)
+                    .try_for_each(|name| self.remove(&directory, &name))?;
                 self.disk.sync_dir(&directory).map_err(|error| self.io(&directory, error))?;
             }
             self.remove_files(&cluster, &old, is_dry, &mut pruned)?;

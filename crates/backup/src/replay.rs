@@ -44,6 +44,9 @@ enum Stop {
 impl Repository {
     /// Computes the state at a target.
     pub fn replay(&self, target: Target) -> Result<Replayed, Error> {
+        if target == Target::Latest {
+            self.last_point()?;
+        }
         let clusters = self.clusters()?;
         let Route { base, end } = target.route(&clusters)?;
         let mut log = Log::of(self, base.cluster_id);
@@ -246,7 +249,8 @@ impl<'a> Log<'a> {
                 next += 1;
                 Some(Ok(entry))
             }
-            Ok(entry) => Some(Err(Error::NotContiguous { expected: next, found: entry.id.index })),
+            // The restore point that names its file cannot be read.
+            Ok(_) => Some(Err(Error::Missing { file: format!("the restore point with log entry {next}") })),
             Err(error) => Some(Err(error)),
         });
         following.take_while(move |entry| {

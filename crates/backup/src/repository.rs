@@ -1,8 +1,10 @@
 //! The directory of a repository: the clusters in it and their restore points.
 //!
 //! All other files of this crate read and write through it. A file gets its final name only when it is complete and durable, so
-//! a run that is killed at any point leaves nothing but a temporary file, which a later run removes.
+//! a run that is killed at any point leaves nothing but a temporary file, which a later run removes. A JSON file that cannot be read
+//! is skipped, and `damage.rs` names it.
 
+use std::collections::BTreeSet;
 use std::io;
 use std::sync::Arc;
 
@@ -15,7 +17,7 @@ use crate::limits::UNFINISHED_MS_MAX;
 use crate::point::{ClusterId, LogFile, Point, SnapshotFile, Timestamp};
 use crate::{Error, document};
 
-const CLUSTERS: &str = "clusters";
+pub(crate) const CLUSTERS: &str = "clusters";
 const LATEST: &str = "latest.json";
 const TEMPORARY: &str = ".tmp";
 
@@ -24,7 +26,7 @@ const TEMPORARY: &str = ".tmp";
 pub struct Repository {
     pub(crate) disk: Arc<dyn Disk>,
     /// Distinguishes the temporary files of this run from those of others.
-    run: u64,
+    pub(crate) run: u64,
     pub(crate) now: Timestamp,
 }
 
@@ -33,6 +35,8 @@ pub struct Repository {
 pub struct Cluster {
     pub id: ClusterId,
     pub points: Vec<Point>,
+    /// File names of the restore points that cannot be read, each with the cause.
+    pub(crate) unreadable: Vec<(String, Error)>,
 }
 
 /// Record that a cluster exists, and which token epoch its restore began.
@@ -47,6 +51,13 @@ pub(crate) struct Origin {
     pub(crate) restored_serial: Option<u64>,
     /// Serials of the restored cluster are greater than this.
     pub(crate) serials_above: Option<u64>,
+}
+
+/// The file of an [`Origin`]. Its name has the id and the epoch, also if it is damaged.
+pub(crate) struct OriginFile {
+    pub(crate) cluster_id: ClusterId,
+    pub(crate) epoch: u16,
+    pub(crate) content: Result<Origin, Error>,
 }
 
 /// Name of the last restore point.
@@ -68,45 +79,65 @@ impl Repository {
 
     /// Returns every cluster that has a restore point, the latest last. Fails if there is none.
     pub fn clusters(&self) -> Result<Vec<Cluster>, Error> {
-        let mut clusters = Vec::new();
-        for id in self.cluster_ids()? {
-            let points = self.points(id)?;
-            if !points.is_empty() {
-                clusters.push(Cluster { id, points });
+        let (mut clusters, empty): (Vec<_>, Vec<_>) =
+            self.all_clusters()?.into_iter().partition(|it| !it.points.is_empty());
+        clusters.sort_by_key(|cluster| cluster.points.last().map(|point| point.time));
+        match empty.into_iter().flat_map(|cluster| cluster.unreadable).next() {
+            _ if !clusters.is_empty() => Ok(clusters),
+            Some((_, error)) => Err(error),
+            None => Err(Error::Empty { directory: self.directory() }),
+        }
+    }
+
+    /// Returns all clusters, with backups or without.
+    pub(crate) fn all_clusters(&self) -> Result<Vec<Cluster>, Error> {
+        self.cluster_ids()?.into_iter().map(|id| self.cluster(id)).collect()
+    }
+
+    /// Returns the ids of all clusters: those that have a record, or a directory.
+    pub(crate) fn cluster_ids(&self) -> Result<Vec<ClusterId>, Error> {
+        let directories = self.listed("", self.disk.list_directories())?;
+        let mut ids: BTreeSet<ClusterId> = directories.iter().filter_map(|name| name.parse().ok()).collect();
+        ids.extend(self.origins()?.into_iter().map(|file| file.cluster_id));
+        Ok(ids.into_iter().collect())
+    }
+
+    pub(crate) fn origins(&self) -> Result<Vec<OriginFile>, Error> {
+        let mut files = Vec::new();
+        for name in self.list(CLUSTERS)? {
+            let parts = name.strip_suffix(".json").and_then(|name| name.split_once('-'));
+            if let Some((Ok(epoch), Ok(cluster_id))) = parts.map(|(epoch, id)| (epoch.parse(), id.parse())) {
+                files.push(OriginFile { cluster_id, epoch, content: self.skippable(CLUSTERS, &name)? });
             }
         }
-        clusters.sort_by_key(|cluster| cluster.points.last().map(|point| point.time));
-        if clusters.is_empty() { Err(Error::Empty { directory: self.directory() }) } else { Ok(clusters) }
+        Ok(files)
     }
 
-    /// Returns the ids of all clusters, with backups or without.
-    pub fn cluster_ids(&self) -> Result<Vec<ClusterId>, Error> {
-        let mut ids: Vec<ClusterId> = self.origins()?.into_iter().map(|origin| origin.cluster_id).collect();
-        ids.sort_unstable();
-        ids.dedup();
-        Ok(ids)
-    }
-
-    pub(crate) fn origins(&self) -> Result<Vec<Origin>, Error> {
-        let names = self.list(CLUSTERS)?;
-        names
-            .iter()
-            .filter(|name| name.ends_with(".json"))
-            .map(|name| self.document(CLUSTERS, name))
-            .collect()
-    }
-
-    /// Returns the restore points of a cluster in the order of the log.
+    /// Returns the restore points of a cluster that can be read, in the order of the log.
     pub fn points(&self, id: ClusterId) -> Result<Vec<Point>, Error> {
-        let directory = id.to_string();
-        let names = self.list(&directory)?;
-        let points = names.iter().filter(|name| name.starts_with("point-") && name.ends_with(".json"));
-        points.map(|name| self.document(&directory, name)).collect()
+        Ok(self.cluster(id)?.points)
     }
 
-    /// Adds a cluster, or does nothing if the repository has it.
+    pub(crate) fn cluster(&self, id: ClusterId) -> Result<Cluster, Error> {
+        let directory = id.to_string();
+        // Before the listing, because another run may be adding a point.
+        let latest = self.latest(id).ok().flatten();
+        let mut names = self.list(&directory)?;
+        names.retain(|name| name.starts_with("point-") && name.ends_with(".json"));
+        names.extend(latest.filter(|latest| names.last().is_none_or(|last| latest > last)));
+        let mut cluster = Cluster { id, points: Vec::new(), unreadable: Vec::new() };
+        for name in names {
+            match self.skippable(&directory, &name)? {
+                Ok(point) => cluster.points.push(point),
+                Err(error) => cluster.unreadable.push((name, error)),
+            }
+        }
+        Ok(cluster)
+    }
+
+    /// Adds the record of a cluster, unless a sound one exists.
     pub(crate) fn add_cluster(&self, id: ClusterId) -> Result<(), Error> {
-        if self.cluster_ids()?.contains(&id) {
+        if self.origins()?.iter().any(|file| file.cluster_id == id && file.content.is_ok()) {
             return Ok(());
         }
         self.add_origin(&Origin {
@@ -178,6 +209,14 @@ impl Repository {
         document::decode(&self.disk.locate(&path), &self.read(&path)?)
     }
 
+    /// Reads a document without which the others are still of use. The inner error is that of this file alone.
+    fn skippable<T: DeserializeOwned>(&self, directory: &str, name: &str) -> Result<Result<T, Error>, Error> {
+        match self.document(directory, name) {
+            Err(error @ Error::NewerFormat { .. }) => Err(error),
+            read => Ok(read),
+        }
+    }
+
     pub(crate) fn read(&self, path: &str) -> Result<Bytes, Error> {
         let read = || store::disk::read_all(&*self.disk.open(path, OpenMode::Existing)?);
         read().map(Bytes::from).map_err(|error| self.io(path, error))
@@ -210,7 +249,11 @@ impl Repository {
 
     /// Returns the names of the files in a directory; none if it does not exist.
     pub(crate) fn list(&self, directory: &str) -> Result<Vec<String>, Error> {
-        match self.disk.list(directory) {
+        self.listed(directory, self.disk.list(directory))
+    }
+
+    fn listed(&self, directory: &str, names: io::Result<Vec<String>>) -> Result<Vec<String>, Error> {
+        match names {
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
             listed => listed.map_err(|error| self.io(directory, error)),
         }

@@ -40,17 +40,17 @@ impl Repository {
         Ok(verified)
     }
 
-    /// Checks that every cluster from which another was restored is listed.
+    /// Checks that all JSON files can be read, and that every cluster from which another was restored is listed.
     fn verify_origins(&self) -> Result<(), Error> {
+        self.unreadable()?.into_iter().try_for_each(Err)?;
         let origins = self.origins()?;
-        for origin in &origins {
-            if let Some(from) = origin.restored_from
-                && !origins.iter().any(|other| other.cluster_id == from)
-            {
-                return Err(Error::Missing { file: self.disk.locate(&format!("clusters/000-{from}.json")) });
+        let mut sources = origins.iter().filter_map(|file| file.content.as_ref().ok()?.restored_from);
+        match sources.find(|from| origins.iter().all(|other| other.cluster_id != *from)) {
+            Some(from) => {
+                Err(Error::Missing { file: self.disk.locate(&format!("clusters/000-{from}.json")) })
             }
+            None => Ok(()),
         }
-        Ok(())
     }
 
     /// Checks that no restore point is missing between the first and the last.

@@ -25,6 +25,8 @@ pub trait Disk: Send + Sync + 'static {
     fn open_dir(&self, directory: &str) -> io::Result<()>;
     /// Returns the names of the files in a directory (`""` is the root), sorted.
     fn list(&self, directory: &str) -> io::Result<Vec<String>>;
+    /// Returns the names of the directories at the top, sorted.
+    fn list_directories(&self) -> io::Result<Vec<String>>;
     /// Makes creations, renames and removals in a directory durable.
     fn sync_dir(&self, directory: &str) -> io::Result<()>;
     /// Returns the space of the device.

@@ -93,6 +93,21 @@ impl RealDisk {
     }
 }
 
+fn names_in(directory: &Path, is_wanted: fn(&fs::FileType) -> bool) -> io::Result<Vec<String>> {
+    let mut names = Vec::new();
+    for entry in fs::read_dir(directory)? {
+        let entry = entry?;
+        // This program never writes names that are not UTF-8.
+        if is_wanted(&entry.file_type()?)
+            && let Ok(name) = entry.file_name().into_string()
+        {
+            names.push(name);
+        }
+    }
+    names.sort_unstable();
+    Ok(names)
+}
+
 impl Disk for RealDisk {
     fn open(&self, path: &str, mode: OpenMode) -> io::Result<Arc<dyn DiskFile>> {
         let mut options = OpenOptions::new();
@@ -128,18 +143,11 @@ impl Disk for RealDisk {
     }
 
     fn list(&self, directory: &str) -> io::Result<Vec<String>> {
-        let mut names = Vec::new();
-        for entry in fs::read_dir(self.root.join(directory))? {
-            let entry = entry?;
-            // This program never writes names that are not UTF-8.
-            if entry.file_type()?.is_file()
-                && let Ok(name) = entry.file_name().into_string()
-            {
-                names.push(name);
-            }
-        }
-        names.sort_unstable();
-        Ok(names)
+        names_in(&self.root.join(directory), fs::FileType::is_file)
+    }
+
+    fn list_directories(&self) -> io::Result<Vec<String>> {
+        names_in(&self.root, fs::FileType::is_dir)
     }
 
     fn sync_dir(&self, directory: &str) -> io::Result<()> {

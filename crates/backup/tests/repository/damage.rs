@@ -1,9 +1,12 @@
-//! Verification: no flipped bit and no missing file goes unnoticed.
+//! Damage: no flipped bit and no missing file goes unnoticed, and each costs only the restore points that need it.
 
-use backup::Error;
+use std::time::Duration;
+
+use backup::{ClusterId, Error, Keep, Target};
+use domain::Serial;
 use store::FaultyDisk;
 
-use crate::node::Node;
+use crate::node::{Node, counted};
 
 fn repository() -> (FaultyDisk, Node) {
     let (disk, mut node) = (FaultyDisk::new(1), Node::default());
@@ -41,8 +44,8 @@ fn flipped_bit_is_found_anywhere() {
 fn missing_file_is_found() {
     let (disk, node) = repository();
     for file in disk.names() {
-        // Without the list of clusters, and without the note that only protects another file, nothing is known to be missing.
-        if file.starts_with("clusters/") || file.ends_with("latest.json") {
+        // This note only protects another file.
+        if file.ends_with("latest.json") {
             continue;
         }
         let other = disk.fork(2);
@@ -55,4 +58,87 @@ fn missing_file_is_found() {
             found => panic!("{file}: {found:?}"),
         }
     }
+}
+
+/// Returns a copy of the disk for each file and each way to damage it.
+fn damaged(disk: &FaultyDisk) -> impl Iterator<Item = (String, FaultyDisk)> {
+    disk.names().into_iter().flat_map(|file| {
+        let (flipped, removed) = (disk.fork(2), disk.fork(3));
+        flipped.flip_bit(&file, 4 * disk.bytes(&file).unwrap().len() as u64);
+        removed.mount().remove(&file).unwrap();
+        [(format!("{file} flipped"), flipped), (format!("{file} removed"), removed)]
+    })
+}
+
+#[test]
+fn run_after_damage_can_be_restored() {
+    let (disk, mut node) = repository();
+    for is_purged in [false, true] {
+        node.count(1);
+        if is_purged {
+            node.purge();
+        }
+        for (damage, disk) in damaged(&disk) {
+            node.back_up(&disk).unwrap_or_else(|error| panic!("{damage}: {error}"));
+            let repository = node.repository(&disk);
+            repository.prune(Keep { younger_than: Duration::ZERO, at_least: 1 }, false).unwrap();
+            repository.verify().unwrap_or_else(|error| panic!("{damage}: {error}"));
+            assert_eq!(
+                repository.replay(Target::Latest).unwrap().state.digest(),
+                node.state.digest(),
+                "{damage}"
+            );
+        }
+    }
+}
+
+#[test]
+fn damage_costs_only_dependent_points() {
+    let (disk, node) = repository();
+    let points = node.repository(&disk).points(node.id).unwrap();
+    for (damage, disk) in damaged(&disk) {
+        let repository = node.repository(&disk);
+        for point in &points {
+            let files =
+                point.log.iter().map(|file| file.name()).chain(point.snapshot.map(|file| file.name()));
+            if !files.chain([point.name()]).any(|name| damage.contains(&name)) {
+                let replayed = repository.replay(Target::Serial(point.serial));
+                assert_eq!(replayed.unwrap().state.digest().0, point.digest.0, "{damage}");
+            }
+        }
+        let lacks_history = damage.contains("history") && damage.ends_with("removed");
+        assert_eq!(
+            repository.history_files_missing(&points[2]).unwrap(),
+            usize::from(lacks_history),
+            "{damage}"
+        );
+        // The last state, or an error: never an earlier state without being asked.
+        if let Ok(replayed) = repository.replay(Target::Latest) {
+            assert_eq!(replayed.state.digest(), node.state.digest(), "{damage}");
+        }
+    }
+}
+
+#[test]
+fn prune_keeps_last_sound_point() {
+    let (disk, node) = repository();
+    let (repository, keep) = (node.repository(&disk), Keep { younger_than: Duration::ZERO, at_least: 1 });
+    let snapshot = repository.last_point().unwrap().snapshot.unwrap();
+    disk.mount().remove(&format!("{}/{}", node.id, snapshot.name())).unwrap();
+    let repository = node.repository(&disk);
+    assert_eq!(repository.prune(keep, false).unwrap().points, []);
+    let Err(Error::LastDamaged { serial, .. }) = repository.last_point() else {
+        panic!("it lacks its snapshot")
+    };
+    assert_eq!(counted(&repository.replay(Target::Serial(serial)).unwrap().state), 1);
+}
+
+#[test]
+fn damaged_record_repeats_no_token() {
+    let (disk, node) = repository();
+    let (id, restored) = (ClusterId([9; 16]), (node.id, Serial(1)));
+    let first = node.repository(&disk).begin(id, restored, None).unwrap();
+    disk.flip_bit(&format!("clusters/{:03}-{id}.json", first.epoch.get()), 100);
+    let second = node.repository(&disk).begin(ClusterId([8; 16]), restored, None).unwrap();
+    assert!(second.epoch > first.epoch && second.serials_above.0 > first.serials_above.0 + (1 << 33));
 }

@@ -6,6 +6,7 @@
 mod damage;
 mod epochs;
 mod fixture;
+mod logins;
 mod node;
 mod prune;
 mod runs;

@@ -167,6 +167,7 @@ impl Node {
             },
             first_log_index: self.first,
             snapshot: self.snapshot.as_ref().map(|(id, _)| (id.term, id.index)),
+            is_proven: true,
         }
     }
 
@@ -195,9 +196,8 @@ impl Node {
             entries.iter().try_for_each(|entry| writer.append(entry))?;
             archive.finish_log(writer)?;
         }
-        if let Some((from, to)) = archive.wanted_history()? {
-            (from..=to)
-                .try_for_each(|number| archive.history(number, self.history[number as usize - 1].clone()))?;
+        for number in archive.wanted_history()? {
+            archive.history(number, self.history[number as usize - 1].clone())?;
         }
         archive.finish()
     }
@@ -212,7 +212,7 @@ pub fn counter() -> Key {
     Key::new(0, *b"n")
 }
 
-fn audit() -> Audit {
+pub fn audit() -> Audit {
     Audit {
         wall_ms: 0,
         actor: "bot".into(),

@@ -1,6 +1,6 @@
 //! Runs that are killed, that work at the same time, or that find a purged log or a full disk.
 
-use backup::{ClusterId, Error, Gap, Target};
+use backup::{ClusterId, Error, Gap, Offer, Target, Timestamp};
 use store::FaultyDisk;
 
 use crate::node::{Node, counted};
@@ -153,4 +153,15 @@ fn full_disk_keeps_earlier_backups() {
     disk.set_capacity(u64::MAX);
     node.back_up(&disk).unwrap();
     assert_eq!(node.repository(&disk).verify().unwrap().points, 2);
+}
+
+#[test]
+fn time_of_points_never_goes_back() {
+    let (disk, mut node) = (FaultyDisk::new(1), Node::default());
+    let first = node.back_up(&disk).unwrap();
+    node.count(1);
+    let mut offer = Offer { is_proven: false, ..node.offer() };
+    offer.position.time = Timestamp(0);
+    let second = node.finish(node.repository(&disk).archive(offer).unwrap()).unwrap();
+    assert!(second.time > first.time && second.unproven && !first.unproven, "{second:?}");
 }

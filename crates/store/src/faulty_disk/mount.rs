@@ -65,6 +65,14 @@ impl Disk for Mount {
             .collect())
     }
 
+    fn list_directories(&self) -> io::Result<Vec<String>> {
+        let world = enter(&self.world, self.boot, Operation::Read)?;
+        let mut names =
+            Vec::from_iter(world.names.keys().filter_map(|path| Some(path.split_once('/')?.0.to_owned())));
+        names.dedup();
+        Ok(names)
+    }
+
     fn sync_dir(&self, directory: &str) -> io::Result<()> {
         let mut world = enter(&self.world, self.boot, Operation::SyncDir)?;
         let fate = world.fate(false, true);

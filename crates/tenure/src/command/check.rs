@@ -40,7 +40,7 @@ pub enum Check {
         #[arg(long)]
         holder: Option<String>,
     },
-    /// Check that a recent backup exists, without a gap.
+    /// Check that a recent backup exists, with all its files and without a gap.
     Backup {
         #[command(flatten)]
         directory: Directory,
@@ -129,17 +129,16 @@ async fn quorum(client: &Client) -> Answer {
     }
 }
 
-/// Checks the age of the last restore point, and whether log was lost before it. Reads no data: `tenure backup verify` does.
+/// Checks the age and the files of the last restore point, and whether log was lost before it. Reads no data: `tenure backup verify` does.
 fn backup(directory: &Path, max_age: Duration) -> Answer {
     let check = "backup";
     let answer = |status, message| Answer { check, status, message };
-    let clusters = match super::backup::repository(directory).clusters() {
-        Ok(clusters) => clusters,
+    let repository = super::backup::repository(directory);
+    let last = repository.last_point().and_then(|last| Ok((repository.history_files_missing(&last)?, last)));
+    let (missing, last) = match last {
+        Ok(last) => last,
         Err(error @ ::backup::Error::Io(_)) => return answer(Level::Unknown, error.to_string()),
         Err(error) => return answer(Level::Critical, error.to_string()),
-    };
-    let Some(last) = clusters.last().and_then(|cluster| cluster.points.last()) else {
-        return answer(Level::Critical, "no backup".into());
     };
     let age = Timestamp(node::world::wall_ms()).since(last.time);
     let said =
@@ -150,6 +149,12 @@ fn backup(directory: &Path, max_age: Duration) -> Answer {
         Some(gap) => {
             let lost = format!("log entries {} to {} before it were never archived", gap.first, gap.last);
             answer(Level::Warning, format!("{message}; {lost}: run backups more often"))
+        }
+        None if missing > 0 => {
+            answer(Level::Warning, format!("{message}; {missing} of its history files are missing"))
+        }
+        None if last.unproven => {
+            answer(Level::Warning, format!("{message}; it was made without a quorum, and can lack writes"))
         }
         None => answer(Level::Ok, message),
     }
@@ -162,8 +167,13 @@ async fn cert(client: &Client) -> Answer {
         Err(error) => return Answer { check, status: Level::Critical, message: error.to_string() },
     };
     let mut findings = silent_nodes(client, &cluster).await;
-    let refused = cluster.problems.iter().filter(|it| it.code == "certificate_unusable" || it.code == "peer_connection_failed");
-    findings.extend(refused.filter(|_| !cluster.certificates.is_empty()).map(|it| (Level::Warning, it.what.clone())));
+    let refused = cluster
+        .problems
+        .iter()
+        .filter(|it| it.code == "certificate_unusable" || it.code == "peer_connection_failed");
+    findings.extend(
+        refused.filter(|_| !cluster.certificates.is_empty()).map(|it| (Level::Warning, it.what.clone())),
+    );
     findings.push(match cluster.certificates.iter().min_by_key(|it| it.days_left) {
         None => (Level::Ok, "the nodes that answer use no certificates".into()),
         Some(first) => {

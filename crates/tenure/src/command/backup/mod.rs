@@ -21,7 +21,7 @@ use tenure_client::Client;
 
 pub use self::restore::Restore;
 use crate::failure::{Exit, Failure};
-use crate::output::{Format, Table, or_dash};
+use crate::output::{Format, Table, or_dash, warn};
 
 #[derive(Subcommand, Debug)]
 pub enum BackupCommand {
@@ -101,6 +101,10 @@ struct PointView {
     bytes: u64,
     /// Log entries before this point that were never archived.
     gap: Option<Gap>,
+    /// False if no quorum confirmed that it has every write that was acknowledged before its run.
+    proven: bool,
+    /// A file that its restore needs is damaged or missing.
+    damage: Option<String>,
 }
 
 impl PointView {
@@ -113,23 +117,33 @@ impl PointView {
             since_serial: before.filter(|_| point.gap.is_none()).map(|before| before.serial),
             bytes: point.bytes(),
             gap: point.gap,
+            proven: !point.unproven,
+            damage: None,
         }
     }
 }
 
 fn list(directory: &Path, format: Format) -> Result<()> {
-    let clusters = repository(directory).clusters().map_err(failure)?;
+    let repository = repository(directory);
+    let clusters = repository.clusters().map_err(failure)?;
+    repository.unreadable().map_err(failure)?.into_iter().for_each(warn);
     let views = |cluster: &Cluster| {
         let before = std::iter::once(None).chain(cluster.points.iter().map(Some));
         let views = cluster.points.iter().zip(before).map(|(point, before)| PointView::new(point, before));
-        views.collect::<Vec<_>>()
+        let damage =
+            repository.faults(&cluster.points).into_iter().map(|fault| fault.map(|it| it.to_string()));
+        views.zip(damage).map(|(view, damage)| PointView { damage, ..view }).collect::<Vec<_>>()
     };
     let points: Vec<PointView> = clusters.iter().flat_map(views).collect();
     Ok(format.many(&points, |points| {
         let mut table =
             Table::with_head(&["time", "since_serial", "serial", "index", "size", "log", "cluster_id"]);
         for point in points {
-            let log = point.gap.map_or("whole".into(), |gap| format!("gap: {} to {}", gap.first, gap.last));
+            let log = match (&point.damage, point.gap) {
+                (Some(damage), _) => damage.clone(),
+                (None, Some(gap)) => format!("gap: {} to {}", gap.first, gap.last),
+                (None, None) => if point.proven { "whole" } else { "not proven" }.into(),
+            };
             table.row([
                 point.time.clone(),
                 or_dash(point.since_serial),
@@ -206,8 +220,12 @@ pub fn failure(error: Error) -> Failure {
         Error::Damaged { .. } | Error::Missing { .. } | Error::OtherDigest { .. } => (
             Exit::Error,
             "BACKUP_DAMAGED",
-            "restore another point (tenure backup list), or use a copy of the directory; then start a new directory",
+            "restore another point (tenure backup list), or use a copy of the directory; tenure backup run makes a sound one",
         ),
+        Error::LastDamaged { .. } => {
+            (Exit::Error, "BACKUP_DAMAGED", "pass that serial as --to-serial, or use a copy of the directory")
+        }
+        Error::NewerFormat { .. } => (Exit::Error, "BACKUP_DAMAGED", "install the version that wrote it"),
         Error::Empty { .. } => {
             (Exit::NotFound, "NO_BACKUP", "check the directory; tenure backup run DIR makes a backup")
         }

@@ -4,12 +4,13 @@
 //! (`consensus/src/admin/restoring.rs`). Nothing is changed before the operator has confirmed. The token epoch of the new cluster is
 //! durable in the directory of the backups before any node gets the state. A restore that was interrupted can be repeated.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use backup::{Beginning, ClusterId, Replayed, Repository, Target, Timestamp};
-use domain::{Serial, Token};
+use domain::{Access, Serial, Token, User, UserName};
 use node::world;
 use serde::Serialize;
 use tenure_client::Client;
@@ -26,7 +27,7 @@ use crate::args::Why;
 use crate::command::confirmed;
 use crate::command::order::args::instant;
 use crate::failure::{Exit, Failure};
-use crate::output::{Format, Table};
+use crate::output::{Format, Table, warn};
 
 /// Timeout of a connection attempt to a member of the lost cluster.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -69,7 +70,21 @@ struct Restored {
     order_ids_above: u64,
     /// Sealed history files that are damaged or missing in the backup.
     history_files_missing: u64,
+    /// Users, passwords and access tokens that were revoked after the restored position, and stay so.
+    kept_out: Vec<String>,
+    /// The users of the new cluster.
+    logins: Vec<Login>,
+    rights_enforced: bool,
     took_ms: u64,
+}
+
+#[derive(Serialize)]
+struct Login {
+    user: String,
+    role: String,
+    has_password: bool,
+    /// Ids of its access tokens that have not expired.
+    tokens: Vec<u64>,
 }
 
 pub async fn run(client: &Client, restore: Restore, format: Format) -> Result<()> {
@@ -91,10 +106,13 @@ pub async fn run(client: &Client, restore: Restore, format: Format) -> Result<()
     let repository = repository(&directory.dir);
     let founders = empty_nodes(client).await?;
     refuse_if_used(&repository, &founders)?;
-    let replayed = {
-        let repository = repository.clone();
-        tokio::task::spawn_blocking(move || repository.replay(target)).await?.map_err(failure)?
+    let source = repository.clone();
+    let replay = move || {
+        let mut replayed = source.replay(target)?;
+        let digest = replayed.state.digest().to_string();
+        source.keep_out_revoked(&mut replayed).map(|kept_out| (replayed, digest, kept_out))
     };
+    let (replayed, digest, kept_out) = tokio::task::spawn_blocking(replay).await?.map_err(failure)?;
     refuse_if_alive(client, &repository, &replayed).await?;
     let (serial, time) = (replayed.state.serial(), replayed.time);
     let age = Timestamp(world::wall_ms()).since(time);
@@ -103,6 +121,9 @@ pub async fn run(client: &Client, restore: Restore, format: Format) -> Result<()
         founders.members.len(),
         humantime::format_duration(Duration::from_secs(age.as_secs())),
     );
+    for cause in &kept_out.unknown {
+        warn(format_args!("{cause}; so logins that were revoked after serial {serial} can work again"));
+    }
     let reason = confirmed(why, &question)?;
 
     let id = founders.cluster_id.unwrap_or_else(|| ClusterId(rand::random()));
@@ -120,7 +141,7 @@ pub async fn run(client: &Client, restore: Restore, format: Format) -> Result<()
         subject: format!("serial {serial} of cluster {}", replayed.cluster_id),
         reason: Some(reason),
     };
-    let digest = replayed.state.digest().to_string();
+    let access = replayed.state.access().clone();
     let response = send(client, &first, head, repository, replayed).await?;
     let restored = Restored {
         cluster_id: id.to_string(),
@@ -132,24 +153,56 @@ pub async fn run(client: &Client, restore: Restore, format: Format) -> Result<()
         tokens_above: Token::new(epoch, Serial(0)).as_u64(),
         order_ids_above: response.serial,
         history_files_missing: response.history_files_missing,
+        kept_out: kept_out.changes,
+        logins: logins(&access),
+        rights_enforced: access.enforced,
         took_ms: u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX),
     };
-    Ok(format.one(&restored, |restored| {
-        let mut table = Table::default();
-        table.row([format!(
-            "restored: serial {serial} of {time} is now cluster {} with {nodes} nodes",
-            restored.cluster_id
-        )]);
-        if restored.history_files_missing > 0 {
-            table.row([format!(
-                "{} history files are missing: some closed orders cannot be read",
-                restored.history_files_missing
-            )]);
+    Ok(format.one(&restored, table)?)
+}
+
+fn logins(access: &Access) -> Vec<Login> {
+    let now_ms = world::wall_ms();
+    let login = |(name, user): (&UserName, &User)| {
+        let valid = access.tokens.values().filter(|token| token.user == *name && !token.is_expired(now_ms));
+        let tokens = BTreeSet::from_iter(valid.map(|token| token.id.0)).into_iter().collect();
+        Login {
+            user: name.to_string(),
+            role: user.rights.role.to_string(),
+            has_password: user.password.is_some(),
+            tokens,
         }
-        table.row(["next: check `tenure reconcile report`; then resume trading:"]);
-        table.row(["      tenure kill-switch release --reason TEXT"]);
-        table
-    })?)
+    };
+    access.users.iter().map(login).collect()
+}
+
+fn table(restored: &Restored) -> Table {
+    let Restored { serial, time, cluster_id, nodes, history_files_missing, .. } = restored;
+    let mut table = Table::default();
+    table
+        .row([format!("restored: serial {serial} of {time} is now cluster {cluster_id} with {nodes} nodes")]);
+    if *history_files_missing > 0 {
+        table.row([format!(
+            "{history_files_missing} history files are missing: some closed orders cannot be read"
+        )]);
+    }
+    restored.kept_out.iter().for_each(|change| table.row([change]));
+    if !restored.logins.is_empty() {
+        let state = if restored.rights_enforced { "enforced" } else { "not enforced" };
+        table.row([format!(
+            "rights are {state}; these logins work, also if they were revoked after the last backup:"
+        )]);
+    }
+    for Login { user, role, has_password, tokens } in &restored.logins {
+        let password = has_password.then(|| "password".to_owned());
+        let proofs =
+            Vec::from_iter(password.into_iter().chain(tokens.iter().map(|id| format!("token {id}"))));
+        let proofs = if proofs.is_empty() { "only a client certificate".into() } else { proofs.join(", ") };
+        table.row([format!("  {user} ({role}): {proofs}")]);
+    }
+    table.row(["next: check `tenure reconcile report`; then resume trading:"]);
+    table.row(["      tenure kill-switch release --reason TEXT"]);
+    table
 }
 
 /// Nodes without data, in the order of their ids.
@@ -321,7 +374,7 @@ fn produce<E>(
                 }
             }
             // The state matters more: the response counts the files that are missing.
-            Err(error) => eprintln!("warning: {error}"),
+            Err(error) => warn(error),
         }
         previous = sealed.chain;
     }

@@ -1,14 +1,17 @@
 //! `tenure backup run`: copies what a directory lacks from a node.
 //!
-//! It asks all endpoints and prefers a follower, so that the leader is not disturbed. If a node cannot give something, or the
+//! It takes a node for which a quorum has confirmed that it has every write, and prefers a follower, so that the leader is not
+//! disturbed. Without a quorum it takes the node with the longest log, and warns. If a node cannot give something, or the
 //! connection breaks, the next node is asked; what is stored already is not fetched again. If the process is killed, the backups
 //! of earlier runs stay as they are.
 
+use std::cmp::Reverse;
 use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Result;
-use backup::{Archive, ClusterId, Offer, Point, Position, Timestamp};
+use api::{Reason, reason_of};
+use backup::{Archive, ClusterId, Offer, Point, Position, Repository, Timestamp};
 use domain::Epoch;
 use futures_util::future::join_all;
 use serde::Serialize;
@@ -21,9 +24,9 @@ use wire::v1::{self, DescribeBackupRequest, DescribeBackupResponse};
 
 use super::{PointView, failure, repository, size};
 use crate::failure::{Exit, Failure};
-use crate::output::{Format, Table};
+use crate::output::{Format, Table, warn};
 
-/// A node that does not describe itself within this time is asked last.
+/// A node that does not describe itself within this time is left out.
 const DESCRIBE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A node that sends nothing for this long is given up.
@@ -32,8 +35,8 @@ const PIECE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Largest message: a batch of log entries. A single entry has at most 4 MiB.
 const MESSAGE_BYTES_MAX: usize = 8 * 1024 * 1024;
 
-/// Entries by which a follower may be behind the last node and still be preferred to the leader.
-const LAG_MAX: u64 = 1000;
+/// Timeout of the quorum round that proves a node current. It outlasts an election.
+const QUORUM_WAIT: Duration = Duration::from_secs(3);
 
 #[derive(Serialize)]
 struct View {
@@ -51,30 +54,38 @@ pub async fn run(
     if_older_than: Option<Duration>,
     format: Format,
 ) -> Result<()> {
+    let repository = repository(directory);
     if let Some(limit) = if_older_than
-        && let Some(last) = last_point(directory)?
+        && let Ok(last) = repository.last_point()
+        && !last.unproven
+        && repository.history_files_missing(&last).is_ok_and(|missing| missing == 0)
+        && Timestamp(node::world::wall_ms()).since(last.time) < limit
     {
-        let age = Timestamp(node::world::wall_ms()).since(last.time);
-        if age < limit {
-            let view = View { done: false, point: PointView::new(&last, None) };
-            return print(format, &view, format!("nothing to do: the last backup is of {}", last.time));
-        }
+        let view = View { done: false, point: PointView::new(&last, None) };
+        return print(format, &view, format!("nothing to do: the last backup is of {}", last.time));
     }
     let mut failed = Failure::usage("no endpoints: set --endpoints".into());
-    let next = last_point(directory)?.map_or(0, |last| last.index + 1);
-    let Nodes { nodes, replaced } = nodes(client, next).await?;
-    for (address, mut node) in nodes {
-        match back_up(directory, &mut node, &replaced).await {
+    let last = repository.clusters().ok().and_then(|mut clusters| clusters.pop()?.points.pop());
+    let sources = sources(client, last.map_or(0, |last| last.index + 1)).await?;
+    for (address, node) in &sources.nodes {
+        match back_up(client, &repository, node.clone(), &sources).await {
             Ok((before, point)) => {
+                if point.unproven {
+                    warn(format_args!(
+                        "no quorum: it is not proven that this backup has every acknowledged write. It has what {address} had \
+                         applied, up to serial {}. Run it again when a majority answers",
+                        point.serial
+                    ));
+                }
                 if let Some(gap) = point.gap {
-                    eprintln!(
-                        "warning: log entries {} to {} were deleted before a run archived them; states between serial {} and {} cannot \
+                    warn(format_args!(
+                        "log entries {} to {} were deleted before a run archived them; states between serial {} and {} cannot \
                          be restored. Run backups more often, or raise log.retain.",
                         gap.first,
                         gap.last,
                         before.as_ref().map_or(0, |before| before.serial),
                         point.serial
-                    );
+                    ));
                 }
                 let line = format!(
                     "backed up to serial {} of {} ({})",
@@ -88,9 +99,10 @@ pub async fn run(
                     line,
                 );
             }
+            Err(Fault::Incomplete(status)) => return Err(Failure::from_status(status).into()),
             Err(Fault::Repository(error)) => return Err(failure(error).into()),
             Err(Fault::Node(status)) => {
-                eprintln!("warning: {address}: {}", status.message());
+                warn(format_args!("{address}: {}", status.message()));
                 failed = Failure::from_status(status);
             }
         }
@@ -106,36 +118,62 @@ fn print(format: Format, view: &View, line: String) -> Result<()> {
     })?)
 }
 
-/// Returns the last restore point, or none for a new directory.
-fn last_point(directory: &Path) -> Result<Option<Point>, Failure> {
-    match repository(directory).clusters() {
-        Ok(clusters) => Ok(clusters.into_iter().next_back().and_then(|mut cluster| cluster.points.pop())),
-        Err(backup::Error::Empty { .. }) => Ok(None),
-        Err(error) => Err(failure(error)),
-    }
-}
-
 /// Nodes that can give a backup.
-struct Nodes {
-    /// The best first: those that have kept the log since the last backup, then followers that have kept up, then the others.
+struct Sources {
+    /// The best first: those that have kept the log since the last backup, then followers.
     nodes: Vec<(String, BackupClient)>,
+    /// Whether a quorum has confirmed for each that it had every acknowledged write.
+    are_proven: bool,
     /// Ids of the clusters that theirs replaced. A node that joined later does not know them.
     replaced: Vec<String>,
 }
 
-/// Asks all nodes. `next` is the index of the log entry after the last backup.
-async fn nodes(client: &Client, next: u64) -> Result<Nodes, Failure> {
+struct Candidate {
+    address: String,
+    node: BackupClient,
+    described: DescribeBackupResponse,
+    is_proven: bool,
+}
+
+/// Asks the endpoints, and the other members if no endpoint has a quorum. `next` is the index of the log entry after the last backup.
+async fn sources(client: &Client, next: u64) -> Result<Sources, Failure> {
+    let mut found = candidates(client).await?;
+    if !found.iter().any(|it| it.is_proven) {
+        let members = found[0].described.members.iter().map(|member| member.api.clone());
+        let others = members.filter(|api| client.channels().all(|(address, _)| address != api)).collect();
+        if let Ok(others) = client.at(others) {
+            let cluster_id =
+                |it: &Candidate| it.described.header.as_ref().map(|header| header.cluster_id.clone());
+            let (ours, others) = (cluster_id(&found[0]), candidates(&others).await.unwrap_or_default());
+            found.extend(others.into_iter().filter(|it| cluster_id(it) == ours));
+        }
+    }
+    let replaced = found.iter().flat_map(|it| it.described.replaced.clone()).collect();
+    let are_proven = found.iter().any(|it| it.is_proven);
+    found.retain(|it| it.is_proven == are_proven);
+    found.sort_by_key(|Candidate { described, .. }| {
+        let index = described.point.as_ref().filter(|_| !are_proven).map(|point| point.index);
+        (Reverse(index), described.first_log_index > next, described.leads)
+    });
+    Ok(Sources { nodes: found.into_iter().map(|it| (it.address, it.node)).collect(), are_proven, replaced })
+}
+
+/// Returns the nodes at the endpoints that have data of a cluster. Fails if there is none.
+async fn candidates(client: &Client) -> Result<Vec<Candidate>, Failure> {
     let describe = async |(address, channel): &(String, Channel)| {
-        let mut node = BackupClient::new(channel.clone()).max_decoding_message_size(MESSAGE_BYTES_MAX);
+        let mut node = backups(channel);
         let described = timeout(DESCRIBE_TIMEOUT, node.describe_backup(DescribeBackupRequest {})).await;
         let described = described.unwrap_or_else(|_| Err(Status::deadline_exceeded("no answer")));
         (address.clone(), node, described.map(Response::into_inner))
     };
+    let (descriptions, statuses) =
+        tokio::join!(join_all(client.channels().map(describe)), client.statuses(QUORUM_WAIT));
     let (mut found, mut failed) = (Vec::new(), None);
-    for (address, node, described) in join_all(client.channels().map(describe)).await {
+    for ((address, node, described), (_, status)) in descriptions.into_iter().zip(statuses) {
         match described {
             Ok(described) if described.point.is_some() && !described.out_of_service => {
-                found.push((address, node, described));
+                let is_proven = status.is_ok_and(|status| status.proven_term.is_some());
+                found.push(Candidate { address, node, described, is_proven });
             }
             Ok(_) => {}
             Err(status) if status.code() == Code::Unimplemented => {
@@ -145,25 +183,17 @@ async fn nodes(client: &Client, next: u64) -> Result<Nodes, Failure> {
             Err(status) => failed = Some(Failure::unreachable(&address, &status)),
         }
     }
-    if found.is_empty() {
-        let message = "no node at the endpoints belongs to a cluster";
-        return Err(
-            failed.unwrap_or_else(|| Failure::new(Exit::NoQuorum, "NO_QUORUM", message, "tenure status"))
-        );
-    }
-    let index = |described: &DescribeBackupResponse| described.point.as_ref().map_or(0, |point| point.index);
-    let last = found.iter().map(|(_, _, described)| index(described)).max().unwrap_or(0);
-    found.sort_by_key(|(_, _, described)| {
-        (described.first_log_index > next, index(described) + LAG_MAX < last, described.leads)
-    });
-    let replaced = found.iter().flat_map(|(_, _, described)| described.replaced.clone()).collect();
-    Ok(Nodes { nodes: found.into_iter().map(|(address, node, _)| (address, node)).collect(), replaced })
+    let message = "no node at the endpoints belongs to a cluster";
+    let none = || Failure::new(Exit::NoQuorum, "NO_QUORUM", message, "tenure status");
+    if found.is_empty() { Err(failed.unwrap_or_else(none)) } else { Ok(found) }
 }
 
 /// The reason why a run did not finish.
 enum Fault {
     /// Another node may be able to help.
     Node(Status),
+    /// The restore point is written, but lacks a history file that a silent member may have.
+    Incomplete(Status),
     Repository(backup::Error),
 }
 
@@ -185,15 +215,22 @@ impl From<backup::Error> for Fault {
 
 /// Copies what the directory lacks from one node. Returns the restore point before, and the new one.
 async fn back_up(
-    directory: &Path,
-    node: &mut BackupClient,
-    replaced: &[String],
+    client: &Client,
+    repository: &Repository,
+    mut node: BackupClient,
+    sources: &Sources,
 ) -> Result<(Option<Point>, Point), Fault> {
     let described = opened(node.describe_backup(DescribeBackupRequest {})).await?;
-    let offer = offer(DescribeBackupResponse { replaced: replaced.to_vec(), ..described })?;
-    let repository = repository(directory);
+    let offer = offer(
+        DescribeBackupResponse { replaced: sources.replaced.clone(), ..described },
+        sources.are_proven,
+    )?;
     let (cluster, index) = (offer.cluster_id, offer.position.index);
+    let members = client.at(offer.position.members.clone()).ok();
     let mut archive = repository.archive(offer)?;
+    for damage in archive.damage() {
+        warn(format_args!("{damage}; this run does not build on it, and earlier restore points can be lost"));
+    }
     let before = repository.points(cluster)?.pop();
     if before.as_ref().is_some_and(|before| before.index > index) {
         return Err(Status::unavailable("the node lacks entries that the last backup has").into());
@@ -208,12 +245,31 @@ async fn back_up(
         archive.finish_snapshot(writer)?;
     }
     if let Some((from, to)) = archive.wanted_log() {
-        copy_log(&mut archive, node, from, to).await?;
+        copy_log(&mut archive, &mut node, from, to).await?;
     }
-    if let Some((from, to)) = archive.wanted_history()? {
-        copy_history(&archive, node, from, to).await?;
+    let members = members
+        .iter()
+        .flat_map(Client::channels)
+        .map(|(address, channel)| (address.clone(), backups(channel)));
+    let mut holders: Vec<_> = sources.nodes.iter().cloned().chain(members).map(Ok).collect();
+    let mut incomplete = Ok(());
+    for number in archive.wanted_history()? {
+        if copy_history(&archive, &mut holders, number).await? {
+            continue;
+        }
+        match holders.iter().find_map(|holder| holder.as_ref().err()) {
+            Some(silent) => {
+                let message = format!("the backup is stored, but lacks history file {number}; {silent}");
+                incomplete = Err(Fault::Incomplete(Reason::HistoryIncomplete.status(message)));
+            }
+            // No later backup can have it either.
+            None => warn(format_args!(
+                "no member has history file {number}: its closed orders and audit records are lost"
+            )),
+        }
     }
-    Ok((before, archive.finish()?))
+    let point = archive.finish()?;
+    incomplete.map(|()| (before, point))
 }
 
 async fn copy_log(archive: &mut Archive, node: &mut BackupClient, from: u64, to: u64) -> Result<(), Fault> {
@@ -235,23 +291,35 @@ async fn copy_log(archive: &mut Archive, node: &mut BackupClient, from: u64, to:
     Ok(archive.finish_log(writer)?)
 }
 
-async fn copy_history(archive: &Archive, node: &mut BackupClient, from: u64, to: u64) -> Result<(), Fault> {
-    let mut pieces = opened(node.read_history(v1::ReadHistoryRequest { from, to })).await?;
-    let (mut number, mut file) = (from, Vec::new());
-    while let Some(piece) = next(&mut pieces).await? {
-        if piece.number != number {
-            archive.history(number, std::mem::take(&mut file).into())?;
-            number = piece.number;
+/// Copies a history file from the first node that has it, and returns whether one has. A node that fails is replaced by its error.
+async fn copy_history(
+    archive: &Archive,
+    holders: &mut [Result<(String, BackupClient), String>],
+    number: u64,
+) -> Result<bool, backup::Error> {
+    let read = async |mut node: BackupClient| {
+        let mut pieces =
+            opened(node.read_history(v1::ReadHistoryRequest { from: number, to: number })).await?;
+        let mut file = Vec::new();
+        while let Some(piece) = next(&mut pieces).await? {
+            file.extend_from_slice(&piece.bytes);
         }
-        file.extend_from_slice(&piece.bytes);
+        Ok::<_, Status>(file)
+    };
+    for holder in holders {
+        let Ok((address, node)) = &holder else { continue };
+        match read(node.clone()).await.map(|file| archive.history(number, file.into())) {
+            Ok(Err(damaged @ backup::Error::Damaged { .. })) => warn(format_args!("{address}: {damaged}")),
+            Ok(stored) => return stored.map(|()| true),
+            Err(status) if reason_of(&status) == Some(Reason::HistoryIncomplete) => {}
+            Err(status) => *holder = Err(format!("{address}: {}", status.message())),
+        }
     }
-    if number != to {
-        return Err(Status::data_loss(format!(
-            "the node sent no history file after {number}, and there are {to}"
-        ))
-        .into());
-    }
-    Ok(archive.history(number, file.into())?)
+    Ok(false)
+}
+
+fn backups(channel: &Channel) -> BackupClient {
+    BackupClient::new(channel.clone()).max_decoding_message_size(MESSAGE_BYTES_MAX)
 }
 
 /// Returns the answer to a request, which may be a stream.
@@ -269,7 +337,7 @@ async fn in_time<T>(answer: impl Future<Output = Result<T, Status>>) -> Result<T
 }
 
 /// Reads the description of a node.
-fn offer(described: DescribeBackupResponse) -> Result<Offer, Status> {
+fn offer(described: DescribeBackupResponse, is_proven: bool) -> Result<Offer, Status> {
     let wrong = |what: &str| Status::data_loss(format!("the node described itself without a valid {what}"));
     let header = described.header.unwrap_or_default();
     let point = described.point.ok_or_else(|| wrong("position"))?;
@@ -293,5 +361,6 @@ fn offer(described: DescribeBackupResponse) -> Result<Offer, Status> {
         },
         first_log_index: described.first_log_index,
         snapshot: described.snapshot.map(|snapshot| (snapshot.term, snapshot.index)),
+        is_proven,
     })
 }

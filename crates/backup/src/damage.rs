@@ -1,0 +1,83 @@
+//! Finds damaged and missing files without reading the data, and the restore points that they cost.
+//!
+//! `tenure backup list` and `tenure check backup` show the results, and a restore and `prune.rs` depend on them. Only `verify.rs` and
+//! a run find damage in the middle of a snapshot or a log file.
+
+use std::collections::BTreeMap;
+
+use crate::Error;
+use crate::point::{Point, Timestamp, history_name};
+use crate::repository::{CLUSTERS, Repository};
+
+impl Repository {
+    /// Returns an error for each restore point and each record of a cluster that cannot be read.
+    pub fn unreadable(&self) -> Result<Vec<Error>, Error> {
+        let origins = self.origins()?;
+        let mut errors = Vec::from_iter(origins.iter().filter_map(|file| file.content.clone().err()));
+        for cluster in self.all_clusters()? {
+            if !cluster.points.is_empty() && origins.iter().all(|file| file.cluster_id != cluster.id) {
+                errors.push(Error::Missing {
+                    file: self.disk.locate(&format!("{CLUSTERS}/000-{}.json", cluster.id)),
+                });
+            }
+            errors.extend(cluster.unreadable.into_iter().map(|(_, error)| error));
+        }
+        Ok(errors)
+    }
+
+    /// Returns for each restore point of one cluster the first file that its restore would miss.
+    pub fn faults(&self, points: &[Point]) -> Vec<Option<Error>> {
+        let mut opened: BTreeMap<(String, u32), Option<Error>> = BTreeMap::new();
+        let fault = |point: &Point| {
+            let (id, base) = (point.cluster_id, point.snapshot.map(|file| file.index));
+            let of_snapshot = point.snapshot.and_then(|file| {
+                opened
+                    .entry((file.name(), file.checksum))
+                    .or_insert_with(|| self.snapshot(id, &file).err())
+                    .clone()
+            });
+            let mut needed = point.log.iter().filter(|file| Some(file.last) > base);
+            of_snapshot.or_else(|| {
+                needed.find_map(|file| {
+                    opened
+                        .entry((file.name(), file.checksum))
+                        .or_insert_with(|| self.log(id, file).err())
+                        .clone()
+                })
+            })
+        };
+        points.iter().map(fault).collect()
+    }
+
+    /// Returns the number of history files of a restore point that do not exist. Its state can be restored without them.
+    pub fn history_files_missing(&self, point: &Point) -> Result<usize, Error> {
+        let names = self.list(&point.cluster_id.to_string())?;
+        Ok((1..=point.history_files)
+            .filter(|number| names.binary_search(&history_name(*number)).is_err())
+            .count())
+    }
+
+    /// Returns the last restore point of all. Fails if it cannot be read, or lacks a file.
+    pub fn last_point(&self) -> Result<Point, Error> {
+        let mut points = self.clusters()?.pop().map(|cluster| cluster.points).unwrap_or_default();
+        let last = points.pop().expect("only clusters with a point are listed");
+        let mut unreadable = self.all_clusters()?.into_iter().flat_map(|cluster| cluster.unreadable);
+        let later = unreadable.find(|(name, _)| time_in_name(name) > Some(last.time)).map(|(_, error)| error);
+        let fault = self.faults(std::slice::from_ref(&last)).pop().flatten();
+        let Some(cause) = later.or(fault) else { return Ok(last) };
+        points.push(last);
+        match self.last_sound(&points) {
+            Some(sound) => Err(Error::LastDamaged { cause: cause.into(), serial: points[sound].serial }),
+            None => Err(cause),
+        }
+    }
+
+    /// Returns the position of the last restore point that has all its files.
+    pub(crate) fn last_sound(&self, points: &[Point]) -> Option<usize> {
+        self.faults(points).iter().rposition(Option::is_none)
+    }
+}
+
+pub(crate) fn time_in_name(point: &str) -> Option<Timestamp> {
+    point.strip_suffix(".json")?.rsplit_once('-')?.1.parse().ok().map(Timestamp)
+}
