@@ -1,0 +1,10 @@
+# Evictions, such as those of `kubectl drain`, leave a quorum.
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: tenure
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels:
+      app.kubernetes.io/name: tenure
