@@ -17,7 +17,7 @@ const SUITE: &str = "bookworm";
 const MIRROR: &str = "http://deb.debian.org/debian";
 
 /// Packages that a machine has, beyond the essential ones: with libnss-systemd temporary users have names, as on real machines; the
-/// package recommends two; and files are copied by SSH.
+/// package needs root certificates and recommends a time service; and files are copied by SSH.
 const PACKAGES: &str = "--include=systemd,systemd-sysv,libnss-systemd,procps,ca-certificates,systemd-timesyncd,openssh-server,\
                         openssh-client";
 
