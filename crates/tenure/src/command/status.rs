@@ -9,6 +9,7 @@ use diagnosis::limits::QUORUM_WAIT;
 use http::Diagnosis;
 use node::world;
 use tenure_client::Client;
+use wire::v1;
 
 use crate::failure::{Exit, Failure};
 use crate::output::{Format, Table, or_dash};
@@ -28,7 +29,7 @@ pub async fn run(client: &Client, format: Format) -> Result<()> {
     Ok(())
 }
 
-/// Asks every endpoint for its status, then every other member that the answers name. It does not call `Diagnose`: nodes before 0.3.0
+/// Asks every endpoint for its status, then every other member that the answers name. It prefers that to `Diagnose`: nodes before 0.3.0
 /// lack it, and an operator can reach nodes that do not reach each other.
 pub async fn diagnose(client: &Client) -> Result<Diagnosis> {
     let mut survey = Survey::default();
@@ -49,6 +50,14 @@ pub async fn diagnose(client: &Client) -> Result<Diagnosis> {
     if !others.is_empty() {
         let others = client.at(others)?.statuses(SECOND_QUORUM_WAIT).await;
         survey.answers.extend(others.into_iter().filter_map(|(_, status)| status.ok()));
+    }
+    // The admin socket needs neither TLS nor a login, and the other members do. Their peer can ask them.
+    if survey.silent_members().next().is_some()
+        && client.channels().all(|(address, _)| address.starts_with("unix:"))
+        && let Ok(answer) =
+            client.call(async |node| Client::cluster(node).diagnose(v1::DiagnoseRequest {}).await).await
+    {
+        return Ok(answer.diagnosis.unwrap_or_default().into());
     }
     Ok(diagnosis::diagnose(survey, world::wall_ms()).into())
 }
