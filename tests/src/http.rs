@@ -58,7 +58,8 @@ pub async fn send(port: u16, path: &str) -> Result<Sent> {
 
 async fn send_request(port: u16, what: &str, head: &str, body: &str) -> Result<Sent> {
     let mut stream = TcpStream::connect(("127.0.0.1", port)).await?;
-    let request = format!("{what} HTTP/1.1\r\nHost: 127.0.0.1\r\nConnection: close\r\n{head}\r\n{body}");
+    let host = if head.starts_with("Host:") { "" } else { "Host: 127.0.0.1\r\n" };
+    let request = format!("{what} HTTP/1.1\r\n{host}Connection: close\r\n{head}\r\n{body}");
     stream.write_all(request.as_bytes()).await?;
     Ok(Sent(stream))
 }

@@ -39,6 +39,8 @@ pub struct NodeFile {
     pub environment: Vec<(OsString, OsString)>,
     /// Binary of the node.
     pub binary: PathBuf,
+    /// Start from the configuration file as it is, instead of writing it.
+    pub keeps_file: bool,
 }
 
 pub struct Node {
@@ -48,7 +50,8 @@ pub struct Node {
 
 impl NodeFile {
     pub fn new(id: u64, data: PathBuf, first_port: u16) -> Self {
-        Self { id, data, first_port, settings: LOG.into(), environment: Vec::new(), binary: suite::binary() }
+        let (settings, environment, binary) = (LOG.into(), Vec::new(), suite::binary());
+        Self { id, data, first_port, settings, environment, binary, keeps_file: false }
     }
 
     pub fn api(&self) -> String {
@@ -77,7 +80,11 @@ impl NodeFile {
         self.data.with_extension("toml")
     }
 
-    fn write(&self) -> Result<PathBuf> {
+    /// Writes the configuration file, and returns its path.
+    pub fn write(&self) -> Result<PathBuf> {
+        if self.keeps_file {
+            return Ok(self.path());
+        }
         let Self { id, data, settings, .. } = self;
         let (redis, sentinel, http) = (self.redis_port(), self.sentinel_port(), self.http_port());
         let text = format!(

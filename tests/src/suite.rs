@@ -7,11 +7,12 @@ use std::cell::RefCell;
 use std::env;
 use std::ffi::OsString;
 use std::io::Write;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
+use std::process::Command;
 use std::sync::{PoisonError, RwLock};
 use std::time::Duration;
 
-use anyhow::{Result, bail};
+use anyhow::{Result, bail, ensure};
 use tempfile::TempDir;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::time::sleep;
@@ -122,6 +123,20 @@ fn can_run(name: &str) -> bool {
 /// Returns the binary under test.
 pub fn binary() -> PathBuf {
     env::var_os(BINARY).map(PathBuf::from).expect("a test runs only if the binary is there")
+}
+
+/// Writes a script into the directory that runs the binary under test after `prefix`, such as `ulimit -n 2200; exec`.
+pub fn wrapped_binary(directory: &Path, prefix: &str) -> Result<PathBuf> {
+    let script = directory.join("wrapped");
+    // Another process writes it: a child of this one could inherit the open file, and it could then not be executed.
+    let text = format!("#!/bin/sh\n{prefix} '{}' \"$@\"", binary().display());
+    let mut write = Command::new("sh");
+    let written = write
+        .args(["-c", "printf '%s\\n' \"$0\" > \"$1\" && chmod +x \"$1\"", &text])
+        .arg(&script)
+        .status()?;
+    ensure!(written.success(), "{script:?} cannot be written");
+    Ok(script)
 }
 
 /// Returns the path of a tool that `cargo xtask test` installs, from the variable that holds it. Returns `None` if the tool

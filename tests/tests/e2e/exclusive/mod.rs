@@ -6,6 +6,7 @@ mod dev;
 mod exec;
 mod gateway_leader_killed;
 mod holder_and_leader_killed;
+mod idle_flood;
 mod leader_frozen;
 mod leader_killed;
 mod leader_stopped;

@@ -358,3 +358,41 @@ fn wrong_backup_is_refused() {
         Ok(())
     });
 }
+
+#[test]
+fn backup_has_every_write_or_warns() {
+    suite::parallel("backup_cut_off", async {
+        let directory = tempfile::tempdir()?;
+        let dir = directory.path().join("backups").display().to_string();
+        let mut nodes = Nodes::founded(&directory.path().join("nodes")).await?;
+        nodes.commit_more().await?;
+        let mut cut_off = nodes.nodes.remove(0).stop().await?;
+        let (file, peer) = (cut_off.path(), cut_off.peer());
+        let elsewhere = format!("127.0.0.1:{}", cut_off.first_port + 2);
+        let moved = std::fs::read_to_string(&file)?.replace(&peer, &elsewhere);
+        std::fs::write(&file, format!("{moved}[advertise]\npeer = {peer:?}\n"))?;
+        cut_off.keeps_file = true;
+        let written = Cli::new(&[nodes.nodes[0].file.api()]);
+        let written = written.json(&["lease", "acquire", "late", "--holder", "bot", "--ttl", "1h"]).await?;
+        let cut_off = cut_off.start().await?;
+
+        let only_cut_off = Cli::new(&[cut_off.file.api()]);
+        let proven = only_cut_off.json(&["backup", "run", &dir]).await?;
+        ensure!(
+            proven["proven"] == true && number(&proven, "serial")? >= number(&written, "token")?,
+            "{proven}"
+        );
+        // The first endpoint has no quorum, and the others have.
+        ensure!(nodes.cli.json(&["lease", "get", "late"]).await?["token"] == written["token"]);
+
+        nodes.commit_more().await?;
+        nodes.nodes.remove(0).kill().await?;
+        let unproven = nodes.cli.run_json(&["backup", "run", &dir]).await?.expect(0, "")?;
+        ensure!(
+            unproven.json()?["proven"] == false && unproven.stderr.contains("not proven"),
+            "{unproven:?}"
+        );
+        ensure!(nodes.cli.run(&["check", "backup", &dir]).await?.code == 1, "it needs a warning");
+        Ok(())
+    });
+}

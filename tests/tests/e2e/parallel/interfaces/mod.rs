@@ -4,4 +4,5 @@ pub(crate) mod formats;
 mod grpc;
 mod health;
 mod http_api;
+mod people;
 pub(crate) mod recorded_replies;

@@ -6,6 +6,7 @@ use std::path::Path;
 
 use anyhow::ensure;
 use tests::cli::Cli;
+use tests::node::NodeFile;
 use tests::ports::Ports;
 use tests::suite;
 
@@ -122,5 +123,31 @@ fn node_check_warns_of_root_only_files() {
         // systemd creates this file when it starts the node.
         std::fs::write(&file, text(Path::new("/run/credentials/tenure.service/no-such-file")))?;
         expect(0o600, false).await
+    });
+}
+
+#[test]
+fn node_check_fails_where_start_does() {
+    suite::parallel("config_start", async {
+        let (ports, directory) = (Ports::claim()?, tempfile::tempdir()?);
+        let node = NodeFile::new(1, directory.path().join("node1"), ports.base + 101).start().await?;
+        let (cli, path) = (Cli::new(&[node.file.api()]), node.file.path().display().to_string());
+        cli.json(&["init"]).await?;
+        cli.run(&["node", "check", &path]).await?.expect(0, "")?;
+        let file = NodeFile { keeps_file: true, ..node.stop().await? };
+        let (sound, neighbour) = (std::fs::read_to_string(&path)?, format!("127.0.0.1:{}", ports.base + 103));
+        let _neighbour = std::net::TcpListener::bind(&neighbour)?;
+        for (old, new, cause) in [
+            ("id = 1", "id = 2", "belongs to node 1"),
+            (&*file.peer(), &*neighbour, "listen.peer"),
+            ("node1\"", "node1.toml/data\"", "node.data"),
+            ("[log]", "[tls]\ncertificate = \"no.crt\"\nkey = \"k\"\nauthority = \"a\"\n[log]", "no.crt"),
+        ] {
+            std::fs::write(&path, sound.replace(old, new))?;
+            let checked = cli.run(&["node", "check", &path]).await?;
+            ensure!(checked.code == 1 && checked.stderr.contains(cause), "{new}: {checked:?}");
+            file.clone().refused().await?;
+        }
+        Ok(())
     });
 }

@@ -4,5 +4,6 @@ mod config;
 mod identity;
 mod node_check;
 mod reload;
+mod stalled_log;
 mod systemd;
 mod watchdog;
