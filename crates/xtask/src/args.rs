@@ -88,6 +88,15 @@ pub(crate) enum Task {
         #[arg(default_value_t = 50, value_parser = value_parser!(u64).range(1..=GATEWAY_KILLS_MAX))]
         kills: u64,
     },
+    /// Make operators' mistakes on a running cluster: a check must notice each, or the cluster must survive it (5 minutes)
+    Mistakes {
+        /// Number of mistakes
+        #[arg(default_value_t = 200)]
+        count: u64,
+        /// Seed of the mistakes
+        #[arg(long, default_value_t = 1)]
+        seed: u64,
+    },
     /// Measure the release build on this machine
     #[command(subcommand)]
     Bench(Bench),

@@ -74,6 +74,7 @@ fn dispatch(task: Task) -> Result<bool> {
         Task::Power { cuts, seed } => on_request::power(&Profile::Release.program()?, cuts, seed),
         Task::Orders { count } => on_request::orders(count),
         Task::Gateway { kills } => on_request::gateway(kills),
+        Task::Mistakes { count, seed } => on_request::mistakes(count, seed),
         Task::Bench(Bench::Etcd { trial: None }) => bench::etcd(),
         Task::Bench(Bench::Etcd { trial: Some(scenario) }) => bench::etcd_trial(scenario.as_deref()),
         Task::Bench(Bench::TakeOver { arguments }) => bench::take_over(&arguments),

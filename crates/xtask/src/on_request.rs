@@ -1,6 +1,6 @@
 //! Long tests that run only on request, because they take long, need root or write into the repository: `cargo xtask
-//! soak …`, `differential`, `power`, `orders`, `gateway`, `upgrade`, `installed`, `clients`, `fixture N` and `replies
-//! VERSION`. Each but `installed` runs a test in the module `long` of the end-to-end tests, and passes its parameters as
+//! soak …`, `differential`, `power`, `orders`, `gateway`, `mistakes`, `upgrade`, `installed`, `clients`, `fixture N` and `replies
+//! VERSION`. Each but `installed` runs one of the end-to-end tests, and passes its parameters as
 //! environment variables.
 
 use std::path::{Path, PathBuf};
@@ -60,6 +60,15 @@ pub(crate) fn orders(count: u64) -> Result<bool> {
 /// Sends orders through the cluster while the sending node crashes, and compares the log with the ledger of the exchange.
 pub(crate) fn gateway(kills: u64) -> Result<bool> {
     run("gateway::gateway_sends_each_order_once", vec![("TENURE_GATEWAY_KILLS", kills.to_string().into())])
+}
+
+/// Makes operators' mistakes on a running cluster. The test is one of every run, with more mistakes.
+pub(crate) fn mistakes(count: u64, seed: u64) -> Result<bool> {
+    let environment = vec![
+        ("TENURE_MISTAKES", count.to_string().into()),
+        ("TENURE_MISTAKES_SEED", seed.to_string().into()),
+    ];
+    run_test(&Profile::Ci.program()?, "parallel::cluster::mistakes::green_checks_mean_survival", environment)
 }
 
 /// Upgrades nodes of the last release to this build one by one under load, and back, and finishes the upgrade. Builds
@@ -132,14 +141,17 @@ fn run(name: &str, environment: Environment) -> Result<bool> {
 }
 
 fn run_on(program: &Path, name: &str, environment: Environment) -> Result<bool> {
-    let name = format!("long::{name}");
+    run_test(program, &format!("long::{name}"), environment)
+}
+
+fn run_test(program: &Path, name: &str, environment: Environment) -> Result<bool> {
     let cargo = |option| {
         let mut cargo = cargo_ci("test");
-        cargo.args(["--test", END_TO_END, "--", "--exact", &name, option]);
+        cargo.args(["--test", END_TO_END, "--", "--exact", name, option]);
         cargo
     };
     // An unknown name would select no test, and succeed.
-    ensure!(output(&mut cargo("--list"))?.contains(&name), "there is no test {name}");
+    ensure!(output(&mut cargo("--list"))?.contains(name), "there is no test {name}");
     succeeds(cargo("--nocapture").env("TENURE_BIN", program).envs(environment))
 }
 

@@ -5,6 +5,7 @@ mod checks;
 mod diagnosis;
 mod leadership;
 mod members;
+mod mistakes;
 mod operations;
 mod recovery;
 mod snapshot;

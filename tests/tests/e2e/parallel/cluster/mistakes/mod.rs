@@ -1,0 +1,135 @@
+//! Operators' mistakes on a running cluster, drawn from a seed. After each, either a command refuses it or a check is not green, or
+//! the cluster survives the restart of every node, and the last backup restores. Once it is undone, all checks are green again.
+//!
+//! `cargo xtask mistakes` sets `TENURE_MISTAKES` to their number, and can set `TENURE_MISTAKES_SEED`.
+
+mod catalogue;
+mod site;
+
+use std::collections::BTreeMap;
+use std::fs;
+
+use anyhow::{Context, Result, ensure};
+use rustix::process::Signal;
+use serde_json::json;
+use tests::node::NodeFile;
+use tests::rng::Rng;
+use tests::{figures, process, suite, wait};
+
+use self::catalogue::Kind;
+use self::site::{Site, WITHIN, files_in};
+
+#[test]
+fn green_checks_mean_survival() {
+    suite::parallel("mistakes", async {
+        let number = |variable, default| std::env::var(variable).map_or(Ok(default), |text| text.parse());
+        let (count, seed) =
+            (number("TENURE_MISTAKES", Kind::ALL.len() as u64)?, number("TENURE_MISTAKES_SEED", 1)?);
+        let directory = tempfile::tempdir()?;
+        let (mut site, mut rng) = (Site::found(directory.path()).await?, Rng::new(seed));
+        suite::keep_on_failure(directory);
+        let control = try_mistake(&mut site, Kind::None, &mut rng).await?;
+        ensure!(control == "survived", "{control} fails without a mistake");
+        let mut outcomes = BTreeMap::<&str, u64>::new();
+        for (round, kind) in (1..=count).zip(Kind::ALL.into_iter().cycle()) {
+            let outcome = try_mistake(&mut site, kind, &mut rng).await;
+            *outcomes
+                .entry(outcome.with_context(|| format!("seed {seed}, mistake {round}"))?)
+                .or_default() += 1;
+        }
+        println!("seed {seed}: {outcomes:?}");
+        figures::record("mistakes", &json!({"seed": seed, "outcomes": outcomes}))
+    });
+}
+
+/// Makes a mistake and undoes it. Returns the command that has noticed it, or `survived`.
+async fn try_mistake(site: &mut Site, kind: Kind, rng: &mut Rng) -> Result<&'static str> {
+    let node = site.nodes[rng.below(3) as usize].file.clone();
+    let backups = site.backups().display().to_string();
+    let back_up = async |site: &Site| {
+        let written = site.write(&node).await?;
+        let backed_up = site.cli.json(&["backup", "run", &backups]).await?;
+        ensure!(backed_up["serial"].as_u64() >= Some(written), "{backed_up} lacks serial {written}");
+        Ok(written)
+    };
+    back_up(site).await?;
+    let mut written = back_up(site).await?;
+    let saved = files_in(&site.secrets(node.id))?.into_iter().chain([node.path()]);
+    let saved = saved.map(|file| Ok((fs::read(&file)?, file))).collect::<Result<Vec<_>>>()?;
+
+    let identity = identity_of(&node);
+    let mistake = kind.make(site, &node, rng)?;
+    let judged = async {
+        // A run must mend the damage. Without one, verification must find it.
+        let is_mended = kind == Kind::Backup && rng.one_in(2);
+        if is_mended {
+            written = back_up(site).await?;
+        }
+        let noticed = noticed_by(site, &node, identity != identity_of(&node), !is_mended).await?;
+        ensure!(!is_mended || noticed.is_none(), "{noticed:?} fails after a run");
+        if noticed.is_none() {
+            site.restart_each().await?;
+            let restored = site.restore().await?;
+            ensure!(restored >= written, "serial {restored} was restored, and {written} backed up");
+        }
+        Ok(noticed.unwrap_or("survived"))
+    };
+    let outcome = judged.await.with_context(|| mistake.clone())?;
+    println!("{outcome}: node {}: {mistake}", node.id);
+
+    for (bytes, file) in saved {
+        let new = file.with_extension("new");
+        fs::write(&new, bytes).and_then(|()| fs::rename(new, file))?;
+    }
+    fs::remove_dir_all(site.backups())?;
+    let is_green = || async {
+        site.cli.json(&["cert", "reload"]).await?;
+        site.cli.json(&["check", "health"]).await.map(Some)
+    };
+    wait::until(WITHIN, "green checks", is_green)
+        .await
+        .with_context(|| format!("after undoing {mistake}"))?;
+    Ok(outcome)
+}
+
+/// Returns the sections of a node's file on which other nodes and clients depend.
+fn identity_of(node: &NodeFile) -> [Option<toml::Value>; 4] {
+    let text = fs::read_to_string(node.path()).unwrap_or_default();
+    let mut file: toml::Table = text.trim_start_matches('\u{feff}').parse().unwrap_or_default();
+    ["node", "listen", "advertise", "tls"].map(|section| file.remove(section))
+}
+
+/// Returns the first command that fails. If the node's files are wrong or its identity was edited, the running node must report that.
+async fn noticed_by(
+    site: &Site,
+    node: &NodeFile,
+    is_edited: bool,
+    verifies: bool,
+) -> Result<Option<&'static str>> {
+    let (file, backups) = (node.path().display().to_string(), site.backups().display().to_string());
+    let fails = async |command: &[&str]| anyhow::Ok(site.cli.run(command).await?.code != 0);
+    let running = site.nodes.iter().find(|it| it.file.id == node.id).context("the node runs")?;
+    process::signal(running.pid()?, Signal::HUP)?;
+    let refused = if fails(&["cert", "reload"]).await? {
+        Some("cert reload")
+    } else if fails(&["node", "check", &file]).await? {
+        Some("node check")
+    } else {
+        is_edited.then_some("check health")
+    };
+    if refused.is_some() {
+        let codes = ["certificate_unusable", "peer_connection_failed", "restart_unsafe"];
+        return wait::until(WITHIN, "a problem in the status", || async {
+            let problems = site.cli.status().await?.problems;
+            Ok(problems
+                .iter()
+                .any(|problem| codes.iter().any(|code| problem["code"] == *code))
+                .then_some(refused))
+        })
+        .await;
+    }
+    if fails(&["check", "backup", &backups]).await? {
+        return Ok(Some("check backup"));
+    }
+    Ok((verifies && fails(&["backup", "verify", &backups]).await?).then_some("backup verify"))
+}
