@@ -14,6 +14,15 @@ const HEAD: &str = "\
 Every command of `tenure`, with its arguments. `tenure COMMAND --help` shows the same, and explains each value of a choice.
 [reasons.md](reasons.md) has the exit codes.
 
+| input or output | rule |
+|---|---|
+| files | UTF-8 with or without a byte order mark, or UTF-16 with one (except for a token); LF or CRLF; the last line break is optional |
+| times | `2026-12-01`, `2026-12-01T08:00:00Z` or `2026-12-01T09:00+01:00`; UTC without an offset |
+| durations | `500ms`, `10s`, `5m`, `2h`, `30d`. `M` means months, and causes a warning. |
+| words of a choice | in any case |
+| names of accounts, strategies, symbols, venues and users | exact. One that matches nothing causes a warning with the nearest name. |
+| tables | Control characters are escaped, and so is a line break. JSON has the exact text. |
+
 <!-- Generated: UPDATE_GOLDENFILES=1 cargo test reference_is_current -->
 
 ## Global options
