@@ -74,7 +74,9 @@ impl Controller {
                 continue;
             };
             let (Venue { id, kind, .. }, spot) = (venue, VenueKind::BINANCE_SPOT);
-            if kind.as_str() != spot && site.accounts.iter().any(|account| self.sends_for(account, id)) {
+            if !kind.as_str().eq_ignore_ascii_case(spot)
+                && site.accounts.iter().any(|account| self.sends_for(account, id))
+            {
                 let what =
                     format!("venue {id} has the unknown kind {kind}: its orders are sent as to {spot}");
                 notes.push(NoteKind::UnknownVenueKind.note(what, "correct the kind in the desk file"));

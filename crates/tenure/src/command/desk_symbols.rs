@@ -16,7 +16,7 @@ use wire::v1::{self, venue_service_client::VenueServiceClient};
 
 use super::venue::with_remedy;
 use crate::failure::Failure;
-use crate::output::{Format, Table};
+use crate::output::{self, Format, Table};
 
 #[derive(Args, Debug)]
 pub struct Symbols {
@@ -68,7 +68,7 @@ pub async fn run(client: &Client, arguments: Symbols, format: Format) -> Result<
     };
     let listed: Vec<Listed> = listed.map_err(with_remedy)?.into_iter().map(Listed::from).collect();
     for Listed { symbol, .. } in listed.iter().filter(|it| !it.trading) {
-        eprintln!("tenure: warning: {venue} takes no orders for {symbol} now");
+        output::warn(format_args!("{venue} takes no orders for {symbol} now"));
     }
     match format {
         Format::Table => Ok(format.one(&listed, |listed| render(&venue, listed))?),

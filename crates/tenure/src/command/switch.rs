@@ -21,7 +21,7 @@ use wire::v1;
 use super::{audit_reason, audits, confirmed, desk, mass_cancel, reason};
 use crate::args::Why;
 use crate::failure::{Exit, Failure};
-use crate::output::{Format, Table, or_dash};
+use crate::output::{Format, Table, or_dash, warn};
 
 #[derive(Subcommand, Debug)]
 pub enum KillSwitchCommand {
@@ -135,7 +135,7 @@ pub async fn kill_switch(client: &Client, command: KillSwitchCommand, format: Fo
     let response = client.set_kill_switch(request.clone()).await?;
     let switched = SwitchedKillSwitch::new(&scope, &request, response);
     if !switched.warning.is_empty() {
-        eprintln!("warning: {}", switched.warning);
+        warn(&switched.warning);
     }
     if cancel {
         return mass_cancel::follow(client, switched, format).await;
@@ -185,7 +185,7 @@ pub async fn breaker(client: &Client, command: BreakerCommand, format: Format) -
     let response = client.set_breaker(request.clone()).await?;
     let switched = SwitchedBreaker::new(request.venue, forced_open, &response);
     if !forced_open && switched.state != "closed" {
-        eprintln!("warning: a reset ends neither a ban nor an outage; `tenure breaker list` shows the cause");
+        warn("a reset ends neither a ban nor an outage; `tenure breaker list` shows the cause");
     }
     print(format, &switched, &switched.venue, &switched.state, switched.changed)
 }
