@@ -16,6 +16,10 @@ pub const SEGMENT_BYTES_MIN: u64 = 16 << 10;
 /// Largest segment size: positions of records must fit into 32 bits, and recovery reads a whole segment into memory.
 pub const SEGMENT_BYTES_MAX: u64 = 1 << 30;
 
+/// Greatest index, and greatest number of a record, a write or a segment, that recovery accepts. A million a second reach it after
+/// 1,000 years, so a greater one is damage. It leaves room to count on: the number of a write has 56 bits.
+pub const LOG_NUMBER_MAX: u64 = 1 << 55;
+
 /// Recent entries kept in memory, so that replication and apply need not read the disk.
 pub const WINDOW_BYTES: usize = 64 << 20;
 

@@ -11,14 +11,14 @@
 //! [`crate::Wal::open`] calls it at every start. Damage is refused, never repaired, and the node does not start: this node may
 //! have acknowledged entries that it can no longer read.
 
-use super::LogState;
 use super::record::{self, Chain, Head, Record, RecordError, Span};
 use super::sector::{BODY_BYTES, SECTOR_BYTES, Tag, bodies};
 use super::segment::{Directory, Segment};
 use super::window::{EntryPosition, Window};
+use super::{Entry, LogState};
 use crate::disk::read_all;
 use crate::error::{Error, IoErrorContext, REMEDY_REJOIN};
-use crate::limits::SEGMENT_BYTES_MIN;
+use crate::limits::{LOG_NUMBER_MAX, SEGMENT_BYTES_MIN};
 use bytes::Bytes;
 use planted::Bug;
 use std::collections::VecDeque;
@@ -210,6 +210,11 @@ impl Scan<'_> {
         let mut chain = self.chain;
         if !self.started && found.whole {
             let head = record::read_head(&found.body).map_err(|bad| self.bad(segment, body_start, bad))?;
+            let LogState { purged, last, committed, vote: _ } = head.state;
+            let indices = [purged, last, committed].into_iter().flatten().map(|id| id.index);
+            for number in indices.chain([head.segment, head.write, head.chain.seq]) {
+                self.check_number(segment, body_start, number)?;
+            }
             chain = head.chain;
             self.state = head.state;
             self.window.start_at(head.state.purged, head.state.last);
@@ -262,6 +267,13 @@ impl Scan<'_> {
     }
 
     fn apply(&mut self, segment: &mut Segment, record: Record, span: Span) -> Result<(), Error> {
+        if let Record::Append(Entry { id, .. })
+        | Record::TruncateAfter(Some(id))
+        | Record::PurgeUpto(id)
+        | Record::Committed(id) = &record
+        {
+            self.check_number(segment.number, span.start, id.index)?;
+        }
         match &record {
             Record::Append(entry) => {
                 self.window
@@ -276,8 +288,21 @@ impl Scan<'_> {
             Record::Vote(_) | Record::Committed(_) | Record::SegmentHead(_) | Record::Mark { .. } => {}
         }
         self.state.apply(&record);
-        assert_eq!(self.state.last, self.window.last(), "the state and the index follow the same records");
+        // For example a truncation after an entry that the log does not have, or a head whose last entry is before the purged one.
+        if self.state.last != self.window.last() {
+            let why = "the record names a last entry that the log does not have".to_owned();
+            return Err(self.corrupt(segment.number, physical(span.start), why));
+        }
         self.last = Some(record);
+        Ok(())
+    }
+
+    /// Refuses a number from which the log cannot count on.
+    fn check_number(&self, segment: u64, body_offset: u64, number: u64) -> Result<(), Error> {
+        if number > LOG_NUMBER_MAX {
+            let why = format!("index or sequence number {number} exceeds the limit of {LOG_NUMBER_MAX}");
+            return Err(self.corrupt(segment, physical(body_offset), why));
+        }
         Ok(())
     }
 

@@ -4,7 +4,8 @@
 //! cut has interrupted.
 
 use super::*;
-use crate::log::record::{self, Record, WriteBuffer};
+use crate::log::LogState;
+use crate::log::record::{Chain, Head, Record, WriteBuffer};
 use crate::log::sector::{SECTOR_BYTES, Tag};
 
 const FIRST: &str = "wal/000000000001.seg";
@@ -168,7 +169,7 @@ fn stale_bytes_never_validate() {
     }
     // Even with the right write number, the checksum chain does not match.
     let Tag::Write { number, .. } = sectors(&bytes)[end - 1] else { panic!("a written sector") };
-    let mut chain = record::Chain { crc: 1, seq: 50, synced_seq: 40 };
+    let mut chain = Chain { crc: 1, seq: 50, synced_seq: 40 };
     let mut forged = WriteBuffer::new(number + 1, &chain);
     forged.push(&Record::Append(entry(3, 5, 10)), &mut chain);
     let mut stale = bytes.clone();
@@ -183,6 +184,54 @@ fn stale_bytes_never_validate() {
     let tags = sectors(&bench.disk.bytes(&next).unwrap());
     let used = tags.iter().take_while(|tag| **tag != Tag::Zero).count();
     assert!(tags[used..].iter().all(|tag| *tag == Tag::Zero));
+}
+
+/// Returns the reason why a segment with these records is refused. Its checksums are right.
+fn refusal(head: Head, records: &[Record]) -> String {
+    let mut bytes = vec![0; options().segment_bytes as usize];
+    let head = Head { sectors: (bytes.len() / SECTOR_BYTES) as u64, ..head };
+    let mut chain = head.chain;
+    let mut write = WriteBuffer::new(head.write, &chain);
+    for record in [Record::SegmentHead(head)].iter().chain(records) {
+        write.push(record, &mut chain);
+    }
+    let written = write.finish();
+    bytes[..written.len()].copy_from_slice(written);
+    let disk = FaultyDisk::new(1);
+    disk.overwrite(&format!("wal/{:012}.seg", head.segment), &bytes);
+    match Bench::on(disk, options()).err() {
+        Some(Error::Corrupt { why, .. }) => why,
+        other => panic!("{head:?}, {records:?}: {other:?}"),
+    }
+}
+
+#[test]
+fn contradictory_records_are_refused() {
+    let head = Head { segment: 2, write: 9, ..Head::default() };
+    let purged_after_last = LogState { purged: Some(id(1, 5)), last: Some(id(1, 3)), ..head.state };
+    let truncation = |after| [Record::Append(entry(1, 4, 1)), Record::Append(entry(1, 5, 1)), after];
+    for why in [
+        refusal(Head { state: purged_after_last, ..head }, &[]),
+        refusal(head, &truncation(Record::TruncateAfter(Some(id(7, 4))))),
+        refusal(head, &truncation(Record::TruncateAfter(Some(id(1, 2))))),
+    ] {
+        assert!(why.contains("a last entry that the log does not have"), "{why}");
+    }
+}
+
+#[test]
+fn numbers_near_overflow_are_refused() {
+    let head = Head { segment: 2, write: 9, ..Head::default() };
+    for why in [
+        refusal(head, &[Record::Append(entry(1, u64::MAX, 1))]),
+        refusal(head, &[Record::PurgeUpto(id(1, u64::MAX))]),
+        refusal(Head { state: LogState { last: Some(id(1, u64::MAX)), ..head.state }, ..head }, &[]),
+        refusal(Head { chain: Chain { seq: u64::MAX - 1, ..head.chain }, ..head }, &[]),
+        refusal(Head { write: (1 << 56) - 1, ..head }, &[]),
+        refusal(Head { segment: u64::MAX, ..head }, &[]),
+    ] {
+        assert!(why.contains("exceeds the limit"), "{why}");
+    }
 }
 
 #[test]
