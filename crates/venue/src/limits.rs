@@ -79,5 +79,8 @@ pub const ORDER_LIMIT_AGE_MAX: Duration = Duration::from_secs(3_600);
 /// Lifetime of a clock measurement, from the last answer that agreed with it. Cancels use an older one too.
 pub const CLOCK_AGE_MAX: Duration = Duration::from_secs(300);
 
+/// Latest time that an exchange can report, in milliseconds since 1970: the end of the year 9999. Sums of such times cannot overflow.
+pub const EXCHANGE_TIME_MS_MAX: i64 = 253_402_300_799_999;
+
 /// Maximum drift between two clocks, in parts per million. Quartz clocks stay below 100.
 pub const CLOCK_DRIFT_PPM: u64 = 200;

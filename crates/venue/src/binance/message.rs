@@ -15,6 +15,7 @@ use domain::{AccountId, Decimal, Symbol, VenueOrderId};
 use planted::Bug;
 use serde::Deserialize;
 
+use crate::limits::EXCHANGE_TIME_MS_MAX;
 use crate::queries::{Holdings, Trade};
 
 /// The reason reported for an order that expired without one. It sorts after the exchange's own reasons, which are in capitals,
@@ -203,7 +204,14 @@ impl PriceMessage {
 #[derive(Clone, Copy, Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct TimeMessage {
-    pub(super) server_time: i64,
+    server_time: i64,
+}
+
+impl TimeMessage {
+    /// Refuses a time that no clock shows. The adapter and the controller compute with this time.
+    pub(super) fn time_ms(self) -> Result<i64, InvalidMessage> {
+        Some(self.server_time).filter(|time| (0..=EXCHANGE_TIME_MS_MAX).contains(time)).ok_or(InvalidMessage)
+    }
 }
 
 /// Planted bug: open orders and events name an order by the exchange's id instead of the client order id.
@@ -476,6 +484,15 @@ mod tests {
         );
         for wrong in ["0.00000000", "-1", "NaN", ""] {
             assert_eq!(price(wrong), None, "{wrong}");
+        }
+    }
+
+    #[test]
+    fn impossible_server_time_is_refused() {
+        let time_ms = |server_time| TimeMessage { server_time }.time_ms();
+        assert_eq!(time_ms(1_700_000_000_000), Ok(1_700_000_000_000));
+        for wrong in [i64::MIN, -1, EXCHANGE_TIME_MS_MAX + 1, i64::MAX] {
+            assert_eq!(time_ms(wrong), Err(InvalidMessage), "{wrong}");
         }
     }
 

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
+use super::refusal::PAUSE_MAX;
 use crate::limits::ORDER_LIMIT_AGE_MAX;
 use crate::pool::Reply;
 
@@ -35,7 +36,7 @@ impl OrderLimits {
         // The count may be that of an interval which ended while the answer was on its way.
         let sent_ms = now_ms - reply.took.as_millis() as i64;
         let end_ms = reached.map(|(_, limit)| (sent_ms / limit.interval_ms + 1) * limit.interval_ms).max()?;
-        (end_ms > now_ms).then(|| Duration::from_millis(end_ms.abs_diff(now_ms)))
+        (end_ms > now_ms).then(|| Duration::from_millis(end_ms.abs_diff(now_ms)).min(PAUSE_MAX))
     }
 }
 
@@ -75,6 +76,16 @@ mod tests {
         assert_eq!(pause_ms(49, 13_000), None);
         assert_eq!(pause_ms(50, 13_000), Some(7_000));
         assert_eq!(pause_ms(50, 20_040), None, "the count is of the interval before");
+    }
+
+    #[test]
+    fn endless_interval_gives_limited_pause() {
+        let limits = OrderLimits::default();
+        limits.learn("Too many new orders; current limit is 9 orders per 65535 DAY.", 5_000);
+        let mut headers = HeaderMap::new();
+        headers.insert("x-mbx-order-count-65535d", 9.into());
+        let reply = Reply { status: 200, headers, body: "".into(), took: Duration::ZERO };
+        assert_eq!(limits.pause(&reply, 6_000), Some(PAUSE_MAX));
     }
 
     #[test]

@@ -31,8 +31,8 @@ const THROTTLED: Duration = Duration::from_secs(60);
 /// Pause after -1015 without `Retry-After`: the shortest interval in which orders are counted.
 const ORDER_COUNT: Duration = Duration::from_secs(10);
 
-/// Longest pause, whatever `Retry-After` says: the length of the longest ban.
-const PAUSE_MAX: Duration = Duration::from_secs(3 * 24 * 3_600);
+/// Longest pause, whatever an answer demands: the length of the longest ban.
+pub(super) const PAUSE_MAX: Duration = Duration::from_secs(3 * 24 * 3_600);
 
 /// Pause after a 418 without `Retry-After`: the length of the shortest ban.
 const BANNED: Duration = Duration::from_secs(120);

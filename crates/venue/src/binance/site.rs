@@ -11,7 +11,7 @@ use hyper::header::{CONTENT_LENGTH, USER_AGENT};
 use hyper::{Method, Request};
 
 use super::events;
-use super::message::TimeMessage;
+use super::message::{InvalidMessage, TimeMessage};
 use super::refusal::Refusal;
 use super::signature::KeySlot;
 use super::weight::WeightCounter;
@@ -130,8 +130,10 @@ impl Site {
 
     pub async fn measure_clock(&self, purpose: Purpose) -> Result<(), ReadError> {
         let reply = self.ask_once(purpose, || request(Method::GET, "/api/v3/time", "", None)).await?;
-        let TimeMessage { server_time } = read(&reply)?;
-        self.clock.learn(server_time, reply.took);
+        let time_ms = read::<TimeMessage>(&reply)?.time_ms();
+        let time_ms =
+            time_ms.map_err(|InvalidMessage| invalid_answer("its time is not between 1970 and 9999"))?;
+        self.clock.learn(time_ms, reply.took);
         // Before the first measurement, the weight of an answer belongs to no known minute.
         self.record_weight(&reply);
         Ok(())
