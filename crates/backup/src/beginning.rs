@@ -35,13 +35,14 @@ impl Repository {
                 // `tenure recover` may have begun another epoch since. It skips at most as many as there are members. One more
                 // recovery can hide in the points that cannot be read.
                 let recoveries = 1 + u16::from(!cluster.unreadable.is_empty());
-                epoch = epoch.max(point.epoch + recoveries * point.members.len() as u16);
+                let members = u16::try_from(point.members.len()).unwrap_or(u16::MAX);
+                epoch = epoch.max(point.epoch.saturating_add(recoveries.saturating_mul(members)));
                 serial = serial.max(point.serial);
             }
         }
-        serial += unknown_restores * SERIALS_SKIPPED;
-        let serials_above = Serial(serial + SERIALS_SKIPPED);
-        let epoch = Epoch::new(epoch + 1).filter(|_| serials_above.0 <= SERIALS_MAX);
+        // The numbers are from files. A sum that wraps around would repeat tokens; one that saturates is refused.
+        let serials_above = Serial(serial.saturating_add((unknown_restores + 1) * SERIALS_SKIPPED));
+        let epoch = Epoch::new(epoch.saturating_add(1)).filter(|_| serials_above.0 <= SERIALS_MAX);
         epoch.map(|epoch| Beginning { epoch, serials_above }).ok_or(Error::NoEpochLeft)
     }
 

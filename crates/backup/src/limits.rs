@@ -6,6 +6,12 @@ pub const FORMAT: u32 = 1;
 /// Largest log entry in an archive: the largest that the log of a node accepts. A longer one means that the file is damaged.
 pub const ENTRY_BYTES_MAX: usize = store::limits::ENTRY_BYTES_MAX;
 
+/// Greatest log index, count or size in a restore point: the greatest index that the log of a node accepts.
+pub const NUMBER_MAX: u64 = store::limits::LOG_NUMBER_MAX;
+
+/// Latest time that RFC 3339 can express, in milliseconds since 1970: the end of the year 9999. A later one is shown as this.
+pub const TIME_MS_MAX: i64 = 253_402_300_799_999;
+
 /// Age after which the unfinished file of another run is removed. No run takes this long.
 pub const UNFINISHED_MS_MAX: i64 = 24 * 60 * 60 * 1000;
 

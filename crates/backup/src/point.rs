@@ -1,7 +1,7 @@
 //! Restore points: each names a position of the log, and the files that lead to it.
 //!
 //! `archive.rs` writes one at the end of each run, after all files that it names. `target.rs` and `verify.rs` read them. Nothing
-//! here can fail but the parsing of ids and times.
+//! here can fail but the parsing of ids, numbers and times.
 
 use std::fmt;
 use std::str::FromStr;
@@ -9,6 +9,8 @@ use std::time::{Duration, SystemTime};
 
 use domain::{Epoch, Serial, Token};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+
+use crate::limits::{NUMBER_MAX, TIME_MS_MAX};
 
 /// State of a cluster at one position of its log, and the files that lead to it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -18,6 +20,7 @@ pub struct Point {
     pub time: Timestamp,
     /// The last log entry.
     pub term: u64,
+    #[serde(deserialize_with = "bounded")]
     pub index: u64,
     /// The last serial.
     pub serial: u64,
@@ -36,6 +39,7 @@ pub struct Point {
     /// The log after the snapshot. Files can overlap if two runs have worked at the same time.
     pub log: Vec<LogFile>,
     /// The sealed history files 1 to this number belong to this point.
+    #[serde(deserialize_with = "bounded")]
     pub history_files: u64,
     /// gRPC addresses of the members.
     pub members: Vec<String>,
@@ -55,7 +59,9 @@ pub struct Gap {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct SnapshotFile {
     pub term: u64,
+    #[serde(deserialize_with = "bounded")]
     pub index: u64,
+    #[serde(deserialize_with = "bounded")]
     pub bytes: u64,
     pub checksum: u32,
 }
@@ -64,8 +70,11 @@ pub struct SnapshotFile {
 pub struct LogFile {
     /// Term and index of the first entry, and index of the last.
     pub term: u64,
+    #[serde(deserialize_with = "bounded")]
     pub first: u64,
+    #[serde(deserialize_with = "bounded")]
     pub last: u64,
+    #[serde(deserialize_with = "bounded")]
     pub bytes: u64,
     pub checksum: u32,
 }
@@ -83,7 +92,10 @@ impl Point {
 
     /// Returns the size of the snapshot and the log files.
     pub fn bytes(&self) -> u64 {
-        self.snapshot.map_or(0, |file| file.bytes) + self.log.iter().map(|file| file.bytes).sum::<u64>()
+        self.log
+            .iter()
+            .map(|file| file.bytes)
+            .fold(self.snapshot.map_or(0, |file| file.bytes), u64::saturating_add)
     }
 }
 
@@ -96,6 +108,14 @@ impl SnapshotFile {
 impl LogFile {
     pub fn name(&self) -> String {
         format!("log-{:015}-{:015}.log", self.first, self.last)
+    }
+}
+
+/// Reads an index, a count or a size. Refuses one that would overflow in a sum.
+fn bounded<'de, D: Deserializer<'de>>(deserializer: D) -> Result<u64, D::Error> {
+    match u64::deserialize(deserializer)? {
+        number @ ..=NUMBER_MAX => Ok(number),
+        number => Err(serde::de::Error::custom(format!("{number} exceeds the limit of {NUMBER_MAX}"))),
     }
 }
 
@@ -155,13 +175,13 @@ impl FromStr for Hex {
 impl Timestamp {
     /// Returns the milliseconds from `earlier` to this time; 0 if it is later.
     pub fn since(self, earlier: Self) -> Duration {
-        Duration::from_millis(u64::try_from(self.0 - earlier.0).unwrap_or(0))
+        Duration::from_millis(u64::try_from(self.0.saturating_sub(earlier.0)).unwrap_or(0))
     }
 }
 
 impl fmt::Display for Timestamp {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let since = Duration::from_millis(u64::try_from(self.0).unwrap_or(0));
+        let since = Duration::from_millis(self.0.clamp(0, TIME_MS_MAX).cast_unsigned());
         fmt::Display::fmt(&humantime::format_rfc3339_millis(SystemTime::UNIX_EPOCH + since), f)
     }
 }

@@ -8,6 +8,7 @@ mod epochs;
 mod fixture;
 mod logins;
 mod node;
+mod numbers;
 mod prune;
 mod runs;
 mod targets;
