@@ -8,6 +8,9 @@ use planted::Bug;
 /// Longest soak test: a day. For more, run it again.
 const MINUTES_MAX: u64 = 24 * 60;
 
+/// Longest run of a fuzz target: a day. The next run continues it.
+const FUZZ_SECONDS_MAX: i64 = 24 * 60 * 60;
+
 /// Maximum number of orders that fit into memory at once.
 const ORDERS_MAX: u64 = 200_000;
 
@@ -58,6 +61,15 @@ pub(crate) enum Task {
     },
     /// Simulate clusters under faults
     Sim(Sim),
+    /// Fuzz the parsers: Redis protocol, log recovery, snapshots, backup files, answers of the exchange
+    Fuzz {
+        /// Run only this target
+        #[arg(value_parser = crate::fuzz::TARGETS)]
+        target: Option<String>,
+        /// Duration of each target
+        #[arg(long, default_value_t = 600, value_parser = value_parser!(u32).range(1..=FUZZ_SECONDS_MAX))]
+        seconds: u32,
+    },
     /// Send the same requests to a cluster and to redis-server, and compare each reply
     Differential {
         /// Number of requests

@@ -6,7 +6,10 @@ use anyhow::Result;
 
 use crate::profile::cargo_ci;
 use crate::run::{cargo, succeeds};
-use crate::{circles, compatibility, documents, linters, rules, tidy};
+use crate::{circles, compatibility, documents, fuzz, linters, rules, tidy};
+
+/// `cargo fmt --all` does not reach the fuzz targets.
+const FORMAT_FUZZ: [&str; 3] = ["fmt", "--manifest-path", fuzz::MANIFEST];
 
 /// Runs every check. Returns false if any of them failed.
 pub(crate) fn check() -> Result<bool> {
@@ -17,6 +20,7 @@ pub(crate) fn check() -> Result<bool> {
         }
     };
     step("format", succeeds(cargo().args(["fmt", "--all", "--check"]))?);
+    step("format of the fuzz targets", succeeds(cargo().args(FORMAT_FUZZ).arg("--check"))?);
     let lints = ["--quiet", "--all-targets", "--", "--deny", "warnings"];
     step("lints", succeeds(cargo_ci("clippy").args(lints))?);
     let documents = ["--quiet", "--no-deps", "--document-private-items"];
@@ -50,5 +54,6 @@ pub(crate) fn fix() -> Result<bool> {
     let lints = ["--quiet", "--all-targets", "--fix", "--allow-dirty", "--allow-staged"];
     Ok(compatibility::fix()?
         & succeeds(cargo_ci("clippy").args(lints))?
-        & succeeds(cargo().args(["fmt", "--all"]))?)
+        & succeeds(cargo().args(["fmt", "--all"]))?
+        & succeeds(cargo().args(FORMAT_FUZZ))?)
 }

@@ -12,6 +12,7 @@ mod compatibility;
 mod demo;
 mod dist;
 mod documents;
+mod fuzz;
 mod libraries;
 mod linters;
 mod on_request;
@@ -71,6 +72,7 @@ fn dispatch(task: Task) -> Result<bool> {
         Task::Sim(Sim { seeds: Some(count), from, .. }) => sim::sim(&sim::build()?, count, from),
         Task::Sim(Sim { planted, .. }) => planted::search(planted.flatten()),
         Task::Differential { steps, seed } => on_request::differential(steps, seed),
+        Task::Fuzz { target, seconds } => fuzz::fuzz(target.as_deref(), seconds),
         Task::Power { cuts, seed } => on_request::power(&Profile::Release.program()?, cuts, seed),
         Task::Orders { count } => on_request::orders(count),
         Task::Gateway { kills } => on_request::gateway(kills),
