@@ -9,12 +9,13 @@ use std::sync::Arc;
 use consensus::{Reading, Replica};
 use domain::{Action, Answer, Key, Token};
 use tokio::sync::{Semaphore, mpsc};
+use tokio::time::sleep;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 use wire::v1::{self, lease_service_server::LeaseService};
 
 use crate::call::{header, propose, read_state, reused_request_id};
-use crate::limits::{LISTINGS_MAX, WATCH_BUFFER};
+use crate::limits::{LISTINGS_MAX, WATCH_BUFFER, WATCH_SILENCE_MAX};
 use crate::page::page;
 use crate::refusal::{Reason, from_read, from_refusal, status_of_repeated};
 
@@ -229,6 +230,7 @@ impl LeaseService for Leases {
                     tokio::select! {
                         () = tx.closed() => return,
                         () = watch.changed() => {}
+                        () = sleep(WATCH_SILENCE_MAX) => break,
                     }
                     if leases.replica.is_draining() {
                         let going = Reason::Draining.status("this node is draining; watch at another node");

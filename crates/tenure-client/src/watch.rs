@@ -98,6 +98,11 @@ impl LeaseWatch {
             }
         }
     }
+
+    /// As [`OrderWatch::on_outage`].
+    pub fn on_outage(&mut self, report: impl FnMut(&Error) + Send + 'static) {
+        self.stream.on_outage = Box::new(report);
+    }
 }
 
 /// The request of a streaming method.

@@ -11,12 +11,13 @@ use consensus::archive::{ArchiveError, HistoryExtent};
 use domain::Serial;
 use domain::orders::Filter;
 use tokio::sync::mpsc;
+use tokio::time::sleep;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 use wire::v1;
 
 use super::Orders;
-use crate::limits::{WATCH_BUFFER, WATCH_FILLS_UNPACED, WATCH_PAUSE_PER_FILL};
+use crate::limits::{WATCH_BUFFER, WATCH_FILLS_UNPACED, WATCH_PAUSE_PER_FILL, WATCH_SILENCE_MAX};
 use crate::order::page::{changes, filter_of_watch};
 use crate::refusal::{Reason, from_archive, from_read};
 
@@ -79,6 +80,7 @@ impl Watcher {
                 tokio::select! {
                     () = self.tx.closed() => return Err(StreamClosed),
                     () = watch.changed() => {}
+                    () = sleep(WATCH_SILENCE_MAX) => break,
                 }
             }
             reading = match self.orders.replica.read().await {
@@ -117,7 +119,7 @@ impl Watcher {
         }
         self.after = more_after.unwrap_or(Serial(header.serial));
         if !pause.is_zero() {
-            tokio::time::sleep(pause).await;
+            sleep(pause).await;
         }
         Ok(more_after.is_some())
     }

@@ -125,11 +125,17 @@ struct Verified {
 }
 
 async fn verify(client: &Client, format: Format) -> Result<()> {
-    let mut nodes = Vec::new();
+    let (mut nodes, mut failed) = (Vec::new(), Ok(()));
     for (address, channel) in members(client).await?.channels() {
         // Reading all files can take minutes, so there is no timeout.
         let checked = Client::access(channel.clone()).verify_audits(v1::VerifyAuditsRequest {}).await;
-        let checked = checked.map_err(Failure::from_status)?.into_inner();
+        let checked = match checked.map_err(Failure::from_status) {
+            Ok(checked) => checked.into_inner(),
+            Err(failure) => {
+                failed = Err(Failure { message: format!("{address}: {}", failure.message), ..failure });
+                continue;
+            }
+        };
         let v1::VerifyAuditsResponse { files, records, broken_file, .. } = checked;
         nodes.push(Verified { node: address.clone(), files, records, broken_file });
     }
@@ -142,7 +148,7 @@ async fn verify(client: &Client, format: Format) -> Result<()> {
         }
         table
     })?;
-    let Some(broken) = nodes.iter().find(|node| node.broken_file.is_some()) else { return Ok(()) };
+    let Some(broken) = nodes.iter().find(|node| node.broken_file.is_some()) else { return Ok(failed?) };
     let message = format!("the audit history of {} differs from the hash chain", broken.node);
     Err(Failure::new(Exit::Error, "ERROR", message, "restore the file from another node").into())
 }

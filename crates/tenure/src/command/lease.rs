@@ -1,7 +1,7 @@
 //! `tenure lease …`: acquires, renews, releases, lists and watches leases. `exec` is in `exec/`.
 //!
 //! `command/mod.rs` runs it. The exit code is 6 if another holder has the lease,
-//! and 3 if the lease to read or renew is free. A watch ends with an error when its node stops.
+//! and 3 if the lease to read or renew is free. A watch continues at another node when its node fails.
 
 use std::time::{Duration, Instant};
 
@@ -66,7 +66,7 @@ pub enum Lease {
     },
     /// List all leases.
     List,
-    /// Show a lease now and after each change.
+    /// Show a lease now and after each change. Continues when nodes fail.
     Watch {
         /// Name of the lease.
         name: String,
@@ -203,10 +203,10 @@ async fn list(client: &Client, format: Format) -> Result<()> {
 }
 
 async fn watch(client: &Client, name: String, format: Format) -> Result<()> {
-    let request = v1::WatchRequest { name };
-    let mut changes = client.call(|c| async { Client::leases(c).watch(request.clone()).await }).await?;
-    while let Some(change) = changes.message().await.map_err(Failure::from_status)? {
-        let view: View = change.lease.unwrap_or_default().into();
+    let mut changes = client.watch_lease(&name).await?;
+    changes.on_outage(report_outage);
+    loop {
+        let view: View = changes.message().await?.into();
         match format {
             // A stream is one document a line, with `json` too.
             Format::Json | Format::Jsonl => Format::Jsonl.many(&[view], table)?,
@@ -218,7 +218,11 @@ async fn watch(client: &Client, name: String, format: Format) -> Result<()> {
             })?,
         }
     }
-    Ok(())
+}
+
+/// Reports that no node accepts a watch.
+pub(super) fn report_outage(error: &tenure_client::Error) {
+    eprintln!("tenure: {}; retrying", Failure::from(error.clone()).message);
 }
 
 fn free(name: &str) -> Failure {

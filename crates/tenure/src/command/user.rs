@@ -272,7 +272,12 @@ async fn users(client: &Client) -> Result<Vec<User>, Failure> {
 async fn show(client: &Client, name: &str, format: Format) -> Result<()> {
     let found = users(client).await?.into_iter().find(|user| user.name == name);
     let none = || {
-        Failure::new(Exit::NotFound, "UNKNOWN_USER", format!("there is no user {name}"), "tenure user list")
+        Failure::new(
+            Exit::NotFound,
+            "UNKNOWN_USER",
+            format!("there is no user {}", text::printable(name)),
+            "tenure user list",
+        )
     };
     Ok(format.one(&found.ok_or_else(none)?, |user| table(std::slice::from_ref(user)))?)
 }
@@ -364,8 +369,10 @@ async fn dry_run(client: &Client, format: Format) -> Result<()> {
     for (address, answer) in join_all(ask).await {
         let answer = match answer {
             Ok(Ok(answer)) => answer.into_inner(),
-            Ok(Err(status)) => return Err(Failure::from_status(status).into()),
-            Err(_) => {
+            Ok(Err(status)) if api::reason_of(&status).is_some() => {
+                return Err(Failure::from_status(status).into());
+            }
+            Ok(Err(_)) | Err(_) => {
                 output::warn(format_args!("no answer from {address}; its requests are missing"));
                 continue;
             }

@@ -14,6 +14,7 @@ use tenure_client::{Client, OrderWatch};
 use tokio::time::timeout;
 
 use super::{settle, table};
+use crate::command::lease::report_outage;
 use crate::failure::{Exit, Failure};
 use crate::output::{Format, print_line, print_text};
 
@@ -87,7 +88,7 @@ async fn watch(
     after: Option<u64>,
 ) -> Result<OrderWatch, Failure> {
     let mut changes = client.watch_orders(account, strategy, after).await?;
-    changes.on_outage(|error| eprintln!("tenure: {}; retrying", Failure::from(error.clone()).message));
+    changes.on_outage(report_outage);
     Ok(changes)
 }
 

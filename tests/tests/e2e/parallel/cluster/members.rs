@@ -6,7 +6,9 @@ use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 use tests::cluster::Cluster;
 use tests::node::NodeFile;
-use tests::{suite, wait};
+use tests::{grpc, suite, wait};
+use tokio::time::timeout;
+use wire::v1;
 
 #[test]
 fn fourth_node_joins_votes_and_leaves() {
@@ -77,8 +79,18 @@ fn removed_leader_as_first_endpoint_works() {
         endpoints.swap(0, usize::try_from(leader)? - 1);
         let cli = tests::cli::Cli::new(&endpoints);
         cli.json(&["lease", "acquire", "desk", "--holder", "alice", "--ttl", "10m"]).await?;
+        let request = v1::WatchRequest { name: "desk".into() };
+        let mut lease = grpc::leases(cluster.api(leader))?.watch(request).await?.into_inner();
+        let mut orders =
+            grpc::orders(cluster.api(leader))?.watch(v1::WatchOrdersRequest::default()).await?.into_inner();
+        lease.message().await?;
         cli.json(&["member", "remove", &leader.to_string(), "--yes"]).await?;
         ensure!(cli.json(&["lease", "get", "desk"]).await?["holder"] == "alice");
-        cli.json(&["lease", "acquire", "other", "--holder", "bob", "--ttl", "10m"]).await.map(drop)
+        cli.json(&["lease", "acquire", "other", "--holder", "bob", "--ttl", "10m"]).await?;
+        let ends =
+            timeout(Duration::from_secs(30), async { (lease.message().await, orders.message().await) });
+        let ends = ends.await.context("a watch at the removed node stays silent")?;
+        ensure!(ends.0.is_err() && ends.1.is_err(), "{ends:?}");
+        Ok(())
     });
 }
