@@ -227,7 +227,7 @@ impl Archive {
     /// Writes the restore point. All files that it names must be stored.
     pub fn finish(self) -> Result<Point, Error> {
         let Offer { cluster_id, position, is_proven, .. } = self.offer;
-        // Without a quorum a node knows only the time at which its last leader took over.
+        // Without a quorum a node may know only the time at which its last leader took over.
         let after_last = self.last.as_ref().map(|last| Timestamp(last.time.0 + 1).min(self.repository.now));
         // The file of this run stays, even if the snapshot covers it: it leads from the last point to this one.
         let base = self.snapshot.map(|snapshot| snapshot.index);

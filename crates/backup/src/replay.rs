@@ -316,10 +316,10 @@ impl<'a> Log<'a> {
                 _ => None,
             });
             if let Some(wall_ms) = tenure {
-                zero = (id.term, wall_ms - ms(stamp.time));
+                zero = (id.term, wall_ms.saturating_sub(ms(stamp.time)));
             }
             let is_known = zero.0 == id.term && stamp.term == id.term;
-            Ok((id.index, is_known.then(|| Timestamp(zero.1 + ms(stamp.time)))))
+            Ok((id.index, is_known.then(|| Timestamp(zero.1.saturating_add(ms(stamp.time))))))
         })
     }
 }

@@ -47,3 +47,21 @@ fn any_time_can_be_shown() {
     assert_eq!(Timestamp(i64::MAX).to_string(), "9999-12-31T23:59:59.999Z");
     assert_eq!(Timestamp(i64::MIN).to_string(), "1970-01-01T00:00:00.000Z");
 }
+
+#[test]
+fn extreme_clock_does_not_overflow() {
+    for wall_ms in [i64::MIN, i64::MAX] {
+        let (disk, mut node) = (FaultyDisk::new(1), Node::default());
+        let first = node.back_up(&disk).unwrap();
+        let tenure = domain::Tenure { wall_ms, ..node.state.tenure().unwrap().clone() };
+        node.commit([domain::Action::RecordTenure(tenure.into())]);
+        node.count(1);
+        node.count(1);
+        let target = node.back_up(&disk).unwrap().serial - 1;
+        assert!(target > first.serial);
+        assert_eq!(
+            node.repository(&disk).replay(backup::Target::Serial(target)).unwrap().state.serial().0,
+            target
+        );
+    }
+}

@@ -57,7 +57,8 @@ impl Replica {
         });
         let point = point.await.ok().flatten()?;
         let current = reading.filter(|reading| reading.term == point.term);
-        let wall_ms = current.map_or(point.tenure_ms, |reading| reading.wall_zero.wall_ms(point.log_time));
+        let wall_ms =
+            current.map_or(point.logged_wall_ms, |reading| reading.wall_zero.wall_ms(point.log_time));
         Some((point, wall_ms))
     }
 

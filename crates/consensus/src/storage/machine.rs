@@ -108,7 +108,7 @@ impl Machine {
             epoch: state.epoch(),
             level: state.level(),
             history_files: state.sealed_history().len() as u64,
-            tenure_ms: state.tenure().map_or(0, |tenure| tenure.wall_ms),
+            logged_wall_ms: state.wall_ms().or(state.tenure().map(|tenure| tenure.wall_ms)).unwrap_or(0),
         })
     }
 

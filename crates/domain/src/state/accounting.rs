@@ -87,7 +87,7 @@ impl State {
     }
 
     /// Returns the leader's wall clock at the present log time; `None` until a leader has logged it.
-    pub(super) fn wall_ms(&self) -> Option<i64> {
+    pub fn wall_ms(&self) -> Option<i64> {
         self.term_clock.map(|clock| clock.wall_zero.wall_ms(self.now))
     }
 }

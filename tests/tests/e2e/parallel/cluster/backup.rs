@@ -386,11 +386,17 @@ fn backup_has_every_write_or_warns() {
         ensure!(nodes.cli.json(&["lease", "get", "late"]).await?["token"] == written["token"]);
 
         nodes.commit_more().await?;
+        let before = now().await?;
+        nodes.commit_more().await?;
         nodes.nodes.remove(0).kill().await?;
         let unproven = nodes.cli.run_json(&["backup", "run", &dir]).await?.expect(0, "")?;
         ensure!(
             unproven.json()?["proven"] == false && unproven.stderr.contains("not proven"),
             "{unproven:?}"
+        );
+        ensure!(
+            unproven.json()?["time"].as_str() > Some(&before),
+            "it is not later than {before}: {unproven:?}"
         );
         ensure!(nodes.cli.run(&["check", "backup", &dir]).await?.code == 1, "it needs a warning");
         Ok(())
