@@ -11,7 +11,7 @@ use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use tracing::{Level, Metadata};
-use tracing_subscriber::filter::filter_fn;
+use tracing_subscriber::filter::{LevelFilter, filter_fn};
 use tracing_subscriber::layer::SubscriberExt;
 use tracing_subscriber::reload::{self, Handle};
 use tracing_subscriber::util::SubscriberInitExt;
@@ -31,8 +31,8 @@ static LINES: Outbox = Outbox::new();
 static IS_QUEUED: AtomicBool = AtomicBool::new(false);
 
 pub fn start() {
-    let filter = EnvFilter::try_from_env(VARIABLE).unwrap_or_else(|_| EnvFilter::new(DEFAULT));
-    let (filter, handle) = reload::Layer::new(filter);
+    let filter = std::env::var(VARIABLE).ok().filter(|filter| check(filter).is_ok());
+    let (filter, handle) = reload::Layer::new(parse(filter.as_deref()));
     let _ = FILTER.set(handle);
     let lines = fmt::layer().with_ansi(false).with_writer(|| LineWriter);
     let lines = match io::stderr().is_terminal() {
@@ -105,11 +105,41 @@ pub fn set(filter: Option<&str>) {
     }
     if let Some(handle) = FILTER.get() {
         // Reloading fails only after the subscriber is gone.
-        let _ = handle.reload(EnvFilter::new(filter.unwrap_or(DEFAULT)));
+        let _ = handle.reload(parse(filter));
     }
+    filter.and_then(misspelt_level).inspect(|warning| tracing::warn!("{warning}"));
+}
+
+fn parse(filter: Option<&str>) -> EnvFilter {
+    match filter {
+        Some(filter) if misspelt_level(filter).is_some() => EnvFilter::new(format!("{DEFAULT},{filter}")),
+        filter => EnvFilter::new(filter.unwrap_or(DEFAULT)),
+    }
+}
+
+/// Returns a warning for a filter such as `warning`. That names a part of the program, and would switch off all others.
+pub(crate) fn misspelt_level(filter: &str) -> Option<String> {
+    let words = || filter.split(',').map(str::trim).filter(|word| !word.is_empty() && !word.contains('='));
+    let word = words().next().filter(|_| words().all(|word| word.parse::<LevelFilter>().is_err()))?;
+    let nearest = text::nearest(word, ["error", "warn", "info", "debug", "trace"])?;
+    Some(format!("node.log: {word:?} is no level, so the level is info; the nearest is {nearest:?}"))
 }
 
 /// Returns the parse error of a filter.
 pub fn check(filter: &str) -> Result<(), String> {
     EnvFilter::try_new(filter).map(drop).map_err(|error| error.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn misspelt_level_keeps_the_log() {
+        assert!(misspelt_level("warning").unwrap().ends_with(r#"the nearest is "warn""#));
+        assert!(parse(Some("warning")).to_string().split(',').any(|directive| directive == "info"));
+        for filter in ["WARN", "info,consensus", "consensus=debug", ""] {
+            assert_eq!(misspelt_level(filter), None, "{filter}");
+        }
+    }
 }

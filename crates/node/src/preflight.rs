@@ -9,25 +9,32 @@ use std::path::Path;
 use store::{Identity, RealDisk};
 
 use crate::config::{Config, Listener};
-use crate::{descriptors, listeners};
+use crate::{descriptors, listeners, logging};
 
 /// Checks the disk, the owner of the data, the passwords, the limit of open files and the addresses. Returns warnings.
 pub fn check_start(config: &Config) -> Result<Vec<String>, String> {
     check_files(config)?;
     descriptors::check_hard_limit()?;
-    let is_stopped = RealDisk::is_unused(&config.node.data);
-    let mut warnings = Vec::new();
+    let in_use = RealDisk::is_in_use(&config.node.data);
+    let mut warnings = Vec::from_iter(config.node.log.as_deref().and_then(logging::misspelt_level));
+    let mut has_port_in_use = false;
     for listener in Listener::ALL {
         let Err(error) = listeners::bind(config, listener) else { continue };
         let message = format!("{error:#}");
         match error.downcast_ref().map(std::io::Error::kind) {
-            Some(ErrorKind::AddrInUse) if !is_stopped => {}
+            Some(ErrorKind::AddrInUse) if in_use != Some(false) => has_port_in_use = true,
             // `tenure dev` has the default ports, too.
             Some(ErrorKind::AddrInUse) if listener.of(&config.listen).is_none() => warnings.push(message),
             // The service can have the right to ports below 1024.
             Some(ErrorKind::PermissionDenied) => warnings.push(message),
             _ => return Err(message),
         }
+    }
+    if in_use == Some(true) && !has_port_in_use {
+        warnings.push(format!(
+            "node.data = {:?} is in use by a node at other addresses; stop it first",
+            config.node.data
+        ));
     }
     Ok(warnings)
 }

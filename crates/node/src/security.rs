@@ -22,6 +22,8 @@ pub struct Security {
     peers: Option<Arc<Keyring>>,
     /// Listeners beyond loopback that also serve clients without TLS.
     half_open: Vec<Listener>,
+    /// Certificates of an operator, for [`Security::connect`].
+    pub operator: Option<tls::Client>,
 }
 
 impl Security {
@@ -44,7 +46,7 @@ impl Security {
         };
         let half_open = Listener::ALL.into_iter().filter(is_open).collect();
         let (clients, peers) = (Some(clients), peers.map(Arc::new));
-        Ok(Self { settings, clients, peers, half_open })
+        Ok(Self { settings, clients, peers, half_open, operator: None })
     }
 
     /// Returns the acceptor of a listener. Handshakes run on `runtime`, except those that must not wait for many others: of the other
@@ -82,7 +84,10 @@ impl Security {
         let client = self.clients.as_ref().filter(|_| self.settings.mode(door) != Mode::Off);
         match client {
             _ if door == Listener::Peer => self.dialer().connect(node, address).await,
-            Some(keyring) => tls::Client::of(keyring).connect(protocol(door), address).await,
+            Some(keyring) => {
+                let client = self.operator.clone().unwrap_or_else(|| tls::Client::of(keyring));
+                client.connect(protocol(door), address).await
+            }
             None => Dialer::plain().connect(node, address).await,
         }
     }

@@ -56,11 +56,11 @@ impl RealDisk {
         RealDisk { root: root.as_ref().to_path_buf(), lock: None }
     }
 
-    /// Whether it is certain that no process has opened this data directory.
-    pub fn is_unused(root: &Path) -> bool {
+    /// Whether a process has opened this data directory. `None` if this user cannot find out.
+    pub fn is_in_use(root: &Path) -> Option<bool> {
         match File::open(root.join(LOCK_FILE)) {
-            Ok(lock) => lock.try_lock_shared().is_ok(),
-            Err(error) => error.kind() == io::ErrorKind::NotFound,
+            Ok(lock) => Some(lock.try_lock_shared().is_err()),
+            Err(error) => (error.kind() == io::ErrorKind::NotFound).then_some(false),
         }
     }
 

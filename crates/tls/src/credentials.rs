@@ -58,7 +58,7 @@ pub enum Error {
     Unreadable { file: PathBuf, source: std::io::Error },
     #[error("{}: {why}", file.display())]
     Wrong { file: PathBuf, why: String },
-    #[error("{}: the key does not belong to the certificate {}", key.display(), certificate.display())]
+    #[error("{}: the key does not belong to the certificate at the top of {}", key.display(), certificate.display())]
     Mismatch { certificate: PathBuf, key: PathBuf },
     /// Peers or clients refuse the certificate.
     #[error("{}: {}", file.display(), faults.join("; "))]
@@ -72,10 +72,15 @@ impl Credentials {
         let (authorities, roots) = read_authorities(&files.authority)?;
         certificates.extend(authorities);
         let key = read_key(&files.key)?;
-        let key = any_supported_type(&key).map_err(|error| wrong(&files.key, error))?;
+        let key = any_supported_type(&key).map_err(|_| {
+            wrong(&files.key, "the key must be RSA of 2048 to 4096 bits, ECDSA on P-256 or P-384, or Ed25519")
+        })?;
         let certified = CertifiedKey::new(chain, key);
         match certified.keys_match() {
             Ok(()) | Err(rustls::Error::InconsistentKeys(rustls::InconsistentKeys::Unknown)) => {}
+            Err(error @ rustls::Error::InvalidCertificate(_)) => {
+                return Err(wrong(&files.certificate, error));
+            }
             Err(_) => {
                 let (certificate, key) = (files.certificate.clone(), files.key.clone());
                 return Err(Error::Mismatch { certificate, key });

@@ -101,9 +101,9 @@ impl Client {
         Ok(Self(Arc::new(config)))
     }
 
-    /// Uses the certificates of a node.
+    /// Uses the authorities of a node, and its certificate if its own listeners require one. That can be valid only for servers.
     pub fn of(keyring: &Keyring) -> Self {
-        Self(keyring.client())
+        Self(keyring.client_of_listeners())
     }
 
     /// Connects to HOST:PORT. The server's certificate must cover the host.

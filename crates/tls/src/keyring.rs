@@ -80,6 +80,12 @@ impl Keyring {
         self.current.read().servers[protocol as usize].clone()
     }
 
+    pub(crate) fn client_of_listeners(&self) -> Arc<ClientConfig> {
+        let Credentials { certified, authorities, .. } = &self.current().credentials;
+        let own = self.purpose.needs_client_certificates.then(|| certified.clone());
+        Arc::new(client_config(authorities.clone(), own))
+    }
+
     pub(crate) fn client(&self) -> Arc<ClientConfig> {
         self.current.read().client.clone()
     }

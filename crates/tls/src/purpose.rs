@@ -6,9 +6,10 @@ use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 use tokio_rustls::rustls::client::{verify_server_cert_signed_by_trust_anchor, verify_server_name};
-use tokio_rustls::rustls::pki_types::{ServerName, UnixTime};
+use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use tokio_rustls::rustls::server::{ParsedCertificate, WebPkiClientVerifier};
 use tokio_rustls::rustls::{CertificateError, Error, RootCertStore};
+use x509_parser::prelude::{FromDer, X509Certificate};
 
 use crate::credentials::{Credentials, owner};
 use crate::keyring::provider;
@@ -64,6 +65,9 @@ impl Purpose {
                 ));
             }
         }
+        if !self.hosts.is_empty() {
+            faults.extend(key_usage_fault(own, intermediates));
+        }
         let covers = |host: &str| {
             ServerName::try_from(host).is_ok_and(|name| verify_server_name(&parsed, &name).is_ok())
         };
@@ -78,6 +82,22 @@ impl Purpose {
 /// Whether the fault is one of the dates. Other faults can hide behind it.
 pub(crate) fn is_of_dates(fault: &str) -> bool {
     [EXPIRED, NOT_YET_VALID].contains(&fault)
+}
+
+/// Checks the plain key usages, which OpenSSL reads and rustls does not.
+fn key_usage_fault(own: &[u8], intermediates: &[CertificateDer<'_>]) -> Option<String> {
+    let usage = |certificate: &[u8]| {
+        let (_, parsed) = X509Certificate::from_der(certificate).ok()?;
+        Some((*parsed.key_usage().ok()??.value, parsed.is_ca()))
+    };
+    if usage(own)
+        .is_some_and(|(it, _)| !(it.digital_signature() || it.key_encipherment() || it.key_agreement()))
+    {
+        return Some("it lacks the key usage digitalSignature".into());
+    }
+    let cannot_sign =
+        intermediates.iter().filter_map(|it| usage(it)).any(|(it, is_ca)| is_ca && !it.key_cert_sign());
+    cannot_sign.then(|| "an intermediate certificate lacks the key usage keyCertSign".into())
 }
 
 fn roots_of_machine() -> RootCertStore {

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, SystemTime};
 
 use rcgen::{
-    BasicConstraints, CertificateParams, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
+    BasicConstraints, CertificateParams, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair, KeyUsagePurpose,
     PKCS_ECDSA_P256_SHA256,
 };
 use tempfile::TempDir;
@@ -330,35 +330,40 @@ async fn probe_notices_refusal_of_own_certificate() {
     assert!(refused.to_string().contains("the other end"), "{refused}");
 }
 
-/// Returns a chain for node 1 with these key usages, whose intermediate certificate has expired or not.
-fn with_intermediate(root: &Authority, usages: &[ExtendedKeyUsagePurpose], has_expired: bool) -> Files {
+/// Opens a chain for node 1, after a change of its intermediate and its own certificate.
+fn with_intermediate(change: fn(&mut CertificateParams, &mut CertificateParams)) -> Keyring {
+    let root = Authority::new("root");
     let issuer = Issuer::from_ca_cert_pem(&root.pair.certificate, KeyPair::from_pem(&root.pair.key).unwrap());
     let [middle_key, key] = [(); 2].map(|()| KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256).unwrap());
     let mut middle = CertificateParams::default();
     middle.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-    middle.not_after = (SystemTime::now() - DAY + 2 * DAY * u32::from(!has_expired)).into();
-    let middle_pem = middle.signed_by(&middle_key, &issuer.unwrap()).unwrap().pem();
+    middle.not_after = (SystemTime::now() + DAY).into();
     let mut own = CertificateParams::new([node_name(1), "127.0.0.1".into()]).unwrap();
-    own.extended_key_usages = usages.into();
+    change(&mut middle, &mut own);
+    let middle_pem = middle.signed_by(&middle_key, &issuer.unwrap()).unwrap().pem();
     let own = own.signed_by(&key, &Issuer::new(middle, middle_key)).unwrap().pem();
-    root.write(
-        "chain",
-        &Pair { certificate: own + &middle_pem, key: key.serialize_pem() },
-        &root.pair.certificate,
-    )
+    let pair = Pair { certificate: own + &middle_pem, key: key.serialize_pem() };
+    of_node_1(&root.write("chain", &pair, &root.pair.certificate), "127.0.0.1")
 }
 
 #[test]
 fn whole_chain_and_usage_are_verified() {
-    use ExtendedKeyUsagePurpose::{ClientAuth, ServerAuth};
-    let (root, now) = (Authority::new("root"), SystemTime::now());
-    let opened = |usages, has_expired| of_node_1(&with_intermediate(&root, usages, has_expired), "127.0.0.1");
-    let sound = opened(&[ServerAuth, ClientAuth], false);
+    let (sound, now) = (with_intermediate(|_, _| {}), SystemTime::now());
     sound.verify(now).unwrap();
     assert!(
         sound.certificates().iter().any(|it| it.ends_at < now + 2 * DAY),
-        "the intermediate one ends first"
+        "the intermediate one expires first"
     );
-    assert!(opened(&[ServerAuth], false).verify(now).unwrap_err().to_string().contains("usage clientAuth"));
-    assert!(opened(&[], true).verify(now).unwrap_err().to_string().contains("has expired"));
+    for (keyring, cause) in [
+        (with_intermediate(|middle, _| middle.not_after = (SystemTime::now() - DAY).into()), "has expired"),
+        (with_intermediate(|middle, _| middle.key_usages = vec![KeyUsagePurpose::CrlSign]), "keyCertSign"),
+        (with_intermediate(|_, own| own.key_usages = vec![KeyUsagePurpose::CrlSign]), "digitalSignature"),
+        (
+            with_intermediate(|_, own| own.extended_key_usages = vec![ExtendedKeyUsagePurpose::ServerAuth]),
+            "clientAuth",
+        ),
+    ] {
+        let refused = keyring.verify(now).unwrap_err().to_string();
+        assert!(refused.contains(cause), "{cause}: {refused}");
+    }
 }

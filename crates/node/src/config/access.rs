@@ -167,7 +167,7 @@ fn warning(name: &str, path: &Path, node_user: Option<&User>, is_secret: bool) -
 
 /// Returns the path, or its nearest parent directory that exists.
 fn existing(path: &Path) -> PathBuf {
-    let found = path.ancestors().find(|path| path.exists());
+    let found = path.ancestors().find(|path| path.exists() || path.is_symlink());
     found.map_or_else(|| PathBuf::from("."), Path::to_owned)
 }
 

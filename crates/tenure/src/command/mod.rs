@@ -84,7 +84,7 @@ async fn run_remote(args: Args, names: &Names) -> Result<()> {
         return crate::doctor::run(doctor, tls.client()?, format).await;
     }
     if let Command::Node(Node { command: Some(NodeCommand::Check { file, .. }), .. }) = command {
-        return node_check::run_with_peers(&file, &endpoints, format).await;
+        return node_check::run_with_peers(&file, &endpoints, &tls, format).await;
     }
     let client = Client::new(endpoints, tls.load()?)?;
     if let Command::Order(Order::Tail { .. }) = command {

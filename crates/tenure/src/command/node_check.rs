@@ -11,7 +11,7 @@ use std::path::Path;
 use std::time::SystemTime;
 
 use anyhow::{Result, ensure};
-use node::config::{Config, ConfigError};
+use node::config::{ClientCertificates, Config, ConfigError};
 use node::preflight;
 use node::security::Security;
 use tls::CertificateInfo;
@@ -22,6 +22,7 @@ use super::desk_file::DeskFile;
 use super::finding::{self, Finding, Level};
 use crate::failure::{Exit, Failure};
 use crate::output::{self, Format};
+use crate::transport::TlsFlags;
 
 pub fn run(file: &Path) -> Result<()> {
     let (config, warnings) = load(file)?;
@@ -50,7 +51,7 @@ fn load(file: &Path) -> Result<(Config, Vec<String>)> {
 }
 
 /// Checks this machine and the nodes at the endpoints, and prints all findings. Fails if one of them is critical.
-pub async fn run_with_peers(file: &Path, endpoints: &[String], format: Format) -> Result<()> {
+pub async fn run_with_peers(file: &Path, endpoints: &[String], tls: &TlsFlags, format: Format) -> Result<()> {
     let (config, warnings) = load(file)?;
     peers::check_endpoints(&config, endpoints)?;
     let name = config.name();
@@ -61,7 +62,11 @@ pub async fn run_with_peers(file: &Path, endpoints: &[String], format: Format) -
     }
     findings.extend(warnings.into_iter().map(|text| Finding::new(&name, "rights", Level::Warning, text, "")));
     findings.push(disk::check(&config));
-    let security = Security::open(&config)?;
+    let mut security = Security::open(&config)?;
+    // Where a certificate is required and the operator has none, that of the node can serve.
+    if tls.tls_certificate.is_some() || config.tls.client_certificates == ClientCertificates::Optional {
+        security.operator = tls.client()?;
+    }
     findings.extend(security.certificates().iter().map(|it| check_certificate(&name, it)));
     let refused = |fault| Finding::new(&name, "certificate", Level::Critical, fault, "see docs/tls.md");
     findings.extend(security.faults().into_iter().map(refused));
