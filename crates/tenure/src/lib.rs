@@ -13,6 +13,7 @@ mod doctor;
 mod documented;
 mod exec;
 mod failure;
+mod local;
 mod output;
 #[cfg(test)]
 mod reference;
