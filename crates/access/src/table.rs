@@ -71,8 +71,10 @@ pub fn permission(method: Method) -> Permission {
         Method::ClusterStatus | Method::ClusterDiagnose | Method::ClusterMembers | Method::ClusterWatch => {
             Connect
         }
-        Method::ClusterHistory | Method::ClusterUpgradeStatus => Read,
+        Method::ClusterHistory | Method::ClusterAvailability | Method::ClusterUpgradeStatus => Read,
         Method::ClusterTransferLeader | Method::ClusterDrain | Method::ClusterReloadCertificates => Operate,
+        // A failover drill needs no more than a transfer.
+        Method::ClusterRecordJob => Operate,
         Method::ClusterInit
         | Method::ClusterAddMember
         | Method::ClusterPromoteMember

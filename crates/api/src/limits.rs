@@ -106,3 +106,9 @@ pub const NOT_CANCELED_LISTED_MAX: usize = 1_000;
 
 /// Maximum number of orders, symbols or assets that one line of a reconciliation report names. It counts the others.
 pub const REPORT_NAMES_MAX: usize = 10;
+
+/// Default period of the availability: the 30 days of its objective.
+pub(crate) const AVAILABILITY_PERIOD_MS: i64 = 30 * 24 * 3_600_000;
+
+/// Time for which a request for the availability waits for a quorum. It outlasts an election.
+pub(crate) const AVAILABILITY_QUORUM_WAIT: Duration = Duration::from_secs(2);

@@ -185,6 +185,16 @@ pub const TICK_IDLE: Duration = Duration::from_millis(1000);
 /// Longest time between two ticks while there is a key with an expiry.
 pub const TICK_LEASES: Duration = Duration::from_millis(200);
 
+// A tick that comes on time must not count as an outage.
+const _: () = assert!(TICK_IDLE.as_millis() < domain::limits::IDLE_PAUSE_MS_MAX as u128);
+const _: () = assert!(TICK_LEASES.as_millis() < domain::limits::PAUSE_MS_MAX as u128);
+
+/// How often the leader compares its wall clock with the one in the log.
+pub const WALL_CLOCK_CHECK_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Drift of the wall clock in the log at which the leader corrects it. A quartz that is off by 50 ppm reaches it in 83 minutes.
+pub const WALL_CLOCK_DRIFT_MS_MAX: u64 = 250;
+
 /// Entries, and time of activity, between two checkpoints.
 pub const CHECKPOINT_ENTRIES: u64 = 10_000;
 pub const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(10);

@@ -17,7 +17,8 @@ use crate::orders::OrderId;
 use crate::orders::table::Row;
 use crate::orders::tombstone::{StrategyKey, Tombstone};
 use crate::{
-    Access, Entry, Image, Key, RequestId, Script, SealedHistory, Serial, Sha1, StateSnapshot, Tenure,
+    Access, Entry, Image, Key, Reliability, RequestId, Script, SealedHistory, Serial, Sha1, StateSnapshot,
+    Tenure,
 };
 
 /// Changed rows, with `None` for a removed one, and all parts of the state that have no rows.
@@ -39,6 +40,8 @@ pub struct Changes {
     pub trading: Option<TradingRecords>,
     /// Users and their rights; `None` if they have not changed.
     pub access: Option<Arc<Access>>,
+    /// Outages, backups and drills; `None` if they have not changed, or if there are none.
+    pub reliability: Option<Arc<Reliability>>,
     pub orders: Vec<(OrderId, Option<Row>)>,
     /// Estimated memory of the largest removed order, which bounds its size in the copy.
     pub removed_order_bytes_max: usize,
@@ -84,7 +87,8 @@ impl Changes {
         let Self { keys, outcomes, tenures, sealed, audits, scripts, orders, tombstones, .. } = self;
         let single = usize::from(self.configured.is_some())
             + usize::from(self.trading.is_some())
-            + usize::from(self.access.is_some());
+            + usize::from(self.access.is_some())
+            + usize::from(self.reliability.is_some());
         let of_trading = orders.len() + tombstones.len() + single;
         keys.len() + outcomes.len() + tenures.len() + sealed.len() + audits.len() + scripts.len() + of_trading
     }
@@ -126,6 +130,7 @@ impl From<Image> for Changes {
             configured,
             trading: Some(trading),
             access: Some(access),
+            reliability: Some(take(&mut image.reliability)).filter(|it| !it.is_empty()),
             orders: orders.into_iter().map(|row| (row.id, Some(row))).collect(),
             removed_order_bytes_max: 0,
             tombstones: tombstones.into_iter().map(|(key, row)| (key, Some(row))).collect(),

@@ -17,8 +17,8 @@ use crate::limits::VALUE_BYTES_MAX;
 use crate::orders::command::OrderAction;
 use crate::trading::command::TradingAction;
 use crate::{
-    AccountId, Alteration, Cause, Epoch, EpochShare, FeatureLevel, Guard, Key, LogTime, NodeId, Published,
-    Script, Tenure, Token,
+    AccountId, Alteration, Cause, ClockReading, Epoch, EpochShare, FeatureLevel, Guard, Job, Key, LogTime,
+    NodeId, Published, Script, Tenure, Token,
 };
 
 /// Command with an optional idempotency key. With the key it runs once, however often it is in the log. Without, it must be
@@ -115,6 +115,10 @@ pub enum Action {
     ReserveNode { audit: Box<Audit> },
     /// Records the tenure of a term: the elected node is ready to act.
     RecordTenure(Box<Tenure>),
+    /// Records the leader's wall clock, by which outages are dated.
+    RecordClock(Box<ClockReading>),
+    /// Records a finished backup or drill.
+    RecordJob { job: Box<Job>, audit: Option<Box<Audit>> },
     /// Makes every node compute its digest at this entry.
     Checkpoint,
     /// Reports a node's digest at a checkpoint.
@@ -129,13 +133,14 @@ pub enum Action {
 }
 
 impl Action {
-    /// Converts wall-clock expiries to TTLs, by the leader's wall clock.
+    /// Converts wall-clock expiries to TTLs, by the leader's wall clock, and dates a reading of that clock.
     pub fn resolve_wall_clock(&mut self, wall_ms: i64) {
         match self {
             Self::Transaction { actions, .. } => {
                 actions.iter_mut().for_each(|action| action.resolve_wall_clock(wall_ms));
             }
             Self::Order(action) => action.resolve_wall_clock(wall_ms),
+            Self::RecordClock(reading) => reading.wall_ms = wall_ms,
             _ => {}
         }
         if let Self::Set { expiry, .. } | Self::Expire { expiry, .. } | Self::Touch { expiry, .. } = self
@@ -188,10 +193,12 @@ impl Action {
             | Self::Members { .. }
             | Self::ReserveNode { .. }
             | Self::RecordTenure(_)
+            | Self::RecordClock(_)
             | Self::Checkpoint
             | Self::ReportDigest { .. }
             | Self::Audit(_)
             | Self::RaiseLevel { .. }
+            | Self::RecordJob { .. }
             | Self::BeginEpoch { .. } => false,
         }
     }
@@ -272,9 +279,9 @@ impl Action {
         named.into_iter().flatten().chain(pairs.iter().map(|(key, _)| key)).chain(keys)
     }
 
-    /// Whether the action is more than the cluster's own routine: ticks, checkpoints and digest reports.
+    /// Whether the action is more than the cluster's own routine: ticks, readings of the clock, checkpoints and digest reports.
     pub fn is_activity(&self) -> bool {
-        !matches!(self, Self::Tick | Self::Checkpoint | Self::ReportDigest { .. })
+        !matches!(self, Self::Tick | Self::RecordClock(_) | Self::Checkpoint | Self::ReportDigest { .. })
     }
 
     /// Whether the action needs no additional space. Such actions are accepted even when the disk is almost full.
@@ -307,6 +314,7 @@ impl Action {
                 | Self::Touch { .. }
                 | Self::Members { .. }
                 | Self::RecordTenure(_)
+| Self::RecordClock(_)
                 | Self::Checkpoint
                 | Self::ReportDigest { .. }
         )
@@ -360,6 +368,9 @@ impl Action {
             | Self::Audit(audit)
             | Self::RaiseLevel { audit, .. }
             | Self::BeginEpoch { audit, .. } => audit.bytes(),
+            Self::RecordJob { job, audit } => {
+                job.summary.len() + audit.as_ref().map_or(0, |audit| audit.bytes())
+            }
             Self::Order(action) => action.bytes(),
             Self::Trading(action) => action.bytes(),
             Self::Access(action) => action.bytes(),
@@ -367,6 +378,7 @@ impl Action {
             | Self::FlushScripts
             | Self::Members { .. }
             | Self::RecordTenure(_)
+            | Self::RecordClock(_)
             | Self::Checkpoint
             | Self::ReportDigest { .. } => 0,
         }

@@ -24,8 +24,8 @@ use crate::trading::profit::Profits;
 use crate::trading::reconciled::Reconciled;
 use crate::trading::switch::Switches;
 use crate::{
-    Access, AccountId, Digest, Entry, Epoch, FeatureLevel, Key, LogTime, Members, RequestId, Script,
-    SealedHistory, Serial, Tenure, TermClock, Traces, VenueId,
+    Access, AccountId, Digest, Entry, Epoch, FeatureLevel, Key, LogTime, Members, Reliability, RequestId,
+    Script, SealedHistory, Serial, Tenure, TermClock, Traces, VenueId,
 };
 
 /// Complete contents of a `State`. [`State::from_image`](crate::State::from_image) is the inverse of
@@ -57,6 +57,7 @@ pub struct Image {
     pub orders: Vec<Row>,
     pub tombstones: Vec<(StrategyKey, Tombstone)>,
     pub access: Arc<Access>,
+    pub reliability: Arc<Reliability>,
 }
 
 /// Trading configuration, with the tag in all client order ids of this cluster.

@@ -108,6 +108,9 @@ pub const MASS_CANCELS: FeatureLevel = FeatureLevel(5);
 /// From this level on, a bot's report adopts an orphaned order, and a fill without a usable time counts from its arrival.
 pub const BOT_REPORTS_ARE_DATED: FeatureLevel = FeatureLevel(5);
 
+/// From this level on, outages, backups and drills are recorded.
+pub const RELIABILITY: FeatureLevel = FeatureLevel(5);
+
 impl Default for FeatureLevel {
     fn default() -> Self {
         Self::UNRECORDED

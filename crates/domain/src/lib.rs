@@ -10,7 +10,7 @@
 //! * State: [`state`] (records and `apply`), [`keyspace`] (keys and leases), [`transaction`] (guards), [`scratch`] (dry runs),
 //!   [`deduplication`] (a command sent twice runs once), `slab` (copy-on-write), [`scripts`] (loaded Redis scripts),
 //!   [`membership`], [`tenures`] (history of leaders), [`orders`], [`trading`] (limits, switches, configuration), [`access`]
-//!   (users and their rights).
+//!   (users and their rights), [`reliability`] (outages, backups, drills).
 //! * Output: [`events`] (for subscribers), [`history`] (audit trail), [`image`] (snapshots), [`changes`] (incremental copies).
 //! * Consistency: [`digest`], [`checkpoint`] (comparison of the nodes), [`level`] (features that need all nodes upgraded).
 
@@ -36,6 +36,7 @@ pub mod names;
 pub mod orders;
 pub mod outcome;
 pub mod refusal;
+pub mod reliability;
 pub mod scratch;
 pub mod scripts;
 mod slab;
@@ -82,6 +83,9 @@ pub use names::{
 };
 pub use outcome::{Answer, Made, Outcome};
 pub use refusal::Refusal;
+pub use reliability::Reliability;
+pub use reliability::jobs::{Job, JobKind, Jobs};
+pub use reliability::uptime::{ClockReading, Outage, OutageCause, Uptime};
 pub use scratch::Scratch;
 pub use scripts::{Script, Scripts, Sha1};
 pub use state::State;

@@ -87,6 +87,20 @@ pub const TEXT_BYTES_MAX: usize = 4096;
 /// Number of leader changes that are kept for `tenure history`.
 pub const TENURES_MAX: usize = 1000;
 
+/// Number of outages that are kept. The time before the oldest one is unknown. They fit into one row of the state store.
+pub const OUTAGES_MAX: usize = 1000;
+
+/// Longest pause between two log entries that is no outage: while a key has an expiry, and otherwise. Each is 800 ms more than
+/// the leader's interval between ticks, so that a slow commit does not count.
+pub const PAUSE_MS_MAX: u64 = 1000;
+pub const IDLE_PAUSE_MS_MAX: u64 = 1800;
+
+/// Largest difference between two wall clocks that counts as drift. A larger one is a step, and the skipped time is unknown.
+pub const CLOCK_STEP_MS: u64 = 1000;
+
+/// Maximum length of the summary of a backup or a drill, in bytes.
+pub const JOB_SUMMARY_BYTES_MAX: usize = 1024;
+
 /// Maximum number of changed rows recorded for one table until they are taken. Beyond it, copying the whole state is less work.
 /// The limit also bounds the memory under constant load.
 pub const TOUCHED_ROWS_MAX: usize = 1 << 16;

@@ -9,6 +9,7 @@ mod gateway;
 mod mass_cancel;
 mod orders;
 mod reads;
+mod reliability;
 mod reports;
 mod resolve;
 mod sending;
@@ -35,7 +36,7 @@ use crate::trading::Trading;
 use crate::trading::exposure::Exposures;
 use crate::{
     Access, Action, Answer, Command, Epoch, FeatureLevel, HistoryEvent, LogTime, Made, Members, Outcome,
-    Position, Refusal, Scripts, Serial, TermClock, WallClockOffset, level,
+    Position, Refusal, Reliability, Scripts, Serial, TermClock, WallClockOffset, level,
 };
 
 pub use gateway::GatewayAccount;
@@ -74,6 +75,8 @@ pub struct State {
     /// Shared with the edges, which read it at each request.
     access: Arc<Access>,
     access_touched: bool,
+    reliability: Arc<Reliability>,
+    reliability_touched: bool,
     /// Keys that expired since this state was made. Only reported; nothing is decided by it.
     keys_ended: u64,
 }
@@ -126,6 +129,7 @@ impl State {
     /// Moves the clock and handles everything that is due: expires keys in the order of (expiry, database, name), then denies
     /// held orders in the order of (deadline, id), then archives settled orders.
     fn advance(&mut self, at: Position, time: LogTime) {
+        self.check_for_gap(at.term, time);
         self.now = self.now.max(time);
         self.term_clock = self.term_clock.filter(|clock| clock.term == at.term);
         while let Some(key) = self.keys.due(self.now) {
@@ -219,6 +223,7 @@ impl State {
                 Answer::Node(self.members.reserve(self.serial))
             }
             Action::RecordTenure(tenure) => {
+                self.end_outage(at, &tenure);
                 let (term, wall_ms) = (tenure.term, tenure.wall_ms);
                 let is_new = self.tenures.record(*tenure);
                 if is_new && term == at.term {
@@ -226,6 +231,8 @@ impl State {
                 }
                 Answer::Changed(is_new)
             }
+            Action::RecordClock(reading) => self.record_clock(at, *reading),
+            Action::RecordJob { job, audit } => self.record_job(at, *job, audit.map(|audit| *audit))?,
             Action::Checkpoint => {
                 self.checkpoint = Checkpoint { index: at.index, ..Checkpoint::default() };
                 Answer::Done
@@ -254,6 +261,7 @@ impl State {
                 self.audit(at, *audit)?;
                 self.epoch = self.epoch.max(after).next(share);
                 self.keys.block_leases(change);
+                self.note_new_epoch(share);
                 Answer::Changed(true)
             }
         })

@@ -492,6 +492,7 @@ fn no_field_is_forgotten(image: Image) {
         orders: _,
         tombstones: _,
         access,
+        reliability: _,
     } = image;
     let Access { users, tokens, enforced: _ } = &*access;
     for User { rights: Rights { role: _, leases: _, accounts: _ }, password: _, added: _ } in users.values() {

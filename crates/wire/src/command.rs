@@ -143,6 +143,11 @@ impl From<&Action> for kind::Action {
                 Self::ReserveNode(log::ReserveNode { audit: Some((&**audit).into()) })
             }
             Action::RecordTenure(tenure) => Self::RecordTenure((&**tenure).into()),
+            Action::RecordClock(reading) => Self::RecordClock((&**reading).into()),
+            Action::RecordJob { job, audit } => Self::RecordJob(log::RecordJob {
+                job: Some((&**job).into()),
+                audit: audit.as_deref().map(Into::into),
+            }),
             Action::Checkpoint => Self::Checkpoint(log::Checkpoint {}),
             Action::ReportDigest { node, checkpoint, digest } => {
                 Self::ReportDigest(report_digest(*node, *checkpoint, *digest))
@@ -305,6 +310,11 @@ impl TryFrom<kind::Action> for Action {
                 Self::ReserveNode { audit: audit_of("ReserveNode.audit", audit)? }
             }
             kind::Action::RecordTenure(tenure) => Self::RecordTenure(Box::new(tenure.try_into()?)),
+            kind::Action::RecordClock(reading) => Self::RecordClock(Box::new(reading.try_into()?)),
+            kind::Action::RecordJob(log::RecordJob { job, audit }) => Self::RecordJob {
+                job: Box::new(required_field("RecordJob.job", job)?.try_into()?),
+                audit: audit.map(|audit| Box::new(audit.into())),
+            },
             kind::Action::Checkpoint(log::Checkpoint {}) => Self::Checkpoint,
             kind::Action::ReportDigest(log::ReportDigest { node, checkpoint, digest }) => {
                 Self::ReportDigest {

@@ -1,9 +1,9 @@
 //! Encoding of the state in a snapshot: a head and rows, each preceded by its length, packed into blocks.
 //!
 //! The rows come in this order: keys, outcomes, tenures, sealed history files, records of the open history file, scripts, the
-//! configuration, the trading records, orders, users and tombstones. The decoder rejects rows that are missing, repeated or out of
-//! order. [`domain::State::from_image`] then verifies the digest. `consensus` uses both for snapshots (`machine.rs`) and for the
-//! state store (`state_writer.rs`). `error.rs` says what follows an error.
+//! configuration, the trading records, orders, users, tombstones and outages. The decoder rejects rows that are missing, repeated
+//! or out of order. [`domain::State::from_image`] then verifies the digest. `consensus` uses both for snapshots (`machine.rs`)
+//! and for the state store (`state_writer.rs`). `error.rs` says what follows an error.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -58,7 +58,8 @@ pub fn encode_state(image: &Image, digest: Digest) -> impl Iterator<Item = Bytes
     let access = Some(&*image.access).filter(|access| **access != Access::default());
     let access = access.into_iter().flat_map(access_parts);
     let long = configured.chain(trading).chain(orders).chain(access).map(Row::Long);
-    pack(of_leases.chain(long).chain(tombstones))
+    let reliability = (!image.reliability.is_empty()).then(|| Row::Reliability((&*image.reliability).into()));
+    pack(of_leases.chain(long).chain(tombstones).chain(reliability))
 }
 
 fn pack(rows: impl Iterator<Item = Row> + Send) -> impl Iterator<Item = Bytes> + Send {
@@ -228,6 +229,10 @@ impl StateDecoder {
                 ascending("TombstoneRow.key", self.image.tombstones.last().map(|(key, _)| key), &key)?;
                 self.image.tombstones.push((key, tombstone));
             }
+            Row::Reliability(_) if !self.image.reliability.is_empty() => {
+                return Err(DecodeError::new("ReliabilityRow", "repeated"));
+            }
+            Row::Reliability(row) => self.image.reliability = Arc::new(row.try_into()?),
         }
         Ok(())
     }
@@ -312,6 +317,7 @@ fn rank(row: &Row) -> u8 {
         Row::Script(_) => 6,
         Row::Long(_) => 7,
         Row::Tombstone(_) => 8,
+        Row::Reliability(_) => 9,
     }
 }
 

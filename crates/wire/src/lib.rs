@@ -22,6 +22,7 @@ pub mod outcome;
 pub mod payload;
 pub mod reason;
 pub mod record;
+mod reliability;
 pub mod request_id;
 pub mod rows;
 mod sorted_rows;

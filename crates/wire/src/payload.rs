@@ -25,7 +25,7 @@ use crate::{DecodeError, level, log};
 /// | 2 | transactions, copies of keys, element changes, Pub/Sub messages, scripts | |
 /// | 3 | orders, desk configuration, trading controls | 0.1.0 |
 /// | 4 | feature levels, automatic circuit breakers, account ledgers, market prices, token epochs, users | 0.2.0 |
-/// | 5 | resolved orders, closed symbols and accounts, futures accounts, symbols and assets beyond ASCII, balances, adjustments, mass cancels | 0.3.0 |
+/// | 5 | resolved orders, closed symbols and accounts, futures accounts, symbols and assets beyond ASCII, balances, adjustments, mass cancels, wall clocks, backups and drills | 0.3.0 |
 ///
 /// A released format never changes: new kinds of entries get the next number.
 pub const FORMAT_VERSION: u32 = FeatureLevel::NEWEST.0;
@@ -118,6 +118,7 @@ pub(crate) fn format_of(action: &Action) -> u32 {
         // A build that cannot read the new level must stop at this entry, and not at a later one.
         Action::RaiseLevel { level, .. } => level.0.max(4),
         _ if has_unicode_name(action) => 5,
+        Action::RecordClock(_) | Action::RecordJob { .. } => 5,
         Action::Order(order) if is_order_of_level_5(order) => 5,
         Action::Trading(trading) if is_of_level_5(trading) => 5,
         Action::Trading(trading) if is_of_level_4(trading) => 4,

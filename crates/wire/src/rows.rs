@@ -28,9 +28,10 @@ const TRADING: &str = "trading";
 const ORDERS: &str = "orders";
 const ACCESS: &str = "access";
 const TOMBSTONES: &str = "tombstones";
+const RELIABILITY: &str = "reliability";
 
 /// Names of the tables, in the order of the rows of a snapshot.
-pub const TABLES: [&str; 12] = [
+pub const TABLES: [&str; 13] = [
     HEAD,
     KEYS,
     OUTCOMES,
@@ -43,6 +44,7 @@ pub const TABLES: [&str; 12] = [
     ORDERS,
     ACCESS,
     TOMBSTONES,
+    RELIABILITY,
 ];
 
 /// Row to write or delete in one of the [`TABLES`].
@@ -92,6 +94,9 @@ pub fn encode_changes(changes: &Changes, digest: Digest) -> impl Iterator<Item =
         let row = row.as_ref().map(|row| Row::Tombstone(tombstone_row(key, row)));
         stored(TOMBSTONES, strategy_key_bytes(key), row)
     });
+    let reliability = changes.reliability.iter();
+    let reliability =
+        reliability.map(|it| stored(RELIABILITY, Vec::new(), Some(Row::Reliability((&**it).into()))));
     std::iter::once(stored(HEAD, Vec::new(), Some(head)))
         .chain(keys)
         .chain(outcomes)
@@ -104,6 +109,7 @@ pub fn encode_changes(changes: &Changes, digest: Digest) -> impl Iterator<Item =
         .chain(orders)
         .chain(access)
         .chain(tombstones)
+        .chain(reliability)
 }
 
 /// Writes the parts of a long row, and deletes up to `old_parts` of its previous version.

@@ -15,6 +15,7 @@ guarded! {
         init(InitRequest) -> InitResponse = |_, _| Ok(());
         members(MembersRequest) -> MembersResponse = |_, _| Ok(());
         history(HistoryRequest) -> HistoryResponse = |_, _| Ok(());
+        availability(AvailabilityRequest) -> AvailabilityResponse = |_, _| Ok(());
         upgrade_status(UpgradeStatusRequest) -> UpgradeStatusResponse = |_, _| Ok(());
         reload_certificates(ReloadCertificatesRequest) -> ReloadCertificatesResponse = |_, _| Ok(());
         add_member(AddMemberRequest) -> AddMemberResponse = |guard, request| {
@@ -38,6 +39,10 @@ guarded! {
             Ok(())
         };
         drain(DrainRequest) -> DrainResponse = |guard, request| {
+            guard.sign(&mut request.reason);
+            Ok(())
+        };
+        record_job(RecordJobRequest) -> RecordJobResponse = |guard, request| {
             guard.sign(&mut request.reason);
             Ok(())
         };

@@ -2,7 +2,7 @@
 //! audit history.
 //!
 //! `server.rs` registers it, and the operator's commands of `tenure` call it. Without a quorum, `Status`, `Diagnose`,
-//! `UpgradeStatus`, `History` and `Watch` still answer, and changes fail.
+//! `UpgradeStatus`, `History`, `Availability` and `Watch` still answer, and changes fail.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,19 +10,21 @@ use std::time::Duration;
 
 use access::Sight;
 use consensus::{AdminError, Build, Change, Contact, Member, Replica};
-use domain::{AccountId, Audit, Cause, NodeId, Tenure, Token, VenueId};
+use domain::{AccountId, Answer, Audit, Cause, NodeId, Tenure, Token, VenueId};
 use tokio::sync::{Mutex, mpsc};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
 use wire::v1::{self, cluster_service_server::ClusterService};
 
-use crate::call::{local_header, read_state};
+use crate::call::{header, local_header, propose, read_state, reused_request_id};
 use crate::config::is_unlogged;
 use crate::limits::WATCH_BUFFER;
 use crate::refusal::{Reason, from_admin, from_read, reason_of};
 use crate::venue::LocalVenues;
 
+mod availability;
 mod gateway;
+mod job;
 mod status;
 mod survey;
 
@@ -284,6 +286,26 @@ impl ClusterService for Cluster {
             header: Some(local_header(&self.replica)),
             tenures: tenures.iter().filter(|tenure| tenure.wall_ms >= since).map(tenure_to_wire).collect(),
         }))
+    }
+
+    async fn availability(
+        &self,
+        request: Request<v1::AvailabilityRequest>,
+    ) -> Result<Response<v1::AvailabilityResponse>, Status> {
+        self.availability_in(request.into_inner()).await.map(Response::new)
+    }
+
+    async fn record_job(
+        &self,
+        request: Request<v1::RecordJobRequest>,
+    ) -> Result<Response<v1::RecordJobResponse>, Status> {
+        let v1::RecordJobRequest { job, reason, request_id } = request.into_inner();
+        let outcome =
+            propose(&self.replica, &request_id, job::action(job, reason, (self.wall_ms)())?).await?;
+        if outcome.answer != Answer::Done {
+            return Err(reused_request_id());
+        }
+        Ok(Response::new(v1::RecordJobResponse { header: Some(header(&self.replica, &outcome)) }))
     }
 
     async fn watch(

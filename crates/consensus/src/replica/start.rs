@@ -11,7 +11,7 @@ use crate::admin::Admin;
 use crate::environment::{BoxFuture, Environment};
 use crate::health::withdrawal::Fault;
 use crate::health::{fault_check, voters, watchdog};
-use crate::leader::{leadership, ticks};
+use crate::leader::{leadership, ticks, wall_clock};
 use crate::limits::BATCH_BYTES_MAX;
 use crate::offline::address_overrides::AddressOverrides;
 use crate::offline::recovery;
@@ -119,6 +119,7 @@ impl Replica {
         task("apply watchdog", Box::pin(watchdog::watch_apply(shared.clone(), raft.clone())));
         task("voters", Box::pin(voters::watch_voters(shared.clone(), raft.clone())));
         task("ticks", Box::pin(ticks::tick(shared.clone(), sequencer.clone())));
+        task("wall clock", Box::pin(wall_clock::record(shared.clone(), sequencer.clone())));
         task("checkpoints", Box::pin(ticks::checkpoint(shared.clone(), sequencer.clone())));
         task("trading day", Box::pin(ticks::roll_day(shared.clone(), sequencer.clone())));
         task("digest reports", Box::pin(ticks::report_digest(shared.clone(), router.clone(), wal.clone())));

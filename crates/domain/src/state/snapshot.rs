@@ -40,6 +40,7 @@ impl State {
         }
         self.orders.feed(&mut feed);
         self.access.feed(&mut feed);
+        self.reliability.feed(&mut feed);
         // Older builds compute the same digest until the level is raised.
         if self.level.is_recorded() {
             feed.bytes(b"level").u64(self.level.0.into());
@@ -68,6 +69,7 @@ impl State {
             orders: self.orders.iter().cloned().collect(),
             tombstones: self.orders.tombstones.iter().map(|(k, t)| (k.clone(), t.clone())).collect(),
             access: self.access.clone(),
+            reliability: self.reliability.clone(),
             ..self.single()
         };
         StateSnapshot { image, outcomes: self.outcomes.snapshot() }
@@ -139,6 +141,7 @@ impl State {
                 ..History::default()
             },
             access: image.access,
+            reliability: image.reliability,
             ..Self::default()
         };
         for (key, entry) in image.keys {
@@ -205,6 +208,7 @@ impl State {
         self.trading_touched =
             TradingTouched { configuration: everything, records: everything, removed_order_bytes_max: 0 };
         self.access_touched = everything;
+        self.reliability_touched = false;
     }
 
     /// Returns the size of what [`State::take_changes`] would return.
@@ -220,6 +224,7 @@ impl State {
         self.orders.tombstones.touched.add_to(&mut extent);
         let TradingTouched { configuration, records, .. } = self.trading_touched;
         extent.rows += usize::from(configuration) + usize::from(records) + usize::from(self.access_touched);
+        extent.rows += usize::from(self.reliability_touched);
         extent
     }
 
@@ -233,6 +238,7 @@ impl State {
         let configured = touched.configuration.then(|| self.configured()).flatten();
         let trading = touched.records.then(|| self.trading_records());
         let access = std::mem::take(&mut self.access_touched).then(|| self.access.clone());
+        let reliability = std::mem::take(&mut self.reliability_touched).then(|| self.reliability.clone());
         let single = self.single();
         let Self { keys, outcomes, tenures, history, scripts, orders, .. } = self;
         let sealed = history.sealed_touched.take();
@@ -248,6 +254,7 @@ impl State {
             configured,
             trading,
             access,
+            reliability,
             orders: rows(orders.touched.take(), |id| orders.get(*id).cloned()),
             removed_order_bytes_max: touched.removed_order_bytes_max,
             tombstones: rows(orders.tombstones.touched.take(), |key| orders.tombstones.get(key).cloned()),

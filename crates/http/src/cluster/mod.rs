@@ -16,6 +16,7 @@ use crate::reply::{List, Reply, lower_case};
 use crate::services::Cluster;
 use crate::status::MemberView;
 
+pub(crate) mod availability;
 pub(crate) mod diagnosis;
 pub(crate) mod node;
 pub(crate) mod trading;

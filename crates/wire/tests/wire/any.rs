@@ -455,6 +455,7 @@ pub(crate) fn image() -> BoxedStrategy<Image> {
                 orders: in_order(orders),
                 tombstones: tombstones.into_iter().collect(),
                 access: Arc::new(access),
+                reliability: Arc::default(),
             }
         })
         .boxed()

@@ -3,16 +3,16 @@
 //! It takes a node for which a quorum has confirmed that it has every write, and prefers a follower, so that the leader is not
 //! disturbed. Without a quorum it takes the node with the longest log, and warns. If a node cannot give something, or the
 //! connection breaks, the next node is asked; what is stored already is not fetched again. If the process is killed, the backups
-//! of earlier runs stay as they are.
+//! of earlier runs stay as they are. A proven backup is recorded in the cluster, for its metrics.
 
 use std::cmp::Reverse;
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use anyhow::Result;
 use api::{Reason, reason_of};
 use backup::{Archive, ClusterId, Offer, Point, Position, Repository, Timestamp};
-use domain::Epoch;
+use domain::{Epoch, level};
 use futures_util::future::join_all;
 use serde::Serialize;
 use store::{Entry, LogId};
@@ -37,6 +37,9 @@ const MESSAGE_BYTES_MAX: usize = 8 * 1024 * 1024;
 
 /// Timeout of the quorum round that proves a node current. It outlasts an election.
 const QUORUM_WAIT: Duration = Duration::from_secs(3);
+
+/// Timeout of the record of a backup in the cluster. The backup is complete without it.
+const RECORD_TIMEOUT: Duration = Duration::from_secs(3);
 
 #[derive(Serialize)]
 struct View {
@@ -64,6 +67,7 @@ pub async fn run(
         let view = View { done: false, point: PointView::new(&last, None) };
         return print(format, &view, format!("nothing to do: the last backup is of {}", last.time));
     }
+    let started = Instant::now();
     let mut failed = Failure::usage("no endpoints: set --endpoints".into());
     let last = repository.clusters().ok().and_then(|mut clusters| clusters.pop()?.points.pop());
     let sources = sources(client, last.map_or(0, |last| last.index + 1)).await?;
@@ -93,6 +97,9 @@ pub async fn run(
                     point.time,
                     size(point.bytes())
                 );
+                if !point.unproven && point.level >= level::RELIABILITY.0 {
+                    record(client, address, &line, started.elapsed()).await;
+                }
                 return print(
                     format,
                     &View { done: true, point: PointView::new(&point, before.as_ref()) },
@@ -108,6 +115,17 @@ pub async fn run(
         }
     }
     Err(failed.into())
+}
+
+/// Records the backup at the node that gave it. A failure is ignored: the age of the last backup in the metrics shows it.
+async fn record(client: &Client, address: &str, summary: &str, took: Duration) {
+    let Ok(node) = client.at(vec![address.to_owned()]) else { return };
+    let duration_ms = u64::try_from(took.as_millis()).unwrap_or(u64::MAX);
+    let job =
+        v1::Job { kind: v1::JobKind::Backup.into(), passed: true, duration_ms, summary: summary.to_owned() };
+    let request = v1::RecordJobRequest { job: Some(job), ..Default::default() };
+    let recorded = node.call(|c| async { Client::cluster(c).record_job(request.clone()).await });
+    let _ = timeout(RECORD_TIMEOUT, recorded).await;
 }
 
 fn print(format: Format, view: &View, line: String) -> Result<()> {

@@ -1,0 +1,158 @@
+//! The availability of leases in a period, computed from the records of outages in the state.
+//!
+//! Each millisecond of the period is up, down or unknown. It is up only between two log entries without a recorded gap.
+//! `mod.rs` calls it for `Availability`, which serves `tenure report` and `GET /api/v1/availability`.
+
+use domain::limits::IDLE_PAUSE_MS_MAX;
+use domain::{OutageCause, Uptime};
+use tokio::time::timeout;
+use tonic::Status;
+use wire::v1;
+
+use super::{Cluster, job};
+use crate::call::local_header;
+use crate::limits::{AVAILABILITY_PERIOD_MS, AVAILABILITY_QUORUM_WAIT};
+use crate::refusal::Reason;
+
+/// The objective for leases, 99.99 %, allows one part of downtime in this many.
+const DOWNTIME_ONE_IN: u64 = 10_000;
+
+impl Cluster {
+    pub(super) async fn availability_in(
+        &self,
+        request: v1::AvailabilityRequest,
+    ) -> Result<v1::AvailabilityResponse, Status> {
+        let quorum = matches!(timeout(AVAILABILITY_QUORUM_WAIT, self.replica.read()).await, Ok(Ok(_)));
+        let header = Some(local_header(&self.replica));
+        let state = self.replica.local();
+        // The records have the times of the leader's clock.
+        let ahead_ms = state.uptime().and_then(|uptime| uptime.ahead_ms.get(&self.replica.node()).copied());
+        let now_ms = (self.wall_ms)().saturating_sub(ahead_ms.unwrap_or(0));
+        let to_ms = request.to_unix_ms.unwrap_or(now_ms).min(now_ms);
+        let from_ms = request.from_unix_ms.unwrap_or(to_ms.saturating_sub(AVAILABILITY_PERIOD_MS)).max(0);
+        if from_ms >= to_ms {
+            return Err(Reason::Invalid.status(format!(
+                "the period from {from_ms} to {to_ms} ms since 1970 is empty; it must start before its end, and before now"
+            )));
+        }
+        let records = state.uptime().map(|uptime| {
+            let last_ms = uptime.last_entry_ms(state.now());
+            let is_current = quorum && now_ms <= last_ms.saturating_add_unsigned(IDLE_PAUSE_MS_MAX);
+            (uptime, if is_current { now_ms } else { last_ms })
+        });
+        let jobs = state.jobs().iter().map(job::last_to_wire).collect();
+        Ok(v1::AvailabilityResponse { header, quorum, jobs, ..of_period(records, from_ms, to_ms) })
+    }
+}
+
+/// Computes the availability from the records, and the time up to which they are complete.
+fn of_period(records: Option<(&Uptime, i64)>, from_ms: i64, to_ms: i64) -> v1::AvailabilityResponse {
+    let (since_ms, until_ms) =
+        records.map_or((to_ms, to_ms), |(uptime, until_ms)| (uptime.since_ms, until_ms));
+    let recorded = records.into_iter().flat_map(|(uptime, _)| &uptime.outages);
+    let mut periods: Vec<_> =
+        recorded.map(|it| (it.start_ms, it.end_ms, name(it.cause), it.term, it.cause.is_unknown())).collect();
+    periods.push((i64::MIN, since_ms, "unrecorded", 0, true));
+    periods.push((until_ms, i64::MAX, "unconfirmed", 0, true));
+    periods.sort_by_key(|(start_ms, ..)| *start_ms);
+
+    let (mut outages, mut unknown, mut counted_ms) = (Vec::new(), Vec::new(), from_ms);
+    for (start_ms, end_ms, cause, term, is_unknown) in periods {
+        let (at_unix_ms, end_ms) = (start_ms.max(counted_ms), end_ms.min(to_ms));
+        if at_unix_ms < end_ms {
+            let period = v1::Outage {
+                at_unix_ms,
+                duration_ms: end_ms.abs_diff(at_unix_ms),
+                cause: cause.into(),
+                term,
+            };
+            if is_unknown { &mut unknown } else { &mut outages }.push(period);
+            counted_ms = end_ms;
+        }
+    }
+    let sum = |periods: &[v1::Outage]| periods.iter().map(|it| it.duration_ms).sum::<u64>();
+    let (length_ms, downtime_ms, unknown_ms) = (to_ms.abs_diff(from_ms), sum(&outages), sum(&unknown));
+    let (known_ms, error_budget_ms) = (length_ms - unknown_ms, length_ms / DOWNTIME_ONE_IN);
+    let up_ms = known_ms - downtime_ms;
+    v1::AvailabilityResponse {
+        from_unix_ms: from_ms,
+        to_unix_ms: to_ms,
+        availability: (known_ms > 0).then(|| up_ms as f64 / known_ms as f64),
+        up_ms,
+        downtime_ms,
+        unknown_ms,
+        objective: (DOWNTIME_ONE_IN - 1) as f64 / DOWNTIME_ONE_IN as f64,
+        error_budget_ms,
+        error_budget_left_ms: error_budget_ms.cast_signed() - downtime_ms.cast_signed(),
+        outages,
+        unknown,
+        ..Default::default()
+    }
+}
+
+fn name(cause: OutageCause) -> &'static str {
+    match cause {
+        OutageCause::Crash => "crash",
+        OutageCause::Timeout => "timeout",
+        OutageCause::Transfer => "transfer",
+        OutageCause::Drain => "drain",
+        OutageCause::Quorum => "quorum",
+        OutageCause::Stall => "stall",
+        OutageCause::Restart => "restart",
+        OutageCause::Recovery => "recovery",
+        OutageCause::Restore => "restore",
+        OutageCause::Clock => "clock",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use domain::{Outage, TermClock, WallClockOffset};
+
+    use super::*;
+
+    fn uptime(since_ms: i64, outages: &[(i64, i64, OutageCause)]) -> Uptime {
+        let outage = |&(start_ms, end_ms, cause)| Outage { start_ms, end_ms, cause, term: 1 };
+        Uptime {
+            since_ms,
+            clock: TermClock { term: 1, wall_zero: WallClockOffset::default() },
+            ahead_ms: [].into(),
+            interruption: None,
+            outages: outages.iter().map(outage).collect(),
+        }
+    }
+
+    fn shown(periods: &[v1::Outage]) -> Vec<(i64, u64, &str)> {
+        periods.iter().map(|it| (it.at_unix_ms, it.duration_ms, it.cause.as_str())).collect()
+    }
+
+    #[test]
+    fn time_without_records_is_unknown() {
+        let none = of_period(None, 0, 1_000);
+        assert_eq!(
+            (none.availability, none.up_ms, shown(&none.unknown)),
+            (None, 0, vec![(0, 1_000, "unrecorded")])
+        );
+
+        let uptime = uptime(100, &[(200, 300, OutageCause::Restore), (400, 470, OutageCause::Crash)]);
+        let some = of_period(Some((&uptime, 900)), 0, 1_000);
+        assert_eq!(
+            shown(&some.unknown),
+            [(0, 100, "unrecorded"), (200, 100, "restore"), (900, 100, "unconfirmed")]
+        );
+        assert_eq!((some.up_ms, some.downtime_ms, some.availability), (630, 70, Some(0.9)));
+    }
+
+    #[test]
+    fn outages_are_cut_and_counted_once() {
+        use OutageCause::{Crash, Quorum, Timeout};
+        let uptime =
+            uptime(0, &[(0, 50, Crash), (90, 120, Quorum), (110, 130, Timeout), (100_095, 100_200, Crash)]);
+        let it = of_period(Some((&uptime, 200_000)), 100, 100_100);
+        assert_eq!(shown(&it.outages), [(100, 20, "quorum"), (120, 10, "timeout"), (100_095, 5, "crash")]);
+        assert_eq!(
+            (it.unknown_ms, it.error_budget_ms, it.error_budget_left_ms, it.objective),
+            (0, 10, -25, 0.9999)
+        );
+    }
+}

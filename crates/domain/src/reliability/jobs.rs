@@ -1,0 +1,83 @@
+//! The last backup and the last drills, as the commands that ran them have reported them.
+//!
+//! Metrics and `tenure report` read them. Earlier drills are in the audit history; earlier backups are not kept.
+
+use std::collections::BTreeMap;
+
+use crate::Refusal;
+use crate::digest::Feed;
+use crate::limits::JOB_SUMMARY_BYTES_MAX;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum JobKind {
+    Backup,
+    FailoverDrill,
+    RestoreDrill,
+}
+
+impl JobKind {
+    pub const ALL: [Self; 3] = [Self::Backup, Self::FailoverDrill, Self::RestoreDrill];
+}
+
+/// One finished backup or drill.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Job {
+    pub kind: JobKind,
+    pub passed: bool,
+    pub duration_ms: u64,
+    /// The result, for people. At most [`JOB_SUMMARY_BYTES_MAX`].
+    pub summary: String,
+    /// Wall time of the record in milliseconds since 1970.
+    pub wall_ms: i64,
+}
+
+impl Job {
+    pub(crate) fn check(&self) -> Result<(), Refusal> {
+        if self.summary.len() <= JOB_SUMMARY_BYTES_MAX { Ok(()) } else { Err(Refusal::TooLarge) }
+    }
+}
+
+/// The last job of one kind, and the wall time of the last one that passed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LastJob {
+    pub job: Job,
+    pub passed_ms: Option<i64>,
+}
+
+/// The last job of each kind.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Jobs(BTreeMap<JobKind, LastJob>);
+
+impl Jobs {
+    /// Returns the last job of a kind, passed or not.
+    pub fn last(&self, kind: JobKind) -> Option<&Job> {
+        self.0.get(&kind).map(|last| &last.job)
+    }
+
+    /// Returns the wall time of the last job of a kind that passed, in milliseconds since 1970.
+    pub fn last_passed_ms(&self, kind: JobKind) -> Option<i64> {
+        self.0.get(&kind)?.passed_ms
+    }
+
+    pub fn iter(&self) -> impl Iterator<Item = &LastJob> {
+        self.0.values()
+    }
+
+    pub(crate) fn record(&mut self, job: Job) {
+        let passed_ms = if job.passed { Some(job.wall_ms) } else { self.last_passed_ms(job.kind) };
+        self.0.insert(job.kind, LastJob { job, passed_ms });
+    }
+
+    pub(super) fn feed(&self, feed: &mut Feed) {
+        for LastJob { job: Job { kind, passed, duration_ms, summary, wall_ms }, passed_ms } in self.iter() {
+            feed.bytes(b"job").u64(*kind as u64).u64((*passed).into()).u64(*duration_ms);
+            feed.bytes(summary.as_bytes()).i64(*wall_ms).option(passed_ms.map(i64::cast_unsigned));
+        }
+    }
+}
+
+impl FromIterator<LastJob> for Jobs {
+    fn from_iter<I: IntoIterator<Item = LastJob>>(jobs: I) -> Self {
+        Self(jobs.into_iter().map(|last| (last.job.kind, last)).collect())
+    }
+}

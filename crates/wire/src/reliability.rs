@@ -1,0 +1,155 @@
+//! Conversions of the records of outages, backups and drills. `command.rs`, `image.rs` and `rows.rs` use them; `error.rs` says what
+//! follows an error.
+
+use std::collections::BTreeMap;
+
+use domain::reliability::jobs::LastJob;
+use domain::reliability::uptime::Interruption;
+use domain::{
+    ClockReading, Job, JobKind, NodeId, Outage, OutageCause, Reliability, TermClock, Uptime, WallClockOffset,
+};
+
+use crate::error::{enum_of, required_field};
+use crate::sorted_rows::ascending;
+use crate::{DecodeError, log};
+
+/// Implements the conversions between two enums whose variants have the same names.
+macro_rules! same_variants {
+    ($name:ident: $($variant:ident),+) => {
+        impl From<$name> for log::$name {
+            fn from(value: $name) -> Self {
+                match value { $($name::$variant => Self::$variant),+ }
+            }
+        }
+
+        impl From<log::$name> for $name {
+            fn from(value: log::$name) -> Self {
+                match value { $(log::$name::$variant => Self::$variant),+ }
+            }
+        }
+    };
+}
+
+same_variants!(JobKind: Backup, FailoverDrill, RestoreDrill);
+same_variants!(OutageCause: Crash, Timeout, Transfer, Drain, Quorum, Stall, Restart, Recovery, Restore, Clock);
+
+impl From<&Reliability> for log::ReliabilityRow {
+    fn from(Reliability { uptime, jobs }: &Reliability) -> Self {
+        let last = |LastJob { job, passed_ms }: &LastJob| log::LastJob {
+            job: Some(job.into()),
+            passed_ms: *passed_ms,
+        };
+        Self { uptime: uptime.as_ref().map(Into::into), jobs: jobs.iter().map(last).collect() }
+    }
+}
+
+impl TryFrom<log::ReliabilityRow> for Reliability {
+    type Error = DecodeError;
+
+    fn try_from(row: log::ReliabilityRow) -> Result<Self, DecodeError> {
+        let mut jobs: Vec<LastJob> = Vec::new();
+        for log::LastJob { job, passed_ms } in row.jobs {
+            let job: Job = required_field("LastJob.job", job)?.try_into()?;
+            ascending("ReliabilityRow.jobs", jobs.last().map(|last| &last.job.kind), &job.kind)?;
+            jobs.push(LastJob { job, passed_ms });
+        }
+        Ok(Self { uptime: row.uptime.map(TryInto::try_into).transpose()?, jobs: jobs.into_iter().collect() })
+    }
+}
+
+impl From<&Job> for log::Job {
+    fn from(job: &Job) -> Self {
+        let Job { kind, passed, duration_ms, summary, wall_ms } = job.clone();
+        Self { kind: log::JobKind::from(kind).into(), passed, duration_ms, summary, wall_ms }
+    }
+}
+
+impl TryFrom<log::Job> for Job {
+    type Error = DecodeError;
+
+    fn try_from(job: log::Job) -> Result<Self, DecodeError> {
+        let log::Job { kind, passed, duration_ms, summary, wall_ms } = job;
+        Ok(Self {
+            kind: enum_of::<log::JobKind>("Job.kind", kind)?.into(),
+            passed,
+            duration_ms,
+            summary,
+            wall_ms,
+        })
+    }
+}
+
+impl From<&ClockReading> for log::ClockReading {
+    fn from(ClockReading { wall_ms, ahead_ms, paused_ms }: &ClockReading) -> Self {
+        Self { wall_ms: *wall_ms, offsets: offsets(ahead_ms), paused_ms: *paused_ms }
+    }
+}
+
+impl TryFrom<log::ClockReading> for ClockReading {
+    type Error = DecodeError;
+
+    fn try_from(reading: log::ClockReading) -> Result<Self, DecodeError> {
+        let log::ClockReading { wall_ms, offsets, paused_ms } = reading;
+        Ok(Self { wall_ms, ahead_ms: offsets_of("ClockReading.offsets", offsets)?, paused_ms })
+    }
+}
+
+impl From<&Uptime> for log::Uptime {
+    fn from(Uptime { since_ms, clock, ahead_ms, interruption, outages }: &Uptime) -> Self {
+        let number = |cause| log::OutageCause::from(cause).into();
+        let outage = |&Outage { start_ms, end_ms, cause, term }| log::Outage {
+            start_ms,
+            end_ms,
+            cause: number(cause),
+            term,
+        };
+        Self {
+            since_ms: *since_ms,
+            term: clock.term,
+            wall_zero_ns: clock.wall_zero.as_ns(),
+            offsets: offsets(ahead_ms),
+            interruption: interruption.map(|Interruption { last_ms, pause_ms_max, cause }| {
+                log::Interruption { last_ms, pause_ms_max, cause: cause.map(number) }
+            }),
+            outages: outages.iter().map(outage).collect(),
+        }
+    }
+}
+
+impl TryFrom<log::Uptime> for Uptime {
+    type Error = DecodeError;
+
+    fn try_from(uptime: log::Uptime) -> Result<Self, DecodeError> {
+        let log::Uptime { since_ms, term, wall_zero_ns, offsets, interruption, outages } = uptime;
+        let cause_of = |cause| enum_of::<log::OutageCause>("Outage.cause", cause).map(OutageCause::from);
+        let interruption = interruption.map(|log::Interruption { last_ms, pause_ms_max, cause }| {
+            cause.map(cause_of).transpose().map(|cause| Interruption { last_ms, pause_ms_max, cause })
+        });
+        let outages = outages.into_iter().map(|log::Outage { start_ms, end_ms, cause, term }| {
+            cause_of(cause).map(|cause| Outage { start_ms, end_ms, cause, term })
+        });
+        Ok(Self {
+            since_ms,
+            clock: TermClock { term, wall_zero: WallClockOffset::from_ns(wall_zero_ns) },
+            ahead_ms: offsets_of("Uptime.offsets", offsets)?,
+            interruption: interruption.transpose()?,
+            outages: outages.collect::<Result<_, _>>()?,
+        })
+    }
+}
+
+fn offsets(ahead_ms: &BTreeMap<NodeId, i64>) -> Vec<log::ClockOffset> {
+    ahead_ms.iter().map(|(node, ahead_ms)| log::ClockOffset { node: node.0, ahead_ms: *ahead_ms }).collect()
+}
+
+fn offsets_of(
+    what: &'static str,
+    offsets: Vec<log::ClockOffset>,
+) -> Result<BTreeMap<NodeId, i64>, DecodeError> {
+    let mut all = BTreeMap::new();
+    for log::ClockOffset { node, ahead_ms } in offsets {
+        ascending(what, all.last_key_value().map(|(node, _)| node), &NodeId(node))?;
+        all.insert(NodeId(node), ahead_ms);
+    }
+    Ok(all)
+}
