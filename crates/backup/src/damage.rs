@@ -5,6 +5,8 @@
 
 use std::collections::BTreeMap;
 
+use store::OpenMode;
+
 use crate::Error;
 use crate::point::{Point, Timestamp, history_name};
 use crate::repository::{CLUSTERS, Repository};
@@ -55,6 +57,17 @@ impl Repository {
         Ok((1..=point.history_files)
             .filter(|number| names.binary_search(&history_name(*number)).is_err())
             .count())
+    }
+
+    /// Returns the size of those history files of a restore point that can be opened.
+    pub fn history_bytes(&self, point: &Point) -> u64 {
+        let size = |number| {
+            let path = format!("{}/{}", point.cluster_id, history_name(number));
+            self.disk.open(&path, OpenMode::Existing).and_then(|file| file.len()).ok()
+        };
+        // The number in the point is from a file, and can be huge.
+        let count = self.list(&point.cluster_id.to_string()).map_or(0, |names| names.len() as u64);
+        (1..=point.history_files.min(count)).filter_map(size).fold(0, u64::saturating_add)
     }
 
     /// Returns the last restore point of all. Fails if it cannot be read, or lacks a file.

@@ -17,6 +17,7 @@ use crate::command::cert::CertCommand;
 use crate::command::check::Check;
 use crate::command::cluster::{Leader, Member};
 use crate::command::desk::{Config, DeskCommand};
+use crate::command::drill::DrillCommand;
 use crate::command::lease::Lease;
 use crate::command::order::args::Order;
 use crate::command::position::PositionCommand;
@@ -108,6 +109,9 @@ pub enum Command {
     /// Back up the cluster to a directory, and create a new cluster from a backup.
     #[command(subcommand)]
     Backup(BackupCommand),
+    /// Rehearse a failover or a restore. Safe on a live desk. Exit code 1 if an objective is missed.
+    #[command(subcommand)]
+    Drill(DrillCommand),
     /// Show the next step of an upgrade, and finish it.
     #[command(subcommand)]
     Upgrade(UpgradeCommand),

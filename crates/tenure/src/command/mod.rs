@@ -11,6 +11,7 @@ pub mod cluster;
 pub mod desk;
 mod desk_file;
 mod desk_symbols;
+pub mod drill;
 mod finding;
 pub mod history;
 pub mod lease;
@@ -102,6 +103,7 @@ async fn ask_cluster(client: &Client, command: Command, format: Format) -> Resul
         Command::Member(member) => cluster::member(client, member, format).await,
         Command::Leader(leader) => cluster::leader(client, leader, format).await,
         Command::Drain { node, undo, why } => cluster::drain(client, node, undo, why, format).await,
+        Command::Drill(command) => drill::run(client, command, format).await,
         Command::Status => status::run(client, format).await,
         Command::Backup(command) => backup::run(client, command, format).await,
         Command::Upgrade(command) => upgrade::run(client, command, format).await,

@@ -12,7 +12,7 @@ use futures_util::future::join_all;
 use node::inspector::{CHECK_TIMEOUT, Inspector};
 use tenure_client::{CALL_TIMEOUT, Channel, Client, is_unreachable};
 use tokio::time::timeout;
-use tonic::Status;
+use tonic::{Response, Status};
 use wire::v1::{self, venue_service_client::VenueServiceClient};
 
 use super::break_glass::{self, CancelAll};
@@ -53,18 +53,13 @@ pub async fn run(client: &Client, command: VenueCommand, format: Format) -> Resu
 
 /// Returns the findings of all nodes, and a critical one for each node that made no check. Fails if none made one.
 async fn ask_nodes(client: &Client, venue: Option<VenueId>) -> Result<Vec<Finding>, Failure> {
-    let request = v1::CheckVenueRequest { venue: venue.map(|venue| venue.to_string()) };
-    let ask = async |(_, channel): &(String, Channel)| {
-        let mut node = VenueServiceClient::new(channel.clone());
-        let answer = timeout(CHECK_TIMEOUT + CALL_TIMEOUT, node.check(request.clone())).await;
-        answer.unwrap_or_else(|_| Err(Status::deadline_exceeded("timeout: no answer")))
-    };
+    let ask = async |(_, channel): &(String, Channel)| ask_node(channel, venue.as_ref()).await;
     let answers = join_all(client.with_keepalive().channels().map(ask)).await;
     let none_checked = answers.iter().all(Result::is_err);
     let mut findings = Vec::new();
     for ((address, _), answer) in client.channels().zip(answers) {
         match answer {
-            Ok(answer) => findings.extend(answer.into_inner().findings.into_iter().map(Finding::from)),
+            Ok(answer) => findings.extend(answer.findings.into_iter().map(Finding::from)),
             Err(status) if none_checked && is_unreachable(&status) => {
                 return Err(Failure::unreachable(address, &status));
             }
@@ -76,6 +71,17 @@ async fn ask_nodes(client: &Client, venue: Option<VenueId>) -> Result<Vec<Findin
         }
     }
     Ok(findings)
+}
+
+/// Lets one node check a venue, or all of its venues.
+pub(super) async fn ask_node(
+    channel: &Channel,
+    venue: Option<&VenueId>,
+) -> Result<v1::CheckVenueResponse, Status> {
+    let mut node = VenueServiceClient::new(channel.clone());
+    let request = v1::CheckVenueRequest { venue: venue.map(ToString::to_string) };
+    let answer = timeout(CHECK_TIMEOUT + CALL_TIMEOUT, node.check(request)).await;
+    answer.unwrap_or_else(|_| Err(Status::deadline_exceeded("timeout: no answer"))).map(Response::into_inner)
 }
 
 fn failure(status: Status) -> Failure {

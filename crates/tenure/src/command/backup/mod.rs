@@ -19,7 +19,7 @@ use serde::Serialize;
 use store::RealDisk;
 use tenure_client::Client;
 
-pub use self::restore::Restore;
+pub use self::restore::{Restore, rehearse};
 use crate::failure::{Exit, Failure};
 use crate::output::{Format, Table, or_dash, warn};
 
@@ -204,7 +204,7 @@ fn prune(directory: &Path, keep: Keep, is_dry: bool, format: Format) -> Result<(
 }
 
 /// Returns a size with a binary unit: `12.3 MiB`.
-fn size(bytes: u64) -> String {
+pub fn size(bytes: u64) -> String {
     let units = ["B", "KiB", "MiB", "GiB", "TiB"];
     let (mut size, mut unit) = (bytes as f64, 0);
     while size >= 1024.0 && unit + 1 < units.len() {

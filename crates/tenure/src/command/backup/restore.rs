@@ -127,22 +127,11 @@ pub async fn run(client: &Client, restore: Restore, format: Format) -> Result<()
     let reason = confirmed(why, &question)?;
 
     let id = founders.cluster_id.unwrap_or_else(|| ClusterId(rand::random()));
-    let Beginning { epoch, serials_above } = begin(&repository, &directory.dir, id, &replayed, above)?;
-    let first = founders.members[0].api.clone();
-    let members = founders.members;
-    let nodes = members.len();
-    let head = v1::RestoreHead {
-        cluster_id: id.0.to_vec().into(),
-        members,
-        term: replayed.term,
-        index: replayed.index,
-        epoch: epoch.get().into(),
-        serials_above: serials_above.0,
-        subject: format!("serial {serial} of cluster {}", replayed.cluster_id),
-        reason: Some(reason),
-    };
+    let beginning = begin(&repository, &directory.dir, id, &replayed, above)?;
+    let nodes = founders.members.len();
+    let head = head(id, founders, &replayed, beginning, reason);
     let access = replayed.state.access().clone();
-    let response = send(client, &first, head, repository, replayed).await?;
+    let response = send(client, head, repository, replayed).await?;
     let restored = Restored {
         cluster_id: id.to_string(),
         nodes,
@@ -150,7 +139,7 @@ pub async fn run(client: &Client, restore: Restore, format: Format) -> Result<()
         serial: serial.0,
         time: time.to_string(),
         digest,
-        tokens_above: Token::new(epoch, Serial(0)).as_u64(),
+        tokens_above: Token::new(beginning.epoch, Serial(0)).as_u64(),
         order_ids_above: response.serial,
         history_files_missing: response.history_files_missing,
         kept_out: kept_out.changes,
@@ -159,6 +148,19 @@ pub async fn run(client: &Client, restore: Restore, format: Format) -> Result<()
         took_ms: u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX),
     };
     Ok(format.one(&restored, table)?)
+}
+
+/// Restores a state to throw-away nodes for a drill. Unlike [`run`] it reserves no token epoch in the repository, and contacts no
+/// member of the backup. So the new cluster must never serve a bot.
+pub async fn rehearse(
+    client: &Client,
+    repository: Repository,
+    replayed: Replayed,
+    reason: v1::Reason,
+) -> Result<v1::RestoreResponse, Failure> {
+    let beginning = repository.next_beginning(None).map_err(failure)?;
+    let head = head(ClusterId(rand::random()), empty_nodes(client).await?, &replayed, beginning, reason);
+    send(client, head, repository, replayed).await
 }
 
 fn logins(access: &Access) -> Vec<Login> {
@@ -298,7 +300,7 @@ async fn refuse_if_alive(
                 Exit::Conflict,
                 "NODE_ALIVE",
                 format!("a node of a cluster in these backups is alive at {address}; nothing was changed"),
-                "stop the nodes of that cluster first; to rehearse a restore, use machines that cannot reach them",
+                "stop the nodes of that cluster first; to rehearse a restore, run `tenure drill restore DIR`",
             ));
         }
     }
@@ -330,14 +332,33 @@ fn begin(
     }
 }
 
-/// Sends the backup to the node that founds the cluster.
+fn head(
+    id: ClusterId,
+    founders: Founders,
+    replayed: &Replayed,
+    beginning: Beginning,
+    reason: v1::Reason,
+) -> v1::RestoreHead {
+    v1::RestoreHead {
+        cluster_id: id.0.to_vec().into(),
+        members: founders.members,
+        term: replayed.term,
+        index: replayed.index,
+        epoch: beginning.epoch.get().into(),
+        serials_above: beginning.serials_above.0,
+        subject: format!("serial {} of cluster {}", replayed.state.serial(), replayed.cluster_id),
+        reason: Some(reason),
+    }
+}
+
+/// Sends the backup to the first of the members, which founds the cluster.
 async fn send(
     client: &Client,
-    address: &str,
     head: v1::RestoreHead,
     repository: Repository,
     replayed: Replayed,
 ) -> Result<v1::RestoreResponse, Failure> {
+    let node = client.at(vec![head.members[0].api.clone()])?;
     let (parts, waiting) = mpsc::channel(PARTS_WAITING_MAX);
     // If the node refuses, the channel closes and this ends.
     tokio::task::spawn_blocking(move || {
@@ -345,7 +366,6 @@ async fn send(
             parts.blocking_send(v1::RestoreRequest { part: Some(part) })
         });
     });
-    let node = client.at(vec![address.to_owned()])?;
     let (_, channel) = node.channels().next().expect("the client has one endpoint");
     let mut node = BackupServiceClient::new(channel.clone());
     match node.restore(ReceiverStream::new(waiting)).await {

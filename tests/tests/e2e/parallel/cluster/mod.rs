@@ -3,6 +3,7 @@
 mod backup;
 mod checks;
 mod diagnosis;
+mod drills;
 mod leadership;
 mod members;
 mod mistakes;

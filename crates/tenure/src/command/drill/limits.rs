@@ -1,0 +1,49 @@
+//! The limits and timeouts of drills, each with its reason. The objectives are flags.
+
+use std::time::Duration;
+
+/// Name of the lease that a drill holds.
+pub const LEASE: &str = "tenure-drill";
+
+/// TTL of that lease: the usual one of a bot. A drill that was killed blocks the next one for this long.
+pub const LEASE_TTL: Duration = Duration::from_secs(10);
+
+/// Pause between two renewals during a failover. A shorter interruption of leases can go unnoticed.
+pub const RENEW_INTERVAL: Duration = Duration::from_millis(50);
+
+/// Pause between two queries for the state of a cluster, and so the resolution of measured times.
+pub const POLL_INTERVAL: Duration = Duration::from_millis(50);
+
+/// Pause between two such queries while a node leads and nothing is measured.
+pub const WATCH_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Time for a problem to pass before it refuses a drill. A node counts as down for 3 s after a stall.
+pub const HEALTHY_WITHIN: Duration = Duration::from_secs(4);
+
+/// Time for all nodes to be healthy again once a new leader trades. Nodes check their peers every 10 s.
+pub const SETTLED_WITHIN: Duration = Duration::from_secs(30);
+
+/// Attempts to return leadership after a failure, and the pause between them. Few, because each can cause an election.
+pub const RETURN_ATTEMPTS_MAX: u32 = 3;
+pub const RETURN_PAUSE: Duration = Duration::from_secs(2);
+
+/// Time for the first leader to trade again after a failure: twice the default objective.
+pub const RETURNED_WITHIN: Duration = Duration::from_secs(60);
+
+/// Number of throw-away nodes.
+pub const NODES: u16 = 3;
+
+/// Disk space of a throw-away node without data: its prepared log segments and its reserve of 64 MiB.
+pub const NODE_BYTES: u64 = 128 << 20;
+
+/// Time for the throw-away nodes to start, and for each check of the restored cluster but that of its history.
+pub const ANSWER_WITHIN: Duration = Duration::from_secs(60);
+
+/// Time for the throw-away followers to fetch the history files from their leader. Years of orders are gigabytes.
+pub const HISTORY_WITHIN: Duration = Duration::from_secs(10 * 60);
+
+/// Time beyond the objective after which a restore is given up. Until then the drill still measures the recovery time.
+pub const RESTORE_OVERTIME_MAX: Duration = Duration::from_secs(15 * 60);
+
+/// Time by which a backup may be ahead of this machine's clock. Beyond it the data loss is unknown.
+pub const BACKUP_AHEAD_MAX: Duration = Duration::from_secs(60);

@@ -1,0 +1,344 @@
+//! `tenure drill`: drills that pass, that must fail, that are refused, and that are stopped in the middle.
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use rustix::process::Signal;
+use serde_json::{Value, json};
+use tests::cli::{Cli, CommandResult};
+use tests::cluster::{Cluster, Options};
+use tests::node::NodeFile;
+use tests::ports::Ports;
+use tests::resp::Connection;
+use tests::{gateway, http, process, suite, wait};
+use tokio::process::{Child, Command};
+use tokio::time::timeout;
+
+use crate::parallel::interfaces::formats;
+
+const WITHIN: Duration = Duration::from_secs(60);
+
+const FAILOVER: &str = "drill failover --yes --lead-for 0s";
+
+/// Acts of operators after which a history file is sealed.
+const HISTORY_RECORDS_PER_FILE: usize = 4096;
+
+#[test]
+fn failover_drill_returns_leadership() {
+    suite::parallel("drill_failover", async {
+        let cluster = start(Options { with_desk: true, ..Options::default() }).await?;
+        let (cli, first) = (cluster.cli(), cluster.leader().await?);
+        let token = gateway::acquire(&cluster).await?;
+        run(&cli, "drill failover").await?.expect(2, "USAGE")?;
+        run(&cli, "kill-switch engage --reason harmless --yes").await?.expect(0, "")?;
+
+        let result = passes(run(&cluster.cli_at(2), FAILOVER).await?)?;
+        let led = Vec::from_iter(rows(&result["failovers"]).map(|turn| turn["node"].as_u64()));
+        let route = [1, 2, 3].into_iter().filter(|node| *node != first).chain([first]);
+        ensure!(led == Vec::from_iter(route.map(Some)), "{result}");
+        let history = cli.json(&["history"]).await?;
+        ensure!(rows(&history).filter(|it| it["cause"] == "transfer").count() == 3, "{history}");
+
+        let late = fails(run(&cli, &format!("{FAILOVER} --max-failover-time 0s")).await?, "objective of 0s")?;
+        ensure!(status_of(&late, "return") == "ok" && cluster.leader().await? == first, "{late}");
+
+        let drill = spawn(&cluster, "drill failover --yes --lead-for 1h")?;
+        wait::until(WITHIN, "another leader", || async {
+            Ok(cli.status().await?.active.filter(|it| *it != first))
+        })
+        .await?;
+        run(&cli, FAILOVER).await?.expect(6, "HELD")?;
+        let stopped = fails(stop(drill, Signal::INT).await?, "interrupted")?;
+        ensure!(status_of(&stopped, "return") == "ok" && cluster.leader().await? == first, "{stopped}");
+
+        ensure!(recorded(&cli, "failover").await? == ["failed", "failed", "passed"]);
+        ensure!(cli.json(&["lease", "get", "manual"]).await?["token"] == token, "a bot has lost its lease");
+        let ledger: Value =
+            serde_json::from_str(&http::get(cluster.base_port() + 901, "/ledger").await?.body)?;
+        ensure!(ledger["orders"] == json!([]), "a drill placed an order");
+        Ok(())
+    });
+}
+
+#[test]
+fn failover_drill_fails_for_wrong_key() {
+    suite::parallel("drill_wrong_key", async {
+        let mut cluster = start(Options { with_desk: true, ..Options::default() }).await?;
+        let (cli, node) = (cluster.cli(), cluster.followers().await?[1]);
+        let file = cluster.data().join(format!("node{node}.toml"));
+        std::fs::write(cluster.data().join("wrong.secret"), "wrong")?;
+        std::fs::write(&file, std::fs::read_to_string(&file)?.replace("exchange.secret", "wrong.secret"))?;
+        cluster.signal(node, Signal::KILL).await?;
+        let term = cluster.wait_ready().await?.term;
+
+        let result = fails(run(&cli, FAILOVER).await?, "key main")?;
+        ensure!(status_of(&result, &format!("venues node{node}")) == "critical", "{result}");
+        ensure!(cluster.status().await?.term == term, "leadership has moved: {result}");
+
+        run(&cli, &format!("drain {node} --yes")).await?.expect(0, "")?;
+        let refused = run(&cli, FAILOVER).await?.expect(8, "UNHEALTHY")?;
+        ensure!(refused.stdout.is_empty() && refused.stderr.contains("drain"), "{refused:?}");
+        ensure!(recorded(&cli, "failover").await? == ["failed"]);
+        ensure!(run(&cli, "lease get tenure-drill").await?.code == 3, "a refused drill keeps its lease");
+        Ok(())
+    });
+}
+
+#[test]
+fn operator_drills_under_tls_and_rights() {
+    suite::parallel("drill_rights", async {
+        let cluster = start(Options { with_desk: true, tls: true, ..Options::default() }).await?;
+        let (cli, place) = (cluster.cli(), Place::new()?);
+        let log_in = async |user: &str, rights: &str| {
+            run(&cli, &format!("user add {user} {rights}")).await?.expect(0, "")?;
+            let issued = cli.json(&["token", "issue", user]).await?;
+            anyhow::Ok(cli.clone().with_token(issued["token"].as_str().context("a token")?))
+        };
+        let admin = log_in("root", "--role admin").await?;
+        let operator = log_in("drill", "--role operator --lease-prefix tenure-drill").await?;
+        run(&admin, "user enforce on --reason test").await?.expect(0, "")?;
+        let point = place.back_up(&admin).await?;
+
+        run(&cli, &place.drill("")).await?.expect(4, "LOGIN_REQUIRED")?;
+        let before = files(&place.backups)?;
+        let result = passes(run(&operator, &place.drill("")).await?)?;
+        ensure!(result["serial"] == point["serial"] && result["recovery_time_ms"].is_u64(), "{result}");
+        ensure!(files(&place.backups)? == before, "the drill has changed the backups");
+        ensure!(place.is_clean()? && recorded(&admin, "restore").await? == ["passed"]);
+
+        let socket = Cli::new(&[format!("unix:{}/node1/admin.sock", cluster.data().display())]);
+        run(&socket, FAILOVER).await?.expect(5, "UNREACHABLE")?;
+        let denied = run(&operator, FAILOVER).await?.expect(4, "ACCESS_DENIED")?.error()?;
+        let remedy =
+            denied["next"].as_str().and_then(|next| next.strip_prefix("tenure ")).context("a command")?;
+        run(&admin, remedy).await?.expect(0, "")?;
+        passes(run(&operator, FAILOVER).await?).map(drop)
+    });
+}
+
+#[test]
+fn restore_drill_fails_for_damaged_backup() {
+    suite::parallel("drill_damage", async {
+        let (cluster, place) = (start(Options::default()).await?, Place::new()?);
+        let cli = cluster.cli();
+        run(&cli, &place.drill("")).await?.expect(3, "NO_BACKUP")?;
+        seal_history(&cluster).await?;
+        place.back_up(&cli).await?;
+        run(&cli, &place.drill("--keep-free 1000TiB")).await?.expect(8, "DISK_LOW")?;
+        let within = format!("drill restore {0} --work-dir {0}", place.backups.display());
+        run(&cli, &within).await?.expect(2, "USAGE")?;
+
+        let late = run(&cli, &place.drill("--max-data-loss 0s --max-recovery-time 0s")).await?;
+        let late = fails(late, "exceeds the objective")?;
+        let statuses =
+            ["data loss", "recovery time", "fencing", "digest", "history"].map(|it| status_of(&late, it));
+        ensure!(statuses == ["critical", "critical", "ok", "ok", "ok"], "{late}");
+
+        for (ending, cause) in [("hist", "1 of 1 history files"), ("log", "is damaged")] {
+            let mut found = files(&place.backups)?.into_iter();
+            let (file, mut bytes) =
+                found.find(|(file, _)| file.extension().is_some_and(|it| it == ending)).context(ending)?;
+            let middle = bytes.len() / 2;
+            bytes[middle] ^= 1;
+            std::fs::write(file, bytes)?;
+            fails(run(&cli, &place.drill("")).await?, cause)?;
+        }
+        ensure!(place.is_clean()? && recorded(&cli, "restore").await? == ["failed"; 3]);
+        Ok(())
+    });
+}
+
+#[test]
+fn throw_away_nodes_end_with_drill() {
+    suite::parallel("drill_killed", async {
+        let (cluster, place) =
+            (start(Options { with_desk: true, ..Options::default() }).await?, Place::new()?);
+        let cli = cluster.cli();
+        place.back_up(&cli).await?;
+
+        let (drill, nodes) = catch(&cluster, &place).await?;
+        for node in &nodes {
+            ensure!(std::fs::read(format!("/proc/{node}/environ"))?.is_empty(), "a node has an environment");
+        }
+        let directory = std::fs::read_dir(&place.work)?.next().context("a directory")??.path();
+        let file = std::fs::read_to_string(directory.join("node1.toml"))?;
+        ensure!(!file.contains("venues") && !file.contains("accounts"), "{file}");
+        fails(stop(drill, Signal::TERM).await?, "interrupted")?;
+        ensure!(place.is_clean()? && !nodes.into_iter().any(process::is_alive));
+
+        let (mut drill, nodes) = catch(&cluster, &place).await?;
+        drill.kill().await?;
+        let ended = || async { Ok((!nodes.iter().copied().any(process::is_alive)).then_some(())) };
+        wait::until(WITHIN, "the end of the nodes", ended).await?;
+        ensure!(!place.is_clean()?);
+        let next = wait::until(WITHIN, "the expiry of the drill's lease", || async {
+            let next = run(&cli, &place.drill("")).await?;
+            // Each attempt is a process.
+            tokio::time::sleep(Duration::from_millis(if next.code == 6 { 500 } else { 0 })).await;
+            Ok((next.code != 6).then_some(next))
+        });
+        passes(next.await?)?;
+        ensure!(place.is_clean()?, "the data of the killed drill is left");
+        Ok(())
+    });
+}
+
+#[test]
+fn drill_below_level_5_is_not_recorded() {
+    suite::parallel("drill_old_level", async {
+        let (ports, place) = (Ports::claim()?, Place::new()?);
+        let data = place.root.path().join("old");
+        let archive = std::fs::File::open(formats::directory().join("4").join(formats::DATA))?;
+        tar::Archive::new(zstd::Decoder::new(archive)?).unpack(&data)?;
+        let node = NodeFile::new(1, data.clone(), ports.base + 101).start().await?;
+        let cli = Cli::new(&[format!("unix:{}/admin.sock", data.display())]);
+        formats::active(&cli).await?;
+        run(&cli, &format!("member update 1 --api {}", node.file.api())).await?.expect(0, "")?;
+        place.back_up(&cli).await?;
+        let ran = run(&cli, &place.drill("")).await?.expect(0, "")?;
+        ensure!(ran.json()?["recorded"] == false && ran.stderr.contains("feature level 4"), "{ran:?}");
+        let alone = run(&cli, FAILOVER).await?.expect(8, "UNHEALTHY")?;
+        ensure!(alone.stderr.contains("one voter"), "{alone:?}");
+
+        let other = NodeFile::new(1, place.root.path().join("other"), ports.base + 201).start().await?;
+        let cli = Cli::new(&[other.file.api()]);
+        cli.json(&["init"]).await?;
+        formats::active(&cli).await?;
+        run(&cli, &place.drill("")).await?.expect(6, "OTHER_CLUSTER").map(drop)
+    });
+}
+
+/// A directory of backups, and a work directory.
+struct Place {
+    root: tempfile::TempDir,
+    backups: PathBuf,
+    work: PathBuf,
+}
+
+impl Place {
+    fn new() -> Result<Self> {
+        let root = tempfile::Builder::new().prefix("tenure-e2e-").tempdir()?;
+        let [backups, work] = ["backups", "work"].map(|name| root.path().join(name));
+        std::fs::create_dir(&work)?;
+        Ok(Self { root, backups, work })
+    }
+
+    async fn back_up(&self, cli: &Cli) -> Result<Value> {
+        run(cli, &format!("backup run {}", self.backups.display())).await?.expect(0, "")?.json()
+    }
+
+    /// Returns the command line of a restore drill.
+    fn drill(&self, flags: &str) -> String {
+        format!("drill restore {} --work-dir {} {flags}", self.backups.display(), self.work.display())
+    }
+
+    fn is_clean(&self) -> Result<bool> {
+        Ok(std::fs::read_dir(&self.work)?.next().is_none())
+    }
+}
+
+/// Starts a cluster in which a busy machine causes no election.
+async fn start(options: Options) -> Result<Cluster> {
+    let set = vec!["raft.profile = \"wan\"", "raft.round_trip = \"100ms\""];
+    Cluster::start_with(Options { set, ..options }).await
+}
+
+async fn run(cli: &Cli, command: &str) -> Result<CommandResult> {
+    cli.run_json(&Vec::from_iter(command.split_whitespace())).await
+}
+
+fn spawn(cluster: &Cluster, command: &str) -> Result<Child> {
+    let mut drill = Command::new(suite::binary());
+    drill
+        .args(command.split_whitespace())
+        .args(["-o", "json"])
+        .env("TENURE_ENDPOINTS", cluster.endpoints().join(","));
+    Ok(drill.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true).spawn()?)
+}
+
+async fn stop(drill: Child, signal: Signal) -> Result<CommandResult> {
+    process::signal(drill.id().context("the drill runs")?, signal)?;
+    let output = timeout(WITHIN, drill.wait_with_output()).await??;
+    let [stdout, stderr] = [output.stdout, output.stderr].map(|it| String::from_utf8_lossy(&it).into_owned());
+    Ok(CommandResult {
+        code: output.status.code().context("an exit code")?,
+        stdout,
+        stderr,
+        took: Duration::ZERO,
+    })
+}
+
+/// Starts a restore drill and freezes one of its nodes, so that it cannot end. Returns the process ids of the nodes.
+async fn catch(cluster: &Cluster, place: &Place) -> Result<(Child, Vec<u32>)> {
+    let drill = spawn(cluster, &place.drill(""))?;
+    let pid = drill.id().context("the drill runs")?;
+    let nodes = wait::until(WITHIN, "three throw-away nodes", || async {
+        let children = std::fs::read_to_string(format!("/proc/{pid}/task/{pid}/children"))?;
+        let nodes: Vec<u32> = children.split_whitespace().map(str::parse).collect::<Result<_, _>>()?;
+        // A node that is frozen earlier has not yet asked the kernel to end it with the drill.
+        let has_begun =
+            |node: &u32| std::fs::read_dir(format!("/proc/{node}/task")).is_ok_and(|it| it.count() > 1);
+        Ok((nodes.len() == 3 && nodes.iter().all(has_begun)).then_some(nodes))
+    })
+    .await?;
+    process::signal(nodes[2], Signal::STOP)?;
+    Ok((drill, nodes))
+}
+
+fn passes(ran: CommandResult) -> Result<Value> {
+    let result = ran.expect(0, "")?.json()?;
+    ensure!(result["passed"] == true && result["recorded"] == true, "{result}");
+    Ok(result)
+}
+
+fn fails(ran: CommandResult, cause: &str) -> Result<Value> {
+    let result = ran.expect(1, "DRILL_FAILED")?.json()?;
+    ensure!(
+        result["passed"] == false && result["summary"].to_string().contains(cause),
+        "not {cause}: {result}"
+    );
+    Ok(result)
+}
+
+fn rows(list: &Value) -> impl Iterator<Item = &Value> {
+    list.as_array().into_iter().flatten()
+}
+
+fn status_of<'a>(result: &'a Value, step: &str) -> &'a str {
+    rows(&result["steps"])
+        .find(|it| it["name"] == step)
+        .and_then(|it| it["status"].as_str())
+        .unwrap_or("none")
+}
+
+/// Returns the results of drills in the audit history, the newest first.
+async fn recorded(cli: &Cli, drill: &str) -> Result<Vec<Value>> {
+    let records = cli.json(&["audit", "list", "--action", &format!("drill {drill}")]).await?;
+    Ok(rows(&records).map(|record| record["subject"].clone()).collect())
+}
+
+/// Returns the content of every file below a directory.
+fn files(directory: &Path) -> Result<BTreeMap<PathBuf, Vec<u8>>> {
+    let mut all = BTreeMap::new();
+    for entry in std::fs::read_dir(directory)? {
+        match entry?.path() {
+            path if path.is_dir() => all.extend(files(&path)?),
+            path => drop(all.insert(path.clone(), std::fs::read(path)?)),
+        }
+    }
+    Ok(all)
+}
+
+/// Fills a history file: each flush is an act of an operator.
+async fn seal_history(cluster: &Cluster) -> Result<()> {
+    let mut connection = Connection::open(cluster.redis(1)).await?;
+    (0..HISTORY_RECORDS_PER_FILE).for_each(|_| connection.push(&[b"FLUSHDB"]));
+    connection.flush().await?;
+    for _ in 0..HISTORY_RECORDS_PER_FILE {
+        ensure!(connection.next().await?.is_ok(), "a database was not flushed");
+    }
+    Ok(())
+}
