@@ -99,13 +99,11 @@ fn archive(program: &Path, licences: &Path, release: &Release) -> Result<()> {
     if directory.exists() {
         std::fs::remove_dir_all(&directory)?;
     }
-    std::fs::create_dir_all(directory.join("deploy"))?;
+    std::fs::create_dir_all(&directory)?;
     std::fs::copy(program, directory.join("tenure"))?;
     std::fs::copy(licences, directory.join(components::LICENCES_FILE))?;
     copy_tracked(&["README.md", "CHANGELOG.md", "LICENSE", "docs", "cluster"], &directory)?;
-    for unit in ["tenure.service", "tenure-backup.service", "tenure-backup.timer", "tenure.sysusers"] {
-        std::fs::copy(root().join("deploy").join(unit), directory.join("deploy").join(unit))?;
-    }
+    copy_tracked(&["deploy/tenure*.service", "deploy/tenure*.timer", "deploy/tenure.sysusers"], &directory)?;
     let mut tar = Command::new("tar");
     tar.arg("--directory").arg(target().join("dist-archive")).args(["--sort=name", "--format=gnu"]);
     tar.args(["--owner=0", "--group=0", "--numeric-owner", "--mode=u=rwX,go=rX"]);

@@ -12,6 +12,7 @@ use super::manual::{self, Step};
 const INSTALL: &str = "docs/install.md";
 const TLS: &str = "docs/tls.md";
 const ACCESS: &str = "docs/access.md";
+const DRILLS: &str = "docs/drills.md";
 const OPERATIONS: &str = "docs/operations.md";
 
 /// Role that `systemctl status tenure` shows, without the changing numbers.
@@ -39,6 +40,8 @@ pub(super) fn install(package: &Path) -> Result<()> {
     println!("ok: rights are enforced as the documents say");
     cluster.back_up_with_token()?;
     println!("ok: backups are made before and after rights are enforced");
+    cluster.drill()?;
+    println!("ok: the unit of the restore drill passes with TLS and enforced rights");
     cluster.restart_nodes()?;
     println!("ok: a bot keeps its lease while the nodes restart one by one");
     cluster.lose_quorum()
@@ -181,6 +184,15 @@ impl Cluster {
         node.run(&add_token)?;
         node.run(&back_up)?;
         expect_backup(node)
+    }
+
+    /// Runs the commands of "Monthly timer" on the second machine, which has the access token for backups.
+    fn drill(&self) -> Result<()> {
+        self.nodes[1].run(&manual::blocks(DRILLS, "## Monthly timer", "sh")?.concat())?;
+        self.nodes[1].expect("systemctl is-active tenure-drill.timer", "active")?;
+        let recorded = self.as_admin("tenure audit list --action 'drill restore'")?;
+        ensure!(recorded.contains("passed"), "{recorded}");
+        Ok(())
     }
 
     /// Runs the commands of "Restart nodes one by one" while a bot holds a lease.

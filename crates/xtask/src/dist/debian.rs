@@ -58,7 +58,7 @@ mod tests {
 
     #[test]
     fn units_expose_little() {
-        for unit in ["tenure.service", "tenure-backup.service"] {
+        for unit in ["tenure.service", "tenure-backup.service", "tenure-drill.service"] {
             let mut analyze = Command::new("systemd-analyze");
             analyze
                 .args(["security", "--offline=true", "--threshold=20"])

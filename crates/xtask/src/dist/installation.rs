@@ -65,12 +65,12 @@ fn install_and_purge(package: &Path) -> Result<()> {
         let found = machine.run(&format!("stat --format='%a %U %G' {file}"))?;
         ensure!(found.trim() == expected, "{file}: {found}");
     }
-    let units = "tenure.service tenure-backup.timer";
+    let units = "tenure.service tenure-backup.timer tenure-drill.timer";
     let state =
         machine.run(&format!("systemctl is-enabled {units} || true; systemctl is-active {units} || true"))?;
-    ensure!(state == "disabled\ndisabled\ninactive\ninactive\n", "{state}");
-    machine.expect("systemd-analyze verify tenure.service tenure-backup.timer 2>&1", "")?;
-    for unit in ["tenure.service", "tenure-backup.service"] {
+    ensure!(state == "disabled\n".repeat(3) + &"inactive\n".repeat(3), "{state}");
+    machine.expect(&format!("systemd-analyze verify {units} 2>&1"), "")?;
+    for unit in ["tenure.service", "tenure-backup.service", "tenure-drill.service"] {
         machine.run(&format!("systemd-analyze security --threshold=20 {unit}"))?;
     }
     println!("ok: the installation starts and enables nothing");
