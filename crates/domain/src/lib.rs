@@ -11,10 +11,12 @@
 //!   [`deduplication`] (a command sent twice runs once), `slab` (copy-on-write), [`scripts`] (loaded Redis scripts),
 //!   [`membership`], [`tenures`] (history of leaders), [`orders`], [`trading`] (limits, switches, configuration), [`access`]
 //!   (users and their rights), [`reliability`] (outages, backups, drills).
-//! * Output: [`events`] (for subscribers), [`history`] (audit trail), [`image`] (snapshots), [`changes`] (incremental copies).
+//! * Output: [`events`] (for subscribers), [`history`] (audit trail), [`image`] (snapshots), [`changes`] (incremental copies),
+//!   [`activity`] (for log lines).
 //! * Consistency: [`digest`], [`checkpoint`] (comparison of the nodes), [`level`] (features that need all nodes upgraded).
 
 pub mod access;
+pub mod activity;
 pub mod audit;
 mod change_tracker;
 pub mod changes;
@@ -52,6 +54,7 @@ pub use access::{
     Access, AccessAction, AccessAnswer, AccessToken, Accounts, Credential, Denial, LeasePrefix, PasswordHash,
     Permission, Rights, RightsChange, Role, TokenHash, User,
 };
+pub use activity::Activity;
 pub use audit::Audit;
 pub use change_tracker::Extent;
 pub use changes::{Changes, RowCounts, TakenChanges};

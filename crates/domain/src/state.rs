@@ -5,6 +5,7 @@
 
 mod access;
 mod accounting;
+mod activity;
 mod gateway;
 mod mass_cancel;
 mod orders;
@@ -23,6 +24,7 @@ use planted::Bug;
 use std::sync::Arc;
 
 use crate::Audit;
+use crate::activity::Activity;
 use crate::checkpoint::Checkpoint;
 use crate::deduplication::{DeduplicationTable, StoredOutcome};
 use crate::history::{History, HistoryRecord};
@@ -79,6 +81,8 @@ pub struct State {
     reliability_touched: bool,
     /// Keys that expired since this state was made. Only reported; nothing is decided by it.
     keys_ended: u64,
+    /// Activity of the running command, if it is observed.
+    activity: Option<Vec<Activity>>,
 }
 
 /// Rows of the trading records that have changed since they were last taken.
@@ -136,6 +140,7 @@ impl State {
             self.serial = self.serial.next();
             self.keys.expire_key(self.serial, &key);
             self.keys_ended += 1;
+            self.note_expiry(&key);
         }
         self.outcomes.remove_expired(self.now);
         self.deny_expired_holds();
@@ -144,7 +149,12 @@ impl State {
     }
 
     fn run(&mut self, at: Position, action: Action) -> Answer {
-        self.try_run(at, action).unwrap_or_else(Answer::Refused)
+        let refusal = self.refusal_of(&action);
+        let answer = self.try_run(at, action).unwrap_or_else(Answer::Refused);
+        if let Some(refusal) = refusal {
+            self.note_refusal(refusal, &answer);
+        }
+        answer
     }
 
     fn try_run(&mut self, at: Position, action: Action) -> Result<Answer, Refusal> {
@@ -283,6 +293,7 @@ impl State {
 
     fn audit(&mut self, at: Position, audit: Audit) -> Result<(), Refusal> {
         audit.check()?;
+        self.note(|_| Some(Activity::Audit(audit.clone())));
         self.record(at, HistoryEvent::Audit(audit));
         Ok(())
     }

@@ -6,13 +6,14 @@ use std::collections::{BTreeMap, HashMap};
 use domain::limits::FILLS_PER_ORDER_MAX;
 use domain::orders::command::Signing;
 use domain::orders::evidence::Evidence;
+use domain::orders::explanation;
 use domain::orders::fill::{Commission, Fill, FillKey};
 use domain::orders::fills::Fills;
 use domain::orders::id::OrderId;
 use domain::orders::intent::Intent;
 use domain::orders::order::{Authorization, Denial, Order, Sender, TermAndTime};
 use domain::orders::reason::Reason;
-use domain::orders::report::{Rejection, Terms, Text};
+use domain::orders::report::Terms;
 use domain::orders::status::{self, Flags};
 use domain::orders::tombstone::{StrategyKey, Tombstone};
 use domain::trading::{Configuration, Total};
@@ -105,7 +106,7 @@ impl View<'_> {
             reduce_only,
             status: status_to_wire(order.status(self.present)).into(),
             flags: self.flags(order, &evidence, fills_max),
-            reason: reason(order, &evidence),
+            reason: explanation::of(order, &evidence),
             filled_quantity: evidence.filled().to_string(),
             venue_order_id: evidence.venue_order_ids.first().map(ToString::to_string),
             lease,
@@ -244,49 +245,6 @@ fn described_by_venue(evidence: &Evidence) -> v1::NewOrder {
         price: price.map(|price| price.to_string()),
         ..v1::NewOrder::default()
     }
-}
-
-/// Returns why the order was denied, refused or closed, why it is unresolved, or why an operator resolved it.
-fn reason(order: &Order, evidence: &Evidence) -> Option<String> {
-    let said = |rejection: &Rejection| {
-        let texts = [&rejection.code, &rejection.message].map(Text::as_str);
-        texts.into_iter().filter(|text| !text.is_empty()).collect::<Vec<_>>().join(": ")
-    };
-    let denial = order.denial.as_ref().map(|denial| match denial {
-        Denial::Withdrawn => "withdrawn before it was authorised".to_owned(),
-        Denial::Expired => "the hold time expired".to_owned(),
-        Denial::Refused(reasons) => joined(reasons),
-    });
-    let unknown = || evidence.unknown.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
-    let not_sent = || match evidence.withheld.as_ref().filter(|cause| !cause.as_str().is_empty()) {
-        Some(cause) => cause.to_string(),
-        None => "not sent: its sender withheld it, and recorded no cause".to_owned(),
-    };
-    let resolved = order.resolution.as_ref().map(|it| format!("resolved by an operator: {}", it.reason));
-    difference(order, evidence)
-        .or(resolved)
-        .or(denial)
-        .or_else(|| evidence.refused.as_ref().or(evidence.ends.rejected.as_ref()).map(said))
-        .or_else(|| evidence.ends.expired.as_ref().map(ToString::to_string))
-        .or_else(|| evidence.not_sent.then(not_sent))
-        .or_else(|| Some(unknown()))
-        .filter(|reason| !reason.is_empty())
-}
-
-/// Returns the difference between the log and the exchange that an operator must look into.
-fn difference(order: &Order, evidence: &Evidence) -> Option<String> {
-    let Flags { forgotten, quarantined, .. } = status::flags(order, evidence);
-    if forgotten {
-        return Some("the exchange no longer finds this order".to_owned());
-    }
-    quarantined.then(|| {
-        let contradictions: Vec<_> = order.contradictions().iter().map(|it| it.as_str()).collect();
-        format!("quarantined: {}", contradictions.join("; "))
-    })
-}
-
-fn joined(reasons: &[Reason]) -> String {
-    reasons.iter().map(|reason| format!("{}: {reason}", reason.code())).collect::<Vec<_>>().join("; ")
 }
 
 pub(super) fn denials(reasons: &[Reason]) -> Vec<v1::Denial> {

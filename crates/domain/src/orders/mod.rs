@@ -17,6 +17,7 @@ pub mod by_account;
 pub mod command;
 pub mod contradiction;
 pub mod evidence;
+pub mod explanation;
 mod external;
 pub mod fill;
 mod fill_map;

@@ -185,6 +185,28 @@ pub enum Limit {
 }
 
 impl Reason {
+    /// All results of [`Reason::code`].
+    pub const CODES: [&str; 18] = [
+        "INVALID_ORDER",
+        "UNKNOWN_ORDER",
+        "UNKNOWN_NAME",
+        "NOT_PERMITTED",
+        "ACCOUNT_MODE",
+        "WRONG_LEASE",
+        "EXPIRED",
+        "FENCED",
+        "KILLED",
+        "MODE",
+        "BREAKER_OPEN",
+        "UNRECONCILED",
+        "NODES_DIFFER",
+        "LIMIT",
+        "DUPLICATE_KEY",
+        "KEY_EXPIRED",
+        "ORDER_STATE",
+        "FULL",
+    ];
+
     /// Returns the code that clients switch on: one of the closed list of `google.rpc.ErrorInfo` reasons.
     pub fn code(&self) -> &'static str {
         match self {

@@ -365,10 +365,15 @@ impl State {
             self.exposures.remove_order(before);
         }
         self.exposures.add_order(&after);
+        let held = self.observed_position(&after);
         self.trading.count_order(before.as_deref(), &after, trades, self.level);
         self.note_in_mass_cancels(&after);
         self.trading_touched.records = true;
-        self.orders.put(Row::new(after));
+        let after = Row::new(after);
+        if let Some(held) = held {
+            self.note_order(before.as_deref(), &after, held);
+        }
+        self.orders.put(after);
     }
 
     /// Removes an order from memory. Its trades stay counted.

@@ -37,11 +37,20 @@ pub struct Value {
 }
 
 impl Desk<'_> {
+    /// Returns the accounts and symbols that have a row in [`Desk::positions`].
+    pub fn traded_symbols(&self) -> BTreeSet<(AccountId, Symbol)> {
+        self.position_keys().map(|key| (key.account.clone(), key.symbol.clone())).collect()
+    }
+
+    fn position_keys(&self) -> impl Iterator<Item = &PositionKey> {
+        let traded = self.trading.counters.positions.keys().chain(self.trading.profits.sums.keys());
+        traded.chain(self.exposures.positions())
+    }
+
     /// Returns the wanted positions that were ever traded or have open orders, each account's row before those of its strategies.
     pub fn positions(&self, is_wanted: impl Fn(&AccountId, &Symbol) -> bool) -> Vec<Position> {
-        let keys = self.trading.counters.positions.keys().chain(self.trading.profits.sums.keys());
-        let keys: BTreeSet<&PositionKey> =
-            keys.chain(self.exposures.positions()).filter(|it| is_wanted(&it.account, &it.symbol)).collect();
+        let keys: BTreeSet<_> =
+            self.position_keys().filter(|it| is_wanted(&it.account, &it.symbol)).collect();
         let mut positions = Vec::new();
         for keys in Vec::from_iter(keys).chunk_by(|a, b| (&a.account, &a.symbol) == (&b.account, &b.symbol)) {
             positions.push(self.sum_of(keys, None));
