@@ -131,6 +131,13 @@ impl Cluster {
         self.dev.id().context("`tenure dev` has ended")
     }
 
+    /// Returns the log lines of all nodes.
+    pub fn node_logs(&self) -> String {
+        let log =
+            |node| std::fs::read_to_string(self.data().join(format!("node{node}.log"))).unwrap_or_default();
+        (1..=3).map(log).collect()
+    }
+
     fn stderr(&self) -> String {
         std::fs::read_to_string(self.data().join("dev.log")).unwrap_or_default()
     }

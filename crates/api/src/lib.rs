@@ -15,6 +15,7 @@ mod connection;
 mod faults;
 pub mod lease;
 pub mod limits;
+mod observed;
 pub mod order;
 mod page;
 pub mod refusal;

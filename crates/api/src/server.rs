@@ -12,6 +12,7 @@ use consensus::{Replica, StatusSource};
 use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
 use futures_util::{Stream, StreamExt};
+use observe::Requests;
 use tokio::time::timeout;
 use tonic::server::NamedService;
 use tonic::transport::Server;
@@ -37,6 +38,7 @@ use crate::limits::{
     HEALTH_INTERVAL, KEEPALIVE_INTERVAL, KEEPALIVE_TIMEOUT, REQUEST_BYTES_MAX, RESET_STREAMS_MAX,
     STREAMS_PER_CONNECTION_MAX,
 };
+use crate::observed::ObserveLayer;
 use crate::order::Orders;
 use crate::services::Services;
 use crate::venue::Venues;
@@ -52,35 +54,38 @@ pub async fn serve(
     incoming: impl Stream<Item = io::Result<Accepted>> + Send,
     stop: impl Future<Output = ()> + Send,
 ) -> Result<(), tonic::transport::Error> {
-    serve_guarded(Gate::default(), replica, wall_ms, local, incoming, stop).await
+    serve_guarded(Gate::default(), Arc::default(), replica, wall_ms, local, incoming, stop).await
 }
 
-/// Does the same, and lets requests pass only through the gate of the node.
+/// Does the same, and lets requests pass only through the gate of the node. Counts them in `requests`.
 pub async fn serve_guarded(
     gate: Gate,
+    requests: Arc<Requests>,
     replica: Replica,
     wall_ms: WallClock,
     local: Arc<dyn LocalNode>,
     incoming: impl Stream<Item = io::Result<Accepted>> + Send,
     stop: impl Future<Output = ()> + Send,
 ) -> Result<(), tonic::transport::Error> {
-    serve_boxed(gate, replica, wall_ms, local, Box::pin(incoming), Box::pin(stop)).await
+    serve_boxed(gate, requests, replica, wall_ms, local, Box::pin(incoming), Box::pin(stop)).await
 }
 
 /// Boxes the arguments, so that the services are compiled once, in this crate, and not in every program that serves them.
 fn serve_boxed<'a>(
     gate: Gate,
+    requests: Arc<Requests>,
     replica: Replica,
     wall_ms: WallClock,
     local: Arc<dyn LocalNode>,
     incoming: BoxStream<'a, io::Result<Accepted>>,
     stop: BoxFuture<'a, ()>,
 ) -> BoxFuture<'a, Result<(), tonic::transport::Error>> {
-    Box::pin(serve_all(gate, replica, wall_ms, local, incoming, stop))
+    Box::pin(serve_all(gate, requests, replica, wall_ms, local, incoming, stop))
 }
 
 async fn serve_all(
     gate: Gate,
+    requests: Arc<Requests>,
     replica: Replica,
     wall_ms: WallClock,
     local: Arc<dyn LocalNode>,
@@ -113,6 +118,7 @@ async fn serve_all(
         .http2_keepalive_interval(Some(KEEPALIVE_INTERVAL))
         .http2_keepalive_timeout(Some(KEEPALIVE_TIMEOUT))
         .http2_max_pending_accept_reset_streams(Some(RESET_STREAMS_MAX))
+        .layer(ObserveLayer(requests))
         .layer(bounds)
         .layer(LoginLayer(gate))
         .add_service(health_service)

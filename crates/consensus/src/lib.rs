@@ -9,8 +9,10 @@
 //!
 //! Modules in reading order: [`environment`] (clocks, connections, tasks), [`options`] and [`limits`], `replica` (the
 //! interface), `watch` and `journal` (reports of applied entries), `write`, `read`, `storage`, [`archive`] (closed orders in
-//! the history), `peer` (network), `leader` (log time and tenure), `admin` (changes of the group), `health`, `offline`.
+//! the history), `peer` (network), `leader` (log time and tenure), `admin` (changes of the group), `health`, `offline`,
+//! `activity` (log lines and traces).
 
+mod activity;
 mod admin;
 pub mod archive;
 pub mod environment;
@@ -32,6 +34,7 @@ mod types;
 mod watch;
 mod write;
 
+pub use activity::{AccountCounts, ActivityCounts};
 pub use admin::Change;
 pub use admin::restoring::{Restoration, Restored};
 pub use admin::upgrade::{Build, Upgrade};

@@ -230,3 +230,6 @@ pub const APPLY_STUCK_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Pause between two checks whether the desk's trading day has begun: daily limits are reset within this time.
 pub const DAY_LOOK_INTERVAL: Duration = Duration::from_millis(250);
+
+/// Maximum number of orders whose trace a node remembers, some 5 MB. Closed ones count too, because fills can follow the status.
+pub const TRACED_ORDERS_MAX: usize = 65_536;

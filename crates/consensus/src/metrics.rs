@@ -1,9 +1,13 @@
 //! Counters and gauges of this crate. The crate `node` exports them.
 //!
-//! The other files of this crate count here, and `telemetry` in `node` reads the numbers whenever Prometheus asks.
+//! The other files of this crate count here, and `metrics` in `node` reads the numbers whenever Prometheus asks.
 //! Nothing can fail here. A restart begins at zero.
 
 use std::sync::atomic::{AtomicU64, Ordering};
+
+use parking_lot::Mutex;
+
+use crate::activity::ActivityCounts;
 
 /// A number that only grows.
 #[derive(Debug, Default)]
@@ -35,6 +39,9 @@ impl Gauge {
 
 #[derive(Debug, Default)]
 pub struct Metrics {
+    pub activity: Mutex<ActivityCounts>,
+    /// Monotonic time of the last successful quorum round, in nanoseconds; 0 before the first.
+    pub quorum_proven_ns: Gauge,
     /// Commands that entered here and got an outcome.
     pub proposals_executed: Counter,
     /// Commands that entered here and were certainly not executed.

@@ -16,6 +16,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 use wire::{peer, v1};
 
+use crate::activity::Traces;
 use crate::environment::{BoxFuture, Environment};
 use crate::health::space::VoterSpace;
 use crate::health::withdrawal::Fault;
@@ -114,6 +115,7 @@ pub(crate) struct Shared {
     pub(crate) claimed_at: Mutex<Option<Instant>>,
     pub(crate) refusals: Refusals,
     pub(crate) trading_stops: TradingStops,
+    pub(crate) traces: Traces,
 }
 
 /// Facts about the node in its data directory.
@@ -171,6 +173,7 @@ impl Shared {
             claimed_at: Mutex::default(),
             refusals: Refusals::default(),
             trading_stops: TradingStops::default(),
+            traces: Traces::default(),
             options,
             environment,
         })
@@ -234,7 +237,7 @@ impl Shared {
             is_graver
         });
         if is_new {
-            tracing::error!(node = %self.node, "this node is out of service: {fault}");
+            tracing::error!("this node is out of service: {fault}");
             // Listeners here may have been told of events that never happened.
             self.journal.lose();
         }

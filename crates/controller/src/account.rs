@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use domain::AccountId;
 use domain::orders::id::OrderId;
@@ -23,6 +23,8 @@ pub(crate) struct AccountHandle {
     pub(crate) site: Arc<SharedExchange>,
     pub(crate) exchange: Arc<dyn Exchange>,
     pub(crate) faults: Mutex<Faults>,
+    /// Whether the event stream is connected.
+    pub(crate) has_events: AtomicBool,
     /// Orders whose status at the exchange may differ from the one in the log.
     pub(crate) suspects: Mutex<BTreeSet<OrderId>>,
     /// The term in which the account was taken over with the present key; 0 during a take-over.
@@ -55,8 +57,8 @@ impl Rounds {
 
 impl AccountHandle {
     pub(crate) fn new(account: AccountId, site: Arc<SharedExchange>, exchange: Arc<dyn Exchange>) -> Self {
-        let (faults, suspects, taken_over, key_replaced, wake) = Default::default();
-        Self { account, site, exchange, faults, suspects, taken_over, key_replaced, wake }
+        let (faults, has_events, suspects, taken_over, key_replaced, wake) = Default::default();
+        Self { account, site, exchange, faults, has_events, suspects, taken_over, key_replaced, wake }
     }
 
     pub(crate) fn rounds(&self) -> Rounds {

@@ -230,10 +230,7 @@ impl CircuitBreaker {
         let is_stale =
             |answer: &Answer| matches!(answer, Answer::Trading(it) if **it == TradingAnswer::Stale);
         let next = match result {
-            Some(Ok(outcome)) if !is_stale(&outcome.answer) => {
-                tracing::warn!(venue = %self.venue, phase, reason, "the circuit breaker of the exchange has changed");
-                None
-            }
+            Some(Ok(outcome)) if !is_stale(&outcome.answer) => None,
             // A pause of the exchange holds whatever else was decided, and also if the log cannot take it.
             _ if pending.pause().is_some() => {
                 let (now, breaker) = self.logged();

@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use consensus::environment::Spawn;
 use consensus::{Authorized, Replica};
@@ -14,6 +15,7 @@ use domain::trading::account::AccountMode;
 use domain::trading::command::TradingAction;
 use domain::{AccountId, Audit, VenueId, level};
 use futures_util::future::{join_all, join3, join4};
+use observe::Distribution;
 use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
 use venue::Exchange;
@@ -133,6 +135,19 @@ impl Controller {
         self.0.sites.iter().filter_map(ahead).collect()
     }
 
+    /// Returns the times from the authorisation of an order to its answer, for each exchange.
+    pub fn order_durations(&self) -> Vec<(VenueId, Distribution)> {
+        self.0.sites.iter().map(|site| (site.venue.clone(), site.order_durations.read())).collect()
+    }
+
+    /// Returns whether the event stream of each followed account is connected; nothing unless this node leads.
+    pub fn event_streams(&self) -> Vec<(AccountId, bool)> {
+        let leads = self.0.replica.stamp().is_some();
+        let followed =
+            self.0.accounts.values().filter(|it| leads && self.follows(&it.account, &it.site.venue));
+        followed.map(|it| (it.account.clone(), it.has_events.load(Ordering::Relaxed))).collect()
+    }
+
     /// Starts a task for every authorised order, so that none waits for the answer to another.
     async fn send_all(self, mut authorized: mpsc::Receiver<Authorized>) {
         while let Some(Authorized { term, answer }) = authorized.recv().await {
@@ -155,6 +170,7 @@ impl Controller {
                 () = self.wait_until_deposed(term) => tracing::info!(term, "another node takes over the accounts"),
                 _ = join4(join_all(accounts), join_all(rules), self.close_accounts_without_key(term), self.log_stages()) => {}
             }
+            self.0.accounts.values().for_each(|it| it.has_events.store(false, Ordering::Relaxed));
             self.0.sites.iter().for_each(|site| site.rules.send_modify(Rules::clear));
         }
     }

@@ -34,6 +34,17 @@ pub enum NoteKind {
 }
 
 impl NoteKind {
+    pub const ALL: [Self; 8] = [
+        Self::UnknownVenueKind,
+        Self::LossLimit,
+        Self::RestoredOrders,
+        Self::AbandonedOrders,
+        Self::NoEvents,
+        Self::NoComparison,
+        Self::NotSent,
+        Self::RulesDiffer,
+    ];
+
     /// Whether health checks report it.
     pub fn is_warning(self) -> bool {
         self != Self::RulesDiffer

@@ -93,7 +93,7 @@ fn unlogged<T>(mut part: Vec<Report>, results: Vec<Result<T, ProposeError>>) -> 
             error @ (ProposeError::TooLarge | ProposeError::OutOfService | ProposeError::LevelTooLow { .. }),
         )) => {
             let (account, order) = (&report.account, &report.order);
-            tracing::error!(%account, ?order, %error, "cannot record a report of the exchange");
+            tracing::error!(%account, name = ?order, %error, "cannot record a report of the exchange");
             false
         }
         Some(Err(_)) | None => true,

@@ -11,6 +11,9 @@ use domain::orders::report::{CancelOutcome, Fact, Report, ReportSource, Text};
 use domain::orders::table::Row;
 use domain::trading::breaker::venue_failures::Call;
 use domain::{Serial, State, level};
+use futures_util::FutureExt;
+use observe::{Span, SpanKind, Trace};
+use tokio::time::Instant;
 use venue::{Answer, OrderRef, Outcome, Placement, Signal};
 
 use crate::account::{AccountHandle, missing_key};
@@ -26,22 +29,35 @@ impl Controller {
         match answer {
             OrderAnswer::Authorized { order, .. } => {
                 let ticket = self.0.placing.enter(order);
-                self.0
-                    .spawn
-                    .task("order", Box::pin(async move { controller.place(term, order, ticket).await }));
+                self.spawn_traced("place order", order, async move {
+                    controller.place(term, order, ticket).await
+                });
             }
             OrderAnswer::Canceling { order, attempt, .. } => {
                 let ticket = self.0.canceling.enter(order);
                 let cancel = async move { controller.cancel(term, order, attempt, ticket).await };
-                self.0.spawn.task("cancel", Box::pin(cancel));
+                self.spawn_traced("cancel order", order, cancel);
             }
             OrderAnswer::Replacing { canceled, order, .. } => {
                 let tickets = (self.0.canceling.enter(canceled), self.0.placing.enter(order));
                 let replace = async move { controller.replace(term, canceled, order, tickets).await };
-                self.0.spawn.task("replacement", Box::pin(replace));
+                self.spawn_traced("replace order", order, replace);
             }
             _ => {}
         }
+    }
+
+    /// Runs `send` in a task, as a span in the trace of the order.
+    fn spawn_traced(
+        &self,
+        name: &'static str,
+        order: OrderId,
+        send: impl Future<Output = ()> + Send + 'static,
+    ) {
+        let mut span = Span::child(self.0.replica.trace_of(order), name, SpanKind::Internal);
+        span.set("tenure.order", order);
+        let send = Trace::scope(span.trace(), send);
+        self.0.spawn.task(name, Box::pin(send.map(move |()| drop(span))));
     }
 
     fn order(&self, id: OrderId) -> Option<Row> {
@@ -65,7 +81,9 @@ impl Controller {
             (self.0.observer)(Step::Sent);
             Ok(())
         };
+        let began = Instant::now();
         let Answer { outcome, signal } = desk.exchange.place(&placement, &gate).await;
+        desk.time_order(began, &outcome);
         (self.0.observer)(Step::Answered);
         self.record_health(desk, Call::Order, signal);
         self.record_placement(&order, outcome).await;
@@ -77,7 +95,7 @@ impl Controller {
     async fn record_placement(&self, order: &Order, outcome: Outcome) {
         let reports = match outcome {
             Outcome::NotSent(why) => {
-                tracing::warn!(order = %order.id, why = why.0, "not sent");
+                tracing::warn!(order = %order.id, reason = why.0, "an authorised order was not sent");
                 let keeps_cause = self.0.replica.local().level() >= level::RESOLUTIONS;
                 vec![cluster_report(
                     order,
@@ -162,7 +180,9 @@ impl Controller {
             (self.0.observer)(Step::Sent);
             Ok(())
         };
+        let began = Instant::now();
         let replaced = desk.exchange.replace(&name, attempt, &placement, &gate).await;
+        desk.time_order(began, &replaced.order);
         (self.0.observer)(Step::Answered);
         self.record_health(desk, Call::Order, replaced.signal);
         self.record_placement(&order, replaced.order).await;
@@ -183,6 +203,13 @@ fn without_key() -> Outcome {
 }
 
 impl AccountHandle {
+    /// Records the latency of an order. One that was not sent has none.
+    fn time_order(&self, began: Instant, outcome: &Outcome) {
+        if !matches!(outcome, Outcome::NotSent(_)) {
+            self.site.order_durations.record(began.elapsed());
+        }
+    }
+
     /// Wakes the reconciler after a failure, so that it asks about the order at once.
     fn wake_reconciler_on_failure(&self, signal: Signal) {
         if signal == Signal::Failing {

@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use consensus::Replica;
 use domain::{AccountId, VenueId};
+use observe::Histogram;
 use tokio::sync::{Notify, watch};
 use venue::{Exchange, ReadKind};
 
@@ -28,6 +29,8 @@ pub(crate) struct SharedExchange {
     pub(crate) accounts: BTreeSet<AccountId>,
     pub(crate) breaker: Arc<CircuitBreaker>,
     pub(crate) way: Way,
+    /// Times from the authorisation of an order to the answer of the exchange.
+    pub(crate) order_durations: Histogram,
     pub(crate) rules: watch::Sender<Rules>,
     /// Whether refused cancels suggest a halt, or wait for its end.
     pub(crate) are_rules_doubted: AtomicBool,
@@ -47,6 +50,7 @@ impl SharedExchange {
                 accounts: BTreeSet::new(),
                 breaker: Arc::new(CircuitBreaker::new(replica.clone(), venue.clone())),
                 way: Way::default(),
+                order_durations: Histogram::default(),
                 rules: watch::Sender::default(),
                 are_rules_doubted: AtomicBool::default(),
                 timed: AtomicU64::default(),

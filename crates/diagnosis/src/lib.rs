@@ -15,6 +15,7 @@ mod survey;
 mod trading;
 mod view;
 
+pub use problem::CODES;
 pub use survey::Survey;
 use wire::v1;
 

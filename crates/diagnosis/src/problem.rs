@@ -4,40 +4,49 @@
 
 use wire::v1::{Problem, Severity};
 
-#[derive(Clone, Copy)]
-pub(crate) enum Code {
-    NotInitialized,
-    NoQuorum,
-    LeaderNotActive,
-    NoFailureTolerance,
-    NodeUnreachable,
-    NodeRemoved,
-    NodeNotReplicating,
-    NodeLagging,
-    NodeDraining,
-    NodeOutOfService,
-    NodeNotAdded,
-    NodeDataLost,
-    NodeOfOtherCluster,
-    DiskLow,
-    ClockSkew,
-    VersionsDiffer,
-    UpgradeUnfinished,
-    AccountClosed,
-    SymbolsClosed,
-    OrdersUnresolved,
-    BalanceDiffers,
-    BreakerOpen,
-    ExchangeUnreachable,
-    KillSwitchEngaged,
-    ModeRestricted,
-    ExchangeClockSkew,
-    ApiKeyUnusable,
-    CertificateExpiring,
-    CertificateUnusable,
-    TlsOptional,
-    PeerConnectionFailed,
-    RestartUnsafe,
+macro_rules! codes {
+    ($($code:ident => $name:literal,)+) => {
+        #[derive(Clone, Copy)]
+        pub(crate) enum Code { $($code,)+ }
+
+        /// The codes of all problems that this crate finds.
+        pub const CODES: &[&str] = &[$($name,)+];
+    };
+}
+
+codes! {
+    NotInitialized => "not_initialized",
+    NoQuorum => "no_quorum",
+    LeaderNotActive => "leader_not_active",
+    NoFailureTolerance => "no_failure_tolerance",
+    NodeUnreachable => "node_unreachable",
+    NodeRemoved => "node_removed",
+    NodeNotReplicating => "node_not_replicating",
+    NodeLagging => "node_lagging",
+    NodeDraining => "node_draining",
+    NodeOutOfService => "node_out_of_service",
+    NodeNotAdded => "node_not_added",
+    NodeDataLost => "node_data_lost",
+    NodeOfOtherCluster => "node_of_other_cluster",
+    DiskLow => "disk_low",
+    ClockSkew => "clock_skew",
+    VersionsDiffer => "versions_differ",
+    UpgradeUnfinished => "upgrade_unfinished",
+    AccountClosed => "account_closed",
+    SymbolsClosed => "symbols_closed",
+    OrdersUnresolved => "orders_unresolved",
+    BalanceDiffers => "balance_differs",
+    BreakerOpen => "breaker_open",
+    ExchangeUnreachable => "exchange_unreachable",
+    KillSwitchEngaged => "kill_switch_engaged",
+    ModeRestricted => "mode_restricted",
+    ExchangeClockSkew => "exchange_clock_skew",
+    ApiKeyUnusable => "api_key_unusable",
+    CertificateExpiring => "certificate_expiring",
+    CertificateUnusable => "certificate_unusable",
+    TlsOptional => "tls_optional",
+    PeerConnectionFailed => "peer_connection_failed",
+    RestartUnsafe => "restart_unsafe",
 }
 
 impl Code {
@@ -55,44 +64,7 @@ impl Code {
         what: impl Into<String>,
         next: impl Into<String>,
     ) -> Problem {
-        let (code, what, next) = (self.name().into(), what.into(), next.into());
+        let (code, what, next) = (CODES[self as usize].into(), what.into(), next.into());
         Problem { code, severity: severity.into(), what, since_unix_ms: None, next }
-    }
-
-    fn name(self) -> &'static str {
-        match self {
-            Self::NotInitialized => "not_initialized",
-            Self::NoQuorum => "no_quorum",
-            Self::LeaderNotActive => "leader_not_active",
-            Self::NoFailureTolerance => "no_failure_tolerance",
-            Self::NodeUnreachable => "node_unreachable",
-            Self::NodeRemoved => "node_removed",
-            Self::NodeNotReplicating => "node_not_replicating",
-            Self::NodeLagging => "node_lagging",
-            Self::NodeDraining => "node_draining",
-            Self::NodeOutOfService => "node_out_of_service",
-            Self::NodeNotAdded => "node_not_added",
-            Self::NodeDataLost => "node_data_lost",
-            Self::NodeOfOtherCluster => "node_of_other_cluster",
-            Self::DiskLow => "disk_low",
-            Self::ClockSkew => "clock_skew",
-            Self::VersionsDiffer => "versions_differ",
-            Self::UpgradeUnfinished => "upgrade_unfinished",
-            Self::AccountClosed => "account_closed",
-            Self::SymbolsClosed => "symbols_closed",
-            Self::OrdersUnresolved => "orders_unresolved",
-            Self::BalanceDiffers => "balance_differs",
-            Self::BreakerOpen => "breaker_open",
-            Self::ExchangeUnreachable => "exchange_unreachable",
-            Self::KillSwitchEngaged => "kill_switch_engaged",
-            Self::ModeRestricted => "mode_restricted",
-            Self::ExchangeClockSkew => "exchange_clock_skew",
-            Self::ApiKeyUnusable => "api_key_unusable",
-            Self::CertificateExpiring => "certificate_expiring",
-            Self::CertificateUnusable => "certificate_unusable",
-            Self::TlsOptional => "tls_optional",
-            Self::PeerConnectionFailed => "peer_connection_failed",
-            Self::RestartUnsafe => "restart_unsafe",
-        }
     }
 }

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use axum::extract::State;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use observe::Requests;
 use serde_json::json;
 
 use crate::openapi::{Describe, Operation};
@@ -48,6 +49,8 @@ impl From<StatusCode> for StatusClass {
 #[derive(Debug, Default)]
 pub struct Metrics {
     requests: [AtomicU64; StatusClass::ALL.len()],
+    /// Requests of the API, without probes and scrapes.
+    pub api: Requests,
     pub connections_open: AtomicU64,
 }
 

@@ -35,7 +35,7 @@ use crate::{
 pub(crate) fn router(replica: Replica, services: Services, options: Options) -> Router {
     let Options { metrics_text, metrics, gate, browser_hosts } = options;
     table()
-        .into_router(&gate)
+        .into_router(&gate, &metrics)
         .with_state(Shared { replica, services: Arc::new(services), metrics_text })
         .fallback(no_such_path)
         .method_not_allowed_fallback(wrong_method)

@@ -6,6 +6,7 @@
 //!
 //! If the deadline passes without an answer, the client gets 504. The outcome of a request that changes something is then unknown.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use access::{Caller, Endpoint, Gate, Refused};
@@ -17,11 +18,13 @@ use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodFilter, MethodRouter, on};
 use consensus::environment::Remote;
+use observe::{Outcome, Span};
 use serde_json::{Value, json};
 use tokio::time::timeout;
 use wire::Method;
 
 use crate::limits::{INSPECTION_DEADLINE, REQUEST_DEADLINE};
+use crate::metrics::Metrics;
 use crate::openapi::{Document, Operation, Signature};
 use crate::refusal::Refusal;
 use crate::services::Shared;
@@ -76,6 +79,7 @@ impl From<Endpoint> for Row {
 #[derive(Clone)]
 struct Admission {
     gate: Gate,
+    metrics: Arc<Metrics>,
     row: Row,
     verb: &'static str,
     /// Verb and path, for the audit history and the dry run.
@@ -133,11 +137,17 @@ impl Routes {
         Undescribed(self, path, checked)
     }
 
-    pub(crate) fn into_router(self, gate: &Gate) -> Router<Shared> {
+    pub(crate) fn into_router(self, gate: &Gate, metrics: &Arc<Metrics>) -> Router<Shared> {
         self.routes.into_iter().fold(Router::new(), |router, Route { path, checked, .. }| {
             let Checked { verb, row, handler, .. } = checked;
-            let admission = Admission { gate: gate.clone(), row, verb, name: format!("{verb} {path}") };
-            router.route(path, handler.route_layer(from_fn_with_state(admission, admit)))
+            let admission = Admission {
+                gate: gate.clone(),
+                metrics: metrics.clone(),
+                row,
+                verb,
+                name: format!("{verb} {path}"),
+            };
+            router.route(path, handler.route_layer(from_fn_with_state(admission, observe)))
         })
     }
 
@@ -164,8 +174,17 @@ impl Undescribed {
     }
 }
 
-async fn admit(State(admission): State<Admission>, request: Request, next: Next) -> Response {
-    let Admission { gate, row, verb, name } = admission;
+/// Counts and times a request of the API, and handles it in a span of the client's trace. Probes and scrapes are left out.
+async fn observe(State(admission): State<Admission>, request: Request, next: Next) -> Response {
+    let Row::Method(_) = admission.row else { return admit(admission, request, next).await };
+    let traceparent = request.headers().get("traceparent").and_then(|value| value.to_str().ok());
+    let (span, metrics) = (Span::request(traceparent, &admission.name), admission.metrics.clone());
+    let outcome = |response: &Response| Outcome::of_http(response.status().as_u16());
+    metrics.api.serve(span, admit(admission, request, next), outcome).await
+}
+
+async fn admit(admission: Admission, request: Request, next: Next) -> Response {
+    let Admission { gate, row, verb, name, .. } = admission;
     let remote = request.extensions().get::<Remote>();
     let authorization = request.headers().get(header::AUTHORIZATION).and_then(|value| value.to_str().ok());
     let caller = Caller {

@@ -28,7 +28,7 @@ use crate::services::Services;
 /// Metrics that the process provides and collects, and the gate of the node.
 #[derive(Clone)]
 pub struct Options {
-    /// Returns the body of `/metrics` in the Prometheus text format.
+    /// Returns the body of `/metrics` in the Prometheus text format. It runs in the scope of the request's caller.
     pub metrics_text: Arc<dyn Fn() -> String + Send + Sync>,
     /// Counters of this crate, which that text includes.
     pub metrics: Arc<Metrics>,

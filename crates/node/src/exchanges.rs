@@ -13,18 +13,15 @@ use controller::{Account, Accounts, NewKey};
 use domain::{AccountId, VenueId};
 use futures_util::future::BoxFuture;
 use rustix::time::{ClockId, clock_gettime};
-use tokio::net::{TcpStream, lookup_host};
+use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
-use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::pki_types::ServerName;
-use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 use venue::binance::{self, ApiKey, KeySlot, Site};
-use venue::connect::first_to_connect;
-use venue::limits::NEXT_ADDRESS_DELAY;
 use venue::proxy::tunnel;
 use venue::{Breaker, Connect, Endpoint, Endpoints, Socket};
 
 use crate::config::{Config, exchange};
+use crate::outbound::{dial, machine_roots, tls_client};
 
 /// The accounts in the node's file.
 pub struct Exchanges(BTreeMap<AccountId, OpenAccount>);
@@ -60,6 +57,11 @@ impl Exchanges {
 
     pub fn key_in_use(&self, venue: &VenueId, account: &AccountId) -> Option<KeySlot> {
         self.0.get(account).filter(|open| open.venue == *venue).map(|open| open.key.clone())
+    }
+
+    /// Returns each exchange at which this node has an account.
+    pub(crate) fn sites(&self) -> BTreeMap<&VenueId, &Site> {
+        self.0.values().map(|open| (&open.venue, &*open.site)).collect()
     }
 
     /// Returns the circuit breaker that the accounts of a venue obey.
@@ -130,22 +132,7 @@ struct Proxy {
 
 impl Network {
     fn new(proxy: Option<Proxy>) -> Self {
-        let found = rustls_native_certs::load_native_certs();
-        for error in &found.errors {
-            tracing::warn!(%error, "a trusted certificate of this machine cannot be read");
-        }
-        let mut roots = RootCertStore::empty();
-        let (trusted, _) = roots.add_parsable_certificates(found.certs);
-        tracing::debug!(trusted, "certificates of this machine");
-        #[expect(
-            deprecated,
-            reason = "the provider with post-quantum algorithms takes minutes to build; Binance has none"
-        )]
-        let provider = Arc::new(ring::default_provider());
-        let versions = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
-        let config = versions.expect("ring has every version that rustls has");
-        let config = config.with_root_certificates(roots).with_no_client_auth();
-        Self { tls: TlsConnector::from(Arc::new(config)), proxy }
+        Self { tls: TlsConnector::from(Arc::new(tls_client(machine_roots()))), proxy }
     }
 }
 
@@ -176,12 +163,4 @@ impl Proxy {
         tunnel(&mut socket, to, login.as_deref().map(str::trim)).await?;
         Ok(socket)
     }
-}
-
-/// Connects to the first IP address of the host that answers.
-async fn dial(to: &Endpoint) -> io::Result<TcpStream> {
-    let attempts = lookup_host(to.to_string()).await?.map(TcpStream::connect).collect();
-    let socket = first_to_connect(attempts, NEXT_ADDRESS_DELAY).await?;
-    socket.set_nodelay(true)?;
-    Ok(socket)
 }

@@ -132,7 +132,7 @@ impl LatentFaults {
             match kind {
                 Kind::Certificate => tracing::error!(error = what, "the certificates are wrong"),
                 Kind::Peer => {
-                    tracing::warn!(node = peer, error = what, "a new connection to another node failed")
+                    tracing::warn!(peer, error = what, "a new connection to another node failed")
                 }
                 Kind::File | Kind::Unspecified => {
                     tracing::warn!(error = what, "a restart of this node is unsafe")

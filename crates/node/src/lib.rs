@@ -19,12 +19,14 @@ mod latent;
 mod listeners;
 mod local_socket;
 pub mod logging;
+mod metrics;
+mod otlp;
+mod outbound;
 mod outbox;
 pub mod preflight;
 pub mod security;
 mod servers;
 mod systemd;
-mod telemetry;
 mod this_node;
 mod watchdog;
 pub mod world;
@@ -57,6 +59,7 @@ pub struct Misconfigured {
 /// Runs until SIGTERM or SIGINT, then drains.
 pub fn run(file: &Path) -> Result<()> {
     let config = Config::load(file).map_err(misconfigured)?;
+    logging::name_node(config.node.id);
     logging::set(config.node.log.as_deref());
     if let Some(stopwatch) = std::env::var_os(world::TEST_STOPWATCH) {
         anyhow::ensure!(
@@ -91,7 +94,7 @@ async fn serve(config: Config, file: &Path) -> Result<()> {
     let recovering = Recovering::begin()?;
     let replica = data::recover(&config, security.dialer()).await?;
     drop(recovering);
-    tracing::info!(node = config.node.id, data = %config.node.data.display(), "this node has recovered");
+    tracing::info!(data = %config.node.data.display(), "this node has recovered");
     watchdog::start()?;
 
     // Listen only now: clients connect once they can be answered.

@@ -1,6 +1,6 @@
 //! A bounded queue of messages with a thread that delivers them, so that a receiver that stalls never blocks the node.
 //!
-//! `logging.rs` has one for standard error, and `systemd.rs` one for its socket. A message that does not fit or cannot be delivered
+//! `logging` has one for standard error, and `systemd.rs` one for its socket. A message that does not fit or cannot be delivered
 //! is dropped and counted.
 
 use std::collections::VecDeque;
@@ -13,6 +13,9 @@ const QUEUED_BYTES_MAX: usize = 4 << 20;
 
 /// Time for the queued messages when the process ends. A receiver that works takes them within milliseconds.
 const FLUSH_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// Pause after the last queued message. To wake the thread for each line of each order would cost more than to write it.
+const GATHER_PAUSE: Duration = Duration::from_millis(20);
 
 pub(crate) struct Outbox {
     queue: Mutex<Queue>,
@@ -50,6 +53,8 @@ impl Outbox {
                 queue.dropped += u64::from(is_lost);
                 if queue.bytes == 0 {
                     self.emptied.notify_all();
+                    drop(queue);
+                    std::thread::sleep(GATHER_PAUSE);
                 }
             }
         };
@@ -62,9 +67,11 @@ impl Outbox {
             queue.dropped += 1;
             return;
         }
+        if queue.messages.is_empty() {
+            self.filled.notify_one();
+        }
         queue.bytes += message.len();
         queue.messages.push_back(message);
-        self.filled.notify_one();
     }
 
     /// Waits until all messages are delivered, for at most [`FLUSH_TIMEOUT`].

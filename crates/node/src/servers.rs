@@ -12,6 +12,7 @@ use consensus::Replica;
 use consensus::environment::BoxFuture;
 use controller::{Controller, Keys};
 use futures_util::future::join_all;
+use observe::Requests;
 use tls::Dialer;
 use tokio::runtime::Handle;
 use tokio::sync::watch;
@@ -27,8 +28,9 @@ use crate::exchanges::Exchanges;
 use crate::incoming::Incoming;
 use crate::inspector::Inspector;
 use crate::latent::LatentFaults;
+use crate::metrics::{Metrics, OrderSteps, Problems, QuorumWatch, RespMetrics};
+use crate::otlp::Exporters;
 use crate::security::Security;
-use crate::telemetry::{OrderSteps, RespMetrics, Telemetry};
 use crate::world;
 
 /// Time for clients to close their connections after a drain, before they are closed here. All requests that were read have been
@@ -56,6 +58,7 @@ pub(crate) struct Servers {
     controller: Controller,
     exchanges: Arc<Exchanges>,
     api_keys: Keys,
+    exporters: Exporters,
     redis: redis::Server<Replica>,
     sentinel: redis::Server<Replica>,
     /// The ends of the servers for clients.
@@ -113,8 +116,10 @@ impl Servers {
         });
         let environment = world::environment(Handle::current(), Dialer::plain());
         let gate = Gate::new(&replica, &environment, config.access.without_login.clone());
+        let grpc = Arc::new(Requests::default());
         let api = tokio::spawn(api::serve_guarded(
             gate.clone(),
+            grpc.clone(),
             replica.clone(),
             wall_ms.clone(),
             local.clone(),
@@ -138,16 +143,29 @@ impl Servers {
         let (sentinel, sentinel_served) = serve_redis(master, sentinel_clients, &replica, runtime);
         let http_clients = incoming(Listener::Http, listeners.http).for_http();
 
-        let metrics = Arc::new(http::Metrics::default());
-        let resp_metrics = RespMetrics { redis: redis.metrics(), sentinel: sentinel.metrics() };
-        let telemetry =
-            Telemetry::new(replica.clone(), admissions, resp_metrics, metrics.clone(), steps, local.clone());
+        let cluster = api::cluster::Cluster::new(replica.clone(), wall_ms.clone(), local.clone());
+        let metrics = Arc::new(Metrics {
+            replica: replica.clone(),
+            controller: controller.clone(),
+            exchanges: exchanges.clone(),
+            local: local.clone(),
+            gate: gate.clone(),
+            data: config.node.data.clone(),
+            admissions,
+            doors: RespMetrics { redis: redis.metrics(), sentinel: sentinel.metrics() },
+            grpc,
+            http: Arc::default(),
+            steps,
+            quorum: QuorumWatch::start(replica.clone(), until(stopped.clone())),
+            problems: Problems::new(cluster, listeners.http_runtime.clone()),
+        });
+        let exporters = Exporters::start(config, &replica, metrics.clone())?;
         let http = listeners.http_runtime.spawn(http::serve(
             replica.clone(),
             services_of_http(api::Services::new(&gate, &replica, &wall_ms, local)),
             http::Options {
-                metrics,
-                metrics_text: Arc::new(move || telemetry.text()),
+                metrics: metrics.http.clone(),
+                metrics_text: Arc::new(move || metrics.text()),
                 gate,
                 browser_hosts: config.browser_hosts(),
             },
@@ -159,6 +177,7 @@ impl Servers {
             controller,
             exchanges,
             api_keys,
+            exporters,
             redis,
             sentinel,
             clients_served: vec![ended(api), ended(local_api), ended(http), redis_served, sentinel_served],
@@ -192,6 +211,7 @@ impl Servers {
             self.replica.shutdown().await;
             let _ = self.stop_peers.send(true);
             let _ = timeout(STOP_GRACE, self.peers_served).await;
+            self.exporters.finish();
         };
         match timeout(STOP_TIMEOUT, stopping).await {
             Ok(()) => tracing::info!("stopped"),

@@ -190,7 +190,7 @@ mod tests {
     use domain::NodeId;
 
     use super::*;
-    use crate::telemetry::tests::leader;
+    use crate::metrics::tests::leader;
 
     fn follower() -> Status {
         Status { cluster_id: Some([1; 16]), role: Role::Follower, leader: Some(NodeId(2)), ..leader() }

@@ -7,6 +7,7 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::time::Duration;
 
 use access::Verdict;
 use bytes::BytesMut;
@@ -15,6 +16,7 @@ use domain::{Action, Answer};
 use crate::codec::encode::encode;
 use crate::group::{Group, StateReader};
 use crate::limits::{RUN_ANSWER_BYTES_MAX, RUN_BYTES_MAX, RUN_REQUESTS_MAX, UNREAD_BYTES_SOFT};
+use crate::metrics;
 use crate::node::Node;
 use crate::plan::{OnAnswers, Plan, Walk};
 use crate::redlock::Attempts;
@@ -69,6 +71,8 @@ pub(crate) struct Executed {
     pub(crate) last: bool,
     /// Result of a login whose request must be planned again.
     pub(crate) verdict: Option<Verdict>,
+    /// Monotonic time at which the execution began.
+    began: Duration,
 }
 
 impl RequestBatch {
@@ -117,6 +121,7 @@ impl RequestBatch {
             last: false,
             protocol: Protocol::default(),
             verdict: None,
+            began: (node.monotonic)(),
         };
         match self.kind {
             Some(BatchKind::Write) => write(self.requests, &group, &node, &mut executed).await,
@@ -133,6 +138,9 @@ impl RequestBatch {
 impl Executed {
     fn say(&mut self, node: &Node, said: &ReplyContext, reply: &Reply) {
         node.metrics.count(said.command, reply);
+        node.metrics
+            .requests
+            .record(metrics::Outcome::from(reply).into(), (node.monotonic)().saturating_sub(self.began));
         if !said.silent || matches!(reply, Reply::Several(_)) {
             encode(reply, said.protocol, &mut self.output);
         }

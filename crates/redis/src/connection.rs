@@ -227,7 +227,7 @@ impl<G: Group, S: AsyncRead + AsyncWrite + Send + 'static> Connection<G, S> {
     }
 
     fn take(&mut self, executed: Executed) {
-        let Executed { output, rest, end, last, protocol, verdict } = executed;
+        let Executed { output, rest, end, last, protocol, verdict, .. } = executed;
         self.session.verdict = verdict;
         self.protocol = protocol;
         self.output.unsplit(output);

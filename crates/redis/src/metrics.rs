@@ -6,6 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
+use observe::Requests;
 use parking_lot::Mutex;
 
 use crate::command::Table;
@@ -51,6 +52,16 @@ impl From<&Reply> for Outcome {
     }
 }
 
+impl From<Outcome> for observe::Outcome {
+    fn from(outcome: Outcome) -> Self {
+        match outcome {
+            Outcome::Done => Self::Ok,
+            Outcome::Mistake => Self::Refused,
+            Outcome::Unavailable | Outcome::Unknown => Self::Failed,
+        }
+    }
+}
+
 /// Number of calls of one command with one outcome.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CommandCount {
@@ -65,6 +76,8 @@ pub struct Metrics {
     commands: Box<[[AtomicU64; Outcome::ALL.len()]]>,
     /// Error replies by their code, for `INFO errorstats`.
     errors: Mutex<BTreeMap<String, u64>>,
+    /// All replies. `CONFIG RESETSTAT` does not reset them.
+    pub requests: Requests,
     pub errors_told: AtomicU64,
     pub unknown_commands: AtomicU64,
     pub protocol_errors: AtomicU64,
@@ -103,6 +116,7 @@ impl Metrics {
             table,
             commands: table.0.iter().map(|_| Default::default()).collect(),
             errors: Mutex::default(),
+            requests: Requests::default(),
             errors_told: AtomicU64::default(),
             unknown_commands: AtomicU64::default(),
             protocol_errors: AtomicU64::default(),
@@ -126,13 +140,15 @@ impl Metrics {
         }
     }
 
-    /// Returns every command that was called, with its outcomes.
+    /// Returns every command with every outcome, also those that never occurred.
     pub fn commands(&self) -> impl Iterator<Item = CommandCount> {
         self.table.0.iter().zip(&self.commands).flat_map(|(spec, counts)| {
-            Outcome::ALL.into_iter().zip(counts).filter_map(|(outcome, count)| {
-                let count = count.load(Relaxed);
-                (count > 0).then_some(CommandCount { command: spec.name, outcome, count })
-            })
+            let counted = |(outcome, count): (_, &AtomicU64)| CommandCount {
+                command: spec.name,
+                outcome,
+                count: count.load(Relaxed),
+            };
+            Outcome::ALL.into_iter().zip(counts).map(counted)
         })
     }
 

@@ -73,7 +73,7 @@ impl Dialer {
         };
         if self.failures.is_new(&format!("{node} {error}")) {
             let without = self.is_optional;
-            tracing::warn!(node, address, why = %error, without, "TLS to another node failed");
+            tracing::warn!(peer = node, address, why = %error, without, "TLS to another node failed");
         }
         if self.is_optional { open(address).await.map(Either::Left) } else { Err(error) }
     }

@@ -17,7 +17,7 @@ struct Interface {
     page: &'static str,
 }
 
-const INTERFACES: [Interface; 6] = [
+const INTERFACES: [Interface; 7] = [
     Interface {
         what: "route",
         source: "crates/http/src/router.rs",
@@ -26,13 +26,19 @@ const INTERFACES: [Interface; 6] = [
     },
     Interface {
         what: "metric",
-        source: "crates/node/src/telemetry/catalogue.rs",
+        source: "crates/node/src/metrics/catalogue.rs",
         before: "\"tenure_",
         page: "docs/metrics.md",
     },
     Interface {
         what: "metric",
-        source: "crates/node/src/telemetry/listeners.rs",
+        source: "crates/node/src/metrics/listeners.rs",
+        before: "\"tenure_",
+        page: "docs/metrics.md",
+    },
+    Interface {
+        what: "metric",
+        source: "crates/node/src/metrics/desk.rs",
         before: "\"tenure_",
         page: "docs/metrics.md",
     },

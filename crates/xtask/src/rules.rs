@@ -9,36 +9,38 @@ use serde_json::Value;
 use crate::run::{cargo, output};
 
 /// Each crate with the workspace crates that it may use. Crates of the same level never use each other.
-const OURS: [(&str, &[&str]); 26] = [
+const OURS: [(&str, &[&str]); 27] = [
     // Below all others; it leaves nothing in the product.
     ("planted", &[]),
     ("domain", &["planted"]),
     ("text", &[]),
+    ("observe", &[]),
     // Other programs depend on these two: they must bring nothing of the server.
     ("tenure-proto", &[]),
     ("tenure-client", &["tenure-proto"]),
     ("wire", &["domain", "tenure-proto"]),
-    ("store", &["planted"]),
-    ("consensus", &["domain", "wire", "store", "planted"]),
+    ("store", &["observe", "planted"]),
+    ("consensus", &["domain", "observe", "wire", "store", "planted"]),
     ("backup", &["domain", "wire", "store"]),
     ("access", &["domain", "text", "wire", "consensus"]),
     ("diagnosis", &["domain", "wire", "consensus"]),
-    ("venue", &["domain", "planted"]),
-    ("controller", &["domain", "consensus", "venue", "planted"]),
+    ("venue", &["domain", "observe", "planted"]),
+    ("controller", &["domain", "observe", "consensus", "venue", "planted"]),
     // Pure mechanism: it knows no other crate.
     ("lua", &[]),
     ("tls", &["text"]),
     // Simulates another party's system: it knows no other crate.
     ("venue-sim", &[]),
-    ("redis", &["domain", "text", "consensus", "access", "lua"]),
-    ("api", &["domain", "wire", "consensus", "access", "diagnosis"]),
+    ("redis", &["domain", "text", "observe", "consensus", "access", "lua"]),
+    ("api", &["domain", "observe", "wire", "consensus", "access", "diagnosis"]),
     // Only tests use it: no crate lists it here.
     ("testing", &["domain", "store", "consensus"]),
-    ("tenure-http", &["domain", "text", "wire", "consensus", "access", "diagnosis"]),
+    ("tenure-http", &["domain", "text", "observe", "wire", "consensus", "access", "diagnosis"]),
     (
         "tenure-node",
         &[
             "domain",
+            "observe",
             "wire",
             "store",
             "consensus",
@@ -96,7 +98,7 @@ const OURS: [(&str, &[&str]); 26] = [
 ];
 
 /// Outside libraries by name prefix, with the crates that may use each directly.
-const THEIRS: [(&str, &[&str]); 14] = [
+const THEIRS: [(&str, &[&str]); 13] = [
     ("openraft", &["consensus"]),
     ("sled", &["store"]),
     ("zstd", &["store"]),
@@ -107,10 +109,9 @@ const THEIRS: [(&str, &[&str]); 14] = [
     ("axum", &["tenure-http", "venue-sim"]),
     ("rcgen", &["tls"]),
     ("clap", &["tenure", "bench", "xtask"]),
-    ("opentelemetry", &["tenure-node"]),
-    ("prometheus", &["tenure-node"]),
+    ("opentelemetry", &["observe", "tenure-node"]),
     ("tracing-subscriber", &["tenure-node", "simulation"]),
-    ("prost", &["tenure-proto", "wire", "consensus", "bench"]),
+    ("prost", &["tenure-proto", "wire", "consensus", "tenure-node", "bench"]),
     (
         "tonic",
         &[

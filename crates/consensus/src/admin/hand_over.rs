@@ -191,7 +191,7 @@ impl Admin {
             still_leads.then(|| state.log_ids.last().cloned())
         });
         if let Some(last_log_id) = last_log.await.ok()? {
-            tracing::warn!(node = %me, %target, "nobody took the offered leadership: the group elects anew");
+            tracing::warn!(successor = %target, "nobody took the offered leadership: the group elects anew");
             let vote = Vote::new(led + 1, target.0);
             self.raft.vote(VoteRequest { vote, last_log_id, leadership_transfer: true }).await.ok()?;
         }

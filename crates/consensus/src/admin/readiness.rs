@@ -138,7 +138,7 @@ impl Admin {
         let differs = |ahead_ms: &i64| ahead_ms.unsigned_abs() > CLOCK_DIFFERENCE_MAX_MS;
         for (node, ahead_ms) in clocks.iter().filter(|(_, ahead_ms)| differs(ahead_ms)) {
             if !before.get(node).is_some_and(differs) {
-                tracing::warn!(%node, ahead_ms, "the wall clock of a member differs from this leader's");
+                tracing::warn!(peer = %node, ahead_ms, "the wall clock of a member differs from this leader's");
             }
         }
         self.shared.as_leader.clocks.send_replace(clocks);

@@ -50,7 +50,7 @@ impl Admin {
     pub(super) async fn raise_founded(&self, founders: &[Member]) {
         let level = self.level_of(founders).await;
         if !level.is_recorded() {
-            return tracing::info!(%level, "the new cluster starts at the oldest feature level");
+            return tracing::info!(feature_level = %level, "the new cluster starts at the oldest feature level");
         }
         let actor = format!("node {}", self.shared.node);
         if let Err(error) = self.raise(level, actor, "init", "the cluster was founded".into()).await {
@@ -115,7 +115,7 @@ impl Admin {
                 Some(Build { version: version.into(), newest_level })
             }
             Err(status) => {
-                tracing::info!(node = %member.id, %status, "a member did not report which build it runs");
+                tracing::info!(peer = %member.id, %status, "a member did not report which build it runs");
                 None
             }
         }

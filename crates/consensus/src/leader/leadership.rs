@@ -78,7 +78,7 @@ fn publish(shared: &Shared, now: Leadership) {
     shared.leadership.send_if_modified(|seen| {
         if seen.leader != now.leader {
             shared.metrics.leader_changes.add(1);
-            tracing::info!(node = %shared.node, term = now.term, leader = ?now.leader.map(|leader| leader.0), "leader");
+            tracing::info!(term = now.term, leader = now.leader.map(|leader| leader.0), "leader");
         }
         std::mem::replace(seen, now) != now
     });
@@ -101,7 +101,7 @@ fn keep_clock(shared: &Arc<Shared>, sequencer: &Sequencer, term: u64, attempt: A
     };
     shared.as_leader.clock.start(term, base);
     let tenure = attempt.tenure(shared, term, last);
-    tracing::info!(node = %shared.node, term, total_ms = tenure.active_ms, cause = ?tenure.cause, "took over");
+    tracing::info!(term, total_ms = tenure.active_ms, cause = ?tenure.cause, "took over");
     shared.environment.task("record of tenure", record(shared.clone(), sequencer.clone(), tenure));
     true
 }

@@ -9,6 +9,7 @@ use std::time::Duration;
 
 use domain::{Command, NodeId};
 use futures_util::{Stream, StreamExt};
+use observe::{Span, SpanKind, Trace};
 use openraft::base::BoxStream;
 use prost::Message;
 use store::Wal;
@@ -209,11 +210,16 @@ impl PeerService for Peer {
                 if commands.len() > BATCH_COMMANDS_MAX || size(&commands) > BATCH_BYTES_MAX {
                     return Err(Status::invalid_argument("the batch exceeds the limits of one log entry"));
                 }
-                Ok((request.batch, sequencer.submit(commands)))
+                let follow = |(at, traceparent): (&u32, &String)| {
+                    let span = Span::child(Trace::parse(traceparent), "forwarded command", SpanKind::Server);
+                    Some((shared.traces.follow(commands.get(*at as usize)?, span.trace()), span))
+                };
+                let traced: Vec<_> = request.traces.iter().filter_map(follow).collect();
+                Ok((request.batch, sequencer.submit(commands), traced))
             });
             let shared = shared.clone();
             async move {
-                let (batch, verdict) = submitted?;
+                let (batch, verdict, _traced) = submitted?;
                 let verdict = verdict.await.unwrap_or(Verdict::Unknown);
                 if let Verdict::Outcomes(outcomes) = &verdict {
                     let shown = outcomes.iter().filter(|outcome| outcome.answer.is_shown());

@@ -177,8 +177,9 @@ async fn serve(
         };
         let _ = timeout_at(deadline, retry).await;
     };
-    if result.is_err() {
-        shared.metrics.reads_failed.add(reads.len() as u64);
+    match result {
+        Ok(_) => shared.metrics.quorum_proven_ns.set(shared.environment.clock.monotonic_ns()),
+        Err(_) => shared.metrics.reads_failed.add(reads.len() as u64),
     }
     answer(reads, result);
     result

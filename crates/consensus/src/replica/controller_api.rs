@@ -3,7 +3,9 @@
 //! `controller.rs` in `controller` registers itself once, at the start of the node; a second registration panics. The
 //! controller asks for the term before each request to an exchange, and gets none while this node does not lead.
 
+use domain::orders::OrderId;
 use domain::{NodeId, Stamp, VenueId};
+use observe::Trace;
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 
@@ -21,6 +23,11 @@ impl Replica {
     /// while this node does not lead, or before its clock runs.
     pub fn stamp(&self) -> Option<Stamp> {
         self.shared.as_leader.clock.stamp()
+    }
+
+    /// Returns the trace of the last request about a recent order, if this node has proposed it.
+    pub fn trace_of(&self, order: OrderId) -> Option<Trace> {
+        self.shared.traces.of_order(order)
     }
 
     /// Returns this node's wall clock, in milliseconds since 1970.

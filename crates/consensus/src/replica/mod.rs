@@ -21,6 +21,7 @@ use std::time::Duration;
 
 use domain::Audit;
 use domain::{Action, Interest, NodeId, Outcome, RequestId, Serial, State, Tenure};
+use observe::Trace;
 use planted::Bug;
 use store::{Snapshots, Wal};
 use tokio::time::{sleep, timeout};
@@ -67,6 +68,8 @@ impl Replica {
         }
         let commands: Vec<_> =
             actions.into_iter().map(|action| self.naming.name(&self.shared, action)).collect();
+        let trace = Trace::current();
+        let _traced: Vec<_> = commands.iter().filter_map(|it| self.shared.traces.follow(it, trace)).collect();
         if commands.len() <= BATCH_COMMANDS_MAX {
             return self.router.send(commands).await;
         }
@@ -81,6 +84,7 @@ impl Replica {
     pub async fn propose_as(&self, id: [u8; 16], action: Action) -> Result<Outcome, ProposeError> {
         self.admit(std::slice::from_ref(&action))?;
         let command = named(&self.shared, RequestId::Client(id), action);
+        let _traced = self.shared.traces.follow(&command, Trace::current());
         self.router.send(vec![command]).await.pop().unwrap_or(Err(ProposeError::Unknown))
     }
 

@@ -66,6 +66,12 @@ impl Replica {
         }
     }
 
+    /// Returns the time since this node's last successful quorum round; `None` before the first.
+    pub fn quorum_age(&self) -> Option<Duration> {
+        let proven_ns = Some(self.shared.metrics.quorum_proven_ns.get()).filter(|ns| *ns > 0)?;
+        Some(Duration::from_nanos(self.shared.environment.clock.monotonic_ns().saturating_sub(proven_ns)))
+    }
+
     /// Returns whether this node leads a majority that is up, or hears from its leader. This is a belief: the node may
     /// be able to serve although it is false, and unable although it is true.
     fn is_connected(&self) -> bool {

@@ -24,6 +24,7 @@ use store::Wal;
 use tokio::time::sleep;
 use wire::{Payload, log};
 
+use crate::activity;
 use crate::limits::SNAPSHOT_ROOM_INTERVAL;
 use crate::shared::{Applied, Shared};
 use crate::storage::backup_point::BackupPoint;
@@ -112,13 +113,14 @@ impl Machine {
         })
     }
 
-    fn apply_entry(&mut self, entry: Entry) -> Result<Vec<Outcome>, wire::DecodeError> {
+    /// `is_own`: this process has proposed the entry.
+    fn apply_entry(&mut self, entry: Entry, is_own: bool) -> Result<Vec<Outcome>, wire::DecodeError> {
         let Entry { log_id, payload } = entry;
         // Set before any reader can see the entry in the state.
         self.shared.known.fetch_max(log_id.index, Ordering::Release);
         let outcomes = match payload {
             EntryPayload::Blank => Vec::new(),
-            EntryPayload::Normal(batch) => self.apply_batch(log_id, &batch.0)?,
+            EntryPayload::Normal(batch) => self.apply_batch(log_id, &batch.0, is_own)?,
             EntryPayload::Membership(membership) => {
                 let voters = membership.voter_ids().map(NodeId).collect();
                 let learners = membership.learner_ids().map(NodeId).collect();
@@ -133,13 +135,19 @@ impl Machine {
         Ok(outcomes)
     }
 
-    fn apply_batch(&mut self, id: LogId, payload: &[u8]) -> Result<Vec<Outcome>, wire::DecodeError> {
+    fn apply_batch(
+        &mut self,
+        id: LogId,
+        payload: &[u8],
+        is_own: bool,
+    ) -> Result<Vec<Outcome>, wire::DecodeError> {
         let Payload::Batch { stamp, commands } = wire::decode_payload(payload)? else {
             unreachable!("only batches are proposed as commands")
         };
         let mut outcomes = Vec::with_capacity(commands.len());
         let mut checkpoint = None;
         let mut active = false;
+        let mut activities = Vec::new();
         let mut state = self.shared.state.write();
         let ended_before = state.keys_ended();
         for (offset, command) in (0..).zip(commands) {
@@ -150,7 +158,14 @@ impl Machine {
             let acquire = matches!(command.action, Action::Acquire { .. });
             let renew = matches!(command.action, Action::Renew { .. });
             active |= command.action.is_activity();
-            let outcome = state.apply(at, command);
+            let outcome = if is_own {
+                let trace = self.shared.traces.of(&command);
+                let (outcome, activity) = state.apply_observed(at, command);
+                activities.extend((!activity.is_empty()).then_some((trace, activity)));
+                outcome
+            } else {
+                state.apply(at, command)
+            };
             self.count(&outcome, acquire, renew);
             outcomes.push(outcome);
         }
@@ -164,6 +179,9 @@ impl Machine {
         self.sealed.archive().note(&self.unwritten);
         self.events = state.take_events();
         drop(state);
+        for (trace, activity) in activities {
+            activity::report(&self.shared, trace, &activity);
+        }
         self.shared.next_end.send_if_modified(|seen| std::mem::replace(seen, next_end) != next_end);
         self.shared.metrics.commands_applied.add(commands);
         self.shared.metrics.entries_active.add(u64::from(active));
@@ -238,7 +256,7 @@ impl RaftStateMachine<TypeConfig> for Machine {
     {
         while let Some((entry, responder)) = entries.try_next().await? {
             let term = *entry.log_id.leader_id;
-            let outcomes = match self.apply_entry(entry) {
+            let outcomes = match self.apply_entry(entry, responder.is_some()) {
                 Ok(outcomes) => outcomes,
                 Err(error) => {
                     self.shared.crash(&format!("a log entry cannot be applied: {error}"));

@@ -81,7 +81,8 @@ impl Link {
                 }
             };
             let ended = self.stream(first, requests, responses, &mut outgoing).await;
-            tracing::info!(leader = %self.leader, ?ended, "the stream of commands to the leader has ended");
+            let error = ended.err().map(|status| status.message().to_owned());
+            tracing::info!(leader = %self.leader, error, "the stream of commands to the leader has ended");
         }
     }
 
@@ -127,8 +128,11 @@ impl Link {
                 }
             }
             let Some(Outgoing { commands, verdict }) = next.take() else { continue };
+            let trace = |(at, command)| Some((at, self.shared.traces.of(command)?.to_string()));
+            let traces = (0..).zip(&commands).filter_map(trace).collect();
             let commands = commands.iter().map(Into::into).collect();
-            let request = ForwardRequest { route: Some(self.shared.route(self.leader.0)), batch, commands };
+            let request =
+                ForwardRequest { route: Some(self.shared.route(self.leader.0)), batch, commands, traces };
             // Does not wait for room: answers must be received all the while.
             match requests.try_send(request) {
                 Ok(()) => drop(waiting.insert(batch, verdict)),

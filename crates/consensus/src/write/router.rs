@@ -274,7 +274,10 @@ impl RouterTask {
                 }
             }
             Verdict::Outcomes(outcomes) if outcomes.len() != pending.commands.len() => {
-                tracing::error!(leader = ?under.leader, "the leader returned another number of outcomes than it was sent commands");
+                tracing::error!(
+                    leader = under.leader.map(|it| it.0),
+                    "the leader returned another number of outcomes than it was sent commands"
+                );
                 if latest {
                     pending.sent = None;
                 }

@@ -188,6 +188,7 @@ impl SequencerTask {
         let metrics = self.shared.metrics.clone();
         metrics.entries_proposed.add(1);
         metrics.commands_proposed.add(commands.len() as u64);
+        let mut spans = self.shared.traces.spans(&commands, "commit");
         let entry = Batch(stamped(stamp.term, stamp.time, commands));
         assert!(
             entry.0.len() <= 2 * BATCH_BYTES_MAX,
@@ -207,6 +208,10 @@ impl SequencerTask {
         self.under_way.push(Box::pin(async move {
             match completed.await {
                 Ok(Ok(written)) => {
+                    for mut span in spans.drain(..) {
+                        span.set("tenure.term", stamp.term);
+                        span.set("tenure.log_index", written.log_id.index);
+                    }
                     shared.as_leader.orders.tell(stamp.term, &written.data).await;
                     let asked: usize = parts.iter().map(|(commands, _)| commands).sum();
                     assert_eq!(written.data.len(), asked, "one outcome for each command");
@@ -224,6 +229,7 @@ impl SequencerTask {
                 // the real outcome.
                 Ok(Err(_)) | Err(_) => unknown(parts),
             }
+            spans.iter_mut().for_each(|span| span.set_outcome(observe::Outcome::Failed));
             outcomes
         }));
     }

@@ -11,7 +11,10 @@ pub(crate) async fn propose_until_logged(router: &Router, name: impl Fn() -> Com
     loop {
         match router.send(vec![name()]).await.pop() {
             Some(Ok(outcome)) => {
-                return tracing::info!(answer = ?outcome.answer, "the log has an act that took effect at this node before");
+                return tracing::info!(
+                    serial = outcome.made.serial.0,
+                    "the log has an act that took effect at this node before"
+                );
             }
             Some(Err(error)) => tracing::debug!(%error, "an act is not in the log yet"),
             None => {}

@@ -4,6 +4,8 @@
 //! depends on one: the comparison finds what was missed, at once after a gap. If the exchange refuses the subscription or ends
 //! it, the listener subscribes again after 0.5 s to 60 s. A refusal stops no trading; `tenure status` warns of it.
 
+use std::sync::atomic::Ordering;
+
 use domain::trading::balance::BalanceEntry;
 use futures_util::StreamExt;
 use tokio::time::{Instant, sleep};
@@ -64,6 +66,12 @@ impl Reconciler<'_> {
 
     /// Notes a gap at the beginning and at the end of a stream: it reports nothing outside of them.
     fn set_stream(&self, stream: Stream) {
+        let (account, is_up) = (&self.handle.account, stream == Stream::Up);
+        match (self.handle.has_events.swap(is_up, Ordering::Relaxed), is_up) {
+            (false, true) => tracing::info!(%account, "the event stream is connected"),
+            (true, false) => tracing::warn!(%account, "the event stream is disconnected"),
+            _ => {}
+        }
         let mut progress = self.progress.lock();
         progress.has_gap |= stream == Stream::Up || progress.stream == Stream::Up;
         progress.stream = stream;

@@ -73,7 +73,8 @@ pub(super) fn without_secret(file: &str, error: &toml::de::Error) -> String {
     let sets =
         |text: &str, key: &str| text.split('=').rev().skip(1).any(|name| name.trim_end().ends_with(key));
     let quoted = line.and_then(|it| file.lines().nth(it)).unwrap_or_default();
-    match line.zip(["api_key", "secret", "proxy_login"].into_iter().find(|key| sets(quoted, key))) {
+    match line.zip(["api_key", "secret", "proxy_login", "headers"].into_iter().find(|key| sets(quoted, key)))
+    {
         Some((line, key)) => format!(
             "line {} is wrong, and is not shown because it sets {key}: name where the secret is, as in {key} = {{ file = \"PATH\" }}, \
              or with env or credential",

@@ -17,10 +17,12 @@ mod access;
 mod addresses;
 mod endpoints;
 pub mod exchange;
+mod telemetry;
 mod tls;
 mod units;
 
 use addresses::default_sentinel_address;
+pub use telemetry::Telemetry;
 pub use tls::{ClientCertificates, Tls};
 pub use units::{Size, Span};
 
@@ -45,6 +47,8 @@ pub struct Config {
     pub raft: Raft,
     #[serde(default)]
     pub log: Log,
+    #[serde(default)]
+    pub telemetry: Telemetry,
     /// Addresses of the exchanges, by the venue names of the desk's file.
     #[serde(default)]
     pub venues: BTreeMap<String, exchange::Venue>,
@@ -314,6 +318,7 @@ impl Config {
         }
         exchange::check(&self.venues, &self.accounts)?;
         self.tls.check()?;
+        self.telemetry.check()?;
         self.check_addresses()
     }
 

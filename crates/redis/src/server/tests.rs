@@ -338,6 +338,7 @@ async fn connection_survives_loss_of_leader() {
         .server
         .metrics()
         .commands()
+        .filter(|line| line.count > 0)
         .map(|line| (line.command, line.outcome.name(), line.count))
         .collect();
     let expected = [

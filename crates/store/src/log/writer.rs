@@ -292,7 +292,7 @@ impl Writer {
         let before = now.as_ref().map(|now| now());
         self.segments.write(bytes)?;
         if let (Some(now), Some(before)) = (now, before) {
-            self.shared.metrics.sync_time.record(now().saturating_sub(before));
+            self.shared.metrics.sync_time.0.record(now().saturating_sub(before));
         }
         self.shared.metrics.syncs.fetch_add(1, Relaxed);
         self.shared.metrics.bytes.fetch_add(bytes.len() as u64, Relaxed);

@@ -9,6 +9,8 @@ use std::sync::{Arc, OnceLock, Weak};
 use backon::{ExponentialBuilder, Retryable};
 use hyper::header::{CONTENT_LENGTH, USER_AGENT};
 use hyper::{Method, Request};
+use observe::{Outcome, Requests, Span, SpanKind, Trace};
+use tokio::time::Instant;
 
 use super::events;
 use super::message::{InvalidMessage, TimeMessage};
@@ -46,6 +48,8 @@ pub struct Site {
     pub(super) clock: ExchangeClock,
     breaker: OnceLock<Weak<dyn Breaker>>,
     pub(super) count: WeightCounter,
+    /// All REST requests that were sent, or for which no connection could be opened.
+    pub requests: Requests,
 }
 
 impl Site {
@@ -64,6 +68,7 @@ impl Site {
             clock: ExchangeClock::new(steady_ms),
             breaker: OnceLock::new(),
             count: WeightCounter::default(),
+            requests: Requests::default(),
         }
     }
 
@@ -148,7 +153,15 @@ impl Site {
         // Asked twice: a pause opens no connections, and one may begin while the request waits for its connection.
         self.admit(purpose).map_err(Failure::NotSent)?;
         let make = || self.admit(purpose).and_then(|()| make());
+        let (began, mut span) =
+            (Instant::now(), Span::child(Trace::current(), "exchange request", SpanKind::Client));
         let (way, sent) = self.pool(purpose).send(make, reply_limits(purpose)).await;
+        if !matches!(sent, Err(Failure::NotSent(_))) {
+            let outcome = sent.as_ref().map_or(Outcome::Failed, |reply| Outcome::of_http(reply.status));
+            self.requests.record(outcome, began.elapsed());
+            span.set_outcome(outcome);
+        }
+        drop(span);
         let error = match &sent {
             Ok(reply) => {
                 self.record_weight(reply);

@@ -349,8 +349,7 @@ fn log_survives_restart_on_real_disk() {
                 told.await.unwrap();
                 wal.save_vote(Vote { term: 1, node: 2, committed: true }).await.unwrap();
             });
-            let counted: u64 =
-                wal.metrics().sync_time.buckets.iter().map(|bucket| bucket.load(Ordering::Relaxed)).sum();
+            let counted: u64 = wal.metrics().sync_time.0.read().counts.iter().sum();
             assert!((1..=202).contains(&counted));
         } else {
             assert_eq!(wal.read(1, 201, usize::MAX).unwrap(), all);

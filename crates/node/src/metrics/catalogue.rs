@@ -1,19 +1,34 @@
-//! Catalogue of all metrics: name, help text, and the value to read. Names, types and labels are an interface for alerts and
-//! dashboards: add to them, never change them. `mod.rs` registers them when the node starts, and reads them at each scrape.
-//! Nothing can fail here: an unknown value is left out.
+//! Catalogue of all metrics, and those of the node itself: name, help text, and the value to read. Nothing can fail here: an unknown
+//! value is left out.
 
 use consensus::{Role, Status};
 use domain::NodeId;
-use opentelemetry::KeyValue;
+use domain::reliability::jobs::JobKind;
 use wire::v1::LatentFaultKind::{Certificate, File, Peer};
 
-use super::listeners::{CONNECTIONS, HTTP, REDIS};
-use super::{Instrument, atomic, by_way, counter, flag, gauge, labelled, one, optional};
-use crate::logging;
+use super::instrument::{Instrument, atomic, by, counter, flag, gauge, histogram, labelled, one, optional};
+use super::listeners::{CONNECTIONS, HTTP, REDIS, REQUESTS};
+use super::{ScrapeData, desk, is_active, machine};
+use crate::{logging, otlp};
 
-/// All metrics except the histogram of sync times. A new listener adds a table here and its counters to [`ScrapeData`](super::ScrapeData).
-pub(super) const CATALOGUE: &[&[Instrument]] =
-    &[NODE, TLS, RAFT, LEASES, ORDERS, DISK, STATE, CONNECTIONS, REDIS, HTTP, PROCESS];
+/// All metrics. A new listener adds a table here, and its counters to [`Metrics`](super::Metrics).
+pub(super) const CATALOGUE: &[&[Instrument]] = &[
+    NODE,
+    JOBS,
+    TLS,
+    RAFT,
+    LEASES,
+    desk::ORDERS,
+    desk::ACCOUNTS,
+    desk::VENUES,
+    DISK,
+    STATE,
+    REQUESTS,
+    CONNECTIONS,
+    REDIS,
+    HTTP,
+    PROCESS,
+];
 
 const NODE: &[Instrument] = &[
     gauge("tenure_build_info", "Version of the program; always 1.", |seen| {
@@ -22,7 +37,7 @@ const NODE: &[Instrument] = &[
     gauge(
         "tenure_active",
         "1 if this node is the active leader, according to itself: it leads and has completed the failover.",
-        |seen| flag(seen.active),
+        |seen| flag(is_active(&seen.status, seen.tenure.as_ref())),
     ),
     gauge(
         "tenure_latent_faults",
@@ -41,6 +56,35 @@ const NODE: &[Instrument] = &[
         "Log lines that were dropped because their reader stalled.",
         |_| one(logging::dropped_lines()),
     ),
+    counter(
+        "tenure_otlp_export_failures_total",
+        "Exports of spans or metrics that the collector did not accept.",
+        |_| one(otlp::failures()),
+    ),
+    gauge(
+        "tenure_problems",
+        "Problems of tenure status with each code, as this node saw them after the previous scrape.",
+        |seen| labelled("code", seen.sources.problems.counts()),
+    ),
+    gauge("tenure_quorum_age_seconds", "Time since this node last proved a quorum.", |seen| {
+        optional(seen.sources.quorum.age().map(|age| age.as_secs_f64()))
+    }),
+    counter("tenure_quorum_lost_seconds_total", "Time in which this node had no quorum.", |seen| {
+        optional(Some(seen.sources.quorum.lost().as_secs_f64()))
+    }),
+    gauge(
+        "tenure_failover_last_duration_seconds",
+        "Duration of the failover that made this node the leader. Leader only.",
+        |seen| {
+            let own = seen.tenure.as_ref().filter(|it| is_active(&seen.status, Some(it)));
+            optional(own.map(|tenure| tenure.active_ms as f64 / 1e3))
+        },
+    ),
+    gauge(
+        "tenure_memory_used_ratio",
+        "Used share of the memory of the machine or of the control group, whichever is higher.",
+        |_| optional(machine::memory_used()),
+    ),
     gauge("tenure_draining", "1 if this node is draining.", |seen| flag(seen.status.draining)),
     gauge(
         "tenure_out_of_service",
@@ -54,6 +98,30 @@ const NODE: &[Instrument] = &[
     ),
 ];
 
+const JOBS: &[Instrument] = &[
+    gauge(
+        "tenure_backup_last_success_timestamp_seconds",
+        "End of the last backup, in seconds since 1970; 0 before the first.",
+        |seen| optional(Some(last_success(seen, JobKind::Backup))),
+    ),
+    gauge(
+        "tenure_drill_last_success_timestamp_seconds",
+        "End of the last drill that passed, in seconds since 1970; 0 before the first.",
+        |seen| by("drill", DRILLS.map(|(drill, kind)| (drill, last_success(seen, kind)))),
+    ),
+    gauge("tenure_drill_failed", "1 if the last drill of this kind failed.", |seen| {
+        let has_failed = |kind| seen.sources.replica.local().jobs().last(kind).is_some_and(|job| !job.passed);
+        labelled("drill", DRILLS.map(|(drill, kind)| (drill, has_failed(kind).into())))
+    }),
+];
+
+const DRILLS: [(&str, JobKind); 2] =
+    [("failover", JobKind::FailoverDrill), ("restore", JobKind::RestoreDrill)];
+
+fn last_success(seen: &ScrapeData<'_>, kind: JobKind) -> f64 {
+    seen.sources.replica.local().jobs().last_passed_ms(kind).unwrap_or(0) as f64 / 1e3
+}
+
 const TLS: &[Instrument] = &[gauge(
     "tenure_certificate_expiry_timestamp_seconds",
     "Time at which a TLS certificate ends, in seconds since 1970: the node's own and those of its authorities.",
@@ -62,7 +130,7 @@ const TLS: &[Instrument] = &[gauge(
         certificates
             .map(|it| {
                 let labels = [("file", it.file.clone()), ("subject", it.subject.clone())];
-                (labels.map(|(key, value)| KeyValue::new(key, value)).into(), it.ends_unix_ms as f64 / 1e3)
+                (labels.into(), it.ends_unix_ms as f64 / 1e3)
             })
             .collect()
     },
@@ -75,9 +143,7 @@ const RAFT: &[Instrument] = &[
         |seen| {
             let clocks = seen.status.clocks.iter();
             clocks
-                .map(|(peer, ahead_ms)| {
-                    (vec![KeyValue::new("peer", peer.to_string())], *ahead_ms as f64 / 1e3)
-                })
+                .map(|(peer, ahead_ms)| (vec![("peer", peer.to_string())], *ahead_ms as f64 / 1e3))
                 .collect()
         },
     ),
@@ -162,12 +228,12 @@ const RAFT: &[Instrument] = &[
     gauge(
         "tenure_raft_outcomes_remembered",
         "Entries in the deduplication table, which makes a repeated command run once.",
-        |seen| one(seen.outcomes as u64),
+        |seen| one(seen.sources.replica.local().outcome_count() as u64),
     ),
     gauge(
         "tenure_raft_outcomes_bytes",
         "Size of the deduplication table. At 256 MiB new commands are refused as overload.",
-        |seen| one(seen.outcome_bytes as u64),
+        |seen| one(seen.sources.replica.local().outcome_bytes() as u64),
     ),
     counter("tenure_raft_reads_total", "Linearizable reads served by this node.", |seen| {
         one(seen.raft.reads.get())
@@ -220,12 +286,20 @@ const LEASES: &[Instrument] = &[
         |seen| one(seen.raft.leases_refused.get()),
     ),
     gauge("tenure_lease_holders", "Leases held now. Counts all keys with an expiry time.", |seen| {
-        one(seen.keys_ending as u64)
+        one(seen.sources.replica.local().ending_count() as u64)
     }),
-    gauge("tenure_keys", "Keys in all databases, leases included.", |seen| one(seen.keys as u64)),
+    gauge("tenure_keys", "Keys in all databases, leases included.", |seen| {
+        one(seen.sources.replica.local().key_count() as u64)
+    }),
 ];
 
 const DISK: &[Instrument] = &[
+    gauge("tenure_disk_used_ratio", "Used share of the file system with the data directory.", |seen| {
+        optional(machine::disk_used(&seen.sources.data))
+    }),
+    histogram("tenure_disk_wal_fsync_duration_seconds", "Duration of log syncs.", |seen| {
+        optional(Some(seen.wal.sync_time.0.read()))
+    }),
     gauge("tenure_disk_low", "1 if the free space of the disk is below its reserve.", |seen| {
         flag(seen.status.disk_low)
     }),
@@ -261,72 +335,6 @@ const DISK: &[Instrument] = &[
     }),
 ];
 
-/// Orders of gateway accounts, their exchanges, and the switches that stop trading.
-const ORDERS: &[Instrument] = &[
-    counter(
-        "tenure_orders_sent_steps_total",
-        "Orders of gateway accounts that reached each step on this node: proposed, authorized, sent, answered, recorded.",
-        |seen| labelled("step", seen.steps.each()),
-    ),
-    gauge(
-        "tenure_account_reconciled",
-        "1 if this gateway account is reconciled in the current term and takes orders.",
-        |seen| labelled("account", seen.accounts.iter().map(|it| (&it.id, it.is_reconciled.into()))),
-    ),
-    gauge(
-        "tenure_account_symbols_closed",
-        "Symbols of this gateway account that take no new orders.",
-        |seen| labelled("account", seen.accounts.iter().map(|it| (&it.id, it.closures.symbols.len() as u64))),
-    ),
-    gauge(
-        "tenure_account_orders_unresolved",
-        "Orders of this gateway account with an unknown state at the exchange. 1000 means 1000 or more.",
-        |seen| labelled("account", seen.accounts.iter().map(|it| (&it.id, it.unresolved as u64))),
-    ),
-    gauge(
-        "tenure_account_findings",
-        "Assets of this account whose balance at the exchange differs from the log.",
-        |seen| labelled("account", seen.findings.iter().map(|(account, count)| (account, *count))),
-    ),
-    gauge(
-        "tenure_venue_breaker",
-        "0 if the circuit breaker of this exchange is closed and lets every order through, else 1.",
-        |seen| labelled("venue", seen.breakers.iter().map(|(venue, stands)| (venue, (*stands).into()))),
-    ),
-    gauge("tenure_kill_switches_engaged", "Number of engaged kill switches.", |seen| {
-        one(seen.kill_switches as u64)
-    }),
-    gauge("tenure_modes_restricted", "Number of trading modes other than normal.", |seen| {
-        one(seen.modes as u64)
-    }),
-    gauge("tenure_venue_reachable", "1 if this node has a way to this exchange, else 0.", |seen| {
-        by_way(seen, |way| u32::from(way.fault.is_none()))
-    }),
-    gauge(
-        "tenure_venue_request_weight_used",
-        "Request weight that this node's address has used in the current minute, by the last answer of this exchange.",
-        |seen| by_way(seen, |way| way.weight_used),
-    ),
-    gauge(
-        "tenure_venue_request_weight_limit",
-        "Request weight that this exchange allows an address in a minute.",
-        |seen| by_way(seen, |way| way.weight_per_minute),
-    ),
-    gauge(
-        "tenure_venue_clock_difference_seconds",
-        "Difference between the clock of this exchange and this node's wall clock, positive if the exchange's is ahead. Only on nodes that have asked for its time.",
-        |seen| {
-            let clocks = seen.local.exchange_clocks.iter();
-            clocks
-                .map(|(venue, ahead_ms)| {
-                    (vec![KeyValue::new("venue", venue.to_string())], *ahead_ms as f64 / 1e3)
-                })
-                .collect()
-        },
-    ),
-];
-
-/// Data besides the log: the applied state, which makes a restart fast, and sealed history.
 const STATE: &[Instrument] = &[
     counter("tenure_state_store_rows_written_total", "Rows written to the state store.", |seen| {
         one(seen.raft.state_rows_written.get())

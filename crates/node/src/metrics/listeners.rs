@@ -3,11 +3,13 @@
 //! `catalogue.rs` lists them with all others, and its rules for names and labels hold here, too. A scrape only reads counters, so
 //! nothing can fail.
 
+use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
 
-use opentelemetry::KeyValue;
+use observe::{Outcome, Requests};
 
-use super::{Instrument, Samples, ScrapeData, atomic, by_door, counter, gauge, labelled};
+use super::ScrapeData;
+use super::instrument::{Instrument, Samples, atomic, by, counter, gauge, histogram, labelled, nested};
 use crate::admission::Admission;
 use crate::config::Listener;
 
@@ -31,8 +33,8 @@ pub(super) const CONNECTIONS: &[Instrument] = &[
     ),
 ];
 
-fn by_listener(seen: &ScrapeData, count: fn(&Admission) -> u64) -> Samples {
-    labelled("listener", seen.admissions.iter().map(|it| (it.listener, count(it))))
+fn by_listener(seen: &ScrapeData<'_>, count: fn(&Admission) -> u64) -> Samples {
+    labelled("listener", seen.sources.admissions.iter().map(|it| (it.listener, count(it))))
 }
 
 /// Both listeners of the Redis protocol, by the label `door`: `redis`, which serves the keys, and `sentinel`.
@@ -45,11 +47,11 @@ pub(super) const REDIS: &[Instrument] = &[
                 let labels = |counted: redis::CommandCount| {
                     let labels =
                         [("door", door), ("command", counted.command), ("result", counted.outcome.name())];
-                    (labels.map(|(key, value)| KeyValue::new(key, value)).to_vec(), counted.count as f64)
+                    (labels.map(|(key, value)| (key, value.to_owned())).to_vec(), counted.count as f64)
                 };
                 metrics.commands().map(labels).collect::<Vec<_>>()
             };
-            seen.doors.each().into_iter().flat_map(of_door).collect()
+            seen.sources.doors.each().into_iter().flat_map(of_door).collect()
         },
     ),
     counter("tenure_resp_unknown_commands_total", "Unknown Redis commands.", |seen| {
@@ -81,8 +83,8 @@ pub(super) const REDIS: &[Instrument] = &[
         "Redis scripts called. recognised=yes: executed as one built-in action; no: run as a script.",
         |seen| {
             let recognised = [
-                ("yes", &seen.doors.redis.scripts_recognised),
-                ("no", &seen.doors.redis.scripts_unrecognised),
+                ("yes", &seen.sources.doors.redis.scripts_recognised),
+                ("no", &seen.sources.doors.redis.scripts_unrecognised),
             ];
             labelled("recognised", recognised.map(|(label, count)| (label, count.load(Relaxed))))
         },
@@ -90,7 +92,7 @@ pub(super) const REDIS: &[Instrument] = &[
     counter(
         "tenure_resp_scripts_slow_total",
         "Redis scripts that exceeded the time expected of a lock script.",
-        |seen| atomic(&seen.doors.redis.scripts_slow),
+        |seen| atomic(&seen.sources.doors.redis.scripts_slow),
     ),
     gauge("tenure_resp_subscriptions", "Subscriptions to channels and patterns on this node.", |seen| {
         by_door(seen, |door| &door.subscriptions)
@@ -104,28 +106,27 @@ pub(super) const REDIS: &[Instrument] = &[
         "tenure_resp_subscribers_disconnected_total",
         "Redis subscribers disconnected, by reason: slow (did not read), gap (messages were missing on this node).",
         |seen| {
-            let of_door = |(door, metrics): (&'static str, &redis::Metrics)| {
-                let why = [("slow", &metrics.subscribers_slow), ("gap", &metrics.subscribers_lost)];
-                why.map(|(reason, count)| {
-                    let labels = [KeyValue::new("door", door), KeyValue::new("reason", reason)];
-                    (labels.to_vec(), count.load(Relaxed) as f64)
-                })
+            let reasons = |of: &redis::Metrics| {
+                labelled(
+                    "reason",
+                    [("slow", of.subscribers_slow.load(Relaxed)), ("gap", of.subscribers_lost.load(Relaxed))],
+                )
             };
-            seen.doors.each().into_iter().flat_map(of_door).collect()
+            nested("door", seen.sources.doors.each().map(|(door, metrics)| (door, reasons(metrics))))
         },
     ),
     counter(
         "tenure_resp_redlock_sightings_total",
         "Refused locks that look like a Redlock client's, which uses the nodes as independent masters. Only a sample is checked.",
-        |seen| atomic(&seen.doors.redis.redlock_sightings),
+        |seen| atomic(&seen.sources.doors.redis.redlock_sightings),
     ),
     counter(
         "tenure_resp_conflicts_total",
         "Redis scripts and transactions that were retried because another client had changed the keys that they read.",
         |seen| {
             let conflicts = [
-                ("script", &seen.doors.redis.script_conflicts),
-                ("transaction", &seen.doors.redis.transaction_conflicts),
+                ("script", &seen.sources.doors.redis.script_conflicts),
+                ("transaction", &seen.sources.doors.redis.transaction_conflicts),
             ];
             labelled("kind", conflicts.map(|(label, count)| (label, count.load(Relaxed))))
         },
@@ -134,16 +135,45 @@ pub(super) const REDIS: &[Instrument] = &[
 
 pub(super) const HTTP: &[Instrument] = &[
     counter("tenure_http_requests_total", "HTTP requests answered, by status class.", |seen| {
-        let count = |class: http::StatusClass| (class.name(), seen.http.requests(class));
+        let count = |class: http::StatusClass| (class.name(), seen.sources.http.requests(class));
         labelled("code", http::StatusClass::ALL.map(count))
     }),
-    gauge("tenure_http_connections", "Open HTTP connections.", |seen| atomic(&seen.http.connections_open)),
+    gauge("tenure_http_connections", "Open HTTP connections.", |seen| {
+        atomic(&seen.sources.http.connections_open)
+    }),
     counter(
         "tenure_http_connections_refused_total",
         "HTTP connections closed because the connection limit was reached.",
         |seen| {
-            let http = seen.admissions.iter().filter(|it| it.listener == Listener::Http.name());
+            let http = seen.sources.admissions.iter().filter(|it| it.listener == Listener::Http.name());
             http.flat_map(|it| atomic(&it.refused)).collect()
         },
     ),
 ];
+
+pub(super) const REQUESTS: &[Instrument] = &[
+    counter(
+        "tenure_requests_total",
+        "Requests of clients, by protocol and result. Probes and scrapes are left out.",
+        |seen| {
+            nested("protocol", protocols(seen).map(|(protocol, requests)| (protocol, by_result(requests))))
+        },
+    ),
+    histogram("tenure_request_duration_seconds", "Duration of the requests of clients.", |seen| {
+        by("protocol", protocols(seen).map(|(protocol, requests)| (protocol, requests.durations.read())))
+    }),
+];
+
+fn protocols<'a>(seen: &ScrapeData<'a>) -> [(&'static str, &'a Requests); 3] {
+    let sources = seen.sources;
+    [("grpc", &sources.grpc), ("http", &sources.http.api), ("redis", &sources.doors.redis.requests)]
+}
+
+pub(super) fn by_result(requests: &Requests) -> Samples {
+    labelled("result", Outcome::ALL.map(|outcome| (outcome.name(), requests.count(outcome))))
+}
+
+/// Returns one value for each listener of the Redis protocol.
+fn by_door(seen: &ScrapeData<'_>, count: fn(&redis::Metrics) -> &AtomicU64) -> Samples {
+    labelled("door", seen.sources.doors.each().map(|(door, metrics)| (door, count(metrics).load(Relaxed))))
+}

@@ -6,17 +6,23 @@
 //!
 //! A node never waits for the reader of its log: it queues the lines, and drops them when the queue is full.
 
-use std::io::{self, IsTerminal, Write};
-use std::sync::OnceLock;
-use std::sync::atomic::{AtomicBool, Ordering};
+mod line;
+mod repeats;
 
-use tracing::{Level, Metadata};
+use std::io::{self, IsTerminal, Write};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, OnceLock, PoisonError};
+use std::time::{Instant, SystemTime};
+
+use tracing::{Event, Level, Metadata, Subscriber};
 use tracing_subscriber::filter::{LevelFilter, filter_fn};
-use tracing_subscriber::layer::SubscriberExt;
+use tracing_subscriber::layer::{Context, SubscriberExt};
 use tracing_subscriber::reload::{self, Handle};
 use tracing_subscriber::util::SubscriberInitExt;
-use tracing_subscriber::{EnvFilter, Layer, Registry, fmt};
+use tracing_subscriber::{EnvFilter, Layer, Registry};
 
+use self::line::Line;
+use self::repeats::Repeats;
 use crate::outbox::Outbox;
 
 /// Environment variable with the log filter, such as `info` or `consensus=debug`. It overrides `node.log`.
@@ -30,15 +36,15 @@ static LINES: Outbox = Outbox::new();
 
 static IS_QUEUED: AtomicBool = AtomicBool::new(false);
 
+/// Id of the node that this process runs.
+static NODE: OnceLock<u64> = OnceLock::new();
+
 pub fn start() {
     let filter = std::env::var(VARIABLE).ok().filter(|filter| check(filter).is_ok());
     let (filter, handle) = reload::Layer::new(parse(filter.as_deref()));
     let _ = FILTER.set(handle);
-    let lines = fmt::layer().with_ansi(false).with_writer(|| LineWriter);
-    let lines = match io::stderr().is_terminal() {
-        true => lines.with_target(false).boxed(),
-        false => lines.json().flatten_event(true).boxed(),
-    };
+    let lines =
+        Lines { is_json: !io::stderr().is_terminal(), repeats: Mutex::new(Repeats::new(Instant::now())) };
     tracing_subscriber::registry().with(filter).with(filter_fn(has_no_secrets)).with(lines).init();
 }
 
@@ -84,18 +90,28 @@ pub(crate) fn dropped_lines() -> u64 {
     LINES.dropped()
 }
 
-/// Receives each event in one call.
-struct LineWriter;
+/// Writes a line for each event.
+struct Lines {
+    is_json: bool,
+    repeats: Mutex<Repeats>,
+}
 
-impl Write for LineWriter {
-    fn write(&mut self, line: &[u8]) -> io::Result<usize> {
-        write_line(String::from_utf8_lossy(line).trim_end_matches('\n'));
-        Ok(line.len())
+impl<S: Subscriber> Layer<S> for Lines {
+    fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {
+        let mut line = Line::of(event, NODE.get().copied());
+        if let Some(kind) = line.kind() {
+            let mut repeats = self.repeats.lock().unwrap_or_else(PoisonError::into_inner);
+            let Some(suppressed) = repeats.admit(kind, Instant::now()) else { return };
+            line.set_suppressed(suppressed);
+        }
+        let now = SystemTime::now();
+        write_line(&if self.is_json { line.json(now) } else { line.text(now) });
     }
+}
 
-    fn flush(&mut self) -> io::Result<()> {
-        Ok(())
-    }
+/// Names the node in every later line.
+pub(crate) fn name_node(id: u64) {
+    NODE.get_or_init(|| id);
 }
 
 /// Applies the filter `node.log`, or the default if the file has none.

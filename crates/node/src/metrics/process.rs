@@ -1,6 +1,6 @@
 //! Process metrics, read from the kernel.
 //!
-//! `Telemetry::text` reads them at each scrape of `/metrics`. A value that the kernel does not provide is missing there. Nothing
+//! `mod.rs` reads them at each scrape. A value that the kernel does not provide is missing there. Nothing
 //! else can fail.
 
 use rustix::time::{ClockId, clock_gettime};
@@ -41,7 +41,7 @@ impl Process {
 }
 
 /// Returns the number at position `place` after `name`, on the line that begins with `name`.
-fn word(text: &str, name: &str, place: usize) -> Option<f64> {
+pub(super) fn word(text: &str, name: &str, place: usize) -> Option<f64> {
     let rest = text.lines().find_map(|line| line.strip_prefix(name))?;
     rest.split_whitespace().nth(place)?.parse().ok()
 }

@@ -1,0 +1,78 @@
+//! The log line of each activity. `docs/logs-and-traces.md` lists them; searches rely on their messages and fields.
+//!
+//! Lines with the target `trading` each stand for a change in the log, and are never left out. A client can cause any number of
+//! those with the target `refusals`, so `node` limits their repeats.
+
+use domain::Activity;
+use domain::orders::{ClientOrderId, Intent, Order, Reason, Side, Status, explanation};
+use domain::trading::Total;
+use observe::Trace;
+use tracing::field::display;
+use tracing::{info, warn};
+
+pub(super) fn write(activity: &Activity, trace: Option<Trace>) {
+    let trace_id = trace.map(|trace| display(trace.id()));
+    match activity {
+        Activity::Order { order, client_order_id, status, .. } => {
+            write_order(order, *client_order_id, *status, trace);
+        }
+        Activity::OrderRefused { intent, order, reasons } => {
+            let Intent { key, account, strategy, symbol, quantity, lease, token, .. } = &**intent;
+            warn!(
+                target: "refusals",
+                order = order.map(display), %key, %account, %strategy, %symbol, %quantity, %lease, %token,
+                code = reasons.first().map(Reason::code), reason = explanation::joined(reasons), trace_id,
+                "order refused"
+            );
+        }
+        Activity::CancelRefused { order, lease, token, reasons } => warn!(
+            target: "refusals",
+            %order, %lease, %token, code = reasons.first().map(Reason::code), reason = explanation::joined(reasons), trace_id,
+            "cancel refused"
+        ),
+        Activity::Position { key, order, change, quantity } => info!(
+            target: "trading",
+            account = %key.account, strategy = key.holder.strategy().map(display), symbol = %key.symbol,
+            %change, position = %quantity, %order, trace_id,
+            "position changed"
+        ),
+        Activity::Fenced { lease, token, current } => warn!(
+            target: "refusals",
+            lease = %String::from_utf8_lossy(&lease.name), token = token.map(display),
+            current_token = current.map(display), code = if current.is_some() { "FENCED" } else { "EXPIRED" }, trace_id,
+            "lease request fenced"
+        ),
+        Activity::LeaseExpired(lease) => {
+            warn!(target: "trading", lease = %String::from_utf8_lossy(&lease.name), "lease of a strategy expired");
+        }
+        Activity::Audit(audit) => info!(
+            target: "trading",
+            action = audit.action, subject = audit.subject, actor = audit.actor, reason = audit.reason, trace_id,
+            "audit"
+        ),
+    }
+}
+
+fn write_order(order: &Order, client_order_id: Option<ClientOrderId>, status: Status, trace: Option<Trace>) {
+    let (intent, evidence) = (order.intent(), order.evidence());
+    info!(
+        target: "trading",
+        %status,
+        order = %order.id,
+        client_order_id = client_order_id.map(display),
+        key = intent.map(|it| it.key.as_str()),
+        account = order.account().as_str(),
+        strategy = intent.map(|it| it.strategy.as_str()),
+        symbol = order.symbol().as_str(),
+        side = order.side().map(|side| if side == Side::Buy { "BUY" } else { "SELL" }),
+        quantity = order.quantity(&evidence).map(|it| display(Total::from(it))),
+        price = intent.and_then(|it| it.price).map(display),
+        filled = %Total::from(order.filled_quantity()),
+        lease = intent.map(|it| it.lease.as_str()),
+        token = intent.map(|it| display(it.token)),
+        reason = explanation::of(order, &evidence),
+        trace_id = trace.map(|trace| display(trace.id())),
+        "{}",
+        if order.is_external() { "external order" } else { "order" }
+    );
+}

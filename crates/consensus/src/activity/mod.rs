@@ -1,0 +1,41 @@
+//! Log lines, counters and traces of commands and orders.
+//!
+//! `storage/machine.rs` reports the activity of each entry that this process has proposed. So one node writes each line, and a restart
+//! or a snapshot repeats none. An entry in flight when its leader is killed gets no line: the order log is the record, not these lines.
+
+mod counters;
+mod lines;
+mod traces;
+
+use domain::Activity;
+use domain::orders::Status;
+use observe::Trace;
+
+pub use counters::{AccountCounts, ActivityCounts};
+pub(crate) use traces::Traces;
+
+use crate::shared::Shared;
+
+/// Writes and counts the activity of one command. `request` is the trace of that command.
+pub(crate) fn report(shared: &Shared, request: Option<Trace>, activities: &[Activity]) {
+    let traces = &shared.traces;
+    for activity in activities {
+        let trace = match activity {
+            // A request leads to these. All later changes of the order belong to the trace of its last request.
+            Activity::Order {
+                order,
+                status: Status::Intent | Status::Submitting | Status::PendingCancel,
+                ..
+            } => {
+                request.inspect(|trace| traces.follow_order(order.id, *trace));
+                traces.of_order(order.id)
+            }
+            Activity::Order { order, .. } => traces.of_order(order.id),
+            Activity::Position { order, .. } => traces.of_order(*order),
+            Activity::LeaseExpired(_) => None,
+            _ => request,
+        };
+        lines::write(activity, trace);
+        shared.metrics.activity.lock().count(activity, &shared.state.read().trading().configuration);
+    }
+}

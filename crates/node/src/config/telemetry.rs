@@ -1,0 +1,54 @@
+//! `[telemetry]` of a node's file: the collector to which the node sends traces and metrics by OTLP. The standard variables `OTEL_*`
+//! override it (`otlp/settings.rs`).
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use serde::Deserialize;
+
+use super::Span;
+use super::exchange::Secret;
+use crate::otlp::settings::{Address, METRICS_INTERVAL_MIN, Protocol};
+
+#[derive(Clone, Debug, Default, Deserialize)]
+#[serde(deny_unknown_fields)]
+pub struct Telemetry {
+    /// `http://HOST:PORT` or `https://…` of the collector. Without it nothing is sent.
+    pub endpoint: Option<String>,
+    /// `grpc` or `http/protobuf`. Default: whichever the collector accepts.
+    pub protocol: Option<String>,
+    /// `NAME=VALUE,…`, sent with each export.
+    pub headers: Option<Secret>,
+    /// PEM file with the authority of the collector's certificate. Default: those of this machine.
+    pub authority: Option<PathBuf>,
+    /// Share of the requests without a `traceparent` that begin a trace, from 0 to 1. Default: 1.
+    pub sample: Option<f64>,
+    /// Time between two exports of the metrics. Default: 60 s.
+    pub metrics_interval: Option<Span>,
+}
+
+impl Telemetry {
+    pub(super) fn check(&self) -> Result<(), String> {
+        self.endpoint
+            .as_deref()
+            .map(Address::parse)
+            .transpose()
+            .map_err(|why| format!("telemetry.endpoint {why}"))?;
+        self.protocol
+            .as_deref()
+            .map(Protocol::parse)
+            .transpose()
+            .map_err(|why| format!("telemetry.protocol {why}"))?;
+        if let Some(sample) = self.sample.filter(|it| !(0.0..=1.0).contains(it)) {
+            return Err(format!(
+                "telemetry.sample is {sample}; it must be from 0 to 1, such as 0.01 for 1 %"
+            ));
+        }
+        match self.metrics_interval.map_or(Duration::MAX, |it| it.0) {
+            interval if interval < METRICS_INTERVAL_MIN => Err(format!(
+                "telemetry.metrics_interval is {interval:?}; it must be at least {METRICS_INTERVAL_MIN:?}"
+            )),
+            _ => Ok(()),
+        }
+    }
+}

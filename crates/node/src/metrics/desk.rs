@@ -1,0 +1,243 @@
+//! Metrics of the desk: orders, accounts and exchanges. Nothing can fail here.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use access::Sight;
+use consensus::{AccountCounts, ActivityCounts, Replica, Role, Status};
+use domain::orders::{self, Reason, TermAndTime};
+use domain::state::GatewayAccount;
+use domain::{AccountId, StrategyId, VenueId};
+
+use super::ScrapeData;
+use super::instrument::{Instrument, Samples, by, counter, gauge, histogram, labelled, nested, one};
+use super::listeners::by_result;
+use super::positions::{self, AccountFigures};
+
+/// The values of the desk at one scrape.
+pub(super) struct DeskData {
+    /// Has every account of the desk.
+    counts: ActivityCounts,
+    gateways: Vec<GatewayAccount>,
+    /// Number of findings of each account that the leader follows.
+    findings: Vec<(AccountId, u64)>,
+    /// For each exchange, 1 if its circuit breaker holds orders back.
+    breakers: Vec<(VenueId, u64)>,
+    /// For each strategy, 1 if its lease has a holder.
+    held: Vec<(StrategyId, u64)>,
+    /// Only on the leader, and only the accounts in sight.
+    figures: BTreeMap<AccountId, AccountFigures>,
+}
+
+impl DeskData {
+    pub(super) fn read(replica: &Replica, status: &Status, sight: &Sight) -> Self {
+        let figures =
+            if status.role == Role::Leader { positions::read(replica, sight) } else { BTreeMap::new() };
+        let mut counts = replica.metrics().activity.lock().clone();
+        let state = replica.local();
+        let (trading, now) = (state.trading(), state.now());
+        let configuration = &trading.configuration;
+        let counted = |id: &AccountId| (id.clone(), counts.accounts.get(id).copied().unwrap_or_default());
+        counts.accounts = configuration.accounts().map(|it| counted(&it.id)).collect();
+        let findings = |id| trading.balances.get(id).map_or(0, |it| it.findings.len() as u64);
+        let standing: BTreeSet<_> = trading.standing_breakers().map(|it| it.0).collect();
+        let is_held = |lease: &domain::LeaseName| matches!(state.lease(&lease.key(), now), Ok(Some(_)));
+        Self {
+            counts,
+            gateways: state.gateway_accounts(TermAndTime { term: status.term, now }),
+            findings: configuration
+                .accounts()
+                .filter(|it| it.is_followed())
+                .map(|it| (it.id.clone(), findings(&it.id)))
+                .collect(),
+            breakers: configuration
+                .venues()
+                .map(|it| (it.id.clone(), standing.contains(&it.id).into()))
+                .collect(),
+            held: configuration.strategies().map(|it| (it.id.clone(), is_held(&it.lease).into())).collect(),
+            figures,
+        }
+    }
+}
+
+pub(super) const ORDERS: &[Instrument] = &[
+    counter("tenure_orders_total", "Orders that reached each status while this node led.", |seen| {
+        let statuses = |counts: &AccountCounts| {
+            labelled(
+                "status",
+                orders::Status::ALL.map(|it| (it.as_str().to_lowercase(), counts.statuses[it as usize])),
+            )
+        };
+        nested(
+            "account",
+            seen.desk.counts.accounts.iter().map(|(account, counts)| (account, statuses(counts))),
+        )
+    }),
+    counter(
+        "tenure_orders_denied_total",
+        "Orders that were refused while this node led, by their first reason.",
+        |seen| {
+            labelled(
+                "reason",
+                Reason::CODES.map(|code| (code, seen.desk.counts.denied.get(code).copied().unwrap_or(0))),
+            )
+        },
+    ),
+    counter(
+        "tenure_orders_external_total",
+        "Orders at the exchange that were not placed through the cluster, found while this node led.",
+        |seen| {
+            labelled(
+                "account",
+                seen.desk.counts.accounts.iter().map(|(account, counts)| (account, counts.external)),
+            )
+        },
+    ),
+    counter(
+        "tenure_fenced_requests_total",
+        "Requests under a lost lease that were refused while this node led.",
+        |seen| one(seen.desk.counts.fenced),
+    ),
+    histogram(
+        "tenure_order_duration_seconds",
+        "Time from the authorisation of an order to the answer of its exchange.",
+        |seen| by("venue", seen.sources.controller.order_durations()),
+    ),
+    counter(
+        "tenure_orders_sent_steps_total",
+        "Orders of gateway accounts that reached each step on this node: proposed, authorized, sent, answered, recorded.",
+        |seen| labelled("step", seen.sources.steps.each()),
+    ),
+    gauge("tenure_strategy_held", "1 if the lease of this strategy has a holder.", |seen| {
+        labelled("strategy", seen.desk.held.clone())
+    }),
+    gauge("tenure_kill_switches_engaged", "Number of engaged kill switches.", |seen| {
+        one(seen.sources.replica.local().trading().switches.kills.len() as u64)
+    }),
+    gauge("tenure_modes_restricted", "Number of trading modes other than normal.", |seen| {
+        one(seen.sources.replica.local().trading().switches.modes.len() as u64)
+    }),
+];
+
+pub(super) const ACCOUNTS: &[Instrument] = &[
+    gauge(
+        "tenure_account_reconciled",
+        "1 if this gateway account is reconciled in the current term and takes orders.",
+        |seen| by_gateway(seen, |it| it.is_reconciled.into()),
+    ),
+    gauge(
+        "tenure_account_symbols_closed",
+        "Symbols of this gateway account that take no new orders.",
+        |seen| by_gateway(seen, |it| it.closures.symbols.len()),
+    ),
+    gauge(
+        "tenure_account_orders_unresolved",
+        "Orders of this gateway account with an unknown state at the exchange. 1000 means 1000 or more.",
+        |seen| by_gateway(seen, |it| it.unresolved),
+    ),
+    gauge(
+        "tenure_account_findings",
+        "Assets of this account whose balance at the exchange differs from the log.",
+        |seen| labelled("account", seen.desk.findings.clone()),
+    ),
+    gauge(
+        "tenure_account_events_connected",
+        "1 if the event stream of this account is connected. Leader only.",
+        |seen| {
+            labelled(
+                "account",
+                seen.sources
+                    .controller
+                    .event_streams()
+                    .into_iter()
+                    .map(|(account, is_up)| (account, is_up.into())),
+            )
+        },
+    ),
+    gauge(
+        "tenure_account_positions_open",
+        "Symbols in which this account has a position. Leader only.",
+        |seen| by_figures(seen, |it| one(it.open_count())),
+    ),
+    gauge(
+        "tenure_position_quantity",
+        "The 100 positions of this account with the greatest value. Leader only.",
+        |seen| by_figures(seen, |it| by("symbol", it.largest())),
+    ),
+    gauge(
+        "tenure_account_profit",
+        "Profit of all positions of this account, in their quote asset. Leader only.",
+        |seen| by_figures(seen, |it| by("asset", it.profit.clone())),
+    ),
+    gauge(
+        "tenure_limit_use_ratio",
+        "Greatest used share of each kind of limit in this account. Leader only.",
+        |seen| by_figures(seen, |it| by("limit", it.limits.clone())),
+    ),
+];
+
+pub(super) const VENUES: &[Instrument] = &[
+    gauge(
+        "tenure_venue_breaker",
+        "0 if the circuit breaker of this exchange is closed and lets every order through, else 1.",
+        |seen| labelled("venue", seen.desk.breakers.clone()),
+    ),
+    gauge("tenure_venue_reachable", "1 if this node has a way to this exchange, else 0.", |seen| {
+        by_way(seen, |way| u32::from(way.fault.is_none()))
+    }),
+    counter("tenure_venue_requests_total", "Requests of this node to this exchange, by result.", |seen| {
+        nested(
+            "venue",
+            seen.sources
+                .exchanges
+                .sites()
+                .into_iter()
+                .map(|(venue, site)| (venue, by_result(&site.requests))),
+        )
+    }),
+    histogram(
+        "tenure_venue_request_duration_seconds",
+        "Duration of the requests of this node to this exchange.",
+        |seen| {
+            by(
+                "venue",
+                seen.sources
+                    .exchanges
+                    .sites()
+                    .into_iter()
+                    .map(|(venue, site)| (venue, site.requests.durations.read())),
+            )
+        },
+    ),
+    gauge(
+        "tenure_venue_request_weight_used",
+        "Request weight that this node's address has used in the current minute, by the last answer of this exchange.",
+        |seen| by_way(seen, |way| way.weight_used),
+    ),
+    gauge(
+        "tenure_venue_request_weight_limit",
+        "Request weight that this exchange allows an address in a minute.",
+        |seen| by_way(seen, |way| way.weight_per_minute),
+    ),
+    gauge(
+        "tenure_venue_clock_difference_seconds",
+        "Difference between the clock of this exchange and this node's wall clock, positive if the exchange's is ahead. Only on nodes that have asked for its time.",
+        |seen| {
+            by(
+                "venue",
+                seen.local.exchange_clocks.iter().map(|(venue, ahead_ms)| (venue, *ahead_ms as f64 / 1e3)),
+            )
+        },
+    ),
+];
+
+fn by_gateway(seen: &ScrapeData<'_>, value: fn(&GatewayAccount) -> usize) -> Samples {
+    labelled("account", seen.desk.gateways.iter().map(|it| (&it.id, value(it) as u64)))
+}
+
+fn by_figures(seen: &ScrapeData<'_>, samples: fn(&AccountFigures) -> Samples) -> Samples {
+    nested("account", seen.desk.figures.iter().map(|(account, figures)| (account, samples(figures))))
+}
+
+fn by_way(seen: &ScrapeData<'_>, value: fn(&wire::v1::Way) -> u32) -> Samples {
+    labelled("venue", seen.local.ways.iter().map(|way| (&way.venue, value(way).into())))
+}

@@ -1,0 +1,68 @@
+//! The problems of `tenure status`, counted by their code.
+//!
+//! A diagnosis asks the other nodes, and a scrape must not wait for them. So each scrape reports the last diagnosis, and starts the next
+//! one in the background. A node that nobody scrapes makes none.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+
+use api::cluster::Cluster;
+use controller::NoteKind;
+use tokio::runtime::Handle;
+use wire::v1::DiagnoseRequest;
+use wire::v1::cluster_service_server::ClusterService;
+
+/// Shortest time between two diagnoses.
+const DIAGNOSIS_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Age beyond which a diagnosis is no longer reported. Prometheus, too, forgets a sample after this time.
+const DIAGNOSIS_AGE_MAX: Duration = Duration::from_secs(300);
+
+pub(crate) struct Problems {
+    cluster: Cluster,
+    runtime: Handle,
+    last: Mutex<Last>,
+}
+
+#[derive(Default)]
+struct Last {
+    began: Option<Instant>,
+    counts: BTreeMap<String, u64>,
+}
+
+impl Problems {
+    pub(crate) fn new(cluster: Cluster, runtime: Handle) -> Arc<Self> {
+        Arc::new(Self { cluster, runtime, last: Mutex::default() })
+    }
+
+    /// Returns the number of problems for every code; nothing without a recent diagnosis.
+    pub(super) fn counts(self: &Arc<Self>) -> BTreeMap<String, u64> {
+        let mut last = self.last();
+        let age = last.began.map_or(Duration::MAX, |began| began.elapsed());
+        if age > DIAGNOSIS_AGE_MAX {
+            last.counts.clear();
+        }
+        if age >= DIAGNOSIS_INTERVAL {
+            last.began = Some(Instant::now());
+            self.runtime.spawn(self.clone().diagnose());
+        }
+        last.counts.clone()
+    }
+
+    async fn diagnose(self: Arc<Self>) {
+        let Ok(answer) = self.cluster.diagnose(tonic::Request::new(DiagnoseRequest::default())).await else {
+            return;
+        };
+        let codes = diagnosis::CODES.iter().copied().chain(NoteKind::ALL.map(NoteKind::code));
+        let mut counts: BTreeMap<String, u64> = codes.map(|code| (code.to_owned(), 0)).collect();
+        for problem in answer.into_inner().diagnosis.unwrap_or_default().problems {
+            *counts.entry(problem.code).or_default() += 1;
+        }
+        self.last().counts = counts;
+    }
+
+    fn last(&self) -> MutexGuard<'_, Last> {
+        self.last.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}

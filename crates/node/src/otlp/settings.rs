@@ -1,0 +1,189 @@
+//! Where and how one signal is exported: the standard variables `OTEL_*` over the node's file.
+//!
+//! An error names the setting, and never repeats an address or a header, which can contain a password.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use hyper::header::{HeaderName, HeaderValue};
+use hyper::{HeaderMap, Uri};
+use percent_encoding::percent_decode_str;
+use venue::Endpoint;
+
+use crate::config::Telemetry;
+
+/// Defaults of the OpenTelemetry specification.
+const TIMEOUT: Duration = Duration::from_secs(10);
+const METRICS_INTERVAL: Duration = Duration::from_secs(60);
+
+/// Shortest time between two exports of the metrics. Each one reads all positions.
+pub(crate) const METRICS_INTERVAL_MIN: Duration = Duration::from_secs(1);
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Signal {
+    Traces,
+    Metrics,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Protocol {
+    Grpc,
+    Http,
+}
+
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct Address {
+    pub(super) endpoint: Endpoint,
+    pub(super) path: String,
+}
+
+#[derive(Debug)]
+pub(super) struct Settings {
+    pub(super) signal: Signal,
+    /// Its path is that for HTTP.
+    pub(super) address: Address,
+    /// `None`: whichever the collector accepts.
+    pub(super) protocol: Option<Protocol>,
+    pub(super) headers: HeaderMap,
+    pub(super) authority: Option<PathBuf>,
+    pub(super) timeout: Duration,
+}
+
+impl Settings {
+    /// Returns `None` if the signal is not exported.
+    pub(super) fn read(
+        signal: Signal,
+        file: &Telemetry,
+        variable: &dyn Fn(&str) -> Option<String>,
+    ) -> Result<Option<Self>, String> {
+        let upper = signal.name().to_uppercase();
+        let own = |name: &str| variable(&format!("OTEL_EXPORTER_OTLP_{upper}_{name}"));
+        let common = |name: &str| variable(&format!("OTEL_EXPORTER_OTLP_{name}"));
+        let setting = |name: &str| own(name).or_else(|| common(name));
+        let wrong = |name: &'static str| move |why: String| format!("OTEL_EXPORTER_OTLP_{name} {why}");
+
+        let is_disabled = variable("OTEL_SDK_DISABLED").is_some_and(|it| it.eq_ignore_ascii_case("true"))
+            || variable(&format!("OTEL_{upper}_EXPORTER"))
+                .is_some_and(|it| !it.to_lowercase().contains("otlp"));
+        let Some(url) = setting("ENDPOINT").or_else(|| file.endpoint.clone()).filter(|_| !is_disabled) else {
+            return Ok(None);
+        };
+        let mut address = Address::parse(&url).map_err(wrong("ENDPOINT"))?;
+        if own("ENDPOINT").is_none() {
+            address.path = format!("{}/v1/{}", address.path.trim_end_matches('/'), signal.name());
+        }
+        let protocol = setting("PROTOCOL").or_else(|| file.protocol.clone());
+        let headers = match (setting("HEADERS"), &file.headers) {
+            (None, Some(secret)) => secret
+                .read()
+                .and_then(|it| headers(&it))
+                .map_err(|why| format!("telemetry.headers: {why}"))?,
+            (text, _) => headers(&text.unwrap_or_default()).map_err(wrong("HEADERS"))?,
+        };
+        Ok(Some(Self {
+            signal,
+            address,
+            protocol: protocol.as_deref().map(Protocol::parse).transpose().map_err(wrong("PROTOCOL"))?,
+            headers,
+            authority: setting("CERTIFICATE").map(PathBuf::from).or_else(|| file.authority.clone()),
+            timeout: setting("TIMEOUT").and_then(milliseconds).unwrap_or(TIMEOUT),
+        }))
+    }
+}
+
+pub(super) fn metrics_interval(file: &Telemetry) -> Duration {
+    let given = variable("OTEL_METRIC_EXPORT_INTERVAL")
+        .and_then(milliseconds)
+        .or(file.metrics_interval.map(|it| it.0));
+    given.unwrap_or(METRICS_INTERVAL).max(METRICS_INTERVAL_MIN)
+}
+
+/// Returns a variable of the environment. An empty one counts as not set.
+pub(super) fn variable(name: &str) -> Option<String> {
+    std::env::var(name).ok().map(|value| value.trim().to_owned()).filter(|value| !value.is_empty())
+}
+
+fn milliseconds(text: String) -> Option<Duration> {
+    text.parse().ok().filter(|ms| *ms > 0).map(Duration::from_millis)
+}
+
+fn headers(text: &str) -> Result<HeaderMap, String> {
+    let header = |pair: &str| {
+        let (name, value) = pair.split_once('=')?;
+        let mut value = HeaderValue::from_bytes(&Vec::from_iter(percent_decode_str(value.trim()))).ok()?;
+        value.set_sensitive(true);
+        Some((name.trim().parse::<HeaderName>().ok()?, value))
+    };
+    let pairs = text.split(',').filter(|pair| !pair.trim().is_empty());
+    pairs.map(header).collect::<Option<_>>().ok_or_else(|| "must be NAME=VALUE, separated by commas".into())
+}
+
+impl Signal {
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Traces => "traces",
+            Self::Metrics => "metrics",
+        }
+    }
+}
+
+impl Protocol {
+    pub(crate) fn parse(name: &str) -> Result<Self, String> {
+        match &*name.to_lowercase() {
+            "grpc" => Ok(Self::Grpc),
+            "http/protobuf" => Ok(Self::Http),
+            _ => Err(format!("is {name:?}; it must be \"grpc\" or \"http/protobuf\"")),
+        }
+    }
+}
+
+impl Address {
+    pub(crate) fn parse(url: &str) -> Result<Self, String> {
+        let parts = url.parse::<Uri>().ok().and_then(|uri| {
+            let endpoint = format!("{}://{}", uri.scheme_str()?, uri.authority()?).parse().ok()?;
+            uri.query().is_none().then(|| Self { endpoint, path: uri.path().to_owned() })
+        });
+        parts.ok_or_else(|| "must be http://HOST:PORT or https://HOST:PORT, perhaps with a path; a password belongs in the headers".into())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn read(variables: &[(&str, &str)]) -> Result<Option<Settings>, String> {
+        let file = Telemetry { endpoint: Some("http://file:4318/base/".into()), ..Telemetry::default() };
+        let variable = |name: &str| variables.iter().find(|it| it.0 == name).map(|it| it.1.to_owned());
+        Settings::read(Signal::Traces, &file, &variable)
+    }
+
+    #[test]
+    fn variables_override_the_file() {
+        let common = ("OTEL_EXPORTER_OTLP_ENDPOINT", "https://common");
+        let own = ("OTEL_EXPORTER_OTLP_TRACES_ENDPOINT", "http://own:1/spans");
+        for (variables, expected) in [
+            (&[][..], "file:4318/base/v1/traces"),
+            (&[common], "common:443/v1/traces"),
+            (&[common, own], "own:1/spans"),
+        ] {
+            let Address { endpoint, path } = read(variables).unwrap().unwrap().address;
+            assert_eq!(format!("{endpoint}{path}"), expected);
+        }
+        assert!(read(&[("OTEL_TRACES_EXPORTER", "none")]).unwrap().is_none());
+        assert!(read(&[("OTEL_SDK_DISABLED", "TRUE")]).unwrap().is_none());
+        let headers =
+            read(&[("OTEL_EXPORTER_OTLP_HEADERS", "a=Basic%20x==, b = 2,")]).unwrap().unwrap().headers;
+        assert_eq!([&headers["a"], &headers["b"]], ["Basic x==", "2"]);
+    }
+
+    #[test]
+    fn errors_repeat_no_password() {
+        for variable in [
+            ("OTEL_EXPORTER_OTLP_ENDPOINT", "http://ann:hunter2@host"),
+            ("OTEL_EXPORTER_OTLP_HEADERS", "hunter2"),
+        ] {
+            let error = read(&[variable]).unwrap_err();
+            assert!(error.starts_with(variable.0) && !error.contains("hunter2"), "{error}");
+        }
+    }
+}

@@ -1,0 +1,106 @@
+//! One trace for each take-over by this node: from the last sign of the old leader until every gateway account takes orders.
+//!
+//! It only watches the state. The phases of the election are over when they become known, so their spans come from the leader's
+//! record of them.
+
+use std::collections::BTreeMap;
+use std::time::{Duration, SystemTime};
+
+use consensus::Replica;
+use domain::Tenure;
+use domain::orders::TermAndTime;
+use opentelemetry::trace::{Link, Span, SpanKind, Status, TraceContextExt, TraceId, Tracer};
+use opentelemetry::{Context, KeyValue};
+use opentelemetry_sdk::trace::{Sampler, SamplingResult, SdkTracer, ShouldSample};
+use tokio::time::{sleep, timeout};
+
+/// Precision of the end of a reconciliation.
+const POLL_INTERVAL: Duration = Duration::from_millis(10);
+
+/// Time after which the trace ends although an account is still closed: twice the objective for a failover.
+const TAKE_OVER_MAX: Duration = Duration::from_secs(60);
+
+const ROOT: &str = "take-over";
+
+/// Samples every take-over, because they are rare, and leaves all other traces to the given sampler.
+#[derive(Clone, Debug)]
+pub(super) struct AlwaysSampled(pub(super) Box<dyn ShouldSample>);
+
+impl ShouldSample for AlwaysSampled {
+    fn should_sample(
+        &self,
+        parent: Option<&Context>,
+        id: TraceId,
+        name: &str,
+        kind: &SpanKind,
+        attributes: &[KeyValue],
+        links: &[Link],
+    ) -> SamplingResult {
+        let sampler: &dyn ShouldSample = if name == ROOT { &Sampler::AlwaysOn } else { &*self.0 };
+        sampler.should_sample(parent, id, name, kind, attributes, links)
+    }
+}
+
+pub(super) async fn trace_each(replica: Replica, tracer: SdkTracer) {
+    let (mut standing, mut traced_term) = (replica.watch_standing(), 0);
+    loop {
+        match replica.stamp().map(|stamp| stamp.term).filter(|term| *term > traced_term) {
+            Some(term) => {
+                traced_term = term;
+                trace(&replica, &tracer, term).await;
+            }
+            None => standing.changed().await,
+        }
+    }
+}
+
+async fn trace(replica: &Replica, tracer: &SdkTracer, term: u64) -> Option<()> {
+    let leads = || replica.stamp().is_some_and(|stamp| stamp.term == term);
+    let tenure = loop {
+        if let Some(tenure) = replica.local().tenure().filter(|it| it.term == term) {
+            break tenure.clone();
+        }
+        leads().then_some(())?;
+        sleep(POLL_INTERVAL).await;
+    };
+    let Tenure { cause, detected_ms, elected_ms, applied_ms, active_ms, wall_ms, .. } = tenure;
+    let began = SystemTime::UNIX_EPOCH
+        + Duration::from_millis(u64::try_from(wall_ms).ok()?.saturating_sub(active_ms));
+    let at = |ms| began + Duration::from_millis(ms);
+    let start = |name, ms, parent: &Context| {
+        tracer.span_builder(name).with_start_time(at(ms)).start_with_context(tracer, parent)
+    };
+
+    let mut root = start(ROOT, 0, &Context::new());
+    root.set_attribute(KeyValue::new("tenure.term", term.to_string()));
+    root.set_attribute(KeyValue::new("tenure.cause", format!("{cause:?}").to_lowercase()));
+    let parent = Context::new().with_remote_span_context(root.span_context().clone());
+    for (name, from_ms, to_ms) in
+        [("detect", 0, detected_ms), ("elect", detected_ms, elected_ms), ("apply", elected_ms, applied_ms)]
+    {
+        start(name, from_ms, &parent).end_with_timestamp(at(to_ms));
+    }
+
+    let accounts = || {
+        let state = replica.local();
+        state.gateway_accounts(TermAndTime { term, now: state.now() })
+    };
+    let mut closed: BTreeMap<_, _> =
+        accounts().into_iter().map(|it| (it.id, start("reconcile", applied_ms, &parent))).collect();
+    closed
+        .iter_mut()
+        .for_each(|(account, span)| span.set_attribute(KeyValue::new("tenure.account", account.to_string())));
+    let opening = async {
+        while !closed.is_empty() && leads() {
+            accounts().iter().filter(|it| it.is_reconciled).for_each(|it| drop(closed.remove(&it.id)));
+            sleep(POLL_INTERVAL).await;
+        }
+    };
+    // The spans that are left show the accounts that did not open.
+    let _ = timeout(TAKE_OVER_MAX, opening).await;
+    for span in closed.values_mut() {
+        span.set_status(Status::error("the account did not open"));
+        root.set_status(Status::error("an account did not open"));
+    }
+    Some(())
+}

@@ -1,0 +1,42 @@
+//! Connections to servers outside the cluster: exchanges, and the collector of telemetry.
+
+use std::io;
+use std::sync::Arc;
+
+use tokio::net::{TcpStream, lookup_host};
+use tokio_rustls::rustls::crypto::ring;
+use tokio_rustls::rustls::{ClientConfig, RootCertStore};
+use venue::Endpoint;
+use venue::connect::first_to_connect;
+use venue::limits::NEXT_ADDRESS_DELAY;
+
+/// Connects to the first IP address of the host that answers.
+pub(crate) async fn dial(to: &Endpoint) -> io::Result<TcpStream> {
+    let attempts = lookup_host(to.to_string()).await?.map(TcpStream::connect).collect();
+    let socket = first_to_connect(attempts, NEXT_ADDRESS_DELAY).await?;
+    socket.set_nodelay(true)?;
+    Ok(socket)
+}
+
+/// Returns the authorities that this machine trusts.
+pub(crate) fn machine_roots() -> RootCertStore {
+    let found = rustls_native_certs::load_native_certs();
+    for error in &found.errors {
+        tracing::warn!(%error, "a trusted certificate of this machine cannot be read");
+    }
+    let mut roots = RootCertStore::empty();
+    let (trusted, _) = roots.add_parsable_certificates(found.certs);
+    tracing::debug!(trusted, "certificates of this machine");
+    roots
+}
+
+pub(crate) fn tls_client(roots: RootCertStore) -> ClientConfig {
+    #[expect(
+        deprecated,
+        reason = "the provider with post-quantum algorithms takes minutes to build; Binance has none"
+    )]
+    let provider = Arc::new(ring::default_provider());
+    let versions = ClientConfig::builder_with_provider(provider).with_safe_default_protocol_versions();
+    let config = versions.expect("ring has every version that rustls has");
+    config.with_root_certificates(roots).with_no_client_auth()
+}
