@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use domain::trading::ClosureCause;
-use http::{Diagnosis, Problem};
+use http::{Diagnosis, Node, Problem};
 use tenure_client::Client;
 use tokio::time::sleep;
 use wire::v1::JobKind;
@@ -26,7 +26,11 @@ pub enum Effect {
     Cluster,
 }
 
-pub fn effect(problem: &Problem) -> Effect {
+pub fn effect(cluster: &Diagnosis, problem: &Problem) -> Effect {
+    // A problem names its node only in its text.
+    let is_about = |node: &Node| problem.what.starts_with(&format!("{} ", node.name));
+    let is_of_voter = || cluster.nodes.iter().any(|node| node.voter && is_about(node));
+    let is_of_learner = || cluster.nodes.iter().any(is_about) && !is_of_voter();
     match problem.code.as_str() {
         _ if problem.severity == "critical" => Effect::Cluster,
         "upgrade_unfinished"
@@ -43,6 +47,7 @@ pub fn effect(problem: &Problem) -> Effect {
         | "orders_abandoned"
         | "events_interrupted"
         | "venue_kind_unknown" => Effect::Harmless,
+        "api_key_unusable" | "exchange_unreachable" if is_of_learner() => Effect::Harmless,
         "api_key_unusable" | "exchange_unreachable" => Effect::UnfitNode,
         "account_closed" | "orders_unresolved" | "breaker_open" | "orders_not_sent" | "comparison_failed" => {
             Effect::Trading
@@ -87,7 +92,7 @@ pub async fn wait(
 
 /// Fails with the first problem that has one of these effects.
 pub fn none_of(cluster: &Diagnosis, effects: &[Effect]) -> Result<(), Failure> {
-    let found = cluster.problems.iter().find(|problem| effects.contains(&effect(problem)));
+    let found = cluster.problems.iter().find(|problem| effects.contains(&effect(cluster, problem)));
     found.map_or(Ok(()), |problem| Err(failed(&problem.what, &problem.next)))
 }
 
@@ -116,11 +121,27 @@ mod tests {
     #[test]
     fn unknown_and_critical_problems_refuse() {
         let of = |code: &str, severity: Severity| {
-            effect(&v1::Problem { code: code.into(), severity: severity.into(), ..Default::default() }.into())
+            let problem = v1::Problem { code: code.into(), severity: severity.into(), ..Default::default() };
+            effect(&v1::Diagnosis::default().into(), &problem.into())
         };
         assert_eq!(of("certificate_expiring", Severity::Warning), Effect::Harmless);
         assert_eq!(of("certificate_expiring", Severity::Critical), Effect::Cluster);
         assert_eq!(of("of_a_later_version", Severity::Warning), Effect::Cluster);
+    }
+
+    #[test]
+    fn learner_needs_no_key() {
+        let node = |name: &str, voter| v1::DiagnosedNode {
+            member: Some(v1::Member { name: name.into(), voter, ..Default::default() }),
+            ..Default::default()
+        };
+        let nodes = vec![node("node1", true), node("node12", false)];
+        let cluster = v1::Diagnosis { nodes, ..Default::default() }.into();
+        let of = |name| {
+            let (code, what) = ("api_key_unusable".into(), format!("{name} could not trade"));
+            effect(&cluster, &v1::Problem { code, what, ..Default::default() }.into())
+        };
+        assert_eq!(["node1", "node12"].map(of), [Effect::UnfitNode, Effect::Harmless]);
     }
 
     #[test]

@@ -127,11 +127,11 @@ impl Scratch {
     /// Fails if a node has exited, with the end of its log: the file is about to be removed.
     fn check_alive(&mut self) -> Result<(), Failure> {
         for node in &mut self.nodes {
-            if node.exited().map_err(failure_of)?.is_some() {
+            if let Some(exit) = node.exited().map_err(failure_of)? {
                 let log = fs::read_to_string(&node.log).unwrap_or_default();
                 let lines = Vec::from_iter(log.lines());
                 let end = lines[lines.len().saturating_sub(2)..].join(" ");
-                let message = format!("throw-away {} has exited; its log ends with: {end}", node.name);
+                let message = format!("throw-away {exit}, now removed, ended with: {end}");
                 return Err(failed(message, "check the memory and the disk of this machine"));
             }
         }

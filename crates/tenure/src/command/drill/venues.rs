@@ -84,7 +84,8 @@ pub fn judge(steps: &mut Steps, cluster: &Diagnosis, nodes: &[&Node], answers: V
     }
     // A node can know of a fault that the check has missed, such as a way that comes and goes.
     if steps.first_failed().is_none() {
-        for problem in cluster.problems.iter().filter(|problem| effect(problem) == Effect::UnfitNode) {
+        for problem in cluster.problems.iter().filter(|problem| effect(cluster, problem) == Effect::UnfitNode)
+        {
             steps.add("status", Level::Critical, &problem.what, &problem.next);
         }
     }
