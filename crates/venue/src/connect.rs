@@ -75,7 +75,12 @@ impl FromStr for Endpoint {
         let has_path = uri.path() != "/" || uri.query().is_some();
         let has_user = uri.authority().is_none_or(|authority| authority.as_str().contains('@'));
         let host = uri.host().filter(|host| !host.is_empty() && !has_path && !has_user);
-        let port = uri.port_u16().unwrap_or(if is_encrypted { 443 } else { 80 });
+        // `Uri` reports a port above 65,535 as none.
+        let has_no_port = uri.authority().map(|authority| authority.as_str().trim_end_matches(':')) == host;
+        let port = uri
+            .port_u16()
+            .or(has_no_port.then_some(if is_encrypted { 443 } else { 80 }))
+            .ok_or(InvalidEndpoint)?;
         Ok(Self { host: host.ok_or(InvalidEndpoint)?.to_owned(), port, is_encrypted })
     }
 }
@@ -101,5 +106,11 @@ mod tests {
         {
             assert_eq!(endpoint(wrong), Err(InvalidEndpoint), "{wrong}");
         }
+    }
+
+    #[test]
+    fn port_out_of_range_is_refused() {
+        assert_eq!("https://host:65536".parse::<Endpoint>(), Err(InvalidEndpoint));
+        assert_eq!("https://host:65535".parse::<Endpoint>().map(|it| it.port), Ok(65_535));
     }
 }
