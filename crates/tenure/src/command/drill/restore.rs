@@ -110,6 +110,12 @@ async fn prepare(
     repository: &Repository,
     cluster_id: String,
 ) -> Result<(Scratch, Result<Point, Error>), Failure> {
+    if restore.directory.dir.is_file() {
+        return Err(Failure::usage(format!(
+            "{} is a file; pass the directory of the backups",
+            repository.directory()
+        )));
+    }
     let source = repository.clone();
     let (point, bytes) = in_background(move || {
         let point = source.last_point();
@@ -136,6 +142,11 @@ async fn prepare(
     Ok((scratch, point))
 }
 
+/// Returns the failure of a backup that cannot be restored. The advice for a real restore names flags that a drill lacks.
+fn unusable(error: Error) -> Failure {
+    failed(failure(error).message, "tenure backup verify DIR; then back up into a new directory")
+}
+
 impl Rehearsal<'_> {
     /// Runs the steps. Ends early at a failure on which the others depend.
     async fn run(
@@ -145,9 +156,9 @@ impl Rehearsal<'_> {
         scratch: &mut Scratch,
     ) -> Option<()> {
         let (started, now) = (Instant::now(), Timestamp(world::wall_ms()));
-        let point = self.steps.require("backup", point.map_err(failure))?;
+        let point = self.steps.require("backup", point.map_err(unusable))?;
         let source = repository.clone();
-        let replayed = in_background(move || source.replay(Target::Latest).map_err(failure)).await;
+        let replayed = in_background(move || source.replay(Target::Latest).map_err(unusable)).await;
         let replayed = self.steps.require("backup", replayed.flatten())?;
         self.judge_backup(&point, &replayed, now);
 
