@@ -9,7 +9,7 @@ use std::path::Path;
 use store::{Identity, RealDisk};
 
 use crate::config::{Config, Listener};
-use crate::{descriptors, listeners, logging};
+use crate::{descriptors, listeners, logging, otlp};
 
 /// Checks the disk, the owner of the data, the passwords, the limit of open files and the addresses. Returns warnings.
 pub fn check_start(config: &Config) -> Result<Vec<String>, String> {
@@ -17,6 +17,9 @@ pub fn check_start(config: &Config) -> Result<Vec<String>, String> {
     descriptors::check_hard_limit()?;
     let in_use = RealDisk::is_in_use(&config.node.data);
     let mut warnings = Vec::from_iter(config.node.log.as_deref().and_then(logging::misspelt_level));
+    warnings.extend(
+        otlp::check(config).err().map(|why| format!("nothing would be sent to the collector: {why}")),
+    );
     let mut has_port_in_use = false;
     for listener in Listener::ALL {
         let Err(error) = listeners::bind(config, listener) else { continue };

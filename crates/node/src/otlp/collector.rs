@@ -7,11 +7,14 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
 
 use anyhow::{Context, Result, bail, ensure};
 use bytes::Bytes;
-use http_body_util::{BodyExt, Full, Limited};
+use http_body_util::{BodyExt, Collected, Full, Limited};
+use hyper::body::Incoming;
 use hyper::client::conn::{http1, http2};
 use hyper::header::{CONTENT_TYPE, HOST, TE};
-use hyper::{Request, Response};
+use hyper::{HeaderMap, Request, Response};
 use hyper_util::rt::{TokioExecutor, TokioIo};
+use opentelemetry_proto::tonic::collector::trace::v1::ExportTraceServiceResponse;
+use prost::Message;
 use tokio::runtime::Builder;
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
@@ -25,6 +28,9 @@ use crate::outbound::{dial, machine_roots, tls_client};
 
 /// Maximum size of a collector's answer, which has a few bytes.
 const ANSWER_BYTES_MAX: usize = 64 << 10;
+
+/// Length of the prefix of a gRPC message: whether it is compressed, and its length.
+const GRPC_PREFIX_BYTES: usize = 5;
 
 static FAILURES: AtomicU64 = AtomicU64::new(0);
 
@@ -57,7 +63,7 @@ impl Collector {
     }
 
     /// Blocks until the collector has answered, or until the timeout. Logs when exports begin or cease to fail.
-    pub(super) fn send(&self, message: &impl prost::Message) {
+    pub(super) fn send(&self, message: &impl Message) {
         let message = Bytes::from(message.encode_to_vec());
         let sent =
             Builder::new_current_thread().enable_all().build().map_err(Into::into).and_then(|runtime| {
@@ -90,25 +96,27 @@ impl Collector {
                 Protocol::Grpc => self.call(&message).await.context("gRPC"),
                 Protocol::Http => self.post(message.clone()).await.context("HTTP"),
             };
-            let Err(error) = sent else {
-                self.prefers_http.store(protocol == Protocol::Http, Relaxed);
-                return Ok(());
-            };
-            errors.push(format!("{error:#}"));
+            match sent {
+                Ok(answer) => {
+                    self.prefers_http.store(protocol == Protocol::Http, Relaxed);
+                    return check_rejections(answer);
+                }
+                Err(error) => errors.push(format!("{error:#}")),
+            }
         }
         bail!("{}", errors.join("; "))
     }
 
-    async fn post(&self, message: Bytes) -> Result<()> {
+    async fn post(&self, message: Bytes) -> Result<Bytes> {
         let address = &self.settings.address;
         let request = Request::post(&address.path).header(HOST, address.endpoint.to_string());
         let request = self.request(request.header(CONTENT_TYPE, "application/x-protobuf"), message)?;
         let (mut sender, connection) = http1::handshake(self.connect(b"http/1.1").await?).await?;
         tokio::spawn(connection);
-        check_status(&sender.send_request(request).await?)
+        Ok(read(sender.send_request(request).await?).await?.1.to_bytes())
     }
 
-    async fn call(&self, message: &[u8]) -> Result<()> {
+    async fn call(&self, message: &[u8]) -> Result<Bytes> {
         let service = match self.settings.signal {
             Signal::Traces => "trace.v1.TraceService",
             Signal::Metrics => "metrics.v1.MetricsService",
@@ -117,21 +125,17 @@ impl Collector {
             (if self.tls.is_some() { "https" } else { "http" }, &self.settings.address.endpoint);
         let request =
             Request::post(format!("{scheme}://{endpoint}/opentelemetry.proto.collector.{service}/Export"));
-        // A message of gRPC: not compressed, its length, its bytes.
         let frame = [&[0][..], &u32::try_from(message.len())?.to_be_bytes(), message].concat();
         let request = self
             .request(request.header(CONTENT_TYPE, "application/grpc").header(TE, "trailers"), frame.into())?;
         let (mut sender, connection) =
             http2::handshake(TokioExecutor::new(), self.connect(b"h2").await?).await?;
         tokio::spawn(connection);
-        let response = sender.send_request(request).await?;
-        check_status(&response)?;
-        let (head, body) = response.into_parts();
-        let body = Limited::new(body, ANSWER_BYTES_MAX).collect().await.map_err(anyhow::Error::msg)?;
-        let status = tonic::Status::from_header_map(body.trailers().unwrap_or(&head.headers))
+        let (headers, body) = read(sender.send_request(request).await?).await?;
+        let status = tonic::Status::from_header_map(body.trailers().unwrap_or(&headers))
             .context("the answer has no status")?;
         ensure!(status.code() == tonic::Code::Ok, "{:?}: {}", status.code(), status.message());
-        Ok(())
+        Ok(body.to_bytes().into_iter().skip(GRPC_PREFIX_BYTES).collect())
     }
 
     fn request(&self, request: hyper::http::request::Builder, body: Bytes) -> Result<Request<Full<Bytes>>> {
@@ -152,7 +156,41 @@ impl Collector {
     }
 }
 
-fn check_status<B>(response: &Response<B>) -> Result<()> {
-    ensure!(response.status().is_success(), "the collector answered {}", response.status());
+async fn read(response: Response<Incoming>) -> Result<(HeaderMap, Collected<Bytes>)> {
+    let (head, body) = response.into_parts();
+    ensure!(head.status.is_success(), "the collector answered {}", head.status);
+    Ok((head.headers, Limited::new(body, ANSWER_BYTES_MAX).collect().await.map_err(anyhow::Error::msg)?))
+}
+
+/// Fails if the collector has accepted the message but rejects a part of it. The answer for metrics has the same fields.
+fn check_rejections(answer: Bytes) -> Result<()> {
+    let partial =
+        ExportTraceServiceResponse::decode(answer).ok().and_then(|it| it.partial_success).unwrap_or_default();
+    ensure!(
+        partial.rejected_spans == 0,
+        "the collector rejected {} items: {}",
+        partial.rejected_spans,
+        partial.error_message
+    );
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use opentelemetry_proto::tonic::collector::metrics::v1::{
+        ExportMetricsPartialSuccess, ExportMetricsServiceResponse,
+    };
+
+    use super::*;
+
+    #[test]
+    fn partial_success_is_a_failure() {
+        let partial = ExportMetricsPartialSuccess { rejected_data_points: 99, error_message: "quota".into() };
+        let answer = ExportMetricsServiceResponse { partial_success: Some(partial) }.encode_to_vec();
+        assert_eq!(
+            check_rejections(answer.into()).unwrap_err().to_string(),
+            "the collector rejected 99 items: quota"
+        );
+        assert!(check_rejections(Bytes::new()).is_ok());
+    }
 }

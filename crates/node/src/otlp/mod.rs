@@ -23,7 +23,7 @@ use opentelemetry_proto::transform::trace::tonic::group_spans_by_resource_and_sc
 use opentelemetry_sdk::Resource;
 use opentelemetry_sdk::error::OTelSdkResult;
 use opentelemetry_sdk::resource::EnvResourceDetector;
-use opentelemetry_sdk::trace::{Sampler, SdkTracerProvider, SpanData, SpanExporter};
+use opentelemetry_sdk::trace::{BatchSpanProcessor, Sampler, SdkTracerProvider, SpanData, SpanExporter};
 
 use self::collector::Collector;
 pub(crate) use self::collector::failures;
@@ -51,10 +51,13 @@ impl Exporters {
             // The SDK reads the variable.
             None => opentelemetry_sdk::trace::Config::default().sampler,
         };
+        let spans = Spans { collector, resource: resource(config) };
         let provider = SdkTracerProvider::builder()
             .with_resource(resource(config))
             .with_sampler(take_over::AlwaysSampled(sampler))
-            .with_batch_exporter(Spans { collector, resource: resource(config) })
+            .with_span_processor(
+                BatchSpanProcessor::builder(spans).with_batch_config(settings::batches()).build(),
+            )
             .build();
         observe::install_tracer(BoxedTracer::new(Box::new(provider.tracer("tenure"))));
         tokio::spawn(take_over::trace_each(replica.clone(), provider.tracer("tenure")));
@@ -66,6 +69,11 @@ impl Exporters {
         // A failed export is logged where it fails.
         let _ = self.0.map(|provider| provider.shutdown_with_timeout(FLUSH_TIMEOUT));
     }
+}
+
+/// Returns the reason why the settings of the node's file would send nothing. The service can have other variables than the caller.
+pub(crate) fn check(config: &Config) -> Result<(), String> {
+    Settings::read(Signal::Traces, &config.telemetry, &|_| None)?.map(Collector::new).transpose().map(drop)
 }
 
 fn open(signal: Signal, config: &Config) -> Option<Collector> {

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use hyper::header::{HeaderName, HeaderValue};
 use hyper::{HeaderMap, Uri};
+use opentelemetry_sdk::trace::{BatchConfig, BatchConfigBuilder};
 use percent_encoding::percent_decode_str;
 use venue::Endpoint;
 
@@ -15,6 +16,15 @@ use crate::config::Telemetry;
 /// Defaults of the OpenTelemetry specification.
 const TIMEOUT: Duration = Duration::from_secs(10);
 const METRICS_INTERVAL: Duration = Duration::from_secs(60);
+const SPANS_INTERVAL: Duration = Duration::from_secs(5);
+const QUEUED_SPANS: u64 = 2_048;
+const BATCH_SPANS: usize = 512;
+
+/// Maximum size of the queue of spans, some 50 MB.
+const QUEUED_SPANS_MAX: u64 = 100_000;
+
+/// Maximum of a timeout or an interval: one day.
+const MILLISECONDS_MAX: u64 = 86_400_000;
 
 /// Shortest time between two exports of the metrics. Each one reads all positions.
 pub(crate) const METRICS_INTERVAL_MIN: Duration = Duration::from_secs(1);
@@ -62,12 +72,16 @@ impl Settings {
         let setting = |name: &str| own(name).or_else(|| common(name));
         let wrong = |name: &'static str| move |why: String| format!("OTEL_EXPORTER_OTLP_{name} {why}");
 
+        let exporter = format!("OTEL_{upper}_EXPORTER");
+        let exporters = variable(&exporter).map_or_else(|| "otlp".to_owned(), |it| it.to_lowercase());
         let is_disabled = variable("OTEL_SDK_DISABLED").is_some_and(|it| it.eq_ignore_ascii_case("true"))
-            || variable(&format!("OTEL_{upper}_EXPORTER"))
-                .is_some_and(|it| !it.to_lowercase().contains("otlp"));
+            || exporters == "none";
         let Some(url) = setting("ENDPOINT").or_else(|| file.endpoint.clone()).filter(|_| !is_disabled) else {
             return Ok(None);
         };
+        if !exporters.contains("otlp") {
+            return Err(format!("{exporter} is {exporters:?}; it must be \"otlp\" or \"none\""));
+        }
         let mut address = Address::parse(&url).map_err(wrong("ENDPOINT"))?;
         if own("ENDPOINT").is_none() {
             address.path = format!("{}/v1/{}", address.path.trim_end_matches('/'), signal.name());
@@ -86,16 +100,27 @@ impl Settings {
             protocol: protocol.as_deref().map(Protocol::parse).transpose().map_err(wrong("PROTOCOL"))?,
             headers,
             authority: setting("CERTIFICATE").map(PathBuf::from).or_else(|| file.authority.clone()),
-            timeout: setting("TIMEOUT").and_then(milliseconds).unwrap_or(TIMEOUT),
+            timeout: milliseconds("OTEL_EXPORTER_OTLP_TIMEOUT", setting("TIMEOUT")).unwrap_or(TIMEOUT),
         }))
     }
 }
 
 pub(super) fn metrics_interval(file: &Telemetry) -> Duration {
-    let given = variable("OTEL_METRIC_EXPORT_INTERVAL")
-        .and_then(milliseconds)
-        .or(file.metrics_interval.map(|it| it.0));
+    const NAME: &str = "OTEL_METRIC_EXPORT_INTERVAL";
+    let given = milliseconds(NAME, variable(NAME)).or(file.metrics_interval.map(|it| it.0));
     given.unwrap_or(METRICS_INTERVAL).max(METRICS_INTERVAL_MIN)
+}
+
+/// Returns the size of the queue of spans and the time between exports. The SDK would take any size, and allocates it at once.
+pub(super) fn batches() -> BatchConfig {
+    const SIZE: &str = "OTEL_BSP_MAX_QUEUE_SIZE";
+    const DELAY: &str = "OTEL_BSP_SCHEDULE_DELAY";
+    let size = number(SIZE, variable(SIZE), QUEUED_SPANS_MAX).unwrap_or(QUEUED_SPANS);
+    BatchConfigBuilder::default()
+        .with_max_queue_size(size as usize)
+        .with_max_export_batch_size(BATCH_SPANS)
+        .with_scheduled_delay(milliseconds(DELAY, variable(DELAY)).unwrap_or(SPANS_INTERVAL))
+        .build()
 }
 
 /// Returns a variable of the environment. An empty one counts as not set.
@@ -103,8 +128,20 @@ pub(super) fn variable(name: &str) -> Option<String> {
     std::env::var(name).ok().map(|value| value.trim().to_owned()).filter(|value| !value.is_empty())
 }
 
-fn milliseconds(text: String) -> Option<Duration> {
-    text.parse().ok().filter(|ms| *ms > 0).map(Duration::from_millis)
+fn milliseconds(name: &str, text: Option<String>) -> Option<Duration> {
+    number(name, text, MILLISECONDS_MAX).map(Duration::from_millis)
+}
+
+/// Warns of a text that is no number from 1 to `max`. The default applies then, as the specification demands.
+fn number(name: &str, text: Option<String>, max: u64) -> Option<u64> {
+    let text = text?;
+    let number = text.parse().ok().filter(|number| (1..=max).contains(number));
+    if number.is_none() {
+        tracing::warn!(
+            "{name} is {text:?}, so the default applies; it must be a number from 1 to {max}, without a unit"
+        );
+    }
+    number
 }
 
 fn headers(text: &str) -> Result<HeaderMap, String> {
@@ -185,5 +222,12 @@ mod tests {
             let error = read(&[variable]).unwrap_err();
             assert!(error.starts_with(variable.0) && !error.contains("hunter2"), "{error}");
         }
+    }
+
+    #[test]
+    fn wrong_number_leaves_the_default() {
+        let size = |text: &str| number("SIZE", Some(text.into()), QUEUED_SPANS_MAX);
+        assert_eq!(["100000", "100001", "0", "5s"].map(size), [Some(QUEUED_SPANS_MAX), None, None, None]);
+        assert!(read(&[("OTEL_TRACES_EXPORTER", "console")]).unwrap_err().contains("otlp"));
     }
 }
