@@ -18,12 +18,18 @@ pub(super) fn write(activity: &Activity, trace: Option<Trace>) {
         }
         Activity::OrderRefused { intent, order, reasons } => {
             let Intent { key, account, strategy, symbol, quantity, lease, token, .. } = &**intent;
-            warn!(
-                target: "refusals",
-                order = order.map(display), %key, %account, %strategy, %symbol, %quantity, %lease, %token,
-                code = reasons.first().map(Reason::code), reason = explanation::joined(reasons), trace_id,
-                "order refused"
-            );
+            // The target of a line is a constant.
+            macro_rules! refused {
+                ($target:literal) => {
+                    warn!(
+                        target: $target,
+                        order = order.map(display), %key, %account, %strategy, %symbol, %quantity, %lease, %token,
+                        code = reasons.first().map(Reason::code), reason = explanation::joined(reasons), trace_id,
+                        "order refused"
+                    )
+                };
+            }
+            if order.is_some() { refused!("trading") } else { refused!("refusals") }
         }
         Activity::CancelRefused { order, lease, token, reasons } => warn!(
             target: "refusals",

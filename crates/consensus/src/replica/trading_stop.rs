@@ -5,6 +5,7 @@
 //! operator is told so.
 
 use domain::{Action, RequestId};
+use observe::Trace;
 use tokio::sync::oneshot;
 
 use super::Replica;
@@ -54,6 +55,7 @@ impl Replica {
         work: impl Future<Output = T> + Send + 'static,
     ) -> Option<T> {
         let (done, result) = oneshot::channel();
+        let work = Trace::scope(Trace::current(), work);
         self.shared.environment.task("finish", async move { drop(done.send(work.await)) });
         result.await.ok()
     }

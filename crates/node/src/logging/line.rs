@@ -34,11 +34,10 @@ impl Line {
         line
     }
 
-    /// Returns a value that is equal for repeats; `None` for a line that is never left out.
-    pub(super) fn kind(&self) -> Option<u64> {
+    /// Returns the hash of the [`SUBJECTS`]; `None` for a line that is never left out.
+    pub(super) fn subject(&self) -> Option<u64> {
         (*self.metadata.level() <= Level::INFO && self.metadata.target() != TRADING).then(|| {
             let mut hasher = DefaultHasher::new();
-            self.metadata.callsite().hash(&mut hasher);
             self.fields().filter(|(name, _)| SUBJECTS.contains(name)).for_each(|it| it.hash(&mut hasher));
             hasher.finish()
         })
@@ -156,7 +155,7 @@ mod tests {
                 .for_each(|(strategy, key)| tracing::warn!(strategy, key, "refused"));
             tracing::info!(target: "trading", "order");
         });
-        assert!(lines[0].kind() == lines[1].kind() && lines[0].kind() != lines[2].kind());
-        assert_eq!(lines[3].kind(), None);
+        assert!(lines[0].subject() == lines[1].subject() && lines[0].subject() != lines[2].subject());
+        assert_eq!(lines[3].subject(), None);
     }
 }

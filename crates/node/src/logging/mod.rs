@@ -43,8 +43,7 @@ pub fn start() {
     let filter = std::env::var(VARIABLE).ok().filter(|filter| check(filter).is_ok());
     let (filter, handle) = reload::Layer::new(parse(filter.as_deref()));
     let _ = FILTER.set(handle);
-    let lines =
-        Lines { is_json: !io::stderr().is_terminal(), repeats: Mutex::new(Repeats::new(Instant::now())) };
+    let lines = Lines { is_json: !io::stderr().is_terminal(), repeats: Mutex::default() };
     tracing_subscriber::registry().with(filter).with(filter_fn(has_no_secrets)).with(lines).init();
 }
 
@@ -99,9 +98,10 @@ struct Lines {
 impl<S: Subscriber> Layer<S> for Lines {
     fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {
         let mut line = Line::of(event, NODE.get().copied());
-        if let Some(kind) = line.kind() {
+        if let Some(subject) = line.subject() {
             let mut repeats = self.repeats.lock().unwrap_or_else(PoisonError::into_inner);
-            let Some(suppressed) = repeats.admit(kind, Instant::now()) else { return };
+            let statement = repeats.entry(event.metadata().callsite()).or_default();
+            let Some(suppressed) = statement.admit(subject, Instant::now()) else { return };
             line.set_suppressed(suppressed);
         }
         let now = SystemTime::now();

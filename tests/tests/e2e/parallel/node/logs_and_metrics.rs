@@ -36,7 +36,11 @@ fn each_change_has_one_line() {
         http::post(port, "/api/v1/orders", &gateway::market_order("stale", token + 1)).await?;
         let mut leases = grpc::leases(cluster.api(1))?;
         ensure!(leases.renew(grpc::renew("manual", "test", token + 1)).await.is_err());
-        cluster.cli().json(&["kill-switch", "engage", "--reason", "odd \"fills\"", "--yes"]).await?;
+        let engage = json!({"reason": "odd \"fills\""}).to_string();
+        http::send_as(port, "POST /api/v1/kill-switches/all/engage", &head, &engage)
+            .await?
+            .response()
+            .await?;
 
         let expected = [
             json!({"key": "traced", "status": "SUBMITTING", "trace_id": TRACE, "strategy": "manual", "lease": "manual", "token": token}),
@@ -45,7 +49,7 @@ fn each_change_has_one_line() {
             json!({"order": resting.to_string(), "status": "CANCELED"}),
             json!({"message": "order refused", "key": "stale", "code": "FENCED", "level": "WARN"}),
             json!({"message": "lease request fenced", "lease": "manual", "current_token": token}),
-            json!({"message": "audit", "reason": "odd \"fills\""}),
+            json!({"message": "audit", "trace_id": TRACE, "reason": "odd \"fills\""}),
         ];
         for fields in &expected {
             line(&cluster, fields).await?;
@@ -96,6 +100,11 @@ fn lost_quorum_is_an_error() {
         let mut cluster = Cluster::start().await?;
         let (leader, followers, pids) =
             (cluster.leader().await?, cluster.followers().await?, cluster.pids().await?);
+        // Refusals about many names must not use up the limits of other lines.
+        let mut leases = grpc::leases(cluster.api(leader))?;
+        for name in 0..400 {
+            ensure!(leases.renew(grpc::renew(&format!("free-{name}"), "test", 1)).await.is_err());
+        }
         for node in &followers {
             cluster.signal_pid(*node, pids[node], Signal::STOP)?;
         }
