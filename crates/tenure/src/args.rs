@@ -31,6 +31,7 @@ use crate::command::venue::VenueCommand;
 use crate::dev::Dev;
 use crate::doctor::Doctor;
 use crate::exec::Guard;
+use crate::experiment::ExperimentCommand;
 use crate::output::Format;
 use crate::transport::TlsFlags;
 use crate::venue_sim::VenueSim;
@@ -174,6 +175,9 @@ pub enum Command {
     Venue(VenueCommand),
     /// Run a simulated exchange with the wire format of Binance Spot.
     VenueSim(VenueSim),
+    /// Run your bot against a local cluster, inject faults, and test a hypothesis.
+    #[command(subcommand)]
+    Experiment(ExperimentCommand),
     /// Measure throughput and latency under load.
     #[command(subcommand)]
     Bench(Bench),

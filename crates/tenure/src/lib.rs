@@ -12,6 +12,7 @@ mod doctor;
 #[cfg(test)]
 mod documented;
 mod exec;
+mod experiment;
 mod failure;
 mod local;
 mod output;
@@ -54,6 +55,7 @@ pub fn run() -> ExitCode {
             .load()
             .map_err(Into::into)
             .and_then(|options| exec::run(exec, &args.endpoints, options, format)),
+        Command::Experiment(command) => experiment::run(command, format),
         Command::LeaseGuard(guard) => exec::run_guard(guard, format),
         _ => command::run(args, &slips::Names::of(&matches)).map(done),
     };

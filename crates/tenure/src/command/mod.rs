@@ -132,6 +132,7 @@ async fn ask_cluster(client: &Client, command: Command, format: Format) -> Resul
         | Command::Node(_)
         | Command::Config(Config::Check { .. })
         | Command::VenueSim(_)
+        | Command::Experiment(_)
         | Command::Redis(_)
         | Command::Completion { .. }
         | Command::Recover { .. }

@@ -24,8 +24,8 @@ mod boot_clock;
 mod guard;
 mod guard_link;
 mod keeper;
-mod process_tree;
-mod stop_signals;
+pub mod process_tree;
+pub mod stop_signals;
 mod supervision;
 mod terms;
 

@@ -4,7 +4,8 @@
 //! program is not assumed after a signal but waited for.
 //!
 //! `guard.rs` signals, kills and reaps the program through it. `keeper.rs` kills through it the processes that a dead guard has
-//! left. An error of the kernel ends the process that gets it. If that is the guard, the keeper kills the rest.
+//! left. An error of the kernel ends the process that gets it. If that is the guard, the keeper kills the rest. Experiments
+//! use it for the bot.
 
 use std::io;
 
@@ -77,10 +78,24 @@ pub fn code_of(status: WaitStatus) -> u8 {
     code.and_then(|code| u8::try_from(code).ok()).unwrap_or(u8::MAX)
 }
 
-/// Lists the children of all threads of this process.
+/// Lists all descendants of a process, parents first. Leaves out those that exit during the listing.
+pub fn descendants(of: Pid) -> Vec<Pid> {
+    let (mut found, mut next) = (vec![of], 0);
+    while let Some(parent) = found.get(next) {
+        found.extend(children_of(&parent.as_raw_nonzero().to_string()).unwrap_or_default());
+        next += 1;
+    }
+    found.split_off(1)
+}
+
 fn children() -> io::Result<Vec<Pid>> {
+    children_of("self")
+}
+
+/// Lists the children of all threads of a process.
+fn children_of(process: &str) -> io::Result<Vec<Pid>> {
     let mut children = Vec::new();
-    for thread in std::fs::read_dir("/proc/self/task")? {
+    for thread in std::fs::read_dir(format!("/proc/{process}/task"))? {
         // A thread can exit after it was listed. Its children then belong to another thread.
         let listed = match std::fs::read_to_string(thread?.path().join("children")) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => continue,

@@ -6,6 +6,7 @@ mod cancel_all;
 pub(crate) mod closed_orders;
 mod desk;
 mod exchange;
+mod experiments;
 pub(crate) mod gateway;
 mod gateway_clients;
 mod keys;

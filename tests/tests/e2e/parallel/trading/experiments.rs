@@ -1,0 +1,186 @@
+//! `tenure experiment run`: its verdicts on a good and a faulty bot, its abort, and that nothing gets in or survives.
+
+use std::ffi::OsStr;
+use std::path::{Path, PathBuf};
+use std::process::Stdio;
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use rustix::process::Signal;
+use serde_json::Value;
+use tempfile::TempDir;
+use tests::bots::SCRIPT;
+use tests::{process, suite, wait};
+use tokio::process::{Child, Command};
+
+const FROZEN: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../deploy/experiments/bot-frozen.toml");
+const CARELESS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/clients/experiment/ignores_lease.py");
+
+/// Time limit for a run, far above its length on a loaded machine.
+const LIMIT: Duration = Duration::from_secs(150);
+
+/// A bot that only holds its lease, and has a grandchild in a session of its own.
+const IDLE: &str = r#"["sh", "-c", "env; (setsid sleep 600 &); exec tenure lease exec desk -- sleep 600"]"#;
+
+struct Experiment {
+    runner: Child,
+    directory: TempDir,
+}
+
+impl Experiment {
+    fn start(file: &str, bot: &[&OsStr]) -> Result<Self> {
+        let directory = tempfile::tempdir()?;
+        let path = directory.path().join("experiment.toml");
+        std::fs::write(&path, file)?;
+        let mut runner = Command::new(suite::binary());
+        runner
+            .args(["experiment", "run", "-o", "json", "--logs"])
+            .arg(directory.path())
+            .arg(path)
+            .arg("--")
+            .args(bot);
+        runner
+            .env("REAL_API_KEY", "planted")
+            .env("TENURE_TOKEN", "planted")
+            .env("TENURE_ENDPOINTS", "unix:/planted");
+        Ok(Self { runner: runner.stdout(Stdio::piped()).kill_on_drop(true).spawn()?, directory })
+    }
+
+    /// Starts an experiment with a bot that places no orders.
+    fn idle(command: &str, within: &str, rest: &str) -> Result<Self> {
+        let bot = format!(
+            "[bot]\nlease = 'desk'\ncommand = {command}\n[steady_state]\norders = 0\nwithin = '{within}'"
+        );
+        Self::start(&format!("hypothesis = 'h'\n{bot}\n[[fault]]\n{rest}"), &[])
+    }
+
+    /// Waits for the verdict. Checks its outcome, the exit code, and that no process is left.
+    async fn verdict(self, outcome: &str) -> Result<(Value, String)> {
+        let output = tokio::time::timeout(LIMIT, self.runner.wait_with_output()).await??;
+        let (path, verdict) =
+            (self.directory.path().to_owned(), serde_json::from_slice::<Value>(&output.stdout));
+        suite::keep_on_failure(self.directory);
+        let (verdict, passed) = (verdict?, outcome == "passed");
+        ensure!(verdict["outcome"] == outcome && verdict["passed"] == passed, "{verdict:#}");
+        ensure!(output.status.code() == Some(i32::from(!passed)), "{}", output.status);
+        ensure!(processes(&path)?.is_empty(), "left: {:?}", processes(&path)?);
+        let logs = PathBuf::from(verdict["logs"].as_str().context("no logs")?);
+        Ok((verdict, std::fs::read_to_string(logs.join("bot1.log"))?))
+    }
+
+    /// Sends the runner a signal when both `sleep` of [`IDLE`] run.
+    async fn interrupt(&self, signal: Signal) -> Result<()> {
+        wait::until(LIMIT, "the bot's processes", || async {
+            let sleeping =
+                processes(self.directory.path())?.iter().filter(|it| it.starts_with("sleep")).count();
+            Ok((sleeping == 2).then_some(()))
+        })
+        .await?;
+        process::signal(self.runner.id().context("the runner has exited")?, signal)
+    }
+}
+
+/// Returns the command lines of the processes that have the directory in their arguments or their environment.
+fn processes(directory: &Path) -> Result<Vec<String>> {
+    let directory = directory.to_str().context("not UTF-8")?;
+    let of_run = std::fs::read_dir("/proc")?.flatten().filter_map(|process| {
+        let read = |name| {
+            Some(String::from_utf8_lossy(&std::fs::read(process.path().join(name)).ok()?).into_owned())
+        };
+        let (command, environment) = (read("cmdline")?, read("environ")?);
+        (command.contains(directory) || environment.contains(directory)).then_some(command)
+    });
+    Ok(of_run.collect())
+}
+
+/// Returns the example without the limits that depend on speed. The freeze is longer, because an election extends the lease.
+fn frozen_bot() -> Result<String> {
+    let example = std::fs::read_to_string(FROZEN)?.replace("for = \"8s\"", "for = \"12s\"");
+    let example = example.replace("within = \"30s\"", "within = \"60s\"");
+    let lines =
+        example.lines().filter(|line| !line.starts_with("trading_pause") && !line.starts_with("bot_exits"));
+    Ok(format!("observe_for = '2s'\n{}", lines.collect::<Vec<_>>().join("\n")))
+}
+
+fn check<'a>(verdict: &'a Value, name: &str) -> Result<&'a Value> {
+    let mut checks = verdict["checks"].as_array().into_iter().flatten();
+    checks.find(|check| check["name"] == name).with_context(|| format!("no {name} in {verdict:#}"))
+}
+
+#[test]
+fn manual_bot_passes() {
+    let Some(python) = suite::tool("experiment_passes", "TENURE_PYTHON") else { return };
+    suite::parallel("experiment_passes", async {
+        let bot = [&python, OsStr::new(SCRIPT), OsStr::new("${TENURE_BASE_PORT}")];
+        let (verdict, _) = Experiment::start(&frozen_bot()?, &bot)?.verdict("passed").await?;
+        let timeline = verdict["timeline"].to_string();
+        ensure!(
+            timeline.contains("bot 1 holds") && timeline.contains("bot 2 holds"),
+            "no take-over: {timeline}"
+        );
+        ensure!(timeline.contains(" stops: "), "the frozen bot did not stop: {timeline}");
+        Ok(())
+    });
+}
+
+#[test]
+fn bot_that_ignores_lease_fails() {
+    let Some(python) = suite::tool("experiment_fails", "TENURE_PYTHON") else { return };
+    suite::parallel("experiment_fails", async {
+        let bot = [&python, OsStr::new(CARELESS)];
+        // This bot keeps its orders out of the log, which must not be the reason.
+        let file = frozen_bot()?.replace("mismatches_max = 0", "");
+        let (verdict, _) = Experiment::start(&file, &bot)?.verdict("failed").await?;
+        let orders = check(&verdict, "orders_without_lease")?;
+        ensure!(orders["passed"] == false, "{verdict:#}");
+        ensure!(check(&verdict, "fenced_requests")?["value"] != "0", "{verdict:#}");
+        // Its orders as the holder, before the fault, are no evidence.
+        let first =
+            orders["evidence"][0].as_str().and_then(|line| line.split_once("s: ")).context("no evidence")?;
+        ensure!(first.0.parse::<f64>()? > 1.0, "{verdict:#}");
+        Ok(())
+    });
+}
+
+#[test]
+fn abort_condition_stops_faults() {
+    suite::parallel("experiment_aborts", async {
+        let faults = "at = '0s'\ncut = ['nodes', 'nodes']\n[[fault]]\nat = '1h'\nkill = 'bots'\n";
+        let experiment =
+            Experiment::idle(IDLE, "60s", &format!("{faults}[abort]\nlease_vacancy_max = '1s'"))?;
+        let (verdict, environment) = experiment.verdict("aborted").await?;
+        ensure!(verdict["reason"].to_string().contains("lease_vacancy"), "{verdict:#}");
+        ensure!(
+            environment.contains("TENURE_BASE_PORT=") && !environment.contains("planted"),
+            "{environment}"
+        );
+        Ok(())
+    });
+}
+
+#[test]
+fn unconnected_bot_gets_no_fault() {
+    suite::parallel("experiment_unconnected", async {
+        let experiment = Experiment::idle("['sleep', '600']", "1s", "at = '0s'\nkill = 'leader'")?;
+        let (verdict, _) = experiment.verdict("inconclusive").await?;
+        ensure!(verdict["reason"].to_string().contains("bot 1 has not connected"), "{verdict:#}");
+        ensure!(!verdict["timeline"].to_string().contains("kill"), "{verdict:#}");
+        Ok(())
+    });
+}
+
+#[test]
+fn nothing_survives_signal() {
+    suite::parallel("experiment_signals", async {
+        let start = || Experiment::idle(IDLE, "60s", "at = '1h'\nkill = 'leader'");
+        let interrupted = start()?;
+        interrupted.interrupt(Signal::INT).await?;
+        interrupted.verdict("interrupted").await?;
+        let killed = start()?;
+        killed.interrupt(Signal::KILL).await?;
+        wait::until(LIMIT, "the end of all processes", || async {
+            Ok(processes(killed.directory.path())?.is_empty().then_some(()))
+        })
+        .await
+    });
+}
