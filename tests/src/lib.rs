@@ -1,7 +1,7 @@
 //! Harness of the end-to-end tests: the real binary in processes, clients, faults, judges and figures.
 //!
 //! Read [`suite`] first: it decides when a test runs and what it may assume. The other modules by purpose:
-//! - processes: [`cluster`], [`node`], [`exchange`], [`redis_server`], [`process`] (signals), [`ports`];
+//! - processes: [`cluster`], [`node`], [`exchange`], [`redis_server`], [`monitoring`], [`process`] (signals), [`ports`];
 //! - clients: [`cli`], [`resp`], [`grpc`], [`http`], and [`authority`] for their certificates;
 //! - load: [`load`] with the checks of [`ledger`], [`idle_clients`] (idle clients), [`differential`] (comparison with
 //!   redis-server);
@@ -33,6 +33,7 @@ pub mod ledger;
 pub mod load;
 pub mod machine_stalls;
 pub mod manual;
+pub mod monitoring;
 pub mod node;
 pub mod operator;
 pub mod order_desk;

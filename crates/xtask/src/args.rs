@@ -8,6 +8,9 @@ use planted::Bug;
 /// Longest soak test: a day. For more, run it again.
 const MINUTES_MAX: u64 = 24 * 60;
 
+/// Shortest run that gives every panel data: the burn rates are recorded once a minute.
+const ALERTS_MINUTES_MIN: u64 = 3;
+
 /// Longest run of a fuzz target: a day. The next run continues it.
 const FUZZ_SECONDS_MAX: i64 = 24 * 60 * 60;
 
@@ -108,6 +111,12 @@ pub(crate) enum Task {
         /// Seed of the mistakes
         #[arg(long, default_value_t = 1)]
         seed: u64,
+    },
+    /// Run Prometheus and Alertmanager beside real nodes: each fault must deliver its alert, and normal trading none (25 minutes)
+    Alerts {
+        /// Duration of the normal trading
+        #[arg(long, default_value_t = 20, value_parser = value_parser!(u64).range(ALERTS_MINUTES_MIN..=MINUTES_MAX))]
+        minutes: u64,
     },
     /// Measure the release build on this machine
     #[command(subcommand)]
@@ -234,6 +243,7 @@ mod tests {
             "bench etcd --trial",
             "bench take-over --kills 3 --trial",
             "power --cuts 5000",
+            "alerts --minutes 3",
         ] {
             assert!(parses(line), "{line}");
         }
@@ -241,9 +251,14 @@ mod tests {
 
     #[test]
     fn wrong_commands_are_refused() {
-        for line in
-            ["sim", "sim --seed 1 --from 2", "sim --planted none", "soak --minutes 1441", "power --cuts 0"]
-        {
+        for line in [
+            "sim",
+            "sim --seed 1 --from 2",
+            "sim --planted none",
+            "soak --minutes 1441",
+            "power --cuts 0",
+            "alerts --minutes 2",
+        ] {
             assert!(!parses(line), "{line}");
         }
     }

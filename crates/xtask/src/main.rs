@@ -77,6 +77,7 @@ fn dispatch(task: Task) -> Result<bool> {
         Task::Orders { count } => on_request::orders(count),
         Task::Gateway { kills } => on_request::gateway(kills),
         Task::Mistakes { count, seed } => on_request::mistakes(count, seed),
+        Task::Alerts { minutes } => on_request::alerts(minutes),
         Task::Bench(Bench::Etcd { trial: None }) => bench::etcd(),
         Task::Bench(Bench::Etcd { trial: Some(scenario) }) => bench::etcd_trial(scenario.as_deref()),
         Task::Bench(Bench::TakeOver { arguments }) => bench::take_over(&arguments),

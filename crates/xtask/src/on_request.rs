@@ -1,6 +1,6 @@
 //! Long tests that run only on request, because they take long, need root or write into the repository: `cargo xtask
-//! soak …`, `differential`, `power`, `orders`, `gateway`, `mistakes`, `upgrade`, `installed`, `clients`, `fixture N` and `replies
-//! VERSION`. Each but `installed` runs one of the end-to-end tests, and passes its parameters as
+//! soak …`, `differential`, `power`, `orders`, `gateway`, `mistakes`, `alerts`, `upgrade`, `installed`, `clients`, `fixture N`
+//! and `replies VERSION`. Each but `installed` runs one of the end-to-end tests, and passes its parameters as
 //! environment variables.
 
 use std::path::{Path, PathBuf};
@@ -69,6 +69,15 @@ pub(crate) fn mistakes(count: u64, seed: u64) -> Result<bool> {
         ("TENURE_MISTAKES_SEED", seed.to_string().into()),
     ];
     run_test(&Profile::Ci.program()?, "parallel::cluster::mistakes::green_checks_mean_survival", environment)
+}
+
+/// Makes faults that must each deliver an alert, and then trades normally, which must deliver none.
+pub(crate) fn alerts(minutes: u64) -> Result<bool> {
+    let mut environment = tools::monitoring()?;
+    environment.push(("TENURE_ALERTS_MINUTES", minutes.to_string().into()));
+    let program = Profile::Ci.program()?;
+    Ok(run_on(&program, "alerts::faults::each_fault_delivers_its_alert", environment.clone())?
+        && run_on(&program, "alerts::quiet::normal_trading_delivers_no_alert", environment)?)
 }
 
 /// Upgrades nodes of the last release to this build one by one under load, and back, and finishes the upgrade. Builds

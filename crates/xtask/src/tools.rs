@@ -23,6 +23,8 @@ const FAKETIME: &str = "TENURE_FAKETIME";
 const PHP: &str = "TENURE_PHP";
 const RUBY: &str = "TENURE_RUBY";
 const HIREDIS: &str = "TENURE_HIREDIS";
+const PROMETHEUS: &str = "TENURE_PROMETHEUS";
+const ALERTMANAGER: &str = "TENURE_ALERTMANAGER";
 
 /// Libraries of redis-tools that a minimal system lacks.
 const REDIS_LIBRARIES: [&str; 3] = ["libatomic1", "libjemalloc2", "liblzf1"];
@@ -40,6 +42,8 @@ pub(crate) fn install() -> Result<Environment> {
         (PHP, libraries::php()),
         (RUBY, libraries::ruby()),
         (HIREDIS, libraries::hiredis(&tools)),
+        (PROMETHEUS, prometheus(&tools)),
+        (ALERTMANAGER, alertmanager(&tools)),
     ];
     let mut environment = unpacked_libraries(&tools)?;
     for (variable, path) in installed {
@@ -76,24 +80,49 @@ pub(crate) fn shellcheck(tools: &Path) -> Result<PathBuf> {
     debian(tools, &["shellcheck"], "shellcheck")
 }
 
-/// Returns the path of etcd. It is only unpacked, even as root: an installed package would start etcd as a service,
-/// beside the one that is measured.
 pub(crate) fn etcd() -> Result<PathBuf> {
+    server(&target().join("tools"), "etcd-server", "etcd")
+}
+
+/// Returns the environment that names Prometheus and Alertmanager.
+pub(crate) fn monitoring() -> Result<Environment> {
     let tools = target().join("tools");
-    if let Some(path) = find(&tools, "etcd") {
+    Ok(vec![(PROMETHEUS, prometheus(&tools)?.into()), (ALERTMANAGER, alertmanager(&tools)?.into())])
+}
+
+fn prometheus(tools: &Path) -> Result<PathBuf> {
+    server(tools, "prometheus", "prometheus")
+}
+
+/// Returns the path of Alertmanager. Debian's build reads its templates from a fixed directory, so they are copied there.
+fn alertmanager(tools: &Path) -> Result<PathBuf> {
+    let program = server(tools, "prometheus-alertmanager", "prometheus-alertmanager")?;
+    let directory = "usr/share/prometheus/alertmanager";
+    let (unpacked, installed) = (tools.join("debian").join(directory), Path::new("/").join(directory));
+    for name in ["default.tmpl", "email.tmpl"].into_iter().filter(|name| !installed.join(name).exists()) {
+        std::fs::create_dir_all(&installed)
+            .and_then(|()| std::fs::copy(unpacked.join(name), installed.join(name)))
+            .with_context(|| format!("Alertmanager needs /{directory}/{name}; run this once as root"))?;
+    }
+    Ok(program)
+}
+
+/// Returns the path of a server. Its package is only unpacked, even as root: an installed one would start a service.
+fn server(tools: &Path, package: &str, program: &str) -> Result<PathBuf> {
+    if let Some(path) = find(tools, program) {
         return Ok(path);
     }
-    eprintln!("unpacking etcd-server …");
-    let unpacked = unpack(&tools, &["etcd-server"]).or_else(|error| {
+    eprintln!("unpacking {package} …");
+    let unpacked = unpack(tools, &[package]).or_else(|error| {
         if !is_root() {
             return Err(error);
         }
         // The package list may be old or missing.
-        apt(&["update"]).and_then(|()| unpack(&tools, &["etcd-server"]))
+        apt(&["update"]).and_then(|()| unpack(tools, &[package]))
     });
-    let hint = "etcd is missing; install it (Debian: apt-get install etcd-server)";
-    unpacked.context(hint)?;
-    find(&tools, "etcd").context(hint)
+    let hint = || format!("{program} is missing; install it (Debian: apt-get install {package})");
+    unpacked.with_context(hint)?;
+    find(tools, program).with_context(hint)
 }
 
 /// Programs of `cargo xtask dist`, and the Debian packages that contain them.

@@ -1,6 +1,7 @@
 //! Tests that run only for `cargo xtask clients`, `differential`, `soak`, `power`, `orders`, `gateway`, `upgrade`,
-//! `fixture`, `replies` or `bench goals`.
+//! `alerts`, `fixture`, `replies` or `bench goals`.
 
+mod alerts;
 mod clients;
 mod differential;
 mod fixture;

@@ -1,8 +1,9 @@
-//! gRPC and HTTP, and compatibility with the data and the replies of released builds.
+//! gRPC, HTTP and monitoring, and compatibility with the data and the replies of released builds.
 
 pub(crate) mod formats;
 mod grpc;
 mod health;
 mod http_api;
+mod monitoring;
 mod people;
 pub(crate) mod recorded_replies;
