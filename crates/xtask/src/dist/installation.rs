@@ -28,13 +28,15 @@ const MAIN_PID: &str = "systemctl show --property=MainPID --value tenure";
 const STATUS: &str = "systemctl show --property=StatusText --value tenure";
 
 /// Files of the package, with mode, owner and group.
-const FILES: [(&str, &str); 6] = [
+const FILES: [(&str, &str); 8] = [
     ("/usr/bin/tenure", "755 root root"),
     ("/etc/tenure", "2750 root tenure"),
     ("/lib/systemd/system/tenure.service", "644 root root"),
     ("/usr/lib/sysusers.d/tenure.conf", "644 root root"),
     ("/usr/share/bash-completion/completions/tenure", "644 root root"),
     ("/usr/share/doc/tenure/examples/node1.toml", "644 root root"),
+    ("/usr/share/doc/tenure/examples/monitoring/rules/cluster.yml", "644 root root"),
+    ("/usr/share/doc/tenure/deploy/experiments/leader-killed.toml", "644 root root"),
 ];
 
 pub(crate) fn test() -> Result<bool> {
