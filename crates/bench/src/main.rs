@@ -8,7 +8,7 @@
 //! [`etcd`] (the two clusters), [`raw`] and [`machine`] (what they run on), [`cpu`] and [`latency`], [`row`] and
 //! [`report`].
 //!
-//! [`take_over`] is a benchmark of its own, of failovers of a trading desk.
+//! [`take_over`] is a benchmark of its own, of failovers of a trading desk. [`take_over::cost`] compares two builds on that desk.
 
 mod cpu;
 mod etcd;
@@ -76,6 +76,7 @@ fn main() -> ExitCode {
     let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
     let done = match arguments[..] {
         ["take-over", ..] => take_over::run(take_over::Settings::parse_from(arguments)),
+        ["cost", ..] => take_over::cost::run(take_over::cost::Settings::parse_from(arguments)),
         _ => bench(&arguments),
     };
     match done {

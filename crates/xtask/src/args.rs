@@ -210,6 +210,12 @@ pub(crate) enum Bench {
         #[arg(allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
+    /// Compare the processor time of lease writes and orders with that of another build (2 minutes)
+    Cost {
+        /// The other program, and `--rounds N`
+        #[arg(allow_hyphen_values = true)]
+        arguments: Vec<String>,
+    },
     /// Run the end-to-end tests that measure times, and fail if a time misses its goal; writes target/figures
     Goals,
 }

@@ -31,9 +31,9 @@ pub(crate) fn etcd_trial(scenario: Option<&str>) -> Result<bool> {
     run(ROUNDS_TRIAL, SECONDS_TRIAL, &data(), scenario)
 }
 
-/// Measures failovers of a desk of real size. The benchmark parses its own arguments.
-pub(crate) fn take_over(arguments: &[String]) -> Result<bool> {
-    succeeds(build()?.arg("take-over").args(arguments).env("TENURE_BENCH_DATA", data()))
+/// Runs a benchmark of a trading desk, which parses its own arguments.
+pub(crate) fn on_desk(name: &str, arguments: &[String]) -> Result<bool> {
+    succeeds(build()?.arg(name).args(arguments).env("TENURE_BENCH_DATA", data()))
 }
 
 /// Runs the end-to-end tests that measure times, and checks each time against its goal.

@@ -14,7 +14,7 @@ use tests::cli::Cli;
 use tests::exchange::Exchange;
 use tests::node::{Node, NodeFile};
 use tests::ports::Ports;
-use tests::{grpc, http, trading, wait};
+use tests::{grpc, http, suite, trading, wait};
 use tokio::time::sleep;
 
 use super::audit::Audit;
@@ -58,13 +58,18 @@ pub(super) struct Desk {
 impl Desk {
     /// Starts the processes and applies the desk file. The accounts may not be open yet.
     pub(super) async fn start(data: &Path, size: Size) -> Result<Self> {
+        Self::start_with(&suite::binary(), data, size).await
+    }
+
+    /// Does the same with nodes of another program.
+    pub(super) async fn start_with(program: &Path, data: &Path, size: Size) -> Result<Self> {
         let directory = tempfile::Builder::new().prefix("take-over-").tempdir_in(data)?.keep();
         // The desk leaves out the two symbols and the two accounts that every simulated exchange has.
         let exchange = Exchange::start_sized(size.symbols + 2, size.accounts + 2, size.round_trip_ms).await?;
         let (ports, accounts) = (Ports::claim()?, Orders::accounts(size));
         let start = |id: u16| {
             let file = NodeFile::new(id.into(), directory.join(id.to_string()), ports.base + 100 * id + 1);
-            with_keys(file, &exchange, &accounts).start()
+            with_keys(NodeFile { binary: program.into(), ..file }, &exchange, &accounts).start()
         };
         let nodes = try_join_all((1..=3).map(start)).await?;
         let cli = cli(&nodes);
@@ -167,7 +172,7 @@ impl Desk {
         self.usage().await?["weight"].as_u64().context("the exchange reports no weight")
     }
 
-    async fn orders_arrived(&self) -> Result<usize> {
+    pub(super) async fn orders_arrived(&self) -> Result<usize> {
         Ok(self.usage().await?["requests"]["POST /api/v3/order"].as_u64().unwrap_or(0).try_into()?)
     }
 

@@ -4,6 +4,7 @@
 //! ends with the `audit` of the log against the exchange's ledger. A failed scenario does not stop the others.
 
 mod audit;
+pub(crate) mod cost;
 mod desk;
 mod figure;
 mod orders;

@@ -8,6 +8,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use serde_json::{Value, json};
 use tests::http;
 use tokio::time::interval;
+use wire::v1;
 
 use super::desk::Size;
 
@@ -31,7 +32,7 @@ pub(super) enum Kind {
 #[derive(Clone)]
 pub(super) struct Orders {
     size: Size,
-    token: u64,
+    pub(super) token: u64,
     count: Rc<Cell<usize>>,
 }
 
@@ -64,6 +65,28 @@ impl Orders {
             "strategy": "bench", "algorithm": "bench", "trader": "bench", "account": account, "symbol": symbol,
             "side": "BUY", "type": "LIMIT", "time_in_force": time_in_force, "quantity": "1", "price": price,
         })
+    }
+
+    /// Returns an order for gRPC that is filled at once.
+    pub(super) fn next_filled(&self, buys: bool) -> v1::NewOrder {
+        let (account, symbol) = self.next_pair();
+        let [lease, strategy, algorithm, trader] = ["bench"; 4].map(str::to_owned);
+        v1::NewOrder {
+            key: format!("{}-{}", wall_ms(SystemTime::now()), self.count.get()),
+            account,
+            symbol,
+            lease,
+            strategy,
+            algorithm,
+            trader,
+            token: self.token,
+            side: if buys { v1::Side::Buy } else { v1::Side::Sell }.into(),
+            r#type: v1::OrderType::Limit.into(),
+            time_in_force: v1::TimeInForce::Ioc.into(),
+            quantity: "0.1".into(),
+            price: Some(if buys { "105" } else { "95" }.into()),
+            ..Default::default()
+        }
     }
 
     /// Submits ten orders a second, without waiting for answers. An order goes to the next node if one does not answer.

@@ -1,0 +1,101 @@
+//! `cargo xtask bench cost OTHER`: the processor time of a lease write and of a filled order, in this build and in another.
+//!
+//! Each program runs a desk of its own, with logs and metrics as by default. The desks take turns, and the one that begins
+//! alternates, so that other work on the machine affects both alike.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use clap::Parser;
+use serde_json::json;
+use tests::{grpc, suite};
+use tokio::time::sleep;
+use wire::v1;
+
+use super::desk::{Desk, Size};
+use crate::cpu::micros;
+
+const SIZE: Size = Size { accounts: 1, symbols: 10, pairs: 10, round_trip_ms: 0 };
+
+/// Operations of one round. Each needs about a second of processor time, a hundred times the resolution of its measurement.
+const WRITES: u32 = 3_000;
+const ORDERS: u32 = 500;
+
+/// Time in which the last reports and log lines of a round are written.
+const SETTLE_TIME: Duration = Duration::from_millis(200);
+
+/// Compare the processor time of lease writes and orders with that of another build.
+#[derive(Debug, Parser)]
+#[command(bin_name = "cargo xtask bench cost")]
+pub(crate) struct Settings {
+    /// The other program, built in the same profile.
+    other: PathBuf,
+    #[arg(long, default_value_t = 10)]
+    rounds: usize,
+    /// Directory for the data and the logs of the nodes.
+    #[arg(long, env = "TENURE_BENCH_DATA")]
+    data: PathBuf,
+}
+
+#[tokio::main(flavor = "current_thread")]
+pub(crate) async fn run(settings: Settings) -> Result<()> {
+    suite::unless_stopped(compare(settings)).await
+}
+
+async fn compare(Settings { other, rounds, data }: Settings) -> Result<()> {
+    std::fs::create_dir_all(&data)?;
+    let desks = [Desk::start(&data, SIZE).await?, Desk::start_with(&other, &data, SIZE).await?];
+    for desk in &desks {
+        desk.wait_open().await?;
+        let unlimited = json!({"orders_per_10_seconds": u32::MAX, "weight_per_minute": 1_000_000});
+        desk.control("/settings", unlimited).await?;
+        round(desk).await?;
+    }
+    let mut costs = [Vec::new(), Vec::new()];
+    for number in 0..rounds {
+        for side in [number % 2, 1 - number % 2] {
+            costs[side].push(round(&desks[side]).await?);
+        }
+    }
+    println!(
+        "| processor time of all nodes | this build | the other | ratio | ratios of the rounds |\n|---|---|---|---|---|"
+    );
+    for (kind, name) in ["lease write", "filled order"].into_iter().enumerate() {
+        let [own, others] =
+            costs.each_ref().map(|it| it.iter().map(|round| round[kind]).sum::<f64>() / rounds as f64);
+        let ratios = || costs[0].iter().zip(&costs[1]).map(|(own, others)| own[kind] / others[kind]);
+        let (least, most) = (ratios().fold(f64::MAX, f64::min), ratios().fold(0.0, f64::max));
+        println!("| {name} | {own:.0} µs | {others:.0} µs | {:.3} | {least:.2} to {most:.2} |", own / others);
+    }
+    for desk in desks {
+        desk.finish().await?;
+    }
+    Ok(())
+}
+
+/// Returns the microseconds of a renewal and of an order. One client sends them to the leader, one at a time.
+async fn round(desk: &Desk) -> Result<[f64; 2]> {
+    let leader = desk.leader().await?;
+    let (port, token) = (desk.nodes[leader].file.first_port, desk.orders.token);
+    let (mut leases, mut orders) = (grpc::leases(port)?, grpc::orders(port)?);
+    let used = async || {
+        sleep(SETTLE_TIME).await;
+        desk.nodes.iter().map(|node| micros(node.pid()?)).sum::<Result<f64>>()
+    };
+    let start = used().await?;
+    for _ in 0..WRITES {
+        leases.renew(grpc::renew("bench", "bench", token)).await?;
+    }
+    let renewed = used().await?;
+    let arrived = desk.orders_arrived().await?;
+    for number in 0..ORDERS {
+        // Each symbol is bought and sold in turn, so that no balance runs out.
+        let order = Some(desk.orders.next_filled((number as usize / SIZE.pairs).is_multiple_of(2)));
+        orders.submit(v1::SubmitRequest { order, request_id: grpc::request_id() }).await?;
+    }
+    let ordered = used().await?;
+    ensure!(desk.orders_arrived().await? == arrived + ORDERS as usize, "not all orders reached the exchange");
+    ensure!(desk.leader().await? == leader, "the leader has changed");
+    Ok([(renewed - start) / f64::from(WRITES), (ordered - renewed) / f64::from(ORDERS)])
+}
