@@ -163,7 +163,7 @@ impl Run<'_> {
             {
                 return None;
             }
-            let holders = tenures.iter().filter(|it| {
+            let mut holders = tenures.iter().filter(|it| {
                 it.from_ms <= at_ms && it.until_ms.is_none_or(|until| at_ms <= until + IN_FLIGHT_MS)
             });
             // An order after the last reads is judged later.
@@ -172,7 +172,7 @@ impl Run<'_> {
             {
                 return None;
             }
-            let state = match holders.last().map(|it| (it.copy, &it.holder)) {
+            let state = match holders.next_back().map(|it| (it.copy, &it.holder)) {
                 None => "the lease was free".to_owned(),
                 Some((Some(copy), _)) => format!("bot {copy} held the lease"),
                 Some((None, holder)) => format!("the holder was {holder:?}, whose copy is unknown"),

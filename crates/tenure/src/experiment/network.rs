@@ -21,10 +21,13 @@ const LOOKUPS: usize = 3;
 /// Sender and receiver of bytes. A sender that is no process of the run has no party, and no faults.
 pub type Direction = (Option<Party>, Option<Party>);
 
+/// The parties at both ends, and the fault between them.
+type ImpairedLinks = ([Vec<Party>; 2], Impairment);
+
 #[derive(Default)]
 pub struct Network {
     /// The impaired links, by the number of their fault.
-    faults: watch::Sender<BTreeMap<usize, ([Vec<Party>; 2], Impairment)>>,
+    faults: watch::Sender<BTreeMap<usize, ImpairedLinks>>,
     /// The process of each node, and the keeper of each bot.
     processes: watch::Sender<BTreeMap<Party, Pid>>,
     /// The time until which each narrow link is busy. All its connections share it.
