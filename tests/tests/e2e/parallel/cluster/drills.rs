@@ -174,13 +174,12 @@ fn throw_away_nodes_end_with_drill() {
         let ended = || async { Ok((!nodes.iter().copied().any(process::is_alive)).then_some(())) };
         wait::until(WITHIN, "the end of the nodes", ended).await?;
         ensure!(!place.is_clean()?);
-        let next = wait::until(WITHIN, "the expiry of the drill's lease", || async {
-            let next = run(&cli, &place.drill("")).await?;
-            // Each attempt is a process.
-            tokio::time::sleep(Duration::from_millis(if next.code == 6 { 500 } else { 0 })).await;
-            Ok((next.code != 6).then_some(next))
-        });
-        passes(next.await?)?;
+        let is_free = || async {
+            let lease = http::get(cluster.http(1), "/api/v1/leases/tenure-drill").await?.body;
+            Ok(lease.contains(r#""holder":null"#).then_some(()))
+        };
+        wait::until(WITHIN, "the expiry of the drill's lease", is_free).await?;
+        passes(run(&cli, &place.drill("")).await?)?;
         ensure!(place.is_clean()?, "the data of the killed drill is left");
         Ok(())
     });
