@@ -15,7 +15,7 @@ use domain::{
     State, Tenure, TermClock, Token, TokenHash, Traces, User, UserName, Value, WallClockOffset,
 };
 
-use crate::desk_digest;
+use crate::{desk_digest, reliability_digest};
 
 /// Returns the digest of an image's state.
 fn digest_of(image: &Image) -> Digest {
@@ -28,7 +28,7 @@ fn digest_of(image: &Image) -> Digest {
     }
 }
 
-type Change = (&'static str, fn(&mut Image));
+pub(crate) type Change = (&'static str, fn(&mut Image));
 
 fn hash(fields: &[(&[u8], &[u8])]) -> Value {
     fields.iter().map(|(field, value)| ((*field).into(), (*value).into())).collect::<Hash>().into()
@@ -101,6 +101,7 @@ fn image_without_trading() -> Image {
         serial: Serial(99),
         now: LogTime::from_ms(50),
         term_clock: Some(term_clock(2, 51)),
+        reliability: Arc::new(reliability_digest::example()),
         keys: vec![
             (
                 Key::new(1, *b"key"),
@@ -349,7 +350,7 @@ fn traces(image: &mut Image) -> &mut Traces {
 #[test]
 fn every_field_changes_the_digest() {
     let mut seen = BTreeMap::from([(digest_of(&full_image()), "the image as it is")]);
-    for (name, change) in CHANGES.iter().chain(desk_digest::CHANGES) {
+    for (name, change) in CHANGES.iter().chain(desk_digest::CHANGES).chain(reliability_digest::CHANGES) {
         let mut image = full_image();
         change(&mut image);
         assert_ne!(image, full_image(), "{name} changes nothing");

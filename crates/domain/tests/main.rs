@@ -37,6 +37,8 @@ mod reason_digests;
 mod reasons;
 mod records;
 mod refusals;
+mod reliability;
+mod reliability_digest;
 mod scripts;
 mod trading;
 mod words;

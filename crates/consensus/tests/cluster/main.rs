@@ -10,6 +10,7 @@ mod guards;
 mod local_acts;
 mod membership;
 mod orders;
+mod outages;
 mod recovery;
 mod restoring;
 mod snapshots;

@@ -212,7 +212,7 @@ impl Uptime {
         if let Some(last) = self.outages.back_mut()
             && last.cause == OutageCause::Quorum
             && !cause.is_unknown()
-            && (last.start_ms..=last.end_ms.saturating_add_unsigned(PAUSE_MS_MAX)).contains(&start_ms)
+            && (last.start_ms..=last.end_ms).contains(&start_ms)
         {
             *last = Outage { end_ms: end_ms.max(last.end_ms), term, ..*last };
             return;

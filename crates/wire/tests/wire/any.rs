@@ -21,6 +21,7 @@ use wire::{Payload, log};
 
 mod access;
 pub(crate) mod orders;
+mod reliability;
 pub(crate) mod trading;
 
 fn value() -> impl Strategy<Value = Arc<[u8]>> {
@@ -174,6 +175,7 @@ fn action() -> BoxedStrategy<Action> {
             audit().prop_map(|audit| Action::ReserveNode { audit: Box::new(audit) }),
             tenure().prop_map(|tenure| Action::RecordTenure(Box::new(tenure))),
             Just(Action::Checkpoint),
+            reliability::action(),
             (node(), any::<u64>(), any::<u128>())
                 .prop_map(|(node, checkpoint, digest)| Action::ReportDigest { node, checkpoint, digest }),
             audit().prop_map(|audit| Action::Audit(Box::new(audit))),
@@ -424,6 +426,7 @@ pub(crate) fn image() -> BoxedStrategy<Image> {
         vec(orders::order(), 0..4),
         vec(orders::tombstone(), 0..4),
         access::access(),
+        reliability::reliability(),
     );
     (single, checkpoint, rows, of_trading)
         .prop_map(|(single, checkpoint, rows, of_trading)| {
@@ -431,7 +434,7 @@ pub(crate) fn image() -> BoxedStrategy<Image> {
             let (keys, outcomes, tenures, sealed, tail, scripts) = rows;
             let scripts: BTreeMap<Sha1, Script> =
                 scripts.into_iter().map(|script| (script.sha(), script)).collect();
-            let (configured, trading, orders, tombstones, access) = of_trading;
+            let (configured, trading, orders, tombstones, access, reliability) = of_trading;
             let tombstones: BTreeMap<StrategyKey, Tombstone> = tombstones.into_iter().collect();
             Image {
                 epoch: Epoch::new(epoch).expect("below 512"),
@@ -455,7 +458,7 @@ pub(crate) fn image() -> BoxedStrategy<Image> {
                 orders: in_order(orders),
                 tombstones: tombstones.into_iter().collect(),
                 access: Arc::new(access),
-                reliability: Arc::default(),
+                reliability: Arc::new(reliability),
             }
         })
         .boxed()

@@ -9,5 +9,6 @@ mod format;
 mod format_3;
 mod format_4;
 mod format_5_orders;
+mod format_5_reliability;
 mod long_rows;
 mod round_trips;

@@ -1,0 +1,201 @@
+//! Outages as `apply` records them from timestamps, tenures and readings of the wall clock; and the last jobs.
+
+use domain::OutageCause::{Clock, Crash, Quorum, Recovery, Restart, Restore, Stall, Transfer};
+use domain::limits::{JOB_SUMMARY_BYTES_MAX, OUTAGES_MAX};
+use domain::{
+    Action, Answer, Audit, Cause, Changes, ClockReading, Command, Epoch, EpochShare, Job, JobKind, Key,
+    NodeId, OutageCause, Position, Refusal, Stamp, State, Tenure,
+};
+
+/// A log whose records begin in term 1, at wall time and log time 0.
+struct Log {
+    state: State,
+    term: u64,
+}
+
+impl Log {
+    fn idle() -> Self {
+        let mut log = Self { state: State::default(), term: 1 };
+        log.read_clock(0, ClockReading::default());
+        log
+    }
+
+    fn with_lease() -> Self {
+        let (mut log, key) = (Self::idle(), Key::new(0, *b"desk"));
+        log.after(0, Action::Acquire { key, holder: (*b"a").into(), ttl_ms: 3_600_000, take_over: false });
+        log
+    }
+
+    fn after(&mut self, ms: u64, action: Action) -> Answer {
+        let stamp = Some(Stamp { term: self.term, time: self.state.now().plus_ms(ms) });
+        self.state
+            .apply(Position { index: 1, offset: 0, term: self.term, stamp }, Command::harmless(action))
+            .answer
+    }
+
+    fn read_clock(&mut self, after_ms: u64, reading: ClockReading) {
+        self.after(after_ms, Action::RecordClock(Box::new(reading)));
+    }
+
+    /// Elects node 2 in the next term.
+    fn elect(&mut self, cause: Cause, active_ms: u64, wall_ms: i64) {
+        self.term += 1;
+        let tenure = Tenure { cause, active_ms, wall_ms, ..crate::log::tenure(self.term, NodeId(2)) };
+        // Twice, as after an unknown outcome.
+        self.after(0, Action::RecordTenure(Box::new(tenure.clone())));
+        self.after(0, Action::RecordTenure(Box::new(tenure)));
+    }
+
+    fn outages(&self) -> Vec<(i64, i64, OutageCause)> {
+        self.state.uptime().unwrap().outages.iter().map(|it| (it.start_ms, it.end_ms, it.cause)).collect()
+    }
+}
+
+fn at(wall_ms: i64) -> ClockReading {
+    ClockReading { wall_ms, ..ClockReading::default() }
+}
+
+fn audit() -> Box<Audit> {
+    let text = String::new;
+    Box::new(Audit {
+        wall_ms: 0,
+        actor: text(),
+        action: "drill restore".into(),
+        subject: text(),
+        reason: text(),
+    })
+}
+
+#[test]
+fn nothing_is_recorded_before_a_reading() {
+    let mut log = Log { state: State::default(), term: 1 };
+    log.after(60_000, Action::Tick);
+    log.elect(Cause::Crash, 700, 90_000);
+    assert!(log.state.image().reliability.is_empty());
+}
+
+#[test]
+fn gap_beyond_the_pause_is_outage() {
+    for (mut log, pause_ms) in [(Log::with_lease(), 1_000), (Log::idle(), 1_800)] {
+        log.state.track_changes(false);
+        log.after(pause_ms, Action::Tick);
+        assert_eq!((log.outages(), log.state.extent().rows), (vec![], 0));
+        log.after(pause_ms + 1, Action::Tick);
+        assert_eq!(log.outages(), [(pause_ms.cast_signed(), 2 * pause_ms.cast_signed() + 1, Quorum)]);
+        assert_eq!(Changes::from(log.state.take_changes()).reliability, Some(log.state.image().reliability));
+    }
+}
+
+#[test]
+fn lost_quorum_and_election_are_one() {
+    let mut log = Log::with_lease();
+    log.after(5_000, Action::Tick);
+    log.after(5_000, Action::Tick);
+    log.elect(Cause::Timeout, 700, 10_700);
+    assert_eq!(log.outages(), [(0, 10_700, Quorum)]);
+    log.after(1, Action::Tick);
+    log.after(5_000, Action::Tick);
+    assert_eq!(log.outages(), [(0, 10_700, Quorum), (10_701, 15_701, Quorum)]);
+}
+
+#[test]
+fn failover_counts_from_last_heartbeat() {
+    for (cause, active_ms, wall_ms, outage) in [
+        (Cause::Crash, 700, 900, (200, 900, Crash)),
+        (Cause::Transfer, 15, 900, (885, 900, Transfer)),
+        // The old leader sent heartbeats, and committed nothing.
+        (Cause::Crash, 700, 1_700, (1_000, 1_700, Crash)),
+        (Cause::Crash, 700, 1_701, (0, 1_701, Quorum)),
+        (Cause::Start, 30, 60_000, (0, 60_000, Restart)),
+    ] {
+        let mut log = Log::with_lease();
+        log.elect(cause, active_ms, wall_ms);
+        assert_eq!(log.outages(), [outage]);
+    }
+}
+
+#[test]
+fn restart_within_a_term_is_outage() {
+    let mut log = Log::idle();
+    log.term = 0;
+    log.elect(Cause::Start, 0, 9_000);
+    assert_eq!(log.outages(), [(0, 9_000, Restart)]);
+}
+
+#[test]
+fn paused_leader_names_a_stall() {
+    for (paused_ms, cause) in [(4_900, Stall), (1_200, Quorum)] {
+        let mut log = Log::idle();
+        log.read_clock(5_000, ClockReading { paused_ms, ..at(5_000) });
+        assert_eq!(log.outages(), [(0, 5_000, cause)]);
+    }
+}
+
+#[test]
+fn skipped_wall_time_is_unknown() {
+    let mut log = Log::idle();
+    log.read_clock(0, at(1_000));
+    assert_eq!(log.outages(), []);
+    log.read_clock(0, at(2_001));
+    assert_eq!(log.outages(), [(1_000, 2_001, Clock)]);
+}
+
+#[test]
+fn step_back_undoes_a_step_forward() {
+    let mut log = Log::idle();
+    log.read_clock(0, at(3_600_000));
+    log.after(5_000, Action::Tick);
+    log.read_clock(0, at(5_000));
+    assert_eq!((log.outages(), log.state.uptime().unwrap().since_ms), (vec![(0, 5_000, Quorum)], 0));
+}
+
+#[test]
+fn skew_between_leaders_is_no_downtime() {
+    for (ahead_ms, expected) in [
+        (60_000, vec![(0, 60_000, Clock), (60_100, 60_800, Crash)]),
+        (-60_000, vec![(-59_900, -59_200, Crash)]),
+    ] {
+        let mut log = Log::idle();
+        log.read_clock(0, ClockReading { ahead_ms: [(NodeId(2), ahead_ms)].into(), ..at(0) });
+        log.elect(Cause::Crash, 700, ahead_ms + 800);
+        assert_eq!(log.outages(), expected);
+    }
+}
+
+#[test]
+fn restore_is_unknown_and_recovery_down() {
+    for (share, cause) in [(EpochShare::ALL, Restore), (EpochShare { number: 1, of: 3 }, Recovery)] {
+        let mut log = Log::idle();
+        log.term += 1;
+        log.after(0, Action::BeginEpoch { after: Epoch::default(), share, audit: audit() });
+        log.read_clock(0, at(50_000));
+        log.elect(Cause::Start, 30, 60_000);
+        assert_eq!((log.outages(), cause.is_unknown()), (vec![(0, 60_000, cause)], cause == Restore));
+    }
+}
+
+#[test]
+fn dropped_outage_moves_start_of_records() {
+    let mut log = Log::idle();
+    for number in 1..=OUTAGES_MAX as i64 {
+        log.elect(Cause::Transfer, 10, number * 100);
+    }
+    assert_eq!((log.outages().len(), log.state.uptime().unwrap().since_ms), (OUTAGES_MAX, 0));
+    log.elect(Cause::Start, 10, 1_000_000);
+    assert_eq!((log.outages().len(), log.state.uptime().unwrap().since_ms), (OUTAGES_MAX, 100));
+}
+
+#[test]
+fn failed_job_keeps_last_success() {
+    let (mut log, kind) = (Log::idle(), JobKind::RestoreDrill);
+    let mut record = |passed, wall_ms, bytes| {
+        let job = Box::new(Job { kind, passed, duration_ms: 1, summary: "x".repeat(bytes), wall_ms });
+        log.after(0, Action::RecordJob { job, audit: Some(audit()) })
+    };
+    assert_eq!(record(true, 1, JOB_SUMMARY_BYTES_MAX), Answer::Done);
+    assert_eq!(record(false, 2, 0), Answer::Done);
+    assert_eq!(record(true, 3, JOB_SUMMARY_BYTES_MAX + 1), Answer::Refused(Refusal::TooLarge));
+    let jobs = log.state.jobs();
+    assert_eq!((jobs.last(kind).map(|job| job.wall_ms), jobs.last_passed_ms(kind)), (Some(2), Some(1)));
+    assert_eq!((jobs.last(JobKind::Backup), log.state.history_tail().len()), (None, 2));
+}

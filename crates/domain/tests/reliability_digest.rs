@@ -1,0 +1,60 @@
+//! The records of outages and jobs for `digest.rs`: an example, and a change of each field.
+
+use std::sync::Arc;
+
+use domain::reliability::jobs::LastJob;
+use domain::reliability::uptime::Interruption;
+use domain::{
+    Image, Job, JobKind, NodeId, Outage, OutageCause, Reliability, TermClock, Uptime, WallClockOffset,
+};
+
+use crate::digest::Change;
+
+pub(crate) fn example() -> Reliability {
+    let job = Job { kind: JobKind::Backup, passed: false, duration_ms: 1, summary: "s".into(), wall_ms: 2 };
+    let uptime = Uptime {
+        since_ms: 3,
+        clock: TermClock { term: 4, wall_zero: WallClockOffset::from_ns(5) },
+        ahead_ms: [(NodeId(6), 7)].into(),
+        interruption: Some(Interruption { last_ms: 8, pause_ms_max: 9, cause: None }),
+        outages: [Outage { start_ms: 10, end_ms: 11, cause: OutageCause::Crash, term: 12 }].into(),
+    };
+    Reliability { uptime: Some(uptime), jobs: [LastJob { job, passed_ms: None }].into_iter().collect() }
+}
+
+pub(crate) const CHANGES: &[Change] = &[
+    ("uptime, none", |image| Arc::make_mut(&mut image.reliability).uptime = None),
+    ("uptime.since_ms", |image| uptime(image).since_ms += 1),
+    ("uptime.clock.term", |image| uptime(image).clock.term += 1),
+    ("uptime.clock.wall_zero", |image| uptime(image).clock.wall_zero = WallClockOffset::default()),
+    ("uptime.ahead_ms, node", |image| uptime(image).ahead_ms = [(NodeId(1), 7)].into()),
+    ("uptime.ahead_ms", |image| uptime(image).ahead_ms = [(NodeId(6), 1)].into()),
+    ("interruption, none", |image| uptime(image).interruption = None),
+    ("interruption.last_ms", |image| interruption(image).last_ms += 1),
+    ("interruption.pause_ms_max", |image| interruption(image).pause_ms_max += 1),
+    ("interruption.cause", |image| interruption(image).cause = Some(OutageCause::Crash)),
+    ("outage.start_ms", |image| uptime(image).outages[0].start_ms += 1),
+    ("outage.end_ms", |image| uptime(image).outages[0].end_ms += 1),
+    ("outage.cause", |image| uptime(image).outages[0].cause = OutageCause::Clock),
+    ("outage.term", |image| uptime(image).outages[0].term += 1),
+    ("job.kind", |image| change_job(image, |last| last.job.kind = JobKind::RestoreDrill)),
+    ("job.passed", |image| change_job(image, |last| last.job.passed = true)),
+    ("job.duration_ms", |image| change_job(image, |last| last.job.duration_ms += 1)),
+    ("job.summary", |image| change_job(image, |last| last.job.summary.clear())),
+    ("job.wall_ms", |image| change_job(image, |last| last.job.wall_ms += 1)),
+    ("job.passed_ms", |image| change_job(image, |last| last.passed_ms = Some(0))),
+];
+
+fn uptime(image: &mut Image) -> &mut Uptime {
+    Arc::make_mut(&mut image.reliability).uptime.as_mut().expect("the example has it")
+}
+
+fn interruption(image: &mut Image) -> &mut Interruption {
+    uptime(image).interruption.as_mut().expect("the example has it")
+}
+
+fn change_job(image: &mut Image, change: fn(&mut LastJob)) {
+    let mut jobs: Vec<LastJob> = image.reliability.jobs.iter().cloned().collect();
+    jobs.iter_mut().for_each(change);
+    Arc::make_mut(&mut image.reliability).jobs = jobs.into_iter().collect();
+}

@@ -1,0 +1,56 @@
+//! Proptest strategies for the records of outages, backups and drills.
+
+use std::collections::BTreeMap;
+
+use domain::reliability::jobs::LastJob;
+use domain::reliability::uptime::Interruption;
+use domain::{
+    Action, ClockReading, Job, JobKind, NodeId, Outage, OutageCause, Reliability, TermClock, Uptime,
+    WallClockOffset,
+};
+use proptest::collection::{btree_map, vec, vec_deque};
+use proptest::option;
+use proptest::prelude::*;
+use proptest::sample::select;
+
+pub(super) fn action() -> BoxedStrategy<Action> {
+    prop_oneof![
+        (job(), option::of(super::audit().prop_map(Box::new)))
+            .prop_map(|(job, audit)| Action::RecordJob { job: Box::new(job), audit }),
+        (any::<i64>(), offsets(), any::<u64>()).prop_map(|(wall_ms, ahead_ms, paused_ms)| {
+            Action::RecordClock(Box::new(ClockReading { wall_ms, ahead_ms, paused_ms }))
+        }),
+    ]
+    .boxed()
+}
+
+pub(super) fn reliability() -> BoxedStrategy<Reliability> {
+    let cause = || select(OutageCause::ALL.to_vec());
+    let outage = (any::<(i64, i64, u64)>(), cause()).prop_map(|((start_ms, end_ms, term), cause)| Outage {
+        start_ms,
+        end_ms,
+        cause,
+        term,
+    });
+    let interruption = (any::<(i64, u64)>(), option::of(cause()))
+        .prop_map(|((last_ms, pause_ms_max), cause)| Interruption { last_ms, pause_ms_max, cause });
+    let uptime = (any::<(i64, u64, i64)>(), offsets(), option::of(interruption), vec_deque(outage, 0..5))
+        .prop_map(|((since_ms, term, wall_ns), ahead_ms, interruption, outages)| {
+            let clock = TermClock { term, wall_zero: WallClockOffset::from_ns(wall_ns) };
+            Uptime { since_ms, clock, ahead_ms, interruption, outages }
+        });
+    let last = (job(), any::<Option<i64>>()).prop_map(|(job, passed_ms)| LastJob { job, passed_ms });
+    (option::of(uptime), vec(last, 0..4))
+        .prop_map(|(uptime, jobs)| Reliability { uptime, jobs: jobs.into_iter().collect() })
+        .boxed()
+}
+
+fn job() -> impl Strategy<Value = Job> {
+    (select(JobKind::ALL.to_vec()), any::<(bool, u64, String, i64)>()).prop_map(
+        |(kind, (passed, duration_ms, summary, wall_ms))| Job { kind, passed, duration_ms, summary, wall_ms },
+    )
+}
+
+fn offsets() -> impl Strategy<Value = BTreeMap<NodeId, i64>> {
+    btree_map(any::<u64>().prop_map(NodeId), any::<i64>(), 0..3)
+}

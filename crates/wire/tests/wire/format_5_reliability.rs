@@ -1,0 +1,61 @@
+//! Golden tests of the records of outages, backups and drills in format version 5.
+
+use std::sync::Arc;
+
+use domain::limits::{JOB_SUMMARY_BYTES_MAX, OUTAGES_MAX};
+use domain::reliability::jobs::LastJob;
+use domain::reliability::uptime::Interruption;
+use domain::{
+    Action, Changes, ClockReading, Command, Digest, FeatureLevel, Image, Job, JobKind, NodeId, Outage,
+    OutageCause, Reliability, TermClock, Uptime, WallClockOffset,
+};
+use wire::required_level;
+
+use crate::any::digest_of;
+use crate::desk::audit;
+use crate::format::{batch, hex};
+
+fn job(kind: JobKind, summary: &str) -> Job {
+    Job { kind, passed: true, duration_ms: 1, summary: summary.into(), wall_ms: 2 }
+}
+
+fn image(outages: impl IntoIterator<Item = Outage>, summary: &str) -> Image {
+    let uptime = Uptime {
+        since_ms: 3,
+        clock: TermClock { term: 4, wall_zero: WallClockOffset::from_ns(5) },
+        ahead_ms: [(NodeId(6), -7)].into(),
+        interruption: Some(Interruption { last_ms: 8, pause_ms_max: 9, cause: Some(OutageCause::Restore) }),
+        outages: outages.into_iter().collect(),
+    };
+    let jobs = JobKind::ALL.map(|kind| LastJob { job: job(kind, summary), passed_ms: Some(2) });
+    let reliability = Arc::new(Reliability { uptime: Some(uptime), jobs: jobs.into_iter().collect() });
+    Image { level: FeatureLevel(5), reliability, ..Image::default() }
+}
+
+#[test]
+fn encoding_and_digest_are_unchanged() {
+    let reading = ClockReading { wall_ms: 1, ahead_ms: [(NodeId(2), -3)].into(), paused_ms: 4 };
+    let mut now = String::new();
+    for (kind, action) in [
+        ("clock", Action::RecordClock(Box::new(reading))),
+        ("job", Action::RecordJob { job: Box::new(job(JobKind::RestoreDrill, "s")), audit: Some(audit()) }),
+    ] {
+        assert_eq!(required_level(&action), FeatureLevel(5));
+        let entry = wire::encode_payload(&batch(vec![Command::harmless(action)]));
+        now.push_str(&format!("{kind} {}\n", hex(&entry)));
+    }
+    let image =
+        image(OutageCause::ALL.map(|cause| Outage { start_ms: 10, end_ms: 11, cause, term: 12 }), "s");
+    for block in wire::encode_state(&image, digest_of(&image)) {
+        now.push_str(&format!("state {}\n", hex(&block)));
+    }
+    assert_eq!(now, include_str!("format_5_reliability.txt"), "the encoding has changed:\n{now}");
+}
+
+#[test]
+fn full_records_fit_one_stored_row() {
+    let outage = Outage { start_ms: i64::MIN, end_ms: i64::MAX, cause: OutageCause::Clock, term: u64::MAX };
+    let changes = Changes::from(image([outage; OUTAGES_MAX], &"x".repeat(JOB_SUMMARY_BYTES_MAX)));
+    let longest = wire::encode_changes(&changes, Digest(0)).filter_map(|row| Some(row.value?.len())).max();
+    assert!(longest < Some(64 * 1024), "{longest:?}");
+}
