@@ -22,6 +22,7 @@ use crate::command::lease::Lease;
 use crate::command::order::args::Order;
 use crate::command::position::PositionCommand;
 use crate::command::reconcile::ReconcileCommand;
+use crate::command::report::ReportCommand;
 use crate::command::role::RoleCommand;
 use crate::command::switch::{BreakerCommand, KillSwitchCommand, ModeCommand};
 use crate::command::token::TokenCommand;
@@ -94,6 +95,9 @@ pub enum Command {
         #[arg(long, value_parser = humantime::parse_duration, default_value = "365d")]
         since: Duration,
     },
+    /// Report availability and outages, or draft a post-mortem, from the history of the cluster.
+    #[command(subcommand)]
+    Report(ReportCommand),
     /// Show the leader, or transfer leadership.
     #[command(subcommand)]
     Leader(Leader),

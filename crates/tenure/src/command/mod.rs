@@ -21,6 +21,7 @@ pub mod order;
 pub mod position;
 pub mod reconcile;
 mod recover;
+pub mod report;
 pub mod role;
 mod status;
 pub mod stopped;
@@ -108,6 +109,7 @@ async fn ask_cluster(client: &Client, command: Command, format: Format) -> Resul
         Command::Backup(command) => backup::run(client, command, format).await,
         Command::Upgrade(command) => upgrade::run(client, command, format).await,
         Command::History { since } => history::run(client, since, format).await,
+        Command::Report(command) => report::run(client, command, format).await,
         Command::Lease(lease) => lease::run(client, lease, format).await,
         Command::Order(order) => order::run(client, order, format).await,
         Command::Check(check) => match check::run(client, check, format).await? {

@@ -9,5 +9,6 @@ mod members;
 mod mistakes;
 mod operations;
 mod recovery;
+mod report;
 mod snapshot;
 pub(crate) mod status;

@@ -1,0 +1,113 @@
+//! The service level objectives of `docs/service-levels.md`, judged by the records of a period.
+//!
+//! An objective that the records cannot prove or disprove has no verdict.
+
+use std::collections::BTreeMap;
+
+use serde::Serialize;
+use wire::v1;
+
+use super::document::{duration, percent};
+use super::records::Records;
+use super::reliability::Outage;
+
+/// Share of the time in which a gateway account must be open.
+const ACCOUNTS_OPEN_MIN: f64 = 0.999;
+
+/// Longest time from a failure until trading goes on.
+pub(super) const RECOVERY_MS_MAX: u64 = 30_000;
+
+/// Greatest age of the last backup: a restore loses everything after it.
+const BACKUP_AGE_MS_MAX: u64 = 2 * 3_600_000;
+
+#[derive(Serialize)]
+pub(super) struct Objective {
+    pub(super) name: &'static str,
+    pub(super) objective: &'static str,
+    /// The result, for people.
+    pub(super) measured: String,
+    /// `None` if the records cannot decide it.
+    pub(super) met: Option<bool>,
+}
+
+/// A verdict, and the measurement behind it.
+type Verdict = (Option<bool>, String);
+
+pub(super) fn judge(records: &Records, outages: &[Outage]) -> Vec<Objective> {
+    let latency = (None, "not in the history; the metrics have it".to_owned());
+    let rows = [
+        ("lease_availability", "leases available 99.99 % of the time", leases(&records.leases)),
+        ("accounts_open", "gateway accounts open 99.9 % of the time", accounts_open(records, outages)),
+        ("order_latency", "99 % of orders answered by the exchange within 1 s", latency),
+        ("failover_time", "trading again within 30 s of a failure", failover_time(records, outages)),
+        ("restore_time", "a restore within 15 minutes", restore_time(records)),
+        ("data_loss", "a restore loses at most 2 hours", data_loss(records)),
+    ];
+    rows.map(|(name, objective, (met, measured))| Objective { name, objective, measured, met }).into()
+}
+
+fn leases(leases: &v1::AvailabilityResponse) -> Verdict {
+    let Some(availability) = leases.availability else { return (None, "no records".into()) };
+    let recorded = duration(leases.up_ms + leases.downtime_ms);
+    (Some(availability >= leases.objective), format!("{} of {recorded} with records", percent(availability)))
+}
+
+/// The history shows closures by outages and failovers, but not those by faults of an account. So it can only disprove this.
+fn accounts_open(records: &Records, outages: &[Outage]) -> Verdict {
+    let v1::AvailabilityResponse { to_unix_ms, up_ms, downtime_ms, .. } = records.leases;
+    // For each account: the time that it was closed, and the end of its last closure. Closures can overlap.
+    let mut closed: BTreeMap<&str, (u64, i64)> = BTreeMap::new();
+    for outage in outages {
+        for recovery in &outage.trading {
+            let (closed_ms, counted_ms) = closed.entry(&recovery.account).or_default();
+            let end_ms = outage.at_ms.saturating_add_unsigned(recovery.recovered_ms.unwrap_or(u64::MAX));
+            let start_ms = outage.at_ms.max(*counted_ms);
+            *counted_ms = end_ms.min(to_unix_ms).max(start_ms);
+            *closed_ms += counted_ms.abs_diff(start_ms);
+        }
+    }
+    let Some((account, (closed_ms, _))) = closed.into_iter().max_by_key(|(_, (closed_ms, _))| *closed_ms)
+    else {
+        return (None, "no closure by an outage is known; the metrics have the others".into());
+    };
+    let open = (1.0 - closed_ms as f64 / (up_ms + downtime_ms).max(1) as f64).max(0.0);
+    let measured =
+        format!("at most {}: outages closed account {account} for {}", percent(open), duration(closed_ms));
+    ((open < ACCOUNTS_OPEN_MIN).then_some(false), measured)
+}
+
+fn failover_time(records: &Records, outages: &[Outage]) -> Verdict {
+    let failures = || outages.iter().filter(|outage| !outage.planned);
+    // An account that is still closed has taken at least the time until the end of the period.
+    let least_ms = |it: &Outage| it.recovered_ms.unwrap_or(records.leases.to_unix_ms.abs_diff(it.at_ms));
+    let Some(longest_ms) = failures().map(least_ms).max() else {
+        return (records.leases.availability.map(|_| true), "no failure is recorded".into());
+    };
+    let late = failures().filter(|it| least_ms(it) > RECOVERY_MS_MAX).count();
+    let is_complete = records.audits.is_some() && failures().all(|it| it.recovered_ms.is_some());
+    let (count, longest) = (failures().count(), duration(longest_ms));
+    let at_least = if is_complete { "" } else { "at least " };
+    let measured = format!("{late} of {count} failures took longer; the longest took {at_least}{longest}");
+    (if late > 0 { Some(false) } else { is_complete.then_some(true) }, measured)
+}
+
+/// A drill can also fail for its data loss or for a damaged backup. Then no restore within the objective is proven either.
+fn restore_time(records: &Records) -> Verdict {
+    match records.audits_of("drill restore").last() {
+        Some(drill) => (Some(drill.subject == "passed"), format!("the last restore drill {}", drill.subject)),
+        None => (None, "no restore drill is known in the period".into()),
+    }
+}
+
+fn data_loss(records: &Records) -> Verdict {
+    let is_backup =
+        |last: &&v1::LastJob| last.job.as_ref().is_some_and(|job| job.kind() == v1::JobKind::Backup);
+    let passed_ms = records.leases.jobs.iter().find(is_backup).and_then(|last| last.passed_unix_ms);
+    match passed_ms.map(|at_ms| u64::try_from(records.leases.to_unix_ms.saturating_sub(at_ms))) {
+        Some(Ok(age_ms)) => {
+            (Some(age_ms <= BACKUP_AGE_MS_MAX), format!("the last backup is {} old", duration(age_ms)))
+        }
+        Some(Err(_)) => (None, "only the last backup is recorded, and it is later than the period".into()),
+        None => (None, "no backup is recorded".into()),
+    }
+}

@@ -1,0 +1,124 @@
+//! The sections of the reports for people. `reliability.rs` and `incident.rs` choose among them.
+
+use super::document::{Document, duration, percent};
+use super::plot;
+use super::reliability::{Durations, Outage, Reliability};
+
+const WITHOUT_AUDITS: &str = "Unknown: the audit history cannot be read.";
+
+/// Returns the meaning of the cause of an outage or of unknown time.
+pub(super) fn explanation(cause: &str) -> &str {
+    match cause {
+        "crash" => "the connection to the leader broke",
+        "timeout" => "the leader was silent until the election timeout",
+        "transfer" => "leadership was handed over",
+        "drain" => "the leader was drained for a planned stop",
+        "quorum" => "the leader had no quorum",
+        "stall" => "the leader's process did not run, and no other node took over",
+        "restart" => "all nodes were down, or a majority with the leader",
+        "recovery" => "a majority was lost, and the cluster was recovered from one node",
+        "unrecorded" => "the records begin later",
+        "restore" => "the cluster was restored from a backup",
+        "clock" => "the leader's wall clock skipped this time",
+        "unconfirmed" => "the node has no later log entry",
+        // A cause of a newer version.
+        cause => cause,
+    }
+}
+
+pub(super) fn introduction(document: &mut Document, report: &Reliability) {
+    let Reliability { cluster_id, from, to, gaps, .. } = report;
+    let cluster = if cluster_id.is_empty() { "not founded yet" } else { cluster_id };
+    document.text(format!("Cluster {cluster}, from {from} to {to}."));
+    gaps.iter().for_each(|gap| document.text(gap.clone()));
+}
+
+pub(super) fn objectives(document: &mut Document, report: &Reliability) {
+    document.heading("Objectives");
+    let rows = report.objectives.iter().map(|it| {
+        let verdict = it.met.map_or("not judged", |met| if met { "met" } else { "MISSED" });
+        [it.objective.into(), verdict.into(), it.measured.clone()]
+    });
+    document.table(["objective", "verdict", "measured"], rows);
+}
+
+pub(super) fn availability(document: &mut Document, report: &Reliability) {
+    let share = report.availability.map_or_else(|| "unknown".into(), percent);
+    let row = [share, duration(report.up_ms), duration(report.downtime_ms), duration(report.unknown_ms)];
+    document.table(["availability", "up", "down", "unknown"], [row]);
+}
+
+pub(super) fn outages(document: &mut Document, report: &Reliability) {
+    let row = |outage: &Outage| {
+        let accounts = outage.trading.iter().map(|it| {
+            format!("{}: {}", it.account, it.recovered_ms.map_or_else(|| "still closed".into(), duration))
+        });
+        let cause = format!("{}: {}", outage.cause, explanation(&outage.cause));
+        [outage.at.clone(), duration(outage.duration_ms), cause, accounts.collect::<Vec<_>>().join(", ")]
+    };
+    document.table(["start", "leases down", "cause", "trading again after"], report.outages.iter().map(row));
+    document.plot(plot::recoveries(&report.outages));
+}
+
+pub(super) fn time_to_recover(document: &mut Document, report: &Reliability) {
+    let Some(leases) = &report.time_to_recover.leases else { return };
+    document.heading("Time to recover from failures");
+    let row = |what: String, it: &Durations| {
+        [what, it.count.to_string(), duration(it.mean_ms), duration(it.max_ms)]
+    };
+    let accounts = report
+        .time_to_recover
+        .accounts
+        .iter()
+        .map(|it| row(format!("account {}", it.account), &it.durations));
+    document.table(
+        ["of", "failures", "mean", "longest"],
+        [row("leases".into(), leases)].into_iter().chain(accounts),
+    );
+}
+
+pub(super) fn unknown_time(document: &mut Document, report: &Reliability) {
+    document.heading("Unknown time");
+    let rows = report.unknown.iter().map(|it| {
+        [it.at.clone(), duration(it.duration_ms), format!("{}: {}", it.cause, explanation(&it.cause))]
+    });
+    document.table(["start", "duration", "cause"], rows);
+}
+
+pub(super) fn breakers(document: &mut Document, report: &Reliability) {
+    document.heading("Circuit breaker openings");
+    let Some(openings) = &report.breaker_openings else { return document.text(WITHOUT_AUDITS.into()) };
+    let rows = openings.iter().map(|it| {
+        let length = it.duration_ms.map_or_else(|| "still open".into(), duration);
+        [it.at.clone(), it.venue.clone(), it.state.clone(), length, it.reason.clone()]
+    });
+    document.table(["start", "venue", "state", "duration", "reason"], rows);
+}
+
+pub(super) fn findings(document: &mut Document, report: &Reliability) {
+    document.heading("Findings");
+    let open = report.findings.iter().map(|it| {
+        let finding = format!(
+            "finding {}: {} of account {}, expected {}, actual {}",
+            it.id, it.asset, it.account, it.expected, it.actual
+        );
+        [it.since.clone().unwrap_or_default(), finding, "open".into()]
+    });
+    let accepted = report.findings_accepted.iter().flatten();
+    let accepted = accepted.map(|it| [it.at.clone(), it.finding.clone(), format!("accepted: {}", it.reason)]);
+    document.table(["since", "finding", "state"], accepted.chain(open));
+}
+
+pub(super) fn drills(document: &mut Document, report: &Reliability) {
+    document.heading("Drills");
+    let Some(drills) = &report.drills else { return document.text(WITHOUT_AUDITS.into()) };
+    let rows = drills.iter().map(|it| {
+        [
+            it.at.clone(),
+            it.drill.clone(),
+            if it.passed { "passed" } else { "FAILED" }.into(),
+            it.summary.clone(),
+        ]
+    });
+    document.table(["at", "drill", "result", "summary"], rows);
+}

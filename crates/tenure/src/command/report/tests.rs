@@ -1,0 +1,167 @@
+//! The reports of made-up records.
+
+use serde_json::{Value, json};
+use wire::v1;
+
+use super::document::{duration, percent};
+use super::incident::{Incident, TIMELINE_AUDITS_MAX};
+use super::records::Records;
+use super::reliability::Reliability;
+use super::trading::RECONCILED;
+
+const DAY_MS: i64 = 86_400_000;
+
+/// Returns a day with these outages: start, duration, cause and term. A new term has a new leader.
+fn day(outages: &[(i64, u64, &str, u64)], audits: Vec<v1::AuditRecord>) -> Records {
+    let (mut tenures, mut last_term) = (Vec::new(), 1);
+    for &(at_ms, duration_ms, _, term) in outages {
+        if std::mem::replace(&mut last_term, term) != term {
+            tenures.push(v1::Tenure {
+                term,
+                at_unix_ms: at_ms + duration_ms.cast_signed(),
+                ..Default::default()
+            });
+        }
+    }
+    let outage = |&(at_unix_ms, duration_ms, cause, term): &(_, _, &str, _)| v1::Outage {
+        at_unix_ms,
+        duration_ms,
+        cause: cause.into(),
+        term,
+    };
+    let downtime_ms = outages.iter().map(|it| it.1).sum();
+    let up_ms = DAY_MS.cast_unsigned() - downtime_ms;
+    let leases = v1::AvailabilityResponse {
+        to_unix_ms: DAY_MS,
+        availability: Some(up_ms as f64 / DAY_MS as f64),
+        objective: 0.9999,
+        up_ms,
+        downtime_ms,
+        outages: outages.iter().map(outage).collect(),
+        ..Default::default()
+    };
+    Records {
+        leases,
+        tenures,
+        audits: Some(audits),
+        accounts: vec![account("main", true)],
+        ..Default::default()
+    }
+}
+
+fn account(name: &str, reconciled: bool) -> v1::GatewayAccount {
+    v1::GatewayAccount { account: name.into(), reconciled, ..Default::default() }
+}
+
+fn audit(at_ms: i64, term: u64, action: &str, subject: &str) -> v1::AuditRecord {
+    v1::AuditRecord { at_ms, term, action: action.into(), subject: subject.into(), ..Default::default() }
+}
+
+fn report(records: &Records) -> Value {
+    serde_json::to_value(Reliability::new(records)).expect("it is JSON")
+}
+
+fn met(records: &Records, name: &str) -> Option<bool> {
+    Reliability::new(records).objectives.iter().find(|it| it.name == name).expect("it exists").met
+}
+
+#[test]
+fn trading_recovers_with_next_reconciliation() {
+    let audits = vec![
+        audit(0, 1, RECONCILED, "main"),
+        audit(4_500, 3, RECONCILED, "main"),
+        audit(90_000, 3, RECONCILED, "added"),
+    ];
+    let mut records =
+        day(&[(1_000, 700, "crash", 2), (3_000, 900, "timeout", 3), (200_000, 5_000, "quorum", 3)], audits);
+    records.accounts.push(account("added", true));
+    let report = report(&records);
+    let trading = |index: usize| &report["outages"][index]["trading"];
+    assert_eq!(*trading(0), json!([{"account": "main", "recovered_ms": 3_500}]));
+    assert_eq!(*trading(1), json!([{"account": "main", "recovered_ms": 1_500}]));
+    assert_eq!(
+        *trading(2),
+        json!([{"account": "added", "recovered_ms": 5_000}, {"account": "main", "recovered_ms": 5_000}])
+    );
+    assert_eq!(report["time_to_recover"]["leases"], json!({"count": 3, "mean_ms": 2_200, "max_ms": 5_000}));
+    assert_eq!(
+        report["objectives"][1]["measured"],
+        "at most 99.9901 %: outages closed account main for 8.5 s"
+    );
+}
+
+#[test]
+fn failover_objective_ends_at_30_seconds() {
+    let reopened = |cause, ms: i64| {
+        day(
+            &[(1_000, 700, cause, 2)],
+            vec![audit(0, 1, RECONCILED, "main"), audit(1_000 + ms, 2, RECONCILED, "main")],
+        )
+    };
+    assert_eq!(met(&reopened("crash", 30_000), "failover_time"), Some(true));
+    assert_eq!(met(&reopened("crash", 30_001), "failover_time"), Some(false));
+    assert_eq!(met(&reopened("transfer", 30_001), "failover_time"), Some(true));
+    assert_eq!(met(&reopened("crash", 86_000), "accounts_open"), None);
+    assert_eq!(met(&reopened("crash", 87_000), "accounts_open"), Some(false));
+    assert_eq!(met(&Records { audits: None, ..reopened("crash", 1) }, "failover_time"), None);
+
+    let closed = day(&[(1_000, 700, "crash", 2)], vec![audit(0, 1, RECONCILED, "main")]);
+    let closed = Records { accounts: vec![account("main", false)], ..closed };
+    assert_eq!(report(&closed)["outages"][0]["recovered_ms"], Value::Null);
+    assert_eq!(met(&closed, "failover_time"), Some(false));
+}
+
+#[test]
+fn objectives_without_records_have_no_verdict() {
+    assert!(Reliability::new(&Records::default()).objectives.iter().all(|it| it.met.is_none()));
+    assert_eq!(met(&day(&[(0, 8_640, "quorum", 1)], vec![]), "lease_availability"), Some(true));
+    assert_eq!(met(&day(&[(0, 8_641, "quorum", 1)], vec![]), "lease_availability"), Some(false));
+    for (age_ms, verdict) in [(7_200_000, Some(true)), (7_200_001, Some(false)), (-1, None)] {
+        let mut records = day(&[], vec![]);
+        let job = Some(v1::Job { kind: v1::JobKind::Backup.into(), ..Default::default() });
+        records.leases.jobs.push(v1::LastJob { job, at_unix_ms: 0, passed_unix_ms: Some(DAY_MS - age_ms) });
+        assert_eq!(met(&records, "data_loss"), verdict);
+    }
+}
+
+#[test]
+fn failed_probes_belong_to_one_opening() {
+    let turns = ["open", "half_open", "open", "trip", "closed", "reset", "banned"];
+    let audits = (0..).zip(turns).map(|(at, turn)| audit(at * 100, 1, &format!("breaker {turn}"), "sim"));
+    let openings = Reliability::new(&day(&[], audits.collect())).breaker_openings.expect("there are audits");
+    let openings: Vec<_> = openings.iter().map(|it| (it.state.as_str(), it.duration_ms)).collect();
+    assert_eq!(openings, [("open", Some(400)), ("trip", Some(200)), ("banned", None)]);
+}
+
+#[test]
+fn draft_escapes_text_and_names_nobody() {
+    let reason = "<b>&amp; | [a](b) `c` \\\n\u{1b}".into();
+    let drain = v1::AuditRecord { actor: "ann".into(), reason, ..audit(900, 1, "drain", "2") };
+    let records = day(&[(1_000, 700, "crash", 2)], vec![drain]);
+    let incident = Incident::new(&records);
+    let sources: Vec<_> = incident.timeline.iter().map(|event| event.source).collect();
+    assert_eq!(sources, ["operator", "leases", "leader", "leases"]);
+    let document = incident.document(&records);
+    let (markdown, html) = (document.markdown(), document.html());
+    assert!(
+        markdown.contains(r"| drain: 2: &lt;b&gt;&amp;amp; \| \[a\](b) \`c\` \\; \\u001b |"),
+        "{markdown}"
+    );
+    assert!(html.contains(r"<td>drain: 2: &lt;b&gt;&amp;amp; | [a](b) `c` \; \u001b</td>"), "{html}");
+    assert!(html.contains("<svg") && !html.contains("NaN") && !markdown.contains("ann"));
+}
+
+#[test]
+fn timeline_is_limited() {
+    for (count, omitted) in [(TIMELINE_AUDITS_MAX, 0), (TIMELINE_AUDITS_MAX + 1, 1)] {
+        let incident = Incident::new(&day(&[], vec![audit(1, 1, "drain", "2"); count]));
+        assert_eq!((incident.timeline.len(), incident.timeline_omitted), (TIMELINE_AUDITS_MAX, omitted));
+    }
+}
+
+#[test]
+fn figures_are_rounded_down() {
+    let durations = [999, 59_999, 259_200, 3_600_000, 2_591_999_999].map(duration);
+    assert_eq!(durations, ["999 ms", "59.9 s", "4 min 19 s", "1 h", "29 d 23 h"]);
+    assert_eq!([1.0, 0.9999, 0.999_899_99].map(percent), ["100.0000 %", "99.9900 %", "99.9899 %"]);
+}

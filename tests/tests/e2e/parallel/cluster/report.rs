@@ -1,0 +1,222 @@
+//! `tenure report`: its outages against those that a client has measured, and the reports of a desk.
+
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use rustix::process::Signal;
+use serde_json::{Value, json};
+use tests::cli::Cli;
+use tests::cluster::{Cluster, Options, all_ready};
+use tests::node::{Node, NodeFile};
+use tests::ports::Ports;
+use tests::{figures, goal, grpc, http, suite, wait};
+use tokio::task::JoinSet;
+use tokio::time::{MissedTickBehavior, interval, timeout};
+
+const WITHIN: Duration = Duration::from_secs(30);
+
+const FAULTS: [&str; 6] =
+    ["leader killed", "leader frozen", "followers frozen", "followers killed", "all frozen", "all killed"];
+
+/// Time for which a fault lasts that the cluster cannot survive.
+const FAULT: Duration = Duration::from_millis(2500);
+
+/// The client renews its lease at each node this often, and gives a request up after the timeout.
+const RENEW_INTERVAL: Duration = Duration::from_millis(25);
+const RENEW_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// A longer time between two renewals is an outage for the client.
+const GAP_MIN: Duration = Duration::from_millis(300);
+
+/// A client that renews a lease at every node, and notes the time of each success.
+struct Holder {
+    renewed: Arc<Mutex<Vec<Instant>>>,
+    _tasks: JoinSet<()>,
+}
+
+impl Holder {
+    async fn start(ports: [u16; 3]) -> Result<Self> {
+        let granted = grpc::leases(ports[0])?.acquire(grpc::acquire("desk", "bot", 600_000)).await?;
+        let token = grpc::token(granted.get_ref())?;
+        let (renewed, mut tasks) = (Arc::new(Mutex::new(vec![Instant::now()])), JoinSet::new());
+        for port in ports {
+            let (mut leases, renewed) = (grpc::leases(port)?, renewed.clone());
+            tasks.spawn(async move {
+                let mut every = interval(RENEW_INTERVAL);
+                every.set_missed_tick_behavior(MissedTickBehavior::Delay);
+                loop {
+                    every.tick().await;
+                    if let Ok(Ok(_)) =
+                        timeout(RENEW_TIMEOUT, leases.renew(grpc::renew("desk", "bot", token))).await
+                    {
+                        renewed.lock().unwrap().push(Instant::now());
+                    }
+                }
+            });
+        }
+        Ok(Self { renewed, _tasks: tasks })
+    }
+
+    fn last(&self) -> Instant {
+        *self.renewed.lock().unwrap().last().unwrap()
+    }
+
+    async fn until_down_for(&self, time: Duration) -> Result<()> {
+        wait::until(WITHIN, "an outage", || async { Ok((self.last().elapsed() >= time).then_some(())) }).await
+    }
+
+    /// Waits for a renewal that cannot have been committed before this call.
+    async fn until_up(&self) -> Result<()> {
+        let after = Instant::now() + RENEW_TIMEOUT;
+        wait::until(WITHIN, "a renewal", || async { Ok((self.last() > after).then_some(())) }).await
+    }
+
+    fn downtime_ms(&self) -> u64 {
+        let renewed = self.renewed.lock().unwrap();
+        let gaps = renewed.windows(2).map(|pair| pair[1] - pair[0]).filter(|gap| *gap > GAP_MIN);
+        gaps.sum::<Duration>().as_millis() as u64
+    }
+}
+
+/// Makes one outage, and returns the nodes, all running. The leader is the last of `nodes`.
+async fn inflict(fault: &str, mut nodes: Vec<Node>, holder: &Holder) -> Result<Vec<Node>> {
+    let hit = match fault {
+        "leader killed" | "leader frozen" => nodes.split_off(2),
+        "followers killed" | "followers frozen" => nodes.drain(..2).collect(),
+        _ => std::mem::take(&mut nodes),
+    };
+    let lasts =
+        async || if nodes.len() == 2 { holder.until_up().await } else { holder.until_down_for(FAULT).await };
+    if fault.ends_with("frozen") {
+        let frozen = hit.iter().map(Node::freeze).collect::<Result<Vec<_>>>()?;
+        lasts().await?;
+        drop(frozen);
+        nodes.extend(hit);
+    } else {
+        let mut files = Vec::new();
+        for node in hit {
+            files.push(node.kill().await?);
+        }
+        lasts().await?;
+        nodes.extend(files.into_iter().map(NodeFile::launch).collect::<Result<Vec<_>>>()?);
+    }
+    holder.until_up().await?;
+    Ok(nodes)
+}
+
+#[test]
+fn downtime_is_what_a_client_measured() {
+    suite::parallel("report_downtime", async {
+        let (ports, directory) = (Ports::claim()?, tempfile::tempdir()?);
+        let api = [1, 2, 3].map(|id| ports.base + 100 * id + 1);
+        let mut nodes = Vec::new();
+        for (id, port) in (1..).zip(api) {
+            nodes.push(NodeFile::new(id, directory.path().join(format!("node{id}")), port).start().await?);
+        }
+        let cli = Cli::new(&nodes.iter().map(|node| node.file.api()).collect::<Vec<_>>());
+        let http_ports = [0, 1, 2].map(|index| nodes[index].file.http_port());
+        cli.json(&["init"]).await?;
+        wait::until(WITHIN, "the first records", || async {
+            Ok(cli.json(&["report", "reliability"]).await?["availability"].as_f64())
+        })
+        .await?;
+        let holder = Holder::start(api).await?;
+
+        // Each report is compared with the one before, so the records must also survive the restarts.
+        let (mut measured, mut count, mut reported_ms, mut waited_ms) = (Vec::new(), 0, 0, 0);
+        for fault in FAULTS {
+            let leader = all_ready(&cli, http_ports).await?.leader;
+            nodes.sort_by_key(|node| Some(node.file.id) == leader);
+            nodes = inflict(fault, nodes, &holder).await.context(fault)?;
+            let report = cli.json(&["report", "reliability"]).await?;
+            let outages = report["outages"].as_array().context("outages")?;
+            let causes: Vec<_> = outages.iter().skip(count).map(|outage| outage["cause"].clone()).collect();
+            let report_ms = report["downtime_ms"].as_u64().context("a downtime")?.saturating_sub(reported_ms);
+            let client_ms = holder.downtime_ms() - waited_ms;
+            (count, reported_ms, waited_ms) = (outages.len(), reported_ms + report_ms, waited_ms + client_ms);
+
+            let least_ms = if fault.starts_with("leader") { 1 } else { FAULT.as_millis() as u64 / 2 };
+            ensure!(report_ms >= least_ms, "{fault}: {report}");
+            ensure!(fault != "all killed" || causes.contains(&json!("restart")), "{report}");
+            goal!(
+                report_ms.abs_diff(client_ms) <= 1000,
+                "{fault}: the client measured {client_ms} ms: {report}"
+            );
+            measured.push(
+                json!({"fault": fault, "client_ms": client_ms, "report_ms": report_ms, "causes": causes}),
+            );
+        }
+        figures::record("report_downtime", &Value::from(measured))?;
+
+        // The last node reports what it has.
+        nodes.truncate(1);
+        holder.until_down_for(RENEW_TIMEOUT).await?;
+        let alone = cli.run_json(&["report", "reliability"]).await?.expect(0, "")?;
+        ensure!(
+            alone.stderr.contains("No quorum") && alone.json()?["unknown"][1]["cause"] == "unconfirmed",
+            "{alone:?}"
+        );
+        Ok(())
+    });
+}
+
+#[test]
+fn reports_show_accounts_breakers_and_jobs() {
+    suite::parallel("report_desk", async {
+        let mut cluster = Cluster::start_with(Options { with_desk: true, ..Options::default() }).await?;
+        let cli = cluster.cli();
+        wait::until(WITHIN, "an open account", || async {
+            Ok(cli.json(&["audit", "list", "--action", "account reconciled"]).await?.get(0).cloned())
+        })
+        .await?;
+        cli.run_json(&["report", "reliability", "--since", "1h", "--until", "2h"])
+            .await?
+            .expect(2, "USAGE")?;
+        cli.run_json(&["report", "incident", "--until", "1h"]).await?.expect(3, "NOT_FOUND")?;
+
+        let backups = tempfile::tempdir()?;
+        cli.json(&["backup", "run", backups.path().to_str().context("a path of text")?]).await?;
+        for (bytes, status) in [(1024, 200), (1025, 400)] {
+            let job = json!({"kind": "restore_drill", "passed": false, "summary": "x".repeat(bytes)});
+            let recorded = http::post(cluster.http(1), "/api/v1/jobs", &job).await?;
+            ensure!(recorded.code == status, "{}", recorded.body);
+        }
+        cli.json(&["breaker", "trip", "sim", "--reason", "<script>|", "--yes"]).await?;
+        cli.json(&["breaker", "reset", "sim", "--reason", "over"]).await?;
+        cluster.signal(cluster.leader().await?, Signal::KILL).await?;
+
+        let report = wait::until(WITHIN, "the recovery of the account", || async {
+            let report = cli.json(&["report", "reliability", "--since", "30d"]).await?;
+            Ok((report["time_to_recover"]["accounts"][0]["account"] == "sim").then_some(report))
+        })
+        .await?;
+        ensure!(
+            report["unknown"][0]["cause"] == "unrecorded"
+                && report["error_budget_ms"].as_u64() >= Some(259_200),
+            "{report}"
+        );
+        let trips = report["breaker_openings"].as_array().context("openings")?;
+        ensure!(trips.iter().any(|it| it["state"] == "trip" && it["duration_ms"].is_u64()), "{report}");
+        ensure!(
+            report["drills"].as_array().map(Vec::len) == Some(1) && report["drills"][0]["passed"] == false,
+            "{report}"
+        );
+        let objectives = report["objectives"].as_array().context("objectives")?;
+        let met =
+            |name: &str| objectives.iter().find(|it| it["name"] == name).and_then(|it| it["met"].as_bool());
+        ensure!((met("restore_time"), met("data_loss")) == (Some(false), Some(true)), "{report}");
+
+        let draft = cli.run(&["report", "incident"]).await?.stdout;
+        ensure!(
+            draft.contains("Leases were unavailable") && draft.contains(r"sim: &lt;script&gt;\|"),
+            "{draft}"
+        );
+        let page = cli.run(&["report", "reliability", "--format", "html"]).await?.stdout;
+        ensure!(
+            page.matches("<svg").count() == 3 && page.contains("&lt;script&gt;") && !page.contains("<script"),
+            "{page}"
+        );
+        Ok(())
+    });
+}
