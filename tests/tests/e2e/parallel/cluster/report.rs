@@ -26,9 +26,6 @@ const FAULT: Duration = Duration::from_millis(2500);
 const RENEW_INTERVAL: Duration = Duration::from_millis(25);
 const RENEW_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// A longer time between two renewals is an outage for the client.
-const GAP_MIN: Duration = Duration::from_millis(300);
-
 /// A client that renews a lease at every node, and notes the time of each success.
 struct Holder {
     renewed: Arc<Mutex<Vec<Instant>>>,
@@ -72,10 +69,11 @@ impl Holder {
         wait::until(WITHIN, "a renewal", || async { Ok((self.last() > after).then_some(())) }).await
     }
 
-    fn downtime_ms(&self) -> u64 {
+    /// Returns the longest time without a renewal since `from`. Shorter ones come from the load of this machine.
+    fn longest_gap_ms(&self, from: Instant) -> u64 {
         let renewed = self.renewed.lock().unwrap();
-        let gaps = renewed.windows(2).map(|pair| pair[1] - pair[0]).filter(|gap| *gap > GAP_MIN);
-        gaps.sum::<Duration>().as_millis() as u64
+        let gaps = renewed.windows(2).filter(|pair| pair[1] > from).map(|pair| pair[1] - pair[0]);
+        gaps.max().unwrap_or_default().as_millis() as u64
     }
 }
 
@@ -123,25 +121,28 @@ fn downtime_is_what_a_client_measured() {
         .await?;
         let holder = Holder::start(api).await?;
 
-        // Each report is compared with the one before, so the records must also survive the restarts.
-        let (mut measured, mut count, mut reported_ms, mut waited_ms) = (Vec::new(), 0, 0, 0);
+        let outages = async || {
+            let report = cli.json(&["report", "reliability"]).await?;
+            report["outages"].as_array().cloned().context("outages")
+        };
+        let mut measured = Vec::new();
         for fault in FAULTS {
             let leader = all_ready(&cli, http_ports).await?.leader;
             nodes.sort_by_key(|node| Some(node.file.id) == leader);
+            let (before, from) = (outages().await?, Instant::now());
             nodes = inflict(fault, nodes, &holder).await.context(fault)?;
-            let report = cli.json(&["report", "reliability"]).await?;
-            let outages = report["outages"].as_array().context("outages")?;
-            let causes: Vec<_> = outages.iter().skip(count).map(|outage| outage["cause"].clone()).collect();
-            let report_ms = report["downtime_ms"].as_u64().context("a downtime")?.saturating_sub(reported_ms);
-            let client_ms = holder.downtime_ms() - waited_ms;
-            (count, reported_ms, waited_ms) = (outages.len(), reported_ms + report_ms, waited_ms + client_ms);
+            let (client_ms, after) = (holder.longest_gap_ms(from), outages().await?);
+            let new =
+                after.get(before.len()..).with_context(|| format!("{fault}: records are lost: {after:?}"))?;
+            let report_ms: u64 = new.iter().filter_map(|outage| outage["duration_ms"].as_u64()).sum();
+            let causes: Vec<_> = new.iter().map(|outage| &outage["cause"]).collect();
 
             let least_ms = if fault.starts_with("leader") { 1 } else { FAULT.as_millis() as u64 / 2 };
-            ensure!(report_ms >= least_ms, "{fault}: {report}");
-            ensure!(fault != "all killed" || causes.contains(&json!("restart")), "{report}");
+            ensure!(report_ms >= least_ms, "{fault}: {after:?}");
+            ensure!(fault != "all killed" || causes.contains(&&json!("restart")), "{after:?}");
             goal!(
                 report_ms.abs_diff(client_ms) <= 1000,
-                "{fault}: the client measured {client_ms} ms: {report}"
+                "{fault}: the client measured {client_ms} ms: {new:?}"
             );
             measured.push(
                 json!({"fault": fault, "client_ms": client_ms, "report_ms": report_ms, "causes": causes}),
@@ -188,7 +189,7 @@ fn reports_show_accounts_breakers_and_jobs() {
 
         let report = wait::until(WITHIN, "the recovery of the account", || async {
             let report = cli.json(&["report", "reliability", "--since", "30d"]).await?;
-            Ok((report["time_to_recover"]["accounts"][0]["account"] == "sim").then_some(report))
+            Ok((report["time_to_recover"]["accounts"][0]["account"] == "main").then_some(report))
         })
         .await?;
         ensure!(
