@@ -19,6 +19,9 @@ const MARGIN_MS: i64 = 15 * 60_000;
 /// Maximum number of audit records in a timeline. The earliest are kept, because they are nearest to the cause.
 pub(super) const TIMELINE_AUDITS_MAX: usize = 500;
 
+/// Maximum length of an audit record in a timeline, in characters. A change of the desk has thousands.
+pub(super) const EVENT_CHARS_MAX: usize = 300;
+
 /// The sections that people write, each with its question.
 const QUESTIONS: [(&str, &str); 5] = [
     (
@@ -169,7 +172,10 @@ fn timeline(records: &Records) -> Vec<Event> {
         let v1::AuditRecord { serial, at_ms, actor, action, subject, reason, .. } = record;
         let is_node = actor.strip_prefix("node ").is_some_and(|id| id.parse::<u64>().is_ok());
         let parts = [action, subject, reason].into_iter().filter(|part| !part.is_empty());
-        let what = parts.map(|part| part.replace('\n', "; ")).collect::<Vec<_>>().join(": ");
+        let mut what = parts.map(|part| part.replace('\n', "; ")).collect::<Vec<_>>().join(": ");
+        if let Some((cut, _)) = what.char_indices().nth(EVENT_CHARS_MAX) {
+            what.replace_range(cut.., "…");
+        }
         events.push((*at_ms, if is_node { "cluster" } else { "operator" }, what, Some(*serial)));
     }
     events.sort_by_key(|(at_ms, ..)| *at_ms);

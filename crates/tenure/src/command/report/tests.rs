@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 use wire::v1;
 
 use super::document::{duration, percent};
-use super::incident::{Incident, TIMELINE_AUDITS_MAX};
+use super::incident::{EVENT_CHARS_MAX, Incident, TIMELINE_AUDITS_MAX};
 use super::records::Records;
 use super::reliability::Reliability;
 use super::trading::RECONCILED;
@@ -156,6 +156,14 @@ fn timeline_is_limited() {
     for (count, omitted) in [(TIMELINE_AUDITS_MAX, 0), (TIMELINE_AUDITS_MAX + 1, 1)] {
         let incident = Incident::new(&day(&[], vec![audit(1, 1, "drain", "2"); count]));
         assert_eq!((incident.timeline.len(), incident.timeline_omitted), (TIMELINE_AUDITS_MAX, omitted));
+    }
+}
+
+#[test]
+fn long_audit_record_is_cut() {
+    for (length, end) in [(EVENT_CHARS_MAX, ""), (EVENT_CHARS_MAX + 1, "…")] {
+        let incident = Incident::new(&day(&[], vec![audit(1, 1, &"é".repeat(length), "")]));
+        assert_eq!(incident.timeline[0].what, "é".repeat(EVENT_CHARS_MAX) + end);
     }
 }
 
