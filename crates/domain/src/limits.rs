@@ -95,6 +95,11 @@ pub const OUTAGES_MAX: usize = 1000;
 pub const PAUSE_MS_MAX: u64 = 1000;
 pub const IDLE_PAUSE_MS_MAX: u64 = 1800;
 
+/// The same two limits right after a lost quorum. A leader timestamps entries before it can commit them again, so the outage ends
+/// only when they follow at the pace of its ticks.
+pub const RESUMED_PAUSE_MS_MAX: u64 = 300;
+pub const RESUMED_IDLE_PAUSE_MS_MAX: u64 = 1100;
+
 /// Largest difference between two wall clocks that counts as drift. A larger one is a step, and the skipped time is unknown.
 pub const CLOCK_STEP_MS: u64 = 1000;
 

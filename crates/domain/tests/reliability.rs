@@ -93,9 +93,20 @@ fn lost_quorum_and_election_are_one() {
     log.after(5_000, Action::Tick);
     log.elect(Cause::Timeout, 700, 10_700);
     assert_eq!(log.outages(), [(0, 10_700, Quorum)]);
-    log.after(1, Action::Tick);
+    log.after(200, Action::Tick);
+    log.after(200, Action::Tick);
     log.after(5_000, Action::Tick);
-    assert_eq!(log.outages(), [(0, 10_700, Quorum), (10_701, 15_701, Quorum)]);
+    assert_eq!(log.outages(), [(0, 10_700, Quorum), (11_100, 16_100, Quorum)]);
+}
+
+#[test]
+fn outage_lasts_until_ticks_keep_pace() {
+    for (mut log, pause_ms) in [(Log::with_lease(), 300), (Log::idle(), 1_100)] {
+        for ms in [5_000, 10, pause_ms + 1, pause_ms] {
+            log.after(ms, Action::Tick);
+        }
+        assert_eq!(log.outages(), [(0, 5_011 + pause_ms.cast_signed(), Quorum)]);
+    }
 }
 
 #[test]

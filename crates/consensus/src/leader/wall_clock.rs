@@ -12,6 +12,7 @@ use tokio::time::{Instant, sleep};
 use crate::limits::{WALL_CLOCK_CHECK_INTERVAL, WALL_CLOCK_DRIFT_MS_MAX};
 use crate::shared::Shared;
 use crate::write::sequencer::Sequencer;
+use crate::write::verdict::Verdict;
 
 /// Runs for the life of the node.
 pub(crate) async fn record(shared: Arc<Shared>, sequencer: Sequencer) {
@@ -23,12 +24,19 @@ pub(crate) async fn record(shared: Arc<Shared>, sequencer: Sequencer) {
         }
         if let Some(reading) = due_reading(&shared, paused_ms) {
             // Waits for the outcome, so that a leader without a quorum proposes one reading.
-            let _ = sequencer.submit(vec![Command::harmless(Action::RecordClock(Box::new(reading)))]).await;
+            let verdict =
+                sequencer.submit(vec![Command::harmless(Action::RecordClock(Box::new(reading)))]).await;
+            // After a pause, Raft refuses proposals until a majority has answered again.
+            if matches!(verdict, Ok(Verdict::Outcomes(_))) {
+                paused_ms = 0;
+            }
         }
         let wake = Instant::now() + WALL_CLOCK_CHECK_INTERVAL;
         sleep(WALL_CLOCK_CHECK_INTERVAL).await;
-        paused_ms =
-            u64::try_from(wake.elapsed().as_millis()).ok().filter(|ms| *ms > PAUSE_MS_MAX).unwrap_or(0);
+        let late_ms = u64::try_from(wake.elapsed().as_millis()).unwrap_or(u64::MAX);
+        if late_ms > PAUSE_MS_MAX {
+            paused_ms = late_ms;
+        }
     }
 }
 

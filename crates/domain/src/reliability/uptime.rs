@@ -11,7 +11,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use crate::digest::Feed;
-use crate::limits::{CLOCK_STEP_MS, IDLE_PAUSE_MS_MAX, OUTAGES_MAX, PAUSE_MS_MAX};
+use crate::limits::{CLOCK_STEP_MS, IDLE_PAUSE_MS_MAX, OUTAGES_MAX, PAUSE_MS_MAX, RESUMED_PAUSE_MS_MAX};
 use crate::{Cause, LogTime, NodeId, Tenure, TermClock, WallClockOffset};
 
 /// The records of outages. All wall times are milliseconds since 1970.
@@ -64,7 +64,7 @@ pub enum OutageCause {
     Quorum,
     /// The leader's process did not run, and no other node took over.
     Stall,
-    /// The new leader had seen no leader since its start: all nodes were down, or a majority with the leader.
+    /// The new leader had seen no leader since its start: all nodes were down, or a majority of them.
     Restart,
     /// A majority was lost for good, and `tenure recover` continued with one node.
     Recovery,
@@ -121,9 +121,18 @@ impl Uptime {
         }
     }
 
+    /// Returns the end of a lost quorum if the entry at `now` is one of the first after it. That outage can still go on.
+    pub(crate) fn resumed_ms(&self, now: LogTime) -> Option<i64> {
+        let last = self
+            .outages
+            .back()
+            .filter(|last| last.cause == OutageCause::Quorum && last.term == self.clock.term)?;
+        (self.last_entry_ms(now).abs_diff(last.end_ms) <= RESUMED_PAUSE_MS_MAX).then_some(last.end_ms)
+    }
+
     /// Records that the entry after the one at `now` has another term, or came late.
     pub(crate) fn record_gap(&mut self, now: LogTime, term: u64, next: LogTime, pause_ms_max: u64) {
-        let last_ms = self.last_entry_ms(now);
+        let last_ms = self.resumed_ms(now).unwrap_or_else(|| self.last_entry_ms(now));
         if term == self.clock.term {
             self.push(last_ms, self.clock.wall_zero.wall_ms(next), OutageCause::Quorum, term);
         } else {

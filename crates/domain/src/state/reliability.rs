@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::State;
-use crate::limits::{IDLE_PAUSE_MS_MAX, PAUSE_MS_MAX};
+use crate::limits::{IDLE_PAUSE_MS_MAX, PAUSE_MS_MAX, RESUMED_IDLE_PAUSE_MS_MAX, RESUMED_PAUSE_MS_MAX};
 use crate::{
     Answer, Audit, ClockReading, EpochShare, Job, Jobs, LogTime, OutageCause, Position, Refusal, Reliability,
     Tenure, Uptime,
@@ -39,10 +39,15 @@ impl State {
         let Some(uptime) = self.uptime().filter(|uptime| uptime.interruption.is_none()) else { return };
         let (now, is_same_term) = (self.now, uptime.clock.term == term);
         let is_on_time = |pause_ms_max| is_same_term && time <= now.plus_ms(pause_ms_max);
-        if is_on_time(PAUSE_MS_MAX) {
+        if is_on_time(RESUMED_PAUSE_MS_MAX) {
             return;
         }
-        let pause_ms_max = if self.next_end().is_some() { PAUSE_MS_MAX } else { IDLE_PAUSE_MS_MAX };
+        let pause_ms_max = match (uptime.resumed_ms(now).is_some(), self.next_end().is_some()) {
+            (false, true) => PAUSE_MS_MAX,
+            (false, false) => IDLE_PAUSE_MS_MAX,
+            (true, true) => RESUMED_PAUSE_MS_MAX,
+            (true, false) => RESUMED_IDLE_PAUSE_MS_MAX,
+        };
         if !is_on_time(pause_ms_max) {
             self.change_uptime(|uptime| uptime.record_gap(now, term, time, pause_ms_max));
         }
