@@ -99,6 +99,8 @@ async fn inflict(fault: &str, mut nodes: Vec<Node>, holder: &Holder) -> Result<V
         lasts().await?;
         nodes.extend(files.into_iter().map(NodeFile::launch).collect::<Result<Vec<_>>>()?);
     }
+    // Twice, because an outage that follows at once counts as the same.
+    holder.until_up().await?;
     holder.until_up().await?;
     Ok(nodes)
 }
