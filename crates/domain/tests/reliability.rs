@@ -47,7 +47,13 @@ impl Log {
     }
 
     fn outages(&self) -> Vec<(i64, i64, OutageCause)> {
-        self.state.uptime().unwrap().outages.iter().map(|it| (it.start_ms, it.end_ms, it.cause)).collect()
+        self.state
+            .uptime()
+            .expect("records")
+            .outages
+            .iter()
+            .map(|it| (it.start_ms, it.end_ms, it.cause))
+            .collect()
     }
 }
 

@@ -19,7 +19,8 @@ const ROUNDS_TRIAL: &str = "1";
 const SECONDS_TRIAL: &str = "2";
 
 /// End-to-end tests with goals for their times.
-const WITH_GOALS: [&str; 5] = ["exclusive::", "::tls_cost::", "::exec::", "::scripts::", "::status::"];
+const WITH_GOALS: [&str; 6] =
+    ["exclusive::", "::report::", "::tls_cost::", "::exec::", "::scripts::", "::status::"];
 
 /// Measures every scenario and writes the report into `docs/benchmarks`.
 pub(crate) fn etcd() -> Result<bool> {

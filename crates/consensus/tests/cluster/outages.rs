@@ -31,7 +31,7 @@ async fn assert_one_outage(world: &World, at: u64, since: Instant, cause: Outage
     sleep(Duration::from_secs(1)).await;
     let state = world.replica(at).local();
     let down: Vec<&Outage> =
-        state.uptime().unwrap().outages.iter().filter(|it| !it.cause.is_unknown()).collect();
+        state.uptime().expect("records").outages.iter().filter(|it| !it.cause.is_unknown()).collect();
     let [outage] = down[..] else { panic!("{down:?}") };
     let error_ms = (outage.end_ms - outage.start_ms).abs_diff(waited_ms);
     assert!(outage.cause == cause && error_ms <= 300, "{outage:?} after {waited_ms} ms");

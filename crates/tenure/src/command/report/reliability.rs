@@ -33,7 +33,7 @@ pub(super) struct Reliability {
     pub(super) error_budget_left_ms: i64,
     pub(super) outages: Vec<Outage>,
     pub(super) unknown: Vec<Unknown>,
-    /// Of the outages that were not planned.
+    /// Counts only the outages that were not planned.
     pub(super) time_to_recover: TimeToRecover,
     pub(super) breaker_openings: Option<Vec<BreakerOpening>>,
     /// The findings that are open now.

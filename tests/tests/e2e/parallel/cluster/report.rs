@@ -47,7 +47,7 @@ impl Holder {
                     if let Ok(Ok(_)) =
                         timeout(RENEW_TIMEOUT, leases.renew(grpc::renew("desk", "bot", token))).await
                     {
-                        renewed.lock().unwrap().push(Instant::now());
+                        renewed.lock().expect("no task panics").push(Instant::now());
                     }
                 }
             });
@@ -56,7 +56,7 @@ impl Holder {
     }
 
     fn last(&self) -> Instant {
-        *self.renewed.lock().unwrap().last().unwrap()
+        *self.renewed.lock().expect("no task panics").last().expect("it begins with one")
     }
 
     async fn until_down_for(&self, time: Duration) -> Result<()> {
@@ -71,7 +71,7 @@ impl Holder {
 
     /// Returns the longest time without a renewal since `from`. Shorter ones come from the load of this machine.
     fn longest_gap_ms(&self, from: Instant) -> u64 {
-        let renewed = self.renewed.lock().unwrap();
+        let renewed = self.renewed.lock().expect("no task panics");
         let gaps = renewed.windows(2).filter(|pair| pair[1] > from).map(|pair| pair[1] - pair[0]);
         gaps.max().unwrap_or_default().as_millis() as u64
     }
