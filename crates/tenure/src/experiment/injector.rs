@@ -1,27 +1,30 @@
 //! Begins and ends the faults of a plan. A fault that cannot take place is an error, so that no run passes without it.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, ensure};
 use rustix::process::Signal;
 use serde_json::json;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, timeout};
 
-use super::fault::{Action, Control, Fault};
+use super::fault::{Action, Control};
 use super::observer::Observer;
 use super::party::{NODES, Party, Target};
 use super::plan::Plan;
 use super::site::Site;
 
-/// Time that a fault waits for its role to be taken, such as for the end of an election.
+/// Time that a fault waits for its target, such as for the end of an election. The other faults go on.
 const ROLE_WITHIN: Duration = Duration::from_secs(15);
+
+/// Timeout of a question to the nodes. A frozen one must not delay the other faults.
+const ASK_WITHIN: Duration = Duration::from_millis(500);
 
 pub struct Injector<'a> {
     plan: &'a Plan,
     observer: &'a Observer,
-    /// The number of faults that have begun.
-    begun: usize,
+    /// The faults that have not begun, by number.
+    pending: BTreeSet<usize>,
     /// The faults that have begun and not ended, by number.
     active: BTreeMap<usize, Active>,
 }
@@ -34,12 +37,12 @@ struct Active {
 
 impl<'a> Injector<'a> {
     pub fn new(plan: &'a Plan, observer: &'a Observer) -> Self {
-        Injector { plan, observer, begun: 0, active: BTreeMap::new() }
+        Injector { plan, observer, pending: (0..plan.faults.len()).collect(), active: BTreeMap::new() }
     }
 
     /// Whether no fault is left to begin or to end.
     pub fn is_done(&self) -> bool {
-        self.begun == self.plan.faults.len() && self.active.values().all(|active| active.ends.is_none())
+        self.pending.is_empty() && self.active.values().all(|active| active.ends.is_none())
     }
 
     /// Whether a fault keeps this process dead or frozen.
@@ -56,11 +59,15 @@ impl<'a> Injector<'a> {
             let detail = self.end(site, number).await.with_context(|| action.to_string())?;
             return Ok(Some(format!("end of {action}{detail}")));
         }
-        let Some(fault) = faults.get(self.begun).filter(|fault| steady + fault.at <= now) else {
-            return Ok(None);
-        };
-        let detail = self.begin(site, fault).await.with_context(|| fault.action.to_string())?;
-        Ok(Some(format!("{}{detail}", fault.action)))
+        for number in self.pending.clone().into_iter().filter(|number| steady + faults[*number].at <= now) {
+            let (action, may_wait) = (&faults[number].action, now < steady + faults[number].at + ROLE_WITHIN);
+            if let Some(detail) =
+                self.begin(site, number, may_wait).await.with_context(|| action.to_string())?
+            {
+                return Ok(Some(format!("{action}{detail}")));
+            }
+        }
+        Ok(None)
     }
 
     /// Checks that the scripted faults without an end have taken place.
@@ -75,13 +82,17 @@ impl<'a> Injector<'a> {
         Ok(())
     }
 
-    async fn begin(&mut self, site: &mut Site, fault: &Fault) -> Result<String> {
-        let (number, mut victims) = (self.begun, Vec::new());
+    /// Returns `None` if the fault still waits for its target.
+    async fn begin(&mut self, site: &mut Site, number: usize, may_wait: bool) -> Result<Option<String>> {
+        let (fault, mut victims) = (&self.plan.faults[number], Vec::new());
         let detail = match &fault.action {
             Action::Kill(target) | Action::Freeze(target) => {
-                [victims] = self.resolve(site, [*target]).await?;
-                victims.retain(|party| site.is_running(*party));
-                ensure!(!victims.is_empty(), "it does not run");
+                let Some([parties]) = self.resolve(site, [*target], may_wait).await? else { return Ok(None) };
+                victims.extend(parties.into_iter().filter(|party| site.is_running(*party)));
+                if victims.is_empty() {
+                    ensure!(may_wait, "it does not run after {ROLE_WITHIN:?}");
+                    return Ok(None);
+                }
                 if matches!(fault.action, Action::Kill(_)) {
                     self.kill(site, &victims).await;
                 } else {
@@ -90,7 +101,7 @@ impl<'a> Injector<'a> {
                 format!(": {}", list(&victims))
             }
             Action::Link(ends, impairment) => {
-                let [one, other] = self.resolve(site, *ends).await?;
+                let Some([one, other]) = self.resolve(site, *ends, may_wait).await? else { return Ok(None) };
                 ensure!(one.len() > 1 || one != other, "both ends are {}", list(&one));
                 let detail = format!(": {} | {}", list(&one), list(&other));
                 site.network.impair(number, [one, other], *impairment);
@@ -101,15 +112,16 @@ impl<'a> Injector<'a> {
                 String::new()
             }
         };
-        self.begun += 1;
+        self.pending.remove(&number);
         self.active.insert(number, Active { ends: fault.lasts.map(|lasts| Instant::now() + lasts), victims });
-        Ok(detail)
+        Ok(Some(detail))
     }
 
     async fn kill(&self, site: &mut Site, victims: &[Party]) {
         // The counters of a node die with it.
         if victims.iter().any(|party| matches!(party, Party::Node(_))) {
-            self.observer.read_metrics().await;
+            // Each answer counts as it arrives.
+            let _ = timeout(ASK_WITHIN, self.observer.read_metrics()).await;
         }
         for party in victims {
             site.kill(*party);
@@ -143,24 +155,26 @@ impl<'a> Injector<'a> {
         Ok(String::new())
     }
 
-    /// Returns the parties of each target, all from one view of the roles.
-    async fn resolve<const N: usize>(&self, site: &Site, targets: [Target; N]) -> Result<[Vec<Party>; N]> {
-        let deadline = Instant::now() + ROLE_WITHIN;
+    /// Returns the parties of each target, all from one view of the roles; `None` while a role is not taken.
+    async fn resolve<const N: usize>(
+        &self,
+        site: &Site,
+        targets: [Target; N],
+        may_wait: bool,
+    ) -> Result<Option<[Vec<Party>; N]>> {
         let needs_leader =
             targets.iter().any(|it| matches!(it, Target::Leader | Target::Follower | Target::Followers));
-        loop {
-            let leader = if needs_leader { self.observer.leader().await.map(Party::Node) } else { None };
-            let active =
-                self.observer.evidence.borrow().holder().and_then(|tenure| tenure.copy).map(Party::Bot);
-            let parties = targets.map(|target| self.parties(site, target, leader, active));
-            let Some(missing) = parties.iter().position(Vec::is_empty) else { return Ok(parties) };
-            if Instant::now() > deadline {
-                let hint =
-                    if targets[missing].is_bot() { "; each copy needs a holder name of its own" } else { "" };
-                bail!("no {} is known after {ROLE_WITHIN:?}{hint}", targets[missing]);
-            }
-            sleep(Duration::from_millis(100)).await;
-        }
+        let leader = if needs_leader {
+            timeout(ASK_WITHIN, self.observer.leader()).await.ok().flatten()
+        } else {
+            None
+        };
+        let active = self.observer.evidence.borrow().holder().and_then(|tenure| tenure.copy).map(Party::Bot);
+        let parties = targets.map(|target| self.parties(site, target, leader.map(Party::Node), active));
+        let Some(missing) = parties.iter().position(Vec::is_empty) else { return Ok(Some(parties)) };
+        let hint = if targets[missing].is_bot() { "; each copy needs a holder name of its own" } else { "" };
+        ensure!(may_wait, "no {} is known after {ROLE_WITHIN:?}{hint}", targets[missing]);
+        Ok(None)
     }
 
     fn parties(

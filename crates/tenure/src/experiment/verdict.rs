@@ -53,7 +53,8 @@ impl fmt::Display for Verdict {
         let mut checks = Table::with_head(&["check", "value", "limit", "result", "evidence"]);
         for Check { name, value, limit, unit, passed, evidence } in &self.checks {
             let [value, shown_limit] = [value, limit].map(|it| it.as_ref().map(|it| format!("{it}{unit}")));
-            let result = limit.as_ref().map(|_| if *passed { "ok" } else { "FAILED" });
+            let failure = if value.is_some() { "FAILED" } else { "not measured" };
+            let result = limit.as_ref().map(|_| if *passed { "ok" } else { failure });
             let value = value.unwrap_or("unknown".into());
             let first = evidence.first().cloned().unwrap_or_default();
             checks.row([name.clone(), value, or_dash(shown_limit), or_dash(result), first]);

@@ -82,10 +82,7 @@ async fn disarm(State(hub): State<Arc<Hub>>, Query(query): Query<BTreeMap<String
 }
 
 async fn no_such_path() -> Response {
-    shown(
-        StatusCode::NOT_FOUND,
-        &json!({"error": "unknown path; the documentation of the crate venue-sim lists all"}),
-    )
+    shown(StatusCode::NOT_FOUND, &json!({"error": "unknown path; docs/simulated-exchange.md lists all"}))
 }
 
 fn shown(status: StatusCode, value: &Value) -> Response {

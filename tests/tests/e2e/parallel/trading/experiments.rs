@@ -184,3 +184,16 @@ fn nothing_survives_signal() {
         .await
     });
 }
+
+#[test]
+fn waiting_fault_lets_others_end() {
+    suite::parallel("experiment_overlap", async {
+        // There is no leader to kill until the freeze has ended.
+        let faults = "at = '0s'\nfor = '2s'\nfreeze = 'nodes'\n[[fault]]\nat = '1s'\nkill = 'leader'";
+        let (verdict, _) = Experiment::idle(IDLE, "60s", faults)?.verdict("passed").await?;
+        let timeline = verdict["timeline"].to_string();
+        let places = ["end of freeze nodes", "kill leader"].map(|event| timeline.find(event));
+        ensure!(places[0].is_some() && places[0] < places[1], "{timeline}");
+        Ok(())
+    });
+}
