@@ -17,6 +17,9 @@ const ACCOUNTS_OPEN_MIN: f64 = 0.999;
 /// Longest time from a failure until trading goes on.
 pub(super) const RECOVERY_MS_MAX: u64 = 30_000;
 
+/// Longest time for a restore.
+const RESTORE_MS_MAX: u64 = 15 * 60_000;
+
 /// Greatest age of the last backup: a restore loses everything after it.
 const BACKUP_AGE_MS_MAX: u64 = 2 * 3_600_000;
 
@@ -80,11 +83,17 @@ fn failover_time(records: &Records, outages: &[Outage]) -> Verdict {
     let failures = || outages.iter().filter(|outage| !outage.planned);
     // An account that is still closed has taken at least the time until the end of the period.
     let least_ms = |it: &Outage| it.recovered_ms.unwrap_or(records.leases.to_unix_ms.abs_diff(it.at_ms));
+    // An outage can still go on, or lie partly outside the period.
+    let is_whole =
+        !records.cuts_outage() && records.leases.unknown.iter().all(|it| it.cause != "unconfirmed");
     let Some(longest_ms) = failures().map(least_ms).max() else {
-        return (records.leases.availability.map(|_| true), "no failure is recorded".into());
+        return (
+            records.leases.availability.filter(|_| is_whole).map(|_| true),
+            "no failure is recorded".into(),
+        );
     };
     let late = failures().filter(|it| least_ms(it) > RECOVERY_MS_MAX).count();
-    let is_complete = records.audits.is_some() && failures().all(|it| it.recovered_ms.is_some());
+    let is_complete = is_whole && records.audits.is_some() && failures().all(|it| it.recovered_ms.is_some());
     let (count, longest) = (failures().count(), duration(longest_ms));
     let at_least = if is_complete { "" } else { "at least " };
     let measured = format!("{late} of {count} failures took longer; the longest took {at_least}{longest}");
@@ -93,9 +102,22 @@ fn failover_time(records: &Records, outages: &[Outage]) -> Verdict {
 
 /// A drill can also fail for its data loss or for a damaged backup. Then no restore within the objective is proven either.
 fn restore_time(records: &Records) -> Verdict {
-    match records.audits_of("drill restore").last() {
-        Some(drill) => (Some(drill.subject == "passed"), format!("the last restore drill {}", drill.subject)),
-        None => (None, "no restore drill is known in the period".into()),
+    let Some(drill) = records.audits_of("drill restore").last() else {
+        return (None, "no restore drill is known in the period".into());
+    };
+    // It may have passed under a wider objective of its own. The cluster keeps the duration of the last drill only.
+    let last = records
+        .leases
+        .jobs
+        .iter()
+        .filter(|last| last.at_unix_ms == drill.at_ms)
+        .find_map(|last| last.job.as_ref());
+    match last
+        .map(|job| job.duration_ms)
+        .filter(|took_ms| *took_ms > RESTORE_MS_MAX && drill.subject == "passed")
+    {
+        Some(took_ms) => (None, format!("the last restore drill passed, but took {}", duration(took_ms))),
+        None => (Some(drill.subject == "passed"), format!("the last restore drill {}", drill.subject)),
     }
 }
 

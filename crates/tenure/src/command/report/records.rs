@@ -34,6 +34,15 @@ pub(super) struct Records {
 }
 
 impl Records {
+    /// Returns whether only a part of an outage lies in the period.
+    pub(super) fn cuts_outage(&self) -> bool {
+        let v1::AvailabilityResponse { from_unix_ms, to_unix_ms, outages, .. } = &self.leases;
+        outages.iter().any(|it| {
+            it.at_unix_ms <= *from_unix_ms
+                || it.at_unix_ms.saturating_add_unsigned(it.duration_ms) >= *to_unix_ms
+        })
+    }
+
     pub(super) fn contains(&self, at_ms: i64) -> bool {
         (self.leases.from_unix_ms..=self.leases.to_unix_ms).contains(&at_ms)
     }
@@ -78,6 +87,12 @@ pub(super) async fn read(
         gaps.push("Outages are recorded from feature level 5 on: see tenure upgrade status.".into());
     }
     let mut records = Records { leases, tenures: history.tenures, audits: None, accounts, findings, gaps };
+    if records.cuts_outage() {
+        records.gaps.push(
+            "The period begins or ends within an outage, which was longer than shown. Widen the period."
+                .into(),
+        );
+    }
     match audits(client, &records, needs).await {
         Ok(audits) => records.audits = Some(audits),
         Err(failure) => records.gaps.push(format!(

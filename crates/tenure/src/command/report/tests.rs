@@ -173,3 +173,21 @@ fn figures_are_rounded_down() {
     assert_eq!(durations, ["999 ms", "59.9 s", "4 min 19 s", "1 h", "29 d 23 h"]);
     assert_eq!([1.0, 0.9999, 0.999_899_99].map(percent), ["100.0000 %", "99.9900 %", "99.9899 %"]);
 }
+
+#[test]
+fn part_of_an_outage_proves_nothing() {
+    for (at_ms, expected) in [(0, None), (1, Some(true)), (DAY_MS - 20_000, None)] {
+        let records = Records { accounts: Vec::new(), ..day(&[(at_ms, 20_000, "quorum", 1)], Vec::new()) };
+        assert_eq!(met(&records, "failover_time"), expected, "at {at_ms}");
+    }
+}
+
+#[test]
+fn slow_drill_proves_no_restore_time() {
+    for (duration_ms, expected) in [(900_000, Some(true)), (900_001, None)] {
+        let mut records = day(&[], vec![audit(5, 1, "drill restore", "passed")]);
+        let job = Some(v1::Job { duration_ms, ..Default::default() });
+        records.leases.jobs.push(v1::LastJob { job, at_unix_ms: 5, passed_unix_ms: Some(5) });
+        assert_eq!(met(&records, "restore_time"), expected);
+    }
+}
