@@ -4,14 +4,8 @@ groups:
   - name: tenure-cluster
     rules:
       # 1 if a node has proved a quorum in the last 5 s, else 0, also if no node answers.
-      # Before its first quorum a node reports the time since its start, so one that has just started does not count.
       - record: cluster:tenure_quorum
-        expr: |
-          max by (cluster) (
-            (tenure_quorum_age_seconds < bool 5)
-            unless timestamp(process_start_time_seconds) - process_start_time_seconds < 10
-          )
-          or 0 * count by (cluster) (up{job="tenure"})
+        expr: max by (cluster) (tenure_quorum_age_seconds < bool 5) or 0 * count by (cluster) (up{job="tenure"})
       # Nodes outside the majority. Their copy of the state is old, so rules on replicated gauges leave them out.
       - record: instance:tenure_cut_off
         expr: tenure_quorum_age_seconds >= 5 and on (cluster) cluster:tenure_quorum == 1

@@ -30,14 +30,22 @@ tests:
     interval: 1m
     input_series:
       - { series: 'up{cluster="a", instance="a1", job="tenure"}', values: 1x2 }
-      - { series: 'tenure_quorum_age_seconds{cluster="a", instance="a1"}', values: 2x2 }
-      - { series: 'process_start_time_seconds{cluster="a", instance="a1"}', values: 0+60x2 }
+      - { series: 'tenure_quorum_age_seconds{cluster="a", instance="a1"}', values: Inf Inf Inf }
     alert_rule_test:
       - alertname: TenureQuorumLost
         eval_time: 1m
         exp_alerts:
           - exp_labels: { cluster: a, severity: critical, team: platform }
             exp_annotations: { summary: "No node reports a quorum: leases cannot be renewed, and no order is authorised.", runbook: "docs/runbooks.md#tenurequorumlost" }
+
+  - name: nodes restart one by one, and each proves a quorum
+    interval: 1m
+    input_series:
+      - { series: 'up{cluster="a", instance="a1", job="tenure"}', values: 1x2 }
+      - { series: 'tenure_quorum_age_seconds{cluster="a", instance="a1"}', values: 1x2 }
+      - { series: 'process_start_time_seconds{cluster="a", instance="a1"}', values: 0+60x2 }
+    alert_rule_test:
+      - { alertname: TenureQuorumLost, eval_time: 1m, exp_alerts: [] }
 
   - name: all nodes die
     interval: 1m

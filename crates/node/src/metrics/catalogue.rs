@@ -67,7 +67,7 @@ const NODE: &[Instrument] = &[
         |seen| labelled("code", seen.sources.problems.counts()),
     ),
     gauge("tenure_quorum_age_seconds", "Time since this node last proved a quorum.", |seen| {
-        optional(seen.sources.quorum.age().map(|age| age.as_secs_f64()))
+        optional(seen.sources.quorum.age_seconds())
     }),
     counter("tenure_quorum_lost_seconds_total", "Time in which this node had no quorum.", |seen| {
         optional(Some(seen.sources.quorum.lost().as_secs_f64()))

@@ -15,7 +15,10 @@ pub(super) fn encode(families: &[Family]) -> String {
         text += &format!("# HELP {name} {help}\n# TYPE {name} {kind}\n");
         match values {
             Values::Counter(samples) | Values::Gauge(samples) => {
-                text.extend(samples.iter().map(|(labels, value)| series(name, "", labels, value)));
+                text.extend(samples.iter().map(|(labels, value)| match *value {
+                    f64::INFINITY => series(name, "", labels, "+Inf"),
+                    value => series(name, "", labels, value),
+                }));
             }
             Values::Histogram(samples) => {
                 for (labels, distribution) in samples {

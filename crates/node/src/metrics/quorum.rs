@@ -34,7 +34,12 @@ impl QuorumWatch {
         watch
     }
 
-    pub(super) fn age(&self) -> Option<Duration> {
+    /// Returns infinity before the first quorum round, so that a node that crashes again and again never looks healthy.
+    pub(super) fn age_seconds(&self) -> Option<f64> {
+        self.replica.quorum_age().map(|age| age.as_secs_f64()).or(self.started.map(|_| f64::INFINITY))
+    }
+
+    fn age(&self) -> Option<Duration> {
         self.replica.quorum_age().or(self.started.map(|started| started.elapsed()))
     }
 
