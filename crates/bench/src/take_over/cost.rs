@@ -18,12 +18,12 @@ use crate::cpu::micros;
 
 const SIZE: Size = Size { accounts: 1, symbols: 10, pairs: 10, round_trip_ms: 0 };
 
-/// Operations of one round. Each needs about a second of processor time, a hundred times the resolution of its measurement.
-const WRITES: u32 = 3_000;
-const ORDERS: u32 = 500;
+/// Operations of one round. Rounds are short, because the speed of a shared machine changes within seconds.
+const WRITES: u32 = 300;
+const ORDERS: u32 = 100;
 
 /// Time in which the last reports and log lines of a round are written.
-const SETTLE_TIME: Duration = Duration::from_millis(200);
+const SETTLE_TIME: Duration = Duration::from_millis(100);
 
 /// Compare the processor time of lease writes and orders with that of another build.
 #[derive(Debug, Parser)]
@@ -31,7 +31,7 @@ const SETTLE_TIME: Duration = Duration::from_millis(200);
 pub(crate) struct Settings {
     /// The other program, built in the same profile.
     other: PathBuf,
-    #[arg(long, default_value_t = 10)]
+    #[arg(long, default_value_t = 60, value_parser = clap::builder::RangedU64ValueParser::<usize>::new().range(1..=1000))]
     rounds: usize,
     /// Directory for the data and the logs of the nodes.
     #[arg(long, env = "TENURE_BENCH_DATA")]
@@ -59,13 +59,15 @@ async fn compare(Settings { other, rounds, data }: Settings) -> Result<()> {
         }
     }
     println!(
-        "| processor time of all nodes | this build | the other | ratio | ratios of the rounds |\n|---|---|---|---|---|"
+        "| processor time of all nodes | this build | the other | ratio | middle half of the rounds |\n|---|---|---|---|---|"
     );
     for (kind, name) in ["lease write", "filled order"].into_iter().enumerate() {
         let [own, others] =
             costs.each_ref().map(|it| it.iter().map(|round| round[kind]).sum::<f64>() / rounds as f64);
-        let ratios = || costs[0].iter().zip(&costs[1]).map(|(own, others)| own[kind] / others[kind]);
-        let (least, most) = (ratios().fold(f64::MAX, f64::min), ratios().fold(0.0, f64::max));
+        let mut ratios =
+            Vec::from_iter(costs[0].iter().zip(&costs[1]).map(|(own, others)| own[kind] / others[kind]));
+        ratios.sort_by(f64::total_cmp);
+        let (least, most) = (ratios[rounds / 4], ratios[rounds * 3 / 4]);
         println!("| {name} | {own:.0} µs | {others:.0} µs | {:.3} | {least:.2} to {most:.2} |", own / others);
     }
     for desk in desks {
