@@ -3,51 +3,6 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result};
-use serde::Serialize;
-
-/// Processes of one cluster. The clients are this process.
-#[derive(Clone, Debug)]
-pub(crate) struct Processes {
-    pub(crate) leader: u32,
-    pub(crate) followers: Vec<u32>,
-}
-
-/// Processor time of all threads, in microseconds.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
-pub(crate) struct Cpu {
-    pub(crate) leader: f64,
-    /// Sum over all followers.
-    pub(crate) followers: f64,
-    pub(crate) clients: f64,
-}
-
-impl Processes {
-    /// Returns the processes of a cluster; `leader` is the index of its leader.
-    pub(crate) fn new(mut pids: Vec<u32>, leader: usize) -> Self {
-        Self { leader: pids.remove(leader), followers: pids }
-    }
-
-    /// Returns the processor time used so far.
-    pub(crate) fn used(&self) -> Result<Cpu> {
-        let mut followers = 0.0;
-        for pid in &self.followers {
-            followers += micros(*pid)?;
-        }
-        Ok(Cpu { leader: micros(self.leader)?, followers, clients: micros(std::process::id())? })
-    }
-}
-
-impl Cpu {
-    /// Returns the time used since `before`, divided by the number of operations.
-    pub(crate) fn since(self, before: Self, operations: u64) -> Self {
-        let each = |now: f64, before: f64| (now - before) / operations.max(1) as f64;
-        Self {
-            leader: each(self.leader, before.leader),
-            followers: each(self.followers, before.followers),
-            clients: each(self.clients, before.clients),
-        }
-    }
-}
 
 /// Returns the processor time of a process's main thread.
 pub(crate) fn of_main_thread(pid: u32) -> Result<Duration> {

@@ -1,14 +1,14 @@
 //! Description of the machine, as far as the figures depend on it.
 
+use std::fmt;
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
-use serde::Serialize;
 
 /// File systems on which a sync waits for no device.
 const WITHOUT_DEVICE: [&str; 2] = ["tmpfs", "ramfs"];
 
-#[derive(Clone, Debug, PartialEq, Serialize)]
+#[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Machine {
     pub(crate) processor: String,
     pub(crate) cores: usize,
@@ -40,8 +40,15 @@ impl Machine {
     }
 }
 
+impl fmt::Display for Machine {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self { processor, cores, memory_mib, kernel, file_system } = self;
+        write!(f, "{processor}, {cores} cores, {memory_mib} MiB, Linux {kernel}, {file_system}")
+    }
+}
+
 /// Returns the value of the first line `NAME : VALUE` with this name.
-fn field(file: &str, name: &str) -> Result<String> {
+pub(crate) fn field(file: &str, name: &str) -> Result<String> {
     let text = std::fs::read_to_string(file)?;
     let mut pairs = text.lines().filter_map(|line| line.split_once(':'));
     let pair = pairs.find(|(found, _)| found.trim() == name);

@@ -118,7 +118,7 @@ pub(crate) enum Task {
         #[arg(long, default_value_t = 20, value_parser = value_parser!(u64).range(ALERTS_MINUTES_MIN..=MINUTES_MAX))]
         minutes: u64,
     },
-    /// Measure the release build on this machine
+    /// Measure a build in the profile `dist`, or the program in TENURE_BIN, on this machine
     #[command(subcommand)]
     Bench(Bench),
     /// Show a fault and its effect
@@ -198,15 +198,22 @@ pub(crate) struct Sim {
 
 #[derive(Subcommand)]
 pub(crate) enum Bench {
-    /// Compare Tenure with etcd; writes docs/benchmarks (14 minutes)
-    Etcd {
-        /// Measure all scenarios or the named one briefly, and write to the build directory
-        #[arg(long, value_name = "SCENARIO")]
-        trial: Option<Option<String>>,
+    /// Measure Tenure beside etcd, Redis and another build: failover, writes, reads, the idle cluster (50 minutes)
+    #[command(disable_help_flag = true)]
+    Compare {
+        /// Scenarios and options; `--help` lists them
+        #[arg(allow_hyphen_values = true)]
+        arguments: Vec<String>,
+    },
+    /// Keep up full load beside a compiler, and fail if there is an election (30 minutes)
+    Elections {
+        /// `--minutes M`
+        #[arg(allow_hyphen_values = true)]
+        arguments: Vec<String>,
     },
     /// Fail over a desk with hundreds of symbols, and print each figure with its goal (8 minutes)
     TakeOver {
-        /// Scenarios, `--kills N` and `--trial`
+        /// Scenarios, `--kills N`, `--trial` and `--page`
         #[arg(allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
@@ -246,7 +253,8 @@ mod tests {
             "sim --seeds 5 --from 7",
             "sim --planted",
             "sim --planted ack-before-sync",
-            "bench etcd --trial",
+            "bench compare write --rounds 1 --help",
+            "bench elections --minutes 1",
             "bench take-over --kills 3 --trial",
             "power --cuts 5000",
             "alerts --minutes 3",

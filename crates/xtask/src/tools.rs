@@ -25,6 +25,8 @@ const RUBY: &str = "TENURE_RUBY";
 const HIREDIS: &str = "TENURE_HIREDIS";
 const PROMETHEUS: &str = "TENURE_PROMETHEUS";
 const ALERTMANAGER: &str = "TENURE_ALERTMANAGER";
+const ETCD: &str = "TENURE_ETCD";
+const ETCD_CURRENT: &str = "TENURE_ETCD_CURRENT";
 
 /// Libraries of redis-tools that a minimal system lacks.
 const REDIS_LIBRARIES: [&str; 3] = ["libatomic1", "libjemalloc2", "liblzf1"];
@@ -80,8 +82,35 @@ pub(crate) fn shellcheck(tools: &Path) -> Result<PathBuf> {
     debian(tools, &["shellcheck"], "shellcheck")
 }
 
-pub(crate) fn etcd() -> Result<PathBuf> {
-    server(&target().join("tools"), "etcd-server", "etcd")
+/// Returns the environment that names the servers of `cargo xtask bench compare`. A variable that is set already stays.
+pub(crate) fn compared() -> Result<Environment> {
+    let tools = target().join("tools");
+    let servers = [(ETCD, etcd as fn(&Path) -> _), (ETCD_CURRENT, current_etcd), (REDIS_CLI, redis_cli)];
+    let mut environment = Environment::new();
+    for (variable, install) in servers.into_iter().filter(|(name, _)| std::env::var_os(name).is_none()) {
+        match install(&tools) {
+            Ok(path) => environment.push((variable, path.into())),
+            Err(error) => eprintln!("WARNING: a server is left out; set {variable} to its path: {error:#}"),
+        }
+    }
+    environment.extend(unpacked_libraries(&tools)?);
+    Ok(environment)
+}
+
+fn etcd(tools: &Path) -> Result<PathBuf> {
+    server(tools, "etcd-server", "etcd")
+}
+
+/// Returns the path of conda-forge's etcd. A channel that has only versions as old as Debian's is an error.
+fn current_etcd(tools: &Path) -> Result<PathBuf> {
+    let (prefix, package) = (tools.join("etcd"), "etcd>=3.5");
+    let program = prefix.join("bin/etcd");
+    if !program.is_file() {
+        let create = ["create", "--yes", "--quiet", "--channel", "conda-forge", package, "--prefix"];
+        quietly(Command::new("micromamba").args(create).arg(&prefix))
+            .with_context(|| format!("micromamba cannot install {package} from conda-forge"))?;
+    }
+    Ok(program)
 }
 
 /// Returns the environment that names Prometheus and Alertmanager.

@@ -10,11 +10,11 @@ use wire::v1::{self, OrderStatus};
 use super::orders::{submitted_ms, wall_ms};
 
 /// The orders on which log and ledger agree, as each of them has it.
-pub(super) struct Audit(Vec<(v1::Order, Placed)>);
+pub(crate) struct Audit(Vec<(v1::Order, Placed)>);
 
 /// The needed fields of the exchange's `GET /ledger`.
 #[derive(Deserialize)]
-pub(super) struct Ledger {
+pub(crate) struct Ledger {
     requests: Vec<Request>,
     orders: Vec<Placed>,
     trades: Vec<Trade>,
@@ -28,10 +28,10 @@ struct Request {
 
 #[derive(Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub(super) struct Placed {
-    pub(super) account: String,
-    pub(super) symbol: String,
-    pub(super) order_id: u64,
+pub(crate) struct Placed {
+    pub(crate) account: String,
+    pub(crate) symbol: String,
+    pub(crate) order_id: u64,
     status: String,
     executed_qty: String,
     time: u64,
@@ -47,7 +47,7 @@ struct Trade {
 
 impl Audit {
     /// Fails if an order was sent twice, or if log and ledger differ in an order, its status or its fills.
-    pub(super) fn pass(log: Vec<v1::Order>, ledger: Ledger) -> Result<Self> {
+    pub(crate) fn pass(log: Vec<v1::Order>, ledger: Ledger) -> Result<Self> {
         let mut sent = BTreeSet::new();
         for request in ledger.requests.iter().filter(|request| request.door == "POST /api/v3/order") {
             ensure!(sent.insert(&request.client_order_id), "{:?} was sent twice", request.client_order_id);
@@ -80,12 +80,12 @@ impl Audit {
     }
 
     /// Returns the orders that rest at the exchange, oldest first.
-    pub(super) fn resting(&self) -> impl Iterator<Item = &Placed> {
+    pub(crate) fn resting(&self) -> impl Iterator<Item = &Placed> {
         self.0.iter().rev().map(|(_, placed)| placed).filter(|placed| placed.status == "NEW")
     }
 
     /// Returns the time from `since` until the exchange accepted an order that was submitted after it.
-    pub(super) fn next_accepted(&self, since: SystemTime) -> Result<Duration> {
+    pub(crate) fn next_accepted(&self, since: SystemTime) -> Result<Duration> {
         let since_ms = wall_ms(since);
         let later = self.0.iter().filter(|(logged, _)| submitted_ms(&logged.key) > Some(since_ms));
         let first_ms = later.map(|(_, placed)| placed.time).min().context("no further order was accepted")?;

@@ -21,7 +21,7 @@ use super::audit::Audit;
 use super::orders::{Kind, Orders, asset};
 
 /// Timeout of every wait: twice the longest goal.
-pub(super) const TIMEOUT: Duration = Duration::from_secs(120);
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Pause between two checks that start a process or place an order.
 const POLL_PAUSE: Duration = Duration::from_millis(100);
@@ -38,17 +38,17 @@ const BATCH_TIMEOUT: Duration = Duration::from_secs(3);
 const ORDERS_PER_10_SECONDS: u32 = 100;
 
 #[derive(Clone, Copy)]
-pub(super) struct Size {
-    pub(super) accounts: usize,
-    pub(super) symbols: usize,
+pub(crate) struct Size {
+    pub(crate) accounts: usize,
+    pub(crate) symbols: usize,
     /// Pairs of account and symbol that get orders.
-    pub(super) pairs: usize,
-    pub(super) round_trip_ms: u32,
+    pub(crate) pairs: usize,
+    pub(crate) round_trip_ms: u32,
 }
 
-pub(super) struct Desk {
-    pub(super) nodes: Vec<Node>,
-    pub(super) orders: Orders,
+pub(crate) struct Desk {
+    pub(crate) nodes: Vec<Node>,
+    pub(crate) orders: Orders,
     size: Size,
     exchange: Exchange,
     directory: PathBuf,
@@ -57,12 +57,12 @@ pub(super) struct Desk {
 
 impl Desk {
     /// Starts the processes and applies the desk file. The accounts may not be open yet.
-    pub(super) async fn start(data: &Path, size: Size) -> Result<Self> {
+    pub(crate) async fn start(data: &Path, size: Size) -> Result<Self> {
         Self::start_with(&suite::binary(), data, size).await
     }
 
     /// Does the same with nodes of another program.
-    pub(super) async fn start_with(program: &Path, data: &Path, size: Size) -> Result<Self> {
+    pub(crate) async fn start_with(program: &Path, data: &Path, size: Size) -> Result<Self> {
         let directory = tempfile::Builder::new().prefix("take-over-").tempdir_in(data)?.keep();
         // The desk leaves out the two symbols and the two accounts that every simulated exchange has.
         let exchange = Exchange::start_sized(size.symbols + 2, size.accounts + 2, size.round_trip_ms).await?;
@@ -83,7 +83,7 @@ impl Desk {
     }
 
     /// Places `count` more resting orders, with the exchange close by and without its order limit.
-    pub(super) async fn rest(&self, count: usize) -> Result<()> {
+    pub(crate) async fn rest(&self, count: usize) -> Result<()> {
         self.wait_open().await?;
         self.control("/settings", json!({"round_trip_ms": 0, "orders_per_10_seconds": u32::MAX})).await?;
         let (port, begun) = (self.nodes[self.leader().await?].file.http_port(), Instant::now());
@@ -118,7 +118,7 @@ impl Desk {
     }
 
     /// Submits orders until one reaches the exchange.
-    pub(super) async fn wait_trading(&self) -> Result<()> {
+    pub(crate) async fn wait_trading(&self) -> Result<()> {
         let before = self.orders_arrived().await?;
         wait::until(TIMEOUT, "an order at the exchange", || async {
             let order = self.orders.next(Kind::Expiring);
@@ -131,7 +131,7 @@ impl Desk {
     }
 
     /// Waits until every symbol of every account takes orders.
-    pub(super) async fn wait_open(&self) -> Result<()> {
+    pub(crate) async fn wait_open(&self) -> Result<()> {
         wait::until(TIMEOUT, "all symbols to open", || async {
             sleep(POLL_PAUSE).await;
             let status = cli(&self.nodes).json(&["reconcile", "status"]).await?;
@@ -145,7 +145,7 @@ impl Desk {
     }
 
     /// Waits for an active leader among the running nodes, and returns its index.
-    pub(super) async fn leader(&self) -> Result<usize> {
+    pub(crate) async fn leader(&self) -> Result<usize> {
         wait::until(TIMEOUT, "an active leader", || async {
             let active = cli(&self.nodes).status().await?.active;
             Ok(self.nodes.iter().position(|node| Some(node.file.id) == active))
@@ -154,25 +154,25 @@ impl Desk {
     }
 
     /// Kills the leader. Returns its configuration and the time of the kill.
-    pub(super) async fn kill_leader(&mut self) -> Result<(NodeFile, SystemTime)> {
+    pub(crate) async fn kill_leader(&mut self) -> Result<(NodeFile, SystemTime)> {
         let leader = self.leader().await?;
         let killed = SystemTime::now();
         Ok((self.nodes.remove(leader).kill().await?, killed))
     }
 
     /// Sends a request to the exchange's control API.
-    pub(super) async fn control(&self, path: &str, body: Value) -> Result<()> {
+    pub(crate) async fn control(&self, path: &str, body: Value) -> Result<()> {
         let answer = http::post(self.exchange.control_port(), path, &body).await?;
         ensure!(answer.code == 200, "{path} {body}: {}", answer.body);
         Ok(())
     }
 
     /// Returns the request weight that the nodes have used so far.
-    pub(super) async fn weight(&self) -> Result<u64> {
+    pub(crate) async fn weight(&self) -> Result<u64> {
         self.usage().await?["weight"].as_u64().context("the exchange reports no weight")
     }
 
-    pub(super) async fn orders_arrived(&self) -> Result<usize> {
+    pub(crate) async fn orders_arrived(&self) -> Result<usize> {
         Ok(self.usage().await?["requests"]["POST /api/v3/order"].as_u64().unwrap_or(0).try_into()?)
     }
 
@@ -181,7 +181,7 @@ impl Desk {
     }
 
     /// Waits until the log equals the exchange's ledger, and returns both.
-    pub(super) async fn audit(&self) -> Result<Audit> {
+    pub(crate) async fn audit(&self) -> Result<Audit> {
         wait::until(TIMEOUT, "the log to equal the ledger", || async {
             sleep(AUDIT_PAUSE).await;
             let ledger =
@@ -193,7 +193,7 @@ impl Desk {
     }
 
     /// Audits the desk, stops it and removes its data.
-    pub(super) async fn finish(self) -> Result<Audit> {
+    pub(crate) async fn finish(self) -> Result<Audit> {
         let audit = self.audit().await?;
         self.wait_open().await?;
         try_join_all(self.nodes.into_iter().map(Node::kill)).await?;

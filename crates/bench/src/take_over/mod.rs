@@ -4,10 +4,9 @@
 //! ends with the `audit` of the log against the exchange's ledger. A failed scenario does not stop the others.
 
 mod audit;
-pub(crate) mod cost;
-mod desk;
+pub(crate) mod desk;
 mod figure;
-mod orders;
+pub(crate) mod orders;
 mod scenarios;
 mod volume;
 
@@ -18,6 +17,7 @@ use clap::{Parser, ValueEnum, value_parser};
 use futures_util::future::join_all;
 
 use crate::machine::Machine;
+use crate::page;
 use figure::Figure;
 
 /// Scenarios of one stage run at the same time. One of each pair mostly waits.
@@ -36,6 +36,9 @@ pub(crate) struct Settings {
     /// Use a tenth of the orders and trades, to test the benchmark itself.
     #[arg(long)]
     trial: bool,
+    /// Write the figures into docs/benchmarks.md.
+    #[arg(long, conflicts_with_all = ["scenarios", "trial"])]
+    page: bool,
     /// Directory for the data and the logs of the nodes. Those of a failed scenario are kept.
     #[arg(long, env = "TENURE_BENCH_DATA")]
     data: PathBuf,
@@ -63,14 +66,20 @@ pub(crate) async fn run(settings: Settings) -> Result<()> {
 
 async fn run_stages(settings: Settings) -> Result<()> {
     std::fs::create_dir_all(&settings.data)?;
-    let Machine { processor, cores, file_system, .. } = Machine::describe(&settings.data)?;
-    println!("{processor}, {cores} cores, {file_system}\n\n{}", figure::HEAD);
+    let (machine, build) = (Machine::describe(&settings.data)?, page::build(settings.page)?);
+    let mut table = format!("Tenure: {build}. Machine: {machine}.\n\n{}\n", figure::HEAD);
+    print!("{table}");
     let mut failures = 0;
     for stage in STAGES {
         let wanted =
             stage.iter().filter(|it| settings.scenarios.is_empty() || settings.scenarios.contains(it));
         let results = join_all(wanted.map(|scenario| scenario.report(&settings))).await;
-        failures += results.iter().filter(|has_passed| !**has_passed).count();
+        let has_passed = |figures: &&Vec<Figure>| figures.iter().all(Figure::is_met);
+        failures += results.len() - results.iter().flatten().filter(has_passed).count();
+        table.extend(results.iter().flatten().flatten().map(|figure| format!("{figure}\n")));
+    }
+    if settings.page {
+        page::write("take-over", &table)?;
     }
     ensure!(failures == 0, "{failures} of the scenarios failed or missed a goal");
     println!("\nIn each scenario the log equals the ledger, and no order was sent twice.");
@@ -78,8 +87,8 @@ async fn run_stages(settings: Settings) -> Result<()> {
 }
 
 impl Scenario {
-    /// Runs the scenario and prints its rows. Returns whether it has met its goals.
-    async fn report(self, settings: &Settings) -> bool {
+    /// Runs the scenario and prints its rows. Returns them, or `None` if it has failed.
+    async fn report(self, settings: &Settings) -> Option<Vec<Figure>> {
         let figures = match self {
             Self::Kills => scenarios::kills(settings).await,
             Self::Outage => scenarios::outage(settings).await,
@@ -93,7 +102,7 @@ impl Scenario {
                 eprintln!("{self:?} failed, see the logs in {}: {error:#}", settings.data.display())
             }
         }
-        figures.is_ok_and(|figures| figures.iter().all(Figure::is_met))
+        figures.ok()
     }
 }
 

@@ -22,7 +22,7 @@ const FILLED_ONE_IN: usize = 7;
 const FIRST_NUMBER: usize = 3;
 
 #[derive(Clone, Copy)]
-pub(super) enum Kind {
+pub(crate) enum Kind {
     Resting,
     Expiring,
     Filled,
@@ -30,30 +30,30 @@ pub(super) enum Kind {
 
 /// A source of orders. Its clones share one counter, so no key is used twice.
 #[derive(Clone)]
-pub(super) struct Orders {
+pub(crate) struct Orders {
     size: Size,
-    pub(super) token: u64,
+    pub(crate) token: u64,
     count: Rc<Cell<usize>>,
 }
 
 impl Orders {
-    pub(super) fn new(size: Size, token: u64) -> Self {
+    pub(crate) fn new(size: Size, token: u64) -> Self {
         Self { size, token, count: Rc::default() }
     }
 
-    pub(super) fn accounts(size: Size) -> Vec<String> {
+    pub(crate) fn accounts(size: Size) -> Vec<String> {
         (0..size.accounts).map(account).collect()
     }
 
     /// Returns the account and the symbol whose turn it is. The pairs are spread evenly over all symbols.
-    pub(super) fn next_pair(&self) -> (String, String) {
+    pub(crate) fn next_pair(&self) -> (String, String) {
         let Size { accounts, symbols, pairs, .. } = self.size;
         let pair = self.count.replace(self.count.get() + 1) % pairs;
         (account(pair % accounts), format!("{}USDT", asset(pair * symbols / pairs)))
     }
 
     /// Returns the body of `POST /api/v1/orders`.
-    pub(super) fn next(&self, kind: Kind) -> Value {
+    pub(crate) fn next(&self, kind: Kind) -> Value {
         let (account, symbol) = self.next_pair();
         let (time_in_force, price) = match kind {
             Kind::Resting => ("GTC", "95"),
@@ -68,7 +68,7 @@ impl Orders {
     }
 
     /// Returns an order for gRPC that is filled at once.
-    pub(super) fn next_filled(&self, buys: bool) -> v1::NewOrder {
+    pub(crate) fn next_filled(&self, buys: bool) -> v1::NewOrder {
         let (account, symbol) = self.next_pair();
         let [lease, strategy, algorithm, trader] = ["bench"; 4].map(str::to_owned);
         v1::NewOrder {
@@ -90,7 +90,7 @@ impl Orders {
     }
 
     /// Submits ten orders a second, without waiting for answers. An order goes to the next node if one does not answer.
-    pub(super) async fn load(self, mut ports: Vec<u16>) -> Infallible {
+    pub(crate) async fn load(self, mut ports: Vec<u16>) -> Infallible {
         let mut ticks = interval(LOAD_INTERVAL);
         loop {
             ticks.tick().await;
@@ -110,15 +110,15 @@ impl Orders {
 }
 
 /// Returns the time at which the order with this key was first submitted.
-pub(super) fn submitted_ms(key: &str) -> Option<u64> {
+pub(crate) fn submitted_ms(key: &str) -> Option<u64> {
     key.split_once('-')?.0.parse().ok()
 }
 
-pub(super) fn wall_ms(time: SystemTime) -> u64 {
+pub(crate) fn wall_ms(time: SystemTime) -> u64 {
     time.duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as u64
 }
 
-pub(super) fn asset(index: usize) -> String {
+pub(crate) fn asset(index: usize) -> String {
     format!("A{:04}", FIRST_NUMBER + index)
 }
 

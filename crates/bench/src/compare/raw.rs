@@ -10,10 +10,9 @@ use std::time::Instant;
 use anyhow::{Context, Result, ensure};
 use rustix::fs::OFlags;
 use rustix::io::{ReadWriteFlags, pwritev2};
-use serde::Serialize;
 
-use crate::VALUE_BYTES;
-use crate::latency::Latencies;
+use super::VALUE_BYTES;
+use super::latency::Latencies;
 
 /// Number of samples: enough that twenty are above the p99.
 const TIMES: usize = 2000;
@@ -21,26 +20,15 @@ const TIMES: usize = 2000;
 /// Size of the log's write for one small entry.
 const SECTOR: usize = 512;
 
-/// Cost in microseconds.
-#[derive(Clone, Copy, Debug, PartialEq, Serialize)]
-pub(crate) struct Cost {
-    pub(crate) p50_us: f64,
-    pub(crate) p99_us: f64,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Serialize)]
-pub(crate) struct Costs {
-    pub(crate) sync: Cost,
-    pub(crate) tcp_round_trip: Cost,
-}
-
-pub(crate) fn costs(directory: &Path) -> Result<Costs> {
-    Ok(Costs { sync: sync(directory)?, tcp_round_trip: tcp_round_trip()? })
+/// Measures both costs, and returns them as a sentence.
+pub(super) fn costs(directory: &Path) -> Result<String> {
+    let directory = tempfile::tempdir_in(directory)?;
+    Ok(format!("a sync takes {}, a TCP round trip {}", sync(directory.path())?, tcp_round_trip()?))
 }
 
 /// Measures writes as the log makes them: one sector after another in a file that was zeroed before, past the page
 /// cache, each durable on return.
-fn sync(directory: &Path) -> Result<Cost> {
+fn sync(directory: &Path) -> Result<String> {
     let path = directory.join("raw");
     let zeroed = File::create(&path)?;
     zeroed.write_all_at(&vec![0; TIMES * SECTOR], 0)?;
@@ -64,7 +52,7 @@ fn sync(directory: &Path) -> Result<Cost> {
 }
 
 /// Measures round trips between two threads, each with the bytes of one value.
-fn tcp_round_trip() -> Result<Cost> {
+fn tcp_round_trip() -> Result<String> {
     let listener = TcpListener::bind("127.0.0.1:0")?;
     let mut client = TcpStream::connect(listener.local_addr()?)?;
     client.set_nodelay(true)?;
@@ -86,6 +74,6 @@ fn tcp_round_trip() -> Result<Cost> {
     Ok(cost(&latencies))
 }
 
-fn cost(latencies: &Latencies) -> Cost {
-    Cost { p50_us: latencies.micros_at(0.5), p99_us: latencies.micros_at(0.99) }
+fn cost(latencies: &Latencies) -> String {
+    format!("{:.0} µs (p99 {:.0})", latencies.micros_at(0.5), latencies.micros_at(0.99))
 }

@@ -13,8 +13,8 @@ use tests::{grpc, suite};
 use tokio::time::sleep;
 use wire::v1;
 
-use super::desk::{Desk, Size};
 use crate::cpu::micros;
+use crate::take_over::desk::{Desk, Size};
 
 const SIZE: Size = Size { accounts: 1, symbols: 10, pairs: 10, round_trip_ms: 0 };
 

@@ -1,0 +1,138 @@
+//! Time from the failure of a leader to the next acknowledged write, and to the next order at the exchange.
+//!
+//! The client must not be what is measured. It is connected to both followers before the failure, and starts a new write every
+//! 2 ms without waiting for earlier ones: a write that was forwarded to the dead leader may hang for seconds.
+
+use std::path::Path;
+use std::time::{Duration, Instant, SystemTime};
+
+use anyhow::{Context, Result, ensure};
+use rustix::process::Signal;
+use tests::{grpc, http, process, wait};
+use tokio::task::{JoinSet, yield_now};
+use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
+use tonic::transport::Channel;
+
+use super::load::HANG;
+use super::results::Samples;
+use super::scenario::{Metric, Operation, ROUND_TRIP_MS};
+use super::system::{Client, Cluster};
+use super::tenure::LeaseClient;
+use crate::take_over::desk::{Desk, Size};
+use crate::take_over::orders::Kind;
+
+const ATTEMPT_INTERVAL: Duration = Duration::from_millis(2);
+
+/// Time for which the whole cluster runs before each failure.
+const SETTLE_TIME: Duration = Duration::from_millis(500);
+
+/// The same for a desk. Its last order is closed by then, and all take-overs of a minute fit into the exchange's rate limit.
+const DESK_SETTLE_TIME: Duration = Duration::from_secs(4);
+
+const DESK: Size = Size { accounts: 1, symbols: 10, pairs: 10, round_trip_ms: ROUND_TRIP_MS };
+const RESTING_ORDERS: usize = 100;
+
+#[derive(Clone, Copy)]
+pub(super) enum Fault {
+    Kill,
+    Freeze,
+}
+
+/// Makes the leader fail `count` times, and returns the time to each next write.
+pub(super) async fn writes(mut cluster: Cluster, fault: Fault, count: u32) -> Result<Samples> {
+    let mut samples = Samples::new();
+    for number in 0..count {
+        sleep(SETTLE_TIME).await;
+        let (leader, _) = cluster.leader().await?;
+        let followers = [cluster.connect((leader + 1) % 3)?, cluster.connect((leader + 2) % 3)?];
+        let client = |channel| cluster.grpc_client(channel, 0);
+        let (_, took_ms) = fail_over(cluster.pids()?[leader], fault, number, followers, client).await?;
+        samples.extend([(Metric::Failover, took_ms), (Metric::FailoverWorst, took_ms)]);
+        cluster.restart(leader).await?;
+    }
+    Ok(samples)
+}
+
+/// Kills the leader of a desk `count` times, and returns the times to each next write and order.
+pub(super) async fn orders(program: &Path, data: &Path, count: u32) -> Result<Samples> {
+    let mut desk = Desk::start_with(program, data, DESK).await?;
+    desk.rest(RESTING_ORDERS).await?;
+    let (mut failovers, token) = (Vec::new(), desk.orders.token);
+    for number in 0..count {
+        sleep(DESK_SETTLE_TIME).await;
+        let leader = desk.nodes.remove(desk.leader().await?);
+        let [first, second] = [0, 1].map(|node| grpc::channel(desk.nodes[node].file.first_port));
+        let client =
+            |channel| Client::Lease(LeaseClient::new(channel, "bench".into(), "bench".into(), token));
+        failovers.push(fail_over(leader.pid()?, Fault::Kill, number, [first?, second?], client).await?);
+        timeout(HANG, next_order(&desk)).await.context("the desk takes no order")??;
+        desk.nodes.push(leader.end().await?.0.start().await?);
+    }
+    let (audit, mut samples) = (desk.finish().await?, Samples::new());
+    for (killed, write_ms) in failovers {
+        let order_ms = millis(audit.next_accepted(killed)?);
+        samples.extend([
+            (Metric::Failover, write_ms),
+            (Metric::Order, order_ms),
+            (Metric::OrderDelay, order_ms - write_ms),
+        ]);
+    }
+    Ok(samples)
+}
+
+/// Makes a leader fail. Returns the time of the failure, and the milliseconds from it to the first acknowledged write.
+async fn fail_over(
+    leader: u32,
+    fault: Fault,
+    number: u32,
+    followers: [Channel; 2],
+    client: impl Fn(Channel) -> Client,
+) -> Result<(SystemTime, f64)> {
+    for follower in &followers {
+        let write = || async { client(follower.clone()).call(Operation::Write).await.map(Some) };
+        wait::until(HANG, "a write before the failure", write).await?;
+    }
+    // Successive failures fall on all phases of a heartbeat of up to 100 ms.
+    sleep(Duration::from_millis(u64::from(number) * 37 % 100)).await;
+    let (failed_at, failed) = (SystemTime::now(), Instant::now());
+    match fault {
+        Fault::Kill => process::signal(leader, Signal::KILL)?,
+        Fault::Freeze => {
+            process::signal(leader, Signal::STOP)?;
+            // Until then the old leader could still answer.
+            while !process::is_stopped(leader)? {
+                ensure!(failed.elapsed() < HANG, "the leader does not stop");
+                yield_now().await;
+            }
+        }
+    }
+    let (mut attempts, mut ticks, mut turn) = (JoinSet::<Result<()>>::new(), interval(ATTEMPT_INTERVAL), 0);
+    ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
+    loop {
+        tokio::select! {
+            biased;
+            Some(ended) = attempts.join_next() => if ended?.is_ok() {
+                return Ok((failed_at, millis(failed.elapsed())));
+            },
+            _ = ticks.tick() => {
+                ensure!(failed.elapsed() < HANG, "no write was acknowledged within {HANG:?}");
+                turn = 1 - turn;
+                let mut client = client(followers[turn].clone());
+                attempts.spawn_local(async move { client.call(Operation::Write).await });
+            }
+        }
+    }
+}
+
+/// Submits orders, one at a time, until the desk takes one.
+async fn next_order(desk: &Desk) -> Result<()> {
+    let port = desk.nodes[0].file.http_port();
+    while http::post(port, "/api/v1/orders", &desk.orders.next(Kind::Expiring)).await?.code >= 300 {
+        sleep(ATTEMPT_INTERVAL).await;
+    }
+    Ok(())
+}
+
+fn millis(duration: Duration) -> f64 {
+    duration.as_secs_f64() * 1000.0
+}

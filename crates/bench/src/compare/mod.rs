@@ -1,0 +1,166 @@
+//! `cargo xtask bench compare`: Tenure beside etcd, Redis and another build of Tenure, with the same clients.
+//!
+//! Each measurement has a new cluster, and no other cluster runs beside it. The systems take turns, so that other work on the
+//! machine affects all alike. Only ratios are meaningful, and only if they differ little from round to round.
+//!
+//! Modules in reading order: [`scenario`] (workloads and goals), [`system`] with [`tenure`], [`etcd`] and [`redis`] (servers and
+//! their clients), [`load`], [`failover`] and [`idle`] (measurements), [`results`], [`report`] and [`plot`].
+
+pub(crate) mod elections;
+mod etcd;
+mod failover;
+mod idle;
+mod latency;
+mod load;
+mod plot;
+mod raw;
+mod redis;
+mod report;
+mod results;
+mod scenario;
+mod system;
+mod tenure;
+
+use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime};
+
+use anyhow::{Context, Result, ensure};
+use clap::{Parser, value_parser};
+use tests::suite;
+use tokio::task::LocalSet;
+
+use self::results::{Results, Samples};
+use self::scenario::{Kind, Scenario};
+use self::system::{Cluster, Program, System};
+use crate::machine::Machine;
+use crate::page;
+
+/// Size of a value in etcd and in Redis, and of a lease's holder.
+const VALUE_BYTES: usize = 64;
+
+/// Maximum number of attempts to measure a load without a leader change or a failed request.
+const ATTEMPTS_MAX: usize = 3;
+
+/// Kills for each frozen leader, and for each failover of a desk.
+const KILLS_PER_FREEZE: u32 = 5;
+
+/// Measure Tenure beside etcd, Redis and another build, in interleaved rounds.
+#[derive(Debug, Parser)]
+#[command(bin_name = "cargo xtask bench compare", after_help = format!("Scenarios: {}", scenario::names()))]
+pub(crate) struct Settings {
+    /// Scenarios to run. A part of a name, such as `write`, `read-64` or `slow`, selects a group. Default: all.
+    scenarios: Vec<String>,
+    /// Systems to measure. Default: all whose program is known.
+    #[arg(long, value_delimiter = ',')]
+    systems: Vec<System>,
+    /// Another build of Tenure to compare with.
+    #[arg(long, value_name = "PROGRAM")]
+    other: Option<PathBuf>,
+    /// Commit and profile of that build, for the report.
+    #[arg(long, value_name = "TEXT", default_value = "another build", requires = "other")]
+    other_build: String,
+    /// Number of rounds. Each measures every scenario once on every system.
+    #[arg(long, default_value_t = 3, value_parser = value_parser!(u32).range(1..=1000))]
+    rounds: u32,
+    /// Measured seconds of a load. The idle cluster is measured four times as long.
+    #[arg(long, default_value_t = 5, value_parser = value_parser!(u64).range(1..=3600))]
+    seconds: u64,
+    /// Number of kills in all rounds together. `freeze` and `order` make a fifth of them.
+    #[arg(long, default_value_t = 100, value_parser = value_parser!(u32).range(1..=1000))]
+    kills: u32,
+    /// Write the figures into docs/benchmarks.md, and the plot beside it.
+    #[arg(long, conflicts_with_all = ["scenarios", "systems"])]
+    page: bool,
+    /// Directory for the data and the logs of the nodes. Those of a failed measurement are kept.
+    #[arg(long, env = "TENURE_BENCH_DATA")]
+    data: PathBuf,
+}
+
+/// Runs the scenarios and prints their figures. Fails if a measurement fails, but not if a goal is missed.
+#[tokio::main(flavor = "current_thread")]
+pub(crate) async fn run(settings: Settings) -> Result<()> {
+    LocalSet::new().run_until(suite::unless_stopped(compare(&settings))).await
+}
+
+async fn compare(settings: &Settings) -> Result<()> {
+    let scenarios = scenario::select(&settings.scenarios)?;
+    let mut programs = system::programs(settings, page::build(settings.page)?)?;
+    let mut notes = notes(settings, &programs)?;
+    let (mut results, mut failures) = (Results::default(), 0);
+    for round in 0..settings.rounds {
+        for scenario in &scenarios {
+            for program in programs.iter().filter(|it| scenario.runs_on(it.system)) {
+                let name = format!("round {}, {}, {}", round + 1, scenario.name, program.system.name());
+                let attempts = if matches!(scenario.kind, Kind::Load(_)) { ATTEMPTS_MAX } else { 1 };
+                for attempt in 1..=attempts {
+                    match settings.measure(scenario, program, round).await {
+                        Ok(samples) => {
+                            eprintln!("{name}: {}", results::summary(&samples));
+                            results.add(scenario, program.system, &samples);
+                            break;
+                        }
+                        Err(error) => eprintln!("{name}: {error:#}"),
+                    }
+                    failures += usize::from(attempt == attempts);
+                    notes.push((if attempt == attempts { "failed" } else { "repeated" }, name.clone()));
+                }
+            }
+        }
+        programs.rotate_left(1);
+    }
+    let (goals, loads) = (report::goals(&notes, &scenarios, &results), report::loads(&scenarios, &results));
+    println!("\n{goals}\n{loads}");
+    if settings.page {
+        std::fs::write(page::path().with_extension("svg"), plot::draw(&scenarios, &results))?;
+        page::write("goals", &format!("![Tenure beside etcd](benchmarks.svg)\n\n{goals}"))?;
+        page::write("loads", &loads)?;
+    }
+    ensure!(failures == 0, "{failures} of the measurements failed; see the errors above");
+    Ok(())
+}
+
+/// Returns the facts that the figures depend on, as the rows of a table.
+fn notes(settings: &Settings, programs: &[Program]) -> Result<Vec<(&'static str, String)>> {
+    let Settings { rounds, seconds, kills, data, .. } = settings;
+    std::fs::create_dir_all(data)?;
+    let now = humantime::format_rfc3339_seconds(SystemTime::now()).to_string();
+    let date = now.split('T').next().unwrap_or_default();
+    let mut notes = vec![
+        ("run", format!("{date}: `--rounds {rounds} --seconds {seconds} --kills {kills}`")),
+        ("machine", format!("{}; {}", Machine::describe(data)?, raw::costs(data)?)),
+    ];
+    notes.extend(programs.iter().map(|program| (program.system.name(), program.build.clone())));
+    Ok(notes)
+}
+
+impl Settings {
+    /// Makes one measurement in a directory of its own, which is kept if it fails.
+    async fn measure(&self, scenario: &Scenario, program: &Program, round: u32) -> Result<Samples> {
+        let data = tempfile::tempdir_in(&self.data)?;
+        let samples = self.measure_in(data.path(), scenario.kind, program, round).await;
+        samples.with_context(|| format!("data and logs are kept in {}", data.keep().display()))
+    }
+
+    async fn measure_in(&self, data: &Path, kind: Kind, program: &Program, round: u32) -> Result<Samples> {
+        let share = |total: u32| (total + self.rounds - 1 - round) / self.rounds;
+        let (kills, freezes) = (share(self.kills), share(self.kills.div_ceil(KILLS_PER_FREEZE)));
+        let time = Duration::from_secs(self.seconds);
+        let start = |clients| Cluster::start(program, data, clients, "");
+        match kind {
+            Kind::Load(load) => load::measure(&start(load.clients).await?, load, time).await,
+            Kind::Kill => failover::writes(start(1).await?, failover::Fault::Kill, kills).await,
+            Kind::Freeze => failover::writes(start(1).await?, failover::Fault::Freeze, freezes).await,
+            Kind::Order => failover::orders(&program.path, data, freezes).await,
+            Kind::Idle => idle::measure(&Cluster::start(program, data, 1, idle::SETTINGS).await?, time).await,
+        }
+    }
+}
+
+/// Returns the name of a client's key and lease.
+fn key(client: usize) -> String {
+    format!("bench-{client:03}")
+}
+
+fn value() -> String {
+    "v".repeat(VALUE_BYTES)
+}

@@ -1,0 +1,221 @@
+//! Scenarios of the comparison, the figures that they yield, and their goals.
+
+use anyhow::{Result, ensure};
+
+use super::system::System;
+
+/// Distance of the simulated exchange in the scenario `order`.
+pub(super) const ROUND_TRIP_MS: u32 = 80;
+
+/// Goal for the time from the first write after a failover to the first order at the exchange.
+const ORDER_DELAY_MS_MAX: u32 = 5 * ROUND_TRIP_MS + 50;
+
+pub(super) struct Scenario {
+    pub(super) name: String,
+    pub(super) label: String,
+    pub(super) kind: Kind,
+    pub(super) goals: Vec<(Metric, Goal)>,
+}
+
+#[derive(Clone, Copy)]
+pub(super) enum Kind {
+    Load(Load),
+    Kill,
+    Freeze,
+    /// The leader of a desk is killed while no order is unknown.
+    Order,
+    Idle,
+}
+
+#[derive(Clone, Copy)]
+pub(super) struct Load {
+    pub(super) operation: Operation,
+    /// Number of clients; each has one request in flight.
+    pub(super) clients: usize,
+    pub(super) connections: usize,
+    pub(super) setting: Setting,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Operation {
+    /// Write that is durable on a majority before it is answered.
+    Write,
+    /// Linearizable read.
+    Read,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Setting {
+    /// gRPC clients at the leader.
+    Leader,
+    /// gRPC clients at all nodes.
+    Spread,
+    /// gRPC clients at the leader, while one follower is slow.
+    SlowFollower,
+    /// Redis clients at the leader.
+    Redis,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Metric {
+    PerSecond,
+    Median,
+    P99,
+    /// Processor time of one operation on all nodes, and its parts.
+    Processor,
+    LeaderProcessor,
+    ClientProcessor,
+    Failover,
+    FailoverWorst,
+    Order,
+    /// Time from the first write to the first order.
+    OrderDelay,
+    IdleProcessor,
+    IdleDisk,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(super) enum Goal {
+    /// Maximum ratio to another system.
+    AtMost(f64, System),
+    /// Minimum ratio to another system.
+    AtLeast(f64, System),
+    /// Maximum of the figure itself.
+    Limit(f64),
+    /// The figure is shown among the goals, and has none.
+    None,
+}
+
+/// Returns the scenarios that have one of these parts in their name; all for no parts.
+pub(super) fn select(parts: &[String]) -> Result<Vec<Scenario>> {
+    let mut scenarios = all();
+    let is_in = |part: &String, it: &Scenario| format!("-{}-", it.name).contains(&format!("-{part}-"));
+    for part in parts {
+        let is_known = scenarios.iter().any(|it| is_in(part, it));
+        ensure!(is_known, "unknown scenario {part:?}; use one of these, or a part of one: {}", names());
+    }
+    scenarios.retain(|it| parts.is_empty() || parts.iter().any(|part| is_in(part, it)));
+    Ok(scenarios)
+}
+
+pub(super) fn names() -> String {
+    Vec::from_iter(all().into_iter().map(|it| it.name)).join(", ")
+}
+
+fn all() -> Vec<Scenario> {
+    use Metric::*;
+    use Operation::{Read, Write};
+    use Setting::*;
+
+    let most = |metric, ratio| (metric, Goal::AtMost(ratio, System::Etcd));
+    let least = |ratio| [(PerSecond, Goal::AtLeast(ratio, System::Etcd))];
+    let order =
+        [(Failover, Goal::None), (Order, Goal::None), (OrderDelay, Goal::Limit(ORDER_DELAY_MS_MAX.into()))];
+    vec![
+        scenario("kill", "`kill -9`", Kind::Kill, &[most(Failover, 0.05), most(FailoverWorst, 0.3)]),
+        scenario("freeze", "frozen leader", Kind::Freeze, &[most(Failover, 0.35)]),
+        scenario("order", "`kill -9` at a desk", Kind::Order, &order),
+        load(Write, 1, 1, Leader, &[most(Median, 0.55), most(Processor, 0.4)]),
+        // A well-written client uses few connections; many small programs use many.
+        load(Write, 64, 4, Leader, &least(3.5)),
+        load(Write, 64, 64, Leader, &least(3.5)),
+        load(Write, 256, 4, Leader, &least(3.5)),
+        load(Write, 256, 64, Leader, &least(3.5)),
+        load(Read, 1, 1, Leader, &[]),
+        load(Read, 64, 4, Leader, &least(5.0)),
+        load(Read, 256, 4, Leader, &least(5.0)),
+        load(Write, 64, 64, Spread, &[]),
+        load(Read, 64, 64, Spread, &[]),
+        load(Write, 1, 1, SlowFollower, &[]),
+        load(Write, 64, 4, SlowFollower, &[]),
+        load(Read, 1, 1, SlowFollower, &[]),
+        load(Write, 1, 1, Redis, &[]),
+        load(Write, 64, 64, Redis, &[]),
+        load(Read, 1, 1, Redis, &[]),
+        load(Read, 64, 64, Redis, &[]),
+        scenario(
+            "idle",
+            "idle, one lease",
+            Kind::Idle,
+            &[most(IdleProcessor, 1.2), (IdleDisk, Goal::Limit(2.1))],
+        ),
+    ]
+}
+
+fn scenario(name: &str, label: &str, kind: Kind, goals: &[(Metric, Goal)]) -> Scenario {
+    Scenario { name: name.into(), label: label.into(), kind, goals: goals.into() }
+}
+
+/// Returns a load with a name such as `write-64-4`: 64 clients on 4 connections.
+fn load(
+    operation: Operation,
+    clients: usize,
+    connections: usize,
+    setting: Setting,
+    goals: &[(Metric, Goal)],
+) -> Scenario {
+    let (verb, noun) = match (operation, setting) {
+        (Operation::Write, Setting::Redis) => ("set", "`SET`"),
+        (Operation::Read, Setting::Redis) => ("get", "`GET`"),
+        (Operation::Write, _) => ("write", "writes"),
+        (Operation::Read, _) => ("read", "reads"),
+    };
+    let (suffix, remark) = match setting {
+        Setting::Leader | Setting::Redis => ("", ""),
+        Setting::Spread => ("-spread", ", at all nodes"),
+        Setting::SlowFollower => ("-slow", ", slow follower"),
+    };
+    let label = match clients {
+        1 => format!("{noun}, 1 client{remark}"),
+        _ => format!("{noun}, {clients} clients on {connections} connections{remark}"),
+    };
+    let kind = Kind::Load(Load { operation, clients, connections, setting });
+    scenario(&format!("{verb}-{clients}-{connections}{suffix}"), &label, kind, goals)
+}
+
+impl Scenario {
+    pub(super) fn runs_on(&self, system: System) -> bool {
+        let is_redis = matches!(self.kind, Kind::Load(Load { setting: Setting::Redis, .. }));
+        match system {
+            System::Tenure | System::Other => true,
+            System::Etcd | System::EtcdCurrent => !is_redis && !matches!(self.kind, Kind::Order),
+            System::Redis => is_redis,
+        }
+    }
+}
+
+impl Metric {
+    /// Returns the name with the unit.
+    pub(super) fn label(self) -> &'static str {
+        match self {
+            Self::PerSecond => "operations a second",
+            Self::Median => "median latency, µs",
+            Self::P99 => "99th percentile, µs",
+            Self::Processor => "processor time of all nodes, µs",
+            Self::LeaderProcessor => "of the leader, µs",
+            Self::ClientProcessor => "of the clients, µs",
+            Self::Failover => "next write, median, ms",
+            Self::FailoverWorst => "next write, worst, ms",
+            Self::Order => "next order at the exchange, median, ms",
+            Self::OrderDelay => "from that write to that order, median, ms",
+            Self::IdleProcessor => "all nodes, % of a core",
+            Self::IdleDisk => "disk writes of a node, GB a day",
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn selected(part: &str) -> Result<Vec<String>> {
+        Ok(select(&[part.into()])?.into_iter().map(|it| it.name).collect())
+    }
+
+    #[test]
+    fn parts_of_names_select_groups() {
+        assert_eq!(selected("read-1").unwrap(), ["read-1-1", "read-1-1-slow"]);
+        assert_eq!(selected("spread").unwrap(), ["write-64-64-spread", "read-64-64-spread"]);
+        assert!(selected("write-6").is_err());
+    }
+}

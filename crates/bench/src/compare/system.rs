@@ -1,0 +1,171 @@
+//! The measured systems behind one interface: their programs, clusters and clients.
+
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use anyhow::{Context, Result, bail, ensure};
+use clap::ValueEnum;
+use tests::{grpc, suite};
+use tonic::transport::Channel;
+
+use super::Settings;
+use super::etcd::{Etcd, EtcdClient};
+use super::redis::{Redis, RedisClient};
+use super::scenario::Operation;
+use super::tenure::{LeaseClient, Tenure};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
+pub(super) enum System {
+    Tenure,
+    /// The build of `--other`.
+    Other,
+    /// The program in TENURE_ETCD. The goals compare with it.
+    Etcd,
+    /// The program in TENURE_ETCD_CURRENT.
+    EtcdCurrent,
+    /// The server beside the program in TENURE_REDIS_CLI.
+    Redis,
+}
+
+pub(super) struct Program {
+    pub(super) system: System,
+    pub(super) path: PathBuf,
+    /// Version, or commit and profile.
+    pub(super) build: String,
+}
+
+/// Running servers. They are killed when this is dropped.
+pub(super) enum Cluster {
+    Tenure(Tenure),
+    Etcd(Etcd),
+    Redis(Redis),
+}
+
+/// Client with a key or a lease of its own.
+pub(super) enum Client {
+    Lease(LeaseClient),
+    Etcd(EtcdClient),
+    Redis(RedisClient),
+}
+
+/// Returns the programs to measure. Fails if one that `--systems` names is unknown, or if one does not run.
+pub(super) fn programs(settings: &Settings, build: String) -> Result<Vec<Program>> {
+    let from = |variable| (std::env::var_os(variable).map(PathBuf::from), variable, None);
+    let mut programs = Vec::new();
+    for &system in System::value_variants() {
+        let (path, source, build) = match system {
+            System::Tenure => (Some(suite::binary()), suite::BINARY, Some(build.clone())),
+            System::Other => (settings.other.clone(), "--other", Some(settings.other_build.clone())),
+            System::Etcd => from("TENURE_ETCD"),
+            System::EtcdCurrent => from("TENURE_ETCD_CURRENT"),
+            System::Redis => from("TENURE_REDIS_CLI"),
+        };
+        let is_named = settings.systems.contains(&system);
+        ensure!(path.is_some() || !is_named, "{} has no program; set {source} to its path", system.name());
+        if let Some(path) = path.filter(|_| is_named || settings.systems.is_empty()) {
+            let version = version(&path).with_context(|| format!("cannot run {path:?} of {source}"))?;
+            let build = build.map_or_else(|| version.clone(), |build| format!("{version}: {build}"));
+            programs.push(Program { system, path, build });
+        }
+    }
+    Ok(programs)
+}
+
+fn version(program: &Path) -> Result<String> {
+    let output = String::from_utf8(Command::new(program).arg("--version").output()?.stdout)?;
+    let version = output.split_whitespace().find(|word| word.starts_with(|it: char| it.is_ascii_digit()));
+    Ok(version.context("it prints no version")?.into())
+}
+
+impl System {
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Self::Tenure => "Tenure",
+            Self::Other => "other build",
+            Self::Etcd => "etcd",
+            Self::EtcdCurrent => "current etcd",
+            Self::Redis => "Redis",
+        }
+    }
+}
+
+impl Cluster {
+    /// Starts a cluster with a key or a lease for each of `clients`. `settings` are for Tenure only.
+    pub(super) async fn start(
+        program: &Program,
+        data: &Path,
+        clients: usize,
+        settings: &str,
+    ) -> Result<Self> {
+        let Program { system, path, .. } = program;
+        Ok(match system {
+            System::Tenure | System::Other => {
+                Self::Tenure(Tenure::start(path, data, clients, settings).await?)
+            }
+            System::Etcd | System::EtcdCurrent => Self::Etcd(Etcd::start(path, data, clients).await?),
+            System::Redis => Self::Redis(Redis::start(path, data).await?),
+        })
+    }
+
+    pub(super) fn pids(&self) -> Result<Vec<u32>> {
+        match self {
+            Self::Tenure(tenure) => tenure.pids(),
+            Self::Etcd(etcd) => etcd.pids(),
+            Self::Redis(redis) => Ok(vec![redis.pid]),
+        }
+    }
+
+    /// Returns the index of the leader, and its term.
+    pub(super) async fn leader(&self) -> Result<(usize, u64)> {
+        match self {
+            Self::Tenure(tenure) => tenure.leader().await,
+            Self::Etcd(etcd) => etcd.leader().await,
+            Self::Redis(_) => Ok((0, 0)),
+        }
+    }
+
+    /// Kills a node unless it has ended, starts it again, and waits until it has caught up.
+    pub(super) async fn restart(&mut self, node: usize) -> Result<()> {
+        match self {
+            Self::Tenure(tenure) => tenure.restart(node).await,
+            Self::Etcd(etcd) => etcd.restart(node).await,
+            Self::Redis(_) => bail!("a single Redis has no failover"),
+        }
+    }
+
+    /// Returns a new gRPC connection to a node.
+    pub(super) fn connect(&self, node: usize) -> Result<Channel> {
+        match self {
+            Self::Tenure(tenure) => grpc::channel(tenure.nodes[node].file.first_port),
+            Self::Etcd(etcd) => grpc::channel(etcd.client_port(node)),
+            Self::Redis(_) => bail!("Redis has no gRPC"),
+        }
+    }
+
+    pub(super) fn grpc_client(&self, channel: Channel, client: usize) -> Client {
+        match self {
+            Self::Tenure(tenure) => Client::Lease(tenure.client(channel, client)),
+            _ => Client::Etcd(EtcdClient::new(channel, client)),
+        }
+    }
+
+    pub(super) async fn redis_client(&self, node: usize, client: usize) -> Result<Client> {
+        let port = match self {
+            Self::Tenure(tenure) => tenure.nodes[node].file.redis_port(),
+            Self::Redis(redis) => redis.port(),
+            Self::Etcd(_) => bail!("etcd has no Redis protocol"),
+        };
+        RedisClient::open(port, client).await.map(Client::Redis)
+    }
+}
+
+impl Client {
+    /// Sends a request and waits for its answer. Fails if the request is refused or the answer is wrong.
+    pub(super) async fn call(&mut self, operation: Operation) -> Result<()> {
+        match self {
+            Self::Lease(client) => client.call(operation).await,
+            Self::Etcd(client) => client.call(operation).await,
+            Self::Redis(client) => client.call(operation).await,
+        }
+    }
+}
