@@ -39,8 +39,9 @@ pub const READ_RETRY_PAUSE: Duration = Duration::from_millis(50);
 /// Connections for new orders. Each order occupies one until its answer arrives.
 pub const ORDER_CONNECTIONS: usize = 32;
 
-/// Connections reserved for cancels, so that orders with lost answers never block a cancel.
-pub const CANCEL_CONNECTIONS: usize = 8;
+/// Connections reserved for cancels, so that orders with lost answers never block a cancel. As many as for orders,
+/// because a market maker cancels nearly all of them: 320 a second at a round trip of 100 ms.
+pub const CANCEL_CONNECTIONS: usize = ORDER_CONNECTIONS;
 
 /// Connections for queries.
 pub const READ_CONNECTIONS: usize = 16;
