@@ -20,7 +20,7 @@
 //!
 //! In reading order: `repository` (directory, clusters), `point` (restore points), `log_file`, `archive` (adds a restore
 //! point), `target` and `replay` (the state at any position), `beginning` (tokens and order ids after a restore), `logins` (revocations),
-//! `damage`, `verify`, `prune`; `document` (JSON with a checksum), `error`,
+//! `history`, `damage`, `verify`, `prune`; `document` (JSON with a checksum), `error`,
 //! [`limits`].
 
 mod archive;
@@ -28,6 +28,7 @@ mod beginning;
 mod damage;
 mod document;
 mod error;
+mod history;
 pub mod limits;
 mod log_file;
 mod logins;
@@ -41,6 +42,7 @@ mod verify;
 pub use archive::{Archive, Offer, Position};
 pub use beginning::Beginning;
 pub use error::Error;
+pub use history::HistoryFile;
 pub use log_file::LogWriter;
 pub use logins::KeptOut;
 pub use point::{ClusterId, Gap, LogFile, Point, SnapshotFile, Timestamp};

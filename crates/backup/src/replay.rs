@@ -6,13 +6,13 @@
 
 use std::collections::BTreeMap;
 
-use domain::{Action, Command, LogTime, NodeId, Position, SealedHistory, Serial, State};
+use domain::{Action, Command, LogTime, NodeId, Position, Serial, State};
 use store::{Entry, LogId};
 use wire::{Payload, StateDecoder};
 
 use crate::Error;
 use crate::log_file::Entries;
-use crate::point::{ClusterId, LogFile, Point, SnapshotFile, Timestamp, history_name};
+use crate::point::{ClusterId, LogFile, Point, SnapshotFile, Timestamp};
 use crate::repository::Repository;
 use crate::target::{Route, Target};
 
@@ -81,18 +81,6 @@ impl Repository {
         let Replay { state, last } = replay;
         let (cluster_id, members) = (base.cluster_id, end.members.clone());
         Ok(Replayed { cluster_id, state, term: last.term, index: last.index, time, members })
-    }
-
-    /// Returns the bytes of a sealed history file, if they are sound and the state names them.
-    pub fn history(&self, id: ClusterId, sealed: &SealedHistory) -> Result<bytes::Bytes, Error> {
-        let path = format!("{id}/{}", history_name(sealed.number));
-        let bytes = self.read(&path)?;
-        let located = self.disk.locate(&path);
-        let (found, _) = store::History::decode(&located, &bytes)?;
-        if (found.number, found.chain, found.records) != (sealed.number, sealed.chain, sealed.records) {
-            return Err(Error::Damaged { file: located, why: "it belongs to another history".into() });
-        }
-        Ok(bytes)
     }
 }
 

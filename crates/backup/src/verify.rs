@@ -5,10 +5,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use domain::SealedHistory;
+use domain::State;
 
 use crate::Error;
-use crate::point::{ClusterId, Point, SnapshotFile, history_name};
+use crate::point::{ClusterId, Point, SnapshotFile};
 use crate::replay::{Log, Replay};
 use crate::repository::{Cluster, Repository};
 
@@ -32,9 +32,9 @@ impl Repository {
         self.verify_origins()?;
         for cluster in self.clusters()? {
             self.verify_points(&cluster)?;
-            let sealed = self.verify_log(&cluster, &mut verified)?;
-            verified.history_files += sealed.len() as u64;
-            self.verify_history(cluster.id, &sealed)?;
+            let state = self.verify_log(&cluster, &mut verified)?;
+            verified.history_files += state.sealed_count();
+            self.history(cluster.id, &state).try_for_each(|file| file.map(drop))?;
             verified.unused_files += self.unused(&cluster)?.len() as u64;
         }
         Ok(verified)
@@ -66,8 +66,8 @@ impl Repository {
         Ok(())
     }
 
-    /// Replays the whole log, and returns the history files of the last state.
-    fn verify_log(&self, cluster: &Cluster, verified: &mut Verified) -> Result<Vec<SealedHistory>, Error> {
+    /// Replays the whole log, and returns the last state.
+    fn verify_log(&self, cluster: &Cluster, verified: &mut Verified) -> Result<State, Error> {
         let mut log = Log::of(self, cluster.id);
         cluster.points.iter().for_each(|point| log.add(point));
         // Also the parts of files that overlap, which the replay skips.
@@ -97,7 +97,7 @@ impl Repository {
             reached.compare(self, point)?;
             replay = Some(reached);
         }
-        Ok(replay.map(|replay| replay.state.sealed_history().to_vec()).unwrap_or_default())
+        Ok(replay.map(|replay| replay.state).unwrap_or_default())
     }
 
     /// Reads a snapshot and compares it with the state to which the log leads.
@@ -109,24 +109,6 @@ impl Repository {
         }
         let file = self.disk.locate(&format!("{id}/{}", file.name()));
         Err(Error::OtherDigest { file, serial: reached.state.serial().0, recorded, computed })
-    }
-
-    fn verify_history(&self, id: ClusterId, sealed: &[SealedHistory]) -> Result<(), Error> {
-        let mut previous = 0;
-        for sealed in sealed {
-            let bytes = self.history(id, sealed)?;
-            let located = self.disk.locate(&format!("{id}/{}", history_name(sealed.number)));
-            let (_, records) = store::History::decode(&located, &bytes)?;
-            let records: Result<Vec<_>, _> =
-                records.iter().map(|record| wire::decode_history_record(record)).collect();
-            let damaged = |why: String| Error::Damaged { file: located.clone(), why };
-            let records = records.map_err(|error| damaged(error.to_string()))?;
-            previous = domain::history::chain(previous, &records);
-            if previous != sealed.chain {
-                return Err(damaged("its records do not match their hash chain".into()));
-            }
-        }
-        Ok(())
     }
 
     /// Returns the names of the files that no restore point of the cluster needs.

@@ -134,15 +134,15 @@ pub const RESTORE_ELECTION_WAIT: Duration = Duration::from_secs(10);
 pub const HISTORY_PAUSE_MIN: Duration = Duration::from_secs(1);
 pub const HISTORY_PAUSE_MAX: Duration = Duration::from_secs(60);
 
-/// Files of closed orders that were sealed here and not yet indexed, and whose orders are kept in memory: 1 MiB each,
+/// Files of closed orders that were sealed here and not yet indexed, and whose orders are kept in memory: 8 MiB each,
 /// by the size that orders count for. Beyond this, queries of the history fail until the oldest files are indexed.
-pub const ARCHIVE_FILES_AT_HAND_MAX: usize = 64;
+pub const ARCHIVE_FILES_AT_HAND_MAX: usize = 16;
 
 /// Bytes of history that are read for one page, which also limits the size of a page.
 pub const ARCHIVE_PAGE_BYTES_MAX: usize = 1024 * 1024;
 
-/// Files that are read whole to find the changes after a serial, at some ten milliseconds each. They hold what goes to
-/// the history in a fraction of a day.
+/// Files that are read whole to find the changes after a serial, or for one page of the audit history: up to 65,536
+/// records.
 pub const ARCHIVE_FILES_AFTER_MAX: usize = 16;
 
 /// Orders that are read to find the one for a key: orders that were denied under the key came before it.
@@ -150,10 +150,6 @@ pub const ARCHIVE_KEY_ORDERS_MAX: usize = 16;
 
 /// Pause before the history index is tried again, after the index or a file could not be used.
 pub const INDEX_PAUSE: Duration = Duration::from_secs(5);
-
-/// How long a node that stops waits for its history index. What the index has not flushed by then is indexed again
-/// after the next start.
-pub const INDEX_FINISH_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Interval between two updates of the state store. A restart applies what was applied since the last one, and up to
 /// another second after a kill, because the store flushes that often. At full load, applying one second of entries
@@ -167,6 +163,9 @@ pub const STATE_ROWS_PER_WRITE_MAX: u64 = 8192;
 /// Entries without a changed row, mostly idle ticks, after which the state store gets the new log position. Applying
 /// them again takes no noticeable time.
 pub const STATE_ENTRIES_BEHIND_MAX: u64 = 64;
+
+/// Rows of the whole state that are encoded and written at a time. A million at once would take some 300 MB.
+pub const STATE_ROWS_PER_PART_MAX: usize = 16_384;
 
 /// Minimum time between two writes of the whole state, which can be some hundred thousand rows.
 pub const STATE_REBUILD_INTERVAL: Duration = Duration::from_secs(60);

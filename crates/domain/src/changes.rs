@@ -15,10 +15,10 @@ use crate::history::HistoryRecord;
 use crate::image::{Configured, TradingRecords};
 use crate::orders::OrderId;
 use crate::orders::table::Row;
-use crate::orders::tombstone::{StrategyKey, Tombstone};
+use crate::orders::tombstone::{StrategyKey, Tombstone, Watermark};
 use crate::{
     Access, Entry, Image, Key, Reliability, RequestId, Script, SealedHistory, Serial, Sha1, StateSnapshot,
-    Tenure,
+    StrategyId, Tenure,
 };
 
 /// Changed rows, with `None` for a removed one, and all parts of the state that have no rows.
@@ -30,8 +30,8 @@ pub struct Changes {
     pub outcomes: Vec<(RequestId, Option<StoredOutcome>)>,
     /// Tenures by term.
     pub tenures: Vec<(u64, Option<Tenure>)>,
-    /// Sealed history files. They are never removed.
-    pub sealed: Vec<SealedHistory>,
+    /// Listed history files by number.
+    pub sealed: Vec<(u64, Option<SealedHistory>)>,
     pub audits: Vec<(Serial, Option<HistoryRecord>)>,
     pub scripts: Vec<(Sha1, Option<Script>)>,
     /// Trading configuration; `None` if it has not changed. It is never removed.
@@ -46,6 +46,7 @@ pub struct Changes {
     /// Estimated memory of the largest removed order, which bounds its size in the copy.
     pub removed_order_bytes_max: usize,
     pub tombstones: Vec<(StrategyKey, Option<Tombstone>)>,
+    pub watermarks: Vec<(StrategyId, Option<Watermark>)>,
     /// Image without rows: all other parts of the state.
     pub single: Image,
     /// Number of rows in the state, to verify the copy.
@@ -80,6 +81,7 @@ pub struct RowCounts {
     pub scripts: usize,
     pub orders: usize,
     pub tombstones: usize,
+    pub watermarks: usize,
 }
 
 impl Changes {
@@ -89,7 +91,7 @@ impl Changes {
             + usize::from(self.trading.is_some())
             + usize::from(self.access.is_some())
             + usize::from(self.reliability.is_some());
-        let of_trading = orders.len() + tombstones.len() + single;
+        let of_trading = orders.len() + tombstones.len() + self.watermarks.len() + single;
         keys.len() + outcomes.len() + tenures.len() + sealed.len() + audits.len() + scripts.len() + of_trading
     }
 }
@@ -105,6 +107,7 @@ impl From<&Image> for RowCounts {
             scripts: image.scripts.len(),
             orders: image.orders.len(),
             tombstones: image.tombstones.len(),
+            watermarks: image.watermarks.len(),
         }
     }
 }
@@ -124,7 +127,7 @@ impl From<Image> for Changes {
             keys: keys.into_iter().map(|(key, row)| (key, Some(row))).collect(),
             outcomes: outcomes.into_iter().map(|(id, row)| (id, Some(row))).collect(),
             tenures: tenures.into_iter().map(|row| (row.term, Some(row))).collect(),
-            sealed,
+            sealed: sealed.into_iter().map(|row| (row.number, Some(row))).collect(),
             audits: tail.into_iter().map(|row| (row.serial, Some(row))).collect(),
             scripts: scripts.into_iter().map(|row| (row.sha(), Some(row))).collect(),
             configured,
@@ -134,6 +137,7 @@ impl From<Image> for Changes {
             orders: orders.into_iter().map(|row| (row.id, Some(row))).collect(),
             removed_order_bytes_max: 0,
             tombstones: tombstones.into_iter().map(|(key, row)| (key, Some(row))).collect(),
+            watermarks: take(&mut image.watermarks).into_iter().map(|(id, row)| (id, Some(row))).collect(),
             single: image,
             counts,
         }
@@ -181,7 +185,7 @@ mod tests {
             put(&mut self.keys, changes.keys);
             put(&mut self.outcomes, changes.outcomes);
             put(&mut self.tenures, changes.tenures);
-            self.sealed.extend(changes.sealed.into_iter().map(|file| (file.number, file)));
+            put(&mut self.sealed, changes.sealed);
             put(&mut self.audits, changes.audits);
             put(&mut self.scripts, changes.scripts);
             let image = Image {

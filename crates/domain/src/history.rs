@@ -1,7 +1,8 @@
 //! Audit log: operators' actions and closed orders, appended to history files. A sealed file never changes.
 //!
 //! The end of a file depends only on the log, so that the files have the same bytes on every node. `State` holds the records of
-//! the open file and the chained hash of each sealed one; `store` writes a file once it is sealed.
+//! the open file and the chained hashes of the latest sealed ones; `store` writes a file once it is sealed. An older file is
+//! described by its own head, and the chain of the next file covers it.
 //!
 //! `State::apply` appends a record for each audited command and each archived order. `consensus/src/storage/machine.rs` takes
 //! sealed files after each entry. If a file cannot be written, the process ends.
@@ -10,10 +11,13 @@ use std::sync::Arc;
 
 use crate::Audit;
 use crate::change_tracker::ChangeTracker;
-use crate::digest::Feed;
-use crate::limits::{HISTORY_BYTES_PER_FILE, HISTORY_RECORDS_PER_FILE, HISTORY_TAIL_RECORD_BYTES_MAX};
+use crate::digest::{Feed, Sum};
+use crate::limits::{
+    HISTORY_BYTES_PER_FILE, HISTORY_BYTES_PER_FILE_BEFORE, HISTORY_FILES_LISTED_MAX,
+    HISTORY_RECORDS_PER_FILE, HISTORY_TAIL_RECORD_BYTES_MAX,
+};
 use crate::orders::Order;
-use crate::{LogTime, Serial};
+use crate::{FeatureLevel, LogTime, Serial, level};
 
 /// Record of the history, with the serial, term and log time of its command.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -56,9 +60,12 @@ pub fn chain<'a>(previous: u128, records: impl IntoIterator<Item = &'a HistoryRe
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct History {
+    /// The latest sealed files, without a gap.
     pub(crate) sealed: Vec<SealedHistory>,
     pub(crate) tail: Vec<HistoryRecord>,
-    pub(crate) tail_bytes: usize,
+    tail_bytes: usize,
+    /// Running digest of the open file.
+    tail_sum: Sum,
     pub(crate) chain: u128,
     /// Files sealed but not yet taken for writing. Not part of the replicated state, and therefore not of its digest.
     pub(crate) unwritten: Vec<(SealedHistory, Vec<HistoryRecord>)>,
@@ -68,25 +75,41 @@ pub(crate) struct History {
 }
 
 impl History {
-    pub(crate) fn append(&mut self, record: HistoryRecord) {
+    pub(crate) fn restored(sealed: Vec<SealedHistory>, tail: Vec<HistoryRecord>, chain: u128) -> Self {
+        let mut history = Self { sealed, chain, ..Self::default() };
+        tail.into_iter().for_each(|record| history.push(record));
+        history
+    }
+
+    pub(crate) fn append(&mut self, record: HistoryRecord, level: FeatureLevel) {
+        let is_bounded = level >= level::BOUNDED_HISTORY;
+        let bytes_max = if is_bounded { HISTORY_BYTES_PER_FILE } else { HISTORY_BYTES_PER_FILE_BEFORE };
+        let is_long = record.bytes() > HISTORY_TAIL_RECORD_BYTES_MAX;
         self.chain = chain(self.chain, [&record]);
         self.tail_touched.note(&record.serial);
-        let record_bytes = record.bytes();
-        self.tail_bytes += record_bytes;
-        self.tail.push(record);
-        let is_long = record_bytes > HISTORY_TAIL_RECORD_BYTES_MAX;
-        if is_long || self.tail.len() >= HISTORY_RECORDS_PER_FILE || self.tail_bytes >= HISTORY_BYTES_PER_FILE
-        {
+        self.push(record);
+        if is_long || self.tail.len() >= HISTORY_RECORDS_PER_FILE || self.tail_bytes >= bytes_max {
             self.seal();
         }
+        if is_bounded {
+            let surplus = self.sealed.len().saturating_sub(HISTORY_FILES_LISTED_MAX);
+            self.sealed.drain(..surplus).for_each(|file| self.sealed_touched.note(&file.number));
+        }
+    }
+
+    fn push(&mut self, record: HistoryRecord) {
+        // With its position, so that the sum covers the order of the records.
+        self.tail_sum.add(chain(self.tail.len() as u128, [&record]));
+        self.tail_bytes += record.bytes();
+        self.tail.push(record);
     }
 
     fn seal(&mut self) {
         let records = std::mem::take(&mut self.tail);
-        self.tail_bytes = 0;
+        (self.tail_bytes, self.tail_sum) = (0, Sum::default());
         let (Some(first), Some(last)) = (records.first(), records.last()) else { return };
         let sealed = SealedHistory {
-            number: self.sealed.len() as u64 + 1,
+            number: self.sealed_count() + 1,
             first: first.serial,
             last: last.serial,
             records: records.len() as u64,
@@ -105,19 +128,25 @@ impl History {
         self.tail.binary_search_by_key(&serial, |record| record.serial).ok().map(|at| &self.tail[at])
     }
 
-    /// Returns a sealed file by its number.
+    /// Returns a sealed file by its number, if it is still listed.
     pub(crate) fn sealed(&self, number: u64) -> Option<&SealedHistory> {
-        self.sealed.get(usize::try_from(number.checked_sub(1)?).ok()?)
+        self.sealed.get(usize::try_from(number.checked_sub(self.sealed.first()?.number)?).ok()?)
     }
 
-    pub(crate) fn feed(&self, feed: &mut Feed) {
+    pub(crate) fn sealed_count(&self) -> u64 {
+        self.sealed.last().map_or(0, |last| last.number)
+    }
+
+    pub(crate) fn feed(&self, feed: &mut Feed, level: FeatureLevel) {
         feed.u128(self.chain).u64(self.sealed.len() as u64).u64(self.tail.len() as u64);
         for sealed in &self.sealed {
             feed.u64(sealed.number).u64(sealed.first.0).u64(sealed.last.0);
             feed.u64(sealed.records).u128(sealed.chain);
         }
-        for record in &self.tail {
-            record.feed(feed);
+        if level >= level::BOUNDED_HISTORY && !self.tail.is_empty() {
+            feed.u128(self.tail_sum.get());
+        } else {
+            self.tail.iter().for_each(|record| record.feed(feed));
         }
     }
 }

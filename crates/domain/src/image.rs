@@ -12,7 +12,7 @@ use crate::deduplication::StoredOutcome;
 use crate::history::HistoryRecord;
 use crate::orders::Tag;
 use crate::orders::table::Row;
-use crate::orders::tombstone::{StrategyKey, Tombstone};
+use crate::orders::tombstone::{StrategyKey, Tombstone, TombstoneMap, Watermark};
 use crate::slab::SlabSnapshot;
 use crate::trading::balance::Balances;
 use crate::trading::breaker::Breaker;
@@ -25,7 +25,7 @@ use crate::trading::reconciled::Reconciled;
 use crate::trading::switch::Switches;
 use crate::{
     Access, AccountId, Digest, Entry, Epoch, FeatureLevel, Key, LogTime, Members, Reliability, RequestId,
-    Script, SealedHistory, Serial, Tenure, TermClock, Traces, VenueId,
+    Script, SealedHistory, Serial, StrategyId, Tenure, TermClock, Traces, VenueId,
 };
 
 /// Complete contents of a `State`. [`State::from_image`](crate::State::from_image) is the inverse of
@@ -56,6 +56,7 @@ pub struct Image {
     pub trading: TradingRecords,
     pub orders: Vec<Row>,
     pub tombstones: Vec<(StrategyKey, Tombstone)>,
+    pub watermarks: BTreeMap<StrategyId, Watermark>,
     pub access: Arc<Access>,
     pub reliability: Arc<Reliability>,
 }
@@ -84,17 +85,19 @@ pub struct TradingRecords {
 /// Consistent copy of the state, from which an image can be made in the background while `apply` continues.
 #[derive(Clone, Debug)]
 pub struct StateSnapshot {
-    /// Everything except the outcomes. There can be ten times as many outcomes as all other rows. They are therefore shared and
-    /// not copied.
+    /// Everything except outcomes and tombstones. There can be a million of each, so they are shared and not copied.
     pub(crate) image: Image,
     pub(crate) outcomes: SlabSnapshot<(RequestId, StoredOutcome)>,
+    pub(crate) tombstones: TombstoneMap,
 }
 
 impl StateSnapshot {
     pub fn image(self) -> Image {
         let mut outcomes: Vec<_> = self.outcomes.rows().cloned().collect();
         outcomes.sort_unstable_by_key(|(id, _)| *id);
-        Image { outcomes, ..self.image }
+        let mut tombstones = Vec::with_capacity(self.tombstones.size());
+        tombstones.extend(self.tombstones.iter().map(|(key, row)| (key.clone(), row.clone())));
+        Image { outcomes, tombstones, ..self.image }
     }
 }
 

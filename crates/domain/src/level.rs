@@ -111,6 +111,12 @@ pub const BOT_REPORTS_ARE_DATED: FeatureLevel = FeatureLevel(5);
 /// From this level on, outages, backups and drills are recorded.
 pub const RELIABILITY: FeatureLevel = FeatureLevel(5);
 
+/// From this level on, a full key store evicts the keys with the oldest timestamps, and archiving keeps pace with new orders.
+pub const KEY_EVICTION: FeatureLevel = FeatureLevel(5);
+
+/// From this level on, history files are larger, the state lists only the latest ones, and the open file has a running digest.
+pub const BOUNDED_HISTORY: FeatureLevel = FeatureLevel(5);
+
 impl Default for FeatureLevel {
     fn default() -> Self {
         Self::UNRECORDED

@@ -115,7 +115,14 @@ pub const TOUCHED_ROWS_MAX: usize = 1 << 16;
 pub const HISTORY_RECORDS_PER_FILE: usize = 4096;
 
 /// Size of the records in a history file, in bytes, at which the file is sealed. The last record can exceed it.
-pub const HISTORY_BYTES_PER_FILE: usize = 1024 * 1024;
+/// It counts their memory, and is enough for [`HISTORY_RECORDS_PER_FILE`] orders without fills.
+pub const HISTORY_BYTES_PER_FILE: usize = 8 * 1024 * 1024;
+
+/// The same limit below the feature level [`BOUNDED_HISTORY`](crate::level::BOUNDED_HISTORY).
+pub const HISTORY_BYTES_PER_FILE_BEFORE: usize = 1024 * 1024;
+
+/// Number of sealed history files that the state lists, from the same level on. The hash chain covers the older ones.
+pub const HISTORY_FILES_LISTED_MAX: usize = 16;
 
 /// Maximum size of a record in the open history file. A larger one, such as an order with some hundred fills, seals its file at
 /// once: records of the open file are stored as rows, and the store accepts rows of 68 KiB.
@@ -239,8 +246,8 @@ pub const DAY_OFFSET_MINUTES_MAX: i32 = 24 * 60 - 1;
 /// key cannot be used again unless the wall clock is set back by more than a day.
 pub const TOMBSTONE_MS: u64 = 3 * 24 * 60 * 60 * 1000;
 
-/// Maximum number of orders and tombstones together. A tombstone takes some 350 bytes. Tombstones of keys without a timestamp are
-/// never removed.
+/// Maximum number of tombstones, of some 400 bytes each. Beyond it the keys with the oldest timestamps are evicted; other keys
+/// are never removed. Below the feature level [`KEY_EVICTION`](crate::level::KEY_EVICTION) it limits orders and tombstones together.
 pub const TOMBSTONES_MAX: usize = 1 << 20;
 
 /// Time for which a settled order stays in memory, in log time, so that queries for the orders of the day need no disk.
@@ -252,7 +259,8 @@ pub const ORDERS_MAX: usize = 200_000;
 /// Maximum number of settled orders in memory. Beyond it, the oldest are archived before their day is over.
 pub const SETTLED_ORDERS_MAX: usize = 100_000;
 
-/// Maximum number of orders archived with one log entry, so that they do not stall `apply`.
+/// Maximum number of orders archived with one log entry, so that they do not stall `apply`. Orders beyond
+/// [`SETTLED_ORDERS_MAX`] have this limit for each command, which is more than a command can add.
 pub const ARCHIVED_PER_ENTRY_MAX: usize = 64;
 
 /// Maximum number of expired holds processed with one command, for the same reason. If there are more, the leader commits another

@@ -7,6 +7,7 @@ mod access;
 mod accounting;
 mod activity;
 mod gateway;
+mod key_store;
 mod mass_cancel;
 mod orders;
 mod reads;
@@ -144,8 +145,7 @@ impl State {
         }
         self.outcomes.remove_expired(self.now);
         self.deny_expired_holds();
-        self.archive_settled(at);
-        self.orders.tombstones.remove_expired(self.now);
+        self.advance_key_store(at);
     }
 
     fn run(&mut self, at: Position, action: Action) -> Answer {
@@ -299,12 +299,8 @@ impl State {
     }
 
     fn record(&mut self, at: Position, what: HistoryEvent) {
-        self.history.append(HistoryRecord {
-            serial: self.serial,
-            term: at.term,
-            time: self.now,
-            event: what,
-        });
+        let record = HistoryRecord { serial: self.serial, term: at.term, time: self.now, event: what };
+        self.history.append(record, self.level);
     }
 
     /// Returns the outcome of a command that ran before. A lease is reported as it is now: a grant that has been lost since must

@@ -33,7 +33,7 @@ use crate::order_properties::{ANYONE, report};
 /// Number of random logs. Each has many commands.
 const CASES: u32 = 128;
 
-fn draft(limits: Limits) -> Draft {
+pub(crate) fn draft(limits: Limits) -> Draft {
     let mut draft = standard_draft();
     let mut direct = account("direct", "sim");
     (direct.mode, direct.reconciliation) = (AccountMode::Direct, false);
@@ -45,7 +45,7 @@ fn draft(limits: Limits) -> Draft {
     draft
 }
 
-fn audit() -> Box<Audit> {
+pub(crate) fn audit() -> Box<Audit> {
     let [actor, action, subject, reason] = ["ann", "act", "it", "drill"].map(str::to_owned);
     Box::new(Audit { wall_ms: 0, actor, action, subject, reason })
 }
@@ -389,7 +389,7 @@ proptest! {
 }
 
 /// Builds the state of an image without knowing its digest.
-fn state_of(image: Image) -> State {
+pub(crate) fn state_of(image: Image) -> State {
     match State::from_image(image.clone(), Digest(0)) {
         Ok(state) => state,
         Err(wrong) => State::from_image(image, wrong.computed).expect("this is its digest"),
@@ -438,6 +438,17 @@ fn order_above_the_limit_is_refused() {
     assert!(is_full(&ask(submit(&log, "more"))));
     assert!(!is_full(&ask(submit(&log, "last"))), "it is known");
     assert_eq!(state.orders().len(), ORDERS_MAX);
+}
+
+#[test]
+fn surplus_is_archived_with_each_command() {
+    let log = Log::new(Limits::default());
+    let image = many(&log, SETTLED_ORDERS_MAX + 72, true);
+    let mut state = state_of(Image { level: domain::level::KEY_EVICTION, ..image });
+    for (offset, left) in [(0, 8), (1, 0), (2, 0)] {
+        state.apply(Position { offset, ..log.at }, Command::harmless(Action::Tick));
+        assert_eq!(state.orders().settled_count(), SETTLED_ORDERS_MAX + left);
+    }
 }
 
 #[test]

@@ -102,6 +102,7 @@ fn image_without_trading() -> Image {
         now: LogTime::from_ms(50),
         term_clock: Some(term_clock(2, 51)),
         reliability: Arc::new(reliability_digest::example()),
+        watermarks: Default::default(),
         keys: vec![
             (
                 Key::new(1, *b"key"),
@@ -492,6 +493,7 @@ fn no_field_is_forgotten(image: Image) {
         trading: _,
         orders: _,
         tombstones: _,
+        watermarks: _,
         access,
         reliability: _,
     } = image;

@@ -28,6 +28,8 @@ mod desk_digest;
 mod desk_log;
 mod desk_properties;
 mod digest;
+mod history;
+mod key_store;
 mod log;
 mod many_fills;
 mod order_properties;

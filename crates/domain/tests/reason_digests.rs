@@ -63,6 +63,7 @@ fn reasons() -> Vec<(String, Reason)> {
         reasons.push((format!("message rate {scope}"), rate));
         reasons.push((format!("duplicate {scope}"), Reason::Duplicate { scope, window_ms: 500, age_ms: 7 }));
     }
+    reasons.push(("key too old".into(), Reason::KeyTooOld { watermark_ms: 1_764_500_000_000 }));
     reasons
 }
 

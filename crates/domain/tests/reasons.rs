@@ -36,9 +36,11 @@ fn kind(reason: &Reason) -> String {
         Reason::NoReferencePrice => "no reference price".into(),
         Reason::KeyExpired => "key expired".into(),
         // Reasons of the order store. The pre-trade check does not know the existing orders.
-        Reason::DuplicateKey(_) | Reason::NotInState | Reason::NodesDiffer | Reason::Full => {
-            "of the orders".into()
-        }
+        Reason::DuplicateKey(_)
+        | Reason::KeyTooOld { .. }
+        | Reason::NotInState
+        | Reason::NodesDiffer
+        | Reason::Full => "of the orders".into(),
     }
 }
 

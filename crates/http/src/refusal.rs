@@ -145,6 +145,7 @@ fn status_and_next(reason: Reason) -> (StatusCode, &'static str) {
         ),
         Reason::WrongLease => (StatusCode::CONFLICT, "use the lease of the strategy"),
         Reason::DuplicateKey => (StatusCode::CONFLICT, "use a new idempotency key for a new order"),
+        Reason::KeyTooOld => (StatusCode::CONFLICT, "look the order up by its key before you use a new key"),
         Reason::KeyExpired => (StatusCode::CONFLICT, "use a new idempotency key"),
         Reason::OrderState => (StatusCode::CONFLICT, "GET /api/v1/orders/ID"),
         Reason::Killed | Reason::Mode | Reason::BreakerOpen | Reason::Unreconciled | Reason::NodesDiffer => {
@@ -313,6 +314,7 @@ mod tests {
             ("WRONG_LEASE", 409, false),
             ("DUPLICATE_KEY", 409, false),
             ("KEY_EXPIRED", 409, false),
+            ("KEY_TOO_OLD", 409, false),
             ("ORDER_STATE", 409, false),
             ("KILLED", 409, false),
             ("MODE", 409, false),

@@ -10,7 +10,7 @@ use std::sync::Arc;
 use anyhow::{Context, Result};
 use consensus::{Options, Replica, Start};
 use domain::NodeId;
-use store::{HistoryIndex, RealDisk, SledIndex, SledState, StateStore, WalOptions};
+use store::{FileIndex, RealDisk, SledState, StateStore, WalOptions};
 use tls::Dialer;
 use tokio::runtime::Handle;
 
@@ -47,10 +47,10 @@ fn start(config: &Config, dialer: Dialer) -> Result<Start> {
     Ok(Start {
         node: NodeId(config.node.id),
         contact: config.contact(),
-        disk,
+        disk: disk.clone(),
         wal: log_options(config),
         state_store: state_store(&data.join("sled")),
-        history_index: history_index(&data.join("history-index")),
+        history_index: Some(Box::new(FileIndex::new(disk))),
         options,
         environment: world::environment(Handle::current(), dialer),
     })
@@ -73,17 +73,6 @@ fn state_store(path: &Path) -> Option<Box<dyn StateStore>> {
         Ok(store) => Some(Box::new(store)),
         Err(error) => {
             tracing::error!(%error, path = %path.display(), "the state store cannot be opened: this start takes longer");
-            None
-        }
-    }
-}
-
-/// Opens the history index. Without it the node starts too, but answers no queries about history.
-fn history_index(path: &Path) -> Option<Box<dyn HistoryIndex>> {
-    match SledIndex::open(path) {
-        Ok(index) => Some(Box::new(index)),
-        Err(error) => {
-            tracing::error!(%error, path = %path.display(), "the history index cannot be opened: no queries about history");
             None
         }
     }

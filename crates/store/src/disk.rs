@@ -1,7 +1,7 @@
 //! Disk interface: files under one root directory, and durable writes.
 //!
-//! All files of the node but those of sled go through it: the log, snapshots, history, identity and notes use it for every read
-//! and write, so that a simulation can lose power, tear writes and fill the disk. Paths are relative to the root, with `/`
+//! All files of the node but those of sled go through it: the log, snapshots, history, index, identity and notes use it for every
+//! read and write, so that a simulation can lose power, tear writes and fill the disk. Paths are relative to the root, with `/`
 //! between directory and name. Nothing written is durable before a sync has returned.
 //!
 //! Each call returns the error of the operating system to the file that made it. `error.rs` adds what was attempted, and reports

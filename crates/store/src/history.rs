@@ -8,7 +8,7 @@
 //! ```
 //!
 //! A file has two hashes. The *chain* identifies the file: the caller computes it over the records of this file and all before,
-//! and it is part of the replicated state. The *checksum* over the bytes detects damage. The bytes depend only on number, chain
+//! and that of the latest files is part of the replicated state. The *checksum* over the bytes detects damage. The bytes depend only on number, chain
 //! and records, so they are the same on every node, and a node can fetch a missing file from any other: it knows the chain and
 //! verifies the records against it. The checksum is xxh3 with 128 bits. It finds damage and mix-ups, but does not protect against
 //! forgery, for which an attacker would have to be a member of the cluster.
@@ -46,6 +46,16 @@ pub struct SealedFile {
     pub records: u64,
     /// The caller's hash over the records of this file and of all before.
     pub chain: u128,
+}
+
+impl SealedFile {
+    /// Parses the head at the start of a file, without verifying it. Returns `None` if there are too few bytes.
+    pub fn of_head(bytes: &[u8]) -> Option<SealedFile> {
+        let head = bytes.get(..HEAD_BYTES)?;
+        let number = |at: usize| u64::from_le_bytes(head[at..at + 8].try_into().expect("eight bytes"));
+        let chain = u128::from_le_bytes(head[20..36].try_into().expect("sixteen bytes"));
+        Some(SealedFile { number: number(12), records: number(36), chain })
+    }
 }
 
 /// Position of a record in a sealed file, with a checksum to verify it.
@@ -127,12 +137,30 @@ impl History {
     /// Decodes and verifies a file from anywhere, with the description in its own head. The caller must compare that, or the chain
     /// of the records, with what it expects. `located` names the file in errors. Pure.
     pub fn decode(located: &str, bytes: &Bytes) -> Result<(SealedFile, Vec<Bytes>), Error> {
-        let head =
-            bytes.get(..HEAD_BYTES).ok_or_else(|| corrupt(located, bytes.len() as u64, "it is too short"))?;
-        let number = |at: usize| u64::from_le_bytes(head[at..at + 8].try_into().expect("eight bytes"));
-        let chain = u128::from_le_bytes(head[20..36].try_into().expect("sixteen bytes"));
-        let sealed = SealedFile { number: number(12), records: number(36), chain };
+        let sealed = SealedFile::of_head(bytes);
+        let sealed = sealed.ok_or_else(|| corrupt(located, bytes.len() as u64, "it is too short"))?;
         Ok((sealed, decode(located, &sealed, bytes)?))
+    }
+
+    /// Returns the description of a file from its own head, for one that the state no longer lists. [`History::read`] verifies it.
+    pub fn describe(&self, number: u64) -> Result<SealedFile, Error> {
+        let located = self.disk.locate(&path(number));
+        let missing =
+            || Error::Io { what: format!("reading {located}"), source: io::ErrorKind::NotFound.into() };
+        let head = self.raw(number, 0, HEAD_BYTES)?.ok_or_else(missing)?;
+        SealedFile::of_head(&head).filter(|sealed| sealed.number == number).ok_or_else(|| {
+            self.damaged.lock().insert(number);
+            corrupt(&located, 0, "its head is not that of this file")
+        })
+    }
+
+    /// Returns the numbers below `end` of the files that are not here, or in which a read has found damage. Opens no file.
+    pub fn absent(&self, end: u64) -> Result<Vec<u64>, Error> {
+        let names = self.disk.list(DIRECTORY).context(|| format!("listing the directory {DIRECTORY}"))?;
+        let here: BTreeSet<u64> =
+            names.iter().filter_map(|it| it.strip_suffix(SUFFIX)?.parse().ok()).collect();
+        let damaged = self.damaged.lock();
+        Ok((1..end).filter(|number| !here.contains(number) || damaged.contains(number)).collect())
     }
 
     /// Returns the positions at which [`History::encode`] writes the records. Pure.

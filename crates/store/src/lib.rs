@@ -1,5 +1,5 @@
-//! Storage of a node: write-ahead log, snapshots, sealed history files and node identity; and, on sled, the applied state and an
-//! index over the history.
+//! Storage of a node: write-ahead log, snapshots, sealed history files and node identity; and two caches: the applied state on
+//! sled, and an index over the history.
 //!
 //! `consensus` calls it. It stores `u64` and bytes, and knows neither the consensus library nor the encoding of commands nor
 //! trading. It has no thread, runtime, clock or random numbers of its own and never ends the process: the caller passes in the
@@ -44,8 +44,8 @@ pub use faulty_disk::{FaultyDisk, INJECTED, Operation, Operations};
 pub use history::{History, Import, RecordPosition, SealedFile};
 pub use identity::{FORMAT_VERSION, Identity};
 pub use index::{
-    HistoryIndex, Index, IndexHit, IndexPage, IndexQuery, IndexedRecord, MemoryIndex, RecordKeys, SledIndex,
-    Term,
+    FileIndex, HistoryIndex, IndexHit, IndexPage, IndexQuery, IndexedRecord, MemoryIndex, NO_TIME,
+    RecordKeys, Term,
 };
 pub use log::{
     AppendCallback, Clock, CrashCallback, DiskSpace, Entry, LogId, LogState, OpenReport, Vote, Wal,

@@ -64,9 +64,9 @@ pub const STATE_VALUE_BYTES_MAX: usize = 68 << 10;
 /// Largest key in sled.
 pub const STATE_KEY_BYTES_MAX: usize = 4 << 10;
 
-/// Terms of one record in the history index, or of one query: three bytes each plus their values. That is a dozen names of 64
-/// bytes, and few enough keys that a record is changed in one transaction.
-pub const INDEX_TERMS_BYTES_MAX: usize = 1024;
+/// Numbers of history files at which segments of the index are merged, each a multiple of the one before. The largest has two
+/// million orders in 250 MB, which a merge needs once more: well within [`RESERVE_BYTES`].
+pub const INDEX_SEGMENT_FILES: [u64; 3] = [8, 64, 512];
 
-/// Index entries that one query reads before it returns a partial page and where to continue: some 20 ms on sled.
+/// Index entries after which a query returns a partial page and where to continue.
 pub const INDEX_ENTRIES_PER_QUERY_MAX: usize = 10_000;

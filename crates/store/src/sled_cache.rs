@@ -1,5 +1,5 @@
 //! Guarded sled database: a marker file makes sure that a cache on sled is never used unchecked. The state store
-//! (`sled_state.rs`) and the history index (`index/rows.rs`) use it.
+//! (`sled_state.rs`) uses it.
 //!
 //! sled 0.34 does not really sync on Linux, can be damaged by a hard stop, and can panic when it opens a damaged directory. So a
 //! cache may lag behind or be lost, and is verified after every start. The protocol, with a marker file beside the directory:
@@ -23,7 +23,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 const CACHE_BYTES: u64 = 64 << 20;
-/// Flush interval. The changes that a crash loses are rebuilt from the log or the history files.
+/// Flush interval. The changes that a crash loses are rebuilt from the log.
 const FLUSH_EVERY_MS: u64 = 1000;
 
 /// An open waits for sled's file lock for at most 2 s.

@@ -4,7 +4,7 @@ use bytes::Bytes;
 
 use crate::{Client, Error, request_id, v1};
 
-/// Returns a new idempotency key for an order. It begins with a timestamp, so its place in the order store is free after three days.
+/// Returns a new idempotency key for an order. It begins with a timestamp, so it never fills the key store.
 pub fn order_key() -> String {
     uuid::Uuid::now_v7().to_string()
 }

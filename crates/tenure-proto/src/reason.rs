@@ -68,6 +68,7 @@ reasons! {
     Unreconciled = "UNRECONCILED", FailedPrecondition, "The account or the symbol is not reconciled with the exchange, or is closed for the cause in the message.";
     DuplicateKey = "DUPLICATE_KEY", AlreadyExists, "Another order has this key, with other content.";
     KeyExpired = "KEY_EXPIRED", FailedPrecondition, "The timestamp in the key is more than two days old.";
+    KeyTooOld = "KEY_TOO_OLD", FailedPrecondition, "The key is too old to be checked for a duplicate. An earlier order may have it.";
     WrongLease = "WRONG_LEASE", FailedPrecondition, "The account and strategy trade under another lease.";
     InvalidOrder = "INVALID_ORDER", InvalidArgument, "A field of the order is invalid.";
     UnknownName = "UNKNOWN_NAME", NotFound, "The desk has no such venue, account, strategy or symbol.";

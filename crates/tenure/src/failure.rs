@@ -112,6 +112,7 @@ impl Failure {
             Some(Reason::DuplicateKey | Reason::KeyExpired) => {
                 (Exit::Conflict, "use a new idempotency key for a new order")
             }
+            Some(Reason::KeyTooOld) => (Exit::Conflict, "tenure order get --strategy STRATEGY --key KEY"),
             Some(Reason::WrongLease) => (Exit::Conflict, "pass the lease of the strategy with --lease"),
             Some(Reason::OrderState) => (Exit::Conflict, "tenure order get ID"),
             Some(Reason::Killed) => (Exit::Refused, "tenure kill-switch show"),

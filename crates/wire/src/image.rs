@@ -1,8 +1,8 @@
 //! Encoding of the state in a snapshot: a head and rows, each preceded by its length, packed into blocks.
 //!
 //! The rows come in this order: keys, outcomes, tenures, sealed history files, records of the open history file, scripts, the
-//! configuration, the trading records, orders, users, tombstones and outages. The decoder rejects rows that are missing, repeated
-//! or out of order. [`domain::State::from_image`] then verifies the digest. `consensus` uses both for snapshots (`machine.rs`)
+//! configuration, the trading records, orders, users, tombstones, outages and watermarks. The decoder rejects rows that are
+//! missing, repeated or out of order. [`domain::State::from_image`] then verifies the digest. `consensus` uses both for snapshots (`machine.rs`)
 //! and for the state store (`state_writer.rs`). `error.rs` says what follows an error.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -26,7 +26,7 @@ use crate::log::row::Row;
 use crate::long_rows::{
     CompleteRow, LongDecoder, access_parts, configuration_parts, order_parts, trading_parts,
 };
-use crate::order::row::{tombstone_of, tombstone_row};
+use crate::order::row::{tombstone_of, tombstone_row, watermark_of, watermark_row};
 use crate::outcome::outcome_parts;
 use crate::record::{report_digest, u128_bytes};
 use crate::sorted_rows::{ascending, ascending_set};
@@ -59,7 +59,8 @@ pub fn encode_state(image: &Image, digest: Digest) -> impl Iterator<Item = Bytes
     let access = access.into_iter().flat_map(access_parts);
     let long = configured.chain(trading).chain(orders).chain(access).map(Row::Long);
     let reliability = (!image.reliability.is_empty()).then(|| Row::Reliability((&*image.reliability).into()));
-    pack(of_leases.chain(long).chain(tombstones).chain(reliability))
+    let watermarks = image.watermarks.iter().map(|(id, row)| Row::Watermark(watermark_row(id, row)));
+    pack(of_leases.chain(long).chain(tombstones).chain(reliability).chain(watermarks))
 }
 
 fn pack(rows: impl Iterator<Item = Row> + Send) -> impl Iterator<Item = Bytes> + Send {
@@ -109,7 +110,8 @@ pub(crate) fn head(image: &Image, counts: RowCounts, digest: Digest) -> log::Hea
 }
 
 fn row_counts(counts: RowCounts) -> log::RowCounts {
-    let RowCounts { keys, outcomes, tenures, sealed, audits, scripts, orders, tombstones } = counts;
+    let RowCounts { keys, outcomes, tenures, sealed, audits, scripts, orders, tombstones, watermarks } =
+        counts;
     log::RowCounts {
         keys: keys as u64,
         outcomes: outcomes as u64,
@@ -119,6 +121,7 @@ fn row_counts(counts: RowCounts) -> log::RowCounts {
         scripts: scripts as u64,
         orders: orders as u64,
         tombstones: tombstones as u64,
+        watermarks: watermarks as u64,
     }
 }
 
@@ -233,6 +236,11 @@ impl StateDecoder {
                 return Err(DecodeError::new("ReliabilityRow", "repeated"));
             }
             Row::Reliability(row) => self.image.reliability = Arc::new(row.try_into()?),
+            Row::Watermark(row) => {
+                let (strategy, watermark) = watermark_of(row)?;
+                ascending("WatermarkRow.strategy", self.image.watermarks.keys().next_back(), &strategy)?;
+                self.image.watermarks.insert(strategy, watermark);
+            }
         }
         Ok(())
     }
@@ -318,6 +326,7 @@ fn rank(row: &Row) -> u8 {
         Row::Long(_) => 7,
         Row::Tombstone(_) => 8,
         Row::Reliability(_) => 9,
+        Row::Watermark(_) => 10,
     }
 }
 

@@ -28,6 +28,7 @@ pub fn of_order(reason: &OrderReason) -> Reason {
         | OrderReason::NoReferencePrice => Reason::Limit,
         OrderReason::DuplicateKey(_) => Reason::DuplicateKey,
         OrderReason::KeyExpired => Reason::KeyExpired,
+        OrderReason::KeyTooOld { .. } => Reason::KeyTooOld,
         OrderReason::NotInState => Reason::OrderState,
         OrderReason::Full => Reason::Full,
     }
@@ -67,6 +68,7 @@ mod tests {
             OrderReason::NoReferencePrice,
             OrderReason::DuplicateKey(OrderId(Serial(1))),
             OrderReason::KeyExpired,
+            OrderReason::KeyTooOld { watermark_ms: 1 },
             OrderReason::NotInState,
             OrderReason::Full,
         ];

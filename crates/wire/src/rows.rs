@@ -14,7 +14,7 @@ use crate::log::row::Row;
 use crate::long_rows::{
     PARTS_MAX, access_parts, configuration_parts, order_parts, order_parts_max, trading_parts,
 };
-use crate::order::row::tombstone_row;
+use crate::order::row::{tombstone_row, watermark_row};
 
 const HEAD: &str = "head";
 const KEYS: &str = "keys";
@@ -29,9 +29,10 @@ const ORDERS: &str = "orders";
 const ACCESS: &str = "access";
 const TOMBSTONES: &str = "tombstones";
 const RELIABILITY: &str = "reliability";
+const WATERMARKS: &str = "watermarks";
 
 /// Names of the tables, in the order of the rows of a snapshot.
-pub const TABLES: [&str; 13] = [
+pub const TABLES: [&str; 14] = [
     HEAD,
     KEYS,
     OUTCOMES,
@@ -45,6 +46,7 @@ pub const TABLES: [&str; 13] = [
     ACCESS,
     TOMBSTONES,
     RELIABILITY,
+    WATERMARKS,
 ];
 
 /// Row to write or delete in one of the [`TABLES`].
@@ -68,10 +70,9 @@ pub fn encode_changes(changes: &Changes, digest: Digest) -> impl Iterator<Item =
     let tenures = changes.tenures.iter().map(|(term, tenure)| {
         stored(TENURES, ordered(*term), tenure.as_ref().map(|tenure| Row::Tenure(tenure.into())))
     });
-    let sealed = changes
-        .sealed
-        .iter()
-        .map(|file| stored(SEALED, ordered(file.number), Some(Row::Sealed(file.into()))));
+    let sealed = changes.sealed.iter().map(|(number, file)| {
+        stored(SEALED, ordered(*number), file.as_ref().map(|file| Row::Sealed(file.into())))
+    });
     let audits = changes.audits.iter().map(|(serial, record)| {
         stored(AUDITS, ordered(serial.0), record.as_ref().map(|record| Row::Record(record.into())))
     });
@@ -97,6 +98,10 @@ pub fn encode_changes(changes: &Changes, digest: Digest) -> impl Iterator<Item =
     let reliability = changes.reliability.iter();
     let reliability =
         reliability.map(|it| stored(RELIABILITY, Vec::new(), Some(Row::Reliability((&**it).into()))));
+    let watermarks = changes.watermarks.iter().map(|(strategy, row)| {
+        let row = row.as_ref().map(|row| Row::Watermark(watermark_row(strategy, row)));
+        stored(WATERMARKS, strategy.as_str().into(), row)
+    });
     std::iter::once(stored(HEAD, Vec::new(), Some(head)))
         .chain(keys)
         .chain(outcomes)
@@ -110,6 +115,7 @@ pub fn encode_changes(changes: &Changes, digest: Digest) -> impl Iterator<Item =
         .chain(access)
         .chain(tombstones)
         .chain(reliability)
+        .chain(watermarks)
 }
 
 /// Writes the parts of a long row, and deletes up to `old_parts` of its previous version.

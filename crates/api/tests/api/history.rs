@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use domain::orders::report::Weight;
 use domain::trading::limits::Limits;
 use domain::{Action, Expiry, Key, SetCondition};
-use store::{Error, HistoryIndex, IndexHit, IndexPage, IndexQuery, IndexedRecord, MemoryIndex, SealedFile};
+use store::{Error, HistoryIndex, IndexPage, IndexQuery, IndexedRecord, MemoryIndex, SealedFile};
 use tokio_stream::StreamExt;
 use tonic::Request;
 use wire::v1::get_order_request::Which;
@@ -118,7 +118,7 @@ impl World {
 
     async fn indexed(&self) {
         let deadline = Instant::now() + PATIENCE;
-        while self.replica.local().sealed_history().len() as u64 != self.replica.archive().indexed() {
+        while self.replica.local().sealed_count() != self.replica.archive().indexed() {
             assert!(Instant::now() < deadline, "{} files", self.replica.archive().indexed());
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
@@ -180,7 +180,7 @@ async fn archived_orders_stay_listed() {
     assert!(before.iter().all(|order| archived(order) == (order.status() == v1::OrderStatus::Denied)));
 
     world.archive(1).await;
-    assert!(world.replica.local().sealed_history().len() >= 4);
+    assert!(world.replica.local().sealed_count() >= 4);
     for limit in [1, 3, 1000] {
         let after = world.listed(page(limit)).await;
         assert!(after.iter().all(|order| archived(order) == (order.order_id != open)));
@@ -371,12 +371,8 @@ struct Flaws {
 }
 
 impl HistoryIndex for Flawed {
-    fn verify_after_start(&self, sealed: &[SealedFile]) -> Result<Vec<SealedFile>, Error> {
+    fn verify_after_start(&self, sealed: &[SealedFile]) -> Result<u64, Error> {
         self.0.index.verify_after_start(sealed)
-    }
-
-    fn missing_files(&self, sealed: &[SealedFile]) -> Result<Vec<SealedFile>, Error> {
-        self.0.index.missing_files(sealed)
     }
 
     fn add(&self, file: &SealedFile, records: &[IndexedRecord]) -> Result<(), Error> {
@@ -386,23 +382,11 @@ impl HistoryIndex for Flawed {
         self.0.index.add(file, records)
     }
 
-    fn find(&self, id: u64) -> Result<Option<IndexHit>, Error> {
-        self.0.index.find(id)
-    }
-
     fn query(&self, query: &IndexQuery) -> Result<IndexPage, Error> {
         if self.0.is_unfit.swap(false, Relaxed) {
             return Err(Error::Unfit { why: "a row of it cannot be read".into() });
         }
         self.0.index.query(query)
-    }
-
-    fn rebuild(&self) -> Result<(), Error> {
-        self.0.index.rebuild()
-    }
-
-    fn flush(&self) -> Result<(), Error> {
-        self.0.index.flush()
     }
 }
 

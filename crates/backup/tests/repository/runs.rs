@@ -1,6 +1,7 @@
 //! Runs that are killed, that work at the same time, or that find a purged log or a full disk.
 
 use backup::{ClusterId, Error, Gap, Offer, Target, Timestamp};
+use domain::{Action, Audit};
 use store::FaultyDisk;
 
 use crate::node::{Node, counted};
@@ -38,9 +39,7 @@ fn history_files_are_archived() {
     assert_eq!(node.back_up(&disk).unwrap().history_files, 2);
     assert_eq!(node.repository(&disk).verify().unwrap().history_files, 2);
     let replayed = node.repository(&disk).replay(Target::Latest).unwrap();
-    for sealed in replayed.state.sealed_history() {
-        node.repository(&disk).history(node.id, sealed).unwrap();
-    }
+    assert_eq!(node.repository(&disk).history(node.id, &replayed.state).flatten().count(), 2);
 }
 
 /// Whatever operation fails, the repository verifies, and the next run completes it.
@@ -164,4 +163,27 @@ fn time_of_points_never_goes_back() {
     offer.position.time = Timestamp(0);
     let second = node.finish(node.repository(&disk).archive(offer).unwrap()).unwrap();
     assert!(second.time > first.time && second.unproven && !first.unproven, "{second:?}");
+}
+
+#[test]
+fn unlisted_history_files_are_verified() {
+    let (disk, mut node) = (FaultyDisk::new(1), Node::default());
+    let files = domain::limits::HISTORY_FILES_LISTED_MAX as u64 + 3;
+    (0..files).for_each(|_| node.seal_history());
+    let [actor, action, subject, reason] = ["ann", "upgrade", "", ""].map(str::to_owned);
+    let audit = Box::new(Audit { wall_ms: 0, actor, action, subject, reason });
+    let level = domain::level::BOUNDED_HISTORY;
+    node.commit([Action::RaiseLevel { level, audit: audit.clone() }, Action::Audit(audit)]);
+    node.back_up(&disk).unwrap();
+    let repository = node.repository(&disk);
+    assert_eq!(repository.verify().unwrap().history_files, files);
+
+    let state = repository.replay(Target::Latest).unwrap().state;
+    assert_eq!(state.sealed_file(3), None);
+    let path = format!("{}/history-{:012}.hist", node.id, 2);
+    let (sealed, mut records) = store::History::decode(&path, &disk.bytes(&path).unwrap().into()).unwrap();
+    records.swap(0, 1);
+    disk.overwrite(&path, &store::History::encode(2, sealed.chain, &records).unwrap());
+    let read = (1..).zip(repository.history(node.id, &state));
+    assert_eq!(read.filter(|(_, file)| file.is_err()).map(|(number, _)| number).collect::<Vec<u64>>(), [2]);
 }

@@ -1,15 +1,14 @@
 //! The audit history: acts of operators and of the cluster itself, the newest first.
 //!
-//! `api` calls it for `tenure audit list`. A call reads at most 16 files, and names the record at which the next page
+//! `api` calls it for `tenure audit list`. A call searches at most 16 files, and names the record at which the next page
 //! continues. If a file is missing or damaged here, the client gets an error that tells it to ask another node.
 
 use std::sync::Arc;
 
 use domain::Audit;
 use domain::{HistoryEvent, HistoryRecord, Serial};
-use store::SealedFile;
 
-use super::{Archive, ArchiveError, file};
+use super::{Archive, ArchiveError};
 use crate::limits::ARCHIVE_FILES_AFTER_MAX;
 
 /// A query of the audit history.
@@ -58,56 +57,77 @@ impl AuditQuery {
         };
         acts.filter(is_asked).map(keep).collect()
     }
+
+    /// Cuts the matches to a page. `next` is the serial from which they are complete.
+    fn page(&self, mut records: Vec<AuditRecord>, next: Option<Serial>) -> AuditPage {
+        let is_cut = records.len() > self.limit;
+        records.truncate(self.limit);
+        let next = if is_cut { records.last().map(|last| last.serial) } else { next };
+        AuditPage { records, next }
+    }
 }
 
 impl Archive {
     /// Returns one page of the acts that match a query. A page may be short or empty and still have a next one, because
     /// most files hold orders.
     pub async fn audits(self: &Arc<Self>, query: AuditQuery) -> Result<AuditPage, ArchiveError> {
-        let (mut records, files) = {
+        let (records, sealed) = {
             let state = self.shared.state.read();
-            let sealed = state.sealed_history().iter().rev().filter(|it| it.first < query.before);
-            (query.pick(state.history_tail()), sealed.map(|it| (it.last, file(it))).collect::<Vec<_>>())
+            (query.pick(state.history_tail()), state.sealed_count())
         };
-        let read = if records.len() < query.limit { files.len().min(ARCHIVE_FILES_AFTER_MAX) } else { 0 };
-        let (read, unread) = files.split_at(read);
-        records.extend(self.read_audits(query.clone(), read.to_vec()).await?);
-        let is_cut = records.len() > query.limit;
-        records.truncate(query.limit);
-        let next = match (records.last(), unread.first()) {
-            (Some(last), unread) if is_cut || (records.len() == query.limit && unread.is_some()) => {
-                Some(last.serial)
-            }
-            (_, unread) => unread.map(|(last, _)| Serial(last.0 + 1)),
-        };
-        Ok(AuditPage { records, next })
-    }
-
-    async fn read_audits(
-        self: &Arc<Self>,
-        query: AuditQuery,
-        files: Vec<(Serial, SealedFile)>,
-    ) -> Result<Vec<AuditRecord>, ArchiveError> {
+        if sealed == 0 || records.len() >= query.limit {
+            let next = records.last().map(|last| last.serial).filter(|_| sealed > 0);
+            return Ok(query.page(records, next));
+        }
         let archive = self.clone();
-        let read = move || {
-            let mut found = Vec::new();
-            for (_, file) in files {
-                let records = archive.files.read(&file)?;
-                let records: Result<Vec<_>, _> =
-                    records.iter().map(|bytes| wire::decode_history_record(bytes)).collect();
-                let records = records.map_err(|error| store::Error::Unfit { why: error.to_string() })?;
-                found.extend(query.pick(&records));
-                if found.len() > query.limit {
-                    break;
-                }
-            }
-            Ok(found)
-        };
+        let read = move || archive.read_audits(&query, records, sealed);
         let read = self.shared.environment.blocking("read audits", read).await;
-        let read = read.unwrap_or(Err(store::Error::Stopped));
-        read.map_err(|error: store::Error| {
+        read.unwrap_or(Err(store::Error::Stopped)).map_err(|error| {
             self.report_damage(&error);
             ArchiveError::Unreadable(error.to_string())
         })
+    }
+
+    /// Completes a page from the files up to `sealed`.
+    fn read_audits(
+        &self,
+        query: &AuditQuery,
+        mut found: Vec<AuditRecord>,
+        sealed: u64,
+    ) -> Result<AuditPage, store::Error> {
+        let mut next = None;
+        for number in (1..=self.files_before(query.before, sealed)?).rev().take(ARCHIVE_FILES_AFTER_MAX) {
+            let records = self.records(&self.sealed(number)?)?;
+            found.extend(query.pick(&records));
+            next = records.first().map(|first| first.serial).filter(|_| number > 1);
+            if found.len() > query.limit {
+                break;
+            }
+        }
+        Ok(query.page(found, next))
+    }
+
+    /// Returns how many of the files up to `sealed` begin before a serial. Reads no file if the state lists the last of them.
+    fn files_before(&self, serial: Serial, sealed: u64) -> Result<u64, store::Error> {
+        let (mut low, mut high) = (0, sealed);
+        for listed in self.shared.state.read().sealed_history().iter().filter(|it| it.number <= sealed) {
+            if listed.first < serial {
+                low = listed.number;
+            } else {
+                high = high.min(listed.number - 1);
+            }
+        }
+        while low < high {
+            let probe = low.midpoint(high) + 1;
+            let records = self.files.read(&self.sealed(probe)?)?;
+            let first = records.first().map(|first| wire::decode_history_record(first)).transpose();
+            let first = first.map_err(|error| store::Error::Unfit { why: error.to_string() })?;
+            if first.is_some_and(|first| first.serial < serial) {
+                low = probe;
+            } else {
+                high = probe - 1;
+            }
+        }
+        Ok(low)
     }
 }

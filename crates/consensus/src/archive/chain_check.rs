@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use domain::{HistoryRecord, SealedHistory};
+use store::SealedFile;
 
 use super::{Archive, ArchiveError, file};
 
@@ -21,22 +21,22 @@ pub struct ChainCheck {
 impl Archive {
     /// Reads all sealed files and compares them with the chain. Takes long if there are many.
     pub async fn check_chain(self: &Arc<Self>) -> Result<ChainCheck, ArchiveError> {
-        let sealed = self.shared.state.read().sealed_history().to_vec();
+        let last = self.shared.state.read().sealed_history().last().map(file);
+        let Some(last) = last else { return Ok(ChainCheck::default()) };
         let archive = self.clone();
-        let check = move || archive.check_files(&sealed);
+        let check = move || archive.check_files(&last);
         let checked = self.shared.environment.blocking("check history", check).await;
         checked
             .unwrap_or(Err(store::Error::Stopped))
             .map_err(|error| ArchiveError::Unreadable(error.to_string()))
     }
 
-    fn check_files(&self, sealed: &[SealedHistory]) -> Result<ChainCheck, store::Error> {
+    /// `last` is from the state. Its chain covers the older files, which only their own heads describe.
+    fn check_files(&self, last: &SealedFile) -> Result<ChainCheck, store::Error> {
         let (mut check, mut previous) = (ChainCheck::default(), 0);
-        for one in sealed {
-            let records = self.files.read(&file(one))?;
-            let records: Result<Vec<HistoryRecord>, _> =
-                records.iter().map(|bytes| wire::decode_history_record(bytes)).collect();
-            let records = records.map_err(|error| store::Error::Unfit { why: error.to_string() })?;
+        for number in 1..=last.number {
+            let one = if number == last.number { *last } else { self.sealed(number)? };
+            let records = self.records(&one)?;
             if domain::history::chain(previous, &records) != one.chain {
                 return Ok(ChainCheck { broken: Some(one.number), ..check });
             }

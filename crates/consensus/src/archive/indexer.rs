@@ -1,23 +1,23 @@
 //! Keeps the index over the history up to date: adds every file that the state names, one after the other.
 //!
-//! It begins only when the state has caught up with the group. An index that holds a file which the state does not name
-//! is emptied, and it must not be emptied because it is ahead of a state that is still being restored. While it works,
+//! It begins only when the state has caught up with the group. The index loses the files that the state does not
+//! have, and it must not lose them because it is ahead of a state that is still being restored. While it works,
 //! the orders of the last files that were sealed here are kept in memory. If the index is damaged, it is built again.
 //!
 //! `replica/start.rs` starts it with the node. A file that cannot be read is tried again after 5 s. A query that needs a file
 //! which is not indexed yet can fail with [`ArchiveError::Indexing`].
 
-use std::collections::{HashSet, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use bytes::Bytes;
 use domain::orders::table::Row;
 use domain::{HistoryRecord, SealedHistory};
-use store::{History, HistoryIndex, IndexedRecord, SealedFile};
+use store::{History, HistoryIndex, IndexedRecord};
 use tokio::time::{sleep, timeout};
 
 use super::{Archive, ArchiveError, file, orders, terms};
-use crate::limits::{ARCHIVE_FILES_AT_HAND_MAX, INDEX_FINISH_TIMEOUT, INDEX_PAUSE};
+use crate::limits::{ARCHIVE_FILES_AT_HAND_MAX, INDEX_PAUSE};
 
 /// Progress of the index.
 #[derive(Debug, Default)]
@@ -51,7 +51,7 @@ pub(super) struct SearchSources {
 /// Result of adding one file.
 enum Step {
     Added,
-    /// The file is not here yet, or cannot be read.
+    /// The file is not here yet or cannot be read, or the disk is full.
     Waiting(store::Error),
     Unfit(store::Error),
 }
@@ -141,7 +141,7 @@ impl Archive {
         let mut is_sound = true;
         loop {
             match self.begin(&index, is_sound).await {
-                Ok(held) => self.follow(&index, held).await,
+                Ok(()) => self.follow(&index).await,
                 Err(error) => {
                     tracing::error!(%error, "cannot use the history index; retrying later");
                     sleep(INDEX_PAUSE).await;
@@ -151,28 +151,25 @@ impl Archive {
         }
     }
 
-    /// Checks the index, or empties it, and returns the files that it holds and the state names.
-    async fn begin(
-        &self,
-        index: &Arc<dyn HistoryIndex>,
-        is_sound: bool,
-    ) -> Result<HashSet<SealedFile>, store::Error> {
+    /// Checks the index, or empties it, and continues after the files that it holds.
+    async fn begin(&self, index: &Arc<dyn HistoryIndex>, is_sound: bool) -> Result<(), store::Error> {
         self.progress.lock().begin_anew();
-        let sealed: Vec<SealedFile> = self.shared.state.read().sealed_history().iter().map(file).collect();
+        let latest: Vec<_> = self.shared.state.read().sealed_history().iter().map(file).collect();
         let index = index.clone();
         let begin = move || {
             if !is_sound {
                 index.rebuild()?;
             }
-            let lacking: HashSet<SealedFile> = index.verify_after_start(&sealed)?.into_iter().collect();
-            Ok(sealed.into_iter().filter(|file| !lacking.contains(file)).collect())
+            index.verify_after_start(&latest)
         };
         // In a process that ends, no queries come any more.
-        self.shared.environment.blocking("begin index", begin).await.unwrap_or_else(|| Ok(HashSet::new()))
+        let held = self.shared.environment.blocking("begin index", begin).await.unwrap_or(Ok(0))?;
+        self.advance(held);
+        Ok(())
     }
 
     /// Adds one file after the other until the index turns out to be damaged.
-    async fn follow(&self, index: &Arc<dyn HistoryIndex>, mut held: HashSet<SealedFile>) {
+    async fn follow(self: &Arc<Self>, index: &Arc<dyn HistoryIndex>) {
         loop {
             let (indexed, is_doubted) = {
                 let progress = self.progress.lock();
@@ -181,61 +178,48 @@ impl Archive {
             if is_doubted {
                 return;
             }
-            self.shared.metrics.history_files_unindexed.set(self.sealed_count().saturating_sub(indexed));
-            let Some(next) = self.sealed(indexed + 1) else {
+            let unindexed = self.shared.state.read().sealed_count().saturating_sub(indexed);
+            self.shared.metrics.history_files_unindexed.set(unindexed);
+            if unindexed == 0 {
                 self.look.notified().await;
                 continue;
-            };
-            if !held.remove(&next) {
-                match self.add(index, next).await {
-                    Step::Added => {}
-                    Step::Waiting(error) => {
-                        tracing::debug!(number = next.number, %error, "a history file cannot be indexed yet");
-                        self.report_damage(&error);
-                        let _ = timeout(INDEX_PAUSE, self.look.notified()).await;
-                        continue;
-                    }
-                    Step::Unfit(error) => {
-                        tracing::warn!(number = next.number, %error, "rebuilding the history index");
-                        return;
-                    }
+            }
+            let number = indexed + 1;
+            match self.add(index, number).await {
+                Step::Added => self.advance(number),
+                Step::Waiting(error) => {
+                    tracing::debug!(number, %error, "a history file cannot be indexed yet");
+                    self.report_damage(&error);
+                    let _ = timeout(INDEX_PAUSE, self.look.notified()).await;
+                }
+                Step::Unfit(error) => {
+                    tracing::warn!(number, %error, "rebuilding the history index");
+                    return;
                 }
             }
-            let mut progress = self.progress.lock();
-            if !progress.is_doubted {
-                progress.indexed_to(next.number);
-            }
         }
     }
 
-    fn sealed_count(&self) -> u64 {
-        self.shared.state.read().sealed_history().len() as u64
+    fn advance(&self, indexed: u64) {
+        let mut progress = self.progress.lock();
+        if !progress.is_doubted {
+            progress.indexed_to(indexed);
+        }
     }
 
-    async fn add(&self, index: &Arc<dyn HistoryIndex>, next: SealedFile) -> Step {
-        let (index, files) = (index.clone(), self.files.clone());
-        let add = move || match files.read(&next) {
-            Err(error) => Step::Waiting(error),
-            Ok(records) => match placed(next.number, &records) {
-                Err(error) => Step::Waiting(error),
-                Ok(placed) => index.add(&next, &placed).map_or_else(Step::Unfit, |()| Step::Added),
-            },
+    async fn add(self: &Arc<Self>, index: &Arc<dyn HistoryIndex>, number: u64) -> Step {
+        let (index, archive) = (index.clone(), self.clone());
+        let add = move || {
+            let next = archive.sealed(number)?;
+            let placed = placed(number, &archive.files.read(&next)?)?;
+            match index.add(&next, &placed) {
+                // A rebuild would need even more space.
+                Err(error @ store::Error::NoSpace { .. }) => Err(error),
+                added => Ok(added.map_or_else(Step::Unfit, |()| Step::Added)),
+            }
         };
-        let stopping = || Step::Waiting(store::Error::Stopped);
-        self.shared.environment.blocking("index history", add).await.unwrap_or_else(stopping)
-    }
-
-    /// Flushes the index for an orderly stop. What is not durable then is indexed again after the restart.
-    pub(crate) async fn finish(&self) {
-        let Some(index) = self.index.clone() else { return };
-        let flush = self.shared.environment.blocking("flush index", move || index.flush());
-        match timeout(INDEX_FINISH_TIMEOUT, flush).await {
-            Ok(Some(Err(error))) => tracing::warn!(%error, "cannot flush the history index"),
-            Ok(_) => {}
-            Err(_) => {
-                tracing::warn!(limit = ?INDEX_FINISH_TIMEOUT, "flushing the history index took too long")
-            }
-        }
+        let added = self.shared.environment.blocking("index history", add).await;
+        added.unwrap_or(Err(store::Error::Stopped)).unwrap_or_else(Step::Waiting)
     }
 }
 

@@ -101,7 +101,7 @@ pub struct Archive {
 
 impl HistoryExtent {
     pub fn of(state: &State) -> Self {
-        let sealed = state.sealed_history().len() as u64;
+        let sealed = state.sealed_count();
         let tail = orders(state.history_tail()).collect();
         Self { sealed, sealed_to: sealed_to(state), tail, serial: state.serial() }
     }
@@ -189,13 +189,11 @@ impl Archive {
     ) -> Result<Option<Row>, ArchiveError> {
         let (sealed, tail, key) = (cut.sealed, cut.tail.clone(), key.clone());
         self.search_index(cut, move |archive, index, at_hand| {
-            let limit = ARCHIVE_KEY_ORDERS_MAX;
-            let query = IndexQuery { terms: vec![terms::key(&key)], limit, ..IndexQuery::default() };
-            let page = index.map(|index| index.query(&query)).transpose()?.unwrap_or_default();
-            let hits = page.hits.into_iter().filter(|hit| hit.place.file <= sealed);
+            let hits = index.map(|index| key_hits(index, &key)).transpose()?.unwrap_or_default();
+            let hits = hits.into_iter().filter(|hit| hit.place.file <= sealed);
             let mut rows = hits.map(|hit| archive.read(&hit)).collect::<Result<Vec<_>, _>>()?;
-            let here = at_hand.into_iter().chain(tail);
-            rows.extend(here.filter(|row| row.strategy_key().as_ref() == Some(&key)));
+            rows.extend(at_hand.into_iter().chain(tail));
+            rows.retain(|row| row.strategy_key().as_ref() == Some(&key));
             // A denied order does not take the key, which may stand for another order afterwards.
             Ok(rows.into_iter().max_by_key(|row| (row.status(ENDED) != Status::Denied, row.id)))
         })
@@ -210,7 +208,7 @@ impl Archive {
         after: Serial,
     ) -> Result<Vec<Row>, ArchiveError> {
         let files = if cut.sealed_to > after { self.sealed_after(cut, after)? } else { Vec::new() };
-        let read = if files.is_empty() { Vec::new() } else { self.read_files(files).await? };
+        let read = if files.is_empty() { Vec::new() } else { self.read_files(files, after).await? };
         let mut rows: Vec<Row> =
             read.into_iter().chain(cut.tail.iter().cloned()).filter(|row| row.revision > after).collect();
         rows.sort_unstable_by_key(|row| (row.revision, row.id));
@@ -224,24 +222,31 @@ impl Archive {
         let files: Vec<_> = sealed.filter(|sealed| sealed.last > after).map(file).collect();
         let progress = self.progress.lock();
         let read = files.iter().filter(|file| progress.at_hand(file.number).is_none()).count();
-        let is_few = read <= ARCHIVE_FILES_AFTER_MAX;
+        let oldest = state.sealed_history().first();
+        let are_listed = oldest.is_none_or(|oldest| oldest.number == 1 || oldest.first <= after);
+        let is_few = are_listed && read <= ARCHIVE_FILES_AFTER_MAX;
         if is_few { Ok(files) } else { Err(ArchiveError::TooLongAgo { after, newest: cut.serial }) }
     }
 
-    async fn read_files(self: &Arc<Self>, files: Vec<SealedFile>) -> Result<Vec<Row>, ArchiveError> {
+    /// Returns the orders in these files that changed after a serial.
+    async fn read_files(
+        self: &Arc<Self>,
+        files: Vec<SealedFile>,
+        after: Serial,
+    ) -> Result<Vec<Row>, ArchiveError> {
         let archive = self.clone();
         let read = move || {
             let mut rows = Vec::new();
             for file in &files {
                 let at_hand = archive.progress.lock().at_hand(file.number).map(<[Row]>::to_vec);
-                match at_hand {
-                    Some(orders) => rows.extend(orders),
-                    None => {
-                        let records = archive.files.read(file)?;
-                        let orders = terms::orders(file.number, &records)?;
-                        rows.extend(orders.into_iter().flatten());
-                    }
-                }
+                let orders = match at_hand {
+                    Some(orders) => orders,
+                    None => terms::orders(file.number, &archive.files.read(file)?)?
+                        .into_iter()
+                        .flatten()
+                        .collect(),
+                };
+                rows.extend(orders.into_iter().filter(|row| row.revision > after));
             }
             Ok(rows)
         };
@@ -276,7 +281,7 @@ impl Archive {
             // An index that was emptied meanwhile may have returned too little.
             Ok(found) if self.progress.lock().generation == generation => Ok(found),
             Ok(_) => Err(ArchiveError::Indexing { indexed: 0, sealed: cut.sealed }),
-            Err(error @ (store::Error::Unfit { .. } | store::Error::Sled { .. })) => {
+            Err(error @ store::Error::Unfit { .. }) => {
                 self.doubt(generation, &error);
                 Err(ArchiveError::Indexing { indexed: 0, sealed: cut.sealed })
             }
@@ -290,19 +295,23 @@ impl Archive {
 
     fn read(&self, hit: &IndexHit) -> Result<Row, store::Error> {
         let unfit = |why: String| store::Error::Unfit { why };
-        let sealed = self.sealed(hit.place.file);
-        let sealed =
-            sealed.ok_or_else(|| unfit(format!("the state has no history file {}", hit.place.file)))?;
-        let record = self.files.read_record(&sealed, &hit.place)?;
+        let record = self.files.read_record(&self.sealed(hit.place.file)?, &hit.place)?;
         let order = terms::order(&record).map_err(|error| unfit(error.to_string()))?;
         let order = order.filter(|order| order.id.0.0 == hit.id);
         order.ok_or_else(|| unfit(format!("order {} is not at {:?}", hit.id, hit.place)))
     }
 
-    /// Returns a history file by its number, if the state names it.
-    fn sealed(&self, number: u64) -> Option<SealedFile> {
-        let at = usize::try_from(number.checked_sub(1)?).ok()?;
-        self.shared.state.read().sealed_history().get(at).map(file)
+    /// Returns the description of a history file: from the state, or for an older file from its head on disk.
+    fn sealed(&self, number: u64) -> Result<SealedFile, store::Error> {
+        let listed = self.shared.state.read().sealed_file(number).map(file);
+        listed.map_or_else(|| self.files.describe(number), Ok)
+    }
+
+    /// Reads and decodes a whole history file.
+    fn records(&self, sealed: &SealedFile) -> Result<Vec<HistoryRecord>, store::Error> {
+        let records = self.files.read(sealed)?;
+        let records = records.iter().map(|bytes| wire::decode_history_record(bytes));
+        records.collect::<Result<_, _>>().map_err(|error| store::Error::Unfit { why: error.to_string() })
     }
 }
 
@@ -358,6 +367,21 @@ impl QueryMatches {
             }
         }
         Ok(Page { orders, decided_from: OrderId(Serial(decided_from)) })
+    }
+}
+
+/// Returns the latest records with a key.
+fn key_hits(index: &dyn HistoryIndex, key: &StrategyKey) -> Result<Vec<IndexHit>, store::Error> {
+    let mut query = IndexQuery { terms: vec![terms::key(key)], ..IndexQuery::default() };
+    let mut hits = Vec::new();
+    loop {
+        query.limit = ARCHIVE_KEY_ORDERS_MAX - hits.len();
+        let page = index.query(&query)?;
+        hits.extend(page.hits);
+        query.before = page.next;
+        if page.next.is_none() || hits.len() == ARCHIVE_KEY_ORDERS_MAX {
+            return Ok(hits);
+        }
     }
 }
 

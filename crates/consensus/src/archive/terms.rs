@@ -4,7 +4,7 @@
 //! query. A record that cannot be decoded is an error: the indexer tries the file again after 5 s, and a query fails.
 //!
 //! An index that was built with other terms does not find what it should. When you change the terms, change the version
-//! of the index's rows, too, so that the index is built again.
+//! of the index's segments, too, so that the index is built again.
 
 use bytes::Bytes;
 use domain::orders::filter::Filter;
@@ -13,16 +13,13 @@ use domain::orders::status::Status;
 use domain::orders::table::Row;
 use domain::orders::tombstone::StrategyKey;
 use domain::{HistoryEvent, LogTime};
-use store::{RecordKeys, Term};
+use store::{NO_TIME, RecordKeys, Term};
 
 const ACCOUNT: u8 = 1;
 const STRATEGY: u8 = 2;
 const SYMBOL: u8 = 3;
 const STATUS: u8 = 4;
 const KEY: u8 = 5;
-
-/// Time of an order without one. No time range of a query includes it.
-const NO_TIME: i64 = i64::MIN;
 
 /// The status of an order in the history depends on neither term nor time, because the order is closed.
 pub(super) const ENDED: TermAndTime = TermAndTime { term: 0, now: LogTime::ZERO };

@@ -249,7 +249,6 @@ impl Replica {
         if let Some(materialiser) = &self.materialiser {
             materialiser.finish().await;
         }
-        self.sealed.archive().finish().await;
         if let Err(error) = self.raft.shutdown().await {
             tracing::warn!(%error, "Raft did not stop cleanly");
         }

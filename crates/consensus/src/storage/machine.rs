@@ -108,7 +108,7 @@ impl Machine {
             digest: state.digest(),
             epoch: state.epoch(),
             level: state.level(),
-            history_files: state.sealed_history().len() as u64,
+            history_files: state.sealed_count(),
             logged_wall_ms: state.wall_ms().or(state.tenure().map(|tenure| tenure.wall_ms)).unwrap_or(0),
         })
     }

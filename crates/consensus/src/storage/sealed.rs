@@ -3,6 +3,7 @@
 //! A file is durable before the entry that sealed it counts as applied, so no snapshot and no state store is ahead of
 //! the files that its state names. A node that installs a snapshot lacks the files in between. It fetches them from its
 //! peers in the background, however long that takes, and accepts only records whose hash chain matches its own state.
+//! The state lists only the latest files. Older ones are fetched from the newest down, each verified by the file after it.
 //!
 //! `machine.rs` writes the files, and `replica/start.rs` starts the task that fetches missing ones. If a file cannot be
 //! written, the process ends. A fetch that fails is repeated after 1 to 60 s.
@@ -16,8 +17,9 @@ use domain::{HistoryRecord, NodeId, SealedHistory};
 use futures_util::{Stream, stream};
 use store::{Disk, History, HistoryIndex, SealedFile};
 use tokio::sync::Notify;
+use tokio::time::error::Elapsed;
 use tokio::time::{sleep, timeout};
-use tonic::{Code, Status};
+use tonic::{Code, Status, Streaming};
 use wire::peer;
 
 use crate::archive::{Archive, file};
@@ -33,11 +35,14 @@ pub(crate) struct HistoryFiles {
     look: Arc<Notify>,
 }
 
-/// A file that the state names and this node lacks.
+/// A history file that this node lacks.
+#[derive(Clone, Copy)]
 struct Missing {
-    file: SealedFile,
-    /// Hash chain of the file before it.
-    previous: u128,
+    number: u64,
+    /// Its description, if the state lists it.
+    listed: Option<SealedFile>,
+    /// Hash chain of the file before it, if that is known.
+    previous: Option<u128>,
 }
 
 impl HistoryFiles {
@@ -89,11 +94,9 @@ impl HistoryFiles {
         imported.unwrap_or(Err(store::Error::Stopped))
     }
 
-    /// Returns how many of these files are not here.
-    pub(crate) async fn count_missing(&self, sealed: &[SealedHistory]) -> Result<u64, store::Error> {
-        let (files, wanted) = (self.files.clone(), sealed.iter().map(file).collect::<Vec<_>>());
-        let missing = move || files.missing(&wanted).map(|missing| missing.len() as u64);
-        self.shared.environment.blocking("look for history", missing).await.unwrap_or(Ok(0))
+    /// Returns how many files up to the last of `latest` are not here.
+    pub(crate) async fn count_missing(&self, latest: &[SealedHistory]) -> Result<u64, store::Error> {
+        Ok(self.missing(latest).await?.len() as u64)
     }
 
     /// Starts a new check for missing files. Must be called when a snapshot has replaced the state.
@@ -106,7 +109,8 @@ impl HistoryFiles {
     pub(crate) async fn keep_complete(self: Arc<Self>) {
         let mut pause = HISTORY_PAUSE_MIN;
         loop {
-            let missing = match self.missing().await {
+            let latest = self.shared.state.read().sealed_history().to_vec();
+            let missing = match self.missing(&latest).await {
                 Ok(missing) => missing,
                 Err(error) => {
                     tracing::error!(%error, "cannot list the history files");
@@ -130,20 +134,21 @@ impl HistoryFiles {
         }
     }
 
-    async fn missing(&self) -> Result<Vec<Missing>, store::Error> {
-        let sealed = self.shared.state.read().sealed_history().to_vec();
-        let wanted: Vec<SealedFile> = sealed.iter().map(file).collect();
-        let files = self.files.clone();
-        let found =
-            self.shared.environment.blocking("look for history", move || files.missing(&wanted)).await;
-        // In a process that ends, nothing needs to be fetched.
-        let found = found.unwrap_or(Ok(Vec::new()))?;
-        // Files are numbered from 1, without a gap.
-        let previous = |number: u64| {
-            let before = number.checked_sub(2).and_then(|at| sealed.get(at as usize));
-            before.map_or(0, |sealed| sealed.chain)
+    /// Returns the missing files in the order in which they can be verified.
+    async fn missing(&self, latest: &[SealedHistory]) -> Result<Vec<Missing>, store::Error> {
+        let (files, latest) = (self.files.clone(), latest.iter().map(file).collect::<Vec<_>>());
+        let look = move || {
+            let listed = |number: u64| latest.iter().find(|file| file.number == number).copied();
+            let older = files.absent(latest.first().map_or(0, |oldest| oldest.number))?;
+            let numbers = files.missing(&latest)?.into_iter().map(|file| file.number);
+            let missing = numbers.chain(older.into_iter().rev()).map(|number| {
+                let previous = if number == 1 { Some(0) } else { listed(number - 1).map(|file| file.chain) };
+                Missing { number, listed: listed(number), previous }
+            });
+            Ok(missing.collect())
         };
-        Ok(found.into_iter().map(|file| Missing { previous: previous(file.number), file }).collect())
+        // In a process that ends, nothing needs to be fetched.
+        self.shared.environment.blocking("look for history", look).await.unwrap_or(Ok(Vec::new()))
     }
 
     /// Asks one peer after the other for the missing files, and returns those that no peer had.
@@ -176,7 +181,7 @@ impl HistoryFiles {
                 self.archive.look_again();
                 continue;
             };
-            tracing::debug!(node, number = wanted.file.number, %status, "cannot fetch a history file");
+            tracing::debug!(node, number = wanted.number, %status, "cannot fetch a history file");
             left.push(wanted);
             // A peer that lacks one file, or has it damaged, may still have the others.
             if !matches!(status.code(), Code::NotFound | Code::DataLoss) {
@@ -190,24 +195,60 @@ impl HistoryFiles {
     /// Fetches the rest of one file, from where an earlier attempt stopped.
     async fn fetch_file(&self, node: u64, address: &str, wanted: &Missing) -> Result<(), Status> {
         let disk = |error: store::Error| Status::internal(error.to_string());
-        let late = |_| Status::deadline_exceeded(format!("no data within {HISTORY_PIECE_TIMEOUT:?}"));
-        let client = self.shared.channels.client(NodeId(node), address, ConnectionPurpose::Snapshots);
-        let mut client = client.map_err(|error| Status::unavailable(error.to_string()))?;
-        let Missing { file, previous } = *wanted;
-        let mut import = self.files.import(file).map_err(disk)?;
-        let request = peer::FetchHistoryRequest {
-            route: Some(self.shared.route(node)),
-            number: file.number,
-            offset: import.offset(),
+        let file = match wanted.listed {
+            Some(file) => file,
+            None => self.verified_by_next(self.fetch_head(node, address, wanted.number).await?).await?,
         };
-        let opened = timeout(HISTORY_PIECE_TIMEOUT, client.fetch_history(request)).await.map_err(late)?;
-        let mut pieces = opened?.into_inner();
+        // A wrong value from the peer does not lead to the chain of the file.
+        let previous = match wanted.previous {
+            Some(previous) => previous,
+            None => self.fetch_head(node, address, wanted.number - 1).await?.chain,
+        };
+        let mut import = self.files.import(file).map_err(disk)?;
+        let mut pieces = self.request(node, address, file.number, import.offset()).await?;
         while let Some(piece) = timeout(HISTORY_PIECE_TIMEOUT, pieces.message()).await.map_err(late)?? {
             import.write(&piece.bytes).map_err(disk)?;
         }
         let finish = move || import.finish(|records| chain(previous, records) == Some(file.chain));
         let finished = self.shared.environment.blocking("check history", finish).await;
         finished.unwrap_or(Ok(())).map_err(|error| Status::data_loss(error.to_string()))
+    }
+
+    /// Returns the description in the head of a peer's file. It is not verified.
+    async fn fetch_head(&self, node: u64, address: &str, number: u64) -> Result<SealedFile, Status> {
+        let mut pieces = self.request(node, address, number, 0).await?;
+        let first = timeout(HISTORY_PIECE_TIMEOUT, pieces.message()).await.map_err(late)??;
+        let head = first.and_then(|piece| SealedFile::of_head(&piece.bytes)).filter(|it| it.number == number);
+        head.ok_or_else(|| Status::data_loss(format!("the head of history file {number} is damaged")))
+    }
+
+    /// Returns the description of a file if the next file on this node continues its hash chain.
+    async fn verified_by_next(&self, file: SealedFile) -> Result<SealedFile, Status> {
+        let (files, number) = (self.files.clone(), file.number + 1);
+        let listed = self.shared.state.read().sealed_file(number).map(crate::archive::file);
+        let check = move || {
+            let next = listed.map_or_else(|| files.describe(number), Ok)?;
+            Ok::<_, store::Error>(chain(file.chain, &files.read(&next)?) == Some(next.chain))
+        };
+        match self.shared.environment.blocking("check history", check).await {
+            Some(Ok(true)) => Ok(file),
+            Some(Err(error)) => Err(Status::not_found(error.to_string())),
+            _ => Err(Status::data_loss(format!("history file {number} does not continue its hash chain"))),
+        }
+    }
+
+    async fn request(
+        &self,
+        node: u64,
+        address: &str,
+        number: u64,
+        offset: u64,
+    ) -> Result<Streaming<peer::FetchHistoryResponse>, Status> {
+        let client = self.shared.channels.client(NodeId(node), address, ConnectionPurpose::Snapshots);
+        let mut client = client.map_err(|error| Status::unavailable(error.to_string()))?;
+        let request = peer::FetchHistoryRequest { route: Some(self.shared.route(node)), number, offset };
+        let opened = timeout(HISTORY_PIECE_TIMEOUT, client.fetch_history(request)).await.map_err(late)?;
+        Ok(opened?.into_inner())
     }
 
     /// Streams a file to a peer, beginning at an offset.
@@ -235,6 +276,10 @@ fn chain(previous: u128, records: &[Bytes]) -> Option<u128> {
     let records: Result<Vec<HistoryRecord>, _> =
         records.iter().map(|record| wire::decode_history_record(record)).collect();
     Some(domain::history::chain(previous, &records.ok()?))
+}
+
+fn late(_: Elapsed) -> Status {
+    Status::deadline_exceeded(format!("no data within {HISTORY_PIECE_TIMEOUT:?}"))
 }
 
 fn longer(pause: Duration) -> Duration {

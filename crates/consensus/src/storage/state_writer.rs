@@ -26,7 +26,7 @@ use wire::StateDecoder;
 
 use crate::limits::{
     STATE_ENTRIES_BEHIND_MAX, STATE_FINISH_TIMEOUT, STATE_REBUILD_INTERVAL, STATE_ROWS_LAST_MAX,
-    STATE_ROWS_PER_WRITE_MAX, STATE_WRITE_INTERVAL,
+    STATE_ROWS_PER_PART_MAX, STATE_ROWS_PER_WRITE_MAX, STATE_WRITE_INTERVAL,
 };
 use crate::shared::Shared;
 use crate::storage::machine::{decode_meta, digest_of, encode_meta};
@@ -208,7 +208,11 @@ impl StateWriter {
         progress.over = true;
         let (everything, rows) = {
             let state = self.shared.state.read();
-            (state.extent().everything, state.key_count() + state.outcome_count())
+            let orders = state.orders();
+            (
+                state.extent().everything,
+                state.key_count() + state.outcome_count() + orders.len() + orders.tombstone_count(),
+            )
         };
         if everything && rows > STATE_ROWS_LAST_MAX {
             tracing::info!(
@@ -293,23 +297,28 @@ fn write(
 ) -> Result<u64, store::Error> {
     let MachineChanges { last_applied, changes, digest, meta } = taken;
     let changes = Changes::from(changes);
-    let mut rows = store::Changes::default();
+    let stored = StoredVersion { last_applied: stored_id(&last_applied), digest: digest.0 };
+    if changes.everything {
+        store.rebuild()?;
+    }
+    let (mut rows, mut written) = (store::Changes::default(), 0);
     for row in wire::encode_changes(&changes, digest) {
         match row.value {
             Some(value) => rows.put(row.table, row.key, value),
             None => rows.delete(row.table, row.key),
         }
+        // A rebuilt store is not used before it is confirmed, so it can be written in parts.
+        if changes.everything && rows.len() >= STATE_ROWS_PER_PART_MAX {
+            written += rows.len();
+            store.write(&std::mem::take(&mut rows), stored)?;
+        }
     }
     rows.put(PLACE, META, encode_meta(&meta, changes.single.level, cluster_id));
-    let stored = StoredVersion { last_applied: stored_id(&last_applied), digest: digest.0 };
+    store.write(&rows, stored)?;
     if changes.everything {
-        store.rebuild()?;
-        store.write(&rows, stored)?;
         store.confirm()?;
-    } else {
-        store.write(&rows, stored)?;
     }
-    Ok(rows.len() as u64)
+    Ok((written + rows.len()) as u64)
 }
 
 #[cfg(test)]

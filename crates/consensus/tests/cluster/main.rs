@@ -8,6 +8,7 @@ mod expiry;
 mod failover;
 mod guards;
 mod local_acts;
+mod long_history;
 mod membership;
 mod orders;
 mod outages;

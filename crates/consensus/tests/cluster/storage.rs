@@ -31,7 +31,7 @@ async fn propose(world: &World, at: u64, actions: Vec<Action>) -> u64 {
     results.into_iter().map(|result| result.expect("an outcome").made.index).max().expect("some actions")
 }
 
-async fn until(what: &str, mut holds: impl FnMut() -> bool) {
+pub async fn until(what: &str, mut holds: impl FnMut() -> bool) {
     let held = async {
         while !holds() {
             sleep(Duration::from_millis(50)).await;
@@ -356,7 +356,7 @@ async fn act(world: &World, at: u64, count: usize) -> u64 {
     index
 }
 
-fn file(number: u64) -> String {
+pub fn file(number: u64) -> String {
     format!("history/{number:012}.hist")
 }
 

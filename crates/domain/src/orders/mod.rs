@@ -30,6 +30,7 @@ pub mod order;
 mod order_digest;
 pub mod reason;
 mod reason_digest;
+mod reason_message;
 pub mod report;
 pub mod resolution;
 pub mod status;

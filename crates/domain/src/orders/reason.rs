@@ -1,14 +1,11 @@
 //! Reasons against an order. Every reason is returned at once, so that a bot does not fix one only to hear of the next.
 //!
-//! Programs use [`Reason::code`]. People read the `Display` text, which may change at any time: digests use the frozen words in
+//! Programs use [`Reason::code`]. People read the text of `reason_message.rs`, and digests use the frozen words in
 //! `reason_digest.rs`.
 //!
 //! The pre-trade check and `state/orders.rs` return reasons, and `api/src/refusal.rs` turns them into one error for the bot.
 //! Nothing can fail here.
 
-use std::fmt;
-
-use crate::limits::MARKET_PRICE_AGE_MS_MAX;
 use crate::orders::id::OrderId;
 use crate::trading::closure::Closure;
 use crate::words::words;
@@ -57,6 +54,8 @@ pub enum Reason {
     DuplicateKey(OrderId),
     /// The key is older than the time for which keys are kept.
     KeyExpired,
+    /// Keys of the strategy up to this timestamp were evicted, so it is unknown whether this one was used.
+    KeyTooOld { watermark_ms: i64 },
     /// The status of the order does not allow the request.
     NotInState,
     /// The order store is full: orders and tombstones are at their limit.
@@ -186,7 +185,7 @@ pub enum Limit {
 
 impl Reason {
     /// All results of [`Reason::code`].
-    pub const CODES: [&str; 18] = [
+    pub const CODES: [&str; 19] = [
         "INVALID_ORDER",
         "UNKNOWN_ORDER",
         "UNKNOWN_NAME",
@@ -203,6 +202,7 @@ impl Reason {
         "LIMIT",
         "DUPLICATE_KEY",
         "KEY_EXPIRED",
+        "KEY_TOO_OLD",
         "ORDER_STATE",
         "FULL",
     ];
@@ -230,6 +230,7 @@ impl Reason {
             | Self::NoReferencePrice => "LIMIT",
             Self::DuplicateKey(_) => "DUPLICATE_KEY",
             Self::KeyExpired => "KEY_EXPIRED",
+            Self::KeyTooOld { .. } => "KEY_TOO_OLD",
             Self::NotInState => "ORDER_STATE",
             Self::Full => "FULL",
         }
@@ -274,75 +275,6 @@ impl Reason {
                 | Self::NodesDiffer
         )
     }
-}
-
-/// The message for people: what is wrong, the value, the limit, and what to do. The digest has words of its own
-/// (`reason_digest.rs`), so this text may change.
-impl fmt::Display for Reason {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Invalid(field, fault) => write!(f, "{field} {fault}"),
-            Self::Unknown(Field::Order) => f.write_str("unknown order"),
-            Self::Unknown(field) => write!(f, "unknown {field}: it is not in the desk's configuration"),
-            Self::NotPermitted(field) => write!(f, "the strategy may not trade this {field}; the desk's configuration shows what it may trade"),
-            Self::AccountMode => f.write_str("wrong mode for this account: submit orders of gateway accounts, authorise those of direct accounts"),
-            Self::WrongLease { expected } => write!(f, "wrong lease: this account and strategy trade under the lease {expected}"),
-            Self::LeaseFree => f.write_str("nobody holds the lease: acquire it, and use its new token"),
-            Self::Fenced { current } => write!(f, "fenced: the lease is now held under token {current}; stop trading"),
-            Self::Killed(scope) => write!(f, "kill switch of {scope} is engaged"),
-            Self::Mode(scope, mode) => write!(f, "trading mode of {scope} is {mode}"),
-            Self::BreakerOpen => f.write_str("the venue's circuit breaker is open"),
-            Self::NodesDiffer => {
-                f.write_str("nodes hold different states, and no majority agrees: run `tenure status`")
-            }
-            Self::Unreconciled => f.write_str("the account has not been reconciled since the last leader election"),
-            Self::Closed(closure) => write!(f, "{closure}: {}", closure.cause.remedy()),
-            Self::Limit { limit: Limit::PriceCollar, scope, allowed, found } => write_collar(f, *scope, *allowed, *found),
-            Self::Limit { limit: Limit::DailyLoss, scope, allowed, found } => write!(
-                f,
-                "daily_loss_max of {scope} exceeded: the loss reached {found}, limit {allowed}; only reducing orders pass until the next trading day"
-            ),
-            Self::Limit { limit, scope, allowed, found } => write!(f, "{limit} of {scope} exceeded: {found}, limit {allowed}"),
-            Self::Collar { scope, allowed, found, reference } => {
-                write_collar(f, *scope, *allowed, *found)?;
-                write!(f, " ({reference})")?;
-                if reference.is_outdated() {
-                    f.write_str("; if the market has moved, set another reference_price")?;
-                }
-                Ok(())
-            }
-            Self::MessageRate { scope, count, per_ms, retry_ms } => write!(
-                f,
-                "rate limit: message_rate of {scope} is {count} in {per_ms} ms, at most half plus one of them at once; retry in {retry_ms} ms"
-            ),
-            Self::Duplicate { scope, window_ms, age_ms } => write!(
-                f,
-                "duplicate order: an identical one was authorised {age_ms} ms ago (duplicate_window_ms of {scope}: {window_ms})"
-            ),
-            Self::NoReferencePrice => {
-                f.write_str("no reference price to check the order against: set reference_price of the symbol")
-            }
-            Self::DuplicateKey(order) => {
-                write!(f, "the key belongs to order {order}, which has other content: use a new key")
-            }
-            Self::KeyExpired => f.write_str("the key is older than two days: use a new one"),
-            Self::NotInState => f.write_str("the order's status does not allow this"),
-            Self::Full => f.write_str(
-                "order store is full: use keys that begin with a timestamp, whose place is free after three days",
-            ),
-        }
-    }
-}
-
-/// Writes how far a price may go: `allowed` is the farthest price on the side of `found`.
-fn write_collar(
-    f: &mut fmt::Formatter<'_>,
-    scope: LimitScope,
-    allowed: Decimal,
-    found: Decimal,
-) -> fmt::Result {
-    let bound = if found > allowed { "at most" } else { "at least" };
-    write!(f, "price {found} is outside price_collar_bps of {scope}: {bound} {allowed} is allowed")
 }
 
 words! {
@@ -396,51 +328,5 @@ words! {
         OpenOrders => "open_orders_max",
         DailyNotional => "daily_notional_max",
         DailyLoss => "daily_loss_max",
-    }
-}
-
-impl ReferencePrice {
-    /// Returns whether the market may have moved away from the price unnoticed.
-    fn is_outdated(&self) -> bool {
-        match self.source {
-            PriceSource::Venue | PriceSource::Fill => {
-                self.age_ms.is_none_or(|age_ms| age_ms > MARKET_PRICE_AGE_MS_MAX)
-            }
-            PriceSource::Configuration => true,
-            PriceSource::Stop => false,
-        }
-    }
-}
-
-/// Writes the price, its source and its age.
-impl fmt::Display for ReferencePrice {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "reference price {} from {}", self.price, self.source)?;
-        match self.age_ms.map(|age_ms| age_ms / 1_000) {
-            Some(age_s @ 0..120) => write!(f, ", {age_s} s old"),
-            Some(age_s @ 120..7_200) => write!(f, ", {} min old", age_s / 60),
-            Some(age_s) => write!(f, ", {} h old", age_s / 3_600),
-            None => Ok(()),
-        }
-    }
-}
-
-impl fmt::Display for Fault {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Missing => f.write_str("is missing"),
-            Self::NotOfThisType => f.write_str("is not allowed for this order type"),
-            Self::NotPositive => f.write_str("must be above zero"),
-            Self::Negative => f.write_str("must not be below zero"),
-            Self::Precision { step } => write!(f, "must be a multiple of {step}"),
-            Self::BelowMinimum { minimum } => write!(f, "must be at least {minimum}"),
-            Self::AboveMaximum { maximum } => write!(f, "must be at most {maximum}"),
-            Self::InTheFuture => f.write_str("has a timestamp in the future: check the clock of the bot"),
-            Self::NotOfThisVenue => f.write_str("is not supported by this venue"),
-            Self::NotAsReplaced => f.write_str("must be the same as in the replaced order"),
-            Self::WouldNotReduce => f.write_str(
-                "is set, but the order would not reduce the position, counting all open orders on its side",
-            ),
-        }
     }
 }

@@ -75,6 +75,7 @@ fn write_reason(reason: &Reason, f: &mut String) -> fmt::Result {
             write!(f, "the key is that of order {order}, which asked for something else")
         }
         Reason::KeyExpired => f.write_str("the key is older than keys are remembered: make a new one"),
+        Reason::KeyTooOld { watermark_ms } => write!(f, "keys up to {watermark_ms} were evicted"),
         Reason::NotInState => f.write_str("the order is in no state for it"),
         Reason::Full => f.write_str(
             "as many orders or keys are remembered as may be; keys that begin with their time are forgotten",

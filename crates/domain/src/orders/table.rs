@@ -209,7 +209,7 @@ impl Orders {
 
     pub(crate) fn feed(&self, feed: &mut Feed) {
         // A state without orders keeps the digest that it had before orders existed.
-        if self.is_empty() && self.tombstones.len() == 0 {
+        if self.is_empty() && self.tombstones.len() == 0 && self.tombstones.watermarks.is_empty() {
             return;
         }
         feed.bytes(b"orders").u64(self.rows.len() as u64).u128(self.sum.get());

@@ -8,14 +8,18 @@
 //! * A key that begins with a timestamp is rejected by its age ([`KEY_AGE_MS_MAX`](crate::limits::KEY_AGE_MS_MAX)) long before
 //!   its tombstone expires ([`TOMBSTONE_MS`]). The difference is the error that a wall clock may have. The tombstone of any other
 //!   key stays forever.
-//! * There are never more than [`TOMBSTONES_MAX`](crate::limits::TOMBSTONES_MAX). An order beyond that is rejected before it is
-//!   recorded.
+//! * There are never more than [`TOMBSTONES_MAX`]. Beyond that the key with the oldest timestamp is evicted, and raises the
+//!   [`Watermark`] of its strategy. So until its expiry every archived key has a tombstone or is at or below a watermark.
+//! * Eviction follows the timestamps in the keys, not the time of archiving: a key from a fast clock goes last, and does not
+//!   raise the watermark above the keys that other bots make now.
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rpds::RedBlackTreeMapSync;
+
 use crate::change_tracker::ChangeTracker;
 use crate::digest::{Feed, Sum};
-use crate::limits::TOMBSTONE_MS;
+use crate::limits::{TOMBSTONE_MS, TOMBSTONES_MAX};
 use crate::orders::id::OrderId;
 use crate::{Decimal, Digest, LogTime, OrderKey, StrategyId};
 
@@ -35,13 +39,31 @@ pub struct Tombstone {
     pub until: Option<LogTime>,
 }
 
-/// All tombstones.
+/// Summary of the evicted keys of one strategy. An unknown key at or below it may have been used, and is refused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Watermark {
+    /// Greatest timestamp of an evicted key, in milliseconds since 1970.
+    pub made_ms: i64,
+    /// Expiry: the latest one of the evicted tombstones.
+    pub until: LogTime,
+}
+
+/// Copy-on-write map of tombstones: a snapshot shares it.
+pub(crate) type TombstoneMap = RedBlackTreeMapSync<StrategyKey, Tombstone>;
+
+/// All tombstones, and the watermarks of the evicted ones.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Tombstones {
-    rows: BTreeMap<StrategyKey, Tombstone>,
+    pub(crate) rows: TombstoneMap,
+    /// Keys with a timestamp, by their expiry and by that timestamp.
     by_end: BTreeSet<(LogTime, StrategyKey)>,
+    by_made: BTreeSet<(i64, StrategyKey)>,
     sum: Sum,
     pub(crate) touched: ChangeTracker<StrategyKey>,
+    pub(crate) watermarks: BTreeMap<StrategyId, Watermark>,
+    pub(crate) watermarks_touched: ChangeTracker<StrategyId>,
+    /// Limit of a test, in place of [`TOMBSTONES_MAX`].
+    pub(crate) test_capacity: Option<usize>,
 }
 
 /// Returns the expiry of a tombstone that is made now; `None` for a key without a timestamp.
@@ -55,11 +77,22 @@ impl Tombstones {
     }
 
     pub(crate) fn len(&self) -> usize {
-        self.rows.len()
+        self.rows.size()
     }
 
-    pub(crate) fn iter(&self) -> impl Iterator<Item = (&StrategyKey, &Tombstone)> {
-        self.rows.iter()
+    pub(crate) fn capacity(&self) -> usize {
+        self.test_capacity.unwrap_or(TOMBSTONES_MAX)
+    }
+
+    /// Returns the number of tombstones that are never removed.
+    pub(crate) fn permanent_count(&self) -> usize {
+        self.len() - self.by_end.len()
+    }
+
+    /// Returns the timestamp of the strategy's watermark, if the key is at or below it.
+    pub(crate) fn watermark_over(&self, strategy: &StrategyId, key: &OrderKey) -> Option<i64> {
+        let watermark_ms = self.watermarks.get(strategy)?.made_ms;
+        (key.made_ms()? <= watermark_ms).then_some(watermark_ms)
     }
 
     pub(crate) fn insert(&mut self, key: StrategyKey, tombstone: Tombstone) {
@@ -67,23 +100,61 @@ impl Tombstones {
         self.sum.add(row(&key, &tombstone));
         if let Some(until) = tombstone.until {
             self.by_end.insert((until, key.clone()));
+            self.by_made.extend(key.1.made_ms().map(|made_ms| (made_ms, key.clone())));
         }
-        let before = self.rows.insert(key, tombstone);
-        assert!(before.is_none(), "a key belongs to one order");
+        let before = self.len();
+        self.rows.insert_mut(key, tombstone);
+        assert!(self.len() > before, "a key belongs to one order");
+    }
+
+    /// Evicts the keys with the oldest timestamps while there are too many tombstones.
+    pub(crate) fn evict_surplus(&mut self) {
+        while self.len() > self.capacity() {
+            let Some((made_ms, key)) = self.by_made.first().cloned() else { return };
+            let until = self.remove(&key);
+            self.watermarks_touched.note(&key.0);
+            let watermark = self.watermarks.entry(key.0).or_insert(Watermark { made_ms, until });
+            watermark.made_ms = watermark.made_ms.max(made_ms);
+            watermark.until = watermark.until.max(until);
+        }
     }
 
     /// Removes expired tombstones. Their keys have long been rejected by their age.
     pub(crate) fn remove_expired(&mut self, now: LogTime) {
-        while self.by_end.first().is_some_and(|(until, _)| *until <= now) {
-            let (_, key) = self.by_end.pop_first().expect("the loop condition has found an entry");
-            let tombstone = self.rows.remove(&key).expect("both hold the same keys");
-            self.touched.note(&key);
-            self.sum.remove(row(&key, &tombstone));
+        while let Some((_, key)) = self.by_end.first().filter(|(until, _)| *until <= now).cloned() {
+            self.remove(&key);
         }
     }
 
+    /// Removes expired watermarks, such as those of strategies that no longer exist.
+    pub(crate) fn remove_expired_watermarks(&mut self, now: LogTime) {
+        self.watermarks.retain(|strategy, watermark| {
+            if watermark.until <= now {
+                self.watermarks_touched.note(strategy);
+            }
+            watermark.until > now
+        });
+    }
+
+    /// Removes the tombstone of a key with a timestamp, and returns its expiry.
+    fn remove(&mut self, key: &StrategyKey) -> LogTime {
+        let tombstone = self.rows.get(key).expect("an indexed key has a tombstone");
+        let until = tombstone.until.expect("an indexed key expires");
+        self.sum.remove(row(key, tombstone));
+        self.rows.remove_mut(key);
+        self.by_end.remove(&(until, key.clone()));
+        if let Some(made_ms) = key.1.made_ms() {
+            self.by_made.remove(&(made_ms, key.clone()));
+        }
+        self.touched.note(key);
+        until
+    }
+
     pub(crate) fn feed(&self, feed: &mut Feed) {
-        feed.u64(self.rows.len() as u64).u128(self.sum.get());
+        feed.u64(self.len() as u64).u128(self.sum.get());
+        for (strategy, Watermark { made_ms, until }) in &self.watermarks {
+            feed.bytes(b"watermark").bytes(strategy.as_str().as_bytes()).i64(*made_ms).u64(until.as_ns());
+        }
     }
 }
 
@@ -124,6 +195,6 @@ mod tests {
         assert_eq!(tombstones.len(), 2);
         tombstones.remove_expired(end);
         tombstones.remove_expired(LogTime::MAX);
-        assert_eq!(tombstones.iter().map(|((_, key), _)| key.as_str()).collect::<Vec<_>>(), ["k1"]);
+        assert_eq!(tombstones.rows.keys().map(|(_, key)| key.as_str()).collect::<Vec<_>>(), ["k1"]);
     }
 }

@@ -3,17 +3,14 @@
 //! Every order changes in one function, [`State::put_order_with`], so that every sum over orders matches them. A rejected
 //! request leaves the orders as they are.
 //!
-//! `State::apply` calls it for each request, and with each timestamp for held and settled orders that are due. The API returns
+//! `State::apply` calls it for each request, and with each timestamp for held orders that are due. The API returns
 //! the reasons of a rejection to the bot (`api/src/refusal.rs`).
 
 use std::sync::Arc;
 
 use super::State;
 use crate::history::HistoryEvent;
-use crate::limits::{
-    ARCHIVED_PER_ENTRY_MAX, HOLD_MS_MAX, HOLDS_ENDED_PER_COMMAND_MAX, ORDERS_MAX, SETTLED_MS,
-    SETTLED_ORDERS_MAX, TOMBSTONES_MAX,
-};
+use crate::limits::{HOLD_MS_MAX, HOLDS_ENDED_PER_COMMAND_MAX};
 use crate::orders::command::{Authority, Cancel, OrderAnswer, Replace, Signing, Submit};
 use crate::orders::fill::{Fill, FillKey};
 use crate::orders::id::{ClientOrderId, OrderId};
@@ -22,7 +19,6 @@ use crate::orders::order::{Authorization, Denial, Order, Sender, TermAndTime};
 use crate::orders::reason::{Field, Reason};
 use crate::orders::status::Status;
 use crate::orders::table::Row;
-use crate::orders::tombstone::{self, Tombstone};
 use crate::orders::transition;
 use crate::trading::account::AccountMode;
 use crate::trading::check;
@@ -30,7 +26,7 @@ use crate::trading::records::Trading;
 use crate::trading::venue::Valuation;
 use crate::{Answer, Lease, LeaseName, Position, Refusal, TermClock, level};
 
-type Checked = Result<Option<Valuation>, Vec<Reason>>;
+pub(super) type Checked = Result<Option<Valuation>, Vec<Reason>>;
 
 /// Handling of an order that has reasons against it.
 enum Verdict {
@@ -102,7 +98,7 @@ impl State {
 
     fn submit_new(&mut self, at: Position, submit: Submit, wall_ms: i64) -> OrderAnswer {
         let Submit { intent, sender, hold_ms, wall_ms: _ } = submit;
-        let checked = self.with_room(self.check(at, &intent, sender, wall_ms));
+        let checked = self.with_key_store(&intent, self.check(at, &intent, sender, wall_ms));
         let id = OrderId(self.serial);
         let mut order = self.new_order(intent, wall_ms);
         let reasons = match checked {
@@ -162,17 +158,6 @@ impl State {
             Sender::Bot => AccountMode::Direct,
         };
         check::CheckContext { mode, lease, now: self.now, term: at.term, wall_ms, level: self.level }
-    }
-
-    /// Rejects a new order if there is no room for it, or later for its tombstone, which is kept for long.
-    fn with_room(&self, checked: Checked) -> Checked {
-        let kept = self.orders.len() + self.orders.tombstone_count();
-        if self.orders.len() < ORDERS_MAX && kept < TOMBSTONES_MAX {
-            return checked;
-        }
-        let mut reasons = checked.err().unwrap_or_default();
-        reasons.push(Reason::Full);
-        Err(reasons)
     }
 
     fn authorize(
@@ -276,8 +261,8 @@ impl State {
         let desk = self.desk();
         let leads_to = canceled.status_after(transition::OrderRequest::Replace, self.present(at));
         let is_withdrawn = leads_to == Ok(Status::Denied);
-        let mut checked =
-            self.with_agreement(self.with_room(desk.replace(replaced, is_withdrawn, &intent, &request)));
+        let checked = desk.replace(replaced, is_withdrawn, &intent, &request);
+        let mut checked = self.with_agreement(self.with_key_store(&intent, checked));
         if let Err(reason) = leads_to {
             let mut reasons = checked.err().unwrap_or_default();
             reasons.push(reason);
@@ -320,33 +305,6 @@ impl State {
             self.put_order(order);
         }
     }
-
-    /// Moves orders that were settled a day ago to the history, a limited number with each entry, each under a serial of its own.
-    pub(super) fn archive_settled(&mut self, at: Position) {
-        if at.offset > 0 {
-            return;
-        }
-        for _ in 0..ARCHIVED_PER_ENTRY_MAX {
-            let Some((since, id)) = self.orders.first_settled() else { return };
-            let is_due = since.plus_ms(SETTLED_MS) <= self.now;
-            if !is_due && self.orders.settled_count() <= SETTLED_ORDERS_MAX {
-                return;
-            }
-            self.serial = self.serial.next();
-            let row = self.take_order(id);
-            if let Some(intent) = row.intent() {
-                let tombstone = Tombstone {
-                    payload: intent.payload(),
-                    order: id,
-                    filled: row.filled_quantity(),
-                    fills: row.venue.fills.digest(),
-                    until: tombstone::until(&intent.key, self.now),
-                };
-                self.orders.tombstones.insert(intent.strategy_key(), tombstone);
-            }
-            self.record(at, HistoryEvent::Order(row));
-        }
-    }
 }
 
 // Changes of orders.
@@ -377,7 +335,7 @@ impl State {
     }
 
     /// Removes an order from memory. Its trades stay counted.
-    fn take_order(&mut self, id: OrderId) -> Row {
+    pub(super) fn take_order(&mut self, id: OrderId) -> Row {
         let row = self.orders.remove(id).expect("the order is in the table");
         self.exposures.remove_order(&row);
         let largest = &mut self.trading_touched.removed_order_bytes_max;

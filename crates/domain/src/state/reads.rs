@@ -184,8 +184,19 @@ impl State {
         self.checkpoint.integrity(node, &self.members)
     }
 
+    /// Returns the latest sealed history files. Older ones are described only by their own heads.
     pub fn sealed_history(&self) -> &[SealedHistory] {
         &self.history.sealed
+    }
+
+    /// Returns the number of all sealed history files. They are numbered from 1.
+    pub fn sealed_count(&self) -> u64 {
+        self.history.sealed_count()
+    }
+
+    /// Returns a sealed history file, if it is one of the latest.
+    pub fn sealed_file(&self, number: u64) -> Option<&SealedHistory> {
+        self.history.sealed(number)
     }
 
     /// Returns the audit records that are not in a sealed file yet.

@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use super::{State, TradingTouched};
 use crate::changes::{Changes, RowCounts, TakenChanges};
 use crate::digest::Feed;
-use crate::history::{History, HistoryRecord};
+use crate::history::History;
 use crate::image::{Configured, Image, StateSnapshot, TradingRecords, WrongDigest};
 use crate::trading::Trading;
 use crate::{Digest, Scripts, TermClock};
@@ -30,7 +30,7 @@ impl State {
         self.members.feed(&mut feed);
         self.tenures.feed(&mut feed);
         self.checkpoint.feed(&mut feed);
-        self.history.feed(&mut feed);
+        self.history.feed(&mut feed, self.level);
         // A state without a configuration keeps the digest that it had before trading existed.
         if let Some(tag) = self.tag {
             feed.bytes(tag.as_str().as_bytes());
@@ -56,7 +56,7 @@ impl State {
     }
 
     /// Returns the parts from which an image can be made on another thread. Takes as long as copying the keys, about 10 ms at
-    /// their limit, and the tombstones of orders; the orders themselves are shared.
+    /// their limit. Orders, tombstones and outcomes are shared.
     pub fn freeze(&self) -> StateSnapshot {
         let image = Image {
             keys: self.keys.iter().map(|(key, entry)| (key.clone(), entry.clone())).collect(),
@@ -67,12 +67,13 @@ impl State {
             configured: self.configured(),
             trading: self.trading_records(),
             orders: self.orders.iter().cloned().collect(),
-            tombstones: self.orders.tombstones.iter().map(|(k, t)| (k.clone(), t.clone())).collect(),
+            watermarks: self.orders.tombstones.watermarks.clone(),
             access: self.access.clone(),
             reliability: self.reliability.clone(),
             ..self.single()
         };
-        StateSnapshot { image, outcomes: self.outcomes.snapshot() }
+        let tombstones = self.orders.tombstones.rows.clone();
+        StateSnapshot { image, outcomes: self.outcomes.snapshot(), tombstones }
     }
 
     /// Returns the image without its rows.
@@ -133,13 +134,7 @@ impl State {
             members: image.members,
             tenures: image.tenures.into_iter().collect(),
             checkpoint: image.checkpoint,
-            history: History {
-                tail_bytes: image.tail.iter().map(HistoryRecord::bytes).sum(),
-                sealed: image.sealed,
-                tail: image.tail,
-                chain: image.chain,
-                ..History::default()
-            },
+            history: History::restored(image.sealed, image.tail, image.chain),
             access: image.access,
             reliability: image.reliability,
             ..Self::default()
@@ -179,6 +174,7 @@ impl State {
         for (key, tombstone) in image.tombstones {
             state.orders.tombstones.insert(key, tombstone);
         }
+        state.orders.tombstones.watermarks = image.watermarks;
         state.keys.traces = image.traces;
         // In the order in which they were made, so that outcomes that expire together are stored together.
         let mut outcomes = image.outcomes;
@@ -205,6 +201,7 @@ impl State {
         self.scripts.touched.track(everything);
         self.orders.touched.track(everything);
         self.orders.tombstones.touched.track(everything);
+        self.orders.tombstones.watermarks_touched.track(everything);
         self.trading_touched =
             TradingTouched { configuration: everything, records: everything, removed_order_bytes_max: 0 };
         self.access_touched = everything;
@@ -222,6 +219,7 @@ impl State {
         self.scripts.touched.add_to(&mut extent);
         self.orders.touched.add_to(&mut extent);
         self.orders.tombstones.touched.add_to(&mut extent);
+        self.orders.tombstones.watermarks_touched.add_to(&mut extent);
         let TradingTouched { configuration, records, .. } = self.trading_touched;
         extent.rows += usize::from(configuration) + usize::from(records) + usize::from(self.access_touched);
         extent.rows += usize::from(self.reliability_touched);
@@ -242,13 +240,14 @@ impl State {
         let single = self.single();
         let Self { keys, outcomes, tenures, history, scripts, orders, .. } = self;
         let sealed = history.sealed_touched.take();
+        let watermarks = orders.tombstones.watermarks_touched.take();
         let audits = history.tail_touched.take();
         TakenChanges::Rows(Box::new(Changes {
             everything: false,
             keys: rows(keys.touched.take(), |key| keys.get(key).cloned()),
             outcomes: rows(outcomes.touched.take(), |id| outcomes.get(*id).cloned()),
             tenures: rows(tenures.touched.take(), |term| tenures.get(*term).cloned()),
-            sealed: sealed.into_iter().filter_map(|number| history.sealed(number).copied()).collect(),
+            sealed: rows(sealed, |number| history.sealed(*number).copied()),
             audits: rows(audits, |serial| history.get(*serial).cloned()),
             scripts: rows(scripts.touched.take(), |sha| scripts.get(sha)),
             configured,
@@ -258,6 +257,7 @@ impl State {
             orders: rows(orders.touched.take(), |id| orders.get(*id).cloned()),
             removed_order_bytes_max: touched.removed_order_bytes_max,
             tombstones: rows(orders.tombstones.touched.take(), |key| orders.tombstones.get(key).cloned()),
+            watermarks: rows(watermarks, |strategy| orders.tombstones.watermarks.get(strategy).copied()),
             counts: RowCounts {
                 keys: keys.len(),
                 outcomes: outcomes.len(),
@@ -267,6 +267,7 @@ impl State {
                 scripts: scripts.len(),
                 orders: orders.len(),
                 tombstones: orders.tombstone_count(),
+                watermarks: orders.tombstones.watermarks.len(),
             },
             single,
         }))

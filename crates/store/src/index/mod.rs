@@ -1,42 +1,47 @@
 //! Inverted index over sealed history files: finds records by id, terms and time.
 //!
-//! It is a cache of the files. If it lacks files, they are added from [`crate::History`] in any order. If it contains a file that
-//! the replicated state does not name, it is emptied and rebuilt. A query returns positions, and the bytes there are verified
-//! when they are read. `consensus` keeps it up to date in the background.
+//! It is a cache of the files, and `consensus` keeps it up to date in the background. Each file gets a segment, and segments are
+//! merged at fixed sizes, so that a query reads few of them. A query returns positions, and the bytes there are verified when they
+//! are read.
 //!
-//! In reading order: `layout`, the row format; `rows`, the storage on sled or in memory; `insert` and `query`.
+//! In reading order: `table`, sorted rows in pages; `segment`, the files; `query`.
 //!
 //! Invariants:
-//! * A record is indexed completely or not at all, even after a crash.
-//! * Of several records with one id, the one with the greatest position counts, in whatever order their files are added.
-//! * The digest written with every change covers all rows. After a start no query is answered before it was verified.
+//! * The segments cover the history files from 1 on, without a gap or an overlap, even after a crash.
+//! * A start reads only the head of each segment. Every other page is verified when it is read.
+//! * Terms are stored as hashes of 64 bits. Two different terms with one hash would find each other's records.
 
-mod insert;
-mod layout;
 mod query;
-mod rows;
+mod segment;
+mod table;
 #[cfg(test)]
 mod tests;
 
-use crate::error::{Error, check_size};
+use crate::disk::Disk;
+use crate::error::{Error, IoErrorContext};
+use crate::faulty_disk::FaultyDisk;
 use crate::history::{History, RecordPosition, SealedFile};
-use crate::limits::INDEX_TERMS_BYTES_MAX;
+use crate::limits::INDEX_SEGMENT_FILES;
 use bytes::Bytes;
-use layout::{ADDING, FILES, TERM_HEAD_BYTES, TREES};
 use parking_lot::{Mutex, RwLock};
-use rows::{MemoryRows, Rows, SledRows};
-use std::collections::HashSet;
+use segment::Segment;
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::ops::Range;
-use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+const DIRECTORY: &str = "history-index";
+
+/// Time of a record without one. Only a range that begins with it finds such a record, and such a range skips no zone.
+pub const NO_TIME: i64 = i64::MIN;
 
 /// Index keys of a record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RecordKeys {
-    /// Unique id, below `u64::MAX`. A later record with the same id replaces the earlier one.
+    /// Unique id, below `u64::MAX`.
     pub id: u64,
     /// Time by the caller's clock. Queries by time are cheapest if times grow with the ids.
     pub time_ms: i64,
-    /// Set of terms, of at most [`INDEX_TERMS_BYTES_MAX`].
     pub terms: Vec<Term>,
 }
 
@@ -82,7 +87,7 @@ pub struct IndexPage {
     pub hits: Vec<IndexHit>,
     /// The `before` of the next page, even if this one is empty; `None` on the last page.
     pub next: Option<u64>,
-    /// Index entries that were read, at most [`crate::limits::INDEX_ENTRIES_PER_QUERY_MAX`].
+    /// Index entries that were read. The page ends at [`crate::limits::INDEX_ENTRIES_PER_QUERY_MAX`].
     pub entries: usize,
 }
 
@@ -94,47 +99,40 @@ pub struct IndexHit {
     pub place: RecordPosition,
 }
 
-/// Index over sealed history files. [`SledIndex`] keeps it on sled, [`MemoryIndex`] in memory for simulations.
+/// Index over sealed history files, implemented by [`FileIndex`].
 ///
-/// Calls can come from several threads: changes are serialised, and a query waits for one transaction at most. Reads and changes
-/// fail with [`Error::Unfit`] until [`HistoryIndex::verify_after_start`] was called, and after a failed change until it is called again.
+/// Calls can come from several threads: changes are serialised, and a query does not wait for them. Reads and changes fail with
+/// [`Error::Unfit`] until [`HistoryIndex::verify_after_start`] was called, and when they meet damage.
 pub trait HistoryIndex: Send + Sync {
-    /// Verifies the index against its digest and against the sealed files of the replicated state. Empties it if it is damaged or
-    /// contains another file. Returns the files that it lacks. Reads the whole index.
-    fn verify_after_start(&self, sealed: &[SealedFile]) -> Result<Vec<SealedFile>, Error>;
-    /// Returns the files that the index lacks.
-    fn missing_files(&self, sealed: &[SealedFile]) -> Result<Vec<SealedFile>, Error>;
-    /// Adds a durable file with the records that queries must find. Does nothing if the index has the file already. Fails with
-    /// [`Error::Unfit`] for another file with the same number. After an error the file counts as lacking.
+    /// Compares the index with the latest sealed files of the replicated state, and removes what is beyond them or contradicts
+    /// them. Returns the number of files that it holds, from the first on.
+    fn verify_after_start(&self, latest: &[SealedFile]) -> Result<u64, Error>;
+    /// Adds the next file, with the records that queries must find.
     fn add(&self, file: &SealedFile, records: &[IndexedRecord]) -> Result<(), Error>;
-    /// Returns the record with an id.
-    fn find(&self, id: u64) -> Result<Option<IndexHit>, Error>;
     /// Returns the records that match a query, page by page.
     fn query(&self, query: &IndexQuery) -> Result<IndexPage, Error>;
     /// Deletes everything and frees its space. The index then lacks all files.
-    fn rebuild(&self) -> Result<(), Error>;
-    /// Makes everything written durable, for a clean shutdown.
-    fn flush(&self) -> Result<(), Error>;
+    fn rebuild(&self) -> Result<(), Error> {
+        self.verify_after_start(&[]).map(drop)
+    }
+    /// Returns the record with an id.
+    fn find(&self, id: u64) -> Result<Option<IndexHit>, Error> {
+        let query = IndexQuery { from: id, before: Some(id.saturating_add(1)), ..IndexQuery::default() };
+        Ok(self.query(&query)?.hits.pop())
+    }
 }
 
-/// Index on sled, in a directory of its own.
-pub type SledIndex = Index<SledRows>;
-
-/// In-memory index for simulations. Their seed decides whether it survives a crash.
-pub type MemoryIndex = Index<MemoryRows>;
-
-/// Index over rows on sled or in memory.
-pub struct Index<R> {
+/// Index in the directory `history-index` of a disk.
+pub struct FileIndex {
+    disk: Arc<dyn Disk>,
     /// Held during a whole change, so that changes are serialised.
     changing: Mutex<()>,
-    trusted: RwLock<VerifiedRows<R>>,
+    /// Segments in the order of their files; `None` while they are not verified.
+    segments: RwLock<Option<Vec<Segment>>>,
 }
 
-struct VerifiedRows<R> {
-    rows: R,
-    /// Digest of all rows; `None` while they are not verified.
-    digest: Option<u128>,
-}
+/// Index for simulations: its default is on a disk in memory.
+pub type MemoryIndex = FileIndex;
 
 impl IndexedRecord {
     /// Returns the records of a file for which `describe` returns index keys, with their positions.
@@ -149,131 +147,103 @@ impl IndexedRecord {
     }
 }
 
-impl SledIndex {
-    /// Writes a marker, then opens the directory. [`HistoryIndex::verify_after_start`] removes the marker. If it existed, an earlier start did
-    /// not get that far, and the directory is moved aside first.
-    pub fn open(path: impl AsRef<Path>) -> Result<SledIndex, Error> {
-        Ok(Index::new(SledRows::open(path.as_ref())?))
+impl FileIndex {
+    pub fn new(disk: Arc<dyn Disk>) -> FileIndex {
+        FileIndex { disk, changing: Mutex::default(), segments: RwLock::default() }
     }
 
-    /// Returns the new path of the directory that this start has moved aside, if any.
-    pub fn moved_aside(&self) -> Option<PathBuf> {
-        self.trusted.read().rows.moved_aside()
+    /// Returns the segments from the one that begins with a file.
+    fn segments_from(&self, number: u64) -> Vec<Segment> {
+        self.segments.read().iter().flatten().filter(|it| it.first >= number).cloned().collect()
+    }
+
+    /// Merges the last segments if `file` completes one of [`INDEX_SEGMENT_FILES`].
+    fn merge(&self, file: &SealedFile) -> Result<(), Error> {
+        let files = INDEX_SEGMENT_FILES.into_iter().rfind(|files| file.number.is_multiple_of(*files));
+        let Some(files) = files else { return Ok(()) };
+        let parts = self.segments_from(file.number - files + 1);
+        let merged = Segment::merge(&*self.disk, &parts, file)?;
+        if let Some(segments) = &mut *self.segments.write() {
+            segments.retain(|it| it.first < merged.first);
+            segments.push(merged);
+        }
+        parts.iter().try_for_each(|part| self.remove(&part.path))
+    }
+
+    fn remove(&self, path: &str) -> Result<(), Error> {
+        self.disk.remove(path).context(|| format!("removing {}", self.disk.locate(path)))
     }
 }
 
 impl Default for MemoryIndex {
     fn default() -> MemoryIndex {
-        Index::new(MemoryRows::default())
+        FileIndex::new(FaultyDisk::new(0).mount())
     }
 }
 
-impl<R: Rows> HistoryIndex for Index<R> {
-    fn verify_after_start(&self, sealed: &[SealedFile]) -> Result<Vec<SealedFile>, Error> {
-        {
-            let _turn = self.changing.lock();
-            let unfit = self.compare(sealed).unwrap_or_else(|error| Some(error.to_string()));
-            if let Some(why) = unfit {
-                tracing::warn!(why, "the index over history is unusable; rebuilding it from the files");
-                self.empty()?;
-            }
-            self.trusted.read().rows.confirm()?;
-        }
-        self.missing_files(sealed)
-    }
-
-    fn missing_files(&self, sealed: &[SealedFile]) -> Result<Vec<SealedFile>, Error> {
-        let held: HashSet<SealedFile> = files(self.trusted.read().rows()?, FILES)?.into_iter().collect();
-        Ok(sealed.iter().filter(|file| !held.contains(file)).copied().collect())
+impl HistoryIndex for FileIndex {
+    fn verify_after_start(&self, latest: &[SealedFile]) -> Result<u64, Error> {
+        let _turn = self.changing.lock();
+        *self.segments.write() = None;
+        let what = || format!("opening {}", self.disk.locate(DIRECTORY));
+        let names = self.disk.open_dir(DIRECTORY).and_then(|()| self.disk.list(DIRECTORY)).context(what)?;
+        let found = names.iter().filter_map(|name| Segment::open(&*self.disk, name)).collect();
+        let segments = usable(found, latest);
+        // Also the parts of an interrupted merge, and the files of an index of another format.
+        let kept: BTreeSet<&String> = segments.iter().map(|it| &it.path).collect();
+        let paths = names.iter().map(|name| format!("{DIRECTORY}/{name}"));
+        paths.filter(|path| !kept.contains(path)).try_for_each(|path| self.remove(&path))?;
+        self.disk.sync_dir(DIRECTORY).context(what)?;
+        let held = file_count(&segments);
+        *self.segments.write() = Some(segments);
+        Ok(held)
     }
 
     fn add(&self, file: &SealedFile, records: &[IndexedRecord]) -> Result<(), Error> {
-        records.iter().try_for_each(|record| check_terms(&record.indexed.terms))?;
         let _turn = self.changing.lock();
-        insert::add(&self.trusted, file, records)
-    }
-
-    fn find(&self, id: u64) -> Result<Option<IndexHit>, Error> {
-        let trusted = self.trusted.read();
-        Ok(query::find(trusted.rows()?, id)?.map(|record| record.hit()))
+        let held = file_count(self.segments.read().as_deref().ok_or_else(unverified)?);
+        if file.number != held + 1 {
+            return Err(Error::Unfit { why: format!("file {} does not follow file {held}", file.number) });
+        }
+        let segment = Segment::create(&*self.disk, file, records)?;
+        self.segments.write().get_or_insert_default().push(segment);
+        match self.merge(file) {
+            Err(error @ Error::Unfit { .. }) => return Err(error),
+            // The parts answer queries as well.
+            Err(error) => tracing::warn!(%error, "cannot merge segments of the history index"),
+            Ok(()) => {}
+        }
+        Ok(())
     }
 
     fn query(&self, query: &IndexQuery) -> Result<IndexPage, Error> {
-        check_terms(&query.terms)?;
-        query::run(self.trusted.read().rows()?, query)
-    }
-
-    fn rebuild(&self) -> Result<(), Error> {
-        let _turn = self.changing.lock();
-        self.empty()?;
-        self.trusted.read().rows.confirm()
-    }
-
-    fn flush(&self) -> Result<(), Error> {
-        self.trusted.read().rows.flush()
+        query::run(&*self.disk, self.segments.read().as_deref().ok_or_else(unverified)?, query)
     }
 }
 
-impl<R: Rows> Index<R> {
-    fn new(rows: R) -> Index<R> {
-        Index { changing: Mutex::default(), trusted: RwLock::new(VerifiedRows { rows, digest: None }) }
+/// Returns the widest segments that cover the files from 1 on, at most up to the last of `latest`. Returns none if a segment is of
+/// another history.
+fn usable(mut found: Vec<Segment>, latest: &[SealedFile]) -> Vec<Segment> {
+    let is_foreign =
+        |it: &Segment| latest.iter().any(|file| file.number == it.last && file.chain != it.chain);
+    if found.iter().any(is_foreign) {
+        return Vec::new();
     }
-
-    /// Verifies the rows. Returns the reason if they are unusable; otherwise they are trusted from now on.
-    fn compare(&self, sealed: &[SealedFile]) -> Result<Option<String>, Error> {
-        self.trusted.write().digest = None;
-        let digest = {
-            let rows = &self.trusted.read().rows;
-            let digest = digest(rows)?;
-            if digest != rows.digest()?.unwrap_or_default() {
-                return Ok(Some("its digest does not match its rows".into()));
-            }
-            let named: HashSet<&SealedFile> = sealed.iter().collect();
-            let known = [files(rows, FILES)?, files(rows, ADDING)?].concat();
-            if let Some(file) = known.iter().find(|file| !named.contains(file)) {
-                return Ok(Some(format!("it contains {file:?}, which the replicated state does not name")));
-            }
-            digest
-        };
-        self.trusted.write().digest = Some(digest);
-        Ok(None)
+    let count = latest.last().map_or(0, |file| file.number);
+    found.sort_by_key(|it| (it.first, Reverse(it.last)));
+    let mut segments = Vec::new();
+    for segment in found {
+        if segment.first == file_count(&segments) + 1 && segment.last <= count {
+            segments.push(segment);
+        }
     }
-
-    fn empty(&self) -> Result<(), Error> {
-        let mut trusted = self.trusted.write();
-        trusted.digest = None;
-        trusted.rows.rebuild()?;
-        trusted.digest = Some(0);
-        Ok(())
-    }
+    segments
 }
 
-impl<R> VerifiedRows<R> {
-    fn rows(&self) -> Result<&R, Error> {
-        let why = || "it was not verified since it was opened or since a change failed".to_owned();
-        if self.digest.is_some() { Ok(&self.rows) } else { Err(Error::Unfit { why: why() }) }
-    }
+fn file_count(segments: &[Segment]) -> u64 {
+    segments.last().map_or(0, |last| last.last)
 }
 
-/// Returns the files in a tree: [`FILES`] has the complete ones, [`ADDING`] the partial ones.
-fn files(rows: &impl Rows, tree: &str) -> Result<Vec<SealedFile>, Error> {
-    let mut files = Vec::new();
-    rows.scan(tree, &mut |key, value| files.push(layout::decode_file(key, value)))?;
-    files.into_iter().collect()
-}
-
-fn digest(rows: &impl Rows) -> Result<u128, Error> {
-    let mut digest = 0_u128;
-    for tree in TREES {
-        let mut each = |key: &[u8], value: &[u8]| {
-            digest = digest.wrapping_add(layout::row_digest(tree, key, value));
-        };
-        rows.scan(tree, &mut each)?;
-    }
-    Ok(digest)
-}
-
-fn check_terms(terms: &[Term]) -> Result<(), Error> {
-    let bytes = terms.iter().map(|term| TERM_HEAD_BYTES + term.value.len()).sum::<usize>();
-    check_size("a list of terms", bytes as u64, INDEX_TERMS_BYTES_MAX as u64)
+fn unverified() -> Error {
+    Error::Unfit { why: "it was not verified since it was opened".into() }
 }

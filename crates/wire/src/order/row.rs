@@ -7,9 +7,9 @@ use domain::orders::evidence::{CancelEvidence, Ends, Evidence};
 use domain::orders::fills::JoinedFills;
 use domain::orders::order::{Authorization, Denial, Order, Origin};
 use domain::orders::report::{Terms, Text};
-use domain::orders::tombstone::{StrategyKey, Tombstone};
+use domain::orders::tombstone::{StrategyKey, Tombstone, Watermark};
 use domain::trading::venue::Valuation;
-use domain::{Digest, LogTime, Serial};
+use domain::{Digest, LogTime, Serial, StrategyId};
 
 use crate::error::{enum_of, required_field, u128_of};
 use crate::image::epoch_of;
@@ -323,4 +323,15 @@ pub(crate) fn tombstone_of(row: log::TombstoneRow) -> Result<(StrategyKey, Tombs
         until: until_ns.map(LogTime::from_ns),
     };
     Ok((key, tombstone))
+}
+
+pub(crate) fn watermark_row(strategy: &StrategyId, watermark: &Watermark) -> log::WatermarkRow {
+    let Watermark { made_ms, until } = *watermark;
+    log::WatermarkRow { strategy: strategy.as_str().into(), made_ms, until_ns: until.as_ns() }
+}
+
+pub(crate) fn watermark_of(row: log::WatermarkRow) -> Result<(StrategyId, Watermark), DecodeError> {
+    let log::WatermarkRow { strategy, made_ms, until_ns } = row;
+    let watermark = Watermark { made_ms, until: LogTime::from_ns(until_ns) };
+    Ok((parse_stored("WatermarkRow.strategy", &strategy)?, watermark))
 }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use domain::Audit;
 use domain::deduplication::StoredOutcome;
-use domain::orders::tombstone::{StrategyKey, Tombstone};
+use domain::orders::tombstone::{StrategyKey, Tombstone, Watermark};
 use domain::orders::{Order, OrderId};
 use domain::{
     Action, Alteration, Answer, Cause, Checkpoint, Command, Digest, Entry, Epoch, EpochShare,
@@ -456,6 +456,12 @@ pub(crate) fn image() -> BoxedStrategy<Image> {
                 configured,
                 trading,
                 orders: in_order(orders),
+                watermarks: tombstones
+                    .iter()
+                    .filter_map(|((strategy, _), row)| {
+                        Some((strategy.clone(), Watermark { made_ms: row.payload as i64, until: row.until? }))
+                    })
+                    .collect(),
                 tombstones: tombstones.into_iter().collect(),
                 access: Arc::new(access),
                 reliability: Arc::new(reliability),

@@ -4,7 +4,6 @@
 //! and would be slow on a large history.
 
 use super::*;
-use crate::limits::INDEX_ENTRIES_PER_QUERY_MAX;
 
 const RECORDS: u64 = 100_000;
 const PER_FILE: u64 = 4096;
@@ -42,20 +41,20 @@ fn query_cost_follows_its_hits() {
     let hour = 3_600_000;
     let long_ago = 10 * hour..10 * hour + 60_000;
     for (query, hits, entries_max) in [
-        // For each hit, one entry of the list and one record.
+        // For each hit: one step that finds it, and one that confirms it.
         (page(&[], always.clone()), 100, 210),
-        (page(&[(1, "account-3")], always.clone()), 100, 210),
+        (page(&[(1, "account-3")], always.clone()), 100, 310),
         // The shorter list leads: for each of its entries, one of the other list is read. One in seven is a hit.
-        (page(&[(1, "account-3"), (2, "strategy-33")], always.clone()), 100, 1_510),
-        (page(&[(2, "strategy-33"), (3, "filled")], always.clone()), 100, 310),
+        (page(&[(1, "account-3"), (2, "strategy-33")], always.clone()), 100, 2_600),
+        (page(&[(2, "strategy-33"), (3, "filled")], always.clone()), 100, 610),
         // A minute long ago: zones skip everything newer.
-        (page(&[], long_ago.clone()), 60, 400),
-        (page(&[(3, "filled")], long_ago.clone()), 30, 400),
-        (page(&[(1, "account-3"), (3, "filled")], long_ago), 4, 400),
+        (page(&[], long_ago.clone()), 60, 1_200),
+        (page(&[(3, "filled")], long_ago.clone()), 30, 1_200),
+        (page(&[(1, "account-3"), (3, "filled")], long_ago), 4, 1_200),
         // No hits, which is found without reading the whole longer list.
         (page(&[(3, "canceled"), (2, "strategy-33")], always.clone()), 0, 4_100),
-        (page(&[(1, "account-8")], always), 0, 1),
-        (page(&[], -hour..0), 0, 50),
+        (page(&[(1, "account-8")], always), 0, 4),
+        (page(&[], -hour..0), 0, 0),
     ] {
         let answer = index.query(&query).unwrap();
         assert_eq!(answer.hits.len(), hits, "{query:?}");
@@ -69,8 +68,7 @@ fn query_cost_follows_its_hits() {
     assert!(answer.next.is_some() && answer.entries > INDEX_ENTRIES_PER_QUERY_MAX - 20);
     let (hits, pages, entries) = ask(&index, &alternating);
     assert_eq!(hits, []);
-    assert_eq!(pages, entries.div_ceil(INDEX_ENTRIES_PER_QUERY_MAX));
-    assert!(entries <= 110_000, "{entries}");
+    assert!(pages <= entries.div_ceil(INDEX_ENTRIES_PER_QUERY_MAX) && entries <= 160_000, "{entries}");
     // All records, in no more pages than the limit requires.
     let (hits, pages, _) = ask(&index, &IndexQuery::default());
     assert_eq!(hits.len() as u64, RECORDS);

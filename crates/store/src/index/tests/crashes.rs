@@ -4,274 +4,99 @@
 //! damaged or incomplete.
 
 use super::*;
-use crate::faulty_disk::FaultyDisk;
-use crate::state_store::Changes;
-use std::fs;
+use crate::disk::OpenMode;
 
-/// Rows whose commit fails once, after some successful ones.
-struct FailingRows {
-    rows: MemoryRows,
-    commits_left: usize,
-    /// The failed commit takes effect nevertheless.
-    takes_effect: bool,
+const RECORDS: u64 = 150;
+
+fn file(number: u64) -> SealedFile {
+    SealedFile { number, records: RECORDS, chain: number.into() }
 }
 
-impl Rows for FailingRows {
-    fn get(&self, tree: &str, key: &[u8]) -> Result<Option<Vec<u8>>, Error> {
-        self.rows.get(tree, key)
-    }
-
-    fn last(&self, tree: &str, from: &[u8], to: &[u8]) -> Result<Option<Vec<u8>>, Error> {
-        self.rows.last(tree, from, to)
-    }
-
-    fn scan(&self, tree: &str, each: &mut dyn FnMut(&[u8], &[u8])) -> Result<(), Error> {
-        self.rows.scan(tree, each)
-    }
-
-    fn commit(&mut self, changes: &Changes, digest: u128) -> Result<(), Error> {
-        assert!(changes.len() <= crate::limits::STATE_KEYS_PER_TRANSACTION_MAX);
-        let fails = self.commits_left == 0;
-        self.commits_left = self.commits_left.wrapping_sub(1);
-        if !fails || self.takes_effect {
-            self.rows.commit(changes, digest)?;
-        }
-        if fails { Err(Error::Stopped) } else { Ok(()) }
-    }
-
-    fn digest(&self) -> Result<Option<u128>, Error> {
-        self.rows.digest()
-    }
-
-    fn confirm(&self) -> Result<(), Error> {
-        self.rows.confirm()
-    }
-
-    fn rebuild(&mut self) -> Result<(), Error> {
-        self.rows.rebuild()
-    }
-
-    fn flush(&self) -> Result<(), Error> {
-        self.rows.flush()
-    }
+fn try_add(index: &FileIndex, number: u64) -> Result<(), Error> {
+    let records: Vec<Bytes> =
+        (0..RECORDS).map(|at| format!("order-{} {at} 1=a", at * 20 + number).into()).collect();
+    index.add(&file(number), &IndexedRecord::of(number, &records, describe))
 }
 
-/// Returns two files with the same orders, which the second one changes. Each needs several transactions.
-fn two_files() -> [Vec<Bytes>; 2] {
-    [("1=open", 10), ("1=closed 2=late", 20)].map(|(terms, time)| {
-        (0..600)
-            .map(|number| Bytes::from(format!("order-{} {} {terms}", number * 7, time + number)))
-            .collect()
-    })
+/// Starts with a state that has `files`, and adds those that the index lacks. Returns the index and how many it held.
+fn start(disk: &FaultyDisk, files: u64) -> Result<(FileIndex, u64), Error> {
+    let index = FileIndex::new(disk.mount());
+    let held = index.verify_after_start(&[file(files)])?;
+    (held + 1..=files).try_for_each(|number| try_add(&index, number))?;
+    Ok((index, held))
 }
 
-fn rows(rows: &impl Rows) -> Vec<(&'static str, Vec<u8>, Vec<u8>)> {
-    let mut all = Vec::new();
-    for tree in TREES {
-        rows.scan(tree, &mut |key, value| all.push((tree, key.to_vec(), value.to_vec()))).unwrap();
-    }
-    all
+fn count(index: &FileIndex) -> u64 {
+    ids(index, &with_terms(&[(1, "a")])).len() as u64
 }
 
 #[test]
-fn partially_added_file_is_completed() {
-    let files = two_files();
-    let unbroken = MemoryIndex::default();
-    unbroken.verify_after_start(&[]).unwrap();
-    let sealed = [add(&unbroken, 1, &files[0]), add(&unbroken, 2, &files[1])];
-    let mut broken = 0;
-    for commits_left in 0.. {
-        let mut failed = false;
-        for takes_effect in [false, true] {
-            let failing = FailingRows { rows: MemoryRows::default(), commits_left, takes_effect };
-            let index = Index::new(failing);
-            index.verify_after_start(&[]).unwrap();
-            for (file, records) in sealed.iter().zip(&files) {
-                let placed = IndexedRecord::of(file.number, records, describe);
-                if index.add(file, &placed).is_err() {
-                    failed = true;
-                    // The rows are unknown, so no query is answered.
-                    assert!(matches!(index.query(&with_terms(&[])), Err(Error::Unfit { .. })));
-                    assert!(matches!(index.add(file, &placed), Err(Error::Unfit { .. })));
-                    break;
-                }
-            }
-            for file in index.verify_after_start(&sealed).unwrap() {
-                add(&index, file.number, &files[file.number as usize - 1]);
-            }
-            assert!(
-                rows(&index.trusted.read().rows) == rows(&unbroken.trusted.read().rows),
-                "{commits_left}"
-            );
-        }
-        if !failed {
-            break;
-        }
-        broken += 1;
-    }
-    assert!(broken >= 4, "each file takes several transactions: {broken}");
-}
-
-#[test]
-fn unnamed_partial_file_is_dropped() {
-    let [first, second] = two_files();
-    for named in [vec![], vec![SealedFile { number: 2, records: 600, chain: 9 }]] {
-        let index =
-            Index::new(FailingRows { rows: MemoryRows::default(), commits_left: 1, takes_effect: false });
-        index.verify_after_start(&[]).unwrap();
-        let sealed = SealedFile { number: 2, records: 600, chain: 2 };
-        index.add(&sealed, &IndexedRecord::of(2, &second, describe)).unwrap_err();
-        // Only the same file can be added again, not another one with its number.
-        assert_eq!(index.verify_after_start(&[sealed]).unwrap(), [sealed]);
-        assert_ne!(ids(&index, &with_terms(&[])), []);
-        let other = SealedFile { chain: 9, ..sealed };
-        assert!(matches!(index.add(&other, &[]), Err(Error::Unfit { .. })));
-
-        assert_eq!(index.verify_after_start(&named).unwrap(), named);
-        assert_eq!(ids(&index, &with_terms(&[])), []);
-        add(&index, 1, &first);
-        assert_eq!(ids(&index, &with_terms(&[(1, "open")])).len(), 600);
-    }
-}
-
-#[test]
-fn unfit_index_is_rebuilt() {
-    with_both(|index| {
-        let why = refused(index.query(&with_terms(&[])));
-        assert!(why.contains("not verified"), "{why}");
-        index.verify_after_start(&[]).unwrap();
-        let [first, second] = two_files();
-        let files = [add(index, 1, &first), add(index, 2, &second)];
-        assert_eq!(index.verify_after_start(&files).unwrap(), []);
-        let third = SealedFile { number: 3, records: 1, chain: 3 };
-        assert_eq!(
-            index.verify_after_start(&[files[0], files[1], third]).unwrap(),
-            [third],
-            "it lacks a file"
-        );
-        assert_eq!(ids(index, &with_terms(&[])).len(), 600);
-        // The index is ahead of the state, or contains another file.
-        let other = SealedFile { chain: 9, ..files[1] };
-        for named in [vec![files[0]], vec![files[0], other], vec![]] {
-            assert_eq!(index.verify_after_start(&named).unwrap(), named);
-            assert_eq!(ids(index, &with_terms(&[])), []);
-            add(index, 1, &first);
-            add(index, 2, &second);
-        }
-    });
-}
-
-#[test]
-fn damaged_row_is_found_at_start() {
-    let [first, _] = two_files();
-    let damages: [fn(&mut Changes); 4] = [
-        |changes| changes.delete(layout::TERMS, layout::term_key(&term(1, "open"), 7)),
-        |changes| changes.delete(layout::RECORDS, 7_u64.to_be_bytes()),
-        |changes| changes.put(layout::ZONES, layout::Zone::key(8, 7), layout::Zone::at(0).encode()),
-        |changes| changes.put(layout::TERMS, layout::term_key(&term(1, "open"), 8), []),
-    ];
-    let directory = tempfile::tempdir().unwrap();
-    for (number, damage) in damages.into_iter().enumerate() {
-        let path = directory.path().join(format!("index-{number}"));
-        let index = SledIndex::open(&path).unwrap();
-        index.verify_after_start(&[]).unwrap();
-        let file = add(&index, 1, &first);
-        let mut changes = Changes::default();
-        damage(&mut changes);
-        {
-            let mut trusted = index.trusted.write();
-            let digest = trusted.digest.unwrap();
-            trusted.rows.commit(&changes, digest).unwrap();
-        }
-        drop(index);
-        let index = SledIndex::open(&path).unwrap();
-        assert_eq!(index.verify_after_start(&[file]).unwrap(), [file], "damage {number}");
-        add(&index, 1, &first);
-        assert_eq!(index.verify_after_start(&[file]).unwrap(), []);
-    }
-}
-
-#[test]
-fn open_waits_for_closing_index() {
-    let directory = tempfile::tempdir().unwrap();
-    let (path, marker) = (directory.path().join("index"), directory.path().join("index.opening"));
-    let closing = SledIndex::open(&path).unwrap();
-    closing.verify_after_start(&[]).unwrap();
-    let opening = std::thread::spawn(move || SledIndex::open(&path).map(drop));
-    while !marker.exists() {
-        std::thread::yield_now();
-    }
-    drop(closing);
-    opening.join().unwrap().unwrap();
-}
-
-#[test]
-fn unconfirmed_index_is_moved_aside() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("index");
-    let [first, _] = two_files();
-    let index = SledIndex::open(&path).unwrap();
-    let marker = directory.path().join("index.opening");
-    assert!(marker.exists(), "the marker is there before sled is");
-    index.verify_after_start(&[]).unwrap();
-    assert!(!marker.exists());
-    let file = add(&index, 1, &first);
-    index.flush().unwrap();
-    drop(index);
-
-    let index = SledIndex::open(&path).unwrap();
-    assert_eq!(index.moved_aside(), None);
-    assert_eq!(index.verify_after_start(&[file]).unwrap(), []);
-    assert_eq!(ids(&index, &with_terms(&[(1, "open")])).len(), 600);
-    drop(index);
-
-    // This start dies before it has verified the index.
-    drop(SledIndex::open(&path).unwrap());
-    let index = SledIndex::open(&path).unwrap();
-    assert_eq!(index.moved_aside(), Some(directory.path().join("index.bad")));
-    assert_eq!(index.verify_after_start(&[file]).unwrap(), [file]);
-    fs::remove_dir_all(directory.path().join("index.bad")).unwrap();
-}
-
-/// Seals files as a node does: a file is durable before it is added to the index. The index survives the power cut, as sled can,
-/// whatever happens to the disk.
-#[test]
-fn index_matches_files_after_power_cut() {
-    let contents = two_files();
-    let files = [1, 2].map(|number| SealedFile { number, records: 600, chain: number.into() });
-    let seal = |history: &History, index: &dyn HistoryIndex, file: &SealedFile| {
-        let records = &contents[file.number as usize - 1];
-        history.seal(file.number, file.chain, records)?;
-        index.add(file, &IndexedRecord::of(file.number, records, describe))
-    };
-    for point in 0..20 {
+fn index_is_completed_after_power_cut() {
+    for point in 0.. {
         let disk = FaultyDisk::new(point);
-        let index = MemoryIndex::default();
-        index.verify_after_start(&[]).unwrap();
+        start(&disk, 6).unwrap();
         disk.lose_power_in(point);
-        let run = || {
-            let history = History::open(disk.mount())?;
-            files.iter().try_for_each(|file| seal(&history, &index, file))
-        };
-        let _ = run();
+        let _ = start(&disk, 9);
+        let was_cut = disk.has_lost_power();
         disk.crash();
-
-        // The restored state names some of the files, and the node seals the others again.
-        let history = History::open(disk.mount()).unwrap();
-        let named: Vec<SealedFile> = files[..(point % 3) as usize].to_vec();
-        for file in index.verify_after_start(&named).unwrap() {
-            if history.missing(&[file]).unwrap().is_empty() {
-                let placed = IndexedRecord::of(file.number, &history.read(&file).unwrap(), describe);
-                index.add(&file, &placed).unwrap();
-            }
-        }
-        files.iter().for_each(|file| seal(&history, &index, file).unwrap());
-        assert_eq!(index.missing_files(&files).unwrap(), []);
-        let (hits, ..) = ask(&index, &with_terms(&[(1, "closed")]));
-        assert_eq!(hits.len(), 600, "point {point}");
-        for hit in hits {
-            let record = history.read_record(&files[hit.place.file as usize - 1], &hit.place).unwrap();
-            assert_eq!(describe(&record).unwrap().id, hit.id);
+        let (index, held) = start(&disk, 9).unwrap();
+        assert!(held >= 6, "point {point}");
+        assert_eq!(count(&index), 9 * RECORDS, "point {point}");
+        assert_eq!(index.disk.list(DIRECTORY).unwrap().len(), index.segments_from(1).len());
+        if !was_cut {
+            return assert!(point > 20, "three files and a merge take more operations than {point}");
         }
     }
+}
+
+#[test]
+fn files_beyond_the_state_are_dropped() {
+    let disk = FaultyDisk::new(1);
+    start(&disk, 10).unwrap();
+    for (files, expected) in [(10, 10), (9, 9), (7, 0)] {
+        let (index, held) = start(&disk, files).unwrap();
+        assert_eq!((held, count(&index)), (expected, files * RECORDS));
+    }
+}
+
+#[test]
+fn index_of_another_history_is_emptied() {
+    let (index, _) = start(&FaultyDisk::new(1), 3).unwrap();
+    assert_eq!(index.verify_after_start(&[SealedFile { chain: 9, ..file(3) }]).unwrap(), 0);
+    assert_eq!((count(&index), index.disk.list(DIRECTORY).unwrap().len()), (0, 0));
+}
+
+#[test]
+fn index_of_older_release_is_removed() {
+    let disk = FaultyDisk::new(1);
+    disk.mount().open_dir(DIRECTORY).unwrap();
+    for name in ["conf", "db", "snap.0000000000000060"] {
+        disk.mount().open(&format!("{DIRECTORY}/{name}"), OpenMode::Create).unwrap();
+    }
+    let (index, _) = start(&disk, 1).unwrap();
+    assert_eq!(index.disk.list(DIRECTORY).unwrap(), ["000000000001-000000000001.seg"]);
+}
+
+#[test]
+fn flipped_bit_is_always_noticed() {
+    let disk = FaultyDisk::new(1);
+    let path = start(&disk, 1).unwrap().0.segments_from(1)[0].path.clone();
+    let sound = disk.bytes(&path).unwrap();
+    for byte in (0..sound.len()).step_by(61).chain([sound.len() - 1]) {
+        disk.overwrite(&path, &sound);
+        disk.flip_bit(&path, (8 * byte).try_into().unwrap());
+        let (index, held) = start(&disk, 1).unwrap();
+        let found = index.query(&IndexQuery { times: 0..1000, ..with_terms(&[(1, "a")]) });
+        assert!(held == 0 || matches!(found, Err(Error::Unfit { .. })), "byte {byte}");
+    }
+}
+
+#[test]
+fn failed_merge_leaves_its_parts() {
+    let disk = FaultyDisk::new(1);
+    let (index, _) = start(&disk, 7).unwrap();
+    let segment_bytes = disk.bytes(&index.segments_from(1)[0].path).unwrap().len() as u64;
+    disk.set_capacity(12 * segment_bytes);
+    try_add(&index, 8).unwrap();
+    assert_eq!((count(&index), index.disk.list(DIRECTORY).unwrap().len()), (8 * RECORDS, 8));
 }

@@ -1,11 +1,12 @@
-//! Tests of both indexes: against a naive model, for the cost of queries in entries, and after crashes.
+//! Tests of the index: against a naive model, for the cost of queries in entries, and after crashes.
 
 mod cost;
 mod crashes;
 mod model;
 
 use super::*;
-use std::fmt::Debug;
+use crate::RealDisk;
+use crate::limits::INDEX_ENTRIES_PER_QUERY_MAX;
 
 /// Parses the index keys from a record, which is readable text in these tests.
 fn describe(record: &Bytes) -> Option<RecordKeys> {
@@ -49,7 +50,7 @@ fn ask(index: &dyn HistoryIndex, query: &IndexQuery) -> (Vec<IndexHit>, usize, u
     let mut query = query.clone();
     loop {
         let page = index.query(&query).unwrap();
-        assert!(page.hits.len() <= query.limit && page.entries <= crate::limits::INDEX_ENTRIES_PER_QUERY_MAX);
+        assert!(page.hits.len() <= query.limit && page.entries <= INDEX_ENTRIES_PER_QUERY_MAX + 100);
         hits.extend(page.hits);
         pages += 1;
         entries += page.entries;
@@ -69,21 +70,17 @@ fn with_terms(terms: &[(u8, &str)]) -> IndexQuery {
     IndexQuery { terms, ..IndexQuery::default() }
 }
 
-fn refused<T: Debug>(result: Result<T, Error>) -> String {
-    result.unwrap_err().to_string()
-}
-
-/// Calls `test` with an empty index of each kind.
+/// Calls `test` with an empty index in memory, and with one on disk.
 fn with_both(test: impl Fn(&dyn HistoryIndex)) {
     let directory = tempfile::tempdir().unwrap();
     test(&MemoryIndex::default());
-    test(&SledIndex::open(directory.path().join("index")).unwrap());
+    test(&FileIndex::new(Arc::new(RealDisk::open(directory.path()).unwrap())));
 }
 
 #[test]
 fn query_returns_matches_by_descending_id() {
     with_both(|index| {
-        assert_eq!(index.verify_after_start(&[]).unwrap(), []);
+        assert_eq!(index.verify_after_start(&[]).unwrap(), 0);
         add(index, 1, &records(&["order-5 100 1=main 2=BTC", "audit", "order-7 110 1=main 2=ETH"]));
         add(index, 2, &records(&["order-6 120 1=other 2=BTC", "order-9 130 1=main 2=BTC 2=ETH"]));
         for (query, expected) in [
@@ -114,93 +111,60 @@ fn query_returns_matches_by_descending_id() {
 }
 
 #[test]
-fn latest_record_of_an_id_counts() {
-    let files = [
-        records(&["order-5 100 1=open", "order-6 100 1=open"]),
-        records(&["order-5 110 1=late", "order-5 120 1=late 2=fill"]),
-        records(&["order-6 90 1=bust"]),
-    ];
-    for order in [[1, 2, 3], [1, 3, 2], [2, 1, 3], [2, 3, 1], [3, 1, 2], [3, 2, 1]] {
-        with_both(|index| {
-            index.verify_after_start(&[]).unwrap();
-            for number in order {
-                add(index, number, &files[number as usize - 1]);
-            }
-            assert_eq!(ids(index, &with_terms(&[])), [6, 5]);
-            assert_eq!(ids(index, &with_terms(&[(1, "open")])), []);
-            assert_eq!(ids(index, &with_terms(&[(1, "late")])), [5]);
-            assert_eq!(ids(index, &IndexQuery { times: 90..91, ..with_terms(&[]) }), [6]);
-            assert_eq!(ids(index, &IndexQuery { times: 100..111, ..with_terms(&[]) }), []);
-            let place = index.find(5).unwrap().unwrap().place;
-            assert_eq!((place.file, place.record), (2, 1), "files added as {order:?}");
-        });
+fn only_the_next_file_is_added() {
+    let index = MemoryIndex::default();
+    let file = |number| SealedFile { number, records: 0, chain: 1 };
+    assert!(matches!(index.add(&file(1), &[]), Err(Error::Unfit { .. })), "it is not verified");
+    assert!(matches!(index.query(&with_terms(&[])), Err(Error::Unfit { .. })));
+    index.verify_after_start(&[]).unwrap();
+    index.add(&file(1), &[]).unwrap();
+    for number in [1, 3] {
+        assert!(matches!(index.add(&file(number), &[]), Err(Error::Unfit { .. })));
     }
+    index.rebuild().unwrap();
+    index.add(&file(1), &[]).unwrap();
 }
 
 #[test]
-fn second_file_of_a_number_is_refused() {
-    with_both(|index| {
-        index.verify_after_start(&[]).unwrap();
-        let first = records(&["order-1 1 1=a"]);
-        let file = add(index, 1, &first);
-        add(index, 1, &first);
-        let second = SealedFile { number: 2, records: 1, chain: 2 };
-        assert_eq!(index.missing_files(&[file, second]).unwrap(), [second]);
-        let other = SealedFile { chain: 9, ..file };
-        assert_eq!(index.missing_files(&[other]).unwrap(), [other]);
-        assert!(refused(index.add(&other, &[])).contains("it has another file 1"));
-        index.rebuild().unwrap();
-        assert_eq!(index.missing_files(&[file]).unwrap(), [file]);
-        assert_eq!(ids(index, &with_terms(&[])), []);
-    });
+fn segments_merge_at_their_sizes() {
+    let index = MemoryIndex::default();
+    index.verify_after_start(&[]).unwrap();
+    let expected = [(7, 7), (8, 1), (63, 14), (64, 1), (511, 21), (512, 1), (1024, 2)];
+    for number in 1..=1024 {
+        add(&index, number, &[format!("order-{number} {number} 1=a").into()]);
+        if let Some((_, segments)) = expected.iter().find(|(files, _)| *files == number) {
+            assert_eq!(index.disk.list(DIRECTORY).unwrap().len(), *segments, "{number} files");
+            assert!(ids(&index, &with_terms(&[(1, "a")])).into_iter().eq((1..=number).rev()));
+        }
+    }
 }
 
 #[test]
 fn queries_are_answered_while_files_are_added() {
     let file = |number: u64| -> Vec<Bytes> {
-        (0..300)
-            .map(|at| Bytes::from(format!("order-{} {number} 1=a 2={number}", number * 100 + at)))
-            .collect()
+        (0..300).map(|at| Bytes::from(format!("order-{} {number} 1=a", at * 20 + number))).collect()
     };
     with_both(|index| {
         index.verify_after_start(&[]).unwrap();
         std::thread::scope(|scope| {
-            let add_all = || (1..=5).map(|number| add(index, number, &file(number))).collect::<Vec<_>>();
-            let adding = scope.spawn(add_all);
+            let adding =
+                scope.spawn(|| (1..=9).map(|number| add(index, number, &file(number))).collect::<Vec<_>>());
             while !adding.is_finished() {
                 let found = ids(index, &with_terms(&[(1, "a")]));
                 assert!(found.is_sorted_by(|greater, id| greater > id), "each once, in order: {found:?}");
             }
         });
-        assert_eq!(
-            ids(index, &with_terms(&[(1, "a")])).len(),
-            700,
-            "each file replaces most of the one before"
-        );
-        assert_eq!(ids(index, &with_terms(&[(2, "3")])).len(), 100);
+        assert_eq!(ids(index, &with_terms(&[(1, "a")])).len(), 2700);
     });
 }
 
 #[test]
-fn oversized_terms_are_refused() {
-    with_both(|index| {
-        index.verify_after_start(&[]).unwrap();
-        let file = SealedFile { number: 1, records: 1, chain: 1 };
-        let most = "x".repeat(INDEX_TERMS_BYTES_MAX - TERM_HEAD_BYTES);
-        let mut placed = IndexedRecord::of(1, &records(&["order-1 1"]), describe);
-        placed[0].indexed.terms = vec![term(1, &most), term(2, "")];
-        assert!(matches!(index.add(&file, &placed), Err(Error::TooLarge { .. })));
-        assert!(matches!(index.query(&with_terms(&[(1, &most), (2, "")])), Err(Error::TooLarge { .. })));
-        assert_eq!(index.missing_files(&[file]).unwrap(), [file]);
-        placed[0].indexed.terms.pop();
-        index.add(&file, &placed).unwrap();
-        assert_eq!(ids(index, &with_terms(&[(1, &most)])), [1]);
-    });
-}
-
-#[test]
-fn largest_record_fits_one_transaction() {
-    let most = INDEX_TERMS_BYTES_MAX / TERM_HEAD_BYTES;
-    let keys = 3 + 2 * most + layout::ZONE_SHIFTS.len();
-    assert!(keys < crate::limits::STATE_KEYS_PER_TRANSACTION_MAX);
+fn record_with_five_terms_takes_121_bytes() {
+    let disk = FaultyDisk::new(1);
+    let index = FileIndex::new(disk.mount());
+    index.verify_after_start(&[]).unwrap();
+    let record = |id| Bytes::from(format!("order-{id} {id} 1=main 2=maker 3=BTCUSDT 4=canceled 5=key-{id}"));
+    add(&index, 1, &(0..4096).map(record).collect::<Vec<_>>());
+    let bytes = disk.bytes(&index.segments_from(1)[0].path).unwrap().len();
+    assert_eq!(bytes.div_ceil(4096), 121);
 }

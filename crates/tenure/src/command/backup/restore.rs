@@ -382,10 +382,9 @@ fn produce<E>(
     send: impl Fn(Part) -> Result<(), E>,
 ) -> Result<(), E> {
     send(Part::Head(head))?;
-    let mut previous = 0_u128;
-    for sealed in replayed.state.sealed_history() {
-        match repository.history(replayed.cluster_id, sealed) {
-            Ok(file) => {
+    for file in repository.history(replayed.cluster_id, &replayed.state) {
+        match file {
+            Ok(backup::HistoryFile { previous, bytes: file }) => {
                 let pieces = file.chunks(PIECE_BYTES).count();
                 for (at, piece) in file.chunks(PIECE_BYTES).enumerate() {
                     let previous = previous.to_be_bytes().to_vec().into();
@@ -396,7 +395,6 @@ fn produce<E>(
             // The state matters more: the response counts the files that are missing.
             Err(error) => warn(error),
         }
-        previous = sealed.chain;
     }
     let image = replayed.state.image();
     for block in wire::encode_state(&image, replayed.state.digest()) {

@@ -391,6 +391,7 @@ pub(crate) fn reason() -> BoxedStrategy<Reason> {
         Reason::Unreconciled,
         Reason::NoReferencePrice,
         Reason::KeyExpired,
+        Reason::KeyTooOld { watermark_ms: 1_764_500_000_000 },
         Reason::NotInState,
         Reason::Full,
         Reason::NodesDiffer,

@@ -14,8 +14,8 @@ use tests::{figures, grpc, http, process, suite, wait};
 use tokio::time::timeout;
 use wire::v1;
 
-/// Number of orders in the version that runs with all tests; `cargo xtask orders` uses more.
-const ORDERS: usize = 3000;
+/// Number of orders in the version that runs with all tests: enough to seal a history file. `cargo xtask orders` uses more.
+const ORDERS: usize = 4200;
 
 /// Number of times that each query runs at each node.
 const ROUNDS: usize = 20;

@@ -1,0 +1,78 @@
+//! History files of a repository, verified against the hash chain of a state.
+//!
+//! The state lists only the latest files. An older one is described by its own head, and the file after it must continue its
+//! chain. `verify.rs` and `tenure backup restore` call it. A damaged file is an error; the others are still returned.
+
+use bytes::Bytes;
+use domain::{HistoryRecord, State};
+use store::{History, SealedFile};
+
+use crate::Error;
+use crate::point::{ClusterId, history_name};
+use crate::repository::Repository;
+
+/// Content of a sealed history file.
+#[derive(Clone, Debug)]
+pub struct HistoryFile {
+    /// Hash chain of the file before it; 0 for the first.
+    pub previous: u128,
+    pub bytes: Bytes,
+}
+
+/// File that was read, with the chain in its own head.
+struct Decoded {
+    head: SealedFile,
+    bytes: Bytes,
+    records: Vec<HistoryRecord>,
+}
+
+impl Repository {
+    /// Returns the history files of a state, the oldest first.
+    pub fn history<'a>(
+        &'a self,
+        id: ClusterId,
+        state: &'a State,
+    ) -> impl Iterator<Item = Result<HistoryFile, Error>> + 'a {
+        (1..=state.sealed_count()).map(move |number| self.history_file(id, state, number))
+    }
+
+    fn history_file(&self, id: ClusterId, state: &State, number: u64) -> Result<HistoryFile, Error> {
+        let Decoded { head, bytes, records } = self.decode_history(id, number)?;
+        let listed = state.sealed_file(number);
+        let is_other = listed.is_some_and(|it| (it.chain, it.records) != (head.chain, head.records));
+        if is_other || head.number != number {
+            return Err(self.damaged_history(id, number, "it belongs to another history"));
+        }
+        let previous = match state.sealed_file(number - 1) {
+            Some(previous) => previous.chain,
+            None if number == 1 => 0,
+            None => self.chain_in_head(id, number - 1).ok_or_else(|| {
+                self.damaged_history(id, number, "it cannot be verified without the file before it")
+            })?,
+        };
+        if domain::history::chain(previous, &records) != head.chain {
+            let why = "its records do not continue the hash chain of the file before it";
+            return Err(self.damaged_history(id, number, why));
+        }
+        Ok(HistoryFile { previous, bytes })
+    }
+
+    fn decode_history(&self, id: ClusterId, number: u64) -> Result<Decoded, Error> {
+        let path = format!("{id}/{}", history_name(number));
+        let bytes = self.read(&path)?;
+        let (head, records) = History::decode(&self.disk.locate(&path), &bytes)?;
+        let records: Result<_, _> =
+            records.iter().map(|record| wire::decode_history_record(record)).collect();
+        let records = records.map_err(|error| self.damaged_history(id, number, &error.to_string()))?;
+        Ok(Decoded { head, bytes, records })
+    }
+
+    fn chain_in_head(&self, id: ClusterId, number: u64) -> Option<u128> {
+        let bytes = self.read(&format!("{id}/{}", history_name(number))).ok()?;
+        Some(SealedFile::of_head(&bytes)?.chain)
+    }
+
+    fn damaged_history(&self, id: ClusterId, number: u64, why: &str) -> Error {
+        Error::Damaged { file: self.disk.locate(&format!("{id}/{}", history_name(number))), why: why.into() }
+    }
+}

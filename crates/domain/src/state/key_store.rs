@@ -1,0 +1,92 @@
+//! Key store: archives settled orders, keeps their keys as tombstones, and refuses a new order whose key cannot be kept or checked.
+//!
+//! It must never accept a key that was used before. `State::apply` calls it with each timestamp, and `orders.rs` for each order
+//! with an unknown key.
+
+use super::State;
+use super::orders::Checked;
+use crate::history::HistoryEvent;
+use crate::limits::{ARCHIVED_PER_ENTRY_MAX, ORDERS_MAX, SETTLED_MS, SETTLED_ORDERS_MAX};
+use crate::orders::id::OrderId;
+use crate::orders::intent::Intent;
+use crate::orders::reason::Reason;
+use crate::orders::tombstone::{self, Tombstone};
+use crate::{Position, level};
+
+impl State {
+    /// Rejects an order with an unknown key if the key may have been evicted, or if there is no room.
+    pub(super) fn with_key_store(&self, intent: &Intent, checked: Checked) -> Checked {
+        let watermark = self.orders.tombstones.watermark_over(&intent.strategy, &intent.key);
+        let too_old = watermark.map(|watermark_ms| Reason::KeyTooOld { watermark_ms });
+        let full = (!self.has_room_for(intent)).then_some(Reason::Full);
+        if too_old.is_none() && full.is_none() {
+            return checked;
+        }
+        // First, because the other reasons suggest that the order was never placed.
+        Err(too_old.into_iter().chain(checked.err().unwrap_or_default()).chain(full).collect())
+    }
+
+    /// Returns whether there is room for an order, and later for its tombstone.
+    fn has_room_for(&self, intent: &Intent) -> bool {
+        let (orders, tombstones) = (self.orders.len(), &self.orders.tombstones);
+        let has_room_for_key = if self.level >= level::KEY_EVICTION {
+            // Any order in memory may become a permanent tombstone.
+            orders + tombstones.permanent_count() < tombstones.capacity() || intent.key.made_ms().is_some()
+        } else {
+            orders + tombstones.len() < tombstones.capacity()
+        };
+        orders < ORDERS_MAX && has_room_for_key
+    }
+
+    /// Archives the orders that are due, and removes expired tombstones and watermarks.
+    pub(super) fn advance_key_store(&mut self, at: Position) {
+        self.archive_settled(at);
+        self.orders.tombstones.remove_expired(self.now);
+        if at.offset == 0 {
+            self.orders.tombstones.remove_expired_watermarks(self.now);
+        }
+    }
+
+    /// Moves orders that were settled a day ago to the history, a limited number with each entry. Surplus orders move with each
+    /// command: one entry can add hundreds.
+    fn archive_settled(&mut self, at: Position) {
+        let begins_entry = at.offset == 0;
+        if !begins_entry && self.level < level::KEY_EVICTION {
+            return;
+        }
+        for _ in 0..ARCHIVED_PER_ENTRY_MAX {
+            let Some((since, id)) = self.orders.first_settled() else { return };
+            let is_due = begins_entry && since.plus_ms(SETTLED_MS) <= self.now;
+            if !is_due && self.orders.settled_count() <= SETTLED_ORDERS_MAX {
+                return;
+            }
+            self.archive(at, id);
+        }
+    }
+
+    /// Moves an order to the history under a serial of its own, and leaves the tombstone of its key.
+    fn archive(&mut self, at: Position, id: OrderId) {
+        self.serial = self.serial.next();
+        let row = self.take_order(id);
+        if let Some(intent) = row.intent() {
+            let tombstone = Tombstone {
+                payload: intent.payload(),
+                order: id,
+                filled: row.filled_quantity(),
+                fills: row.venue.fills.digest(),
+                until: tombstone::until(&intent.key, self.now),
+            };
+            self.orders.tombstones.insert(intent.strategy_key(), tombstone);
+            if self.level >= level::KEY_EVICTION {
+                self.orders.tombstones.evict_surplus();
+            }
+        }
+        self.record(at, HistoryEvent::Order(row));
+    }
+
+    /// Replaces the limit of tombstones. Only for tests: the limit is in no digest and no snapshot.
+    #[doc(hidden)]
+    pub fn limit_tombstones_for_test(&mut self, capacity: usize) {
+        self.orders.tombstones.test_capacity = Some(capacity);
+    }
+}

@@ -1,0 +1,308 @@
+//! The key store at its limit: which keys are evicted, which are refused, and that none is ever authorised twice.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use domain::limits::{KEY_AHEAD_MS_MAX, SETTLED_MS, TOMBSTONE_MS, TOMBSTONES_MAX};
+use domain::orders::command::{OrderAction, OrderAnswer, Replace, Submit};
+use domain::orders::id::Tag;
+use domain::orders::order::Sender;
+use domain::orders::reason::Reason;
+use domain::orders::report::{OrderName, Rejection, ReportSource};
+use domain::orders::tombstone::{Tombstone, Watermark};
+use domain::orders::{Fact, Intent, OrderId, Report};
+use domain::trading::command::TradingAction;
+use domain::trading::limits::Limits;
+use domain::{
+    Action, Answer, Changes, Command, Decimal, Digest, Epoch, EpochShare, FeatureLevel, Image, LogTime,
+    Position, Serial, Stamp, State, StrategyId,
+};
+use proptest::prelude::*;
+
+use crate::desk::{intent, lease_name, name};
+use crate::desk_properties::{audit, draft, state_of};
+
+/// Wall clock at log time zero.
+const START_MS: i64 = 1_764_500_000_000;
+
+const CAPACITY: usize = 3;
+
+/// A desk whose two strategies trade on a direct account.
+struct Desk {
+    state: State,
+    now_ms: u64,
+}
+
+impl Desk {
+    fn new(level: FeatureLevel) -> Self {
+        let mut desk = Self { state: state_of(Image { level, ..Image::default() }), now_ms: 0 };
+        desk.state.limit_tombstones_for_test(CAPACITY);
+        let (draft, tag) = (draft(Limits::default()), Tag::parse("desk").expect("four characters"));
+        desk.apply(Action::Trading(Box::new(TradingAction::Configure {
+            draft,
+            expected: None,
+            tag,
+            audit: audit(),
+        })));
+        desk
+    }
+
+    fn wall_ms(&self) -> i64 {
+        START_MS + self.now_ms.cast_signed()
+    }
+
+    fn apply(&mut self, mut action: Action) -> Answer {
+        action.resolve_wall_clock(self.wall_ms());
+        let stamp = Some(Stamp { term: 1, time: LogTime::from_ms(self.now_ms) });
+        self.state.apply(Position { index: 1, offset: 0, term: 1, stamp }, Command::harmless(action)).answer
+    }
+
+    fn pass(&mut self, ms: u64) {
+        self.now_ms += ms;
+        self.apply(Action::Tick);
+    }
+
+    fn request(&mut self, strategy: &str, key: &str) -> Submit {
+        let (key_of_lease, holder) = (lease_name("desk").key(), (*b"bot").into());
+        let acquire = Action::Acquire { key: key_of_lease, holder, ttl_ms: 1000, take_over: true };
+        let Answer::Lease { lease: Some(lease), .. } = self.apply(acquire) else { panic!("no lease") };
+        let (key, strategy, account) = (name(key), name(strategy), name("direct"));
+        let intent = Intent { key, strategy, account, token: lease.token, ..intent() };
+        Submit { intent, sender: Sender::Bot, hold_ms: 0, wall_ms: None }
+    }
+
+    fn order(&mut self, action: OrderAction) -> OrderAnswer {
+        match self.apply(Action::Order(Box::new(action))) {
+            Answer::Order(answer) => *answer,
+            other => panic!("{other:?}"),
+        }
+    }
+
+    /// Submits an order. If it is authorised, the exchange rejects it, which settles it.
+    fn submit(&mut self, strategy: &str, key: &str) -> OrderAnswer {
+        let submit = self.request(strategy, key);
+        let answer = self.order(OrderAction::Submit(submit));
+        if let OrderAnswer::Authorized { order, .. } = answer {
+            self.order(OrderAction::Report(Report {
+                account: name("direct"),
+                symbol: intent().symbol,
+                order: OrderName::Id(order),
+                by: ReportSource::Venue,
+                venue_ms: None,
+                venue_order_id: None,
+                terms: None,
+                fact: Fact::Refused(Rejection::default()),
+            }));
+        }
+        answer
+    }
+
+    /// Places orders, and lets them go to the history.
+    fn archive(&mut self, orders: &[(&str, String)]) {
+        for (strategy, key) in orders {
+            assert_eq!(self.outcome(strategy, key), "authorised", "{key}");
+        }
+        self.pass(SETTLED_MS);
+        assert!(self.state.orders().is_empty());
+    }
+
+    fn outcome(&mut self, strategy: &str, key: &str) -> &'static str {
+        match self.submit(strategy, key) {
+            OrderAnswer::Authorized { .. } => "authorised",
+            OrderAnswer::Existing { .. } => "existing",
+            OrderAnswer::Refused { reasons } => reasons[0].code(),
+            other => panic!("{other:?}"),
+        }
+    }
+
+    /// Replaces the state with that of its snapshot.
+    fn restart(&mut self) {
+        self.state = State::from_image(self.state.image(), self.state.digest()).expect("its own digest");
+        self.state.limit_tombstones_for_test(CAPACITY);
+    }
+}
+
+fn key(offset_ms: i64) -> String {
+    format!("{}-a", START_MS + offset_ms)
+}
+
+/// Returns a desk whose key `key(1)` of the strategy `mm` was evicted. It was archived last.
+fn evicted() -> Desk {
+    let mut desk = Desk::new(FeatureLevel::NEWEST);
+    desk.archive(&[4, 3, 2, 1].map(|offset_ms| ("mm", key(offset_ms))));
+    desk
+}
+
+#[test]
+fn oldest_timestamp_is_evicted_and_refused() {
+    let mut desk = evicted();
+    assert_eq!(desk.state.orders().tombstone_count(), CAPACITY);
+    let refused = OrderAnswer::Refused { reasons: vec![Reason::KeyTooOld { watermark_ms: START_MS + 1 }] };
+    assert_eq!(desk.submit("mm", &key(1)), refused);
+    assert_eq!(desk.outcome("mm", &format!("{}-unused", START_MS + 1)), "KEY_TOO_OLD");
+    assert_eq!(desk.outcome("mm", &key(2)), "existing");
+    assert_eq!(desk.outcome("mm", &format!("{}-unused", START_MS + 2)), "authorised");
+}
+
+#[test]
+fn replacement_with_evicted_key_is_refused() {
+    let mut desk = evicted();
+    let submit = desk.request("mm", "open");
+    let OrderAnswer::Authorized { order, .. } = desk.order(OrderAction::Submit(submit)) else { panic!() };
+    let replace = Replace { cancel: order, submit: desk.request("mm", &key(1)) };
+    let answer = desk.order(OrderAction::Replace(replace));
+    assert!(
+        matches!(&answer, OrderAnswer::Refused { reasons } if reasons[0].code() == "KEY_TOO_OLD"),
+        "{answer:?}"
+    );
+}
+
+#[test]
+fn slow_clock_of_other_strategy_passes() {
+    assert_eq!(evicted().outcome("mm2", &key(-3_600_000)), "authorised");
+}
+
+#[test]
+fn future_key_does_not_raise_watermark() {
+    let mut desk = Desk::new(FeatureLevel::NEWEST);
+    desk.archive(&[KEY_AHEAD_MS_MAX, 1, 2, 3, 4].map(|offset_ms| ("mm", key(offset_ms))));
+    assert_eq!(desk.outcome("mm", &key(KEY_AHEAD_MS_MAX)), "existing");
+    assert_eq!(desk.outcome("mm", &key(5)), "authorised");
+}
+
+#[test]
+fn permanent_keys_stay_and_fill_store() {
+    let mut desk = Desk::new(FeatureLevel::NEWEST);
+    desk.archive(&["a", "b", "c"].map(|key| ("mm", key.to_owned())));
+    assert_eq!(desk.outcome("mm", "d"), "FULL");
+    let timed = key(SETTLED_MS.cast_signed());
+    desk.archive(&[("mm", timed.clone())]);
+    assert_eq!((desk.outcome("mm", &timed), desk.outcome("mm", "a")), ("KEY_TOO_OLD", "existing"));
+}
+
+#[test]
+fn full_store_refuses_below_level_five() {
+    let mut desk = Desk::new(FeatureLevel(4));
+    desk.archive(&[1, 2, 3].map(|offset_ms| ("mm", key(offset_ms))));
+    assert_eq!((desk.outcome("mm", &key(4)), desk.outcome("mm", &key(1))), ("FULL", "existing"));
+}
+
+#[test]
+fn watermark_expires_with_its_tombstone() {
+    let mut desk = evicted();
+    desk.state.track_changes(false);
+    desk.pass(TOMBSTONE_MS - 1);
+    assert_eq!(desk.state.image().watermarks.len(), 1);
+    desk.pass(1);
+    assert_eq!(Changes::from(desk.state.take_changes()).watermarks, [(name("mm"), None)]);
+    assert_eq!(desk.outcome("mm", &key(1)), "KEY_EXPIRED");
+}
+
+#[test]
+fn digest_covers_watermarks() {
+    let state = evicted().state;
+    let [(strategy, found)]: [(StrategyId, Watermark); 1] =
+        Vec::from_iter(state.image().watermarks).try_into().unwrap();
+    for other in [
+        None,
+        Some((name("mm2"), found)),
+        Some((strategy.clone(), Watermark { made_ms: 0, ..found })),
+        Some((strategy, Watermark { until: LogTime::MAX, ..found })),
+    ] {
+        let image = Image { watermarks: other.into_iter().collect(), ..state.image() };
+        assert!(State::from_image(image, state.digest()).is_err());
+    }
+}
+
+#[test]
+fn frozen_state_ignores_later_evictions() {
+    let mut desk = evicted();
+    let (frozen, digest) = (desk.state.freeze(), desk.state.digest());
+    desk.archive(&[("mm", key(5))]);
+    State::from_image(frozen.image(), digest).unwrap();
+}
+
+#[test]
+fn eviction_begins_beyond_the_limit() {
+    let mut desk = Desk::new(FeatureLevel::NEWEST);
+    let (order, strategy) = (OrderId(Serial(1)), name::<StrategyId>("mm"));
+    let row = Tombstone { payload: 0, order, filled: Decimal::ZERO, fills: Digest(0), until: None };
+    let tombstones =
+        (1..TOMBSTONES_MAX).map(|it| ((strategy.clone(), name(&format!("{it:07}"))), row.clone()));
+    desk.state = state_of(Image { tombstones: tombstones.collect(), ..desk.state.image() });
+    desk.archive(&[("mm", key(1))]);
+    assert_eq!(desk.outcome("mm", &key(1)), "existing");
+    desk.archive(&[("mm", key(2))]);
+    assert_eq!(desk.state.orders().tombstone_count(), TOMBSTONES_MAX);
+    assert_eq!((desk.outcome("mm", &key(1)), desk.outcome("mm", &key(2))), ("KEY_TOO_OLD", "existing"));
+}
+
+#[derive(Clone, Debug)]
+enum Step {
+    /// A new key, from a clock that is off by this much; without a timestamp if `None`.
+    New(&'static str, Option<i64>),
+    Retry(prop::sample::Index),
+    PassHours(u64),
+    Restart,
+    /// A restore from a backup of the present state.
+    Restore,
+}
+
+fn step() -> impl Strategy<Value = Step> {
+    let clock = prop_oneof![4 => -3..3_i64, 1 => Just(KEY_AHEAD_MS_MAX), 2 => -100_000_000..0_i64];
+    let new = (prop::sample::select(vec!["mm", "mm2"]), prop::option::weighted(0.95, clock));
+    prop_oneof![
+        8 => new.prop_map(|(strategy, clock)| Step::New(strategy, clock)),
+        8 => any::<prop::sample::Index>().prop_map(Step::Retry),
+        2 => prop::sample::select(vec![1, 12, 24]).prop_map(Step::PassHours),
+        1 => Just(Step::Restart),
+        1 => Just(Step::Restore),
+    ]
+}
+
+proptest! {
+    #![proptest_config(ProptestConfig::with_cases(128))]
+
+    #[test]
+    fn no_key_is_authorised_twice(steps in prop::collection::vec(step(), 1..120)) {
+        let mut desk = Desk::new(FeatureLevel::NEWEST);
+        let (mut sent, mut authorised, mut epochs) = (Vec::new(), BTreeSet::new(), 0);
+        let mut newest: BTreeMap<&str, i64> = BTreeMap::new();
+        for step in steps {
+            let mut fresh = None;
+            let (strategy, key) = match step {
+                Step::New(strategy, clock) => {
+                    fresh = clock.map(|offset_ms| desk.wall_ms() + offset_ms);
+                    let prefix = fresh.map_or("k".into(), |made_ms| made_ms.to_string());
+                    sent.push((strategy, format!("{prefix}-{}", sent.len())));
+                    sent[sent.len() - 1].clone()
+                }
+                // Mostly the latest keys, which are not yet refused for their age.
+                Step::Retry(which) if !sent.is_empty() => which.get(&sent[sent.len().saturating_sub(12)..]).clone(),
+                Step::PassHours(hours) => {
+                    desk.pass(hours * 3_600_000);
+                    continue;
+                }
+                Step::Restore if epochs < 3 => {
+                    desk.restart();
+                    desk.apply(Action::BeginEpoch { after: Epoch::default(), share: EpochShare::ALL, audit: audit() });
+                    desk.pass(60_000);
+                    epochs += 1;
+                    continue;
+                }
+                Step::Restart | Step::Restore | Step::Retry(_) => {
+                    desk.restart();
+                    continue;
+                }
+            };
+            let outcome = desk.outcome(strategy, &key);
+            if let Some(made_ms) = fresh {
+                // A key that is newer than all of its strategy always passes.
+                let newest = newest.entry(strategy).or_insert(0);
+                prop_assert!(outcome == "authorised" || made_ms <= *newest && outcome == "KEY_TOO_OLD", "{outcome}");
+                *newest = made_ms.max(*newest);
+            }
+            prop_assert!(outcome != "authorised" || authorised.insert((strategy, key.clone())), "{key}");
+            prop_assert!(desk.state.orders().tombstone_count() <= CAPACITY);
+        }
+    }
+}
