@@ -120,6 +120,7 @@ impl Controller {
         spawn.task("orders", Box::pin(controller.clone().send_all(authorized)));
         for site in sites {
             background.task("market prices", Box::pin(controller.clone().follow_prices(site.clone())));
+            background.task("standby", Box::pin(controller.clone().stand_by(site.clone())));
             spawn.task("exchange", Box::pin(controller.clone().watch_way(site.clone())));
             spawn.task("circuit breaker", Box::pin(async move { site.breaker.run().await }));
         }

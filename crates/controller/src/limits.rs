@@ -8,7 +8,7 @@ use std::time::Duration;
 /// Pause between two checks for orders whose outcome is unknown. A check costs no request if there are none.
 pub const ROUND_PAUSE: Duration = Duration::from_millis(250);
 
-/// Pause between two checks whether the exchange may be queried: a take-over waits for that.
+/// Pause between two checks whether a pause of the exchange has ended. An answered probe ends the wait at once.
 pub const TAKE_OVER_PAUSE: Duration = Duration::from_millis(20);
 
 /// Time for which the first comparison waits for the event stream: four round trips to a distant exchange.
@@ -100,6 +100,10 @@ pub const PROBE_INTERVAL_BLOCKED: Duration = Duration::from_secs(30);
 
 /// Consecutive failed probes at which a way is lost. Fewer may only have met dead connections.
 pub const PROBE_FAILURES_MAX: u32 = 3;
+
+/// Accounts of one exchange for which a standby keeps an event connection. With more, two standbys could use over a third of the
+/// connections that Binance allows an address.
+pub const STANDBY_ACCOUNTS_MAX: usize = 16;
 
 /// Time without the exchange after which a leader looks for a successor. Each follower has probed its way by then.
 pub const HAND_OVER_DELAY: Duration = Duration::from_secs(6);

@@ -34,7 +34,7 @@ use domain::trading::command::TradingAction;
 use domain::trading::{Closure, Configuration, LedgerEntry};
 use domain::{FeatureLevel, Serial, State};
 use parking_lot::{Mutex, RwLockReadGuard};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 use venue::queries::Read;
 use venue::{Purpose, ReadError, ReadKind, Signal};
 
@@ -131,8 +131,9 @@ impl Reconciler<'_> {
     }
 
     async fn until_may_ask(&self) {
+        let mut rounds = self.handle.rounds();
         while self.may_ask().is_err() {
-            sleep(TAKE_OVER_PAUSE).await;
+            let _ = timeout(TAKE_OVER_PAUSE, rounds.next()).await;
         }
     }
 

@@ -38,6 +38,8 @@ pub(crate) struct SharedExchange {
     timed: AtomicU64,
     budget: Budget,
     wake: Notify,
+    /// Notified after each answered probe of a node that does not lead.
+    pub(crate) standing_by: Notify,
 }
 
 impl SharedExchange {
@@ -56,6 +58,7 @@ impl SharedExchange {
                 timed: AtomicU64::default(),
                 budget: Budget::default(),
                 wake: Notify::new(),
+                standing_by: Notify::new(),
             });
             site.accounts.insert(id.clone());
             exchange.obey(Arc::<CircuitBreaker>::downgrade(&site.breaker));

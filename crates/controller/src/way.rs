@@ -14,6 +14,7 @@ use std::time::Duration;
 use consensus::Change;
 use domain::trading::breaker::venue_failures::VenueFailures;
 use domain::{Cause, VenueId};
+use futures_util::future::join_all;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep, timeout};
 use venue::{Endpoint, ReadError, Signal, WeightBudget};
@@ -22,7 +23,7 @@ use crate::breaker::Purpose;
 use crate::controller::Controller;
 use crate::limits::{
     HAND_OVER_COOLDOWN, HAND_OVER_DELAY, PROBE_FAILURES_MAX, PROBE_INTERVAL, PROBE_INTERVAL_BLOCKED,
-    PROBE_INTERVAL_LOST, ROUND_PAUSE,
+    PROBE_INTERVAL_LOST, ROUND_PAUSE, STANDBY_ACCOUNTS_MAX,
 };
 use crate::site::SharedExchange;
 
@@ -75,6 +76,17 @@ impl Controller {
     /// Probes the way to an exchange, for the life of the node.
     pub(crate) async fn watch_way(self, site: Arc<SharedExchange>) {
         tokio::join!(self.keep_probing(&site), self.keep_open_while_lost(&site));
+    }
+
+    /// Keeps the event connections of a take-over open while this node does not lead. It follows the probes, and so obeys the
+    /// same pauses, but never delays one.
+    pub(crate) async fn stand_by(self, site: Arc<SharedExchange>) {
+        loop {
+            site.standing_by.notified().await;
+            let accounts = site.accounts.iter().filter(|id| self.sends_for(id, &site.venue));
+            let exchanges = accounts.map(|id| &self.0.accounts[id].exchange).filter(|it| it.has_key());
+            join_all(Vec::from_iter(exchanges.take(STANDBY_ACCOUNTS_MAX).map(|it| it.stand_by()))).await;
+        }
     }
 
     async fn keep_probing(&self, site: &SharedExchange) {
@@ -130,8 +142,14 @@ impl Controller {
         let has_key = site.accounts.iter().any(|id| self.0.accounts[id].exchange.has_key());
         self.0.replica.set_exchange_reached(&site.venue, is_answered && has_key);
         if is_answered && term.is_some_and(|term| self.leads_in(term)) {
+            let is_awaited = term.is_some_and(|term| !site.is_timed(term));
             site.set_timed(term);
+            if is_awaited {
+                site.accounts.iter().for_each(|id| self.0.accounts[id].wake());
+            }
             site.breaker.decide("the exchange answers again", VenueFailures::answered);
+        } else if is_answered && self.0.replica.stamp().is_none() {
+            site.standing_by.notify_one();
         } else if site.way.loss().is_some() {
             site.set_timed(None);
         }

@@ -51,6 +51,13 @@ pub trait Exchange: Queries {
     /// Subscribes to the transfers and order events of the account, including orders that others placed.
     fn events(&self) -> BoxFuture<'_, Result<Events, ReadError>>;
 
+    /// Keeps a connection open on which [`Exchange::events`] can subscribe at once. A standby calls it every few seconds, and it
+    /// opens a connection only every few minutes.
+    fn stand_by(&self) -> BoxFuture<'_, ()>;
+
+    /// Opens the connections for the first queries and the first order of a take-over. Sends no request.
+    fn open_connections(&self) -> BoxFuture<'_, ()>;
+
     /// Returns whether this node has an API key for the account. Without one, no signed request is sent.
     fn has_key(&self) -> bool;
 

@@ -53,6 +53,9 @@ pub const IDLE_MAX: Duration = Duration::from_secs(30);
 /// Idle time after which a connection for orders or cancels carries the next clock query, so that it stays open.
 pub const KEEP_ALIVE_AFTER: Duration = Duration::from_secs(12);
 
+/// Minimum time between two event connections that a standby opens for one account. Binance allows an address 300 in 5 minutes.
+pub const STANDBY_CONNECT_INTERVAL: Duration = Duration::from_secs(120);
+
 /// Rows in a page of orders or trades: the most that Binance returns at once.
 pub const PAGE_ROWS: usize = 1_000;
 

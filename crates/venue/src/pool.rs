@@ -89,6 +89,8 @@ pub(crate) struct ConnectionPool {
     ways: Arc<Ways>,
     count: usize,
     permits: Semaphore,
+    /// Limits the connections that [`Self::open_ahead`] opens at once.
+    opening: Semaphore,
     idle: Mutex<Vec<PooledConnection>>,
 }
 
@@ -101,7 +103,13 @@ struct PooledConnection {
 
 impl ConnectionPool {
     pub(crate) fn new(ways: Arc<Ways>, count: usize) -> Self {
-        Self { ways, count, permits: Semaphore::new(count), idle: Mutex::default() }
+        Self {
+            ways,
+            count,
+            permits: Semaphore::new(count),
+            opening: Semaphore::new(count),
+            idle: Mutex::default(),
+        }
     }
 
     /// Sends the request that `make` returns, once. `make` runs when a connection is open, right before the first byte. Also
@@ -126,6 +134,16 @@ impl ConnectionPool {
             Ok(lane) => (Some(lane.way), self.send_on(lane, make, limits).await),
             Err(error) => (None, Err(Failure::Unreachable(NotSentReason(error.to_string())))),
         }
+    }
+
+    /// Opens a connection for the next request, which reports any failure. An idle one may have been dropped without notice.
+    pub(crate) async fn open_ahead(&self) {
+        let Ok(_permit) = self.opening.try_acquire() else { return };
+        let Ok(connection) = self.open_connection().await else { return };
+        let mut idle = self.idle.lock();
+        idle.push(connection);
+        let surplus = idle.len().saturating_sub(self.permits.available_permits());
+        idle.drain(..surplus);
     }
 
     /// Returns whether a request is needed to have a connection open for the next one.

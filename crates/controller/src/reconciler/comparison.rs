@@ -14,7 +14,7 @@ use domain::trading::{Closure, ClosureCause, LedgerEntry};
 use domain::{AccountNumber, Symbol, level};
 use futures_util::future::join;
 use planted::Bug;
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, sleep};
 use venue::{ReadError, ReadKind, Signal};
 
 use super::balances::{Balance, Suspects, Verdicts};
@@ -42,7 +42,7 @@ enum Occasion {
 
 impl Reconciler<'_> {
     pub(super) async fn keep_comparing(&self) {
-        self.until_subscribed().await;
+        self.until_prepared().await;
         let mut rounds = self.handle.rounds();
         let mut suspects = Suspects::default();
         let mut occasion = Occasion::Gap;
@@ -72,16 +72,24 @@ impl Reconciler<'_> {
         }
     }
 
-    /// Waits briefly for the event stream: a comparison before the subscription must be repeated after it.
-    async fn until_subscribed(&self) {
-        self.until_may_ask().await;
+    /// Waits briefly for the event stream: a comparison before the subscription must be repeated after it. The handshakes of new
+    /// connections take as long as the probe and the subscription together, and run beside them.
+    async fn until_prepared(&self) {
         let mut rounds = self.handle.rounds();
         let subscribed = async {
             while self.progress.lock().stream == Stream::Subscribing {
                 rounds.next().await;
             }
         };
-        let _ = timeout(SUBSCRIBE_WAIT, subscribed).await;
+        let given_up = async {
+            self.until_may_ask().await;
+            sleep(SUBSCRIBE_WAIT).await;
+        };
+        tokio::select! {
+            biased;
+            _ = join(self.handle.exchange.open_connections(), subscribed) => {}
+            () = given_up => {}
+        }
     }
 
     fn interval(&self, suspects: &Suspects) -> Duration {

@@ -41,7 +41,7 @@ const RESOLVED_WITHIN: Duration = Duration::from_secs(60);
 pub(crate) struct Desk {
     pub(crate) world: World,
     pub(crate) exchange: Memory,
-    lines: Arc<Lines>,
+    pub(crate) lines: Arc<Lines>,
     pub(crate) gateways: BTreeMap<u64, Gateway>,
     token: Token,
     keys: u64,

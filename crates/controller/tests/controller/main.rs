@@ -18,6 +18,7 @@ mod pauses;
 mod prices;
 mod replace;
 mod rules;
+mod standby;
 mod symbols;
 mod take_over;
 mod ways;

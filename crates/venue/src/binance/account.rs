@@ -15,7 +15,7 @@ use futures_util::future::BoxFuture;
 use hyper::Method;
 use planted::Bug;
 
-use super::events;
+use super::events::{self, Standby};
 use super::message::{InvalidMessage, OrderMessage};
 use super::order_count::OrderLimits;
 use super::refusal::Refusal;
@@ -43,11 +43,12 @@ pub struct Account {
     pub(super) key: KeySlot,
     pub(super) site: Arc<Site>,
     order_limits: OrderLimits,
+    standby: Standby,
 }
 
 impl Account {
     pub fn new(id: AccountId, key: impl Into<KeySlot>, site: Arc<Site>) -> Self {
-        Self { id, key: key.into(), site, order_limits: OrderLimits::default() }
+        Self { id, key: key.into(), site, order_limits: OrderLimits::default(), standby: Standby::default() }
     }
 
     async fn send_order(&self, placement: &Placement, gate: &Gate<'_>) -> Answer {
@@ -220,7 +221,15 @@ impl Exchange for Account {
     }
 
     fn events(&self) -> BoxFuture<'_, Result<Events, ReadError>> {
-        Box::pin(events::subscribe(&self.site, self.id.clone(), &self.key))
+        Box::pin(events::subscribe(&self.site, self.id.clone(), &self.key, &self.standby))
+    }
+
+    fn stand_by(&self) -> BoxFuture<'_, ()> {
+        Box::pin(self.standby.keep(&self.site))
+    }
+
+    fn open_connections(&self) -> BoxFuture<'_, ()> {
+        Box::pin(self.site.open_connections())
     }
 
     fn has_key(&self) -> bool {

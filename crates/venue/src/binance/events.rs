@@ -2,17 +2,18 @@
 //!
 //! The controller subscribes while its node leads (`listener.rs`). Nothing may depend on these events: any of them can be lost,
 //! and Binance closes a connection after at most a day. The stream ends at the first error, and the controller then subscribes
-//! again and compares the open orders.
+//! again and compares the open orders. The other nodes keep a [`Standby`] connection.
 
 use std::fmt::Display;
 use std::time::Duration;
 
 use domain::AccountId;
 use futures_util::stream::try_unfold;
-use futures_util::{SinkExt, StreamExt};
+use futures_util::{FutureExt, SinkExt, StreamExt};
+use parking_lot::Mutex;
 use serde::Deserialize;
 use serde_json::{Value, json};
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout};
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 use tokio_tungstenite::tungstenite::{ClientRequestBuilder, Error, Message};
 use tokio_tungstenite::{WebSocketStream, client_async_with_config};
@@ -24,8 +25,9 @@ use super::site::{AGENT, Site};
 use crate::breaker::Purpose;
 use crate::connect::{Endpoint, Socket};
 use crate::exchange::{Event, Events, ReadError, Signal};
-use crate::limits::{EVENT_BYTES_MAX, EVENTS_SILENCE_MAX, READ_TIMEOUT};
+use crate::limits::{EVENT_BYTES_MAX, EVENTS_SILENCE_MAX, READ_TIMEOUT, STANDBY_CONNECT_INTERVAL};
 use crate::pool::Reply;
+use crate::ways::Way;
 
 const PATH: &str = "/ws-api/v3";
 
@@ -49,21 +51,91 @@ pub(super) fn endpoint(rest: &Endpoint) -> Endpoint {
     Endpoint { host: host.to_owned(), ..rest.clone() }
 }
 
-pub(super) async fn subscribe(site: &Site, account: AccountId, key: &KeySlot) -> Result<Events, ReadError> {
+/// The connection of a node that does not lead. It has no subscription, and saves a take-over three round trips.
+#[derive(Default)]
+pub(super) struct Standby(Mutex<StandbyState>);
+
+#[derive(Default)]
+struct StandbyState {
+    /// The connection, and the steady time at which the exchange was last heard on it.
+    open: Option<(Way, Connection, u64)>,
+    next_attempt: Option<Instant>,
+}
+
+impl Standby {
+    /// Answers the pings of the connection, or opens one if the last attempt was long enough ago.
+    pub(super) async fn keep(&self, site: &Site) {
+        {
+            let mut state = self.0.lock();
+            state.answer_pings(site);
+            let is_early = state.next_attempt.is_some_and(|at| Instant::now() < at);
+            if state.open.is_some() || is_early || site.admit(Purpose::Question).is_err() {
+                return;
+            }
+            state.next_attempt = Some(Instant::now() + STANDBY_CONNECT_INTERVAL);
+        }
+        match connect(site).await {
+            Ok((way, connection)) => self.0.lock().open = Some((way, connection, site.clock.steady_ms())),
+            Err(error) => tracing::debug!(%error, "a take-over will have to connect for events"),
+        }
+    }
+
+    fn take(&self, site: &Site) -> Option<(Way, Connection)> {
+        let mut state = self.0.lock();
+        state.answer_pings(site);
+        state.open.take().map(|(way, connection, _)| (way, connection))
+    }
+}
+
+impl StandbyState {
+    /// Reads what has arrived. Drops the connection if that is more than pings, or if the exchange has been silent for too long.
+    fn answer_pings(&mut self, site: &Site) {
+        let now_ms = site.clock.steady_ms();
+        self.open.take_if(|(_, connection, heard_ms)| {
+            loop {
+                match connection.next().now_or_never() {
+                    Some(Some(Ok(Message::Ping(_)))) => *heard_ms = now_ms,
+                    Some(_) => return true,
+                    None => {
+                        return Duration::from_millis(now_ms.saturating_sub(*heard_ms)) > EVENTS_SILENCE_MAX;
+                    }
+                }
+            }
+        });
+    }
+}
+
+pub(super) async fn subscribe(
+    site: &Site,
+    account: AccountId,
+    key: &KeySlot,
+    standby: &Standby,
+) -> Result<Events, ReadError> {
     let key = site.admit(Purpose::Question).and_then(|()| key.get()).map_err(|why| lost(&why.0))?;
-    let (way, socket) = site.events.open().await.map_err(|error| lost(&error))?;
-    let opened = timeout(READ_TIMEOUT, open(site, site.events.endpoint(way), socket, &key)).await;
-    let opened = opened.unwrap_or_else(|elapsed| Err(lost(&elapsed)));
-    let connection = opened.inspect_err(|_| site.events.leave(way))?;
+    let (way, mut connection) = match standby.take(site) {
+        Some(open) => open,
+        None => connect(site).await?,
+    };
+    on_way(site, way, send_subscription(site, &mut connection, &key)).await?;
     Ok(try_unfold((connection, account), next).boxed())
 }
 
-async fn open(
+async fn connect(site: &Site) -> Result<(Way, Connection), ReadError> {
+    let (way, socket) = site.events.open().await.map_err(|error| lost(&error))?;
+    Ok((way, on_way(site, way, upgrade(site, site.events.endpoint(way), socket)).await?))
+}
+
+/// Awaits an answer of the exchange. After a failure the next connection takes another way.
+async fn on_way<T>(
     site: &Site,
-    to: &Endpoint,
-    socket: Box<dyn Socket>,
-    key: &ApiKey,
-) -> Result<Connection, ReadError> {
+    way: Way,
+    answer: impl Future<Output = Result<T, ReadError>>,
+) -> Result<T, ReadError> {
+    let answer = timeout(READ_TIMEOUT, answer).await.unwrap_or_else(|elapsed| Err(lost(&elapsed)));
+    answer.inspect_err(|_| site.events.leave(way))
+}
+
+async fn upgrade(site: &Site, to: &Endpoint, socket: Box<dyn Socket>) -> Result<Connection, ReadError> {
     let config = WebSocketConfig::default()
         .max_message_size(Some(EVENT_BYTES_MAX))
         .max_frame_size(Some(EVENT_BYTES_MAX));
@@ -71,7 +143,7 @@ async fn open(
     let url = format!("ws://{to}{PATH}").parse().map_err(|error| lost(&error))?;
     let upgrade = ClientRequestBuilder::new(url).with_header("User-Agent", AGENT);
     let opened = client_async_with_config(upgrade, socket, Some(config)).await;
-    let (mut connection, _) = opened.map_err(|error| match error {
+    let (connection, _) = opened.map_err(|error| match error {
         Error::Http(response) => {
             let (head, body) = response.into_parts();
             let (status, body) = (head.status.as_u16(), body.unwrap_or_default().into());
@@ -83,6 +155,10 @@ async fn open(
         }
         error => lost(&error),
     })?;
+    Ok(connection)
+}
+
+async fn send_subscription(site: &Site, connection: &mut Connection, key: &ApiKey) -> Result<(), ReadError> {
     let now_ms = site.clock.now_ms();
     let now_ms =
         now_ms.ok_or_else(|| lost(&"the exchange's time is unknown: its clock was not measured lately"))?;
@@ -91,13 +167,13 @@ async fn open(
     let params = json!({"apiKey": key.id(), "timestamp": now_ms, "signature": signature});
     let request = json!({"id": 1, "method": "userDataStream.subscribe.signature", "params": params});
     connection.send(Message::text(request.to_string())).await.map_err(|error| lost(&error))?;
-    let answer = receive(&mut connection).await?;
+    let answer = receive(connection).await?;
     match answer["status"].as_u64().and_then(|status| u16::try_from(status).ok()) {
         Some(200) => {
             if let Some(per_minute) = weight_per_minute(&answer["rateLimits"]) {
                 site.count.learn_limit(per_minute);
             }
-            Ok(connection)
+            Ok(())
         }
         Some(status) => {
             let error = &answer["error"];

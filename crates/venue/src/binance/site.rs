@@ -7,6 +7,7 @@
 use std::sync::{Arc, OnceLock, Weak};
 
 use backon::{ExponentialBuilder, Retryable};
+use futures_util::future::join3;
 use hyper::header::{CONTENT_LENGTH, USER_AGENT};
 use hyper::{Method, Request};
 use observe::{Outcome, Requests, Span, SpanKind, Trace};
@@ -142,6 +143,13 @@ impl Site {
         // Before the first measurement, the weight of an answer belongs to no known minute.
         self.record_weight(&reply);
         Ok(())
+    }
+
+    /// Opens a connection for each of the two queries of a comparison, and one for the first order.
+    pub(super) async fn open_connections(&self) {
+        if self.admit(Purpose::Question).is_ok() {
+            join3(self.reads.open_ahead(), self.reads.open_ahead(), self.orders.open_ahead()).await;
+        }
     }
 
     /// Sends the request that `make` returns, at most once, unless the circuit breaker holds it back.

@@ -1,10 +1,15 @@
 //! Tests the event stream of an account.
 
+use std::time::Duration;
+
 use domain::orders::report::{Fact, Report, VenueStatus};
 use futures_util::StreamExt;
-use serde_json::json;
+use serde_json::{Value, json};
+use tokio::time::sleep;
+use venue::limits::{EVENTS_SILENCE_MAX, STANDBY_CONNECT_INTERVAL};
 use venue::{Event, Events, Exchange, Signal};
 
+use crate::lines::Line;
 use crate::world::{FOREIGN_SYMBOL, OPEN, World, client, named};
 
 async fn next(events: &mut Events) -> Vec<Report> {
@@ -50,7 +55,7 @@ async fn unreadable_event_is_skipped() {
 async fn idle_stream_survives_until_exchange_shutdown() {
     let world = World::new().await;
     let mut events = world.account.events().await.expect("the exchange takes a subscription");
-    let idle = tokio::time::timeout(std::time::Duration::from_secs(600), events.next()).await;
+    let idle = tokio::time::timeout(Duration::from_secs(600), events.next()).await;
     assert!(idle.is_err(), "{idle:?}");
     world.operate("POST", "/maintenance", json!({"on": true})).await;
     assert!(events.next().await.expect("the reason is told").is_err());
@@ -64,7 +69,7 @@ async fn banned_subscription_reports_the_ban() {
     let fault = json!({"on": "request", "match": {"ws_method": "userDataStream.subscribe.signature"}, "do": {"answer": banned}});
     world.operate("POST", "/faults", json!({"faults": [fault]})).await;
     let error = world.account.events().await.err().expect("the exchange refuses");
-    assert_eq!(error.signal, Signal::Banned(std::time::Duration::from_secs(120)));
+    assert_eq!(error.signal, Signal::Banned(Duration::from_secs(120)));
 }
 
 #[tokio::test(start_paused = true)]
@@ -74,4 +79,46 @@ async fn subscription_reports_weight_limit() {
     assert_eq!(world.account.allowance().weight_per_minute, 6_000, "unless the exchange says otherwise");
     drop(world.account.events().await.expect("the exchange takes a subscription"));
     assert_eq!(world.account.allowance().weight_per_minute, 1_200);
+}
+
+/// Calls `stand_by` as a standby does, for this many seconds. Returns the number of connections that it opened.
+async fn stand_by(world: &World, seconds: u64) -> usize {
+    let before = world.lines.dialed.lock().len();
+    for _ in 0..seconds / 5 {
+        world.account.stand_by().await;
+        sleep(Duration::from_secs(5)).await;
+    }
+    world.lines.dialed.lock().len() - before
+}
+
+#[tokio::test(start_paused = true)]
+async fn subscription_takes_the_standby_connection() {
+    let world = World::new().await;
+    assert_eq!(stand_by(&world, 250).await, 1, "the pings are answered");
+    let usage = world.operate("GET", "/usage", Value::Null).await;
+    assert_eq!(usage["requests"], json!({"GET /api/v3/time": 1}));
+    world.lines.dialed.lock().clear();
+    let mut events = world.account.events().await.expect("the exchange takes a subscription");
+    assert_eq!(world.lines.dialed.lock().len(), 0);
+    world.account.place(&world.limit_buy(1), OPEN).await;
+    assert_eq!(status(&next(&mut events).await), &VenueStatus::Open);
+}
+
+#[tokio::test(start_paused = true)]
+async fn dead_standby_connection_is_not_used() {
+    for (line, seconds) in [(Line::Works, 0), (Line::Forgets, EVENTS_SILENCE_MAX.as_secs() + 5)] {
+        let world = World::new().await;
+        world.account.stand_by().await;
+        world.lines.set("sim", line).await;
+        stand_by(&world, seconds).await;
+        assert!(world.account.events().await.is_ok(), "{line:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn refused_standby_waits_before_connecting_again() {
+    let world = World::new().await;
+    world.operate("POST", "/firewall", json!({"block": "websockets"})).await;
+    assert_eq!(stand_by(&world, STANDBY_CONNECT_INTERVAL.as_secs()).await, 1);
+    assert_eq!(stand_by(&world, 5).await, 1);
 }

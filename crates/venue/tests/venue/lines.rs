@@ -5,11 +5,13 @@ use std::collections::BTreeMap;
 use std::future::pending;
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, copy_bidirectional, duplex};
 use tokio::sync::watch;
+use tokio::time::sleep;
 use venue::{Connect, Endpoint, Socket};
 use venue_sim::memory::Memory;
 
@@ -21,6 +23,8 @@ pub(crate) enum Line {
     Refuses,
     /// Drops all packets.
     Silent,
+    /// Drops all packets of its open connections, and takes new ones: a NAT that has lost its table.
+    Forgets,
     /// Answers each request itself, with a body of this size.
     Answers { status: u16, bytes: usize },
 }
@@ -30,17 +34,24 @@ pub(crate) struct Lines {
     by_host: Mutex<BTreeMap<String, watch::Sender<Line>>>,
     /// The host of each attempt to connect.
     pub(crate) dialed: Mutex<Vec<String>>,
+    /// Time for the handshakes of TCP and TLS.
+    pub(crate) handshake: Mutex<Duration>,
 }
 
 impl Lines {
     pub(crate) fn new(exchange: Memory) -> Arc<Self> {
-        Arc::new(Self { exchange, by_host: Mutex::default(), dialed: Mutex::default() })
+        Arc::new(Self {
+            exchange,
+            by_host: Mutex::default(),
+            dialed: Mutex::default(),
+            handshake: Mutex::default(),
+        })
     }
 
     pub(crate) async fn set(&self, host: &str, line: Line) {
         self.by_host.lock().entry(host.into()).or_default().send_replace(line);
         // Under paused time this returns when the open connections have seen the change.
-        tokio::time::sleep(std::time::Duration::from_millis(1)).await;
+        sleep(Duration::from_millis(1)).await;
     }
 }
 
@@ -50,12 +61,20 @@ impl Connect for Lines {
         let changes = self.by_host.lock().entry(to.host).or_default().subscribe();
         let (line, (near, far)) = (*changes.borrow(), duplex(1 << 16));
         match line {
-            Line::Works => drop(tokio::spawn(carry(far, self.exchange.connect("nodes"), changes))),
+            Line::Works | Line::Forgets => {
+                drop(tokio::spawn(carry(far, self.exchange.connect("nodes"), changes)))
+            }
             Line::Refuses => return Box::pin(async { Err(io::ErrorKind::ConnectionRefused.into()) }),
             Line::Silent => return Box::pin(pending()),
             Line::Answers { status, bytes } => drop(tokio::spawn(answer(far, status, bytes))),
         }
-        Box::pin(async { Ok(Box::new(near) as Box<dyn Socket>) })
+        let handshake = *self.handshake.lock();
+        Box::pin(async move {
+            if !handshake.is_zero() {
+                sleep(handshake).await;
+            }
+            Ok(Box::new(near) as Box<dyn Socket>)
+        })
     }
 }
 
@@ -65,7 +84,7 @@ async fn carry(mut node: DuplexStream, mut exchange: impl Socket, mut changes: w
         _ = changes.changed() => {}
         _ = copy_bidirectional(&mut node, &mut exchange) => {}
     }
-    let _ = changes.wait_for(|line| *line != Line::Silent).await;
+    let _ = changes.wait_for(|line| !matches!(line, Line::Silent | Line::Forgets)).await;
 }
 
 async fn answer(mut node: DuplexStream, status: u16, bytes: usize) -> io::Result<()> {
