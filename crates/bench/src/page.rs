@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use ::tests::suite;
 use anyhow::{Context, Result, ensure};
 
 /// Environment variable with the commit and the profile of the measured program.
@@ -14,7 +15,7 @@ pub(crate) fn build(is_for_page: bool) -> Result<String> {
         build.is_some() || !is_for_page,
         "--page must name the build in TENURE_BIN; set {BUILD} to its commit and profile"
     );
-    Ok(build.unwrap_or_else(|| tests::suite::binary().display().to_string()))
+    Ok(build.unwrap_or_else(|| suite::binary().display().to_string()))
 }
 
 /// Returns the path of the page.

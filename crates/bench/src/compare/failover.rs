@@ -1,7 +1,7 @@
 //! Time from the failure of a leader to the next acknowledged write, and to the next order at the exchange.
 //!
-//! The client must not be what is measured. It is connected to both followers before the failure, and starts a new write every
-//! 2 ms without waiting for earlier ones: a write that was forwarded to the dead leader may hang for seconds.
+//! The client must not be what is measured. It is connected to both followers before the failure, and keeps starting new
+//! writes without waiting for earlier ones: a write that was forwarded to the dead leader may hang for seconds.
 
 use std::path::Path;
 use std::time::{Duration, Instant, SystemTime};
@@ -10,7 +10,7 @@ use anyhow::{Context, Result, ensure};
 use rustix::process::Signal;
 use tests::{grpc, http, process, wait};
 use tokio::task::{JoinSet, yield_now};
-use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
+use tokio::time::{sleep, sleep_until, timeout};
 use tonic::transport::Channel;
 
 use super::load::HANG;
@@ -22,6 +22,10 @@ use crate::take_over::desk::{Desk, Size};
 use crate::take_over::orders::Kind;
 
 const ATTEMPT_INTERVAL: Duration = Duration::from_millis(2);
+
+/// Divisor of the time since the failure that gives the interval, once that is longer. In a slow failover, hundreds of pending
+/// writes would delay the election.
+const ATTEMPT_INTERVAL_DIVISOR: u32 = 50;
 
 /// Time for which the whole cluster runs before each failure.
 const SETTLE_TIME: Duration = Duration::from_millis(500);
@@ -106,16 +110,16 @@ async fn fail_over(
             }
         }
     }
-    let (mut attempts, mut ticks, mut turn) = (JoinSet::<Result<()>>::new(), interval(ATTEMPT_INTERVAL), 0);
-    ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
+    let (mut attempts, mut due, mut turn) = (JoinSet::<Result<()>>::new(), failed, 0);
     loop {
         tokio::select! {
             biased;
             Some(ended) = attempts.join_next() => if ended?.is_ok() {
                 return Ok((failed_at, millis(failed.elapsed())));
             },
-            _ = ticks.tick() => {
+            () = sleep_until(due.into()) => {
                 ensure!(failed.elapsed() < HANG, "no write was acknowledged within {HANG:?}");
+                due = Instant::now() + ATTEMPT_INTERVAL.max(failed.elapsed() / ATTEMPT_INTERVAL_DIVISOR);
                 turn = 1 - turn;
                 let mut client = client(followers[turn].clone());
                 attempts.spawn_local(async move { client.call(Operation::Write).await });
