@@ -9,14 +9,15 @@
 //!
 //! Modules in reading order: [`environment`] (clocks, connections, tasks), [`options`] and [`limits`], `replica` (the
 //! interface), `watch` and `journal` (reports of applied entries), `write`, `read`, `storage`, [`archive`] (closed orders in
-//! the history), `peer` (network), `leader` (log time and tenure), `admin` (changes of the group), `health`, `offline`,
-//! `activity` (log lines and traces).
+//! the history), `peer` (network), `leader` (log time and tenure), `failover`, `admin` (changes of the group), `health`,
+//! `offline`, `activity` (log lines and traces).
 
 mod activity;
 mod admin;
 pub mod archive;
 pub mod environment;
 mod error;
+mod failover;
 mod health;
 mod journal;
 mod leader;

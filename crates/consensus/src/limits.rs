@@ -76,6 +76,15 @@ pub const RETRY_PAUSE: Duration = Duration::from_millis(20);
 /// Pause before a stream to a peer is opened again.
 pub const REOPEN_PAUSE: Duration = Duration::from_millis(50);
 
+/// Heartbeat intervals without a message after which a follower suspects its leader.
+pub const SILENT_HEARTBEATS_MAX: u32 = 6;
+
+/// Interval at which a follower that suspects its leader asks the other voters.
+pub const SUSPICION_INTERVAL: Duration = Duration::from_millis(10);
+
+/// First pause between two probes of a leader whose stream has ended. It doubles until the leader is heard again.
+pub const PROBE_PAUSE_MIN: Duration = Duration::from_millis(1);
+
 /// Time limit for a new connection to a peer.
 pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 

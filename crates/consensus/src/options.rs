@@ -28,8 +28,9 @@ pub struct Options {
     pub pid: u32,
 }
 
-/// Timeouts that detect a failed leader. A follower stands for election after `election_max` plus a random time between
-/// `election_min` and `election_max`, so after 0.6 to 0.8 s with [`Timeouts::LAN`].
+/// Timeouts that detect a failed leader. A follower suspects it after six heartbeats of silence. Unless a majority agrees, the
+/// follower stands for election after `election_max` plus a random time between `election_min` and `election_max`, so after
+/// 0.6 to 0.8 s with [`Timeouts::LAN`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Timeouts {
     pub heartbeat: Duration,
@@ -38,7 +39,7 @@ pub struct Timeouts {
 }
 
 impl Timeouts {
-    /// For nodes in one room, on one switch. Measured: 0.5 to 0.7 s from a kill to the next write.
+    /// For nodes in one room, on one switch.
     pub const LAN: Self = Self::from_ms(50, 200, 400);
     /// For busy or virtual machines with pauses of some 100 ms.
     pub const ROBUST: Self = Self::from_ms(100, 400, 800);

@@ -18,6 +18,7 @@ use wire::{peer, v1};
 
 use crate::activity::Traces;
 use crate::environment::{BoxFuture, Environment};
+use crate::failover::signs::Signs;
 use crate::health::space::VoterSpace;
 use crate::health::withdrawal::Fault;
 use crate::journal::Journal;
@@ -261,60 +262,5 @@ impl Shared {
         let mut applied = self.applied.subscribe();
         // The sender lives in `self`, so the wait can only end by the condition.
         applied.wait_for(|applied| applied.index >= index).await.expect("the sender is in self");
-    }
-}
-
-/// The last signs of life of a leader, as this node saw them. The duration of a failover is measured from here.
-#[derive(Default)]
-pub(crate) struct Signs(Mutex<LastSigns>);
-
-#[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct LastSigns {
-    pub(crate) leader: Option<NodeId>,
-    /// When the leader was last heard, on the monotonic clock.
-    pub(crate) heard_ns: u64,
-    /// Whether the leader's stream of entries has ended since.
-    pub(crate) broken: bool,
-    /// When the leader asked this node to take over. It may go on for a moment and be heard after that.
-    pub(crate) handed_over_ns: Option<u64>,
-}
-
-impl Signs {
-    pub(crate) fn heard(&self, leader: u64, now_ns: u64) {
-        let mut signs = self.0.lock();
-        let leader = Some(NodeId(leader));
-        let handed_over_ns = signs.handed_over_ns.filter(|_| signs.leader == leader);
-        *signs = LastSigns { leader, heard_ns: now_ns, broken: false, handed_over_ns };
-    }
-
-    pub(crate) fn broken(&self, leader: u64) {
-        let mut signs = self.0.lock();
-        if signs.leader == Some(NodeId(leader)) {
-            signs.broken = true;
-        }
-    }
-
-    pub(crate) fn handed_over(&self, now_ns: u64) {
-        self.0.lock().handed_over_ns = Some(now_ns);
-    }
-
-    pub(crate) fn get(&self) -> LastSigns {
-        *self.0.lock()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn leader_may_be_heard_after_hand_over() {
-        let signs = Signs::default();
-        signs.heard(1, 10);
-        signs.handed_over(20);
-        signs.heard(1, 30);
-        assert_eq!(signs.get().handed_over_ns, Some(20));
-        signs.heard(2, 40);
-        assert_eq!(signs.get().handed_over_ns, None);
     }
 }

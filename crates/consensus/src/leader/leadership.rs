@@ -13,8 +13,9 @@ use openraft::async_runtime::watch::WatchReceiver;
 use openraft::errors::Fatal;
 use tokio::time::sleep;
 
+use crate::failover::signs::LastSigns;
 use crate::limits::{RETRY_PAUSE, TRANSFER_TIMEOUT};
-use crate::shared::{LastSigns, Leadership, Shared};
+use crate::shared::{Leadership, Shared};
 use crate::storage::raft::Raft;
 use crate::write::sequencer::Sequencer;
 use crate::write::verdict::Verdict;
@@ -126,7 +127,7 @@ impl Attempt {
     /// soon as it has applied everything.
     fn tenure(&self, shared: &Shared, term: u64, last: Option<Tenure>) -> Tenure {
         let now_ns = shared.environment.clock.monotonic_ns();
-        let LastSigns { leader, heard_ns, broken, handed_over_ns } = self.signs;
+        let LastSigns { leader, heard_ns, broken, handed_over_ns, .. } = self.signs;
         let from_ns = if leader.is_some() { heard_ns } else { self.detected_ns };
         let since_ms = |ns: u64| Duration::from_nanos(ns.saturating_sub(from_ns)).as_millis() as u64;
         let handed_over = handed_over_ns.is_some_and(|asked_ns| {

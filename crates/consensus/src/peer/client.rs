@@ -22,8 +22,10 @@ use openraft::raft::{
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use store::Wal;
+use tokio::sync::mpsc;
 use tokio::time::{sleep, timeout};
-use tonic::{Code, Status};
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::{Code, Status, Streaming};
 use wire::peer;
 
 use super::channels::{ConnectionPurpose, PeerClient};
@@ -49,7 +51,7 @@ impl Network {
 
     fn connection(&self, target: u64, contact: &Contact, entries: ConnectionPurpose) -> Connection {
         let (shared, wal) = (self.shared.clone(), self.wal.clone());
-        Connection { shared, wal, target, address: contact.peer.clone(), entries }
+        Connection { shared, wal, target, address: contact.peer.clone(), entries, heartbeats: None }
     }
 }
 
@@ -77,6 +79,8 @@ pub(crate) struct Connection {
     address: String,
     /// The lane that `stream_append` uses.
     entries: ConnectionPurpose,
+    /// The open stream of heartbeats, between two of them.
+    heartbeats: Option<(mpsc::Sender<peer::AppendRequest>, Streaming<peer::AppendResponse>)>,
 }
 
 impl Connection {
@@ -89,6 +93,27 @@ impl Connection {
 
     fn route(&self) -> peer::Route {
         self.shared.route(self.target)
+    }
+
+    /// Sends one heartbeat. The stream is kept only after a success, so that no answer is taken for that of a later heartbeat.
+    /// openraft drops the call after one heartbeat interval.
+    async fn heartbeat(&mut self, request: peer::AppendRequest) -> Appended {
+        let (requests, mut responses) = match self.heartbeats.take() {
+            Some((requests, responses)) => {
+                requests.try_send(request).map_err(|_| unanswered("heartbeat"))?;
+                (requests, responses)
+            }
+            None => {
+                let (requests, later) = mpsc::channel(1);
+                let all = stream::iter([request]).chain(ReceiverStream::new(later));
+                (requests, self.client(self.entries)?.append(all).await.map_err(rpc_error)?.into_inner())
+            }
+        };
+        let response =
+            responses.message().await.map_err(rpc_error)?.ok_or_else(|| unanswered("heartbeat"))?;
+        let appended = convert::appended_from_wire(response).map_err(rpc_error)?;
+        self.heartbeats = appended.is_ok().then_some((requests, responses));
+        Ok(appended)
     }
 }
 
@@ -103,13 +128,17 @@ impl NetStreamAppend<TypeConfig> for Connection {
     {
         Box::pin(async move {
             let route = self.route();
-            let sent_all = Arc::new(AtomicBool::new(false));
             let shared = self.shared.clone();
-            let requests = input.map(move |request| {
+            let mut requests = input.map(move |request| {
                 let committed = request.leader_commit.as_ref().map_or(0, |id| id.index);
                 shared.known.fetch_max(committed, Ordering::Release);
                 convert::append_to_wire(route.clone(), request)
             });
+            if self.entries != ConnectionPurpose::Entries {
+                let request = requests.next().await.ok_or_else(|| unanswered("heartbeat"))?;
+                return Ok(Box::pin(stream::iter([self.heartbeat(request).await])) as BoxStream<'s, Appended>);
+            }
+            let sent_all = Arc::new(AtomicBool::new(false));
             let requests = then_last(requests, {
                 let sent_all = sent_all.clone();
                 move || {
@@ -126,14 +155,10 @@ impl NetStreamAppend<TypeConfig> for Connection {
                 let asks = follows_on_purged(&wal, request);
                 std::future::ready(!(std::mem::replace(&mut asked, asks) && asks))
             });
-            let awaited = self.shared.as_leader.awaited.subscribe();
-            let requests = match self.entries {
-                ConnectionPurpose::Entries => delay_commits(requests, awaited).left_stream(),
-                _ => requests.right_stream(),
-            };
+            let requests = delay_commits(requests, self.shared.as_leader.awaited.subscribe());
             let mut client = self.client(self.entries)?;
             // A long-lived stream has no deadline of its own: keepalive breaks it when the peer is frozen. Only its
-            // opening, and the whole of a heartbeat, have a time limit.
+            // opening has a time limit.
             let opened = timeout(option.hard_ttl(), client.append(requests)).await;
             let responses =
                 match opened.map_err(|_| unanswered("append")).and_then(|opened| opened.map_err(rpc_error)) {
@@ -141,26 +166,17 @@ impl NetStreamAppend<TypeConfig> for Connection {
                     Err(error) => {
                         // openraft pauses when it next takes a request from `input`, which a refused connection never
                         // reaches. Without this pause it would try again many thousand times a second.
-                        if self.entries == ConnectionPurpose::Entries {
-                            sleep(REOPEN_PAUSE).await;
-                        }
+                        sleep(REOPEN_PAUSE).await;
                         return Err(error);
                     }
                 };
             let decode = |response: Result<peer::AppendResponse, Status>| {
                 response.and_then(convert::appended_from_wire).map_err(rpc_error)
             };
-            let responses = responses.map(decode);
-            if self.entries == ConnectionPurpose::Entries {
-                // A peer that stops ends its side cleanly. openraft would open the next stream at once, again and
-                // again; an error makes it pause.
-                let stopped =
-                    move || (!sent_all.load(Ordering::Relaxed)).then(|| Err(unanswered("all entries")));
-                return Ok(Box::pin(then_last(responses, stopped)) as BoxStream<'s, Appended>);
-            }
-            let all = timeout(option.hard_ttl(), responses.collect::<Vec<_>>()).await;
-            let all = all.map_err(|_| unanswered("heartbeat"))?;
-            Ok(Box::pin(stream::iter(all)) as BoxStream<'s, Appended>)
+            // A peer that stops ends its side cleanly. openraft would open the next stream at once, again and again; an
+            // error makes it pause.
+            let stopped = move || (!sent_all.load(Ordering::Relaxed)).then(|| Err(unanswered("all entries")));
+            Ok(Box::pin(then_last(responses.map(decode), stopped)) as BoxStream<'s, Appended>)
         })
     }
 }

@@ -1,12 +1,14 @@
 //! Network between the nodes of one group: the client side, which openraft and the forwarding of commands use, and the
 //! server side.
 
-mod channels;
+mod appends;
+pub(crate) mod channels;
 mod client;
 mod commit_notice_delay;
 mod convert;
 pub(crate) mod incoming;
 mod refusals;
+mod route_check;
 mod server;
 mod snapshot;
 

@@ -1,28 +1,28 @@
 //! The server side of the peer network: Raft messages, forwarded commands, reads, changes of the group, and history
 //! files. Every request is checked for the cluster and the node that it is meant for.
 //!
-//! `replica/serve.rs` starts it with the node, and the other nodes call it. A wrong request is refused with the reason, and
-//! counted. While this node has not asked about its own past, votes and entries wait.
+//! `replica/serve.rs` starts it with the node, and the other nodes call it. While this node has not asked about its own
+//! past, votes and entries wait.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use domain::{Command, NodeId};
-use futures_util::{Stream, StreamExt};
+use futures_util::StreamExt;
 use observe::{Span, SpanKind, Trace};
 use openraft::base::BoxStream;
 use prost::Message;
 use store::Wal;
-use tokio::time::Instant;
 use tonic::{Request, Response, Status, Streaming};
 use wire::peer::{self, peer_service_server::PeerService};
 use wire::v1;
 
+use super::appends::appends;
 use super::convert;
 use super::snapshot::receive;
 use crate::admin::Admin;
 use crate::environment::Remote;
-use crate::health::fault_check;
+use crate::failover::detector::Detector;
 use crate::limits::{BATCH_BYTES_MAX, BATCH_COMMANDS_MAX, SUBMISSIONS_WAITING_MAX};
 use crate::read::reads::Reads;
 use crate::read::rounds;
@@ -30,7 +30,6 @@ use crate::shared::Shared;
 use crate::storage::machine::decode_meta;
 use crate::storage::raft::Raft;
 use crate::storage::sealed::HistoryFiles;
-use crate::types::TypeConfig;
 use crate::write::backlog::size;
 use crate::write::link;
 use crate::write::sequencer::Sequencer;
@@ -44,55 +43,9 @@ pub(crate) struct Peer {
     pub(crate) reads: Reads,
     pub(crate) snapshots: Arc<store::Snapshots>,
     pub(crate) admin: Admin,
+    pub(crate) detector: Detector,
     pub(crate) sealed: Arc<HistoryFiles>,
     pub(crate) receiving: tokio::sync::Mutex<()>,
-}
-
-impl Shared {
-    /// Rejects a request that is meant for another cluster or node, or sent under the id of another node. Returns the
-    /// sender of a valid one.
-    fn check(&self, remote: &Remote, route: Option<&peer::Route>) -> Result<u64, Status> {
-        let route = route.ok_or_else(|| convert::missing("route"))?;
-        self.check_sender(remote, route)?;
-        let refuse = |why: String| {
-            self.metrics.peer_requests_refused.add(1);
-            Err(Status::failed_precondition(why))
-        };
-        let node = self.node;
-        let Some(cluster_id) = self.cluster_id.get() else {
-            if route.to == node.0 {
-                *self.claimed_at.lock() = Some(Instant::now());
-            }
-            return refuse(format!(
-                "node {node} has an empty data directory and belongs to no cluster; if it was a member before, \
-                 remove it and add it under a new id"
-            ));
-        };
-        if self.replaced.iter().any(|replaced| route.cluster_id == replaced[..]) {
-            self.metrics.peer_requests_refused.add(1);
-            return Err(fault_check::replaced(self));
-        }
-        if let Some(fault) = self.withdrawal.borrow().fault.filter(|fault| fault.is_for_good()) {
-            return refuse(format!("node {node} is out of service: {fault}"));
-        }
-        if route.cluster_id != cluster_id[..] {
-            return refuse(format!("node {node} belongs to another cluster"));
-        }
-        if route.to != node.0 {
-            return refuse(format!(
-                "this is node {node}, not node {}: check the members' peer addresses",
-                route.to
-            ));
-        }
-        Ok(route.from)
-    }
-
-    fn check_sender(&self, remote: &Remote, route: &peer::Route) -> Result<(), Status> {
-        remote.check_node(NodeId(route.from)).map_err(|why| {
-            self.metrics.peer_requests_refused.add(1);
-            Status::permission_denied(why)
-        })
-    }
 }
 
 /// Returns the other end of the connection of a request, and marks that connection as in use.
@@ -146,6 +99,14 @@ impl PeerService for Peer {
         let response = self.raft.pre_vote(convert::vote_request_from_wire(request)?).await;
         let response = response.map_err(|error| Status::unavailable(error.to_string()))?;
         Ok(Response::new(convert::vote_response_to_wire(&response)))
+    }
+
+    async fn suspect(
+        &self,
+        request: Request<peer::SuspectRequest>,
+    ) -> Result<Response<peer::SuspectResponse>, Status> {
+        self.shared.check(&remote(&request), request.get_ref().route.as_ref())?;
+        Ok(Response::new(self.detector.answer(request.get_ref().term).await))
     }
 
     async fn transfer_leader(
@@ -372,49 +333,4 @@ fn without_trading(status: v1::StatusResponse) -> v1::StatusResponse {
         proven_term,
         ..Default::default()
     }
-}
-
-/// Returns the leader's messages, checked, until the stream ends or one of them is invalid. The end of a stream with
-/// entries is recorded, to distinguish a crashed leader from a silent one.
-fn appends(
-    shared: Arc<Shared>,
-    remote: Remote,
-    requests: Streaming<peer::AppendRequest>,
-) -> impl Stream<Item = openraft::raft::AppendEntriesRequest<TypeConfig>> + Send + 'static {
-    struct Open {
-        shared: Arc<Shared>,
-        remote: Remote,
-        requests: Streaming<peer::AppendRequest>,
-        /// The leader whose entries came over this stream. A stream of heartbeats has none, because it ends regularly.
-        sender: Option<u64>,
-    }
-    impl Drop for Open {
-        fn drop(&mut self) {
-            if let Some(sender) = self.sender {
-                self.shared.signs.broken(sender);
-            }
-        }
-    }
-    let open = Open { shared, remote, requests, sender: None };
-    futures_util::stream::unfold(open, |mut open| async move {
-        let request = match open.requests.message().await {
-            Ok(Some(request)) => request,
-            Ok(None) | Err(_) => return None,
-        };
-        let from = open.shared.check(&open.remote, request.route.as_ref());
-        let decoded = from.and_then(|from| Ok((from, convert::append_from_wire(request)?)));
-        match decoded {
-            Ok((from, request)) => {
-                open.shared.signs.heard(from, open.shared.environment.clock.monotonic_ns());
-                if !request.entries.is_empty() {
-                    open.sender = Some(from);
-                }
-                Some((request, open))
-            }
-            Err(status) => {
-                open.shared.refusals.log(&status, open.shared.environment.clock.monotonic_ns());
-                None
-            }
-        }
-    })
 }

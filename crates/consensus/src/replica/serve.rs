@@ -6,6 +6,7 @@ use wire::peer::peer_service_server::PeerServiceServer;
 
 use super::Replica;
 use crate::environment::{Accepted, BoxFuture};
+use crate::failover::detector::Detector;
 use crate::limits::{KEEPALIVE_INTERVAL, KEEPALIVE_TIMEOUT, PEER_MESSAGE_BYTES_MAX, RESET_STREAMS_MAX};
 use crate::peer::Peer;
 use crate::peer::incoming::Incoming;
@@ -43,6 +44,7 @@ impl Replica {
             sequencer: self.sequencer.clone(),
             reads: self.reads.clone(),
             snapshots: self.snapshots.clone(),
+            detector: Detector { admin: self.admin.clone(), wal: self.wal.clone() },
             admin: self.admin.clone(),
             sealed: self.sealed.clone(),
             receiving: tokio::sync::Mutex::default(),

@@ -9,6 +9,7 @@ use super::Replica;
 use crate::Error;
 use crate::admin::Admin;
 use crate::environment::{BoxFuture, Environment};
+use crate::failover::detector::Detector;
 use crate::health::withdrawal::Fault;
 use crate::health::{fault_check, voters, watchdog};
 use crate::leader::{leadership, ticks, wall_clock};
@@ -116,6 +117,7 @@ impl Replica {
         };
         let task = |name, task| shared.environment.spawn.task(name, task);
         task("leadership", Box::pin(leadership::follow(shared.clone(), raft.clone(), sequencer.clone())));
+        task("failure detector", Box::pin(Detector { admin: admin.clone(), wal: wal.clone() }.run()));
         task("apply watchdog", Box::pin(watchdog::watch_apply(shared.clone(), raft.clone())));
         task("voters", Box::pin(voters::watch_voters(shared.clone(), raft.clone())));
         task("ticks", Box::pin(ticks::tick(shared.clone(), sequencer.clone())));

@@ -36,9 +36,8 @@ async fn dead_leader_is_replaced_without_loss() {
         world.kill(leader).await;
         let (started, term) = (Instant::now(), world.replica(other).status().term);
         assert_eq!(world.increment(other, "n").await, 2 * round);
-        // Election timeouts are random, so a vote can split. Each election has a term of its own.
         let (took, elections) = (started.elapsed(), world.replica(other).status().term - term);
-        assert!(took < Duration::from_secs(elections), "{elections} elections took {took:?}");
+        assert!(took < Duration::from_millis(50) && elections == 1, "{elections} elections took {took:?}");
         world.start(leader).await;
         world.agree().await;
     }

@@ -4,6 +4,7 @@
 
 mod audits;
 mod bounds;
+mod evidence;
 mod expiry;
 mod failover;
 mod guards;

@@ -410,6 +410,18 @@ impl World {
         let _ = timeout(Duration::from_secs(5), node.replica.halt()).await;
     }
 
+    /// Kills a node and starts it again before its old connections break.
+    #[allow(dead_code, reason = "the tests of `controller` have this world too")]
+    pub async fn restart_unseen(&mut self, id: u64) {
+        self.isolate(id);
+        let old = std::mem::take(&mut *self.wires.pumps.lock());
+        self.kill(id).await;
+        self.start(id).await;
+        self.wires.pumps.lock().extend(old);
+        self.nodes.keys().for_each(|other| self.break_connections(id, *other));
+        self.heal();
+    }
+
     /// Replaces the disk of a node with an empty one.
     pub fn wipe(&mut self, id: u64) {
         self.disks.insert(id, FaultyDisk::new(id));

@@ -1,0 +1,90 @@
+//! The last signs of life of a leader, as this node saw them.
+//!
+//! `peer/server.rs` records them. A suspicion follows from them (`detector.rs`), and the duration of a failover is measured from
+//! them (`leader/leadership.rs`).
+
+use domain::NodeId;
+use tokio::sync::watch;
+
+/// Wakes its subscribers at every change, except at a message of a leader that was in no doubt.
+#[derive(Default)]
+pub(crate) struct Signs(watch::Sender<LastSigns>);
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct LastSigns {
+    pub(crate) leader: Option<NodeId>,
+    term: u64,
+    /// When the leader was last heard, on the monotonic clock.
+    pub(crate) heard_ns: u64,
+    /// Whether a stream from the leader has ended since.
+    pub(crate) broken: bool,
+    /// The term whose leader this node has suspected since.
+    pub(crate) suspected: Option<u64>,
+    /// When the leader asked this node to take over. It may go on for a moment and be heard after that.
+    pub(crate) handed_over_ns: Option<u64>,
+}
+
+impl Signs {
+    /// Records a message of the leader of `term`. A deposed leader that does not know it yet is ignored.
+    pub(crate) fn heard(&self, leader: NodeId, term: u64, now_ns: u64) {
+        self.0.send_if_modified(|signs| {
+            if term < signs.term {
+                return false;
+            }
+            let leader = Some(leader);
+            let handed_over_ns = signs.handed_over_ns.filter(|_| signs.leader == leader);
+            let heard = LastSigns { leader, term, heard_ns: now_ns, handed_over_ns, ..LastSigns::default() };
+            let before = std::mem::replace(signs, heard);
+            before.broken || before.suspected.is_some()
+        });
+    }
+
+    pub(crate) fn broken(&self, leader: NodeId) {
+        self.0.send_modify(|signs| signs.broken |= signs.leader == Some(leader));
+    }
+
+    /// Records a suspicion. The next message of a leader ends it.
+    pub(crate) fn suspect(&self, term: u64) {
+        self.0.send_modify(|signs| signs.suspected = Some(term));
+    }
+
+    pub(crate) fn handed_over(&self, now_ns: u64) {
+        self.0.send_modify(|signs| signs.handed_over_ns = Some(now_ns));
+    }
+
+    pub(crate) fn get(&self) -> LastSigns {
+        *self.0.borrow()
+    }
+
+    pub(crate) async fn wait_for(&self, condition: impl FnMut(&LastSigns) -> bool) {
+        // The sender is in `self`.
+        let _ = self.0.subscribe().wait_for(condition).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn leader_may_be_heard_after_hand_over() {
+        let signs = Signs::default();
+        signs.heard(NodeId(1), 1, 10);
+        signs.handed_over(20);
+        signs.heard(NodeId(1), 1, 30);
+        assert_eq!(signs.get().handed_over_ns, Some(20));
+        signs.heard(NodeId(2), 2, 40);
+        assert_eq!(signs.get().handed_over_ns, None);
+    }
+
+    #[test]
+    fn deposed_leader_ends_no_suspicion() {
+        let signs = Signs::default();
+        signs.heard(NodeId(2), 2, 10);
+        signs.suspect(2);
+        signs.heard(NodeId(1), 1, 20);
+        assert_eq!((signs.get().suspected, signs.get().heard_ns), (Some(2), 10));
+        signs.heard(NodeId(2), 2, 30);
+        assert_eq!(signs.get().suspected, None);
+    }
+}

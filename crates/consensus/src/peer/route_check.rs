@@ -1,0 +1,59 @@
+//! Checks the route of a peer's request: the cluster, the sender and the receiver. A wrong request is refused with the reason, and
+//! counted.
+
+use domain::NodeId;
+use tokio::time::Instant;
+use tonic::Status;
+use wire::peer;
+
+use super::convert;
+use crate::environment::Remote;
+use crate::health::fault_check;
+use crate::shared::Shared;
+
+impl Shared {
+    /// Rejects a request that is meant for another cluster or node, or sent under the id of another node. Returns the
+    /// sender of a valid one.
+    pub(super) fn check(&self, remote: &Remote, route: Option<&peer::Route>) -> Result<u64, Status> {
+        let route = route.ok_or_else(|| convert::missing("route"))?;
+        self.check_sender(remote, route)?;
+        let refuse = |why: String| {
+            self.metrics.peer_requests_refused.add(1);
+            Err(Status::failed_precondition(why))
+        };
+        let node = self.node;
+        let Some(cluster_id) = self.cluster_id.get() else {
+            if route.to == node.0 {
+                *self.claimed_at.lock() = Some(Instant::now());
+            }
+            return refuse(format!(
+                "node {node} has an empty data directory and belongs to no cluster; if it was a member before, \
+                 remove it and add it under a new id"
+            ));
+        };
+        if self.replaced.iter().any(|replaced| route.cluster_id == replaced[..]) {
+            self.metrics.peer_requests_refused.add(1);
+            return Err(fault_check::replaced(self));
+        }
+        if let Some(fault) = self.withdrawal.borrow().fault.filter(|fault| fault.is_for_good()) {
+            return refuse(format!("node {node} is out of service: {fault}"));
+        }
+        if route.cluster_id != cluster_id[..] {
+            return refuse(format!("node {node} belongs to another cluster"));
+        }
+        if route.to != node.0 {
+            return refuse(format!(
+                "this is node {node}, not node {}: check the members' peer addresses",
+                route.to
+            ));
+        }
+        Ok(route.from)
+    }
+
+    pub(super) fn check_sender(&self, remote: &Remote, route: &peer::Route) -> Result<(), Status> {
+        remote.check_node(NodeId(route.from)).map_err(|why| {
+            self.metrics.peer_requests_refused.add(1);
+            Status::permission_denied(why)
+        })
+    }
+}

@@ -1,0 +1,168 @@
+//! Failover by evidence: who replaces a leader how soon, and what is no reason for an election. Times are simulated.
+
+use std::time::Duration;
+
+use consensus::{Change, Timeouts};
+use domain::{Cause, NodeId};
+use tokio::time::{Instant, sleep};
+
+use crate::world::{World, audit};
+
+const HEARTBEAT: Duration = Timeouts::LAN.heartbeat;
+
+/// Longer than any of Raft's timeouts.
+const WHILE: Duration = Duration::from_secs(5);
+
+/// Returns a group whose logs are equal, its leader, and the followers by id.
+async fn group(nodes: u64) -> (World, u64, Vec<u64>) {
+    let world = World::founded(nodes).await;
+    let leader = world.leader().await;
+    world.increment(leader, "n").await;
+    world.agree().await;
+    (world, leader, (1..=nodes).filter(|id| *id != leader).collect())
+}
+
+/// Writes at a node. Returns how long that took, and the number of elections in the meantime.
+async fn next_write(world: &World, at: u64, term: u64) -> (Duration, u64) {
+    let begun = Instant::now();
+    world.increment(at, "n").await;
+    (begun.elapsed(), world.replica(at).status().term - term)
+}
+
+fn cause(world: &World, at: u64) -> Option<Cause> {
+    world.replica(at).local().tenure().map(|tenure| tenure.cause)
+}
+
+/// Also pins what the detector needs from openraft: a follower that hands over to itself is elected without a timeout.
+#[tokio::test(start_paused = true)]
+async fn killed_leader_is_replaced_within_heartbeat() {
+    for nodes in [3, 5] {
+        let (mut world, leader, followers) = group(nodes).await;
+        let term = world.replica(leader).status().term;
+        world.kill(leader).await;
+        let (took, elections) = next_write(&world, followers[1], term).await;
+        assert!(took < HEARTBEAT && elections == 1, "{nodes} nodes: {elections} elections in {took:?}");
+        assert_eq!(world.leader().await, followers[0]);
+        assert_eq!(cause(&world, followers[0]), Some(Cause::Crash));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn restarted_leader_is_replaced_within_heartbeat() {
+    let (mut world, leader, followers) = group(3).await;
+    let term = world.replica(leader).status().term;
+    // The followers learn of the crash only when its port is open again.
+    world.restart_unseen(leader).await;
+    let (took, elections) = next_write(&world, followers[0], term).await;
+    assert!(took < HEARTBEAT && elections == 1, "{elections} elections in {took:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn silent_leader_is_replaced_after_six_heartbeats() {
+    for phase_ms in [0, 20, 40, 70, 90] {
+        let (world, leader, followers) = group(3).await;
+        sleep(Duration::from_millis(1000 + phase_ms)).await;
+        let term = world.replica(leader).status().term;
+        world.isolate(leader);
+        let (took, elections) = next_write(&world, followers[0], term).await;
+        // The last heartbeat came up to one interval before the cut.
+        let expected = HEARTBEAT * 9 / 2..HEARTBEAT * 13 / 2;
+        assert!(expected.contains(&took) && elections == 1, "{elections} elections in {took:?}");
+        let successor = world.leader_among(&followers).await;
+        assert_eq!(cause(&world, successor), Some(Cause::Timeout));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn longer_log_beats_lower_id() {
+    let (mut world, leader, followers) = group(3).await;
+    let term = world.replica(leader).status().term;
+    world.hold(leader, followers[0]);
+    world.increment(leader, "n").await;
+    world.kill(leader).await;
+    let (took, elections) = next_write(&world, followers[0], term).await;
+    assert!(took < HEARTBEAT && elections == 1, "{elections} elections in {took:?}");
+    assert_eq!(world.leader().await, followers[1]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn drained_node_votes_for_the_other() {
+    let (mut world, leader, followers) = group(3).await;
+    let drain = Change::Drain { node: NodeId(followers[0]), undo: false };
+    world.replica(leader).change(drain, audit()).await.expect("drained");
+    world.agree().await;
+    let term = world.replica(leader).status().term;
+    world.kill(leader).await;
+    let (took, elections) = next_write(&world, followers[1], term).await;
+    assert!(took < HEARTBEAT && elections == 1, "{elections} elections in {took:?}");
+    assert_eq!(world.leader().await, followers[1]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn timeouts_elect_when_evidence_comes_late() {
+    let (mut world, leader, followers) = group(3).await;
+    sleep(WHILE).await;
+    world.hold(followers[0], followers[1]);
+    world.kill(leader).await;
+    sleep(WHILE).await;
+    world.heal();
+    assert_eq!(world.increment(followers[0], "n").await, 2);
+}
+
+/// Asserts that the leader keeps its term through a fault.
+async fn keeps_leader(fault: impl AsyncFnOnce(&World, u64, &[u64])) {
+    let (world, leader, followers) = group(3).await;
+    let term = world.replica(leader).status().term;
+    fault(&world, leader, &followers).await;
+    sleep(WHILE).await;
+    world.heal();
+    sleep(WHILE).await;
+    world.agree().await;
+    assert_eq!([1, 2, 3].map(|id| world.replica(id).status().term), [term; 3]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn short_pauses_cause_no_election() {
+    keeps_leader(async |world, leader, _| {
+        for phase_ms in (0..100).step_by(7) {
+            sleep(Duration::from_millis(500 + phase_ms)).await;
+            world.isolate(leader);
+            sleep(4 * HEARTBEAT).await;
+            world.heal();
+        }
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn broken_streams_cause_no_election() {
+    keeps_leader(async |world, leader, followers| {
+        followers.iter().for_each(|follower| world.break_connections(leader, *follower));
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_deaf_follower_causes_no_election() {
+    keeps_leader(async |world, leader, followers| world.hold(leader, followers[0])).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_rejected_follower_causes_no_election() {
+    keeps_leader(async |world, leader, followers| {
+        world.hold(leader, followers[0]);
+        world.refuse_connections(leader);
+        world.break_connections(leader, followers[0]);
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn false_suspicion_loses_no_write() {
+    let (world, leader, followers) = group(3).await;
+    world.refuse_connections(leader);
+    followers.iter().for_each(|follower| world.break_connections(leader, *follower));
+    assert_eq!(world.increment(leader, "n").await, 2);
+    assert_ne!(world.leader_among(&followers).await, leader);
+    assert_eq!(world.increment(followers[0], "n").await, 3);
+}
