@@ -113,6 +113,10 @@ pub const REPLICATION_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// there.
 pub const COMMIT_NEWS_DELAY: Duration = Duration::from_millis(1);
 
+/// Pause between two messages with entries, or two quorum rounds, to a follower that a majority did not need last time. It is the
+/// longest delay of a request if the faster follower stalls.
+pub const SPARE_FOLLOWER_PAUSE: Duration = Duration::from_millis(2);
+
 /// Bytes of log read at once to be applied.
 pub const APPLY_BYTES_MAX: usize = 4 * 1024 * 1024;
 

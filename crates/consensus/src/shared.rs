@@ -27,7 +27,7 @@ use crate::metrics::Metrics;
 use crate::offline::address_overrides::AddressOverrides;
 use crate::options::Options;
 use crate::peer::{Channels, Refusals};
-use crate::types::{Contact, StoredMembership};
+use crate::types::{Contact, StoredMembership, is_majority};
 use crate::write::trading_stop::TradingStops;
 
 /// Position of the last applied entry.
@@ -193,6 +193,12 @@ impl Shared {
             return Some(contact.peer.clone());
         }
         self.membership.read().get_node(&node.0).map(|contact| contact.peer.clone())
+    }
+
+    /// Whether this node and the `others` are a majority of the voters, as applied here. That can be out of date, and proves nothing.
+    pub(crate) fn has_majority_with(&self, others: impl Fn(u64) -> bool) -> bool {
+        let membership = self.membership.read();
+        is_majority(membership.membership().get_joint_config(), |voter| voter == self.node.0 || others(voter))
     }
 
     /// Publishes the users of a state to the edges, if they have changed.

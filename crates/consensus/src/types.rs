@@ -110,6 +110,11 @@ pub(crate) fn committed_leader(term: u64) -> openraft::alias::CommittedLeaderIdO
     leader_id_std::LeaderId::<u64, u64>::new(term, 0).to_committed()
 }
 
+/// Whether the voters that `agree` are a majority of each configuration. There are two while the voters change.
+pub(crate) fn is_majority(configs: &[BTreeSet<u64>], agree: impl Fn(u64) -> bool) -> bool {
+    configs.iter().all(|config| 2 * config.iter().filter(|voter| agree(**voter)).count() > config.len())
+}
+
 pub(crate) fn log_id(term: u64, index: u64) -> LogId {
     LogId::new(committed_leader(term), index)
 }

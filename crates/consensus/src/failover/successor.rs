@@ -6,6 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use wire::peer::SuspectResponse;
 
+use crate::types::is_majority;
+
 /// Returns the fit node with the longest log, then the lowest id, if it can win: it and a majority of each configuration suspect
 /// the leader, and no log of that majority is longer.
 pub(super) fn successor(configs: &[BTreeSet<u64>], answers: &BTreeMap<u64, SuspectResponse>) -> Option<u64> {
@@ -13,9 +15,8 @@ pub(super) fn successor(configs: &[BTreeSet<u64>], answers: &BTreeMap<u64, Suspe
     let fit = answers.iter().filter(|(_, answer)| answer.fit);
     let (node, best) = fit.max_by_key(|(node, answer)| (log(answer), Reverse(**node)))?;
     let would_vote =
-        |voter: &&u64| answers.get(*voter).is_some_and(|answer| answer.suspects && log(answer) <= log(best));
-    let wins = configs.iter().all(|config| 2 * config.iter().filter(would_vote).count() > config.len());
-    (best.suspects && wins).then_some(*node)
+        |voter| answers.get(&voter).is_some_and(|answer| answer.suspects && log(answer) <= log(best));
+    (best.suspects && is_majority(configs, would_vote)).then_some(*node)
 }
 
 #[cfg(test)]

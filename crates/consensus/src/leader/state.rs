@@ -3,10 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use domain::NodeId;
+use parking_lot::Mutex;
 use tokio::sync::watch;
 
 use crate::environment::Environment;
 use crate::leader::clock::LogClock;
+use crate::types::LogId;
 use crate::write::authorized::OrderSink;
 
 pub(crate) struct LeaderState {
@@ -15,6 +17,8 @@ pub(crate) struct LeaderState {
     pub(crate) orders: OrderSink,
     /// The highest index that this node, as the leader, sent to a follower that waits until it has applied it.
     pub(crate) awaited: watch::Sender<u64>,
+    /// The last entry that each follower has acknowledged. It decides only how soon the follower gets the next.
+    pub(crate) acknowledged: Mutex<BTreeMap<u64, LogId>>,
     /// The voters and learners that are up, as this node sees it while it leads.
     pub(crate) voters_up: watch::Sender<Option<BTreeSet<NodeId>>>,
     /// Milliseconds by which the wall clocks of other members are ahead of this node's; empty unless it leads.
@@ -29,6 +33,7 @@ impl LeaderState {
             clock: LogClock::new(environment.clock.clone()),
             orders: OrderSink::default(),
             awaited: watch::Sender::default(),
+            acknowledged: Mutex::default(),
             voters_up: watch::Sender::default(),
             clocks: watch::Sender::default(),
             transfer_refused: watch::Sender::default(),

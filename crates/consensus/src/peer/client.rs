@@ -29,11 +29,11 @@ use tonic::{Code, Status, Streaming};
 use wire::peer;
 
 use super::channels::{ConnectionPurpose, PeerClient};
-use super::commit_notice_delay::delay_commits;
 use super::convert;
+use super::pacing::paced;
 use crate::limits::{REOPEN_PAUSE, SNAPSHOT_INSTALL_TIMEOUT};
 use crate::shared::Shared;
-use crate::types::{Contact, TypeConfig, Vote};
+use crate::types::{Contact, LogId, TypeConfig, Vote};
 
 type Appended = Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>;
 
@@ -93,6 +93,15 @@ impl Connection {
 
     fn route(&self) -> peer::Route {
         self.shared.route(self.target)
+    }
+
+    /// Records that the peer has the log up to `id`, and whether a majority had that much before it.
+    fn record_acknowledgement(&self, id: LogId, is_spare: &AtomicBool) {
+        let mut acknowledged = self.shared.as_leader.acknowledged.lock();
+        if acknowledged.insert(self.target, id) != Some(id) {
+            let has_it = |node: u64| node != self.target && acknowledged.get(&node) >= Some(&id);
+            is_spare.store(self.shared.has_majority_with(has_it), Ordering::Relaxed);
+        }
     }
 
     /// Sends one heartbeat. The stream is kept only after a success, so that no answer is taken for that of a later heartbeat.
@@ -155,7 +164,8 @@ impl NetStreamAppend<TypeConfig> for Connection {
                 let asks = follows_on_purged(&wal, request);
                 std::future::ready(!(std::mem::replace(&mut asked, asks) && asks))
             });
-            let requests = delay_commits(requests, self.shared.as_leader.awaited.subscribe());
+            let is_spare: Arc<AtomicBool> = Arc::default();
+            let requests = paced(requests, self.shared.as_leader.awaited.subscribe(), is_spare.clone());
             let mut client = self.client(self.entries)?;
             // A long-lived stream has no deadline of its own: keepalive breaks it when the peer is frozen. Only its
             // opening has a time limit.
@@ -170,8 +180,12 @@ impl NetStreamAppend<TypeConfig> for Connection {
                         return Err(error);
                     }
                 };
-            let decode = |response: Result<peer::AppendResponse, Status>| {
-                response.and_then(convert::appended_from_wire).map_err(rpc_error)
+            let decode = move |response: Result<peer::AppendResponse, Status>| {
+                let appended = response.and_then(convert::appended_from_wire).map_err(rpc_error)?;
+                if let Ok(Some(id)) = appended {
+                    self.record_acknowledgement(id, &is_spare);
+                }
+                Ok(appended)
             };
             // A peer that stops ends its side cleanly. openraft would open the next stream at once, again and again; an
             // error makes it pause.

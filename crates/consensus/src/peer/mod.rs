@@ -4,9 +4,9 @@
 mod appends;
 pub(crate) mod channels;
 mod client;
-mod commit_notice_delay;
 mod convert;
 pub(crate) mod incoming;
+mod pacing;
 mod refusals;
 mod route_check;
 mod server;

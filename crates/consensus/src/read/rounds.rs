@@ -5,7 +5,7 @@
 //! no later leader when the round began: it would need a vote of that majority, and no vote leaves a node before the
 //! node's own log has it. Of three voters, the leader and one other are enough. A round without a majority never ends
 //! by itself: `reads.rs` gives it up after an election timeout, and tries again for up to 3 s. Rounds are numbered, and
-//! an answer to one also answers all before it.
+//! an answer to one also answers all before it. A voter whose answer was not needed is asked again only after 2 ms.
 //!
 //! openraft's own acknowledgements are no such proof: openraft dates one by the last request in flight that ends at the
 //! same entry. So an old answer that was delayed in the network may prove leadership at a moment when nobody was asked.
@@ -21,15 +21,16 @@ use parking_lot::Mutex;
 use planted::Bug;
 use store::Wal;
 use tokio::sync::{mpsc, watch};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 use wire::peer::{ConfirmRequest, ConfirmResponse};
 
-use crate::limits::{CONFIRMS_UNANSWERED_MAX, CONNECT_TIMEOUT, REOPEN_PAUSE};
+use crate::limits::{CONFIRMS_UNANSWERED_MAX, CONNECT_TIMEOUT, REOPEN_PAUSE, SPARE_FOLLOWER_PAUSE};
 use crate::peer::ConnectionPurpose;
 use crate::shared::Shared;
 use crate::storage::raft::Raft;
+use crate::types::is_majority;
 
 /// Number of a quorum round, within its term.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -80,16 +81,14 @@ impl Rounds {
         self.askers.lock().retain(|(voter, _), _| voters.contains(&voter.0));
         voters.iter().for_each(|voter| self.ask(NodeId(*voter), round));
         let itself = follows(&self.wal, term, node);
-        let is_majority = |config: &BTreeSet<u64>, seen: &BTreeMap<u64, Round>| {
-            let is_answer = |number: u64| number >= round.number || planted::is_active(Bug::AnswerOfAnyRound);
-            let confirms = |voter: &&u64| match seen.get(*voter) {
-                _ if **voter == node => itself,
+        let is_answer = |number: u64| number >= round.number || planted::is_active(Bug::AnswerOfAnyRound);
+        let is_proven = |seen: &BTreeMap<u64, Round>| {
+            is_majority(&configs, |voter| match seen.get(&voter) {
+                _ if voter == node => itself,
                 Some(last) => last.term == term && is_answer(last.number),
                 None => false,
-            };
-            2 * config.iter().filter(confirms).count() > config.len()
+            })
         };
-        let is_proven = |seen: &BTreeMap<u64, Round>| configs.iter().all(|config| is_majority(config, seen));
         // The sender is in `self`.
         let _ = self.confirmed.subscribe().wait_for(is_proven).await;
     }
@@ -147,10 +146,16 @@ impl Asker {
             .map_err(unavailable)?;
         let opened = timeout(2 * CONNECT_TIMEOUT, client.confirm(ReceiverStream::new(stream))).await;
         let mut responses = opened.map_err(|_| Status::deadline_exceeded("no answer"))??.into_inner();
-        let mut unanswered = 0;
+        let (mut unanswered, mut paused_until) = (0, None);
         loop {
+            let next = async {
+                if let Some(end) = paused_until {
+                    sleep_until(end).await;
+                }
+                newest.changed().await
+            };
             tokio::select! {
-                changed = newest.changed(), if unanswered < CONFIRMS_UNANSWERED_MAX => {
+                changed = next, if unanswered < CONFIRMS_UNANSWERED_MAX => {
                     if changed.is_err() {
                         return Ok(());
                     }
@@ -160,7 +165,8 @@ impl Asker {
                     unanswered += 1;
                 }
                 response = responses.message() => {
-                    self.take(response?.ok_or_else(ended)?);
+                    let is_spare = self.take(response?.ok_or_else(ended)?);
+                    paused_until = is_spare.then(|| Instant::now() + SPARE_FOLLOWER_PAUSE);
                     unanswered = unanswered.saturating_sub(1);
                     *answers = true;
                 }
@@ -168,12 +174,19 @@ impl Asker {
         }
     }
 
-    fn take(&self, ConfirmResponse { term, round: number, follows }: ConfirmResponse) {
+    /// Records an answer. Returns whether a majority had confirmed its round before.
+    fn take(&self, ConfirmResponse { term, round: number, follows }: ConfirmResponse) -> bool {
+        let round = Round { term, number };
+        let is_spare = {
+            let confirmed = self.confirmed.borrow();
+            self.shared.has_majority_with(|voter| confirmed.get(&voter) >= Some(&round))
+        };
         if follows {
             self.confirmed.send_modify(|confirmed| {
                 let last = confirmed.entry(self.voter.0).or_default();
-                *last = (*last).max(Round { term, number });
+                *last = (*last).max(round);
             });
         }
+        is_spare
     }
 }

@@ -13,6 +13,7 @@ mod long_history;
 mod membership;
 mod orders;
 mod outages;
+mod pacing;
 mod recovery;
 mod restoring;
 mod snapshots;

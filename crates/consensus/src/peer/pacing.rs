@@ -1,35 +1,42 @@
-//! Delays commit notifications to followers, so that most of them travel with the next entries.
+//! Paces the stream of entries to a follower, so that a busy leader sends fewer and larger messages.
 //!
-//! The next entries carry the commit index, too. So a message without entries waits up to 1 ms for them, and is dropped
-//! when they come. That saves two messages for each write of a client that writes one command after the other. A
-//! message does not wait while a client at a follower does: for a read, or for the result of its command.
+//! * A follower whose last acknowledgement came after those of a majority is *spare*. After each message to it, the stream pauses
+//!   for 2 ms, and the next message has all entries of that time. If the faster follower stalls, the spare one overtakes it, and
+//!   their roles change.
+//! * A message without entries only carries the commit index. It waits up to 1 ms for the next entries, and is dropped when they
+//!   come.
 //!
-//! `client.rs` puts each stream of entries to a follower through it. Nothing can fail here.
+//! Nothing is delayed while a client at a follower waits: for a read, or for the result of its command. `client.rs` puts each
+//! stream of entries through it. Nothing can fail here.
 
 use std::pin::Pin;
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 
 use futures_util::{Stream, StreamExt, stream};
 use tokio::sync::watch;
-use tokio::time::{Instant, sleep_until};
+use tokio::time::{Instant, sleep_until, timeout};
 use wire::peer::AppendRequest;
 
-use crate::limits::COMMIT_NEWS_DELAY;
+use crate::limits::{COMMIT_NEWS_DELAY, SPARE_FOLLOWER_PAUSE};
 
 struct Outgoing<S> {
     requests: Pin<Box<S>>,
     /// The highest index that a client at a follower waits for.
     awaited: watch::Receiver<u64>,
+    is_spare: Arc<AtomicBool>,
     /// The commit index that was sent last.
     sent: u64,
 }
 
 /// Returns the requests without those that only carry a commit index which the next request carries as well. openraft
 /// counts answers by log id, so the answer to the next request also covers the dropped ones.
-pub(crate) fn delay_commits(
+pub(super) fn paced(
     requests: impl Stream<Item = AppendRequest> + Send + 'static,
     awaited: watch::Receiver<u64>,
+    is_spare: Arc<AtomicBool>,
 ) -> impl Stream<Item = AppendRequest> + Send + 'static {
-    let outgoing = Outgoing { requests: Box::pin(requests.fuse()), awaited, sent: 0 };
+    let outgoing = Outgoing { requests: Box::pin(requests.fuse()), awaited, is_spare, sent: 0 };
     stream::unfold(outgoing, |mut outgoing| async move {
         let request = outgoing.take().await?;
         outgoing.sent = commit(&request);
@@ -39,10 +46,14 @@ pub(crate) fn delay_commits(
 
 impl<S: Stream<Item = AppendRequest>> Outgoing<S> {
     async fn take(&mut self) -> Option<AppendRequest> {
+        let sent = self.sent;
+        if self.is_spare.load(Ordering::Relaxed) {
+            // openraft reads the log when the next request is taken.
+            let _ = timeout(SPARE_FOLLOWER_PAUSE, self.awaited.wait_for(|index| *index > sent)).await;
+        }
         let mut request = self.requests.next().await?;
         let deadline = Instant::now() + COMMIT_NEWS_DELAY;
         while request.entries.is_empty() {
-            let sent = self.sent;
             tokio::select! {
                 biased;
                 next = self.requests.next() => match next {
@@ -76,6 +87,7 @@ mod tests {
     struct Bench {
         requests: mpsc::UnboundedSender<AppendRequest>,
         awaited: watch::Sender<u64>,
+        is_spare: Arc<AtomicBool>,
         out: Pin<Box<dyn Stream<Item = AppendRequest>>>,
     }
 
@@ -83,8 +95,9 @@ mod tests {
         fn new() -> Self {
             let (requests, received) = mpsc::unbounded_channel();
             let awaited = watch::Sender::default();
-            let out = Box::pin(delay_commits(UnboundedReceiverStream::new(received), awaited.subscribe()));
-            Self { requests, awaited, out }
+            let is_spare: Arc<AtomicBool> = Arc::default();
+            let out = paced(UnboundedReceiverStream::new(received), awaited.subscribe(), is_spare.clone());
+            Self { requests, awaited, is_spare, out: Box::pin(out) }
         }
 
         fn send(&self, committed: u64, entries: usize) {
@@ -147,5 +160,19 @@ mod tests {
         assert_eq!(bench.now(), Some((2, 0)));
         let end = tokio::time::timeout(Duration::ZERO, bench.out.next()).await;
         assert_eq!(end, Ok(None));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn spare_follower_pauses_unless_awaited() {
+        let mut bench = Bench::new();
+        bench.is_spare.store(true, Ordering::Relaxed);
+        bench.send(1, 1);
+        let begun = Instant::now();
+        bench.out.next().await.unwrap();
+        assert_eq!(begun.elapsed(), SPARE_FOLLOWER_PAUSE);
+        bench.send(2, 1);
+        assert_eq!(bench.now(), None);
+        bench.awaited.send_replace(2);
+        assert_eq!(bench.now(), Some((2, 1)));
     }
 }
