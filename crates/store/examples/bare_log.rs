@@ -145,7 +145,7 @@ impl Load {
                 93..=95 => self.truncate().await,
                 96 => self.purge().await,
                 _ => {
-                    self.wal.tick();
+                    self.wal.tick(1);
                     Ok(())
                 }
             };

@@ -31,24 +31,33 @@ pub(crate) struct Detector {
 }
 
 impl Detector {
-    /// Watches the leader of each term, for the life of the node.
+    /// Watches the leader of each term, for the life of the node. While this node leads, it sends the heartbeats.
     pub(crate) async fn run(self) {
         let mut leadership = self.admin.shared.leadership.subscribe();
         loop {
             let Leadership { term, leader, .. } = *leadership.borrow_and_update();
-            let leader = leader.filter(|leader| *leader != self.admin.shared.node);
-            self.run_raft_timers(true);
-            let watch = async {
-                if let Some(leader) = leader {
-                    self.watch(leader, term).await;
+            self.run_raft_timer(true);
+            let duty = async {
+                match leader {
+                    Some(leader) if leader == self.admin.shared.node => self.send_heartbeats().await,
+                    Some(leader) => self.watch(leader, term).await,
+                    None => {}
                 }
                 std::future::pending().await
             };
             tokio::select! {
                 biased;
                 changed = leadership.changed() => changed.expect("the sender is in `shared`"),
-                () = watch => {}
+                () = duty => {}
             }
+        }
+    }
+
+    /// Returns when Raft has stopped.
+    async fn send_heartbeats(&self) {
+        self.run_raft_timer(false);
+        while self.admin.raft.trigger().heartbeat().await.is_ok() {
+            sleep(self.admin.shared.options.timeouts.heartbeat).await;
         }
     }
 
@@ -60,7 +69,7 @@ impl Detector {
                 () = self.gone(leader, term) => "its process is gone",
                 () = self.silent() => "it is silent",
             };
-            self.run_raft_timers(true);
+            self.run_raft_timer(true);
             signs.suspect(term);
             tracing::info!(peer = %leader, term, evidence, "suspects the leader");
             tokio::select! {
@@ -105,13 +114,13 @@ impl Detector {
             let is_heard = std::mem::replace(&mut heard_ns, latest_ns) != latest_ns;
             let age = Duration::from_nanos(shared.environment.clock.monotonic_ns().saturating_sub(heard_ns));
             silence = if is_heard { age.min(step) } else { silence + step };
-            self.run_raft_timers(!is_heard);
+            self.run_raft_timer(!is_heard);
         }
     }
 
-    /// Starts or stops openraft's timer, which wakes the node five times in a heartbeat. A follower that hears its leader has no
-    /// use for it.
-    fn run_raft_timers(&self, runs: bool) {
+    /// Starts or stops openraft's timer, which wakes the node five times in a heartbeat. Only a node that may have to stand for
+    /// election needs it.
+    fn run_raft_timer(&self, runs: bool) {
         self.admin.raft.runtime_config().tick(runs);
     }
 

@@ -4,7 +4,7 @@
 //! A voter is up if it has durably acknowledged an entry of the last 3 s: that needs its process, its network and its
 //! disk. An idle leader proposes an entry every second.
 //!
-//! `replica/start.rs` starts it with the node, and it looks every 100 ms. `replica/status.rs` shows the result. Nothing can
+//! `replica/start.rs` starts it with the node, and a leader looks every 100 ms. `replica/status.rs` shows the result. Nothing can
 //! fail here, but a new leader reports nothing for its first 0.5 s.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -38,7 +38,11 @@ pub(crate) async fn watch_voters(shared: Arc<Shared>, raft: Raft) {
             .voters_up
             .send_if_modified(|published| std::mem::replace(published, up.clone()) != up);
         // The sender is in `shared`.
-        let _ = timeout(VOTERS_LOOK_INTERVAL, leadership.changed()).await;
+        if leadership.borrow_and_update().leader == Some(shared.node) {
+            let _ = timeout(VOTERS_LOOK_INTERVAL, leadership.changed()).await;
+        } else {
+            let _ = leadership.changed().await;
+        }
     }
 }
 

@@ -12,11 +12,15 @@ use store::{Snapshots, Wal};
 use tokio::time::{MissedTickBehavior, interval};
 
 use crate::admin::Admin;
+use crate::limits::TICK_LEASES;
 use crate::shared::Shared;
 use crate::storage::raft::Raft;
 
 /// How often the log's writer is offered idle time.
 const LOG_TICK: Duration = Duration::from_millis(100);
+
+/// Log ticks between two ticks of the leader while there are leases.
+const LOG_TICKS_BETWEEN_ENTRIES: u32 = (TICK_LEASES.as_millis() / LOG_TICK.as_millis()) as u32;
 
 /// Log ticks between two rounds of the slow work: snapshots, purges and the disk.
 const SLOW_TICKS: u64 = 20;
@@ -32,7 +36,9 @@ pub(crate) async fn keep_house(
     every.set_missed_tick_behavior(MissedTickBehavior::Delay);
     for tick in 0_u64.. {
         every.tick().await;
-        wal.tick();
+        // While there are leases, the leader's next tick comes as soon as a mark would, and serves as one.
+        let has_leases = shared.next_end.borrow().is_some();
+        wal.tick(if has_leases { LOG_TICKS_BETWEEN_ENTRIES } else { 1 });
         let out_of_service = shared.out_of_service();
         raft.runtime_config().elect(!out_of_service && !shared.is_draining());
         if tick.is_multiple_of(SLOW_TICKS) {

@@ -1,5 +1,6 @@
 //! Expiry times as reads show them, on every node and across a failover.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use domain::{Action, Expiry, SetCondition};
@@ -48,4 +49,20 @@ async fn old_reading_shortens_no_new_lease() {
     let state = reading.state();
     let left_ms = state.get(&key("desk")).and_then(|lease| lease.remaining_ms(reading.now(&state)));
     assert!(left_ms > Some(2_500), "{left_ms:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn idle_lease_costs_one_sync_a_tick() {
+    let world = World::founded(3).await;
+    world.propose(1, acquire("lease", "bot", 60_000)).await;
+    sleep(Duration::from_secs(1)).await;
+    let count = |id| {
+        (world.replica(id).log_metrics().syncs.load(Ordering::Relaxed), world.replica(id).status().applied)
+    };
+    let before = [1, 2, 3].map(count);
+    sleep(Duration::from_secs(5)).await;
+    for ((syncs_before, applied_before), (syncs, applied)) in before.into_iter().zip([1, 2, 3].map(count)) {
+        let (syncs, ticks) = (syncs - syncs_before, applied - applied_before);
+        assert!(ticks >= 24 && syncs <= ticks + 2, "{syncs} syncs for {ticks} ticks");
+    }
 }

@@ -52,10 +52,12 @@ pub(super) struct Log {
     pub(super) next_ticket: u64,
     /// Open files by segment, for reading.
     pub(super) segments: BTreeMap<u64, Arc<dyn DiskFile>>,
-    /// A request was queued since the last tick.
-    pub(super) busy: bool,
-    /// The writer has work for a tick: to write a mark after its last sync, or to prepare a segment.
-    pub(super) wants_tick: bool,
+    /// Ticks since a request was last queued.
+    pub(super) ticks: u32,
+    /// The last sync has no mark after it.
+    pub(super) wants_mark: bool,
+    /// The next segment or the ballast is not ready.
+    pub(super) wants_time: bool,
 }
 
 /// Queued request for the writer.
@@ -73,7 +75,10 @@ pub(super) enum Work {
         first_ticket: u64,
     },
     Write(Record),
-    Tick,
+    /// Time for background work, and perhaps for a mark.
+    Tick {
+        marks: bool,
+    },
     Close,
 }
 
@@ -83,7 +88,7 @@ impl Work {
         match self {
             Self::Append { entries, .. } => entries.iter().map(Record::bytes_of).sum(),
             Self::Write(record) => record.encoded_len(),
-            Self::Tick | Self::Close => 0,
+            Self::Tick { .. } | Self::Close => 0,
         }
     }
 }
@@ -137,8 +142,9 @@ impl Wal {
                 committed,
                 next_ticket: 1,
                 segments: BTreeMap::new(),
-                busy: false,
-                wants_tick: true,
+                ticks: 1,
+                wants_mark: true,
+                wants_time: true,
             }),
             directory: directory.clone(),
             options,
@@ -300,14 +306,17 @@ impl Wal {
     }
 
     /// Gives the writer time for background work. The caller calls it about every 100 ms. If nothing was queued since the last
-    /// call, the writer writes a mark after its last sync, so that damage before it cannot be mistaken for an interrupted write,
-    /// and prepares the next segment.
-    pub fn tick(&self) {
+    /// call, the writer prepares the next segment. After `mark_after` such calls in a row it writes a mark after its last sync, so
+    /// that damage before it cannot be mistaken for an interrupted write. Any later write does the same for those before it.
+    pub fn tick(&self, mark_after: u32) {
         let mut log = self.shared.log.lock();
-        let idle = !std::mem::take(&mut log.busy);
-        if idle && std::mem::take(&mut log.wants_tick) {
+        let idle_ticks = log.ticks;
+        log.ticks = idle_ticks.saturating_add(1);
+        let marks = idle_ticks >= mark_after && std::mem::take(&mut log.wants_mark);
+        let prepares = idle_ticks > 0 && std::mem::take(&mut log.wants_time);
+        if marks || prepares {
             // A writer that has stopped needs no ticks.
-            let _ = self.queue.send(LogRequest { work: Work::Tick, done: None, _room: None });
+            let _ = self.queue.send(LogRequest { work: Work::Tick { marks }, done: None, _room: None });
         }
     }
 
@@ -383,7 +392,7 @@ impl Wal {
         done: Option<AppendCallback>,
         room: Option<(OwnedSemaphorePermit, OwnedSemaphorePermit)>,
     ) -> Result<(), Error> {
-        log.busy = true;
+        log.ticks = 0;
         let metrics = &self.shared.metrics;
         metrics.queued.fetch_add(1, Ordering::Relaxed);
         self.queue.send(LogRequest { work, done, _room: room }).map_err(|_| Error::Stopped)

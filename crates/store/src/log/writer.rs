@@ -197,7 +197,7 @@ impl Writer {
             return self.fail(batch, &error);
         }
         let purged = batch.iter().any(|request| matches!(request.work, Work::Write(Record::PurgeUpto(_))));
-        let idle = batch.iter().all(|request| matches!(request.work, Work::Tick));
+        let idle = batch.iter().all(|request| matches!(request.work, Work::Tick { .. }));
         let metrics = &self.shared.metrics;
         metrics
             .queued
@@ -234,7 +234,7 @@ impl Writer {
                     self.push(record)?;
                     has_records = true;
                 }
-                Work::Tick | Work::Close => {}
+                Work::Tick { .. } | Work::Close => {}
             }
         }
         // The commit hint alone is not worth a sync.
@@ -244,8 +244,8 @@ impl Writer {
         {
             self.push(&Record::Committed(committed))?;
         }
-        let ticked = batch.iter().any(|request| matches!(request.work, Work::Tick));
-        if closing || ticked && !has_records && !self.marked {
+        let marks = batch.iter().any(|request| matches!(request.work, Work::Tick { marks: true }));
+        if closing || marks && !has_records && !self.marked {
             self.push(&Record::Mark { closed: closing })?;
         }
         self.flush()?;
@@ -375,7 +375,8 @@ impl Writer {
         metrics.ballast_missing_bytes.store(self.ballast.missing_bytes(), Relaxed);
         let mut log = self.shared.log.lock();
         metrics.retained_bytes.store(log.window.bytes(), Relaxed);
-        log.wants_tick = !self.marked || !self.segments.is_ready() || self.ballast.missing_bytes() > 0;
+        log.wants_mark = !self.marked;
+        log.wants_time = !self.segments.is_ready() || self.ballast.missing_bytes() > 0;
     }
 
     /// Handles a disk failure: writes nothing more, fails all waiting requests, then calls `crash`.

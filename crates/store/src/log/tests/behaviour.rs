@@ -242,24 +242,40 @@ fn next_segment_is_zeroed_ahead() {
     assert_eq!(bench.wal.metrics().stalls.load(Ordering::Relaxed), 0);
     // While the log is idle, each tick zeroes one step.
     for _ in 0..10 {
-        bench.wal.tick();
+        bench.wal.tick(1);
         bench.settle();
     }
     let before = bench.disk.operations();
-    bench.wal.tick();
+    bench.wal.tick(1);
     bench.settle();
     assert_eq!(bench.disk.operations(), before, "an idle log does nothing");
+}
+
+#[test]
+fn expected_write_replaces_mark() {
+    let mut bench = Bench::new();
+    let syncs_after = |bench: &mut Bench, index, ticks| {
+        bench.append(vec![entry(1, index, 10)]);
+        let before = bench.syncs();
+        for _ in 0..ticks {
+            bench.wal.tick(2);
+            bench.settle();
+        }
+        bench.syncs() - before
+    };
+    assert_eq!([1, 2].map(|index| syncs_after(&mut bench, index, 2)), [0, 0]);
+    assert_eq!(syncs_after(&mut bench, 3, 3), 1, "the expected write did not come");
 }
 
 #[test]
 fn tick_marks_idle_log_once() {
     let mut bench = Bench::new();
     bench.append(vec![entry(1, 1, 10)]);
-    bench.wal.tick();
+    bench.wal.tick(1);
     assert!(!bench.writer.turn(), "something was queued since the last tick");
     let before = bench.syncs();
     for _ in 0..3 {
-        bench.wal.tick();
+        bench.wal.tick(1);
         bench.settle();
     }
     assert_eq!(bench.syncs(), before + 1);
@@ -302,7 +318,7 @@ fn failed_sync_stops_log_for_good() {
         let before = bench.disk.operations();
         assert_eq!(bench.vote(9).unwrap_err().kind(), io::ErrorKind::BrokenPipe);
         assert!(matches!(bench.queue(vec![entry(1, 4, 10)]), Err(Error::Stopped)));
-        bench.wal.tick();
+        bench.wal.tick(1);
         bench.settle();
         assert_eq!(bench.disk.operations(), before);
         let entries = bench.crash().entries();

@@ -130,7 +130,7 @@ fn lost_sector_after_mark_is_damage() {
     let mut bench = four_writes();
     let unmarked = bench.disk.bytes(FIRST).unwrap();
     for _ in 0..2 {
-        bench.wal.tick();
+        bench.wal.tick(1);
         bench.settle();
     }
     let marked = bench.disk.bytes(FIRST).unwrap();

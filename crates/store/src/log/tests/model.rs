@@ -200,7 +200,7 @@ impl Model {
                     wal.save_committed(entry.id);
                 }
             }
-            Call::Tick => wal.tick(),
+            Call::Tick => wal.tick(1),
             Call::Write => {
                 self.bench().settle();
                 self.collect();

@@ -21,7 +21,7 @@ impl Bench {
     /// Ticks until the writer has no more idle work.
     fn idle(&mut self) {
         for _ in 0..10 {
-            self.wal.tick();
+            self.wal.tick(1);
             self.settle();
         }
     }
