@@ -8,7 +8,7 @@
 //! The binary `simulation` runs one seed; `cargo xtask sim` runs many.
 //!
 //! Modules in reading order: [`plan`] (what a seed determines), [`run`] (one run, from plan to verdict), `world` (the
-//! nodes) with their `clock` and `disk`, `exchange` (the simulated exchange), `gateway` (sends orders from the elected
+//! nodes) with their `clock`, `disk` and `firewall`, `exchange` (the simulated exchange), `gateway` (sends orders from the elected
 //! node), `nemesis` (fault injection), `replacement` (replaces a lost member), `clients` (the load and its recorded
 //! answers), `invariants` and `openings` (checked between steps), [`judge`] (checkers of the recorded history).
 
@@ -16,6 +16,7 @@ mod clients;
 mod clock;
 mod disk;
 mod exchange;
+mod firewall;
 mod gateway;
 mod invariants;
 pub mod judge;

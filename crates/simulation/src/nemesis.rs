@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use domain::NodeId;
 use rand::RngExt;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
@@ -28,6 +29,9 @@ const DEAD_AT_ELECTION_MS: std::ops::Range<u64> = 1..50;
 
 /// Duration of a network or disk fault: longer than a slow election, shorter than the phase.
 const FAULT_MS: std::ops::Range<u64> = 200..6000;
+
+/// Duration of a false suspicion: from less than a probe to more than an election.
+const SUSPICION_MS: std::ops::Range<u64> = 1..200;
 
 pub(crate) struct Nemesis {
     plan: Arc<Plan>,
@@ -59,6 +63,7 @@ pub(crate) struct Nemesis {
 enum ActiveFault {
     Cut(Vec<(Place, Place)>),
     Held(Vec<(Place, Place)>),
+    Rejected(Vec<(Place, NodeId)>),
     Lossy(Place, Place),
     Slow(Place, Place),
     SlowDisk(Place),
@@ -286,6 +291,9 @@ impl Nemesis {
                 cut.iter().for_each(|(from, to)| sim.repair_oneway(host(from), host(to)))
             }
             ActiveFault::Held(held) => held.iter().for_each(|(a, b)| sim.release(host(a), host(b))),
+            ActiveFault::Rejected(links) => {
+                links.iter().for_each(|(at, peer)| self.nodes[at].firewall.admit(*peer))
+            }
             ActiveFault::Lossy(a, b) => sim.set_link_fail_rate(host(&a), host(&b), 0.0),
             ActiveFault::Slow(a, b) => {
                 sim.set_link_max_message_latency(host(&a), host(&b), self.plan.latency_max)

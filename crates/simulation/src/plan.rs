@@ -49,10 +49,18 @@ pub enum Fault {
     Drain,
     /// Removes a member for good and adds another in its place.
     Replace,
+    /// Rejects the connections between two nodes, as a firewall does.
+    Reject,
+    /// Rejects the connections between the leader and its followers for a moment. It looks dead, and lives.
+    FalseSuspicion,
 }
 
 impl Fault {
-    pub const ALL: [Self; 18] = [
+    /// Faults that mislead the failure detector. Each is in half of all runs.
+    const MISLEADING: [Self; 2] = [Self::Reject, Self::FalseSuspicion];
+
+    /// The other faults, of which a run has two to six.
+    const COMMON: [Self; 18] = [
         Self::Kill,
         Self::PowerCut,
         Self::TornWrite,
@@ -201,8 +209,8 @@ impl Plan {
     pub fn from_seed(seed: u64) -> Self {
         let mut random = StdRng::seed_from_u64(seed);
         let count = random.random_range(2..=6);
-        let faults = Fault::ALL.sample(&mut random, count).copied().collect();
-        Self {
+        let faults = Fault::COMMON.sample(&mut random, count).copied().collect();
+        let mut plan = Self {
             seed,
             nodes: if random.random_ratio(1, 5) { 5 } else { 3 },
             clients: random.random_range(4..=8),
@@ -222,7 +230,9 @@ impl Plan {
             value_bytes: *[0, 0, 1000].choose(&mut random).expect("it is not empty"),
             // New fields are drawn last, so that a seed keeps its old values.
             trading: Trading::draw(&mut random),
-        }
+        };
+        plan.faults.extend(Fault::MISLEADING.into_iter().filter(|_| random.random()));
+        plan
     }
 }
 

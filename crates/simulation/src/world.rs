@@ -9,7 +9,7 @@ use std::net::{IpAddr, Ipv4Addr};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use consensus::environment::{Accepted, BoxFuture, Clock, Connect, Random, Socket, Spawn};
+use consensus::environment::{Accepted, BoxFuture, Clock, Random, Spawn};
 use consensus::{Change, Contact, Environment, Member, Options, Replica, Start, Timeouts};
 use domain::Audit;
 use domain::{FeatureLevel, NodeId};
@@ -25,6 +25,7 @@ use turmoil::net::{TcpListener, TcpStream};
 
 use crate::clock::NodeClock;
 use crate::disk::{Directory, SyncTime};
+use crate::firewall::Firewall;
 use crate::gateway::{self, Trap};
 use crate::plan::Plan;
 
@@ -49,6 +50,7 @@ pub(crate) struct Node {
     pub(crate) clock: NodeClock,
     pub(crate) directory: Directory,
     pub(crate) sync_time: Arc<SyncTime>,
+    pub(crate) firewall: Arc<Firewall>,
     pub(crate) trap: Arc<Trap>,
     pub(crate) plan: Arc<Plan>,
     random: Mutex<StdRng>,
@@ -100,6 +102,7 @@ impl Node {
             clock: NodeClock::new(drift, random.random_range(0..1 << 50)),
             directory: Directory::new(random.random()),
             sync_time,
+            firewall: Arc::default(),
             trap: Arc::default(),
             plan: plan.clone(),
             random: Mutex::new(StdRng::seed_from_u64(random.random())),
@@ -280,7 +283,7 @@ impl Node {
             environment: Environment {
                 clock: Arc::new(Borrowed(self.clone())),
                 random: Arc::new(Borrowed(self.clone())),
-                connect: Arc::new(Tcp),
+                connect: self.firewall.clone(),
                 spawn: Arc::new(Tasks(self.sync_time.clone())),
                 crash: Arc::new(crash),
             },
@@ -304,14 +307,6 @@ impl Clock for Borrowed {
 impl Random for Borrowed {
     fn u64(&self) -> u64 {
         self.0.random.lock().next_u64()
-    }
-}
-
-struct Tcp;
-
-impl Connect for Tcp {
-    fn connect(&self, _: NodeId, address: String) -> BoxFuture<'static, io::Result<Box<dyn Socket>>> {
-        Box::pin(async move { Ok(Box::new(TcpStream::connect(address).await?) as Box<dyn Socket>) })
     }
 }
 

@@ -9,7 +9,7 @@ use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom, SliceRandom};
 use turmoil::Sim;
 
-use super::{ActiveFault, FAULT_MS, Nemesis, draw};
+use super::{ActiveFault, FAULT_MS, Nemesis, SUSPICION_MS, draw};
 use crate::plan::Fault;
 use crate::world::{Node, NodeRequest, Place};
 
@@ -26,10 +26,7 @@ impl Nemesis {
             }
             Fault::PowerCut if self.random.random_ratio(1, 3) => {
                 let terms = self.terms();
-                let is_leader = |place: &Place| {
-                    self.nodes[place].replica().is_some_and(|replica| replica.status().role == Role::Leader)
-                };
-                let Some(leader) = terms.keys().copied().find(is_leader) else { return false };
+                let Some(leader) = self.leader() else { return false };
                 self.kill(sim, leader, now, false);
                 self.before_election = Some(terms);
                 true
@@ -84,6 +81,15 @@ impl Nemesis {
                 }
                 self.lasting.push((end, ActiveFault::Held(held)));
                 true
+            }
+            Fault::Reject => {
+                let (a, b) = self.link();
+                self.reject(both_ways(&[a], &[b]), end)
+            }
+            Fault::FalseSuspicion => {
+                let Some(leader) = self.leader() else { return false };
+                let end = now + draw(&mut self.random, SUSPICION_MS);
+                self.reject(both_ways(&[leader], &others(&ids, &[leader])), end)
             }
             Fault::Loss => {
                 let (a, b) = self.link();
@@ -180,6 +186,13 @@ impl Nemesis {
         }
     }
 
+    /// Returns a node that believes that it leads.
+    fn leader(&self) -> Option<Place> {
+        let leads =
+            |place: &Place| self.nodes[place].replica().is_some_and(|it| it.status().role == Role::Leader);
+        self.living().into_iter().find(leads)
+    }
+
     fn any(&mut self) -> Place {
         *self.members().choose(&mut self.random).expect("there are members")
     }
@@ -196,6 +209,14 @@ impl Nemesis {
         of.shuffle(&mut self.random);
         of.truncate(self.random.random_range(1..of.len().max(2)));
         of
+    }
+
+    fn reject(&mut self, links: Vec<(Place, Place)>, end: Duration) -> bool {
+        let links: Vec<_> =
+            links.iter().filter_map(|(from, to)| Some((*from, self.nodes[to].id()?))).collect();
+        links.iter().for_each(|(from, peer)| self.nodes[from].firewall.reject(*peer));
+        self.lasting.push((end, ActiveFault::Rejected(links)));
+        true
     }
 
     fn cut(&mut self, sim: &mut Sim<'_>, cut: Vec<(Place, Place)>, end: Duration) -> bool {
