@@ -10,8 +10,11 @@ use tests::resp::{Connection, Value};
 use tests::{figures, goal, http, suite, wait};
 use tokio::task::JoinSet;
 
-const MEDIAN_MAX: Duration = Duration::from_secs(1);
-const WORST_MAX: Duration = Duration::from_secs(2);
+const MEDIAN_MAX: Duration = Duration::from_millis(400);
+const WORST_MAX: Duration = Duration::from_secs(1);
+
+/// A pause of the leader that is no reason for an election.
+const SHORT_PAUSE: Duration = Duration::from_millis(150);
 
 #[test]
 fn followers_serve_while_leader_is_frozen() {
@@ -92,6 +95,29 @@ async fn freeze(cluster: &mut Cluster, round: usize) -> Result<Duration> {
     .await?;
     ensure!(read == Value::Bulk(b"new".to_vec()), "the node served {read:?} after it was continued");
     Ok(longest)
+}
+
+#[test]
+fn leader_serves_on_after_short_pauses() {
+    suite::exclusive("leader_paused", async {
+        let mut cluster = Cluster::start().await?;
+        let before = cluster.wait_ready().await?;
+        let leader = before.leader.context("a ready cluster has a leader")?;
+        let pid = cluster.pid(leader).await?;
+        let mut client = Connection::open(cluster.redis(1 + leader % 3)).await?;
+        let pauses = suite::rounds(20);
+        for count in 1..=pauses {
+            cluster.signal_pid(leader, pid, Signal::STOP)?;
+            tokio::time::sleep(SHORT_PAUSE).await;
+            cluster.thaw(leader)?;
+            let reply = client.ask(&["INCR", "pauses"]).await?;
+            ensure!(reply == Value::Integer(count as i64), "{reply:?} after pause {count}");
+        }
+        let elections = cluster.status().await?.term - before.term;
+        figures::record("leader_paused", &serde_json::json!({ "pauses": pauses, "elections": elections }))?;
+        goal!(elections == 0, "{elections} elections in {pauses} pauses");
+        Ok(())
+    });
 }
 
 #[test]

@@ -5,6 +5,7 @@
 
 mod changes;
 mod desk;
+mod elections;
 mod load;
 mod manual;
 mod refusals;

@@ -5,7 +5,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use rustix::process::Signal;
 use serde_json::Value;
-use tests::cluster::Cluster;
+use tests::cluster::{Cluster, Options};
 use tests::{suite, wait};
 
 #[test]
@@ -31,6 +31,27 @@ fn leader_transfer_appears_in_history() {
 
         let missing = cli.run_json(&["leader", "transfer", "--to", "9", "--yes"]).await?;
         missing.expect(3, "NOT_FOUND")?;
+        Ok(())
+    });
+}
+
+#[test]
+fn followers_find_killed_leader_gone() {
+    suite::parallel("leader_gone", async {
+        // Silence would be evidence only after 1.5 s. TLS must not hide that a connection was refused.
+        let set = vec!["raft.profile = \"wan\"", "raft.round_trip = \"100ms\""];
+        let mut cluster =
+            Cluster::start_with(Options { set, tls: true, no_restart: true, ..Options::default() }).await?;
+        let old = cluster.leader().await?;
+        cluster.signal(old, Signal::KILL).await?;
+        let next = wait::until(Duration::from_secs(30), "the lines of a failover by evidence", || async {
+            let logs = cluster.node_logs();
+            let is_logged =
+                logs.matches("its process is gone").count() == 2 && logs.contains("a majority suspects");
+            Ok(cluster.status().await?.active.filter(|active| is_logged && *active != old))
+        });
+        let change = last_change(&cluster, next.await?).await?;
+        ensure!(change["cause"] == "crash" && change["from"] == old, "{change}");
         Ok(())
     });
 }

@@ -1,0 +1,54 @@
+//! A group with nodes of both builds elects a leader after a crash, whichever build the dead leader and its followers have.
+
+use std::path::PathBuf;
+
+use anyhow::Result;
+use tests::cli::Cli;
+use tests::node::NodeFile;
+use tests::ports::Ports;
+use tests::{suite, wait};
+
+use super::SETTLED_WITHIN;
+
+#[test]
+fn mixed_group_elects_after_crashes() {
+    suite::long("mixed_elections", "TENURE_RELEASED", |released| async move {
+        for old_nodes in [1, 2] {
+            kill_each_leader(released.clone().into(), old_nodes).await?;
+        }
+        Ok(())
+    });
+}
+
+async fn kill_each_leader(released: PathBuf, old_nodes: u16) -> Result<()> {
+    let (ports, place) = (Ports::claim()?, tempfile::Builder::new().prefix("tenure-e2e-").tempdir()?);
+    let mut nodes = Vec::new();
+    for id in 1..=3_u16 {
+        let mut file =
+            NodeFile::new(id.into(), place.path().join(format!("node{id}")), ports.base + 100 * id + 1);
+        if id <= old_nodes {
+            file.binary = released.clone();
+        }
+        nodes.push(file.start().await?);
+    }
+    suite::keep_on_failure(place);
+    let cli = Cli::new(&nodes.iter().map(|node| node.file.api()).collect::<Vec<_>>());
+    cli.clone().with_binary(&released).json(&["init"]).await?;
+    for node in std::mem::take(&mut nodes) {
+        let id = node.file.id;
+        wait::until(SETTLED_WITHIN, "a transfer to the next victim", || async {
+            cli.json(&["leader", "transfer", "--to", &id.to_string(), "--yes", "--reason", "test"]).await?;
+            let status = cli.status().await?;
+            Ok((status.active == Some(id) && status.failure_tolerance == 1).then_some(()))
+        })
+        .await?;
+        let file = node.kill().await?;
+        wait::until(SETTLED_WITHIN, "another leader", || async {
+            Ok(cli.status().await?.active.filter(|active| *active != id))
+        })
+        .await?;
+        cli.json(&["lease", "acquire", &format!("after-{id}"), "--holder", "a", "--ttl", "1s"]).await?;
+        nodes.push(file.start().await?);
+    }
+    Ok(())
+}
