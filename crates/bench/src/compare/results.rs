@@ -10,7 +10,10 @@ pub(super) type Samples = Vec<(Metric, f64)>;
 
 /// Samples of each round, by scenario, metric and system.
 #[derive(Default)]
-pub(super) struct Results(BTreeMap<(String, Metric), BTreeMap<System, Vec<Vec<f64>>>>);
+pub(super) struct Results(BTreeMap<(String, Metric), BTreeMap<System, Rounds>>);
+
+/// The values of each round.
+type Rounds = Vec<Vec<f64>>;
 
 /// One metric of one scenario on all systems.
 pub(super) struct Row<'a> {
