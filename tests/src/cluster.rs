@@ -270,6 +270,13 @@ impl Cluster {
         let pid = *self.frozen.get(&node).with_context(|| format!("node {node} is not frozen"))?;
         self.signal_pid(node, pid, Signal::CONT)
     }
+
+    /// Freezes a node for a fixed time.
+    pub async fn pause(&mut self, node: u64, length: Duration) -> Result<()> {
+        self.signal(node, Signal::STOP).await?;
+        tokio::time::sleep(length).await;
+        self.thaw(node)
+    }
 }
 
 /// Waits until three nodes are ready, as [`Cluster::wait_ready`] does, however they were started.

@@ -158,7 +158,7 @@ mod tests {
         bench.send(2, 0);
         drop(std::mem::replace(&mut bench.requests, mpsc::unbounded_channel().0));
         assert_eq!(bench.now(), Some((2, 0)));
-        let end = tokio::time::timeout(Duration::ZERO, bench.out.next()).await;
+        let end = timeout(Duration::ZERO, bench.out.next()).await;
         assert_eq!(end, Ok(None));
     }
 

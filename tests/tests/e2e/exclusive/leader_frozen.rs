@@ -103,13 +103,10 @@ fn leader_serves_on_after_short_pauses() {
         let mut cluster = Cluster::start().await?;
         let before = cluster.wait_ready().await?;
         let leader = before.leader.context("a ready cluster has a leader")?;
-        let pid = cluster.pid(leader).await?;
         let mut client = Connection::open(cluster.redis(1 + leader % 3)).await?;
         let pauses = suite::rounds(20);
         for count in 1..=pauses {
-            cluster.signal_pid(leader, pid, Signal::STOP)?;
-            tokio::time::sleep(SHORT_PAUSE).await;
-            cluster.thaw(leader)?;
+            cluster.pause(leader, SHORT_PAUSE).await?;
             let reply = client.ask(&["INCR", "pauses"]).await?;
             ensure!(reply == Value::Integer(count as i64), "{reply:?} after pause {count}");
         }
