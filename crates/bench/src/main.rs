@@ -6,6 +6,7 @@
 //! | [`compare::elections`] | elections under full load beside a compiler |
 //! | [`take_over`] | failovers of a trading desk of real size |
 //! | [`cost`] | the processor time of an order in two builds |
+//! | [`volume`] | memory, disk and cost after two million orders |
 //!
 //! They share [`machine`], [`cpu`] and [`page`].
 
@@ -15,6 +16,7 @@ mod cpu;
 mod machine;
 mod page;
 mod take_over;
+mod volume;
 
 use std::process::ExitCode;
 
@@ -29,6 +31,7 @@ fn main() -> ExitCode {
         ["elections", ..] => compare::elections::run(compare::elections::Settings::parse_from(arguments)),
         ["take-over", ..] => take_over::run(take_over::Settings::parse_from(arguments)),
         ["cost", ..] => cost::run(cost::Settings::parse_from(arguments)),
+        ["volume", ..] => volume::run(volume::Settings::parse_from(arguments)),
         _ => Err(anyhow!("unknown benchmark; `cargo xtask bench --help` lists them")),
     };
     match done {

@@ -223,6 +223,12 @@ pub(crate) enum Bench {
         #[arg(allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
+    /// Send two million orders with their cancels, and measure whether memory and costs grow with the history
+    Volume {
+        /// `--orders N`
+        #[arg(allow_hyphen_values = true)]
+        arguments: Vec<String>,
+    },
     /// Run the end-to-end tests that measure times, and fail if a time misses its goal; writes target/figures
     Goals,
 }

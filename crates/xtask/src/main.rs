@@ -82,6 +82,7 @@ fn dispatch(task: Task) -> Result<bool> {
         Task::Bench(Bench::Elections { arguments }) => bench::on_desk("elections", &arguments),
         Task::Bench(Bench::TakeOver { arguments }) => bench::on_desk("take-over", &arguments),
         Task::Bench(Bench::Cost { arguments }) => bench::on_desk("cost", &arguments),
+        Task::Bench(Bench::Volume { arguments }) => bench::on_desk("volume", &arguments),
         Task::Bench(Bench::Goals) => bench::goals(),
         Task::Demo(Demo::Partition { inside: false }) => demo::partition(),
         Task::Demo(Demo::Partition { inside: true }) => demo::inside(),

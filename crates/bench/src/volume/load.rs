@@ -1,0 +1,172 @@
+//! The load of a market maker: each bot submits a batch, cancels its orders once they rest, and waits until they are closed.
+
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use futures_util::future::try_join_all;
+use tests::{grpc, wait};
+use tokio::time::{Instant, sleep};
+use tonic::transport::Channel;
+use tonic::{Code, Status};
+use wire::v1::order_service_client::OrderServiceClient;
+use wire::v1::{self, OrderStatus, get_order_request::Which};
+
+use crate::take_over::desk::{Desk, TIMEOUT};
+use crate::take_over::orders::Orders;
+
+const BOTS: usize = 8;
+const BATCH_ORDERS: usize = 20;
+
+/// Orders between two lines of progress. The lease is renewed as often.
+const PROGRESS_ORDERS: u64 = 100_000;
+
+/// Pause after a refusal.
+const PAUSE: Duration = Duration::from_millis(100);
+
+/// Time within which a repeated request runs only once.
+const REPEATED_FOR: Duration = Duration::from_secs(25);
+
+type Client = OrderServiceClient<Channel>;
+
+pub(super) struct Load {
+    orders: Orders,
+    began: Instant,
+    authorised: Cell<u64>,
+    canceled: Cell<u64>,
+    first: RefCell<Option<(v1::NewOrder, u64)>>,
+    /// Number of refusals of orders and cancels, by reason.
+    refusals: RefCell<BTreeMap<String, u64>>,
+}
+
+impl Load {
+    pub(super) fn new(desk: &Desk) -> Self {
+        let (authorised, canceled, first, refusals) = Default::default();
+        Self { orders: desk.orders.clone(), began: Instant::now(), authorised, canceled, first, refusals }
+    }
+
+    pub(super) fn authorised(&self) -> u64 {
+        self.authorised.get()
+    }
+
+    pub(super) fn refused_as_full(&self) -> u64 {
+        self.refusals.borrow().get("FULL").copied().unwrap_or(0)
+    }
+
+    pub(super) fn summary(&self) -> String {
+        format!("{} cancels were authorised; refusals: {:?}", self.canceled.get(), self.refusals.borrow())
+    }
+
+    /// Sends orders until at least `total` are authorised, and all are closed.
+    pub(super) async fn send_until(&self, desk: &Desk, total: u64) -> Result<()> {
+        while self.authorised() < total {
+            let port = desk.nodes[desk.leader().await?].file.first_port;
+            let renewal = grpc::renew("bench", "bench", self.orders.token);
+            grpc::leases(port)?.renew(renewal).await?;
+            let progress = (self.authorised() + 1).next_multiple_of(PROGRESS_ORDERS);
+            try_join_all((0..BOTS).map(|_| self.bot(port, total.min(progress)))).await?;
+            if self.authorised() >= progress {
+                eprintln!("{progress} orders after {} s", self.began.elapsed().as_secs());
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks that the first order is still found by its key, and is not placed again.
+    pub(super) async fn check_first_key(&self, desk: &Desk, is_evicted: bool) -> Result<()> {
+        let (order, id) = self.first.take().context("no order was authorised")?;
+        let mut client = grpc::orders(desk.nodes[desk.leader().await?].file.first_port)?;
+        let key = v1::StrategyKey { strategy: order.strategy.clone(), key: order.key.clone() };
+        let found = get(&client, Which::Key(key)).await?;
+        ensure!(found.order_id == id, "the key of order {id} finds {found:?}");
+        let request = v1::SubmitBatchRequest { orders: vec![order], request_id: grpc::request_id() };
+        let results = client.submit_batch(request).await?.into_inner().results;
+        let is_right = |result: &v1::OrderResult| {
+            result.denials.iter().any(|it| it.reason == "KEY_TOO_OLD") || result.existing && !is_evicted
+        };
+        ensure!(results.iter().any(is_right), "the first order was repeated: {results:?}");
+        Ok(())
+    }
+
+    async fn bot(&self, port: u16, total: u64) -> Result<()> {
+        let (client, mut progressed) = (grpc::orders(port)?, Instant::now());
+        while self.authorised() < total {
+            let ids = self.submit(&client).await?;
+            let Some(last) = ids.last() else {
+                ensure!(progressed.elapsed() < TIMEOUT, "no order passes any more: {}", self.summary());
+                sleep(PAUSE).await;
+                continue;
+            };
+            wait_while(&client, *last, OrderStatus::Submitting).await?;
+            try_join_all(ids.iter().map(|id| self.cancel(&client, *id))).await?;
+            wait_while(&client, *last, OrderStatus::PendingCancel).await?;
+            progressed = Instant::now();
+        }
+        Ok(())
+    }
+
+    /// Submits one batch, and returns the ids of its authorised orders.
+    async fn submit(&self, client: &Client) -> Result<Vec<u64>> {
+        let time_in_force = v1::TimeInForce::Gtc.into();
+        let resting =
+            |_| v1::NewOrder { time_in_force, price: Some("95".into()), ..self.orders.next_filled(true) };
+        let orders = (0..BATCH_ORDERS).map(resting).collect();
+        let request = v1::SubmitBatchRequest { orders, request_id: grpc::request_id() };
+        let Some(reply) = self.ask(async || client.clone().submit_batch(request.clone()).await).await? else {
+            return Ok(Vec::new());
+        };
+        let mut ids = Vec::new();
+        for (order, result) in request.orders.into_iter().zip(reply.results) {
+            result.denials.into_iter().for_each(|denial| self.count_refusal(denial.reason));
+            if let Some(v1::Order { order_id, .. }) = result.order {
+                self.first.borrow_mut().get_or_insert((order, order_id));
+                ids.push(order_id);
+            }
+        }
+        self.authorised.update(|count| count + ids.len() as u64);
+        Ok(ids)
+    }
+
+    async fn cancel(&self, client: &Client, id: u64) -> Result<()> {
+        let which = Some(v1::cancel_request::Which::OrderId(id));
+        let (lease, token, request_id) = ("bench".into(), self.orders.token, grpc::request_id());
+        let request = v1::CancelRequest { which, lease, token, request_id };
+        let reply = self.ask(async || client.clone().cancel(request.clone()).await).await?;
+        self.canceled.update(|count| count + u64::from(reply.is_some()));
+        Ok(())
+    }
+
+    /// Repeats a request while its outcome is unknown or the node is overloaded. Returns `None` for a refusal.
+    async fn ask<T>(&self, call: impl AsyncFn() -> Result<tonic::Response<T>, Status>) -> Result<Option<T>> {
+        let deadline = Instant::now() + REPEATED_FOR;
+        loop {
+            let status = match call().await {
+                Ok(reply) => return Ok(Some(reply.into_inner())),
+                Err(status) => status,
+            };
+            self.count_refusal(grpc::reason(&status).unwrap_or_else(|| format!("{:?}", status.code())));
+            if !matches!(status.code(), Code::Unknown | Code::Unavailable | Code::ResourceExhausted) {
+                return Ok(None);
+            }
+            ensure!(Instant::now() < deadline, "no answer within {REPEATED_FOR:?}: {status}");
+            sleep(PAUSE).await;
+        }
+    }
+
+    fn count_refusal(&self, reason: String) {
+        *self.refusals.borrow_mut().entry(reason).or_default() += 1;
+    }
+}
+
+async fn wait_while(client: &Client, id: u64, status: OrderStatus) -> Result<()> {
+    wait::until(TIMEOUT, "the exchange's answer", || async {
+        Ok((get(client, Which::OrderId(id)).await?.status() != status).then_some(()))
+    })
+    .await
+}
+
+async fn get(client: &Client, which: Which) -> Result<v1::Order> {
+    let reply = client.clone().get(v1::GetOrderRequest { which: Some(which) }).await?;
+    reply.into_inner().order.context("the reply has no order")
+}

@@ -1,0 +1,148 @@
+//! `cargo xtask bench volume`: what millions of orders cost a desk, and whether that cost grows with the history.
+//!
+//! `load` sends batches to three nodes and a simulated exchange, and cancels every order. Two stages are measured: one that begins
+//! when the key store is full, and one at the end. Before the first and after the last, `follower` measures a snapshot and a restart.
+//! `report` compares them.
+
+mod follower;
+mod load;
+mod report;
+
+use std::path::{Path, PathBuf};
+use std::time::Instant;
+
+use anyhow::{Context, Result, ensure};
+use clap::{Parser, value_parser};
+use futures_util::future::try_join_all;
+use serde_json::json;
+use tests::node::Node;
+use tests::{grpc, process};
+use wire::v1::{self, access_service_client::AccessServiceClient};
+
+use crate::cpu;
+use crate::machine::Machine;
+use crate::take_over::desk::{Desk, Size};
+use follower::Costs;
+use load::Load;
+use report::{Disk, Stage};
+
+/// Closed orders that a node keeps in memory.
+const ORDERS_IN_MEMORY: u64 = 100_000;
+
+/// Orders after which the key store is full.
+const FILLED_AT: u64 = (1 << 20) + ORDERS_IN_MEMORY;
+
+/// Number of parts of a stage. Memory is sampled after each.
+const SAMPLES: u64 = 20;
+
+/// Send orders with their cancels, and compare the cost at the end with that when the key store had just filled.
+#[derive(Debug, Parser)]
+#[command(bin_name = "cargo xtask bench volume")]
+pub(crate) struct Settings {
+    /// Number of orders. Below 1,500,000 the first stage is in the middle, and no ratio is judged.
+    #[arg(long, default_value_t = 2_000_000, value_parser = value_parser!(u64).range(4_000..=1_000_000_000))]
+    orders: u64,
+    /// Directory for the data and the logs of the nodes. Those of a failed run are kept.
+    #[arg(long, env = "TENURE_BENCH_DATA")]
+    data: PathBuf,
+}
+
+/// Runs the benchmark and prints its figures. Fails if a figure misses its goal.
+#[tokio::main(flavor = "current_thread")]
+pub(crate) async fn run(settings: Settings) -> Result<()> {
+    tests::suite::unless_stopped(measure(settings)).await
+}
+
+async fn measure(Settings { orders, data }: Settings) -> Result<()> {
+    std::fs::create_dir_all(&data)?;
+    let Machine { processor, cores, file_system, .. } = Machine::describe(&data)?;
+    println!("{processor}, {cores} cores, {file_system}\n");
+    let mut desk = start(&data).await?;
+    let load = Load::new(&desk);
+    // The same node each time: the others keep their memory.
+    let follower = (desk.leader().await? + 1) % desk.nodes.len();
+    let (length, is_full) = (orders / 10, orders >= 1_500_000);
+    let filled_at = if is_full { FILLED_AT } else { orders / 2 };
+    load.send_until(&desk, filled_at).await?;
+    let first = pause(&mut desk, follower).await?;
+    let first = (stage(&desk, &load, follower, filled_at + length).await?, first);
+    load.send_until(&desk, orders - length).await?;
+    let last = (stage(&desk, &load, follower, orders).await?, pause(&mut desk, follower).await?);
+
+    load.check_first_key(&desk, is_full).await?;
+    let arrived = desk.orders_arrived().await? as u64;
+    ensure!(arrived <= load.authorised(), "{arrived} orders arrived, {} were authorised", load.authorised());
+    let disk = disk(&desk.nodes[follower], load.authorised()).await?;
+    println!("{} orders were authorised, {arrived} arrived, {}\n", load.authorised(), load.summary());
+    let is_met = report::print(&first, &last, &disk, load.refused_as_full(), is_full);
+    ensure!(is_met, "a figure missed its goal; see the logs in {}", data.display());
+    ensure!(arrived * 100 >= orders * 99, "over 1 % of the orders never arrived: the machine was overloaded");
+    let directory = desk.nodes[0].file.data.parent().context("a node has no directory")?.to_owned();
+    try_join_all(desk.nodes.drain(..).map(Node::kill)).await?;
+    Ok(std::fs::remove_dir_all(directory)?)
+}
+
+/// Starts a desk whose exchange has no rate limits.
+async fn start(data: &Path) -> Result<Desk> {
+    let mut desk = Desk::start(data, Size { accounts: 2, symbols: 4, pairs: 4, round_trip_ms: 0 }).await?;
+    let most = 1_000_000_000;
+    let limits = json!({"weight_per_minute": most, "orders_per_10_seconds": most, "orders_per_day": most});
+    desk.control("/settings", limits).await?;
+    // The nodes have read the old limits.
+    let files = try_join_all(desk.nodes.drain(..).map(Node::stop)).await?;
+    desk.nodes = try_join_all(files.into_iter().map(|file| file.start())).await?;
+    desk.wait_open().await?;
+    Ok(desk)
+}
+
+/// Measures the orders up to number `until`.
+async fn stage(desk: &Desk, load: &Load, follower: usize, until: u64) -> Result<Stage> {
+    let pids = desk.nodes.iter().map(Node::pid).collect::<Result<Vec<_>>>()?;
+    let used = || pids.iter().map(|pid| cpu::micros(*pid)).sum::<Result<f64>>();
+    let (began, used_before, from) = (Instant::now(), used()?, load.authorised());
+    let mut resident = 0;
+    for sample in 1..=SAMPLES {
+        load.send_until(desk, from + until.saturating_sub(from) * sample / SAMPLES).await?;
+        for (_, pid) in pids.iter().enumerate().filter(|(at, _)| *at != follower) {
+            resident += process::resident_bytes(*pid)?;
+        }
+    }
+    let (orders, memory_bytes) = (load.authorised(), resident / SAMPLES / (pids.len() as u64 - 1));
+    let sent = (orders - from) as f64;
+    let (per_second, order_us) = (sent / began.elapsed().as_secs_f64(), (used()? - used_before) / sent);
+    Ok(Stage { orders, per_second, order_us, memory_bytes })
+}
+
+/// Measures a snapshot and a restart while no orders are sent.
+async fn pause(desk: &mut Desk, follower: usize) -> Result<Costs> {
+    let (node, mut costs) = follower::measure(desk.nodes.remove(follower)).await?;
+    desk.nodes.insert(follower, node);
+    desk.wait_open().await?;
+    for node in &desk.nodes {
+        costs.peak_bytes = costs.peak_bytes.max(process::peak_bytes(node.pid()?)?);
+    }
+    Ok(costs)
+}
+
+/// Verifies the history of a node, and returns the size of its files.
+async fn disk(node: &Node, authorised: u64) -> Result<Disk> {
+    let mut client = AccessServiceClient::new(grpc::channel(node.file.first_port)?);
+    let verified = client.verify_audits(v1::VerifyAuditsRequest {}).await?.into_inner();
+    ensure!(verified.broken_file.is_none(), "the history is damaged: {verified:?}");
+    let bytes = |name: &str| directory_bytes(&node.file.data.join(name));
+    let (history_bytes, index_bytes) = (bytes("history")?, bytes("history-index")?);
+    let other_bytes = bytes("")? - history_bytes - index_bytes;
+    // The records include those of the audit history.
+    let orders = authorised.saturating_sub(ORDERS_IN_MEMORY).min(verified.records);
+    Ok(Disk { orders, history_bytes, index_bytes, other_bytes })
+}
+
+fn directory_bytes(directory: &Path) -> Result<u64> {
+    let mut bytes = 0;
+    for entry in std::fs::read_dir(directory)? {
+        // The node may have removed the file by now.
+        let Ok((path, metadata)) = entry.and_then(|it| Ok((it.path(), it.metadata()?))) else { continue };
+        bytes += if metadata.is_dir() { directory_bytes(&path)? } else { metadata.len() };
+    }
+    Ok(bytes)
+}
