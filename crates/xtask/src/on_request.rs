@@ -86,6 +86,7 @@ pub(crate) fn upgrade(released: Option<&Path>) -> Result<bool> {
     let released = released.map_or_else(build_released, existing)?;
     let environment = vec![("TENURE_RELEASED", released.into())];
     Ok(run("upgrade::manual::manual_shows_real_output", environment.clone())?
+        && run("upgrade::elections::mixed_group_elects_after_crashes", environment.clone())?
         && run("upgrade::nodes_upgrade_one_by_one_under_load", environment)?)
 }
 
