@@ -13,12 +13,13 @@ use crate::lines::Line;
 
 const ROUND_TRIP: Duration = Duration::from_millis(80);
 
-/// Returns a desk at a distant exchange, where TCP and TLS cost a round trip each. Each node has probed it.
+/// Returns a desk at a distant exchange, where TCP and TLS cost a round trip each. Each node has probed it on the connections
+/// for orders, cancels and queries.
 async fn distant_desk() -> Desk {
     let mut desk = Desk::with_slow_heartbeat(json!({"round_trip_ms": ROUND_TRIP.as_millis()}), 1).await;
     *desk.lines.handshake.lock() = 2 * ROUND_TRIP;
     desk.rest().await;
-    sleep(Duration::from_secs(6)).await;
+    sleep(Duration::from_secs(16)).await;
     desk
 }
 
@@ -34,6 +35,11 @@ async fn take_over(desk: &mut Desk) -> (u128, usize) {
     desk.until(order, &[Status::Open]).await;
     assert_eq!(desk.truth(order).await.0, 1);
     (elected.elapsed().as_millis() / ROUND_TRIP.as_millis(), connections(desk) - before)
+}
+
+async fn followers(desk: &Desk) -> [u64; 2] {
+    let leader = desk.world.leader().await;
+    [1 + leader % 3, 1 + (leader + 1) % 3]
 }
 
 fn connections(desk: &Desk) -> usize {
@@ -53,9 +59,10 @@ async fn take_over_needs_four_round_trips() {
 #[tokio::test(start_paused = true)]
 async fn closed_connections_lose_no_order() {
     let mut desk = distant_desk().await;
+    let followers = followers(&desk).await;
+    desk.set_lines(followers, Line::Refuses).await;
+    desk.set_lines(followers, Line::Works).await;
     desk.kill_leader().await;
-    desk.set_lines(1..=3, Line::Refuses).await;
-    desk.set_lines(1..=3, Line::Works).await;
     assert_eq!(take_over(&mut desk).await.1, 0);
     assert_eq!(streams(&desk), [true]);
 }
@@ -68,7 +75,7 @@ fn streams(desk: &Desk) -> Vec<bool> {
 #[tokio::test(start_paused = true)]
 async fn silently_dropped_connections_lose_no_order() {
     let mut desk = distant_desk().await;
+    desk.set_lines(followers(&desk).await, Line::Forgets).await;
     desk.kill_leader().await;
-    desk.set_lines(1..=3, Line::Forgets).await;
     assert_eq!(take_over(&mut desk).await.1, 0);
 }
