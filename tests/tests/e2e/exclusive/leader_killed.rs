@@ -13,8 +13,8 @@ use tokio::task::JoinSet;
 
 const IN_FLIGHT_MIN: usize = 1000;
 
-const MEDIAN_MAX: Duration = Duration::from_secs(1);
-const WORST_MAX: Duration = Duration::from_secs(2);
+const MEDIAN_MAX: Duration = Duration::from_millis(100);
+const WORST_MAX: Duration = Duration::from_millis(400);
 
 #[test]
 fn acknowledged_writes_survive_leader_kills() {
