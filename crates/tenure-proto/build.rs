@@ -14,6 +14,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         fs::read_dir(PACKAGE)?.map(|file| Ok(file?.path())).collect::<std::io::Result<Vec<_>>>()?;
     files.retain(|file| file.extension().is_some_and(|extension| extension == "proto"));
     files.sort();
-    tonic_prost_build::configure().bytes(".").compile_fds(protox::compile(files, [ROOT])?)?;
+    let generator = tonic_prost_build::configure().bytes(".").codec_path("crate::codec::SmallBuffers");
+    generator.compile_fds(protox::compile(files, [ROOT])?)?;
     Ok(())
 }

@@ -55,8 +55,8 @@ impl Caller {
     }
 
     /// Handles a request of this caller.
-    pub async fn scope<F: Future>(self, handle: F) -> F::Output {
-        CALLER.scope(self, handle).await
+    pub fn scope<F: Future>(self, handle: F) -> impl Future<Output = F::Output> {
+        CALLER.scope(self, handle)
     }
 
     /// Returns the proven identity for the audit history, or `None` without a login.

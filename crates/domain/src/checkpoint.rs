@@ -40,20 +40,21 @@ impl Checkpoint {
 
     /// Whether the reports differ without a majority.
     pub(crate) fn is_undecided(&self, members: &Members) -> bool {
+        self.reports_differ()
+            && self.reports.keys().all(|node| self.integrity(*node, members) == Integrity::Undecided)
+    }
+
+    fn reports_differ(&self) -> bool {
         let mut reports = self.reports.values();
         let first = reports.next();
-        let differ = reports.any(|digest| Some(digest) != first);
-        differ && self.reports.keys().all(|node| self.integrity(*node, members) == Integrity::Undecided)
+        reports.any(|digest| Some(digest) != first)
     }
 
     pub(crate) fn integrity(&self, node: NodeId, members: &Members) -> Integrity {
-        let mut votes: BTreeMap<u128, usize> = BTreeMap::new();
-        for digest in self.reports.values() {
-            votes.entry(*digest).or_default();
-        }
-        if votes.len() <= 1 {
+        if !self.reports_differ() {
             return Integrity::Whole;
         }
+        let mut votes: BTreeMap<u128, usize> = BTreeMap::new();
         for voter in &members.voters {
             if let Some(digest) = self.reports.get(voter) {
                 *votes.entry(*digest).or_default() += 1;

@@ -3,6 +3,7 @@
 //! The server and its clients share this crate. It does no I/O, and builds without protoc. `tenure-client` adds failover, request
 //! ids, a lease guard and watches that resume.
 
+mod codec;
 pub mod reason;
 
 pub use reason::{Reason, reason_of};
