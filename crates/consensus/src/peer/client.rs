@@ -49,9 +49,9 @@ impl Network {
         Self { shared, wal }
     }
 
-    fn connection(&self, target: u64, contact: &Contact, entries: ConnectionPurpose) -> Connection {
+    fn connection(&self, target: u64, contact: &Contact, purpose: ConnectionPurpose) -> Connection {
         let (shared, wal) = (self.shared.clone(), self.wal.clone());
-        Connection { shared, wal, target, address: contact.peer.clone(), entries, heartbeats: None }
+        Connection { shared, wal, target, address: contact.peer.clone(), purpose, heartbeats: None }
     }
 }
 
@@ -62,7 +62,7 @@ impl RaftNetworkFactory<TypeConfig> for Network {
         self.connection(target, node, ConnectionPurpose::Entries)
     }
 
-    /// Heartbeats share a lane with votes, so that they do not wait behind entries.
+    /// Heartbeats share a connection with votes, so that they do not wait behind entries.
     async fn new_heartbeat_client(&mut self, target: u64, node: &Contact) -> Connection {
         self.connection(target, node, ConnectionPurpose::Votes)
     }
@@ -77,17 +77,17 @@ pub(crate) struct Connection {
     wal: Wal,
     target: u64,
     address: String,
-    /// The lane that `stream_append` uses.
-    entries: ConnectionPurpose,
+    /// What openraft has created it for. Unless that is entries, `stream_append` sends heartbeats.
+    purpose: ConnectionPurpose,
     /// The open stream of heartbeats, between two of them.
     heartbeats: Option<(mpsc::Sender<peer::AppendRequest>, Streaming<peer::AppendResponse>)>,
 }
 
 impl Connection {
-    fn client(&self, lane: ConnectionPurpose) -> Result<PeerClient, RPCError<TypeConfig>> {
+    fn client(&self, purpose: ConnectionPurpose) -> Result<PeerClient, RPCError<TypeConfig>> {
         // The peer may have moved since openraft created this connection.
         let address = self.shared.peer_address(NodeId(self.target)).unwrap_or_else(|| self.address.clone());
-        let client = self.shared.channels.client(NodeId(self.target), &address, lane);
+        let client = self.shared.channels.client(NodeId(self.target), &address, purpose);
         client.map_err(|error| Unreachable::new(&AnyError::new(&error)).into())
     }
 
@@ -115,7 +115,7 @@ impl Connection {
             None => {
                 let (requests, later) = mpsc::channel(1);
                 let all = stream::iter([request]).chain(ReceiverStream::new(later));
-                (requests, self.client(self.entries)?.append(all).await.map_err(rpc_error)?.into_inner())
+                (requests, self.client(self.purpose)?.append(all).await.map_err(rpc_error)?.into_inner())
             }
         };
         let response =
@@ -143,7 +143,7 @@ impl NetStreamAppend<TypeConfig> for Connection {
                 shared.known.fetch_max(committed, Ordering::Release);
                 convert::append_to_wire(route.clone(), request)
             });
-            if self.entries != ConnectionPurpose::Entries {
+            if self.purpose != ConnectionPurpose::Entries {
                 let request = requests.next().await.ok_or_else(|| unanswered("heartbeat"))?;
                 return Ok(Box::pin(stream::iter([self.heartbeat(request).await])) as BoxStream<'s, Appended>);
             }
@@ -166,7 +166,7 @@ impl NetStreamAppend<TypeConfig> for Connection {
             });
             let is_spare: Arc<AtomicBool> = Arc::default();
             let requests = paced(requests, self.shared.as_leader.awaited.subscribe(), is_spare.clone());
-            let mut client = self.client(self.entries)?;
+            let mut client = self.client(self.purpose)?;
             // A long-lived stream has no deadline of its own: keepalive breaks it when the peer is frozen. Only its
             // opening has a time limit.
             let opened = timeout(option.hard_ttl(), client.append(requests)).await;
