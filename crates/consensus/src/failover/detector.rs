@@ -31,17 +31,16 @@ pub(crate) struct Detector {
 }
 
 impl Detector {
-    /// Watches the leader of each term, for the life of the node. While this node leads, it sends the heartbeats.
+    /// Watches the leader of each term, for the life of the node.
     pub(crate) async fn run(self) {
         let mut leadership = self.admin.shared.leadership.subscribe();
         loop {
             let Leadership { term, leader, .. } = *leadership.borrow_and_update();
-            self.run_raft_timer(true);
+            let leads = leader == Some(self.admin.shared.node);
+            self.run_raft_timer(!leads);
             let duty = async {
-                match leader {
-                    Some(leader) if leader == self.admin.shared.node => self.send_heartbeats().await,
-                    Some(leader) => self.watch(leader, term).await,
-                    None => {}
+                if let Some(leader) = leader.filter(|_| !leads) {
+                    self.watch(leader, term).await;
                 }
                 std::future::pending().await
             };
@@ -50,14 +49,6 @@ impl Detector {
                 changed = leadership.changed() => changed.expect("the sender is in `shared`"),
                 () = duty => {}
             }
-        }
-    }
-
-    /// Returns when Raft has stopped.
-    async fn send_heartbeats(&self) {
-        self.run_raft_timer(false);
-        while self.admin.raft.trigger().heartbeat().await.is_ok() {
-            sleep(self.admin.shared.options.timeouts.heartbeat).await;
         }
     }
 

@@ -12,7 +12,7 @@ use crate::environment::{BoxFuture, Environment};
 use crate::failover::detector::Detector;
 use crate::health::withdrawal::Fault;
 use crate::health::{fault_check, voters, watchdog};
-use crate::leader::{leadership, ticks, wall_clock};
+use crate::leader::{heartbeats, leadership, ticks, wall_clock};
 use crate::limits::BATCH_BYTES_MAX;
 use crate::offline::address_overrides::AddressOverrides;
 use crate::offline::recovery;
@@ -117,6 +117,7 @@ impl Replica {
         };
         let task = |name, task| shared.environment.spawn.task(name, task);
         task("leadership", Box::pin(leadership::follow(shared.clone(), raft.clone(), sequencer.clone())));
+        task("heartbeats", Box::pin(heartbeats::send(shared.clone(), raft.clone())));
         task("failure detector", Box::pin(Detector { admin: admin.clone(), wal: wal.clone() }.run()));
         task("apply watchdog", Box::pin(watchdog::watch_apply(shared.clone(), raft.clone())));
         task("voters", Box::pin(voters::watch_voters(shared.clone(), raft.clone())));

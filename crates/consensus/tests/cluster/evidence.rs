@@ -125,7 +125,10 @@ async fn keeps_leader(fault: impl AsyncFnOnce(&World, u64, &[u64])) {
 async fn short_pauses_cause_no_election() {
     keeps_leader(async |world, leader, _| {
         for phase_ms in (0..100).step_by(7) {
-            sleep(Duration::from_millis(500 + phase_ms)).await;
+            sleep(10 * HEARTBEAT).await;
+            // An entry postpones the next heartbeat.
+            world.increment(leader, "n").await;
+            sleep(Duration::from_millis(phase_ms)).await;
             world.isolate(leader);
             sleep(4 * HEARTBEAT).await;
             world.heal();
