@@ -94,7 +94,7 @@ const OURS: [(&str, &[&str]); 27] = [
     ("xtask", &["planted"]),
     // The test harness is a client: it knows only what clients see.
     ("tests", &["tls", "wire"]),
-    ("bench", &["tests", "wire"]),
+    ("bench", &["domain", "tests", "wire"]),
 ];
 
 /// Outside libraries by name prefix, with the crates that may use each directly.

@@ -13,6 +13,7 @@ use std::time::Instant;
 
 use anyhow::{Context, Result, ensure};
 use clap::{Parser, value_parser};
+use domain::limits::{SETTLED_ORDERS_MAX, TOMBSTONES_MAX};
 use futures_util::future::try_join_all;
 use serde_json::json;
 use tests::node::Node;
@@ -26,11 +27,8 @@ use follower::Costs;
 use load::Load;
 use report::{Disk, Stage};
 
-/// Closed orders that a node keeps in memory.
-const ORDERS_IN_MEMORY: u64 = 100_000;
-
 /// Orders after which the key store is full.
-const FILLED_AT: u64 = (1 << 20) + ORDERS_IN_MEMORY;
+const FILLED_AT: u64 = (TOMBSTONES_MAX + SETTLED_ORDERS_MAX) as u64;
 
 /// Number of parts of a stage. Memory is sampled after each.
 const SAMPLES: u64 = 20;
@@ -133,7 +131,7 @@ async fn disk(node: &Node, authorised: u64) -> Result<Disk> {
     let (history_bytes, index_bytes) = (bytes("history")?, bytes("history-index")?);
     let other_bytes = bytes("")? - history_bytes - index_bytes;
     // The records include those of the audit history.
-    let orders = authorised.saturating_sub(ORDERS_IN_MEMORY).min(verified.records);
+    let orders = authorised.saturating_sub(SETTLED_ORDERS_MAX as u64).min(verified.records);
     Ok(Disk { orders, history_bytes, index_bytes, other_bytes })
 }
 
