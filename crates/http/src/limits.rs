@@ -39,7 +39,7 @@ pub const INSPECTION_DEADLINE: Duration = Duration::from_secs(300);
 pub const CONNECTION_AGE_MAX: Duration = Duration::from_secs(600);
 
 /// Timeout of the quorum round for `/leader`, `/active`, `/readyz` and the status. Shorter than the timeout of load balancers'
-/// checks (HAProxy: 2 s), longer than an election in a healthy cluster (0.5 to 0.7 s).
+/// checks (HAProxy: 2 s), longer than an election by timeouts (0.6 to 0.8 s).
 pub const PROOF_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Value of `Retry-After` in seconds, for a request that was refused for lack of a quorum or because of a limit.

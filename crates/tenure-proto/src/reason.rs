@@ -76,7 +76,7 @@ reasons! {
     NotPermitted = "NOT_PERMITTED", PermissionDenied, "The strategy must not trade this account, symbol or order.";
     AccountMode = "ACCOUNT_MODE", FailedPrecondition, "The request is for the other mode of account.";
     OrderState = "ORDER_STATE", FailedPrecondition, "The status of the order does not allow the request.";
-    Full = "FULL", ResourceExhausted, "The order store is full, or too many switches are set.";
+    Full = "FULL", ResourceExhausted, "Orders, order keys, switches or users are at their limit.";
     NodesDiffer = "NODES_DIFFER", FailedPrecondition, "Nodes hold different states, and no majority agrees.";
     StaleRevision = "STALE_REVISION", Aborted, "The desk has changed since the expected revision.";
     UnknownUser = "UNKNOWN_USER", NotFound, "There is no such user or access token.";

@@ -58,7 +58,7 @@ pub enum Reason {
     KeyTooOld { watermark_ms: i64 },
     /// The status of the order does not allow the request.
     NotInState,
-    /// The order store is full: orders and tombstones are at their limit.
+    /// The orders in memory are at their limit, or the key store is full and cannot evict a key for this one.
     Full,
 }
 
