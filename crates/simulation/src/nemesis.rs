@@ -204,6 +204,9 @@ impl Nemesis {
             if end.is_none() && !lost_power {
                 continue;
             }
+            if lost_power {
+                self.drop_last_packets(sim, place, now);
+            }
             sim.crash(node.host());
             node.bury();
             self.buried.push(place);
@@ -267,6 +270,9 @@ impl Nemesis {
     }
 
     fn kill(&mut self, sim: &mut Sim<'_>, place: Place, now: Duration, with_power: bool) {
+        if with_power {
+            self.drop_last_packets(sim, place, now);
+        }
         let node = &self.nodes[&place];
         sim.crash(node.host());
         node.bury();
@@ -282,6 +288,12 @@ impl Nemesis {
             node.directory.disk.kill();
         }
         self.dead.insert(place, now + draw(&mut self.random, DEAD_MS));
+    }
+
+    /// A machine without power closes no connection: the other members notice only its silence.
+    fn drop_last_packets(&mut self, sim: &mut Sim<'_>, place: Place, now: Duration) {
+        let links = self.members().into_iter().filter(|other| *other != place).map(|other| (place, other));
+        self.cut(sim, links.collect(), now);
     }
 
     fn undo(&mut self, sim: &mut Sim<'_>, fault: ActiveFault) {

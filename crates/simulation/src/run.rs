@@ -109,6 +109,7 @@ impl Run {
         trouble.extend(self.wait_for_symbols("healing")?);
         // Every node must have kept the data on its own disk.
         self.nemesis.cut_all_power(&mut self.sim);
+        self.clients.announce_power_cut();
         if !self.steps_until(self.plan.liveness, |run| run.is_whole())? {
             trouble.push(format!(
                 "not converged {:?} after a power cut: {}",

@@ -196,6 +196,10 @@ impl Clients {
         self.phase.send_replace(phase);
     }
 
+    pub(crate) fn announce_power_cut(&self) {
+        self.desk.iter().for_each(|desk| desk.power_cut.notify_one());
+    }
+
     /// Starts the count for [`Clients::is_flowing`].
     pub(crate) fn mark(&self) {
         let acknowledged = self.shared.acknowledged.load(Ordering::Relaxed);

@@ -219,7 +219,7 @@ impl Nemesis {
         true
     }
 
-    fn cut(&mut self, sim: &mut Sim<'_>, cut: Vec<(Place, Place)>, end: Duration) -> bool {
+    pub(super) fn cut(&mut self, sim: &mut Sim<'_>, cut: Vec<(Place, Place)>, end: Duration) -> bool {
         for (from, to) in &cut {
             sim.partition_oneway(self.host(*from), self.host(*to));
         }

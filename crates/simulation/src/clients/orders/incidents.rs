@@ -6,6 +6,7 @@
 use std::ops::Range;
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use rand::{RngExt, SeedableRng};
@@ -15,7 +16,7 @@ use wire::v1;
 use wire::v1::order_service_client::OrderServiceClient;
 
 use super::convert::AMENDED;
-use super::{Desk, exchange};
+use super::{Alive, Desk, exchange};
 use crate::exchange::ORDERS_PER_10_SECONDS;
 use crate::gateway::IDENTITY;
 use crate::plan::{Incident, LastingFault};
@@ -23,8 +24,6 @@ use crate::plan::{Incident, LastingFault};
 /// Pause between two incidents, and the length of one: most of a run is traded.
 const CALM_MS: Range<u64> = 3_000..12_000;
 const LENGTH_MS: Range<u64> = 500..5_000;
-
-const LAST_FILLS_BEFORE_END: Duration = Duration::from_millis(500);
 
 /// Additional round trip of a slow network.
 const SLOW_MS: u32 = 250;
@@ -35,7 +34,7 @@ const SYMBOL: &str = "A0003USDT";
 /// Maximum number of orders that an incident changes.
 const CHANGED_ORDERS: u32 = 3;
 
-/// Causes incidents until `end`, and the lasting fault at some time before.
+/// Causes incidents until `end`, and the lasting fault at some time before. Then fills orders while all nodes are without power.
 pub(super) async fn cause(desk: &Desk, end: Instant, mut random: StdRng) {
     if !desk.plan.has_gateway {
         return;
@@ -70,10 +69,14 @@ pub(super) async fn cause(desk: &Desk, end: Instant, mut random: StdRng) {
             end_all(desk).await;
         }
     });
-    // The power cut of all nodes follows, so that nearly every run has a take-over with fills to find.
-    sleep_until(end - LAST_FILLS_BEFORE_END).await;
-    fill_unseen(desk, &mut random).await;
-    end_all(desk).await;
+    // So nearly every run has a take-over with fills to find.
+    desk.power_cut.notified().await;
+    let sent = desk.sent.lock().clone();
+    join_all(sent.iter().map(async |Alive { symbol, client_order_id, .. }| {
+        let fill = json!({"account": IDENTITY.account, "symbol": symbol, "client_order_id": client_order_id});
+        exchange::control("POST", "/fill", &fill.to_string()).await
+    }))
+    .await;
 }
 
 async fn begin(desk: &Desk, incident: Incident, random: &mut StdRng) {

@@ -18,7 +18,7 @@ use futures_util::future::join_all;
 use parking_lot::Mutex;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 use wire::v1;
 
 use self::caller::Caller;
@@ -43,6 +43,8 @@ pub(super) struct Desk {
     /// Orders that the elected node should have sent.
     sent: Mutex<Vec<Alive>>,
     configured: watch::Sender<bool>,
+    /// Notified when all nodes lose their power.
+    pub(super) power_cut: Notify,
 }
 
 /// Order at the exchange.
@@ -63,6 +65,7 @@ impl Desk {
             alive: Mutex::default(),
             sent: Mutex::default(),
             configured: watch::channel(false).0,
+            power_cut: Notify::new(),
         })
     }
 
