@@ -12,7 +12,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use domain::{Access, Digest, Integrity, LogTime, NodeId, State, VenueId};
 use parking_lot::{Mutex, RwLock};
-use tokio::sync::watch;
+use tokio::sync::{Notify, watch};
 use tokio::time::Instant;
 use wire::{peer, v1};
 
@@ -99,6 +99,8 @@ pub(crate) struct Shared {
     pub(crate) checkpoint: watch::Sender<Option<(u64, Digest)>>,
     pub(crate) channels: Channels,
     pub(crate) signs: Signs,
+    /// Notified when a candidate whose log is shorter than this node's asks for a pre-vote.
+    pub(crate) shorter_candidate: Notify,
     /// Whether this node has stopped serving its peers. Their streams end after the requests in progress.
     pub(crate) stopping: watch::Sender<bool>,
     pub(crate) metrics: Arc<Metrics>,
@@ -163,6 +165,7 @@ impl Shared {
             checkpoint: watch::Sender::default(),
             channels: Channels::new(environment.connect.clone()),
             signs: Signs::default(),
+            shorter_candidate: Notify::new(),
             stopping: watch::Sender::default(),
             metrics: Arc::default(),
             withdrawal: watch::Sender::new(Withdrawal { fault, ..Withdrawal::default() }),

@@ -56,11 +56,37 @@ impl Admin {
         self.shared.environment.task("drain alone", async move {
             propose_until_logged(&admin.router, || admin.naming.name(&admin.shared, record.clone())).await;
             // It may still lead, or lead again.
-            while admin.leads() && admin.shared.is_draining() && admin.hand_over(None, None).await.is_err() {
-                sleep(RETRY_PAUSE).await;
-            }
+            admin.hand_over_while_drained().await;
             drop(stop);
         });
+    }
+
+    /// Stands for election although this node is drained, when its log is longer than that of a candidate. The candidate may need
+    /// its vote, and can never get it. As the leader this node replicates its log, and hands over at once.
+    pub(crate) async fn pass_on_longer_log(self) {
+        let mut leadership = self.shared.leadership.subscribe();
+        let mut has_stood = false;
+        loop {
+            let elected = async { drop(leadership.wait_for(|seen| seen.stamping).await) };
+            tokio::select! {
+                () = self.shared.shorter_candidate.notified() => {
+                    if self.shared.is_draining() && !self.shared.out_of_service() {
+                        // With a pre-vote: nothing happens while this node or a majority hears a leader.
+                        has_stood = self.raft.trigger().elect(true).await.is_ok();
+                    }
+                }
+                () = elected, if has_stood => {
+                    has_stood = false;
+                    self.hand_over_while_drained().await;
+                }
+            }
+        }
+    }
+
+    async fn hand_over_while_drained(&self) {
+        while self.leads() && self.shared.is_draining() && self.hand_over(None, None).await.is_err() {
+            sleep(RETRY_PAUSE).await;
+        }
     }
 
     /// Whether a majority of the voters, with this leader, has answered it lately.

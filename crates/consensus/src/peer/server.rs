@@ -96,8 +96,13 @@ impl PeerService for Peer {
         let (remote, request) = (remote(&request), request.into_inner());
         self.shared.check(&remote, request.route.as_ref())?;
         self.shared.wait_looked_back().await;
-        let response = self.raft.pre_vote(convert::vote_request_from_wire(request)?).await;
+        let request = convert::vote_request_from_wire(request)?;
+        let last_log_id = request.last_log_id;
+        let response = self.raft.pre_vote(request).await;
         let response = response.map_err(|error| Status::unavailable(error.to_string()))?;
+        if last_log_id < response.last_log_id {
+            self.shared.shorter_candidate.notify_one();
+        }
         Ok(Response::new(convert::vote_response_to_wire(&response)))
     }
 

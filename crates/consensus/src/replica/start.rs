@@ -130,6 +130,7 @@ impl Replica {
             "housekeeping",
             Box::pin(keep_house(shared.clone(), raft.clone(), wal.clone(), snapshots.clone(), admin.clone())),
         );
+        task("drained voter", Box::pin(admin.clone().pass_on_longer_log()));
         task("members", Box::pin(admin.clone().tend_members()));
         task("survey", Box::pin(admin.clone().survey()));
         task("past", Box::pin(fault_check::look_back(admin.clone(), wal.clone())));

@@ -99,6 +99,33 @@ async fn drained_node_votes_for_the_other() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn drained_node_passes_on_the_longest_log() {
+    let (mut world, leader, followers) = group(3).await;
+    let [drained, behind] = followers[..] else { unreachable!("there are two") };
+    let drain = Change::Drain { node: NodeId(drained), undo: false };
+    world.replica(leader).change(drain, audit()).await.expect("drained");
+    world.hold(leader, behind);
+    world.increment(leader, "n").await;
+    world.kill(leader).await;
+    sleep(4 * Timeouts::LAN.election_max).await;
+    assert_eq!(world.replica(drained).status().leader, Some(NodeId(behind)));
+    assert_eq!(world.increment(behind, "n").await, 3);
+    let state = world.replica(behind).local();
+    let causes: Vec<_> = state.tenures().map(|tenure| tenure.cause).collect();
+    assert!(causes.contains(&Cause::Crash), "the outage counts as unplanned: {causes:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn drained_node_does_not_stand_against_a_leader() {
+    keeps_leader(async |world, leader, followers| {
+        let drain = Change::Drain { node: NodeId(followers[0]), undo: false };
+        world.replica(leader).change(drain, audit()).await.expect("drained");
+        world.hold(leader, followers[1]);
+    })
+    .await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn timeouts_elect_when_evidence_comes_late() {
     let (mut world, leader, followers) = group(3).await;
     sleep(WHILE).await;
