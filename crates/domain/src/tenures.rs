@@ -36,7 +36,7 @@ pub struct Tenure {
 /// Reason for a change of the leader.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cause {
-    /// First leader of the cluster, or the first after all nodes were down.
+    /// The new leader had heard no leader since its own start.
     Start,
     /// The connection to the old leader broke.
     Crash,

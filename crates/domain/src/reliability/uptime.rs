@@ -64,7 +64,7 @@ pub enum OutageCause {
     Quorum,
     /// The leader's process did not run, and no other node took over.
     Stall,
-    /// The new leader had seen no leader since its start: all nodes were down, or a majority of them.
+    /// The new leader had seen no leader since its start: a majority was down or cut off.
     Restart,
     /// A majority was lost for good, and `tenure recover` continued with one node.
     Recovery,

@@ -69,10 +69,10 @@ pub enum Order {
     List {
         #[command(flatten)]
         filter: Filter,
-        /// Changed at or after this time: 2026-12-01T08:00:00Z, or an age such as 24h.
+        /// Submitted at or after this time: 2026-12-01T08:00:00Z, or an age such as 24h.
         #[arg(long, value_parser = instant)]
         since: Option<i64>,
-        /// Changed before this time.
+        /// Submitted before this time.
         #[arg(long, value_parser = instant)]
         until: Option<i64>,
         /// At most this many orders. Default: all.
@@ -253,10 +253,10 @@ pub struct Filter {
 pub struct Export {
     #[command(flatten)]
     pub filter: Filter,
-    /// Changed at or after this time: 2026-12-01T08:00:00Z, or an age such as 24h.
+    /// Submitted at or after this time: 2026-12-01T08:00:00Z, or an age such as 24h.
     #[arg(long, value_parser = instant)]
     pub from: Option<i64>,
-    /// Changed before this time.
+    /// Submitted before this time.
     #[arg(long, value_parser = instant)]
     pub to: Option<i64>,
     /// One JSON document a line, or CSV as in RFC 4180.

@@ -15,7 +15,7 @@ pub(super) fn explanation(cause: &str) -> &str {
         "drain" => "the leader was drained for a planned stop",
         "quorum" => "the leader had no quorum",
         "stall" => "the leader's process did not run, and no other node took over",
-        "restart" => "all nodes were down, or a majority of them",
+        "restart" => "a majority of the nodes was down or cut off",
         "recovery" => "a majority was lost, and the cluster was recovered from one node",
         "unrecorded" => "the records begin later",
         "restore" => "the cluster was restored from a backup",
