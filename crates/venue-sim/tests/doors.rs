@@ -259,6 +259,14 @@ fn queries_lag_behind_the_engine() {
 }
 
 #[test]
+fn requests_without_weight_are_limited() {
+    let mut client = Client::new(quiet());
+    client.venue.change_settings(r#"{"requests_per_5_minutes": 2}"#).unwrap();
+    let statuses = ["a", "b", "c"].map(|id| client.signed("POST", ORDER, &limit(id)).0);
+    assert_eq!(statuses, [200, 200, 429]);
+}
+
+#[test]
 fn weight_and_orders_are_limited() {
     let mut client = Client::new(quiet());
     let reply = client.reply(&signed_call("POST", ORDER, &limit("a"), NOON_MS));

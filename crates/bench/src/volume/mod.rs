@@ -83,9 +83,9 @@ async fn measure(Settings { orders, data }: Settings) -> Result<()> {
 /// Starts a desk whose exchange has no rate limits.
 async fn start(data: &Path) -> Result<Desk> {
     let mut desk = Desk::start(data, Size { accounts: 2, symbols: 4, pairs: 4, round_trip_ms: 0 }).await?;
-    let most = 1_000_000_000;
-    let limits = json!({"weight_per_minute": most, "orders_per_10_seconds": most, "orders_per_day": most});
-    desk.control("/settings", limits).await?;
+    for limit in ["weight_per_minute", "requests_per_5_minutes", "orders_per_10_seconds", "orders_per_day"] {
+        desk.control("/settings", json!({limit: 1_000_000_000})).await?;
+    }
     // The nodes have read the old limits.
     let files = try_join_all(desk.nodes.drain(..).map(Node::stop)).await?;
     desk.nodes = try_join_all(files.into_iter().map(|file| file.start())).await?;

@@ -92,6 +92,7 @@ struct Settings {
     fee_asset: Option<String>,
     pong_timeout_ms: Option<u32>,
     weight_per_minute: Option<u32>,
+    requests_per_5_minutes: Option<u32>,
     orders_per_10_seconds: Option<u32>,
     orders_per_day: Option<u32>,
     futures_weight_per_minute: Option<u32>,
@@ -269,6 +270,9 @@ impl Venue {
             Some(false) => self.stop_quoting(),
             _ => {}
         }
+        if let Some(requests) = settings.requests_per_5_minutes {
+            self.spot.usage.allowance.raw_requests_per_5_minutes = Some(requests);
+        }
         for (allowance, weight, orders_10s, orders_longer) in [
             (
                 &mut self.spot.usage.allowance,
@@ -303,6 +307,7 @@ impl Venue {
             "allow_self_trades": self.allows_self_trades,
             "pong_timeout_ms": self.pong_timeout_ms,
             "weight_per_minute": spot.weight_per_minute,
+            "requests_per_5_minutes": spot.raw_requests_per_5_minutes,
             "orders_per_10_seconds": spot.orders_per_10_seconds,
             "orders_per_day": spot.orders_per_longer,
             "futures_weight_per_minute": futures.weight_per_minute,
