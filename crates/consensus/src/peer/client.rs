@@ -77,7 +77,7 @@ pub(crate) struct Connection {
     wal: Wal,
     target: u64,
     address: String,
-    /// What openraft has created it for. Unless that is entries, `stream_append` sends heartbeats.
+    /// The use for which openraft has created it. Unless that is entries, `stream_append` sends heartbeats.
     purpose: ConnectionPurpose,
     /// The open stream of heartbeats, between two of them.
     heartbeats: Option<(mpsc::Sender<peer::AppendRequest>, Streaming<peer::AppendResponse>)>,
