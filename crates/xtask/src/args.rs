@@ -129,7 +129,7 @@ pub(crate) enum Task {
         /// Program of the last release; without it the release is built first
         released: Option<PathBuf>,
     },
-    /// Build the Debian package, the archive, the debug information and the SBOM, into target/dist (25 minutes)
+    /// Build the Debian package, the archive, the debug information and the SBOM, into target/dist (35 minutes)
     Dist {
         /// Package this program instead of a new build
         #[arg(long, conflicts_with = "test")]
