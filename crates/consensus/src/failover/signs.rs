@@ -1,7 +1,7 @@
 //! The last signs of life of a leader, as this node saw them.
 //!
-//! `peer/server.rs` records them. A suspicion follows from them (`detector.rs`), and the duration of a failover is measured from
-//! them (`leader/leadership.rs`).
+//! `peer/appends.rs` records them. A suspicion follows from them (`detector.rs`). `leader/leadership.rs` measures the duration of
+//! a failover from them, and records the end of this node's own leadership as one.
 
 use domain::NodeId;
 use tokio::sync::watch;

@@ -47,6 +47,12 @@ pub(crate) async fn follow(shared: Arc<Shared>, raft: Raft, sequencer: Sequencer
             Err(fatal) => return shared.crash(&format!("Raft has failed: {fatal}")),
         }
         let now_ns = shared.environment.clock.monotonic_ns();
+        let leads = state == ServerState::Leader && leader == Some(shared.node.0);
+        let before = *shared.leadership.borrow();
+        if before.stamping && !leads {
+            // If this node is elected again, the failover counts from now, and not from the leader before it.
+            shared.signs.heard(shared.node, before.term, now_ns);
+        }
         if state != state_before {
             match state {
                 ServerState::Candidate => attempt.begin(shared.signs.get(), now_ns),
@@ -60,7 +66,6 @@ pub(crate) async fn follow(shared: Arc<Shared>, raft: Raft, sequencer: Sequencer
             }
             state_before = state;
         }
-        let leads = state == ServerState::Leader && leader == Some(shared.node.0);
         let stamping = leads && keep_clock(&shared, &sequencer, term, attempt);
         if !leads {
             shared.as_leader.clock.stop();

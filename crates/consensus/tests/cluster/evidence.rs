@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use consensus::{Change, Timeouts};
 use domain::{Cause, NodeId};
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
 
 use crate::world::{World, audit};
 
@@ -195,4 +195,44 @@ async fn false_suspicion_loses_no_write() {
     assert_eq!(world.increment(leader, "n").await, 2);
     assert_ne!(world.leader_among(&followers).await, leader);
     assert_eq!(world.increment(followers[0], "n").await, 3);
+}
+
+#[tokio::test(start_paused = true)]
+async fn re_elected_leader_times_failover_from_its_own_term() {
+    let mut world = World::new();
+    world.spread(Duration::from_millis(20));
+    world.found(3).await;
+    let first = world.leader().await;
+    world.kill(first).await;
+    let leader = world.leader().await;
+    world.start(first).await;
+    world.agree().await;
+    sleep(4 * WHILE).await;
+
+    let term = world.replica(leader).status().term;
+    world.isolate(leader);
+    // With this entry its log is the longest.
+    assert!(timeout(HEARTBEAT, world.increment(leader, "n")).await.is_err());
+    let stands = |id: &u64| world.replica(*id).status().term > term;
+    let candidate = async {
+        loop {
+            match (1..=3).find(stands) {
+                Some(candidate) => return candidate,
+                None => sleep(Duration::from_millis(1)).await,
+            }
+        }
+    };
+    let candidate = timeout(WHILE, candidate).await.expect("a follower stands");
+    // The candidate deposes the leader, and never learns that it has won.
+    let voter = (1..=3).find(|id| ![leader, candidate].contains(id)).expect("a third node");
+    world.hold(voter, candidate);
+    sleep(HEARTBEAT).await;
+    world.release(leader, voter);
+    world.release(voter, leader);
+    sleep(2 * WHILE).await;
+
+    let tenure = world.replica(leader).local().tenure().cloned().expect("a tenure");
+    assert!(tenure.term > term && tenure.node == NodeId(leader), "{tenure:?}");
+    assert_eq!((tenure.from, tenure.cause), (Some(NodeId(leader)), Cause::Timeout));
+    assert!(Duration::from_millis(tenure.active_ms) < 2 * WHILE, "{tenure:?}");
 }
