@@ -180,8 +180,11 @@ pub const STATE_ENTRIES_BEHIND_MAX: u64 = 64;
 /// Rows of the whole state that are encoded and written at a time. A million at once would take some 300 MB.
 pub const STATE_ROWS_PER_PART_MAX: usize = 16_384;
 
-/// Minimum time between two writes of the whole state, which can be some hundred thousand rows.
+/// Minimum time between two writes of the whole state, which can be over a million rows.
 pub const STATE_REBUILD_INTERVAL: Duration = Duration::from_secs(60);
+
+/// Assumed speed of such a write: half of that which was measured for [`STATE_ROWS_PER_WRITE_MAX`].
+pub const STATE_REBUILD_ROWS_PER_SECOND: u64 = 32_768;
 
 /// Rows above which a node that stops does not write its whole state: that would take more than a second of a
 /// processor, which may be scarce.

@@ -7,16 +7,16 @@
 //!
 //! It holds up nothing. The machine records which rows change, which costs little, and hands them over between two
 //! batches. When more rows change than can be written cheaply, the store lags. When the state stops recording changes,
-//! the whole state is written as soon as the load has dropped.
+//! the whole state is written once the load has been so low, for so long, that the store can follow it afterwards.
 //!
 //! `replica/start.rs` opens the store at every start, and runs the writer as a task. A store that cannot be used is emptied,
 //! and the state comes from snapshot and log. After a failed write nothing more is written until the next start.
 
 use std::io;
 use std::sync::Arc;
-use std::time::Duration;
 
 use domain::Extent;
+use domain::limits::TOUCHED_ROWS_MAX;
 use domain::{Changes, Digest, State, TakenChanges};
 use parking_lot::Mutex;
 use planted::Bug;
@@ -25,8 +25,8 @@ use tokio::time::{Instant, MissedTickBehavior, interval, timeout};
 use wire::StateDecoder;
 
 use crate::limits::{
-    STATE_ENTRIES_BEHIND_MAX, STATE_FINISH_TIMEOUT, STATE_REBUILD_INTERVAL, STATE_ROWS_LAST_MAX,
-    STATE_ROWS_PER_PART_MAX, STATE_ROWS_PER_WRITE_MAX, STATE_WRITE_INTERVAL,
+    STATE_ENTRIES_BEHIND_MAX, STATE_FINISH_TIMEOUT, STATE_REBUILD_INTERVAL, STATE_REBUILD_ROWS_PER_SECOND,
+    STATE_ROWS_LAST_MAX, STATE_ROWS_PER_PART_MAX, STATE_ROWS_PER_WRITE_MAX, STATE_WRITE_INTERVAL,
 };
 use crate::shared::Shared;
 use crate::storage::machine::{decode_meta, digest_of, encode_meta};
@@ -93,6 +93,11 @@ fn read(store: &mut dyn StateStore, wal: &Wal) -> io::Result<Option<Restored>> {
     };
     // The entry is missing if the store is ahead of the log, behind what was purged, or from another log.
     if wal.id_at(last_applied.index) != Some(last_applied) && !planted::is_active(Bug::StateStoreTrusted) {
+        if wal.log_state().purged.is_some_and(|purged| last_applied.index < purged.index) {
+            // This is no damage: the store has lagged under load.
+            tracing::info!("the state store is older than the log; using the snapshot");
+            return store.rebuild().map(|()| None).map_err(io::Error::other);
+        }
         let (first, last) = (wal.first().unwrap_or_default(), wal.log_state().last.unwrap_or_default());
         return Err(io::Error::other(format!(
             "it ends at entry {last_applied}, which is not in the log (entries {first} to {last})"
@@ -143,9 +148,33 @@ struct Progress {
     index: u64,
     /// Changes that the state had recorded at the last check.
     noted: u64,
+    calm: Calm,
     rebuilt: Option<Instant>,
     /// Whether writing has ended: the store failed, or this node stops.
     over: bool,
+}
+
+/// The latest seconds in which, together, no more rows have changed than the state keeps track of.
+#[derive(Default)]
+struct Calm {
+    seconds: u64,
+    changed_rows: u64,
+}
+
+impl Calm {
+    fn add_second(&mut self, load: u64) {
+        self.seconds += 1;
+        self.changed_rows += load;
+        if self.changed_rows > TOUCHED_ROWS_MAX as u64 {
+            *self = Self::default();
+        }
+    }
+
+    /// Whether it has lasted as long as writing a whole state of `rows` takes. Under more load the changes during that write
+    /// would call for the next one.
+    fn outlasts_rebuild(&self, rows: usize) -> bool {
+        self.seconds >= rows as u64 / STATE_REBUILD_ROWS_PER_SECOND
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -176,17 +205,26 @@ impl StateWriter {
             if self.shared.out_of_service() {
                 return self.discard(&mut progress).await;
             }
-            let extent = self.shared.state.read().extent();
+            let (extent, rows) = self.sizes();
             let behind = self.shared.applied.borrow().index.saturating_sub(progress.index);
-            let since_rebuilt = progress.rebuilt.map(|at| at.elapsed());
             let load = extent.noted.saturating_sub(progress.noted);
             progress.noted = extent.noted;
-            match plan(extent, load, behind, since_rebuilt) {
+            progress.calm.add_second(load);
+            let may_rebuild = progress.calm.outlasts_rebuild(rows)
+                && progress.rebuilt.is_none_or(|at| at.elapsed() >= STATE_REBUILD_INTERVAL);
+            match plan(extent, load, behind, may_rebuild) {
                 Plan::Rest => {}
                 Plan::Lag => self.shared.metrics.state_writes_put_off.add(1),
                 Plan::Write => self.write(&mut progress).await,
             }
         }
+    }
+
+    /// Returns the extent of the changes, and the number of rows in the large tables of the state.
+    fn sizes(&self) -> (Extent, usize) {
+        let state = self.shared.state.read();
+        let orders = state.orders();
+        (state.extent(), state.key_count() + state.outcome_count() + orders.len() + orders.tombstone_count())
     }
 
     /// Makes a last write, and makes it durable, for an orderly stop. Skips it if it would take long: a supervisor
@@ -206,15 +244,8 @@ impl StateWriter {
             return self.discard(&mut progress).await;
         }
         progress.over = true;
-        let (everything, rows) = {
-            let state = self.shared.state.read();
-            let orders = state.orders();
-            (
-                state.extent().everything,
-                state.key_count() + state.outcome_count() + orders.len() + orders.tombstone_count(),
-            )
-        };
-        if everything && rows > STATE_ROWS_LAST_MAX {
+        let (extent, rows) = self.sizes();
+        if extent.everything && rows > STATE_ROWS_LAST_MAX {
             tracing::info!(
                 rows,
                 "the state store lags too far for a last write; the next start applies more of the log"
@@ -278,9 +309,8 @@ impl StateWriter {
     }
 }
 
-fn plan(extent: Extent, load: u64, behind: u64, since_rebuilt: Option<Duration>) -> Plan {
-    let rebuilt_lately = since_rebuilt.is_some_and(|since| since < STATE_REBUILD_INTERVAL);
-    if load > STATE_ROWS_PER_WRITE_MAX || extent.everything && rebuilt_lately {
+fn plan(extent: Extent, load: u64, behind: u64, may_rebuild: bool) -> Plan {
+    if load > STATE_ROWS_PER_WRITE_MAX || extent.everything && !may_rebuild {
         Plan::Lag
     } else if !extent.everything && extent.rows == 0 && behind < STATE_ENTRIES_BEHIND_MAX {
         Plan::Rest
@@ -330,22 +360,36 @@ mod tests {
         const FEW: Extent = Extent { noted: 0, rows: 9, everything: false };
         const NONE: Extent = Extent { noted: 0, rows: 0, everything: false };
         const ALL: Extent = Extent { noted: 0, rows: 0, everything: true };
-        let lately = Some(Duration::from_secs(1));
-        let long_ago = Some(STATE_REBUILD_INTERVAL);
-        for (extent, load, behind, since_rebuilt, expected) in [
-            (FEW, 9, 1, lately, Plan::Write),
-            (FEW, STATE_ROWS_PER_WRITE_MAX, 1, None, Plan::Write),
-            (FEW, STATE_ROWS_PER_WRITE_MAX + 1, 1, None, Plan::Lag),
-            (NONE, 0, 0, None, Plan::Rest),
-            (NONE, 0, STATE_ENTRIES_BEHIND_MAX - 1, None, Plan::Rest),
-            (NONE, 0, STATE_ENTRIES_BEHIND_MAX, None, Plan::Write),
-            (ALL, 0, 0, None, Plan::Write),
-            (ALL, 0, 0, long_ago, Plan::Write),
-            (ALL, 0, 0, lately, Plan::Lag),
-            (ALL, STATE_ROWS_PER_WRITE_MAX + 1, 0, None, Plan::Lag),
+        for (extent, load, behind, may_rebuild, expected) in [
+            (FEW, 9, 1, false, Plan::Write),
+            (FEW, STATE_ROWS_PER_WRITE_MAX, 1, true, Plan::Write),
+            (FEW, STATE_ROWS_PER_WRITE_MAX + 1, 1, true, Plan::Lag),
+            (NONE, 0, 0, true, Plan::Rest),
+            (NONE, 0, STATE_ENTRIES_BEHIND_MAX - 1, true, Plan::Rest),
+            (NONE, 0, STATE_ENTRIES_BEHIND_MAX, true, Plan::Write),
+            (ALL, 0, 0, true, Plan::Write),
+            (ALL, 0, 0, false, Plan::Lag),
+            (ALL, STATE_ROWS_PER_WRITE_MAX + 1, 0, true, Plan::Lag),
         ] {
-            let plan = plan(extent, load, behind, since_rebuilt);
-            assert_eq!(plan, expected, "{extent:?} {load} {behind} {since_rebuilt:?}");
+            let plan = plan(extent, load, behind, may_rebuild);
+            assert_eq!(plan, expected, "{extent:?} {load} {behind} {may_rebuild}");
         }
+    }
+
+    #[test]
+    fn large_state_is_rebuilt_only_in_lasting_calm() {
+        let first_second = |rows: usize, loads: &[u64]| {
+            let mut calm = Calm::default();
+            (1..=3600).zip(loads.iter().cycle()).find_map(|(second, load)| {
+                calm.add_second(*load);
+                calm.outlasts_rebuild(rows).then_some(second)
+            })
+        };
+        let full = domain::limits::TOMBSTONES_MAX;
+        assert_eq!(first_second(1000, &[0]), Some(1));
+        assert_eq!(first_second(full, &[0]), Some(32));
+        assert_eq!(first_second(full, &[2048]), Some(32));
+        assert_eq!(first_second(full, &[2049]), None);
+        assert_eq!(first_second(full, &[9000, 9000, 9000, 0]), None, "a quiet second is no calm");
     }
 }

@@ -202,7 +202,7 @@ async fn damaged_state_store_is_discarded() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn store_behind_purged_log_is_discarded() {
+async fn store_behind_purged_log_yields_to_snapshot() {
     let mut world = World::new();
     world.snapshot_entries = 100;
     world.retain_bytes = 1;
@@ -228,7 +228,7 @@ async fn store_behind_purged_log_is_discarded() {
     world.kill(node).await;
     world.replace_store(node, old);
     world.start(node).await;
-    assert_eq!(discarded(&world, node), 1);
+    assert_eq!(discarded(&world, node), 0, "a store that lagged is not damaged");
     assert!(metric(&world, node, |metrics| metrics.snapshots_installed.get()) > 0);
     world.agree().await;
 }
