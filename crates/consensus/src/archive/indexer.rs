@@ -164,6 +164,10 @@ impl Archive {
         };
         // In a process that ends, no queries come any more.
         let held = self.shared.environment.blocking("begin index", begin).await.unwrap_or(Ok(0))?;
+        let files = self.shared.state.read().sealed_count().saturating_sub(held);
+        if files > 0 {
+            tracing::info!(files, "adding files to the history index");
+        }
         self.advance(held);
         Ok(())
     }
