@@ -50,6 +50,10 @@ impl Load {
         self.authorised.get()
     }
 
+    pub(super) fn canceled(&self) -> u64 {
+        self.canceled.get()
+    }
+
     pub(super) fn refused_as_full(&self) -> u64 {
         self.refusals.borrow().get("FULL").copied().unwrap_or(0)
     }

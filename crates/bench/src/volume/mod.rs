@@ -75,17 +75,19 @@ async fn measure(Settings { orders, data }: Settings) -> Result<()> {
     let is_met = report::print(&first, &last, &disk, load.refused_as_full(), is_full);
     ensure!(is_met, "a figure missed its goal; see the logs in {}", data.display());
     ensure!(arrived * 100 >= orders * 99, "over 1 % of the orders never arrived: the machine was overloaded");
+    ensure!(load.canceled() * 100 >= orders * 99, "over 1 % of the orders ended without their cancel");
     let directory = desk.nodes[0].file.data.parent().context("a node has no directory")?.to_owned();
     try_join_all(desk.nodes.drain(..).map(Node::kill)).await?;
     Ok(std::fs::remove_dir_all(directory)?)
 }
 
-/// Starts a desk whose exchange has no rate limits.
+/// Starts a desk whose exchange has no rate limits, and no market maker: in an hour its price would reach the orders.
 async fn start(data: &Path) -> Result<Desk> {
     let mut desk = Desk::start(data, Size { accounts: 2, symbols: 4, pairs: 4, round_trip_ms: 0 }).await?;
     for limit in ["weight_per_minute", "requests_per_5_minutes", "orders_per_10_seconds", "orders_per_day"] {
         desk.control("/settings", json!({limit: 1_000_000_000})).await?;
     }
+    desk.control("/settings", json!({"quoting": false})).await?;
     // The nodes have read the old limits.
     let files = try_join_all(desk.nodes.drain(..).map(Node::stop)).await?;
     desk.nodes = try_join_all(files.into_iter().map(|file| file.start())).await?;
