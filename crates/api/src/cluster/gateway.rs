@@ -1,10 +1,13 @@
-//! The gateway accounts in a node's status, with their closures. `status.rs` calls it. Nothing can fail here.
+//! The accounts in a node's status, with their closures: all gateway accounts, and the direct ones that wait for a reconciliation.
+//!
+//! `status.rs` calls it. Nothing can fail here.
 
 use std::collections::BTreeMap;
 
 use domain::orders::order::TermAndTime;
 use domain::state::GatewayAccount;
-use domain::trading::Closure;
+use domain::trading::account::{Account, AccountMode};
+use domain::trading::{Closure, ClosureCause};
 use domain::{State, Symbol};
 use wire::v1;
 
@@ -16,7 +19,21 @@ pub(crate) fn gateway_accounts(state: &State, term: u64) -> Vec<v1::GatewayAccou
         closure: it.closures.account.as_ref().map(closure_to_wire),
         closed_symbols: grouped(&it.closures.symbols),
     };
-    state.gateway_accounts(TermAndTime { term, now: state.now() }).into_iter().map(account).collect()
+    let gateways = state.gateway_accounts(TermAndTime { term, now: state.now() }).into_iter().map(account);
+    let trading = state.trading();
+    let is_waiting = |it: &&Account| {
+        it.mode == AccountMode::Direct && it.reconciliation && !trading.reconciled.is_in(&it.id, term)
+    };
+    gateways.chain(trading.configuration.accounts().filter(is_waiting).map(unreconciled)).collect()
+}
+
+fn unreconciled(direct: &Account) -> v1::GatewayAccount {
+    let closure = (!direct.watch).then(|| v1::Closure {
+        code: ClosureCause::TakeOver.to_string(),
+        cause: "it needs reconciliation, and the leader does not watch it".into(),
+        next: "set watch = true or reconciliation = false in the desk file".into(),
+    });
+    v1::GatewayAccount { account: direct.id.to_string(), closure, ..Default::default() }
 }
 
 /// Groups symbols by their closure: thousands can wait for the same thing.

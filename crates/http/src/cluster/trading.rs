@@ -5,7 +5,7 @@ use utoipa::ToSchema;
 use wire::switch::breaker_word;
 use wire::v1;
 
-/// An account whose orders the cluster sends.
+/// An account whose orders the cluster sends, or a direct one while it waits for a reconciliation.
 #[derive(Serialize, ToSchema)]
 pub struct GatewayAccount {
     pub account: String,
