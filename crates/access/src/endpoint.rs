@@ -1,4 +1,4 @@
-//! [`Endpoint`]: the health checks and metrics of a node. Everybody can read them, unless the node's file closes them.
+//! [`Endpoint`]: the health checks, the metrics and the status page of a node. The node's file decides which need no login.
 //!
 //! `access.without_login` in that file lists the open ones. [`Gate::admit_to`](crate::Gate::admit_to) decides.
 
@@ -14,11 +14,20 @@ pub enum Endpoint {
     Metrics,
     /// The standard health service of gRPC.
     GrpcHealth,
+    /// The status page.
+    Status,
 }
 
 impl Endpoint {
-    pub const ALL: [Self; 6] =
-        [Self::Livez, Self::Readyz, Self::Leader, Self::Active, Self::Metrics, Self::GrpcHealth];
+    pub const ALL: [Self; 7] = [
+        Self::Livez,
+        Self::Readyz,
+        Self::Leader,
+        Self::Active,
+        Self::Metrics,
+        Self::GrpcHealth,
+        Self::Status,
+    ];
 
     /// Returns the name in the node's file: the HTTP path without its slash, or `grpc-health`.
     pub fn name(self) -> &'static str {
@@ -29,12 +38,12 @@ impl Endpoint {
             Self::Active => "active",
             Self::Metrics => "metrics",
             Self::GrpcHealth => "grpc-health",
+            Self::Status => "status",
         }
     }
 
-    /// Returns all endpoints: those that are open by default.
-    pub fn all() -> BTreeSet<Self> {
-        Self::ALL.into()
+    pub fn open_by_default() -> BTreeSet<Self> {
+        Self::ALL.into_iter().filter(|endpoint| *endpoint != Self::Status).collect()
     }
 }
 

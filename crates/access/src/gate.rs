@@ -99,7 +99,7 @@ impl Default for Gate {
 impl From<Access> for Gate {
     /// Returns a gate for users that never change, with a clock that stands still. For tests.
     fn from(access: Access) -> Self {
-        Self::fixed(access, Endpoint::all())
+        Self::fixed(access, Endpoint::open_by_default())
     }
 }
 

@@ -10,8 +10,9 @@ use wire::Method;
 /// Permission for health checks and metrics that the node's file closes: a login, as for the status of the cluster.
 pub(crate) const CLOSED_ENDPOINT: Permission = Connect;
 
-/// Permission for the OpenAPI document: none. It is the same on every cluster, and a client needs it to learn how to log in.
-pub const OPENAPI_DOCUMENT: Permission = Open;
+/// Permission for the OpenAPI document and the files of the console: none. They are the same on every cluster, and a client needs
+/// them to log in.
+pub const STATIC_FILE: Permission = Open;
 
 /// Returns the name of the least role that can call a method, or `None` if the method needs no login.
 pub fn least_role(method: Method) -> Option<&'static str> {

@@ -9,6 +9,7 @@
 //! * `health` (`/livez`, `/readyz`), `leadership` (`/leader`, `/active`), `status`, `upgrade`, `lease`, `order`, `config`, `account`;
 //! * `cluster`: members, leaders, the view of a node and the diagnosis; `audit`, `venue`, `backup`;
 //! * `user`, `token` and `enforcement`: users, their rights and their access tokens;
+//! * `pages`: the console, whose scripts are in `console/`, and the status page;
 //! * `input`, `reply`, `events` and `refusal`: extractors, responses, event streams and error responses;
 //! * `openapi`: the document that is derived from the routes and their types;
 //! * `metrics`: counters of this crate.
@@ -32,6 +33,7 @@ pub mod limits;
 mod metrics;
 mod openapi;
 pub mod order;
+mod pages;
 mod refusal;
 mod reply;
 mod router;

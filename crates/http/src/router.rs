@@ -28,8 +28,8 @@ use crate::routes::{Routes, Row, get, post, probe, put};
 use crate::server::Options;
 use crate::services::{Services, Shared};
 use crate::{
-    account, audit, backup, config, enforcement, health, leadership, lease, metrics, order, status, token,
-    upgrade, user, venue,
+    account, audit, backup, config, enforcement, health, leadership, lease, metrics, order, pages, status,
+    token, upgrade, user, venue,
 };
 
 pub(crate) fn router(replica: Replica, services: Services, options: Options) -> Router {
@@ -211,6 +211,13 @@ fn table() -> Routes {
         .describe("Returns the metrics for Prometheus")
         .route("/api/v1/openapi.json", get(Row::Document, document))
         .describe("Returns this document")
+        .section("Pages")
+        .route("/", get(Row::Console, pages::console::index))
+        .describe("Returns the console")
+        .route("/console/{*file}", get(Row::Console, pages::console::file))
+        .describe("Returns a file of the console")
+        .route("/status", get(Endpoint::Status, pages::status::show))
+        .describe("Returns the status page")
 }
 
 /// An OpenAPI 3.1 document.

@@ -17,6 +17,7 @@ use axum::http::header;
 use axum::middleware::{Next, from_fn_with_state};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodFilter, MethodRouter, on};
+use base64::prelude::{BASE64_STANDARD, Engine};
 use consensus::environment::Remote;
 use observe::{Outcome, Span};
 use serde_json::{Value, json};
@@ -61,7 +62,11 @@ pub(crate) enum Row {
     Endpoint(Endpoint),
     /// The OpenAPI document.
     Document,
+    /// The files of the console.
+    Console,
 }
+
+const STATUS_PAGE: Row = Row::Endpoint(Endpoint::Status);
 
 impl From<Method> for Row {
     fn from(method: Method) -> Self {
@@ -154,6 +159,9 @@ impl Routes {
     pub(crate) fn document(&self) -> Value {
         let mut document = Document::default();
         for Route { path, section, summary, checked } in &self.routes {
+            if [Row::Console, STATUS_PAGE].contains(&checked.row) {
+                continue;
+            }
             let mut fields = json!({"summary": summary, "tags": [section]});
             if let Row::Method(method) = checked.row {
                 fields["x-grpc-method"] = method.name().into();
@@ -187,22 +195,26 @@ async fn admit(admission: Admission, request: Request, next: Next) -> Response {
     let Admission { gate, row, verb, name, .. } = admission;
     let remote = request.extensions().get::<Remote>();
     let authorization = request.headers().get(header::AUTHORIZATION).and_then(|value| value.to_str().ok());
+    let typed = authorization.filter(|_| row == STATUS_PAGE).and_then(password_as_token);
+    let authorization = typed.as_deref().or(authorization);
     let caller = Caller {
         login: gate.login(remote.and_then(|remote| remote.identity.as_ref()), authorization),
         address: remote.and_then(|remote| remote.address).map(|address| address.ip()),
         request: name.into(),
         admitted: match row {
             Row::Method(method) => Some(access::permission(method)),
-            Row::Endpoint(_) | Row::Document => None,
+            Row::Endpoint(_) | Row::Document | Row::Console => None,
         },
     };
     let admitted = match row {
         Row::Method(method) => gate.admit(&caller, access::permission(method)),
         Row::Endpoint(endpoint) => gate.admit_to(&caller, endpoint),
-        Row::Document => gate.admit(&caller, access::table::OPENAPI_DOCUMENT),
+        Row::Document | Row::Console => gate.admit(&caller, access::table::STATIC_FILE),
     };
     if let Err(refused) = admitted {
-        return refusal(&refused, row).into_response();
+        let challenge =
+            (row == STATUS_PAGE).then_some([(header::WWW_AUTHENTICATE, "Basic realm=\"Tenure\"")]);
+        return (challenge, refusal(&refused, row)).into_response();
     }
     let (deadline, changes) = deadline(verb, row);
     match timeout(deadline, caller.scope(next.run(request))).await {
@@ -213,6 +225,14 @@ async fn admit(admission: Admission, request: Request, next: Next) -> Response {
         }
         Err(_) => Refusal::timed_out("timeout: no answer").into_response(),
     }
+}
+
+/// Turns the password of a basic login into a bearer token: a page without scripts has no other way to send one. Browsers repeat such
+/// a login for requests of other sites, so it must not be valid for any other route.
+fn password_as_token(authorization: &str) -> Option<String> {
+    let login = BASE64_STANDARD.decode(authorization.strip_prefix("Basic ")?).ok()?;
+    let (_, password) = str::from_utf8(&login).ok()?.split_once(':')?;
+    Some(format!("Bearer {password}"))
 }
 
 /// Returns the deadline of a request, and whether the request can change something.
@@ -228,7 +248,7 @@ fn deadline(verb: &str, row: Row) -> (Duration, bool) {
 fn refusal(refused: &Refused, row: Row) -> Refusal {
     let refusal = Refusal::from(refused.reason().status(refused.to_string()));
     match row {
-        Row::Method(_) | Row::Document => refusal,
+        Row::Method(_) | Row::Document | Row::Console => refusal,
         Row::Endpoint(_) => refusal.with_next(
             "send the header `authorization: Bearer TOKEN`, or add the endpoint to access.without_login in the node's file",
         ),

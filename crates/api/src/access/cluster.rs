@@ -62,7 +62,8 @@ guarded! {
 
     async fn diagnose(&self, mut request: Request<v1::DiagnoseRequest>) -> Result<Response<v1::DiagnoseResponse>, Status> {
         // Problems name accounts in their texts, so the service must hide them before it diagnoses.
-        request.extensions_mut().insert(self.gate.sight(&Caller::current()));
+        // The status page brings its own sight. No client can set an extension.
+        request.extensions_mut().get_or_insert_with(|| self.gate.sight(&Caller::current()));
         self.service.diagnose(request).await
     }
 

@@ -128,6 +128,9 @@ pub struct NodeWay {
     address: String,
     /// The reason why the node does not reach the exchange.
     fault: Option<String>,
+    /// The request weight that the node's address has used in this minute.
+    weight_used: u32,
+    weight_per_minute: u32,
 }
 
 /// A TLS certificate that a node uses.
@@ -150,7 +153,14 @@ impl From<v1::Diagnosis> for Diagnosis {
     fn from(it: v1::Diagnosis) -> Self {
         let clock = |node, v1::ExchangeClock { venue, ahead_ms }| NodeClock { venue, node, ahead_ms };
         let key_fault = |node, v1::KeyFault { account, fault }| NodeKeyFault { node, account, fault };
-        let way = |node, v1::Way { venue, address, fault, .. }| NodeWay { node, venue, address, fault };
+        let way = |node, v1::Way { venue, address, fault, weight_used, weight_per_minute }| NodeWay {
+            node,
+            venue,
+            address,
+            fault,
+            weight_used,
+            weight_per_minute,
+        };
         let certificate = |node, v1::Certificate { file, subject, ends_unix_ms }| {
             let (ends_at, days_left) = (rfc3339(ends_unix_ms), days_left(ends_unix_ms, it.at_unix_ms));
             NodeCertificate { node, file, subject, ends_at, days_left }

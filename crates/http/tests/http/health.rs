@@ -99,7 +99,7 @@ async fn misspelled_checks_are_refused() {
 }
 
 /// Returns a gate with the viewer `monitor`, whose token is `secret`. Only `/livez` needs no login.
-fn gate(enforced: bool) -> Gate {
+pub(crate) fn gate(enforced: bool) -> Gate {
     let user: UserName = "monitor".parse().unwrap();
     let (rights, added) = (Rights::new(Role::Viewer), Serial(1));
     let users = [(user.clone(), User { rights, password: None, added })].into();

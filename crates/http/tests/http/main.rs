@@ -7,6 +7,7 @@ mod client;
 mod cluster;
 mod config;
 mod connections;
+mod console;
 mod health;
 mod input;
 mod leases;

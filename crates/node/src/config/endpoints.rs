@@ -30,7 +30,7 @@ impl Config {
 
 impl Default for Access {
     fn default() -> Self {
-        Self { without_login: Endpoint::all(), browser_hosts: Vec::new() }
+        Self { without_login: Endpoint::open_by_default(), browser_hosts: Vec::new() }
     }
 }
 
@@ -51,8 +51,9 @@ mod tests {
     }
 
     #[test]
-    fn every_endpoint_is_open_by_default() {
-        assert_eq!(parse(""), Ok(Endpoint::all()));
+    fn status_page_is_closed_by_default() {
+        assert!(!Endpoint::open_by_default().contains(&Endpoint::Status));
+        assert_eq!(parse(""), Ok(Endpoint::open_by_default()));
     }
 
     #[test]

@@ -142,7 +142,7 @@ fn routes() -> Vec<(&'static str, &'static str)> {
 async fn is_route_allowed(port: u16, verb: &str, path: &str, token: &str) -> Result<bool> {
     let path =
         path.replace("{name}", "desk%2Fa").replace("{scope}", "account:main").replace("{venue}", "sim");
-    let path = path.replace("{check}", "state").replace("{id}", "1");
+    let path = path.replace("{check}", "state").replace("{id}", "1").replace("{*file}", "icon.svg");
     let authorization =
         if token.is_empty() { String::new() } else { format!("authorization: Bearer {token}\r\n") };
     // Without a body no request changes anything.

@@ -1,0 +1,159 @@
+// The changes that the console can make, each with the effect that its confirmation names.
+
+/** @import {Member, Order} from "./types.js" */
+
+import { desk, login } from "./api.js";
+import { confirm } from "./dialog.js";
+import { h } from "./dom.js";
+import { words } from "./format.js";
+
+const segment = encodeURIComponent;
+
+/** @type {Record<string, string>} */
+const MODES = {
+  "reduce-only": "Only orders that reduce a position are accepted for SCOPE.",
+  "cancel-only": "No new orders are accepted for SCOPE. Bots can still cancel; open orders stay at the exchange.",
+  halted: "Neither orders nor cancels of bots are accepted for SCOPE. Open orders stay at the exchange.",
+  normal: "The mode no longer restricts SCOPE. Bots can send orders at once, unless something else stops them.",
+};
+
+export function engageKillSwitch() {
+  const cancel = h("label.check", {}, h("input", { type: "checkbox", name: "cancel" }), "Also cancel the open orders");
+  confirm({
+    title: "Kill switch",
+    verb: "Stop trading",
+    isUrgent: true,
+    fields: [scopeField(), cancel],
+    effect: ({ scope, cancel }) =>
+      `Refuses all new orders for ${named(scope)}, until an operator releases the switch. ` +
+      (cancel
+        ? "The cluster cancels the open orders of gateway accounts; those of direct accounts stay. Positions stay."
+        : "Open orders stay at the exchange, and can still be filled."),
+    request: ({ scope, cancel }) => [`kill-switches/${segment(scope)}/engage`, { cancel: Boolean(cancel) }],
+    done: ({ scope, changed, stage, warning }) =>
+      [
+        `The kill switch of ${scope} ${changed ? "is engaged" : "was engaged already"}.`,
+        stage && "The cluster is canceling the orders; the overview shows the progress.",
+        warning && `Warning: ${warning}.`,
+      ]
+        .filter(Boolean)
+        .join(" "),
+  });
+}
+
+/** @param {string} scope */
+export function releaseKillSwitch(scope) {
+  confirm({
+    title: "Release the kill switch",
+    verb: "Release",
+    effect: () => `Bots can send orders for ${named(scope)} at once, unless something else stops them.`,
+    request: () => [`kill-switches/${segment(scope)}/release`],
+    done: () => `The kill switch of ${scope} is released.`,
+  });
+}
+
+/**
+ * @param {string} [scope]
+ * @param {string} [chosen]
+ */
+export function setMode(scope, chosen) {
+  const options = Object.keys(MODES).map((mode) => h("option", { selected: mode === chosen }, mode));
+  confirm({
+    title: "Trading mode",
+    verb: "Set mode",
+    fields: [scopeField(scope), h("label", {}, "Mode", h("select", { name: "mode" }, options))],
+    effect: ({ scope, mode }) => MODES[mode].replace("SCOPE", () => named(scope)),
+    request: ({ scope, mode }) => [`modes/${segment(scope)}/set`, { mode }],
+    done: ({ scope, mode }) => `The mode of ${scope} is ${mode}.`,
+  });
+}
+
+/**
+ * @param {string} venue
+ * @param {"trip" | "reset"} verb
+ */
+export function setBreaker(venue, verb) {
+  const isTrip = verb === "trip";
+  confirm({
+    title: `${isTrip ? "Trip" : "Reset"} the circuit breaker`,
+    verb: isTrip ? "Trip" : "Reset",
+    isUrgent: isTrip,
+    effect: () =>
+      isTrip
+        ? `No more orders go to ${venue}, until an operator resets the breaker. Open orders stay at the exchange.`
+        : `Orders go to ${venue} again at once. If the exchange still fails, the breaker opens again.`,
+    request: () => [`breakers/${segment(venue)}/${verb}`],
+    done: ({ state }) => `The circuit breaker of ${venue} is ${words(state)}.`,
+  });
+}
+
+/** @param {Order} order */
+export function resolveOrder({ order_id, client_order_id, venue }) {
+  confirm({
+    title: `Resolve order ${order_id}`,
+    verb: "Resolve",
+    effect: () =>
+      `Settles the order on your word, and books executed quantity whose fills are missing. Nothing is sent to the exchange. ` +
+      `First look up ${client_order_id} at ${venue}: if it is still open there, it can be filled beyond your limits.`,
+    request: () => [`orders/${order_id}/resolve`],
+    done: ({ status }) => `Order ${order_id} is resolved: ${status}.`,
+  });
+}
+
+/** @param {Member} node */
+export function transferLeadership({ id, name }) {
+  confirm({
+    title: "Transfer leadership",
+    verb: "Transfer",
+    isOnce: true,
+    effect: () => `${name} becomes the leader. Leases stay; gateway accounts take no orders until it has compared them with their exchanges.`,
+    request: () => ["leader/transfer", { to: id }],
+    done: () => `${name} leads.`,
+  });
+}
+
+/**
+ * @param {Member} node
+ * @param {"drain" | "undrain"} verb
+ */
+export function drain({ id, name }, verb) {
+  const isDrain = verb === "drain";
+  confirm({
+    title: isDrain ? `Drain ${name}` : `End the drain of ${name}`,
+    verb: isDrain ? "Drain" : "End the drain",
+    isOnce: true,
+    effect: () =>
+      isDrain
+        ? `${name} reports not ready, so that load balancers move its clients, and gives up leadership. It still votes.`
+        : `${name} reports ready again, and can lead.`,
+    request: () => [`members/${id}/${verb}`],
+    done: ({ done }) => `${name} is ${done}.`,
+  });
+}
+
+/**
+ * Returns the field for a scope. It takes any text, so that it works while the desk cannot be read.
+ * @param {string} [scope] By default the widest one of the user.
+ */
+function scopeField(scope) {
+  const { user } = login().body ?? {};
+  const isLimited = user && user.role !== "admin" && !user.all_accounts;
+  const { venues = {}, accounts = {}, strategies = {} } = desk().body?.configuration ?? {};
+  const kinds = Object.entries({ venue: venues, account: accounts, strategy: strategies });
+  const known = ["all", ...kinds.flatMap(([kind, records]) => Object.keys(records).map((name) => `${kind}:${name}`))];
+  const value = scope ?? (isLimited && user.accounts.length > 0 ? `account:${user.accounts[0]}` : "all");
+  const pattern = "\\s*(all|(venue|account|strategy|trader|symbol):\\S+)\\s*";
+  const hint = "all, venue:NAME, account:NAME, strategy:NAME, trader:NAME or symbol:NAME";
+  return h(
+    "div",
+    {},
+    h("label", {}, "Scope", h("input", { name: "scope", value, list: "scopes", required: true, pattern, title: hint, autocomplete: "off", autocapitalize: "off" })),
+    h("small.faint", {}, hint),
+    h("datalist", { id: "scopes" }, known.map((value) => h("option", { value }))),
+  );
+}
+
+/** @param {string} scope */
+function named(scope) {
+  return scope === "all" ? "the whole desk" : scope.replace(":", " ");
+}

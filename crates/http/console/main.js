@@ -1,0 +1,59 @@
+// The console: chooses the view by the address, and renders it after every answer and every second.
+//
+// In reading order: `api` (reads and changes; `reader` and `worker` share the reads of all tabs), `frame`, `views/` (one module each),
+// `verdict` (can an account trade?), `actions` and `dialog` (changes), `parts`, `dom` and `format`.
+
+/** @import {Child} from "./dom.js" */
+
+import { POLL_MS, cycle, login } from "./api.js";
+import { h, update } from "./dom.js";
+import { frame } from "./frame.js";
+import { history } from "./views/history.js";
+import { leases } from "./views/leases.js";
+import { loginForm } from "./views/login.js";
+import { order } from "./views/order.js";
+import { orders } from "./views/orders.js";
+import { overview } from "./views/overview.js";
+import { positions } from "./views/positions.js";
+import { runbook } from "./views/runbook.js";
+
+/** @type {Map<string, (query: URLSearchParams) => Child>} */
+const VIEWS = new Map(Object.entries({ overview, orders, order, positions, leases, history, runbook, login: loginForm }));
+
+const root = /** @type {HTMLElement} */ (document.getElementById("console"));
+let isScheduled = false;
+
+function render() {
+  const [, name, search] = /** @type {string[]} */ (location.hash.match(/^#?\/?([^?]*)\??(.*)$/s));
+  const { body, failure } = login();
+  const needsLogin = Boolean(body?.enforced && !body.user);
+  const wanted = needsLogin ? "login" : name || "overview";
+  const view = VIEWS.get(wanted) ?? (() => h("p", {}, "The console has no such view."));
+  // Nothing else is read before it is known whether that needs a login.
+  const isLoggedIn = Boolean(body || failure) && !needsLogin;
+  const content = isLoggedIn || needsLogin ? view(new URLSearchParams(search)) : null;
+  const title = VIEWS.has(wanted) ? wanted[0].toUpperCase() + wanted.slice(1) : "Not found";
+  document.title = `${title} · Tenure`;
+  const page = h("div.view", { "data-key": wanted }, h("h1.unseen", {}, title), content);
+  update(root, frame(wanted === "order" ? "orders" : wanted, page, isLoggedIn));
+}
+
+/** A hidden tab reads nothing. When it is shown again, its data is marked as stale until the answers arrive. */
+function refresh() {
+  isScheduled = false;
+  if (!document.hidden) cycle(render, schedule);
+}
+
+function schedule() {
+  if (!isScheduled) requestAnimationFrame(refresh);
+  isScheduled = true;
+}
+
+addEventListener("hashchange", () => {
+  refresh();
+  // The filters follow the address, also after the browser's back button.
+  for (const form of root.querySelectorAll("form")) form.reset();
+});
+document.addEventListener("visibilitychange", refresh);
+setInterval(refresh, POLL_MS);
+refresh();

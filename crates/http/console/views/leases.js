@@ -1,0 +1,39 @@
+// Leases: the holder, the fencing token and the time that is left.
+
+/** @import {Answer} from "../api.js" */
+/** @import {Lease} from "../types.js" */
+
+import { get, isStale } from "../api.js";
+import { h } from "../dom.js";
+import { NONE, duration, printable } from "../format.js";
+import { ROWS_MAX, bar, filters, pages, panel, table } from "../parts.js";
+
+/** @param {URLSearchParams} query */
+export function leases(query) {
+  /** @type {Answer<Lease[]>} */
+  const answer = get("api/v1/leases", { prefix: query.get("prefix"), after: query.get("after"), limit: ROWS_MAX });
+  // The holder may have renewed the lease since a stale answer, or lost it.
+  const left = (/** @type {Lease} */ lease) => (isStale(answer) ? "unknown" : timeLeft(lease));
+  const list = (/** @type {Lease[]} */ rows) =>
+    table(
+      rows,
+      ({ name }) => name,
+      [
+        ["Lease", ({ name }) => printable(name), "prose"],
+        ["Holder", ({ holder }) => printable(holder), "prose"],
+        ["Token", ({ token }) => token, "number"],
+        ["TTL", ({ ttl_ms }) => (ttl_ms === null ? NONE : duration(ttl_ms)), "number"],
+        ["Time left", left],
+      ],
+      query.size ? "No held lease matches." : "No lease is held.",
+    );
+  return [filters("leases", query, [["prefix", "Name begins with"]]), panel("Leases", answer, list, pages("leases", query, answer, "after"))];
+}
+
+/** @param {Lease} lease */
+function timeLeft({ ttl_ms, remaining_ms }) {
+  if (ttl_ms === null || remaining_ms === null) return "never expires";
+  // A holder renews after a third of the time.
+  const share = remaining_ms / ttl_ms;
+  return h("span.usage", {}, bar(share, share < 1 / 3 ? "warn" : "info"), duration(remaining_ms));
+}

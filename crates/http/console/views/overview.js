@@ -1,0 +1,214 @@
+// Overview: can each account trade, and if not, why and what next?
+
+/** @import {Answer} from "../api.js" */
+/** @import {Cluster, Desk, KillSwitch, Member, Order} from "../types.js" */
+
+import { drain, releaseKillSwitch, setBreaker, setMode, transferLeadership } from "../actions.js";
+import { cluster, desk, get, isStale } from "../api.js";
+import { h } from "../dom.js";
+import { NONE, counted, decimal, printable, words } from "../format.js";
+import { ROWS_MAX, action, address, badge, facts, moment, panel, table, usage } from "../parts.js";
+import { obstacles } from "../verdict.js";
+import { latestOrders } from "./orders.js";
+import { runbookOf } from "./runbook.js";
+
+/** The number of obstacles that the row of an account lists. */
+const OBSTACLES_LISTED_MAX = 3;
+
+/** The node looks at every open order for this list. */
+const UNRESOLVED_POLL_MS = 3000;
+
+/** The rows that a table has at first, so that a large desk does not push the others out of sight. */
+const ROWS_FIRST = 10;
+
+const ONLY_GATEWAY = "Direct accounts are missing: the desk cannot be read without a quorum.";
+
+export function overview() {
+  const [state, { body: shown, failure }] = [cluster(), desk()];
+  const configuration = shown?.configuration;
+  const isKnown = !isStale(state);
+  const hasSwitches = Boolean(state.body?.kill_switches.length || state.body?.modes.length);
+  // Without the desk, a switch of its venue or strategy would be overlooked.
+  const withDesk = configuration || state.body?.quorum === false ? state : { ...state, body: undefined, failure: state.failure ?? failure };
+  return [
+    panel("Accounts", withDesk, (body) => [accounts(body, configuration, isKnown), !configuration && h("p.faint", {}, ONLY_GATEWAY)], action("Set mode", "of a scope", () => setMode())),
+    Boolean(state.body?.problems.length) && panel("Problems", state, problems),
+    hasSwitches && panel("Switches", state, switches),
+    panel("Cluster", state, (body) => [quorum(body), nodes(body)]),
+    panel("Exchanges", state, (body) => exchanges(body, configuration)),
+    latestOrders(),
+  ];
+}
+
+/**
+ * @param {Cluster} state
+ * @param {Desk | undefined} configuration
+ * @param {boolean} isKnown
+ */
+function accounts(state, configuration, isKnown) {
+  const names = configuration ? Object.keys(configuration.accounts) : state.accounts.map(({ account }) => account);
+  /** @type {Answer<Order[]>} The state of the cluster counts only those of gateway accounts. */
+  const listed = get("api/v1/orders", { limit: ROWS_MAX, unresolved: "true" }, UNRESOLVED_POLL_MS);
+  const rows = names.map((name) => {
+    const found = obstacles(state, configuration, name);
+    const isDirect = configuration?.accounts[name].mode === "direct";
+    const count = isDirect ? listed.body?.filter(({ account }) => account === name).length : state.accounts.find(({ account }) => account === name)?.unresolved;
+    const text = isDirect && listed.next ? `at least ${count}` : decimal(count);
+    const unresolved = count ? h("a", { href: address("orders", { account: name }) }, badge("warn", text)) : text;
+    return { name, found, unresolved, rank: found.length === 0 ? 2 : Number(!found[0].isTotal), ...configuration?.accounts[name] };
+  });
+  const verdicts = /** @type {const} */ ([["bad", "stopped"], ["warn", "limited"], ["good", "can trade"]]);
+  const verdict = (/** @type {number} */ rank) => badge(verdicts[rank][0], verdicts[rank][1]);
+  return table(
+    rows.sort((one, other) => one.rank - other.rank),
+    ({ name }) => name,
+    [
+      ["Account", ({ name }) => h("a", { href: address("orders", { account: name }) }, name)],
+      ["State", ({ rank }) => (isKnown ? verdict(rank) : badge("idle", "unknown"))],
+      ["Why, and what next", ({ found }) => explained(found), "prose"],
+      ["Exchange", ({ venue }) => venue ?? NONE],
+      ["Sent by", ({ mode }) => (mode === "direct" ? "its bots" : "the cluster")],
+      ["Unresolved", ({ unresolved }) => unresolved, "number"],
+    ],
+    "The desk has no account that you may see. To add one, run tenure desk apply.",
+    ROWS_FIRST,
+  );
+}
+
+/** @param {import("../verdict.js").Obstacle[]} found */
+function explained(found) {
+  const listed = found.slice(0, OBSTACLES_LISTED_MAX).map(({ why, next }) => h("div", {}, why, h("span.faint", {}, ` → ${next}`)));
+  return found.length === 0 ? NONE : [listed, found.length > listed.length && h("div.faint", {}, `and ${found.length - listed.length} more`)];
+}
+
+/** @param {Cluster} state */
+function problems(state) {
+  const isCritical = (/** @type {{severity: string}} */ { severity }) => severity === "critical";
+  return table(
+    [...state.problems].sort((one, other) => Number(isCritical(other)) - Number(isCritical(one))),
+    ({ code }) => code,
+    [
+      ["Severity", (problem) => badge(isCritical(problem) ? "bad" : "warn", problem.severity)],
+      ["Problem", ({ what }) => printable(what), "prose"],
+      ["Next step", ({ next }) => printable(next), "prose"],
+      ["Runbook", ({ code }) => h("a", { href: address("runbook", { name: runbookOf(code) }) }, code), "code"],
+    ],
+    "",
+    ROWS_FIRST,
+  );
+}
+
+/** @param {Cluster} state */
+function switches({ kill_switches, modes }) {
+  /** @type {Answer<KillSwitch[]>} Only this list has the progress of cancels. */
+  const detailed = get("api/v1/kill-switches");
+  const progressOf = (/** @type {KillSwitch} */ { scope }) => (isStale(detailed) ? "unknown" : progress(detailed.body?.find((it) => it.scope === scope)));
+  const rows = [
+    ...kill_switches.map((it) => ({ ...it, kind: "kill switch", note: progressOf(it), undo: action("Release", it.scope, () => releaseKillSwitch(it.scope)) })),
+    ...modes.map((it) => ({ ...it, kind: it.mode, note: NONE, undo: action("Change", `mode of ${it.scope}`, () => setMode(it.scope, "normal")) })),
+  ];
+  return table(
+    rows.sort((one, other) => (other.at ?? "").localeCompare(one.at ?? "")),
+    ({ kind, scope }) => `${kind} ${scope}`,
+    [
+      ["Scope", ({ scope }) => scope],
+      ["Switch", ({ kind }) => badge("warn", kind)],
+      ["Since (UTC)", ({ at }) => moment(at)],
+      ["By", ({ actor }) => printable(actor), "prose"],
+      ["Reason", ({ reason }) => printable(reason), "prose"],
+      ["Cancels", ({ note }) => note, "prose"],
+      ["", ({ undo }) => undo, "number"],
+    ],
+    "",
+    ROWS_FIRST,
+  );
+}
+
+/** @param {KillSwitch | undefined} engaged */
+function progress(engaged) {
+  if (!engaged?.stage) return NONE;
+  const { stage, canceled, filled, open, unknown, not_canceled } = engaged;
+  const direct = not_canceled ? `; ${not_canceled} of direct accounts stay open` : "";
+  return `${stage === "canceled" ? "done" : "canceling"}: ${canceled} canceled, ${filled} filled, ${open} open, ${unknown} unknown${direct}`;
+}
+
+/** @param {Cluster} state */
+function quorum({ leader, active, term, quorum, failure_tolerance, nodes }) {
+  const name = nodes.find(({ id }) => id === leader)?.name;
+  return facts([
+    ["Leader", name ? (active === null ? `${name}, failing over` : name) : "none"],
+    ["Quorum", quorum ? "yes" : "lost"],
+    ["Failure tolerance", counted(failure_tolerance, "node")],
+    ["Term", decimal(term)],
+  ]);
+}
+
+/** @param {Cluster} state */
+function nodes(state) {
+  const actions = (/** @type {Member} */ node) => [
+    node.reachable && node.role === "follower" && !node.draining && action("Transfer", `leadership to ${node.name}`, () => transferLeadership(node)),
+    node.reachable && action(node.draining ? "End drain" : "Drain", node.name, () => drain(node, node.draining ? "undrain" : "drain")),
+  ];
+  return table(
+    state.nodes,
+    ({ id }) => id,
+    [
+      ["Node", ({ name }) => name],
+      ["State", health],
+      ["Role", ({ role }) => role ?? NONE],
+      ["Applied", ({ applied }) => decimal(applied), "number"],
+      ["Lag", ({ lag }) => decimal(lag), "number"],
+      ["Version", ({ version }) => version ?? NONE],
+      ["Process", ({ pid }) => pid ?? NONE, "number"],
+      ["Console", ({ http }) => (http ? h("a", { href: `${location.protocol}//${http}/` }, http) : NONE)],
+      ["", actions, "number"],
+    ],
+    "This node belongs to no cluster.",
+  );
+}
+
+/** @param {Member} node */
+function health({ reachable, out_of_service, disk_low, up, draining }) {
+  if (!reachable) return badge("bad", "unreachable");
+  if (out_of_service || disk_low) return badge("bad", out_of_service ? "out of service" : "disk low");
+  if (draining || up === false) return badge("warn", draining ? "draining" : "not replicating");
+  return badge("good", "up");
+}
+
+/**
+ * @param {Cluster} state
+ * @param {Desk | undefined} configuration
+ */
+function exchanges({ breakers, ways, nodes, leader }, configuration) {
+  const leaderName = nodes.find(({ id }) => id === leader)?.name;
+  const names = new Set([...Object.keys(configuration?.venues ?? {}), ...[...breakers, ...ways].map(({ venue }) => venue)]);
+  const rows = [...names].map((venue) => {
+    const { state = "closed", reason = "" } = breakers.find((it) => it.venue === venue) ?? {};
+    const own = ways.filter((it) => it.venue === venue);
+    return { venue, state, reason, own, used: own.find(({ node }) => node === leaderName) };
+  });
+  return table(
+    rows,
+    ({ venue }) => venue,
+    [
+      ["Exchange", ({ venue }) => venue],
+      ["Circuit breaker", ({ state }) => badge(state === "closed" ? "good" : state === "half_open" ? "warn" : "bad", words(state))],
+      ["Reason", ({ reason }) => printable(reason), "prose"],
+      ["Reached by", ({ own }) => (own.length ? `${own.filter(({ fault }) => !fault).length} of ${counted(own.length, "node")}` : NONE)],
+      ["Leader's weight this minute", ({ used }) => (used?.weight_per_minute ? usage(used.weight_used, used.weight_per_minute) : NONE)],
+      ["", ({ venue, state }) => breakerActions(venue, state), "number"],
+    ],
+    "The desk has no exchange.",
+  );
+}
+
+/**
+ * @param {string} venue
+ * @param {string} state
+ */
+function breakerActions(venue, state) {
+  return [
+    state !== "forced_open" && action("Trip", `breaker of ${venue}`, () => setBreaker(venue, "trip")),
+    state !== "closed" && action("Reset", `breaker of ${venue}`, () => setBreaker(venue, "reset")),
+  ];
+}

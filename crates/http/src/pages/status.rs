@@ -1,0 +1,123 @@
+//! `/status`: a page without scripts for people outside the desk. It shows whether leases, trading and each exchange are up, and 30 days
+//! of availability.
+//!
+//! Every caller gets the same page. It must never name an account, a position or an address: a node's file can open it to everybody.
+
+use access::Sight;
+use axum::extract::State;
+use consensus::Replica;
+use tonic::Request;
+use wire::v1;
+
+use super::standing::{self, Standing};
+use super::{HTML, Page};
+use crate::order::rfc3339;
+use crate::refusal::Refusal;
+use crate::services::Cluster;
+
+const DAY_MS: i64 = 86_400_000;
+const DAYS: i64 = 30;
+
+pub(crate) async fn show(
+    State(cluster): State<Cluster>,
+    State(replica): State<Replica>,
+) -> Result<Page<String>, Refusal> {
+    let mut whole_desk = Request::new(v1::DiagnoseRequest {});
+    whole_desk.extensions_mut().insert(Sight::Everything);
+    let period = Request::new(v1::AvailabilityRequest::default());
+    let (diagnosed, availability) =
+        tokio::try_join!(cluster.diagnose(whole_desk), cluster.availability(period))?;
+    let diagnosis = diagnosed.into_inner().diagnosis.unwrap_or_default();
+
+    let desk = replica.local().trading().configuration.clone();
+    let mut rows = row("Leases", standing::leases(&diagnosis));
+    rows += &row("Trading", standing::trading(&diagnosis, &desk));
+    for venue in desk.venues().map(|venue| venue.id.to_string()) {
+        // The name of a venue has no character that HTML treats specially.
+        rows += &row(&format!("Exchange {venue}"), standing::exchange(&diagnosis, &venue));
+    }
+    let availability = availability.into_inner();
+    let page = format!(
+        include_str!("../../console/status.html"),
+        rows = rows,
+        summary = summary(&availability),
+        days = days(&availability),
+        at = rfc3339(diagnosis.at_unix_ms / 1000 * 1000)
+            .unwrap_or_default()
+            .replace('T', " ")
+            .replace(".000Z", " UTC"),
+    );
+    Ok(Page(HTML, page))
+}
+
+fn row(name: &str, standing: Standing) -> String {
+    let (tone, word) = match standing {
+        Standing::Up => ("good", "up"),
+        Standing::Limited => ("warn", "limited"),
+        Standing::Down => ("bad", "down"),
+        Standing::Unknown => ("idle", "unknown"),
+    };
+    format!("<tr><th scope=\"row\">{name}</th><td><span class=\"badge {tone}\">{word}</span></td></tr>\n")
+}
+
+fn summary(period: &v1::AvailabilityResponse) -> String {
+    let Some(share) = period.availability else { return "There are no records of this period.".into() };
+    let lasting = if period.quorum { "" } else { " The present outage is counted when it ends." };
+    // Rounded down, so that a missed objective never looks met.
+    let percent = (share * 1e6).floor() / 1e4;
+    format!(
+        "Leases were available <strong>{percent:.4}&nbsp;%</strong> of the recorded time, and down for {}. The objective is {:.2}&nbsp;%.{lasting}",
+        seconds(period.downtime_ms),
+        period.objective * 100.0
+    )
+}
+
+/// Returns a list item for each day in UTC, the oldest first. A day is marked if it has missed the objective.
+fn days(period: &v1::AvailabilityResponse) -> String {
+    let day = |number: i64| {
+        let from_ms = (period.to_unix_ms / DAY_MS - number) * DAY_MS;
+        let to_ms = period.to_unix_ms.min(from_ms + DAY_MS);
+        let down_ms = overlap_ms(&period.outages, from_ms, to_ms);
+        let (tone, text) = if overlap_ms(&period.unknown, from_ms, to_ms) == to_ms.abs_diff(from_ms) {
+            ("idle", "no records".into())
+        } else {
+            let is_met = down_ms as f64 <= DAY_MS as f64 * (1.0 - period.objective);
+            (if is_met { "good" } else { "bad" }, format!("down for {}", seconds(down_ms)))
+        };
+        let time = rfc3339(from_ms).unwrap_or_default();
+        let text = format!("{}: {text}", time.split('T').next().unwrap_or_default());
+        format!("<li class=\"{tone}\" title=\"{text}\"><span class=\"unseen\">{text}</span></li>\n")
+    };
+    (0..DAYS).rev().map(day).collect()
+}
+
+fn overlap_ms(periods: &[v1::Outage], from_ms: i64, to_ms: i64) -> u64 {
+    let end_ms = |it: &v1::Outage| it.at_unix_ms.saturating_add_unsigned(it.duration_ms).min(to_ms);
+    periods.iter().map(|it| u64::try_from(end_ms(it) - it.at_unix_ms.max(from_ms)).unwrap_or(0)).sum()
+}
+
+fn seconds(ms: u64) -> String {
+    format!("{}.{:03} s", ms / 1000, ms % 1000)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn outage_at_midnight_counts_for_both_days() {
+        let period = |at_unix_ms, duration_ms| v1::Outage { at_unix_ms, duration_ms, ..Default::default() };
+        let days = days(&v1::AvailabilityResponse {
+            to_unix_ms: 40 * DAY_MS + 60_000,
+            objective: 0.9999,
+            outages: vec![period(40 * DAY_MS - 1_000, 10_000)],
+            unknown: vec![period(0, 39 * DAY_MS as u64)],
+            ..Default::default()
+        });
+        let days: Vec<&str> = days.lines().collect();
+        assert_eq!(days.len(), 30);
+        assert!(days[27].contains("\"idle\" title=\"1970-02-08: no records"), "{}", days[27]);
+        assert!(days[28].contains("\"good\" title=\"1970-02-09: down for 1.000 s"), "{}", days[28]);
+        assert!(days[29].contains("\"bad\" title=\"1970-02-10: down for 9.000 s"), "{}", days[29]);
+    }
+}
