@@ -167,7 +167,7 @@ fn reason(why: Why) -> v1::Reason {
 }
 
 /// Returns the reason for the audit history, for a command that needs no confirmation.
-fn audit_reason(text: String) -> v1::Reason {
+pub fn audit_reason(text: String) -> v1::Reason {
     v1::Reason { actor: actor(), text }
 }
 

@@ -6,8 +6,10 @@
 //! `main.rs` runs it. It ends with an error if a port is in use, or if there is no active leader after 60 s.
 
 mod certificates;
+mod demo;
 mod login;
 
+use std::convert::Infallible;
 use std::net::TcpListener;
 use std::path::PathBuf;
 use std::time::Duration;
@@ -48,6 +50,9 @@ pub struct Dev {
     /// Start without a desk: no orders until `tenure desk apply`.
     #[arg(long)]
     no_desk: bool,
+    /// Add two bots that compete for a lease and trade, so that the console has something to show.
+    #[arg(long, conflicts_with = "no_desk")]
+    demo: bool,
     /// Settings for the configuration file of every node, as TOML (`raft.snapshot_entries = 100`).
     #[arg(long, hide = true)]
     set: Vec<String>,
@@ -120,16 +125,12 @@ async fn supervise(args: &Dev, layout: &Layout) -> Result<()> {
     let tls_authority = args.tls.then(|| certificates::trusted(data));
     let options = TlsFlags { tls_authority, ..TlsFlags::default() }.load()?;
     let ports = Client::new(layout.ports.endpoints(), options)?;
-    let mut ready = std::pin::pin!(get_ready(&ports, args, layout));
-    let mut is_ready = false;
+    let mut cluster = std::pin::pin!(operate(&ports, args, layout));
     loop {
         tokio::select! {
             _ = terminate.recv() => break,
             _ = interrupt.recv() => break,
-            leader = &mut ready, if !is_ready => {
-                is_ready = true;
-                say(&format!("ready: node {} leads and is active", leader?));
-            }
+            Err(error) = &mut cluster => return Err(error),
             () = tokio::time::sleep(Duration::from_millis(50)) => {
                 for process in &mut processes {
                     process.watch(!args.no_restart)?;
@@ -140,8 +141,8 @@ async fn supervise(args: &Dev, layout: &Layout) -> Result<()> {
     local::stop(&mut processes).await
 }
 
-/// Creates the cluster and its desk, so that all the printed commands work. Returns the leader.
-async fn get_ready(ports: &Client, args: &Dev, layout: &Layout) -> Result<u64> {
+/// Creates the cluster and its desk, so that all the printed commands work. Then runs the bots, if any.
+async fn operate(ports: &Client, args: &Dev, layout: &Layout) -> Result<Infallible> {
     let sockets =
         local::login::sockets(args.nodes, &layout.data).map(|sockets| ports.at(sockets)).transpose()?;
     let exchange = layout.ports.exchange().map(|[listen, _]| listen);
@@ -151,7 +152,11 @@ async fn get_ready(ports: &Client, args: &Dev, layout: &Layout) -> Result<u64> {
         command::desk::set_up_example(client).await?;
         local::wait_reconciled(client).await;
     }
-    Ok(leader)
+    if args.demo {
+        demo::add_strategy(client).await.context("--demo needs the example desk; use another --data")?;
+    }
+    say(&format!("ready: node {leader} leads and is active"));
+    if args.demo { Ok(demo::trade(client).await) } else { std::future::pending().await }
 }
 
 /// Whether the node had other ports in its last run. Then the log has outdated addresses of the other nodes.
@@ -188,6 +193,7 @@ fn announce(args: &Dev, layout: &Layout) {
     if let Some([listen, control]) = layout.ports.exchange() {
         announcement(&listen.to_string(), &control.to_string()).iter().for_each(|line| say(line));
     }
+    say(&format!("console: {scheme}://{}/", layout.ports.node(1, Listener::Http)));
     let mut environment = match args.base_port {
         7000 => String::new(),
         _ => format!("TENURE_ENDPOINTS={} ", layout.ports.endpoints().join(",")),

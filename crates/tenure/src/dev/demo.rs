@@ -1,0 +1,155 @@
+//! `tenure dev --demo`: two bots that compete for the lease `demo`, and trade on the account `main` while they hold it.
+//!
+//! The holder quotes on both sides and sometimes takes the market. After its turn it stops renewing, as if it had crashed, and the
+//! other bot takes over. A bot that is refused tries again in its next round, so the bots outlast failovers and kill switches.
+
+use std::convert::Infallible;
+use std::time::{Duration, Instant};
+
+use anyhow::Result;
+use tenure_client::{Client, Error, LeaseGuard, LeaseOptions, order_key, request_id};
+use tokio::time::sleep;
+use wire::v1::{self, OrderStatus, OrderType, Side};
+
+use crate::command::{audit_reason, desk};
+
+/// The name of the strategy and of its lease.
+const NAME: &str = "demo";
+const ACCOUNT: &str = "main";
+
+/// The symbols, each with the quantity of an order. Their prices have two decimals.
+const SYMBOLS: [(&str, &str); 2] = [("BTCUSDT", "0.02"), ("ETHUSDT", "0.25")];
+
+const TTL: Duration = Duration::from_secs(5);
+const TURN: Duration = Duration::from_secs(60);
+
+/// Pause between two rounds. A round has up to three orders: 130,000 a day, and the exchange allows 200,000.
+const PAUSE: Duration = Duration::from_secs(2);
+
+/// The distance of a quote from the market price, as a share of it.
+const HALF_SPREAD: f64 = 0.0005;
+
+/// Adds the strategy of the bots to the desk, unless it is there.
+pub async fn add_strategy(client: &Client) -> Result<()> {
+    let shown = desk::shown(client).await?;
+    let mut configuration = shown.configuration.unwrap_or_default();
+    if configuration.strategies.iter().any(|strategy| strategy.id == NAME) {
+        return Ok(());
+    }
+    let position_max = |(symbol, quantity): (&str, &str)| v1::SymbolLimits {
+        symbol: symbol.into(),
+        limits: Some(v1::Limits { position_max: Some(quantity.into()), ..Default::default() }),
+    };
+    configuration.strategies.push(v1::Strategy {
+        id: NAME.into(),
+        accounts: vec![ACCOUNT.into()],
+        lease: NAME.into(),
+        limits: Some(v1::Limits { open_orders_max: Some(10), ..Default::default() }),
+        symbol_limits: [("BTCUSDT", "0.2"), ("ETHUSDT", "2.5")].map(position_max).into(),
+        ..Default::default()
+    });
+    let request = v1::ApplyRequest {
+        configuration: Some(configuration),
+        dry_run: false,
+        reason: Some(audit_reason("strategy of tenure dev --demo".into())),
+        request_id: request_id(),
+        expected: Some(shown.revision),
+    };
+    client.call(|c| async { Client::config(c).apply(request.clone()).await }).await?;
+    Ok(())
+}
+
+/// Runs both bots until it is dropped.
+pub async fn trade(client: &Client) -> Infallible {
+    // The client warns of each retry, which would flood the terminal during a fault. All its tasks run on this thread.
+    let _quiet = tracing::subscriber::set_default(tracing::subscriber::NoSubscriber::new());
+    tokio::join!(compete(client, "bot-1"), compete(client, "bot-2")).0
+}
+
+async fn compete(client: &Client, holder: &str) -> Infallible {
+    loop {
+        if let Ok(lease) = client.acquire(&LeaseOptions::new(NAME, holder, TTL)).await {
+            let (bot, began) = (Bot { client, holder, lease }, Instant::now());
+            for (symbol, quantity) in SYMBOLS.into_iter().cycle() {
+                if began.elapsed() > TURN || bot.lease.check().is_err() {
+                    break;
+                }
+                // The console shows why trading is stopped.
+                let _ = bot.round(symbol, quantity).await;
+                sleep(PAUSE).await;
+            }
+        }
+        // Longer than the lease lasts, so that the other bot gets it.
+        sleep(TTL + PAUSE).await;
+    }
+}
+
+struct Bot<'a> {
+    client: &'a Client,
+    holder: &'a str,
+    lease: LeaseGuard,
+}
+
+impl Bot<'_> {
+    /// Replaces the quotes of a symbol. In some rounds it also sends a market order that reduces the position.
+    async fn round(&self, symbol: &str, quantity: &str) -> Result<(), Error> {
+        self.cancel_quotes(symbol).await?;
+        let request =
+            v1::PositionsRequest { account: ACCOUNT.into(), strategy: NAME.into(), symbol: symbol.into() };
+        let listed = self.client.call_any(|c| async { Client::accounts(c).positions(request.clone()).await });
+        let position = listed.await?.positions.pop().unwrap_or_default();
+        let price = position.price.and_then(|price| price.parse::<f64>().ok());
+        if price.is_none() || rand::random_bool(0.4) {
+            let is_long = position.quantity.parse::<f64>().is_ok_and(|quantity| quantity > 0.0);
+            self.submit(symbol, quantity, if is_long { Side::Sell } else { Side::Buy }, None).await?;
+        }
+        let Some(price) = price else { return Ok(()) };
+        let (bid, ask) = tokio::join!(
+            self.submit(symbol, quantity, Side::Buy, Some(price * (1.0 - HALF_SPREAD))),
+            self.submit(symbol, quantity, Side::Sell, Some(price * (1.0 + HALF_SPREAD))),
+        );
+        bid.and(ask)
+    }
+
+    /// Cancels the open orders of the strategy, also those of the other bot.
+    async fn cancel_quotes(&self, symbol: &str) -> Result<(), Error> {
+        let statuses = vec![OrderStatus::Open.into(), OrderStatus::PartiallyFilled.into()];
+        let request = v1::ListOrdersRequest {
+            strategy: NAME.into(),
+            symbol: symbol.into(),
+            statuses,
+            ..Default::default()
+        };
+        for order in self.client.list_orders(request).await?.orders {
+            let which = Some(v1::cancel_request::Which::OrderId(order.order_id));
+            let (lease, token) = (NAME.into(), self.lease.token());
+            self.client.cancel(v1::CancelRequest { which, lease, token, request_id: request_id() }).await?;
+        }
+        Ok(())
+    }
+
+    async fn submit(
+        &self,
+        symbol: &str,
+        quantity: &str,
+        side: Side,
+        price: Option<f64>,
+    ) -> Result<(), Error> {
+        let order = v1::NewOrder {
+            key: order_key(),
+            account: ACCOUNT.into(),
+            strategy: NAME.into(),
+            algorithm: "quoter".into(),
+            trader: self.holder.into(),
+            symbol: symbol.into(),
+            side: side.into(),
+            r#type: if price.is_some() { OrderType::Limit } else { OrderType::Market }.into(),
+            quantity: quantity.into(),
+            price: price.map(|price| format!("{price:.2}")),
+            lease: NAME.into(),
+            token: self.lease.token(),
+            ..Default::default()
+        };
+        self.client.submit(order).await.map(drop)
+    }
+}
