@@ -124,6 +124,8 @@ pub(crate) enum Task {
     /// Show a fault and its effect
     #[command(subcommand)]
     Demo(Demo),
+    /// Write docs/console.png, the picture of the console in the README
+    Screenshot,
     /// Upgrade nodes of the last release one by one under load, and back, and finish the upgrade (10 minutes)
     Upgrade {
         /// Program of the last release; without it the release is built first
@@ -229,6 +231,8 @@ pub(crate) enum Bench {
         #[arg(allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
+    /// Open the console on a small and a large desk, and measure the cost of ten tabs (8 minutes)
+    Console,
     /// Run the end-to-end tests that measure times, and fail if a time misses its goal; writes target/figures
     Goals,
 }

@@ -44,7 +44,7 @@ fn benchmark(name: &str) -> Result<Command> {
     Ok(bench)
 }
 
-fn program() -> Result<PathBuf> {
+pub(crate) fn program() -> Result<PathBuf> {
     std::env::var_os(PROGRAM).map_or_else(|| build("tenure"), |program| existing(program.as_ref()))
 }
 

@@ -45,6 +45,11 @@ pub(crate) fn node_modules(tools: &Path) -> Result<PathBuf> {
     node_packages(&tools.join("node"), &clients().join("node"))
 }
 
+/// Returns the directory with the libraries of the console's tests.
+pub(crate) fn console_modules(tools: &Path) -> Result<PathBuf> {
+    node_packages(&tools.join("console"), &root().join("tests/console"))
+}
+
 /// Installs the packages of the `package-lock.json` in `source` into `directory`, and returns their directory.
 pub(crate) fn node_packages(directory: &Path, source: &Path) -> Result<PathBuf> {
     let wanted = ["package.json", "package-lock.json"].map(|name| source.join(name));
@@ -108,7 +113,7 @@ fn clients() -> PathBuf {
 }
 
 /// Returns a Debian program. The arguments `works` succeed only if all its packages are installed.
-fn debian(program: &str, works: &[&str], packages: &[&str]) -> Result<PathBuf> {
+pub(crate) fn debian(program: &str, works: &[&str], packages: &[&str]) -> Result<PathBuf> {
     let check = || quietly(Command::new(program).args(works));
     if check().is_err() {
         if !is_root() {

@@ -9,6 +9,7 @@ mod cases;
 mod check;
 mod circles;
 mod compatibility;
+mod console;
 mod demo;
 mod dist;
 mod documents;
@@ -83,6 +84,8 @@ fn dispatch(task: Task) -> Result<bool> {
         Task::Bench(Bench::TakeOver { arguments }) => bench::on_desk("take-over", &arguments),
         Task::Bench(Bench::Cost { arguments }) => bench::on_desk("cost", &arguments),
         Task::Bench(Bench::Volume { arguments }) => bench::on_desk("volume", &arguments),
+        Task::Bench(Bench::Console) => console::bench(&bench::program()?),
+        Task::Screenshot => console::screenshot(&Profile::Ci.program()?),
         Task::Bench(Bench::Goals) => bench::goals(),
         Task::Demo(Demo::Partition { inside: false }) => demo::partition(),
         Task::Demo(Demo::Partition { inside: true }) => demo::inside(),

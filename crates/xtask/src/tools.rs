@@ -18,6 +18,8 @@ use crate::runner::Environment;
 const PYTHON: &str = "TENURE_PYTHON";
 const VENUE_PYTHON: &str = "TENURE_VENUE_PYTHON";
 const NODE_MODULES: &str = "TENURE_NODE_MODULES";
+const CHROMIUM: &str = "TENURE_CHROMIUM";
+const CONSOLE_MODULES: &str = "TENURE_CONSOLE_MODULES";
 const REDIS_CLI: &str = "TENURE_REDIS_CLI";
 const FAKETIME: &str = "TENURE_FAKETIME";
 const PHP: &str = "TENURE_PHP";
@@ -41,6 +43,8 @@ pub(crate) fn install() -> Result<Environment> {
         (PYTHON, libraries::python(&tools)),
         (VENUE_PYTHON, libraries::venue_python(&tools)),
         (NODE_MODULES, libraries::node_modules(&tools)),
+        (CHROMIUM, chromium()),
+        (CONSOLE_MODULES, libraries::console_modules(&tools)),
         (PHP, libraries::php()),
         (RUBY, libraries::ruby()),
         (HIREDIS, libraries::hiredis(&tools)),
@@ -76,6 +80,18 @@ pub(crate) fn redis_cli(tools: &Path) -> Result<PathBuf> {
     let cli = debian(tools, &[&["redis-tools"], &REDIS_LIBRARIES[..]].concat(), "redis-cli")?;
     quietly(Command::new(&cli).arg("--version").envs(unpacked_libraries(tools)?))?;
     Ok(cli)
+}
+
+/// Returns the environment that names the browser and its driver.
+pub(crate) fn browser() -> Result<Environment> {
+    let modules = libraries::console_modules(&target().join("tools"))?;
+    Ok(vec![(CHROMIUM, chromium()?.into()), (CONSOLE_MODULES, modules.into())])
+}
+
+fn chromium() -> Result<PathBuf> {
+    let installed =
+        || libraries::debian("/usr/bin/chromium", &["--version"], &["chromium", "fonts-dejavu-core"]);
+    std::env::var_os(CHROMIUM).map_or_else(installed, |path| Ok(path.into()))
 }
 
 pub(crate) fn shellcheck(tools: &Path) -> Result<PathBuf> {

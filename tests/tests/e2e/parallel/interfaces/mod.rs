@@ -1,5 +1,6 @@
-//! gRPC, HTTP and monitoring, and compatibility with the data and the replies of released builds.
+//! gRPC, HTTP, the console and monitoring, and compatibility with the data and the replies of released builds.
 
+mod console;
 pub(crate) mod formats;
 mod grpc;
 mod health;

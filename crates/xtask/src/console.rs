@@ -1,0 +1,23 @@
+//! Runs the programs in `tests/console` that are no tests: the screenshot of the README, and the benchmark.
+
+use std::path::Path;
+use std::process::Command;
+
+use anyhow::Result;
+
+use crate::run::{root, succeeds};
+use crate::tools;
+
+pub(crate) fn screenshot(program: &Path) -> Result<bool> {
+    succeeds(script("screenshot.js", program)?.arg(root().join("docs/console.png")))
+}
+
+pub(crate) fn bench(program: &Path) -> Result<bool> {
+    succeeds(&mut script("bench.js", program)?)
+}
+
+fn script(name: &str, program: &Path) -> Result<Command> {
+    let mut node = Command::new("node");
+    node.arg(root().join("tests/console").join(name)).env("TENURE_BIN", program).envs(tools::browser()?);
+    Ok(node)
+}
