@@ -33,8 +33,12 @@ fn dev_prints_a_working_order_command() {
         let line = line.context("`tenure dev` prints an order command")?;
         let shell = Command::new("sh").arg("-c").arg(line.trim()).stdin(Stdio::null()).output().await?;
         let printed = String::from_utf8_lossy(&shell.stdout).into_owned();
-        ensure!(shell.status.success() && printed.contains("FILLED"), "{line}: {shell:?}");
-        Ok(())
+        ensure!(shell.status.success() && printed.starts_with("order_id"), "{line}: {shell:?}");
+        // The exchange's event can acknowledge the order before its fill is known.
+        wait::until(RESOLVED_WITHIN, "the fill", || async {
+            Ok((cluster.cli().json(&["order", "list"]).await?[0]["status"] == "FILLED").then_some(()))
+        })
+        .await
     });
 }
 
