@@ -41,7 +41,7 @@ fn health() -> Vec<HttpExchange> {
         "OPTIONS /active",
         "GET /api/v1/status",
         "GET /readyz/disk",
-        "GET /",
+        "GET /unknown",
         "GET /api/v1/nothing",
         "GET /api/v1/leases/a/b",
     ];

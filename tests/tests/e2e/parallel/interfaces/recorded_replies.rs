@@ -69,6 +69,9 @@ fn replies_equal_those_of_releases() {
             {
                 exchange.body = json!({"mode": "halt"});
             }
+            // The recording tries `/` as an unknown path, where the console now is.
+            recording.active.http.retain(|it| it.request != "GET /");
+            recording.before_init.http.retain(|it| it.request != "GET /");
             let present = replay(&recording).await.with_context(|| file.display().to_string())?;
             let mut differences = compare(&present.before_init, &mut recording.before_init);
             differences.extend(compare(&present.active, &mut recording.active));
