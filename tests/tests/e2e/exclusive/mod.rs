@@ -1,7 +1,8 @@
-//! Tests that need the machine for themselves: they put a cluster under full load, or measure times.
+//! Tests that need the machine for themselves: they put a cluster under full load, measure times, or run a browser.
 
 mod all_killed;
 mod connections;
+mod console;
 mod dev;
 mod exec;
 mod gateway_leader_killed;

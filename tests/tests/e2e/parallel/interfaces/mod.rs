@@ -1,6 +1,5 @@
-//! gRPC, HTTP, the console and monitoring, and compatibility with the data and the replies of released builds.
+//! gRPC, HTTP and monitoring, and compatibility with the data and the replies of released builds.
 
-mod console;
 pub(crate) mod formats;
 mod grpc;
 mod health;

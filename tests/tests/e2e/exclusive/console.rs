@@ -1,4 +1,6 @@
 //! The console in Chromium. The tests are in `tests/console`; each file starts a cluster of its own.
+//!
+//! They run alone, because the browser would take the processors from the nodes of other tests.
 
 use std::path::Path;
 
@@ -27,7 +29,7 @@ fn run(file: &str) {
     if ["TENURE_CHROMIUM", "TENURE_CONSOLE_MODULES"].iter().any(|tool| suite::tool(&name, tool).is_none()) {
         return;
     }
-    suite::parallel(&name, async {
+    suite::exclusive(&name, async {
         let ports = Ports::claim()?;
         let mut node = Command::new("node");
         node.arg(Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("console/{file}.test.js")));
