@@ -20,6 +20,7 @@ import { read, send } from "./reader.js";
  */
 
 export const POLL_MS = 1000;
+export const MEDIUM_POLL_MS = 3000;
 export const SLOW_POLL_MS = 10_000;
 
 /** An answer that is this much older than its period is stale. A silent member delays the state of the cluster by 1.5 s. */
@@ -58,7 +59,7 @@ worker?.addEventListener("error", () => {
 /** @returns {Answer<Cluster>} */
 export const cluster = () => get("api/v1/cluster");
 /** @returns {Answer<Login>} */
-export const login = () => get("api/v1/access");
+export const login = () => get("api/v1/access", {}, MEDIUM_POLL_MS);
 /** @returns {Answer<{configuration: Desk}>} */
 export const desk = () => get("api/v1/config", {}, SLOW_POLL_MS);
 

@@ -3,7 +3,7 @@
 /** @import {Answer} from "../api.js" */
 /** @import {AuditRecord, Availability, LeaderChange} from "../types.js" */
 
-import { cluster, get, mayOperate } from "../api.js";
+import { MEDIUM_POLL_MS, cluster, get, mayOperate } from "../api.js";
 import { h } from "../dom.js";
 import { NONE, decimal, duration, printable, words } from "../format.js";
 import { badge, bar, facts, filters, moment, pages, panel, table } from "../parts.js";
@@ -14,14 +14,12 @@ const PHASES = /** @type {const} */ ([["detect", "detected_ms"], ["elect", "elec
 /** The number of failovers, outages and changes of breakers that are shown. `tenure history` and `tenure report` have all. */
 const RECENT_MAX = 20;
 
-const POLL_MS = 3000;
-
 const LASTING = "The present outage is not counted yet: an outage is recorded when it ends.";
 
 /** @param {URLSearchParams} query */
 export function history(query) {
   /** @type {[Answer<Availability>, Answer<LeaderChange[]>]} */
-  const [period, changes] = [get("api/v1/availability", {}, POLL_MS), get("api/v1/history", {}, POLL_MS)];
+  const [period, changes] = [get("api/v1/availability", {}, MEDIUM_POLL_MS), get("api/v1/history", {}, MEDIUM_POLL_MS)];
   const legend = PHASES.map(([name]) => h(`span.legend.${name}`, {}, name));
   return [
     panel("Error budget, 30 days", period, (body) => [budget(body), !body.quorum && h("p", {}, LASTING)]),
@@ -112,8 +110,8 @@ function jobs({ jobs }) {
 function audits(query) {
   /** @type {Answer<AuditRecord[]>[]} */
   const [breakers, all] = [
-    get("api/v1/audits", { action: "breaker", limit: RECENT_MAX }, POLL_MS),
-    get("api/v1/audits", { action: query.get("action"), before: query.get("before") }, POLL_MS),
+    get("api/v1/audits", { action: "breaker", limit: RECENT_MAX }, MEDIUM_POLL_MS),
+    get("api/v1/audits", { action: query.get("action"), before: query.get("before") }, MEDIUM_POLL_MS),
   ];
   const list = (/** @type {string} */ empty) => (/** @type {AuditRecord[]} */ rows) =>
     table(

@@ -5,7 +5,7 @@
 /** @import {Order} from "../types.js" */
 
 import { resolveOrder } from "../actions.js";
-import { desk, get, symbolOf } from "../api.js";
+import { MEDIUM_POLL_MS, desk, get, symbolOf } from "../api.js";
 import { h } from "../dom.js";
 import { printable, words } from "../format.js";
 import { ROWS_MAX, action, address, badge, filters, moment, pages, panel, table } from "../parts.js";
@@ -51,7 +51,7 @@ export function orders(query) {
   const scope = { account: query.get("account"), strategy: query.get("strategy"), symbol: symbolOf(query.get("symbol")), limit: ROWS_MAX };
   /** @type {Answer<Order[]>[]} */
   const [unresolved, listed] = [
-    get("api/v1/orders", { ...scope, unresolved: "true" }),
+    get("api/v1/orders", { ...scope, unresolved: "true" }, MEDIUM_POLL_MS),
     get("api/v1/orders", { ...scope, status: query.get("status"), before: query.get("before") }),
   ];
   /** @type {Column<Order>} */
@@ -73,7 +73,7 @@ export function orders(query) {
 
 export function latestOrders() {
   /** @type {Answer<Order[]>} */
-  const latest = get("api/v1/orders", { limit: LATEST_MAX });
+  const latest = get("api/v1/orders", { limit: LATEST_MAX }, MEDIUM_POLL_MS);
   const all = h("a", { href: address("orders") }, "All orders");
   return panel("Latest orders", latest, (rows) => table(rows, key, COLUMNS, "There is no recent order."), all);
 }

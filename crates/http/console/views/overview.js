@@ -4,7 +4,7 @@
 /** @import {Cluster, Desk, KillSwitch, Member, Order} from "../types.js" */
 
 import { drain, releaseKillSwitch, setBreaker, setMode, transferLeadership } from "../actions.js";
-import { cluster, desk, get, isStale } from "../api.js";
+import { MEDIUM_POLL_MS, cluster, desk, get, isStale } from "../api.js";
 import { h } from "../dom.js";
 import { NONE, counted, decimal, printable, words } from "../format.js";
 import { ROWS_MAX, action, address, badge, facts, moment, panel, table, usage } from "../parts.js";
@@ -14,9 +14,6 @@ import { runbookOf } from "./runbook.js";
 
 /** The number of obstacles that the row of an account lists. */
 const OBSTACLES_LISTED_MAX = 3;
-
-/** The node looks at every open order for this list. */
-const UNRESOLVED_POLL_MS = 3000;
 
 /** The rows that a table has at first, so that a large desk does not push the others out of sight. */
 const ROWS_FIRST = 10;
@@ -48,7 +45,7 @@ export function overview() {
 function accounts(state, configuration, isKnown) {
   const names = configuration ? Object.keys(configuration.accounts) : state.accounts.map(({ account }) => account);
   /** @type {Answer<Order[]>} The state of the cluster counts only those of gateway accounts. */
-  const listed = get("api/v1/orders", { limit: ROWS_MAX, unresolved: "true" }, UNRESOLVED_POLL_MS);
+  const listed = get("api/v1/orders", { limit: ROWS_MAX, unresolved: "true" }, MEDIUM_POLL_MS);
   const rows = names.map((name) => {
     const found = obstacles(state, configuration, name);
     const isDirect = configuration?.accounts[name].mode === "direct";
