@@ -67,6 +67,8 @@ pub fn permission(method: Method) -> Permission {
 
         // Both use request weight at the exchange, which trading needs.
         Method::VenueSymbols | Method::VenueCheck => Operate,
+        // Each strategy has a share of that weight.
+        Method::VenueRelay | Method::VenueWatchBalances => Trade,
 
         // Every client can ask for the nodes and the leader, as a load balancer can.
         Method::ClusterStatus | Method::ClusterDiagnose | Method::ClusterMembers | Method::ClusterWatch => {

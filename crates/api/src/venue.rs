@@ -1,16 +1,20 @@
-//! `tenure.v1.VenueService`: symbol rules and checks, for which this node asks the exchanges in its own file.
+//! `tenure.v1.VenueService`: symbol rules, checks and relayed reads, for which this node asks the exchanges in its own file.
 //!
-//! This crate knows no exchange: the node passes in [`LocalVenues`]. Nothing is proposed and nothing is forwarded to the leader.
+//! This crate knows no exchange: the node passes in [`LocalVenues`] and [`LeaderRelay`]. Nothing is proposed and nothing is forwarded
+//! to the leader.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use access::{Caller, Gate};
 use consensus::Replica;
-use domain::{AccountId, Symbol, VenueId};
+use domain::{AccountId, StrategyId, Symbol, VenueId};
+use futures_util::StreamExt;
+use futures_util::stream::BoxStream;
 use tonic::{Request, Response, Status};
 use wire::v1::{self, venue_service_server::VenueService};
 
+use crate::access::Guarded;
 use crate::call::local_header;
 use crate::cluster::LocalNode;
 use crate::refusal::Reason;
@@ -33,6 +37,23 @@ pub trait LocalVenues: Send + Sync {
     ) -> Result<Vec<v1::VenueFinding>, Status>;
 }
 
+/// Events in the exchange's JSON. `None` is a gap.
+pub type BalanceEvents = BoxStream<'static, Option<String>>;
+
+/// The reads and events that a node relays while it leads.
+#[tonic::async_trait]
+pub trait LeaderRelay: Send + Sync {
+    /// Returns the exchange's answer, without a header.
+    async fn read(
+        &self,
+        account: &AccountId,
+        strategy: &StrategyId,
+        request: v1::RelayRequest,
+    ) -> Result<v1::RelayResponse, Status>;
+
+    fn balance_events(&self, account: &AccountId) -> Result<BalanceEvents, Status>;
+}
+
 pub struct Venues {
     pub(crate) replica: Replica,
     pub(crate) gate: Gate,
@@ -41,6 +62,8 @@ pub struct Venues {
 
 #[tonic::async_trait]
 impl VenueService for Venues {
+    type WatchBalancesStream = BoxStream<'static, Result<v1::WatchBalancesResponse, Status>>;
+
     async fn symbols(
         &self,
         request: Request<v1::SymbolsRequest>,
@@ -61,9 +84,58 @@ impl VenueService for Venues {
             self.venues()?.check(venue, Box::new(move |account| sight.has_account(account))).await?;
         Ok(Response::new(v1::CheckVenueResponse { header: Some(local_header(&self.replica)), findings }))
     }
+
+    async fn relay(&self, request: Request<v1::RelayRequest>) -> Result<Response<v1::RelayResponse>, Status> {
+        let request = request.into_inner();
+        let (account, strategy) =
+            (parse("account", &request.account)?, parse("strategy", &request.strategy)?);
+        self.guard().account(&request.account)?;
+        // Otherwise a caller could use the share of another strategy, or invent new ones.
+        self.guard().lease(&self.lease_of(&account, &strategy)?)?;
+        let answer = self.leader()?.read(&account, &strategy, request).await?;
+        Ok(Response::new(v1::RelayResponse { header: Some(local_header(&self.replica)), ..answer }))
+    }
+
+    async fn watch_balances(
+        &self,
+        request: Request<v1::WatchBalancesRequest>,
+    ) -> Result<Response<Self::WatchBalancesStream>, Status> {
+        let account: AccountId = parse("account", &request.get_ref().account)?;
+        self.guard().account(account.as_str())?;
+        let events =
+            self.leader()?.balance_events(&account)?.map(|event| Ok(v1::WatchBalancesResponse { event }));
+        let (replica, mut standing) = (self.replica.clone(), self.replica.watch_standing());
+        // A node that stops waits for its open calls.
+        let draining = async move {
+            while !replica.is_draining() {
+                standing.changed().await;
+            }
+        };
+        let is_allowed = move |gate: &Gate, caller: &Caller| gate.sight(caller).has_account(&account);
+        Ok(Response::new(self.guard().while_allowed(events.take_until(draining), is_allowed)))
+    }
 }
 
 impl Venues {
+    fn guard(&self) -> Guarded<()> {
+        Guarded::new((), self.gate.clone(), self.replica.clone())
+    }
+
+    fn leader(&self) -> Result<&dyn LeaderRelay, Status> {
+        self.local.relay().ok_or_else(|| Reason::UnknownName.status("this node has no venues"))
+    }
+
+    /// Returns the lease of a strategy that trades on the account.
+    fn lease_of(&self, account: &AccountId, strategy: &StrategyId) -> Result<String, Status> {
+        let state = self.replica.local();
+        let found =
+            state.trading().configuration.strategy(strategy).filter(|it| it.accounts.contains(account));
+        let unknown = || {
+            Reason::UnknownName.status(format!("the desk has no strategy {strategy} on account {account}"))
+        };
+        found.map(|it| it.lease.to_string()).ok_or_else(unknown)
+    }
+
     fn venues(&self) -> Result<&dyn LocalVenues, Status> {
         self.local.venues().ok_or_else(|| Reason::UnknownName.status("this node has no venues"))
     }

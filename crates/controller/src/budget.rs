@@ -5,12 +5,16 @@
 //! and cancels are never held back here. Each [`Priority`] may fill the minute's limit up to its own share, counting everything
 //! that the address has used. So work that can wait leaves room for a take-over at any second of the minute.
 
-use parking_lot::Mutex;
+use std::collections::BTreeMap;
+
+use domain::StrategyId;
+use parking_lot::{Mutex, MutexGuard};
 use venue::WeightBudget;
 
 use crate::limits::{
-    WEIGHT_AT_ONCE_PERCENT, WEIGHT_BACKGROUND_PERCENT, WEIGHT_COMPARISON_PERCENT, WEIGHT_ROUTINE_PERCENT,
-    WEIGHT_SWEEP_PERCENT, WEIGHT_TAKE_OVER_PERCENT, WEIGHT_URGENT_PERCENT,
+    WEIGHT_AT_ONCE_PERCENT, WEIGHT_BACKGROUND_PERCENT, WEIGHT_COMPARISON_PERCENT,
+    WEIGHT_RELAYED_AT_ONCE_PERCENT, WEIGHT_ROUTINE_PERCENT, WEIGHT_SWEEP_PERCENT, WEIGHT_TAKE_OVER_PERCENT,
+    WEIGHT_URGENT_PERCENT,
 };
 
 const MINUTE_MS: i64 = 60_000;
@@ -40,6 +44,8 @@ struct Spent {
     minute: i64,
     /// Forecast cost of this node's routine queries in that minute.
     routine: u64,
+    /// Cost of the reads that were relayed for each strategy in that minute.
+    relayed: BTreeMap<StrategyId, u64>,
     /// Forecast cost of the queries that the exchange's count may not contain yet.
     in_flight: u64,
 }
@@ -58,11 +64,7 @@ impl Budget {
         now_ms: i64,
         allowance: WeightBudget,
     ) -> Option<Reservation<'_>> {
-        let (minute, into_ms) = (now_ms.div_euclid(MINUTE_MS), now_ms.rem_euclid(MINUTE_MS));
-        let mut spent = self.0.lock();
-        if spent.minute != minute {
-            (spent.minute, spent.routine) = (minute, 0);
-        }
+        let (mut spent, into_ms) = self.spent(now_ms);
         let part = |percent: u64| u64::from(allowance.weight_per_minute) * percent / 100;
         let share = part(priority.percent());
         if u64::from(allowance.used) + spent.in_flight + cost > share {
@@ -70,11 +72,41 @@ impl Budget {
         }
         if priority == Priority::Routine {
             let at_once = part(WEIGHT_AT_ONCE_PERCENT);
-            let line = at_once + (share - at_once) * into_ms.cast_unsigned() / MINUTE_MS.cast_unsigned();
+            let line = at_once + (share - at_once) * into_ms / MINUTE_MS.cast_unsigned();
             spent.routine = Some(spent.routine + cost).filter(|routine| *routine <= line)?;
         }
         spent.in_flight += cost;
         Some(Reservation { budget: self, cost })
+    }
+
+    /// Reserves a relayed read. So many `strategies` have equal parts of the share of [`Priority::Background`]. A part rises through
+    /// the minute, so that this node's own queries come first, and it is at least one read.
+    pub(crate) fn reserve_relayed(
+        &self,
+        cost: u64,
+        strategy: &StrategyId,
+        strategies: u64,
+        now_ms: i64,
+        allowance: WeightBudget,
+    ) -> Option<Reservation<'_>> {
+        let reservation = self.reserve(cost, Priority::Background, now_ms, allowance)?;
+        let (mut spent, into_ms) = self.spent(now_ms);
+        let part =
+            u64::from(allowance.weight_per_minute) * WEIGHT_BACKGROUND_PERCENT / 100 / strategies.max(1);
+        let line =
+            (part * into_ms / MINUTE_MS.cast_unsigned()).max(part * WEIGHT_RELAYED_AT_ONCE_PERCENT / 100);
+        let relayed = spent.relayed.entry(strategy.clone()).or_default();
+        *relayed = Some(*relayed + cost).filter(|sum| *sum <= line.max(cost))?;
+        Some(reservation)
+    }
+
+    /// Returns the counts of the present minute, and the milliseconds since it began.
+    fn spent(&self, now_ms: i64) -> (MutexGuard<'_, Spent>, u64) {
+        let (mut spent, minute) = (self.0.lock(), now_ms.div_euclid(MINUTE_MS));
+        if spent.minute != minute {
+            *spent = Spent { minute, in_flight: spent.in_flight, ..Spent::default() };
+        }
+        (spent, now_ms.rem_euclid(MINUTE_MS).cast_unsigned())
     }
 }
 
@@ -113,6 +145,21 @@ mod tests {
         assert_eq!(admitted(&budget, Priority::Routine, 60_000, 0), 60);
         assert_eq!(admitted(&budget, Priority::Routine, 62_000, 1_200), 7, "70 of weight in a second");
         assert_eq!(admitted(&budget, Priority::Routine, 120_000, 0), 60, "a new minute");
+    }
+
+    #[test]
+    fn strategies_share_half_of_the_limit() {
+        let (budget, allowance) = (Budget::default(), WeightBudget { weight_per_minute: 6_000, used: 0 });
+        let relayed = |strategy: &str, strategies, now_ms, allowance| {
+            let reserve =
+                || budget.reserve_relayed(20, &strategy.parse().unwrap(), strategies, now_ms, allowance);
+            std::iter::from_fn(reserve).count()
+        };
+        assert_eq!(relayed("greedy", 2, 60_000, allowance), 18, "a quarter of 1,500");
+        assert_eq!(relayed("greedy", 2, 119_999, allowance), 56, "the rest");
+        assert_eq!(relayed("modest", 2, 119_999, allowance), 74);
+        assert_eq!(relayed("one-of-many", 1_000, 119_999, allowance), 1);
+        assert_eq!(relayed("greedy", 2, 120_000, WeightBudget { used: 2_981, ..allowance }), 0);
     }
 
     #[test]

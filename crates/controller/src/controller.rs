@@ -217,7 +217,7 @@ impl Controller {
     }
 
     /// Waits until this node no longer leads in `term`.
-    async fn wait_until_deposed(&self, term: u64) {
+    pub(crate) async fn wait_until_deposed(&self, term: u64) {
         let mut standing = self.0.replica.watch_standing();
         while self.leads_in(term) {
             standing.changed().await;

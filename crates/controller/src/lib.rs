@@ -18,6 +18,7 @@
 //! | [`reconciler`], [`recorder`], [`budget`] | one account in one term; reports to the log; the rate limit of queries |
 //! | [`breaker`], [`way`], [`keys`] | the circuit breaker; whether this node reaches the exchange, and could trade |
 //! | [`prices`], [`rules`], [`notes`] | market prices; rules of symbols; observations for `tenure status` |
+//! | [`relay`] | reads and balance events for the exchange ports of bots |
 //! | [`limits`] | every limit, with its reason |
 
 mod account;
@@ -35,6 +36,7 @@ mod notes;
 mod prices;
 mod reconciler;
 mod recorder;
+mod relay;
 mod rules;
 mod sending;
 mod site;
@@ -43,4 +45,5 @@ mod way;
 pub use controller::{Account, Accounts, Controller, Observer, Step};
 pub use keys::{Keys, NewKey};
 pub use notes::{Note, NoteKind};
+pub use relay::RelayError;
 pub use way::WayStatus;

@@ -35,6 +35,9 @@ pub const WEIGHT_SWEEP_PERCENT: u64 = 25;
 /// Share for reads that no order waits for. It leaves room to read 50 symbols with their orders after a failover.
 pub const WEIGHT_BACKGROUND_PERCENT: u64 = 50;
 
+/// Part of its share for relayed reads that a strategy can use at the beginning of a minute.
+pub const WEIGHT_RELAYED_AT_ONCE_PERCENT: u64 = 25;
+
 /// Share for comparisons of accounts that trade.
 pub const WEIGHT_COMPARISON_PERCENT: u64 = 65;
 

@@ -9,7 +9,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
 use consensus::Replica;
-use domain::{AccountId, VenueId};
+use domain::{AccountId, StrategyId, VenueId};
 use observe::Histogram;
 use tokio::sync::{Notify, watch};
 use venue::{Exchange, ReadKind};
@@ -88,6 +88,17 @@ impl SharedExchange {
     /// Reserves the weight of queries in the rate limit; `None` if there is no room for them.
     pub(crate) fn reserve(&self, reads: &[ReadKind<'_>], priority: Priority) -> Option<Reservation<'_>> {
         self.budget.reserve(self.cost(reads), priority, self.exchange.now_ms()?, self.exchange.allowance())
+    }
+
+    /// Does the same for a read of one of so many running `strategies`.
+    pub(crate) fn reserve_relayed(
+        &self,
+        cost: u32,
+        strategy: &StrategyId,
+        strategies: u64,
+    ) -> Option<Reservation<'_>> {
+        let (now_ms, allowance) = (self.exchange.now_ms()?, self.exchange.allowance());
+        self.budget.reserve_relayed(cost.into(), strategy, strategies, now_ms, allowance)
     }
 
     /// Returns the shortest interval at which all accounts can repeat these queries, and still leave room for others.

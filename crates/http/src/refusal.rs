@@ -115,7 +115,7 @@ fn status_and_next(reason: Reason) -> (StatusCode, &'static str) {
     match reason {
         Reason::NoQuorum => (StatusCode::SERVICE_UNAVAILABLE, READY),
         Reason::OutOfService => (StatusCode::SERVICE_UNAVAILABLE, "use another node; GET /api/v1/status"),
-        Reason::Draining => (StatusCode::SERVICE_UNAVAILABLE, "use another node"),
+        Reason::Draining | Reason::NotLeader => (StatusCode::SERVICE_UNAVAILABLE, "use another node"),
         Reason::HistoryIncomplete => {
             (StatusCode::SERVICE_UNAVAILABLE, "use another node, or retry in a moment")
         }

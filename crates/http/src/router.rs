@@ -259,9 +259,15 @@ async fn finish(State(metrics): State<Arc<Metrics>>, request: Request, next: Nex
 mod tests {
     use super::*;
 
-    /// The methods without a route. They stream the files of a backup, which only `tenure backup` can use.
-    const ONLY_GRPC: [Method; 4] =
-        [Method::BackupReadSnapshot, Method::BackupReadLog, Method::BackupReadHistory, Method::BackupRestore];
+    /// The methods without a route. Only `tenure backup` and the exchange port can use them.
+    const ONLY_GRPC: [Method; 6] = [
+        Method::BackupReadSnapshot,
+        Method::BackupReadLog,
+        Method::BackupReadHistory,
+        Method::BackupRestore,
+        Method::VenueRelay,
+        Method::VenueWatchBalances,
+    ];
 
     #[test]
     fn every_grpc_method_has_a_route() {

@@ -96,6 +96,11 @@ pub fn site(venue: &exchange::Venue, endpoints: Endpoints) -> Result<Arc<Site>> 
     Ok(Arc::new(Site::new(endpoints, Arc::new(Network::new(proxy)), Arc::new(steady_ms))))
 }
 
+/// Returns the connections of a program that asks an exchange by itself, without a proxy.
+pub fn network() -> Arc<dyn Connect> {
+    Arc::new(Network::new(None))
+}
+
 fn key_or_log(name: &str, account: &exchange::Account) -> Option<ApiKey> {
     let log = |error: &String| {
         tracing::error!(account = name, error, "the API key cannot be read; correct it and send SIGHUP")

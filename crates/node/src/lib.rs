@@ -24,6 +24,7 @@ mod otlp;
 mod outbound;
 mod outbox;
 pub mod preflight;
+mod relay;
 pub mod security;
 mod servers;
 mod systemd;

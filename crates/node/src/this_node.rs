@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::UNIX_EPOCH;
 
 use api::cluster::{LocalFacts, LocalNode};
-use api::venue::LocalVenues;
+use api::venue::{LeaderRelay, LocalVenues};
 use controller::{Controller, Keys, Note, WayStatus};
 use tls::CertificateInfo;
 use wire::v1;
@@ -39,6 +39,10 @@ impl LocalNode for ThisNode {
         Some(&self.inspector)
     }
 
+    fn relay(&self) -> Option<&dyn LeaderRelay> {
+        Some(self)
+    }
+
     fn reload_certificates(&self) -> Result<(), String> {
         if self.security.certificates().is_empty() {
             return Err("this node has no certificates: its file names none in [tls]".into());
@@ -52,8 +56,15 @@ fn note_to_wire(Note { kind, what, next }: Note) -> v1::TradingNote {
 }
 
 fn way_to_wire(WayStatus { venue, endpoint, fault, weight }: WayStatus) -> v1::Way {
-    let (venue, address) = (venue.to_string(), endpoint.to_string());
-    v1::Way { venue, address, fault, weight_used: weight.used, weight_per_minute: weight.weight_per_minute }
+    let (venue, address, tls) = (venue.to_string(), endpoint.to_string(), endpoint.is_encrypted);
+    v1::Way {
+        venue,
+        address,
+        fault,
+        weight_used: weight.used,
+        weight_per_minute: weight.weight_per_minute,
+        tls,
+    }
 }
 
 fn to_wire(certificate: CertificateInfo) -> v1::Certificate {

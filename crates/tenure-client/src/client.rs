@@ -1,4 +1,4 @@
-//! The client, and its three ways to send a call. A call that changes something is never repeated unless it runs only once.
+//! The client, and its four ways to send a call. A call that changes something is never repeated unless it runs only once.
 //!
 //! `requests.rs`, `lease/` and `watch.rs` add the methods that choose the right way themselves.
 
@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::future::join_all;
-use tokio::time::timeout;
+use tokio::time::{Instant, timeout, timeout_at};
 use tonic::{Code, Response, Status};
 
 use crate::failover::Nodes;
@@ -18,6 +18,7 @@ use crate::v1::cluster_service_client::ClusterServiceClient;
 use crate::v1::config_service_client::ConfigServiceClient;
 use crate::v1::lease_service_client::LeaseServiceClient;
 use crate::v1::order_service_client::OrderServiceClient;
+use crate::v1::venue_service_client::VenueServiceClient;
 use crate::{Channel, ConnectOptions, Error, Reason, is_unreachable, v1};
 
 /// A client of one cluster. Any node answers any request, so it need not find the leader. Clones share their connections.
@@ -105,6 +106,19 @@ impl Client {
         answer.unwrap_or_else(|_| Err(Error::timeout()))
     }
 
+    /// Like [`Client::call_any`], for a call that must outlast a failover: it is repeated until a node answers or refuses it. The call
+    /// must read, or run only once because of its [`request_id`].
+    ///
+    /// After `patience` the call ends as soon as it is certain that no node has executed it. After `limit` its outcome is unknown.
+    /// If a node hung, it can still execute a write once the request id is forgotten.
+    pub async fn call_until<T, F, Fut>(&self, patience: Instant, limit: Instant, call: F) -> Result<T, Error>
+    where
+        F: Fn(Channel) -> Fut,
+        Fut: Future<Output = Result<Response<T>, Status>>,
+    {
+        timeout_at(limit, self.nodes.repeated(call, patience)).await.unwrap_or_else(|_| Err(Error::timeout()))
+    }
+
     /// Returns every endpoint with its channel, for calls to a certain node.
     pub fn channels(&self) -> impl Iterator<Item = &(String, Channel)> {
         self.nodes.channels.iter()
@@ -141,6 +155,11 @@ impl Client {
     /// Returns the stub for positions and balances. It accepts answers of any size: those of a large desk exceed the default limit.
     pub fn accounts(channel: Channel) -> AccountServiceClient<Channel> {
         AccountServiceClient::new(channel).max_decoding_message_size(usize::MAX)
+    }
+
+    /// Returns the stub for exchanges. It accepts answers of any size, as [`Self::accounts`] does.
+    pub fn venues(channel: Channel) -> VenueServiceClient<Channel> {
+        VenueServiceClient::new(channel).max_decoding_message_size(usize::MAX)
     }
 
     /// Returns the stub for users and access tokens.

@@ -105,9 +105,11 @@ impl Error {
 
 impl From<Status> for Error {
     fn from(status: Status) -> Self {
-        use Reason::{DiskLow, Draining, HistoryIncomplete, NoQuorum, OutOfService, OutcomeUnknown};
+        use Reason::{
+            DiskLow, Draining, HistoryIncomplete, NoQuorum, NotLeader, OutOfService, OutcomeUnknown,
+        };
         match (reason_of(&status), status.code()) {
-            (Some(NoQuorum | OutOfService | Draining | DiskLow | HistoryIncomplete), _)
+            (Some(NoQuorum | OutOfService | Draining | DiskLow | HistoryIncomplete | NotLeader), _)
             | (None, Code::Unimplemented) => Self::NotExecuted { status, unreachable: None },
             (None, _) if is_unreachable(&status) => Self::NotExecuted { status, unreachable: None },
             (Some(OutcomeUnknown), _) => Self::Unknown { status },

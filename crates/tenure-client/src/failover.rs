@@ -1,20 +1,21 @@
-//! Failover between the nodes of a cluster: one after the other, or hedged.
+//! Failover between the nodes of a cluster: one after the other, hedged, or repeated.
 //!
-//! A call begins at the node that answered last, or at the one after a node that failed. The caller decides which errors let the
-//! next node be asked; by itself this file repeats only a call that was refused for lack of a quorum.
+//! A call begins at the node that answered last, or at the one after a node that failed. The caller decides whether a call may
+//! be sent again; by itself this file repeats only a call that was refused for lack of a quorum.
 
+use std::collections::VecDeque;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt};
 use tenure_proto::Reason;
 use tenure_proto::v1::StatusRequest;
 use tenure_proto::v1::cluster_service_client::ClusterServiceClient;
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout};
 use tonic::{Response, Status};
 
-use crate::limits::{CALL_TIMEOUT, QUORUM_SEARCH};
+use crate::limits::{CALL_TIMEOUT, HEDGE_AFTER, QUORUM_SEARCH, REPEAT_PAUSE};
 use crate::{Channel, ConnectOptions, Error};
 
 /// A channel to every endpoint.
@@ -147,6 +148,43 @@ impl Nodes {
                     None => return Err(failed.unwrap_or_else(Error::no_endpoints)),
                 },
                 () = sleep(pause), if turns.len() > 0 => {}
+            }
+        }
+    }
+
+    /// Sends a call to the nodes as [`Self::hedged`] does, and again to those that fail it. The caller needs a timeout.
+    pub(crate) async fn repeated<T, F, Fut>(&self, call: F, patience: Instant) -> Result<T, Error>
+    where
+        F: Fn(Channel) -> Fut,
+        Fut: Future<Output = Result<Response<T>, Status>>,
+    {
+        let ask = |index| self.ask(index, &call).map(move |answer| (index, answer));
+        let mut idle: VecDeque<usize> = self.turns().collect();
+        let mut pending = FuturesUnordered::from_iter(idle.pop_front().map(ask));
+        let (mut failed, mut failures, mut next_at) = (None, 0, Instant::now() + HEDGE_AFTER);
+        loop {
+            let is_unknown = matches!(failed, Some(Error::Unknown { .. }));
+            tokio::select! {
+                biased;
+                Some((index, answer)) = pending.next() => match answer {
+                    // A refusal with reasons is the logged outcome of the request. Any other says nothing about its other copies.
+                    Err(error @ Error::Refused { .. }) if !error.reasons().is_empty() || (pending.is_empty() && !is_unknown) => {
+                        self.prefer(index);
+                        return Err(error);
+                    }
+                    Err(error) => {
+                        (failed, failures) = (Some(error.or_worse(failed)), failures + 1);
+                        let is_round_over = failures % self.channels.len() == 0;
+                        next_at = Instant::now() + if is_round_over { REPEAT_PAUSE } else { Duration::ZERO };
+                        idle.push_back(index);
+                    }
+                    answer => return answer,
+                },
+                () = sleep_until(next_at), if !idle.is_empty() && (is_unknown || next_at < patience) => {
+                    pending.extend(idle.pop_front().map(ask));
+                    next_at = Instant::now() + HEDGE_AFTER;
+                }
+                else => return Err(failed.unwrap_or_else(Error::no_endpoints)),
             }
         }
     }

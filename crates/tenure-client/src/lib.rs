@@ -13,7 +13,7 @@
 //! | place and cancel orders | [`Client::submit`], [`Client::cancel`] |
 //! | stop trading | [`Client::set_kill_switch`], [`Client::set_mode`] |
 //! | follow changes | [`Client::watch_orders`], [`Client::watch_lease`] |
-//! | call any other method of [`v1`] | [`Client::call`], [`Client::call_repeatable`], [`Client::call_any`] |
+//! | call any other method of [`v1`] | [`Client::call`], [`Client::call_repeatable`], [`Client::call_any`], [`Client::call_until`] |
 //! | decide what to do after a failure | [`Error`] |
 
 mod boot_time;

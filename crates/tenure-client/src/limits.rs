@@ -15,6 +15,9 @@ pub const CALL_TIMEOUT: Duration = Duration::from_secs(12);
 /// Delay before the next node is asked as well. A node that leads, or knows the leader, has answered by then.
 pub(crate) const HEDGE_AFTER: Duration = Duration::from_secs(1);
 
+/// Pause before a repeated call goes to the nodes again, after each has failed it.
+pub(crate) const REPEAT_PAUSE: Duration = Duration::from_millis(50);
+
 /// Time for another node to confirm a quorum, after one has refused a call for lack of it.
 pub(crate) const QUORUM_SEARCH: Duration = Duration::from_millis(500);
 

@@ -83,6 +83,7 @@ reasons! {
     LoginRequired = "LOGIN_REQUIRED", Unauthenticated, "The request has no valid login.";
     AccessDenied = "ACCESS_DENIED", PermissionDenied, "The user has no right to the request, or to its lease or account.";
     HistoryIncomplete = "HISTORY_INCOMPLETE", Unavailable, "This node cannot read all of its history yet.";
+    NotLeader = "NOT_LEADER", Unavailable, "Only the leader relays reads of an exchange.";
 }
 
 impl Reason {

@@ -106,7 +106,8 @@ impl Failure {
                 | Reason::DiskLow
                 | Reason::OutOfService
                 | Reason::Draining
-                | Reason::HistoryIncomplete,
+                | Reason::HistoryIncomplete
+                | Reason::NotLeader,
             ) => (Exit::Refused, "tenure status"),
             Some(Reason::Refused) => (Exit::Conflict, "tenure status"),
             Some(Reason::DuplicateKey | Reason::KeyExpired) => {

@@ -19,11 +19,12 @@ use futures_util::stream::BoxStream;
 use crate::breaker::Breaker;
 use crate::connect::Endpoint;
 use crate::queries::{Queries, ReadKind};
+use crate::relay::Relay;
 
 /// One account at an exchange.
 ///
 /// Calls that change something take a [`Gate`] and run it right before the first byte leaves.
-pub trait Exchange: Queries {
+pub trait Exchange: Queries + Relay {
     /// Sends a new order, at most once.
     fn place<'a>(&'a self, placement: &'a Placement, gate: &'a Gate<'a>) -> BoxFuture<'a, Answer>;
 

@@ -4,9 +4,10 @@
 //! whether an order may be sent, and never sends a request that changes something twice. If the answer is lost, the outcome is
 //! [`Outcome::Unknown`], and [`Queries::resolve`] queries the exchange for the order.
 //!
-//! Read in this order: [`exchange`] (the trait and its results), [`queries`] (reads for reconciliation), [`connect`] and
-//! [`clock`] (connections, which the caller passes in, and the exchange's time), [`breaker`] (which requests may leave), [`ways`]
-//! and [`proxy`] (fallback URLs, tunnels), `pool` (connections that never resend), [`binance`] (Binance Spot), [`limits`].
+//! Read in this order: [`exchange`] (the trait and its results), [`queries`] (reads for reconciliation), [`relay`] (reads
+//! for bots), [`connect`] and [`clock`] (connections, which the caller passes in, and the exchange's time), [`breaker`] (which requests
+//! may leave), [`ways`] and [`proxy`] (fallback URLs, tunnels), `pool` (connections that never resend), [`binance`] (Binance Spot),
+//! [`limits`].
 //!
 //! # How other exchanges fit the trait
 //!
@@ -29,6 +30,7 @@ pub mod limits;
 mod pool;
 pub mod proxy;
 pub mod queries;
+pub mod relay;
 pub mod ways;
 
 pub use breaker::{Breaker, Purpose};
@@ -42,4 +44,5 @@ pub use queries::{
     AbsenceProof, Holdings, OrderLookup, OrderQuery, Queries, ReadKind, Resolution, SymbolRules, Trade,
     Trades, TradesFrom,
 };
+pub use relay::{BalanceEvent, RawAnswer, RawRead, Relay, UnlistedRead};
 pub use ways::Endpoints;

@@ -71,6 +71,9 @@ pub const EVENTS_SILENCE_MAX: Duration = Duration::from_secs(50);
 /// Maximum size of an event. An order event takes 1 KiB, an event with balances a few.
 pub const EVENT_BYTES_MAX: usize = 256 << 10;
 
+/// Balance events that wait for a slow exchange port. Beyond them it reads the balances instead.
+pub const BALANCE_EVENTS_QUEUED_MAX: usize = 256;
+
 /// Maximum size of the answer to an order or a cancel. A thousand fills take some 150 KiB.
 pub const REPLY_BYTES_MAX: usize = 8 << 20;
 

@@ -31,12 +31,12 @@ impl<S> Guarded<S> {
     }
 
     /// Checks the right to a lease.
-    pub(super) fn lease(&self, name: &str) -> Result<(), Status> {
+    pub(crate) fn lease(&self, name: &str) -> Result<(), Status> {
         self.check(Subject::Lease(name.as_bytes()))
     }
 
     /// Checks the right to an account. The service itself refuses an invalid name.
-    pub(super) fn account(&self, name: &str) -> Result<(), Status> {
+    pub(crate) fn account(&self, name: &str) -> Result<(), Status> {
         let account: Result<AccountId, _> = name.parse();
         account.map_or(Ok(()), |account| self.check(Subject::Account(&account)))
     }
@@ -56,7 +56,7 @@ impl<S> Guarded<S> {
     }
 
     /// Ends a stream when the caller loses its right to it.
-    pub(super) fn while_allowed<T: Send + 'static>(
+    pub(crate) fn while_allowed<T: Send + 'static>(
         &self,
         answers: impl Stream<Item = Result<T, Status>> + Send + 'static,
         is_allowed: impl Fn(&Gate, &Caller) -> bool + Send + 'static,

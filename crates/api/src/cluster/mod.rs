@@ -20,7 +20,7 @@ use crate::call::{header, local_header, propose, read_state, reused_request_id};
 use crate::config::is_unlogged;
 use crate::limits::WATCH_BUFFER;
 use crate::refusal::{Reason, from_admin, from_read, reason_of};
-use crate::venue::LocalVenues;
+use crate::venue::{LeaderRelay, LocalVenues};
 
 mod availability;
 mod gateway;
@@ -53,6 +53,11 @@ pub trait LocalNode: Send + Sync {
 
     /// Returns the exchanges in the file of the node.
     fn venues(&self) -> Option<&dyn LocalVenues> {
+        None
+    }
+
+    /// Returns the relay for exchange ports.
+    fn relay(&self) -> Option<&dyn LeaderRelay> {
         None
     }
 

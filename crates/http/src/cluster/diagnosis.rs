@@ -153,7 +153,7 @@ impl From<v1::Diagnosis> for Diagnosis {
     fn from(it: v1::Diagnosis) -> Self {
         let clock = |node, v1::ExchangeClock { venue, ahead_ms }| NodeClock { venue, node, ahead_ms };
         let key_fault = |node, v1::KeyFault { account, fault }| NodeKeyFault { node, account, fault };
-        let way = |node, v1::Way { venue, address, fault, weight_used, weight_per_minute }| NodeWay {
+        let way = |node, v1::Way { venue, address, fault, weight_used, weight_per_minute, tls: _ }| NodeWay {
             node,
             venue,
             address,

@@ -214,7 +214,7 @@ impl From<v1::NodeStatus> for NodeState {
 }
 
 impl From<v1::Way> for Way {
-    fn from(v1::Way { venue, address, fault, weight_used, weight_per_minute }: v1::Way) -> Self {
+    fn from(v1::Way { venue, address, fault, weight_used, weight_per_minute, tls: _ }: v1::Way) -> Self {
         Self { venue, address, fault, weight_used, weight_per_minute }
     }
 }

@@ -1,8 +1,11 @@
 //! Failover of single calls, and the meaning of their errors.
 
+use std::time::Duration;
+
 use tenure_client::{Client, ConnectOptions, Error, Reason, v1};
 use tokio::spawn;
 use tokio::task::JoinHandle;
+use tokio::time::Instant;
 
 use crate::node::{Node, closed_port, cluster, in_time};
 
@@ -107,4 +110,35 @@ async fn kill_switch_release_is_sent_once() {
     first.crash().await;
     assert!(matches!(released.await.unwrap(), Err(Error::Unknown { .. })));
     assert!(second.is_unasked());
+}
+
+/// Repeats a call with this much patience.
+fn repeat(client: Client, patience: Duration) -> JoinHandle<Result<v1::SubmitResponse, Error>> {
+    let (patience, limit) = (Instant::now() + patience, Instant::now() + Duration::from_secs(3_600));
+    let submit = async |node| Client::orders(node).submit(v1::SubmitRequest::default()).await;
+    spawn(async move { in_time(client.call_until(patience, limit, submit)).await })
+}
+
+#[tokio::test]
+async fn repeated_call_outlasts_an_election() {
+    let (client, [mut silent, mut second]) = cluster();
+    let submitted = repeat(client, Duration::from_secs(3_600));
+    let _pending = silent.expect("Submit").await;
+    second.expect("Submit").await.refuse(Reason::NotLeader);
+    // An overload is not the outcome of the copy that the silent node has.
+    second.expect("Submit").await.refuse(Reason::Limit);
+    second.expect("Submit").await.send(v1::SubmitResponse::default());
+    submitted.await.unwrap().unwrap();
+}
+
+#[tokio::test]
+async fn patience_ends_only_a_certain_failure() {
+    let (client, [mut first, mut second]) = cluster();
+    let submitted = repeat(client.clone(), Duration::ZERO);
+    first.expect("Submit").await.refuse(Reason::NoQuorum);
+    assert!(matches!(submitted.await.unwrap(), Err(Error::NotExecuted { .. })));
+    let submitted = repeat(client, Duration::ZERO);
+    first.expect("Submit").await.refuse(Reason::OutcomeUnknown);
+    second.expect("Submit").await.send(v1::SubmitResponse::default());
+    submitted.await.unwrap().unwrap();
 }

@@ -14,6 +14,7 @@ use domain::{AccountId, Serial, Symbol};
 use futures_util::future::BoxFuture;
 use hyper::Method;
 use planted::Bug;
+use tokio::sync::broadcast;
 
 use super::events::{self, Standby};
 use super::message::{InvalidMessage, OrderMessage};
@@ -28,8 +29,10 @@ use crate::exchange::{
     Answer, Events, Exchange, Gate, NotSentReason, OrderRef, Outcome, Placement, Prices, ReadError,
     ReplaceAnswer, Signal, WeightBudget,
 };
+use crate::limits::BALANCE_EVENTS_QUEUED_MAX;
 use crate::pool::{Failure, Reply};
 use crate::queries::ReadKind;
+use crate::relay::BalanceEvent;
 
 pub(super) const ORDER: &str = "/api/v3/order";
 const TEST_ORDER: &str = "/api/v3/order/test";
@@ -43,12 +46,15 @@ pub struct Account {
     pub(super) key: KeySlot,
     pub(super) site: Arc<Site>,
     order_limits: OrderLimits,
-    standby: Standby,
+    pub(super) standby: Standby,
+    pub(super) balance_events: broadcast::Sender<BalanceEvent>,
 }
 
 impl Account {
     pub fn new(id: AccountId, key: impl Into<KeySlot>, site: Arc<Site>) -> Self {
-        Self { id, key: key.into(), site, order_limits: OrderLimits::default(), standby: Standby::default() }
+        let (order_limits, standby) = Default::default();
+        let balance_events = broadcast::Sender::new(BALANCE_EVENTS_QUEUED_MAX);
+        Self { id, key: key.into(), site, order_limits, standby, balance_events }
     }
 
     async fn send_order(&self, placement: &Placement, gate: &Gate<'_>) -> Answer {
@@ -141,7 +147,7 @@ impl Account {
         self.timed(identify(order)?)
     }
 
-    fn timed(&self, parameters: Vec<(&str, String)>) -> Result<String, NotSentReason> {
+    pub(super) fn timed(&self, parameters: Vec<(&str, String)>) -> Result<String, NotSentReason> {
         with_timestamp(parameters, self.site.clock.now_ms())
     }
 
@@ -221,7 +227,7 @@ impl Exchange for Account {
     }
 
     fn events(&self) -> BoxFuture<'_, Result<Events, ReadError>> {
-        Box::pin(events::subscribe(&self.site, self.id.clone(), &self.key, &self.standby))
+        Box::pin(events::subscribe(self))
     }
 
     fn stand_by(&self) -> BoxFuture<'_, ()> {

@@ -13,20 +13,23 @@ use futures_util::{FutureExt, SinkExt, StreamExt};
 use parking_lot::Mutex;
 use serde::Deserialize;
 use serde_json::{Value, json};
+use tokio::sync::broadcast;
 use tokio::time::{Instant, timeout};
 use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 use tokio_tungstenite::tungstenite::{ClientRequestBuilder, Error, Message};
 use tokio_tungstenite::{WebSocketStream, client_async_with_config};
 
+use super::account::Account;
 use super::message::{BalanceUpdate, ExecutionReport, InvalidMessage};
 use super::refusal::{ApiError, Refusal};
-use super::signature::{ApiKey, KeySlot};
+use super::signature::ApiKey;
 use super::site::{AGENT, Site};
 use crate::breaker::Purpose;
 use crate::connect::{Endpoint, Socket};
 use crate::exchange::{Event, Events, ReadError, Signal};
 use crate::limits::{EVENT_BYTES_MAX, EVENTS_SILENCE_MAX, READ_TIMEOUT, STANDBY_CONNECT_INTERVAL};
 use crate::pool::Reply;
+use crate::relay::BalanceEvent;
 use crate::ways::Way;
 
 const PATH: &str = "/ws-api/v3";
@@ -105,19 +108,28 @@ impl StandbyState {
     }
 }
 
-pub(super) async fn subscribe(
-    site: &Site,
+/// The state of a stream of events.
+struct Subscription {
+    connection: Connection,
     account: AccountId,
-    key: &KeySlot,
-    standby: &Standby,
-) -> Result<Events, ReadError> {
+    relayed: broadcast::Sender<BalanceEvent>,
+}
+
+pub(super) async fn subscribe(account: &Account) -> Result<Events, ReadError> {
+    let (opened, relayed) = (open(account).await, account.balance_events.clone());
+    // Also after a failure: bots then learn their balances at least once for each attempt.
+    let _ = relayed.send(BalanceEvent::Gap);
+    Ok(try_unfold(Subscription { connection: opened?, account: account.id.clone(), relayed }, next).boxed())
+}
+
+async fn open(Account { site, key, standby, .. }: &Account) -> Result<Connection, ReadError> {
     let key = site.admit(Purpose::Question).and_then(|()| key.get()).map_err(|why| lost(&why.0))?;
     let (way, mut connection) = match standby.take(site) {
         Some(open) => open,
         None => connect(site).await?,
     };
     on_way(site, way, send_subscription(site, &mut connection, &key)).await?;
-    Ok(try_unfold((connection, account), next).boxed())
+    Ok(connection)
 }
 
 async fn connect(site: &Site) -> Result<(Way, Connection), ReadError> {
@@ -211,15 +223,18 @@ fn lost(why: &dyn Display) -> ReadError {
 }
 
 /// Returns the next event. An error ends the stream.
-async fn next(
-    (mut connection, account): (Connection, AccountId),
-) -> Result<Option<(Event, (Connection, AccountId))>, ReadError> {
+async fn next(mut subscription: Subscription) -> Result<Option<(Event, Subscription)>, ReadError> {
     loop {
-        let message = receive(&mut connection).await?;
+        let Subscription { connection, account, relayed } = &mut subscription;
+        let message = receive(connection).await?;
         let event = &message["event"];
+        let is_of_balances = matches!(event["e"].as_str(), Some("balanceUpdate" | "outboundAccountPosition"));
+        if is_of_balances && relayed.receiver_count() > 0 {
+            let _ = relayed.send(BalanceEvent::Json(event.to_string()));
+        }
         let parsed = match event["e"].as_str() {
             Some("executionReport") => {
-                ExecutionReport::deserialize(event).map(|it| it.reports(&account).map(Event::Order))
+                ExecutionReport::deserialize(event).map(|it| it.reports(account).map(Event::Order))
             }
             Some("balanceUpdate") => {
                 BalanceUpdate::deserialize(event).map(|it| it.transfer().map(Event::Transfer))
@@ -229,7 +244,7 @@ async fn next(
             _ => continue,
         };
         match parsed {
-            Ok(Ok(event)) => return Ok(Some((event, (connection, account)))),
+            Ok(Ok(event)) => return Ok(Some((event, subscription))),
             Ok(Err(InvalidMessage)) | Err(_) => {
                 tracing::warn!(%account, %event, "skipped an event that cannot be parsed")
             }

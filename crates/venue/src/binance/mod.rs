@@ -7,7 +7,7 @@
 //! adapter), [`queries`] (balances, orders and trades), [`resolution`] (one unknown order), [`symbols`] (their rules),
 //! [`absence`] (the proof that an order was never placed), [`events`] (order events), [`refusal`] (classification of
 //! errors), [`price`] (market prices), [`message`] (the JSON), [`signature`] (API keys), [`weight`] (request weight),
-//! [`order_count`] (an account's limit of orders).
+//! [`order_count`] (an account's limit of orders), [`relay`] (reads for bots).
 
 mod absence;
 mod account;
@@ -17,6 +17,7 @@ mod order_count;
 mod price;
 mod queries;
 mod refusal;
+mod relay;
 mod replacement;
 mod resolution;
 mod signature;

@@ -239,7 +239,7 @@ fn reply_limits(purpose: Purpose) -> ReplyLimits {
     }
 }
 
-fn describe(purpose: Purpose, failure: &Failure) -> ReadError {
+pub(super) fn describe(purpose: Purpose, failure: &Failure) -> ReadError {
     let message = match failure {
         Failure::NotSent(why) | Failure::Unreachable(why) => why.0.clone(),
         Failure::Unknown(cause) => format!("the exchange did not answer: {cause}"),

@@ -5,6 +5,7 @@ mod events;
 mod faults;
 mod lines;
 mod prices;
+mod relay;
 mod resolving;
 mod ways;
 mod world;

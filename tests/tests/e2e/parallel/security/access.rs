@@ -19,6 +19,7 @@ use tonic::{Request, Status};
 use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_client::HealthClient;
 use wire::Method;
+use wire::v1::{self, venue_service_client::VenueServiceClient};
 
 /// The role matrix: each method and route, with the roles that may send it.
 const MATRIX: &str = include_str!("access_matrix.txt");
@@ -382,5 +383,36 @@ fn dev_starts_without_sockets() {
             std::fs::create_dir(cluster.data().join(format!("node{node}/admin.sock")))?;
         }
         cluster.start_again().await
+    });
+}
+
+#[test]
+fn relay_needs_the_account_and_the_lease() {
+    suite::parallel("relay_rights", async {
+        let cluster = Cluster::start_with(Options { with_desk: true, ..Options::default() }).await?;
+        let tokens = add_roles(&cluster).await?;
+        enforce(&cluster, &tokens[3]).await?;
+        let login: MetadataValue<Ascii> = format!("Bearer {}", tokens[1]).parse()?;
+        let mut venues = VenueServiceClient::with_interceptor(
+            grpc::channel(cluster.api(1))?,
+            |mut request: Request<()>| {
+                request.metadata_mut().insert("authorization", login.clone());
+                Ok(request)
+            },
+        );
+        // The trader has the account `main`, but not the lease `manual`.
+        for (account, strategy, reason) in [
+            ("sim", "mm", "ACCESS_DENIED"),
+            ("main", "manual", "ACCESS_DENIED"),
+            ("main", "invented", "UNKNOWN_NAME"),
+        ] {
+            let request =
+                v1::RelayRequest { account: account.into(), strategy: strategy.into(), ..Default::default() };
+            let refused = venues.relay(request).await.err().context("it was relayed")?;
+            ensure!(grpc::reason(&refused).as_deref() == Some(reason), "{refused}");
+        }
+        let refused = venues.watch_balances(v1::WatchBalancesRequest { account: "sim".into() }).await.err();
+        ensure!(refused.and_then(|it| grpc::reason(&it)).as_deref() == Some("ACCESS_DENIED"));
+        Ok(())
     });
 }

@@ -1,0 +1,55 @@
+//! Connects the relay of `VenueService` to the controller: converts its requests, answers and refusals.
+
+use api::Reason;
+use api::venue::{BalanceEvents, LeaderRelay};
+use controller::RelayError;
+use domain::{AccountId, StrategyId};
+use futures_util::StreamExt;
+use tonic::Status;
+use venue::{BalanceEvent, RawAnswer, RawRead};
+use wire::v1;
+
+use crate::this_node::ThisNode;
+
+#[tonic::async_trait]
+impl LeaderRelay for ThisNode {
+    async fn read(
+        &self,
+        account: &AccountId,
+        strategy: &StrategyId,
+        request: v1::RelayRequest,
+    ) -> Result<v1::RelayResponse, Status> {
+        let read = RawRead { path: request.path, parameters: request.parameters.into_iter().collect() };
+        let relayed = self.controller.relay(account, strategy, &read).await;
+        let RawAnswer { status, body, retry_after, is_gzip: _ } =
+            relayed.map_err(|error| refusal(account, error))?;
+        let retry_after_ms = retry_after.map(|pause| u64::try_from(pause.as_millis()).unwrap_or(u64::MAX));
+        Ok(v1::RelayResponse { header: None, status: status.into(), body, retry_after_ms })
+    }
+
+    fn balance_events(&self, account: &AccountId) -> Result<BalanceEvents, Status> {
+        let events = self.controller.balance_events(account).map_err(|error| refusal(account, error))?;
+        let json = |event| match event {
+            BalanceEvent::Json(json) => Some(json),
+            BalanceEvent::Gap => None,
+        };
+        Ok(events.map(json).boxed())
+    }
+}
+
+fn refusal(account: &AccountId, error: RelayError) -> Status {
+    match error {
+        RelayError::NotLeader => Reason::NotLeader.status(
+            "this node does not lead, or has not reached the exchange yet; the endpoints must name all nodes",
+        ),
+        RelayError::UnknownAccount => Reason::UnknownName.status(format!(
+            "{account} must be a gateway account of the desk, with a key in the leader's file"
+        )),
+        RelayError::Unlisted(read) => Reason::Invalid.status(read.to_string()),
+        RelayError::Paused(why) => Reason::BreakerOpen.status(why),
+        RelayError::Throttled => Reason::Limit.status(
+            "rate limit: the strategy has used its share of the leader's request weight; read less often",
+        ),
+        RelayError::Failed(error) => Reason::Refused.status(error.message),
+    }
+}

@@ -1,0 +1,57 @@
+//! Reads and events in the exchange's own format, for bots behind the exchange port. Nothing here is parsed or recorded.
+//!
+//! The controller calls [`Relay`] on the leader; `binance/relay.rs` implements it. Only listed reads are ever signed.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use bytes::Bytes;
+use tokio::sync::broadcast;
+
+use crate::queries::Read;
+
+/// The signed reads and the balance events of one account.
+pub trait Relay {
+    /// Returns the request weight of a read. Fails if its path or one of its parameters is not listed.
+    fn relay_cost(&self, read: &RawRead) -> Result<u32, UnlistedRead>;
+
+    /// Signs a listed read and sends it once. Returns the answer, whatever its status.
+    fn relay<'a>(&'a self, read: &'a RawRead) -> Read<'a, RawAnswer>;
+
+    /// Returns the balance events that arrive while [`Exchange::events`](crate::Exchange::events) is read.
+    fn balance_events(&self) -> broadcast::Receiver<BalanceEvent>;
+}
+
+/// A GET request, without timestamp and signature.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RawRead {
+    pub path: String,
+    pub parameters: BTreeMap<String, String>,
+}
+
+/// An HTTP answer of the exchange.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct RawAnswer {
+    pub status: u16,
+    pub body: Bytes,
+    /// Whether the body is compressed.
+    pub is_gzip: bool,
+    pub retry_after: Option<Duration>,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum BalanceEvent {
+    /// An event as the exchange has sent it.
+    Json(String),
+    /// Events may be missing, so the balances must be read.
+    Gap,
+}
+
+/// A read that is never signed.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum UnlistedRead {
+    #[error("the read {0:?} is not relayed")]
+    Path(String),
+    #[error("the parameter {0:?} is not relayed")]
+    Parameter(String),
+}

@@ -1,0 +1,33 @@
+//! Tests the reads that a leader signs for bots.
+
+use serde_json::json;
+use venue::{RawRead, Relay, UnlistedRead};
+
+use crate::world::World;
+
+fn read(path: &str, parameters: &[(&str, &str)]) -> RawRead {
+    let parameters = parameters.iter().map(|(name, value)| ((*name).into(), (*value).into())).collect();
+    RawRead { path: path.into(), parameters }
+}
+
+#[tokio::test(start_paused = true)]
+async fn listed_read_returns_any_answer() {
+    let world = World::new().await;
+    let status = async |read| world.account.relay(&read).await.unwrap().status;
+    assert_eq!(status(read("/api/v3/account", &[("omitZeroBalances", "true")])).await, 200);
+    // A value cannot add a parameter.
+    assert_eq!(status(read("/api/v3/account/commission", &[("symbol", "BTCUSDT&recvWindow=1")])).await, 400);
+}
+
+#[tokio::test(start_paused = true)]
+async fn unlisted_read_is_never_sent() {
+    let world = World::new().await;
+    let usage = async || world.operate("GET", "/usage", json!(null)).await;
+    let before = usage().await;
+    for path in ["/api/v3/openOrders", "/api/v3/account/../myTrades", "/api/v3/account?a=b"] {
+        assert_eq!(world.account.relay_cost(&read(path, &[])), Err(UnlistedRead::Path(path.into())));
+        world.account.relay(&read(path, &[])).await.unwrap_err();
+    }
+    world.account.relay(&read("/api/v3/account", &[("timestamp", "1")])).await.unwrap_err();
+    assert_eq!(usage().await, before);
+}
