@@ -22,6 +22,9 @@ pub const TRADES_KEPT: usize = 1000;
 /// Minutes with trades stored for each symbol, for candles: one week.
 pub const CANDLES_KEPT: usize = 7 * 24 * 60;
 
+/// Time before the start for which there are flat candles. Bots need a history for their indicators.
+pub(crate) const CANDLES_BEFORE_START_MS: i64 = 30 * 24 * 3_600_000;
+
 /// Period of the average price, as in Binance's filters.
 pub const AVERAGE_MINUTES: i64 = 5;
 

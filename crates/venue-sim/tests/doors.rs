@@ -357,16 +357,17 @@ fn last_price_and_candles_follow_quotes() {
         client.wait(1000);
     }
     let (_, candles) = client.ask("GET", "/api/v3/klines", "symbol=BTCUSDT&interval=1m");
-    let rows = candles.as_array().unwrap();
     // The exchange started 20 s into a minute, and three more minutes have started since.
-    assert_eq!(rows.len(), 4, "{candles}");
+    let (before, rows) = candles.as_array().unwrap().split_at(496);
+    assert!(before.iter().all(|row| row[4] == before[0][1] && row[8] == 0), "flat before the start");
     assert_eq!(rows[0][0], json!(NOON_MS - 20_000));
     assert_eq!(rows[1][8], json!(60), "one trade a second");
     let (_, trades) = client.ask("GET", "/api/v3/aggTrades", "symbol=BTCUSDT&limit=1");
     assert_eq!(rows[3][4], trades[0]["p"]);
     let (_, ticker) = client.ask("GET", "/api/v3/ticker/price", "symbol=BTCUSDT");
     assert_eq!(ticker["price"], trades[0]["p"]);
-    let (_, first) = client.ask("GET", "/api/v3/klines", "symbol=BTCUSDT&interval=1m&startTime=1&limit=2");
+    let from_start = format!("symbol=BTCUSDT&interval=1m&startTime={}&limit=2", rows[0][0]);
+    let (_, first) = client.ask("GET", "/api/v3/klines", &from_start);
     assert_eq!(first, json!([rows[0], rows[1]]));
     let (_, last) = client.ask("GET", "/api/v3/klines", "symbol=BTCUSDT&interval=1m&limit=1");
     assert_eq!(last, json!([rows[3]]));

@@ -1,4 +1,4 @@
-//! The endpoint `klines`: candles since the start of the exchange.
+//! The endpoint `klines`: candles from 30 days before the start of the exchange on.
 //!
 //! `api/mod.rs` and `api/futures/mod.rs` call it. An unknown symbol or interval is refused. Intervals without trades have flat
 //! candles.
@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::trading::symbol;
 use crate::amount::show;
 use crate::candle::{Candle, Interval};
-use crate::limits::{ROWS_DEFAULT, ROWS_MAX};
+use crate::limits::{CANDLES_BEFORE_START_MS, ROWS_DEFAULT, ROWS_MAX};
 use crate::refusal::Refusal;
 use crate::venue::{RequestContext, Venue};
 
@@ -16,7 +16,7 @@ pub(crate) fn candles(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result
     let symbol = symbol(venue, visitor)?;
     let interval = Interval::parse(visitor.params.need("interval")?).ok_or_else(Refusal::bad_interval)?;
     let limit = visitor.params.limit(ROWS_DEFAULT, ROWS_MAX)?;
-    let begun_ms = interval.begin(venue.begun_ms());
+    let begun_ms = interval.begin(venue.begun_ms() - CANDLES_BEFORE_START_MS);
     let last_ms =
         visitor.params.time_ms("endTime")?.map_or(venue.now_ms(), |to_ms| to_ms.min(venue.now_ms()));
     let last_ms = interval.begin(last_ms);

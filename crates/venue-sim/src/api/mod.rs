@@ -82,6 +82,9 @@ pub(crate) fn run(
         Operation::Coins => Ok(wallet::coins(venue, visitor)),
         Operation::TradeFees => wallet::trade_fees(venue, visitor),
         Operation::NoMarginPairs | Operation::NoOrderLists => Ok(json!([])),
+        Operation::NoCoinFutures => Ok(
+            json!({"timezone": "UTC", "serverTime": venue.now_ms(), "rateLimits": [], "exchangeFilters": [], "symbols": []}),
+        ),
         Operation::Logon => session::logon(venue, visitor),
         Operation::Logout => session::logout(venue, visitor),
         Operation::SessionStatus => session::status(venue, visitor),

@@ -44,6 +44,7 @@ pub(crate) enum Operation {
     TradeFees,
     NoMarginPairs,
     NoOrderLists,
+    NoCoinFutures,
     Logon,
     Logout,
     SessionStatus,

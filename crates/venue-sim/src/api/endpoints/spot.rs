@@ -155,6 +155,8 @@ pub(super) const DOORS: &[Endpoint] = &[
     door(Operation::NoOrderLists, get("/api/v3/allOrderList"), Some("allOrderLists"), Signed, 20, ROWS),
     door(Operation::NoMarginPairs, get("/sapi/v1/margin/allPairs"), None, Anybody, 1, &["symbol"]),
     door(Operation::NoMarginPairs, get("/sapi/v1/margin/isolated/allPairs"), None, Anybody, 10, &["symbol"]),
+    // ccxt loads the markets of all products.
+    door(Operation::NoCoinFutures, get("/dapi/v1/exchangeInfo"), None, Anybody, 1, &[]),
     door(Operation::Logon, None, Some("session.logon"), Signed, 2, &[]),
     door(Operation::Logout, None, Some("session.logout"), Session, 2, &[]),
     door(Operation::SessionStatus, None, Some("session.status"), Session, 2, &[]),
