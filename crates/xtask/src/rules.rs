@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::run::{cargo, output};
 
 /// Each crate with the workspace crates that it may use. Crates of the same level never use each other.
-const OURS: [(&str, &[&str]); 27] = [
+const OURS: [(&str, &[&str]); 28] = [
     // Below all others; it leaves nothing in the product.
     ("planted", &[]),
     ("domain", &["planted"]),
@@ -26,6 +26,8 @@ const OURS: [(&str, &[&str]); 27] = [
     ("diagnosis", &["domain", "wire", "consensus"]),
     ("venue", &["domain", "observe", "planted"]),
     ("controller", &["domain", "observe", "consensus", "venue", "planted"]),
+    // A client of the cluster. It takes only the connections for market data from `venue`.
+    ("exchange-port", &["tenure-client", "venue"]),
     // Pure mechanism: it knows no other crate.
     ("lua", &[]),
     ("tls", &["text"]),
@@ -70,6 +72,7 @@ const OURS: [(&str, &[&str]); 27] = [
             "api",
             "tenure-http",
             "tenure-client",
+            "exchange-port",
             "text",
             "tls",
             "venue-sim",

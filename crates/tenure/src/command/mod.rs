@@ -177,6 +177,6 @@ fn actor() -> String {
 }
 
 /// Returns the user name, if `$USER` is set.
-fn user() -> Option<String> {
+pub fn user() -> Option<String> {
     std::env::var("USER").ok()
 }

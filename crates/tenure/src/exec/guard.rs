@@ -31,12 +31,21 @@ const SELF: &str = "/proc/self/exe";
 /// The hidden subcommand of the guard.
 const VERB: &str = "lease-guard";
 
-/// Starts a guard and returns the connection to it. The program gets the keeper's standard input.
-pub fn start(command: &[OsString], format: Format, environment: &[(&str, String)]) -> io::Result<GuardLink> {
+/// Starts a guard and returns the connection to it. The program gets the keeper's standard input, and its environment
+/// without the `hidden` variables.
+pub fn start(
+    command: &[OsString],
+    format: Format,
+    environment: &[(String, String)],
+    hidden: &[&str],
+) -> io::Result<GuardLink> {
     let (ours, theirs) = UnixStream::pair()?;
     let mut guard = Command::new(SELF);
     guard.arg0("tenure").args(["--output", if format.is_json() { "json" } else { "table" }]).arg(VERB);
     guard.arg("--").args(command).envs(environment.iter().map(|(name, value)| (name, value)));
+    for name in hidden {
+        guard.env_remove(name);
+    }
     // Its own process group: the keeper decides what to do with signals from the terminal.
     guard.stdin(OwnedFd::from(theirs)).process_group(0);
     guard.spawn()?;

@@ -18,6 +18,7 @@ use tokio::time::{sleep, timeout};
 
 use super::boot_clock::BootTimer;
 use super::guard_link::{ExitReport, GuardCommand, GuardLink};
+use super::port::{BoundPort, LOGIN_VARIABLES};
 use super::stop_signals::StopSignals;
 use super::terms::{Deadlines, Terms};
 use super::{Exec, guard, process_tree};
@@ -64,12 +65,16 @@ async fn keep(
     format: Format,
 ) -> Result<ExitCode> {
     let mut stops = StopSignals::listen()?;
+    let port = exec.port.bind(&exec.name, endpoints, &options)?;
     let client = Client::new(endpoints, options)?;
+    if let Some(port) = &port {
+        unless_stopped(exec, &mut stops, port.check(&client)).await?;
+    }
     let holder = exec.holder.clone().unwrap_or_else(some_holder);
     let wanted = Terms::of(exec.ttl).lease(&exec.name, &holder);
     let (lease, sent) = acquire(&client, exec, &wanted, &mut stops).await?;
     tracing::info!(lease = exec.name, holder, token = lease.token(), "acquired");
-    let held = hold(exec, &lease, sent, &mut stops, format).await;
+    let held = hold(exec, &lease, sent, port, &mut stops, format).await;
     // After a normal end only the guard is left.
     let ended = process_tree::end_all(None);
     if ended.is_ok() {
@@ -174,6 +179,18 @@ fn unanswered(exec: &Exec, error: Error) -> Failure {
     Failure::new(Exit::NeverAcquired, &failure.reason, message, "check --endpoints, then run tenure status")
 }
 
+/// Awaits a step before the start of the program, or a request to stop.
+async fn unless_stopped<T>(
+    exec: &Exec,
+    stops: &mut StopSignals,
+    step: impl Future<Output = Result<T, Failure>>,
+) -> Result<T, Failure> {
+    tokio::select! {
+        result = step => result,
+        signal = stops.next() => Err(stopped(exec, signal)),
+    }
+}
+
 fn stopped(exec: &Exec, signal: Signal) -> Failure {
     let name = match signal {
         Signal::TERM => "SIGTERM",
@@ -199,20 +216,25 @@ async fn hold(
     exec: &Exec,
     lease: &LeaseGuard,
     sent: SystemTime,
+    port: Option<BoundPort>,
     stops: &mut StopSignals,
     format: Format,
 ) -> Result<End> {
     let expires = (sent + exec.ttl).duration_since(std::time::UNIX_EPOCH)?;
-    let environment = [
-        ("TENURE_LEASE", exec.name.clone()),
-        ("TENURE_FENCING_TOKEN", lease.token().to_string()),
-        ("TENURE_EXPIRES_AT", rfc3339(i64::try_from(expires.as_millis())?)),
+    let mut environment = vec![
+        ("TENURE_LEASE".to_owned(), exec.name.clone()),
+        ("TENURE_FENCING_TOKEN".to_owned(), lease.token().to_string()),
+        ("TENURE_EXPIRES_AT".to_owned(), rfc3339(i64::try_from(expires.as_millis())?)),
     ];
+    let hidden = if port.is_some() { &LOGIN_VARIABLES[..] } else { &[] };
+    if let Some(port) = port {
+        environment.extend(unless_stopped(exec, stops, port.start(lease.token())).await?);
+    }
     // If the guard is killed, its children become children of this process.
     process_tree::adopt_orphans()?;
     let alarm = BootTimer::new()?;
-    let line =
-        guard::start(&exec.command, format, &environment).context("the guard process cannot be started")?;
+    let line = guard::start(&exec.command, format, &environment, hidden)
+        .context("the guard process cannot be started")?;
     if let Some(signal) = stops.arrived().await {
         return Err(stopped(exec, signal).into());
     }

@@ -18,12 +18,13 @@
 //! - A renewal with an unknown outcome counts neither as success nor as loss.
 //! - The lease is released only after every process of the program has exited ([`process_tree`]).
 //!
-//! Read in this order: [`terms`] and [`supervision`] (deadlines, without I/O), [`keeper`], [`guard`], then the helpers.
+//! Read in this order: [`terms`] and [`supervision`] (deadlines, without I/O), [`keeper`], [`guard`], [`port`], then the helpers.
 
 mod boot_clock;
 mod guard;
 mod guard_link;
 mod keeper;
+mod port;
 pub mod process_tree;
 pub mod stop_signals;
 mod supervision;
@@ -55,6 +56,8 @@ pub struct Exec {
     /// Program to run, with its arguments.
     #[arg(last = true, required = true, value_name = "COMMAND")]
     command: Vec<OsString>,
+    #[command(flatten)]
+    port: port::PortFlags,
 }
 
 /// Arguments of the guard, which only the keeper passes.

@@ -1,0 +1,62 @@
+//! The exchange port: serves the API of Binance Spot to one unmodified bot, and turns its orders into commands of the cluster.
+//!
+//! `tenure lease exec` starts it for each grant. Every command carries the fencing token: the cluster fences, not the port. The port
+//! stores nothing, and has no key of the exchange. `docs/exchange-port.md` is its manual.
+//!
+//! Invariants:
+//! - An error in answer to an order means that the order is not placed. If that is not certain, the answer is `NEW`, or there is none.
+//! - A cancel succeeds, or reports its order as gone, only on the exchange's evidence.
+//! - A request that is not in the table of routes is never forwarded.
+//!
+//! | modules, in reading order | subject |
+//! |---|---|
+//! | `start`, `preset` | the checks of the desk, the port's thread, and the bot's environment |
+//! | `server`, `socket`, `routes` | REST, the WebSocket API, and the table of both |
+//! | `params`, `key`, `terms` | parameters, signatures, and the terms of a new order |
+//! | `place`, `cancel`, `query` | orders, cancels and replacements; queries of orders and trades |
+//! | `cluster`, `view`, `order`, `events` | the strategy's orders as the log has them, and the user data stream |
+//! | `relay`, `public` | balances through the leader; market data from the exchange |
+//! | `json`, `refusal`, `limits` | Binance's formats and errors; every limit with its reason |
+
+mod cancel;
+mod cluster;
+mod events;
+mod json;
+mod key;
+mod limits;
+mod order;
+mod params;
+mod place;
+mod preset;
+mod public;
+mod query;
+mod refusal;
+mod relay;
+mod routes;
+mod server;
+mod socket;
+mod start;
+mod terms;
+mod view;
+
+use std::time::{SystemTime, UNIX_EPOCH};
+
+pub use preset::{Access, Preset};
+pub use start::{Settings, StartError};
+
+/// The state of a running port.
+struct Port {
+    settings: Settings,
+    token: u64,
+    client: tenure_client::Client,
+    key: key::Key,
+    view: view::View,
+    placements: place::Placements,
+    exchange: public::Exchange,
+}
+
+/// Returns the milliseconds since 1970 by this machine's clock, which is also the bot's.
+fn now_ms() -> i64 {
+    let elapsed = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
+    i64::try_from(elapsed.as_millis()).unwrap_or(i64::MAX)
+}

@@ -1,0 +1,73 @@
+//! All timeouts and limits of the port, with the reason for each value. None can be configured.
+
+use std::time::Duration;
+
+/// Longest time for which a request waits for a leader or for reconciliation. A failover takes about a second.
+pub(crate) const PATIENCE_MAX: Duration = Duration::from_secs(5);
+
+/// Time after which every request is answered, or given up. ccxt waits for 10 s.
+pub(crate) const ANSWER_TIMEOUT: Duration = Duration::from_secs(8);
+
+/// The hold of an order. It outlasts the last attempt, and ends before the cluster forgets the request ids of the attempts.
+pub(crate) const HOLD_MS: u64 = 15_000;
+
+/// Pause before an order is repeated while its account is being reconciled.
+pub(crate) const RECONCILIATION_PAUSE: Duration = Duration::from_millis(50);
+
+/// Time after which an awaited order is read from the log: the node of the watch may hang.
+pub(crate) const ORDER_POLL_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Pause of the work in the background: between two reads of the circuit breaker, and after a failure.
+pub(crate) const BACKGROUND_PAUSE: Duration = Duration::from_secs(1);
+
+/// Time to read the desk and the open orders after a grant. A holder that cannot start must let its standby try.
+pub(crate) const START_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// Binance's default and maximum of `recvWindow`, and how far a timestamp may be ahead of the clock.
+pub(crate) const WINDOW_MS_DEFAULT: i64 = 5_000;
+pub(crate) const WINDOW_MS_MAX: i64 = 60_000;
+pub(crate) const AHEAD_MS_MAX: i64 = 1_000;
+
+/// Size of a query string, a body or a WebSocket request. An order takes 400 bytes.
+pub(crate) const REQUEST_BYTES_MAX: usize = 16 << 10;
+
+/// Size of a WebSocket message that is still read and refused. A larger one closes the connection.
+pub(crate) const MESSAGE_BYTES_MAX: usize = 1 << 20;
+
+/// Open connections. A market stream takes two descriptors, and the renewals need some of the usual 1,024.
+pub(crate) const CONNECTIONS_MAX: usize = 256;
+
+/// Time after which a connection without a request is closed. Clients drop theirs much earlier.
+pub(crate) const IDLE_MAX: Duration = Duration::from_secs(600);
+
+/// Unanswered requests on one WebSocket connection. Further ones are not read.
+pub(crate) const SOCKET_REQUESTS_MAX: usize = 256;
+
+/// Orders that have no answer yet. Binance takes 100 in 10 s.
+pub(crate) const PLACEMENTS_MAX: usize = 1_024;
+
+/// Keys of orders that are canceled if they appear. Each needs a node that has failed during the order.
+pub(crate) const DISOWNED_MAX: usize = 1_024;
+
+/// Closed orders in memory, about 1 KiB each. Older ones are read from the log.
+pub(crate) const CLOSED_KEPT_MAX: usize = 10_000;
+
+/// The newest orders of a symbol that a list or a query by client order id searches in the log.
+pub(crate) const SEARCHED_ORDERS_MAX: usize = 10_000;
+
+/// Difference between the clocks of the exchange, the leader and this machine that a search by time allows for.
+pub(crate) const CLOCK_DIFFERENCE_MS_MAX: i64 = 60_000;
+
+/// Events that wait for a bot that is slow or disconnected, about 700 bytes each.
+pub(crate) const EVENTS_QUEUED_MAX: usize = 16_384;
+
+/// Binance's default and maximum of the rows in a list. The maximum is also the size of a page of the log.
+pub(crate) const ROWS_DEFAULT: u64 = 500;
+pub(crate) const ROWS_MAX: u32 = 1_000;
+
+/// Characters of a bot's text that a message repeats.
+pub(crate) const QUOTED_CHARS_MAX: usize = 80;
+
+/// Pause after a 429 or 418 without `Retry-After`, and the longest pause: that of Binance's longest ban.
+pub(crate) const PAUSE_DEFAULT: Duration = Duration::from_secs(60);
+pub(crate) const PAUSE_MAX: Duration = Duration::from_secs(3 * 24 * 3_600);

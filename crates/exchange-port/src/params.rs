@@ -1,0 +1,114 @@
+//! The parameters of a request, from a query string and a form, or from the JSON of the WebSocket API. A malformed one is refused
+//! with Binance's error.
+
+use std::collections::BTreeMap;
+
+use percent_encoding::percent_decode_str;
+use rust_decimal::Decimal;
+use serde_json::value::RawValue;
+
+use crate::limits::{ROWS_DEFAULT, ROWS_MAX};
+use crate::refusal::Refusal;
+
+/// Decimal places of Binance's amounts.
+pub(crate) const PLACES: u32 = 8;
+
+/// Binance takes times in milliseconds and in microseconds. The latter begin here.
+const MICROSECONDS_MIN: u64 = 100_000_000_000_000;
+
+#[derive(Debug, Default)]
+pub(crate) struct Params(pub(crate) BTreeMap<String, String>);
+
+impl Params {
+    /// Parses a query string and a form. If both have a parameter, they must agree.
+    pub(crate) fn of_rest(query: &str, form: &str) -> Result<Self, Refusal> {
+        let decode = |text: &str| {
+            let decoded = percent_decode_str(&text.replace('+', " ")).decode_utf8().map(String::from);
+            decoded.map_err(|_| Refusal::new(-1100, "Illegal characters found in a parameter."))
+        };
+        let mut params = BTreeMap::new();
+        for pair in query.split('&').chain(form.split('&')).filter(|pair| !pair.is_empty()) {
+            let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
+            let value = decode(value)?;
+            if params.insert(decode(name)?, value.clone()).is_some_and(|earlier| earlier != value) {
+                return Err(Refusal::new(-1101, "Duplicate values for a parameter detected."));
+            }
+        }
+        Ok(Self(params))
+    }
+
+    /// Keeps numbers and lists as they were written, because that text is signed.
+    pub(crate) fn of_json(object: BTreeMap<String, Option<&RawValue>>) -> Self {
+        let text =
+            |value: &RawValue| serde_json::from_str(value.get()).unwrap_or_else(|_| value.get().to_owned());
+        Self(object.into_iter().filter_map(|(name, value)| Some((name, text(value?)))).collect())
+    }
+
+    pub(crate) fn has(&self, name: &str) -> bool {
+        self.0.contains_key(name)
+    }
+
+    pub(crate) fn text(&self, name: &str) -> Result<Option<&str>, Refusal> {
+        match self.0.get(name).map(String::as_str) {
+            Some("") => Err(Refusal::new(-1105, format!("Parameter '{name}' was empty."))),
+            text => Ok(text),
+        }
+    }
+
+    pub(crate) fn required(&self, name: &str) -> Result<&str, Refusal> {
+        self.text(name).ok().flatten().ok_or_else(|| Refusal::missing(name))
+    }
+
+    pub(crate) fn number(&self, name: &str) -> Result<Option<u64>, Refusal> {
+        let Some(text) = self.text(name)? else { return Ok(None) };
+        if !is_digits(text) {
+            return Err(illegal(name, "^[0-9]{1,20}$"));
+        }
+        text.parse().map(|number: i64| Some(number.unsigned_abs())).map_err(|_| overflowed(name))
+    }
+
+    pub(crate) fn time_ms(&self, name: &str) -> Result<Option<i64>, Refusal> {
+        let in_ms = |time: u64| if time >= MICROSECONDS_MIN { time / 1_000 } else { time };
+        Ok(self.number(name)?.map(|time| in_ms(time).cast_signed()))
+    }
+
+    /// Returns a price or a quantity.
+    pub(crate) fn amount(&self, name: &str) -> Result<Option<Decimal>, Refusal> {
+        let Some(text) = self.text(name)? else { return Ok(None) };
+        if !text.splitn(2, '.').all(is_digits) {
+            return Err(illegal(name, r"^([0-9]{1,20})(\.[0-9]{1,20})?$"));
+        }
+        let amount = text.parse::<Decimal>().map_err(|_| overflowed(name))?.normalize();
+        if amount.scale() > PLACES {
+            return Err(Refusal::new(-1111, format!("Parameter '{name}' has too much precision.")));
+        }
+        Ok(Some(amount))
+    }
+
+    pub(crate) fn client_order_id(&self, name: &str) -> Result<Option<&str>, Refusal> {
+        let is_legal = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
+        match self.text(name)? {
+            Some(id) if id.len() > 36 || !id.bytes().all(is_legal) => {
+                Err(illegal(name, "^[a-zA-Z0-9-_]{1,36}$"))
+            }
+            id => Ok(id),
+        }
+    }
+
+    /// Returns the number of rows of a list.
+    pub(crate) fn limit(&self) -> Result<usize, Refusal> {
+        Ok(self.number("limit")?.unwrap_or(ROWS_DEFAULT).clamp(1, ROWS_MAX.into()) as usize)
+    }
+}
+
+fn is_digits(text: &str) -> bool {
+    (1..=20).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+fn illegal(name: &str, range: &str) -> Refusal {
+    Refusal::new(-1100, format!("Illegal characters found in parameter '{name}'; legal range is '{range}'."))
+}
+
+fn overflowed(name: &str) -> Refusal {
+    Refusal::new(-1108, format!("Parameter '{name}' overflowed."))
+}

@@ -1,0 +1,72 @@
+//! The environment variables that lead a bot to its port.
+
+use std::net::SocketAddr;
+
+/// The entries of ccxt's `urls.api` for Binance, each with its path. All of them lead to the port, which names those that it refuses.
+const CCXT_URLS: [(&str, &str); 22] = [
+    ("public", "api/v3"),
+    ("private", "api/v3"),
+    ("v1", "api/v1"),
+    ("sapi", "sapi/v1"),
+    ("sapiV2", "sapi/v2"),
+    ("sapiV3", "sapi/v3"),
+    ("sapiV4", "sapi/v4"),
+    ("fapiPublic", "fapi/v1"),
+    ("fapiPublicV2", "fapi/v2"),
+    ("fapiPublicV3", "fapi/v3"),
+    ("fapiPrivate", "fapi/v1"),
+    ("fapiPrivateV2", "fapi/v2"),
+    ("fapiPrivateV3", "fapi/v3"),
+    ("fapiData", "futures/data"),
+    ("dapiPublic", "dapi/v1"),
+    ("dapiPrivate", "dapi/v1"),
+    ("dapiPrivateV2", "dapi/v2"),
+    ("dapiData", "futures/data"),
+    ("eapiPublic", "eapi/v1"),
+    ("eapiPrivate", "eapi/v1"),
+    ("papi", "papi/v1"),
+    ("papiV2", "papi/v2"),
+];
+
+/// The address and the key of a running port.
+pub struct Access {
+    pub(crate) address: SocketAddr,
+    pub(crate) api_key: String,
+    pub(crate) secret: String,
+}
+
+/// A bot that needs more variables than the key and `TENURE_EXCHANGE_URL`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Preset {
+    Freqtrade,
+    /// NautilusTrader reads no URL from its environment, so its configuration must read these variables.
+    Nautilus,
+}
+
+impl Access {
+    pub fn environment(&self, preset: Option<Preset>) -> Vec<(String, String)> {
+        let (http, ws) = (format!("http://{}", self.address), format!("ws://{}", self.address));
+        let mut variables = vec![
+            ("BINANCE_API_KEY".to_owned(), self.api_key.clone()),
+            ("BINANCE_API_SECRET".to_owned(), self.secret.clone()),
+            ("TENURE_EXCHANGE_URL".to_owned(), http.clone()),
+        ];
+        match preset {
+            None => {}
+            Some(Preset::Freqtrade) => {
+                let url = |name, url| (format!("FREQTRADE__EXCHANGE__CCXT_CONFIG__urls__api__{name}"), url);
+                variables.extend(CCXT_URLS.map(|(name, path)| url(name, format!("{http}/{path}"))));
+                variables.extend([
+                    url("ws__spot", format!("{ws}/ws")),
+                    ("FREQTRADE__EXCHANGE__KEY".to_owned(), self.api_key.clone()),
+                    ("FREQTRADE__EXCHANGE__SECRET".to_owned(), self.secret.clone()),
+                ]);
+            }
+            Some(Preset::Nautilus) => variables.extend([
+                ("TENURE_EXCHANGE_WS_API_URL".to_owned(), format!("{ws}/ws-api/v3")),
+                ("TENURE_EXCHANGE_STREAM_URL".to_owned(), ws),
+            ]),
+        }
+        variables
+    }
+}

@@ -1,0 +1,195 @@
+//! Market data. It goes from the bot's machine to the exchange, never through a node, and without a key.
+//!
+//! Bots do not back off, and the machine may share its address with the nodes. So nothing is sent during a ban that the log has, or
+//! during a pause that the exchange has demanded of this port.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use http_body_util::Empty;
+use hyper::body::Incoming;
+use hyper::header::{CONNECTION, HOST, HeaderMap, HeaderValue, UPGRADE};
+use hyper::{Request, Response, Uri};
+use hyper_util::rt::TokioIo;
+use parking_lot::Mutex;
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use rust_decimal::Decimal;
+use tenure_client::Client;
+use tenure_client::v1::{self, BreakerState, Side};
+use tokio::time::{Instant, sleep, timeout};
+use venue::binance::Site;
+use venue::{Connect, Endpoint, RawAnswer, ReadError};
+
+use crate::Port;
+use crate::cluster::Deadline;
+use crate::limits::{ANSWER_TIMEOUT, BACKGROUND_PAUSE, PAUSE_DEFAULT, PAUSE_MAX};
+use crate::refusal::Refusal;
+
+const BANNED: u16 = 418;
+const THROTTLED: u16 = 429;
+
+/// The characters that a query string escapes.
+const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
+
+/// The hosts of market streams, USD-M futures and COIN-M futures, by the end of the host of the REST API. Any other host is assumed
+/// to serve all of them.
+const HOSTS: [(&str, [&str; 3]); 3] = [
+    ("demo-api.binance.com", ["demo-stream.binance.com", "demo-fapi.binance.com", "demo-dapi.binance.com"]),
+    (".binance.com", ["stream.binance.com", "fapi.binance.com", "dapi.binance.com"]),
+    (
+        "testnet.binance.vision",
+        ["stream.testnet.binance.vision", "testnet.binancefuture.com", "testnet.binancefuture.com"],
+    ),
+];
+
+/// The exchange, as the bot's machine reaches it.
+pub(crate) struct Exchange {
+    /// Its name in the desk.
+    pub(crate) venue: String,
+    /// The sites by the beginning of their paths.
+    sites: [(&'static str, Site); 3],
+    streams: Endpoint,
+    connect: Arc<dyn Connect>,
+    /// The end of a pause, and the HTTP status that has begun it.
+    pause: Mutex<Option<(Instant, u16)>>,
+}
+
+impl Exchange {
+    pub(crate) fn new(venue: String, spot: Endpoint, connect: Arc<dyn Connect>) -> Self {
+        let [streams, usd, coin] = other_hosts(&spot);
+        let began = Instant::now();
+        let site = |at: Endpoint| {
+            Site::new(at, connect.clone(), Arc::new(move || began.elapsed().as_millis() as u64))
+        };
+        let sites = [("/fapi/", site(usd)), ("/dapi/", site(coin)), ("/", site(spot))];
+        Self { venue, sites, streams, connect, pause: Mutex::default() }
+    }
+
+    /// Sends a GET request, and returns the exchange's answer. Without compression the rules of all symbols take many megabytes.
+    pub(crate) async fn read<'a>(
+        &self,
+        path: &str,
+        parameters: impl Iterator<Item = (&'a str, &'a str)>,
+        accepts_gzip: bool,
+    ) -> Result<RawAnswer, Refusal> {
+        self.admit()?;
+        let encode = |text| utf8_percent_encode(text, RESERVED);
+        let query =
+            Vec::from_iter(parameters.map(|(name, value)| format!("{}={}", encode(name), encode(value))));
+        let (_, site) =
+            self.sites.iter().find(|(prefix, _)| path.starts_with(prefix)).expect("a path begins with /");
+        let answer = site.read_public(path, &query.join("&"), accepts_gzip).await;
+        let answer = answer.map_err(|ReadError { message, .. }| unreachable(&message))?;
+        self.observe(answer.status, answer.retry_after);
+        Ok(answer)
+    }
+
+    /// Returns the best price at which an order on this side would trade.
+    pub(crate) async fn best_price(&self, symbol: &str, side: Side) -> Option<Decimal> {
+        let answer =
+            self.read("/api/v3/ticker/bookTicker", [("symbol", symbol)].into_iter(), false).await.ok()?;
+        let book: serde_json::Value = serde_json::from_slice(&answer.body).ok()?;
+        let price = book[if side == Side::Buy { "askPrice" } else { "bidPrice" }].as_str()?.parse().ok();
+        price.filter(|price| *price > Decimal::ZERO)
+    }
+
+    /// Forwards the handshake of a market stream, and returns the exchange's answer.
+    pub(crate) async fn open_stream(
+        &self,
+        uri: &Uri,
+        headers: &HeaderMap,
+    ) -> Result<Response<Incoming>, Refusal> {
+        self.admit()?;
+        let mut request = Request::new(Empty::<Bytes>::new());
+        *request.uri_mut() = uri.path_and_query().cloned().map(Uri::from).unwrap_or_default();
+        let of_handshake = headers.iter().filter(|(name, _)| {
+            [CONNECTION, UPGRADE].contains(name) || name.as_str().starts_with("sec-websocket-")
+        });
+        request.headers_mut().extend(of_handshake.map(|(name, value)| (name.clone(), value.clone())));
+        let handshake = async {
+            request.headers_mut().insert(HOST, HeaderValue::try_from(self.streams.to_string())?);
+            let socket = TokioIo::new(self.connect.connect(self.streams.clone()).await?);
+            let (mut sender, connection) = hyper::client::conn::http1::handshake(socket).await?;
+            tokio::spawn(connection.with_upgrades());
+            Ok::<_, Box<dyn std::error::Error + Send + Sync>>(sender.send_request(request).await?)
+        };
+        let answer = timeout(ANSWER_TIMEOUT, handshake).await.unwrap_or_else(|elapsed| Err(elapsed.into()));
+        let answer = answer.map_err(|error| unreachable(&format!("{}: {error}", self.streams)))?;
+        self.observe(answer.status().as_u16(), None);
+        Ok(answer)
+    }
+
+    fn admit(&self) -> Result<(), Refusal> {
+        match self.pause.lock().filter(|(until, _)| *until > Instant::now()) {
+            Some((until, status)) => {
+                let text = if status == BANNED {
+                    "the exchange has banned the address"
+                } else {
+                    "the exchange demands a pause"
+                };
+                Err(Refusal::throttled(status, "BREAKER_OPEN", text, until - Instant::now()))
+            }
+            None => Ok(()),
+        }
+    }
+
+    fn observe(&self, status: u16, retry_after: Option<Duration>) {
+        if matches!(status, BANNED | THROTTLED) {
+            let until = Instant::now() + retry_after.unwrap_or(PAUSE_DEFAULT).min(PAUSE_MAX);
+            if self.admit().is_ok() {
+                tracing::warn!(status, ?retry_after, "market data is paused, as the exchange demands");
+            }
+            let mut pause = self.pause.lock();
+            *pause = pause.max(Some((until, status)));
+        }
+    }
+}
+
+impl Port {
+    pub(crate) async fn follow_ban(self: Arc<Self>) {
+        loop {
+            sleep(BACKGROUND_PAUSE).await;
+            self.read_ban().await;
+        }
+    }
+
+    /// Reads the circuit breaker of the venue from the log, and obeys a ban.
+    pub(crate) async fn read_ban(&self) {
+        let Deadline { patience, limit } = Deadline::from_now();
+        let switches = async |node| Client::config(node).switches(v1::SwitchesRequest {}).await;
+        let breakers =
+            self.client.call_until(patience, limit, switches).await.unwrap_or_default().turned_breakers;
+        for breaker in breakers.iter().filter(|breaker| breaker.state() == BreakerState::Banned) {
+            let venue = breaker.turn.as_ref().and_then(|turn| turn.subject.as_ref());
+            if venue.is_some_and(|venue| venue.name == self.exchange.venue) {
+                let left = breaker.retry_after_ms.map(Duration::from_millis).unwrap_or_default();
+                self.exchange.observe(BANNED, Some(left.max(2 * BACKGROUND_PAUSE)));
+            }
+        }
+    }
+}
+
+fn other_hosts(spot: &Endpoint) -> [Endpoint; 3] {
+    let hosts =
+        HOSTS.iter().find(|(end, _)| spot.host.ends_with(end)).map_or([&*spot.host; 3], |(_, hosts)| *hosts);
+    hosts.map(|host| Endpoint { host: host.to_owned(), ..spot.clone() })
+}
+
+fn unreachable(cause: &str) -> Refusal {
+    let msg = format!("tenure: UNREACHABLE: this machine gets no market data; check --exchange-url: {cause}");
+    Refusal::new(-1001, msg).with_status(503)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn streams_of_binance_have_their_own_host() {
+        let streams = |url: &str| other_hosts(&url.parse().unwrap())[0].to_string();
+        assert_eq!(streams("https://api3.binance.com"), "stream.binance.com:443");
+        assert_eq!(streams("https://demo-api.binance.com"), "demo-stream.binance.com:443");
+        assert_eq!(streams("http://127.0.0.1:7900"), "127.0.0.1:7900");
+    }
+}

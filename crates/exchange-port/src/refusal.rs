@@ -1,0 +1,220 @@
+//! Errors in Binance's format, and the translation of the cluster's reasons into them.
+//!
+//! Bots act on the code. Freqtrade, for example, repeats a stop order after -1008, and sells its position after -2010. Binance's own
+//! messages must stay as they are, because libraries compare them.
+
+use std::fmt::Display;
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use tenure_client::{Error, Reason};
+
+use crate::limits::{QUOTED_CHARS_MAX, REQUEST_BYTES_MAX};
+
+const TEMPORARY: i64 = -1008;
+const PERMANENT: i64 = -2010;
+pub(crate) const CANCEL_REJECTED: i64 = -2011;
+const NO_SUCH_ORDER: i64 = -2013;
+
+/// Reasons that pass without a change of the order or of the desk's limits.
+const TEMPORARY_REASONS: [Reason; 5] =
+    [Reason::Unreconciled, Reason::BreakerOpen, Reason::Killed, Reason::Mode, Reason::NodesDiffer];
+
+/// The exchange's codes for too many requests, too many orders, an overload and maintenance.
+const EXCHANGE_BUSY: [i64; 4] = [-1003, -1015, -1008, -1016];
+
+/// The cluster's reasons against an order, each with its code and its message.
+pub(crate) type Reasons = Vec<(String, String)>;
+
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Refusal {
+    /// The HTTP status. The WebSocket API has the same number in its field `status`.
+    pub(crate) status: u16,
+    pub(crate) code: i64,
+    pub(crate) msg: String,
+    pub(crate) data: Option<Value>,
+    pub(crate) retry_after: Option<Duration>,
+    /// The cluster's explanation, for the log, if `msg` is Binance's text.
+    pub(crate) cause: Option<String>,
+}
+
+impl Refusal {
+    pub(crate) fn new(code: i64, msg: impl Into<String>) -> Self {
+        Self { status: 400, code, msg: msg.into(), data: None, retry_after: None, cause: None }
+    }
+
+    pub(crate) fn with_status(self, status: u16) -> Self {
+        Self { status, ..self }
+    }
+
+    pub(crate) fn body(&self) -> Value {
+        let mut body = json!({"code": self.code, "msg": self.msg});
+        if let Some(data) = &self.data {
+            body["data"] = data.clone();
+        }
+        body
+    }
+
+    /// Whether the answer is part of ordinary trading, and not worth a line in the log.
+    pub(crate) fn is_routine(&self) -> bool {
+        matches!(self.code, CANCEL_REJECTED | NO_SUCH_ORDER)
+    }
+
+    pub(crate) fn temporary(reason: &str, text: impl Display) -> Self {
+        Self::new(TEMPORARY, format!("tenure: {reason}: {text}"))
+    }
+
+    pub(crate) fn unsupported(text: impl Display) -> Self {
+        Self::new(-1020, format!("tenure: UNSUPPORTED: {text}"))
+    }
+
+    /// Returns the answer to a cancel or a query whose result is not known. Never to an order.
+    pub(crate) fn unknown(text: impl Display) -> Self {
+        Self::new(-1007, format!("tenure: OUTCOME_UNKNOWN: {text}")).with_status(408)
+    }
+
+    /// Returns the answer to a read that must wait: 429, or 418 during a ban.
+    pub(crate) fn throttled(status: u16, reason: &str, text: impl Display, pause: Duration) -> Self {
+        Self { status, retry_after: Some(pause), ..Self::new(-1003, format!("tenure: {reason}: {text}")) }
+    }
+
+    pub(crate) fn too_large() -> Self {
+        let msg = format!(
+            "tenure: LIMIT: the request exceeds the limit of {REQUEST_BYTES_MAX} bytes, or is incomplete"
+        );
+        Self::new(-1101, msg)
+    }
+
+    pub(crate) fn unknown_api_key() -> Self {
+        let cause = "the bot must use BINANCE_API_KEY and BINANCE_API_SECRET of its environment";
+        Self {
+            status: 401,
+            cause: Some(cause.into()),
+            ..Self::new(-2015, "Invalid API-key, IP, or permissions for action.")
+        }
+    }
+
+    pub(crate) fn missing(name: &str) -> Self {
+        Self::new(-1102, format!("Mandatory parameter '{name}' was not sent, was empty/null, or malformed."))
+    }
+
+    pub(crate) fn missing_either(one: &str, other: &str) -> Self {
+        Self::new(-1102, format!("Param '{one}' or '{other}' must be sent, but both were empty/null!"))
+    }
+
+    pub(crate) fn invalid(name: &str) -> Self {
+        Self::new(-1130, format!("Data sent for parameter '{name}' is not valid."))
+    }
+
+    pub(crate) fn filter(name: &str) -> Self {
+        Self::new(-1013, format!("Filter failure: {name}"))
+    }
+
+    pub(crate) fn bad_symbol() -> Self {
+        Self::new(-1121, "Invalid symbol.")
+    }
+
+    pub(crate) fn duplicate_order() -> Self {
+        Self::new(PERMANENT, "Duplicate order sent.")
+    }
+
+    pub(crate) fn not_open() -> Self {
+        Self::new(CANCEL_REJECTED, "Unknown order sent.")
+    }
+
+    pub(crate) fn no_such_order() -> Self {
+        Self::new(NO_SUCH_ORDER, "Order does not exist.")
+    }
+
+    /// Translates the reasons against an order or a cancel. It is temporary only if all of them are.
+    pub(crate) fn of_reasons(reasons: &Reasons) -> Self {
+        let text =
+            Vec::from_iter(reasons.iter().map(|(code, message)| format!("{code}: {message}"))).join("; ");
+        if let Some(invalid) = reasons.first().and_then(|(code, message)| as_at_binance(code, message)) {
+            return Self { cause: Some(text), ..invalid };
+        }
+        let is_temporary = |(code, message): &(String, String)| {
+            TEMPORARY_REASONS.iter().any(|reason| reason.name() == code)
+                || (code == Reason::Limit.name() && message.contains("message_rate"))
+        };
+        Self::new(
+            if reasons.iter().all(is_temporary) { TEMPORARY } else { PERMANENT },
+            format!("tenure: {text}"),
+        )
+    }
+
+    /// Translates the `reason` of an order that the exchange has refused: its code and its message.
+    pub(crate) fn of_exchange(reason: &str) -> Self {
+        let error = reason.split_once(": ").and_then(|(code, msg)| Some((code.parse().ok()?, msg)));
+        match error.filter(|(code, _)| !EXCHANGE_BUSY.contains(code)) {
+            Some((code, msg)) => Self::new(code, msg),
+            None => Self::temporary("REFUSED", format_args!("the exchange answered {reason}")),
+        }
+    }
+}
+
+/// Translates a call that was certainly not executed, or a read.
+impl From<Error> for Refusal {
+    fn from(error: Error) -> Self {
+        let reasons = error.reasons();
+        if !reasons.is_empty() {
+            return Self::of_reasons(&reasons);
+        }
+        match (&error, error.reason()) {
+            (Error::Refused { status }, Some(reason)) if error.is_permanent() => {
+                Self::new(PERMANENT, format!("tenure: {}: {}", reason.name(), status.message()))
+            }
+            (Error::Unknown { .. }, _) => Self::temporary("NO_QUORUM", "the cluster does not answer"),
+            (_, reason) => Self::temporary(reason.unwrap_or(Reason::NoQuorum).name(), &error),
+        }
+    }
+}
+
+/// Returns the error that Binance has for an order that breaks a rule of its symbol. The message begins with the field.
+fn as_at_binance(code: &str, message: &str) -> Option<Refusal> {
+    let field = message.split([' ', ':']).next()?;
+    match (code, field) {
+        ("UNKNOWN_NAME", _) if message.starts_with("unknown symbol") => Some(Refusal::bad_symbol()),
+        ("INVALID_ORDER" | "INVALID", "symbol") => Some(Refusal::bad_symbol()),
+        ("INVALID_ORDER", "price" | "stop_price") => Some(Refusal::filter("PRICE_FILTER")),
+        ("INVALID_ORDER", "quantity") => Some(Refusal::filter("LOT_SIZE")),
+        ("INVALID_ORDER", "notional") => Some(Refusal::filter("NOTIONAL")),
+        _ => None,
+    }
+}
+
+/// Returns the beginning of a bot's text, in quotes and without control characters.
+pub(crate) fn quoted(text: &str) -> String {
+    format!("{:?}", shortened(text))
+}
+
+pub(crate) fn shortened(text: &str) -> &str {
+    text.char_indices().nth(QUOTED_CHARS_MAX).map_or(text, |(at, _)| &text[..at])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn code(reasons: &[(&str, &str)]) -> i64 {
+        Refusal::of_reasons(&reasons.iter().map(|(code, text)| ((*code).into(), (*text).into())).collect())
+            .code
+    }
+
+    #[test]
+    fn one_permanent_reason_makes_refusal_permanent() {
+        let (killed, rate) = (("KILLED", "engaged"), ("LIMIT", "rate limit: message_rate of account is 2"));
+        assert_eq!(code(&[killed, rate]), TEMPORARY);
+        assert_eq!(code(&[killed, ("LIMIT", "notional_max of account exceeded")]), PERMANENT);
+        assert_eq!(code(&[("FENCED", "stop trading"), ("INVALID_ORDER", "price must be")]), PERMANENT);
+        assert_eq!(code(&[("INVALID_ORDER", "price must be"), killed]), -1013);
+    }
+
+    #[test]
+    fn busy_exchange_is_temporary() {
+        for reason in ["-1003: Too much request weight", "-1015: Too many new orders", "HTTP 403", ""] {
+            assert_eq!(Refusal::of_exchange(reason).code, TEMPORARY, "{reason}");
+        }
+        assert_eq!(Refusal::of_exchange("-1013: Filter failure: NOTIONAL"), Refusal::filter("NOTIONAL"));
+    }
+}
