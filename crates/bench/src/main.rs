@@ -7,6 +7,7 @@
 //! | [`take_over`] | failovers of a trading desk of real size |
 //! | [`cost`] | the processor time of an order in two builds |
 //! | [`volume`] | memory, disk and cost after two million orders |
+//! | [`port`] | the exchange port beside gRPC |
 //!
 //! They share [`machine`], [`cpu`] and [`page`].
 
@@ -15,6 +16,7 @@ mod cost;
 mod cpu;
 mod machine;
 mod page;
+mod port;
 mod take_over;
 mod volume;
 
@@ -32,6 +34,7 @@ fn main() -> ExitCode {
         ["take-over", ..] => take_over::run(take_over::Settings::parse_from(arguments)),
         ["cost", ..] => cost::run(cost::Settings::parse_from(arguments)),
         ["volume", ..] => volume::run(volume::Settings::parse_from(arguments)),
+        ["port", ..] => port::run(port::Settings::parse_from(arguments)),
         _ => Err(anyhow!("unknown benchmark; `cargo xtask bench --help` lists them")),
     };
     match done {

@@ -103,6 +103,11 @@ pub(crate) enum Task {
         #[arg(default_value_t = 50, value_parser = value_parser!(u64).range(1..=GATEWAY_KILLS_MAX))]
         kills: u64,
     },
+    /// Run Freqtrade and NautilusTrader through the exchange port under faults; needs Python 3.12 and namespaces (5 minutes)
+    Bots {
+        /// Test this program instead of a new build
+        program: Option<PathBuf>,
+    },
     /// Make operators' mistakes on a running cluster: a check must notice each, or the cluster must survive it (5 minutes)
     Mistakes {
         /// Number of mistakes
@@ -227,6 +232,12 @@ pub(crate) enum Bench {
     },
     /// Send two million orders with their cancels, and measure whether memory and costs grow with the history
     Volume {
+        /// `--orders N`
+        #[arg(allow_hyphen_values = true)]
+        arguments: Vec<String>,
+    },
+    /// Compare orders through the exchange port with those over gRPC, and measure its streams and its memory (10 minutes)
+    Port {
         /// `--orders N`
         #[arg(allow_hyphen_values = true)]
         arguments: Vec<String>,

@@ -23,16 +23,21 @@ pub(crate) fn venue_python(tools: &Path) -> Result<PathBuf> {
 
 /// Returns the Python of `venv` with the packages that the file `wanted` lists.
 pub(crate) fn environment(venv: &Path, wanted: &Path) -> Result<PathBuf> {
+    environment_of("python3", venv, wanted)
+}
+
+/// Does the same with a certain interpreter.
+pub(crate) fn environment_of(interpreter: &str, venv: &Path, wanted: &Path) -> Result<PathBuf> {
     let python = venv.join("bin/python");
     unless_done(venv, &[wanted], || {
         eprintln!("installing {} …", wanted.display());
-        if quietly(Command::new("python3").args(["-m", "venv", "--clear"]).arg(venv)).is_err() {
+        if quietly(Command::new(interpreter).args(["-m", "venv", "--clear"]).arg(venv)).is_err() {
             // Debian has venv in a separate package.
             if !is_root() {
-                bail!("`python3 -m venv` failed; install python3-venv");
+                bail!("`{interpreter} -m venv` failed; install {interpreter}-venv");
             }
-            apt_install(&["python3-venv"])?;
-            quietly(Command::new("python3").args(["-m", "venv", "--clear"]).arg(venv))?;
+            apt_install(&[&format!("{interpreter}-venv")])?;
+            quietly(Command::new(interpreter).args(["-m", "venv", "--clear"]).arg(venv))?;
         }
         let install = ["-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--requirement"];
         quietly(Command::new(&python).args(install).arg(wanted))

@@ -5,6 +5,7 @@
 
 mod args;
 mod bench;
+mod bots;
 mod cases;
 mod check;
 mod circles;
@@ -77,6 +78,7 @@ fn dispatch(task: Task) -> Result<bool> {
         Task::Power { cuts, seed } => on_request::power(&Profile::Release.program()?, cuts, seed),
         Task::Orders { count } => on_request::orders(count),
         Task::Gateway { kills } => on_request::gateway(kills),
+        Task::Bots { program } => bots::test(&program.map_or_else(|| Profile::Ci.program(), Ok)?),
         Task::Mistakes { count, seed } => on_request::mistakes(count, seed),
         Task::Alerts { minutes } => on_request::alerts(minutes),
         Task::Bench(Bench::Compare { arguments }) => bench::compare(&arguments),
@@ -84,6 +86,7 @@ fn dispatch(task: Task) -> Result<bool> {
         Task::Bench(Bench::TakeOver { arguments }) => bench::on_desk("take-over", &arguments),
         Task::Bench(Bench::Cost { arguments }) => bench::on_desk("cost", &arguments),
         Task::Bench(Bench::Volume { arguments }) => bench::on_desk("volume", &arguments),
+        Task::Bench(Bench::Port { arguments }) => bench::on_desk("port", &arguments),
         Task::Bench(Bench::Console) => console::bench(&bench::program()?),
         Task::Screenshot => console::screenshot(&Profile::Ci.program()?),
         Task::Bench(Bench::Goals) => bench::goals(),

@@ -196,9 +196,14 @@ impl Desk {
     pub(crate) async fn finish(self) -> Result<Audit> {
         let audit = self.audit().await?;
         self.wait_open().await?;
-        try_join_all(self.nodes.into_iter().map(Node::kill)).await?;
-        std::fs::remove_dir_all(self.directory)?;
+        self.discard().await?;
         Ok(audit)
+    }
+
+    /// Stops the desk and removes its data.
+    pub(crate) async fn discard(self) -> Result<()> {
+        try_join_all(self.nodes.into_iter().map(Node::kill)).await?;
+        Ok(std::fs::remove_dir_all(self.directory)?)
     }
 }
 

@@ -11,7 +11,7 @@ mod report;
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use clap::{Parser, value_parser};
 use domain::limits::{SETTLED_ORDERS_MAX, TOMBSTONES_MAX};
 use futures_util::future::try_join_all;
@@ -76,9 +76,7 @@ async fn measure(Settings { orders, data }: Settings) -> Result<()> {
     ensure!(is_met, "a figure missed its goal; see the logs in {}", data.display());
     ensure!(arrived * 100 >= orders * 99, "over 1 % of the orders never arrived: the machine was overloaded");
     ensure!(load.canceled() * 100 >= orders * 99, "over 1 % of the orders ended without their cancel");
-    let directory = desk.nodes[0].file.data.parent().context("a node has no directory")?.to_owned();
-    try_join_all(desk.nodes.drain(..).map(Node::kill)).await?;
-    Ok(std::fs::remove_dir_all(directory)?)
+    desk.discard().await
 }
 
 /// Starts a desk whose exchange has no rate limits, and no market maker: in an hour its price would reach the orders.

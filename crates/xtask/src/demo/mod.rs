@@ -5,7 +5,7 @@
 //! process of its own namespaces, where [`network`] creates the machines.
 
 mod judge;
-mod network;
+pub(crate) mod network;
 mod picture;
 mod redis;
 mod report;

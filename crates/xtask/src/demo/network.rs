@@ -18,7 +18,7 @@ pub(super) const MACHINES: [u8; 3] = [1, 2, 3];
 const MISSING: &str = "install it (Debian: apt-get install util-linux iproute2 mount)";
 
 /// Returns a command that runs a program as the first process of new namespaces.
-pub(super) fn in_new_namespaces(program: &Path) -> Command {
+pub(crate) fn in_new_namespaces(program: &Path) -> Command {
     let mut command = Command::new("setpriv");
     // The kernel also does this for a starter that was killed, so no signal handler is needed.
     command.args(["--pdeathsig", "KILL", "unshare", "--net", "--pid", "--mount-proc", "--fork"]);
@@ -31,7 +31,7 @@ pub(super) fn in_new_namespaces(program: &Path) -> Command {
 }
 
 /// Checks that [`in_new_namespaces`] works here and that the programs for the network are installed.
-pub(super) fn check() -> Result<()> {
+pub(crate) fn check() -> Result<()> {
     for (program, version) in [("setpriv", "-V"), ("unshare", "-V"), ("mount", "-V"), ("ip", "-V")] {
         if quietly(Command::new(program).arg(version)).is_err() {
             bail!("{program} is missing; {MISSING}");

@@ -13,3 +13,4 @@ mod leader_killed;
 mod leader_stopped;
 mod logins;
 mod order_latency;
+mod port;

@@ -14,6 +14,7 @@ mod order_input;
 mod order_watch;
 mod orders;
 mod orders_bench;
+pub(crate) mod port;
 mod positions;
 mod reconcile;
 mod switches;

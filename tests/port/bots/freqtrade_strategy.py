@@ -1,0 +1,40 @@
+"""A strategy for Freqtrade that enters and exits when the test writes to the file `wanted.json`. Each entry gets a stop at the exchange."""
+
+import json
+from pathlib import Path
+
+from freqtrade.persistence import Trade
+from freqtrade.strategy import IStrategy
+
+
+def wanted():
+    return json.loads(Path("wanted.json").read_text())
+
+
+class OnCommand(IStrategy):
+    timeframe = "1m"
+    stoploss = -0.04
+    minimal_roi = {"0": 100}
+    order_types = {"entry": "limit", "exit": "market", "stoploss": "limit", "stoploss_on_exchange": True}
+
+    def populate_indicators(self, dataframe, metadata):
+        return dataframe
+
+    def populate_entry_trend(self, dataframe, metadata):
+        return dataframe.assign(enter_long=1)
+
+    def populate_exit_trend(self, dataframe, metadata):
+        return dataframe
+
+    def bot_loop_start(self, current_time, **_):
+        # Freqtrade would pause until the next candle after each exit.
+        self.unlock_reason("Auto lock")
+
+    def confirm_trade_entry(self, *_, **__):
+        return len(Trade.get_trades_proxy()) < wanted()["entries"]
+
+    def custom_entry_price(self, proposed_rate, **_):
+        return proposed_rate * (0.99 if wanted()["is_resting"] else 1.001)
+
+    def custom_exit(self, trade, **_):
+        return trade.id <= wanted()["exits"]

@@ -1,0 +1,128 @@
+"""The port while nodes and the exchange fail. An error must mean that the order is not placed."""
+
+import unittest
+from concurrent.futures import ThreadPoolExecutor
+from http.client import RemoteDisconnected
+
+from desk import LATE, DeskTest, Port, eventually, frozen
+from rest import MARKET, RESTING, Socket
+
+OPEN_ORDERS = {"method": "GET", "path": "/api/v3/openOrders"}
+CANCEL = {"method": "DELETE", "path": "/api/v3/order"}
+ETH = {**RESTING, "symbol": "ETHUSDT", "quantity": "0.01", "price": "2900"}
+
+
+class Faults(DeskTest):
+    def setUp(self):
+        super().setUp()
+        self.port = Port(self, self.desk)
+        self.stream = Socket(self, self.port).subscribe()
+
+    def tearDown(self):
+        eventually(self.desk.agreed)
+
+    def test_stream_outlasts_a_killed_leader(self):
+        order = self.port.ok("POST order", RESTING)
+        self.desk.kill_leader()
+        self.desk.fill(order["orderId"], quantity="0.001")
+        self.desk.fill(order["orderId"])
+        self.assertEqual(self.stream.executions(3), ["NEW NEW", "TRADE PARTIALLY_FILLED", "TRADE FILLED"])
+        balances = [{"a": it["asset"], "f": it["free"], "l": it["locked"]} for it in self.port.ok("GET account")["balances"]]
+        while self.stream.event("outboundAccountPosition")["B"] != balances:
+            pass
+
+    def test_order_passes_a_frozen_leader_once(self):
+        before, leader = len(self.desk.placed()), self.desk.healthy()[0]
+        # The relay leads the port's calls to the leader.
+        self.port.ok("GET account")
+        with frozen([leader["pid"]]):
+            self.assertEqual(self.port.ok("POST order", MARKET)["status"], "FILLED")
+            self.port.ok("GET account")
+        self.desk.healthy()
+        self.assertEqual(len(self.desk.placed()), before + 1)
+
+    def test_held_orders_keep_their_order(self):
+        self.desk.fault({"delay": {"after_ms": 1500}}, OPEN_ORDERS, count=None)
+        self.desk.kill_leader()
+        self.assert_refused(self.port.send("POST order", ETH, recvWindow=1000), -1008)
+        connections = [self.port.begin("POST order", {**RESTING, "price": 57000 + number}) for number in range(5)]
+        ids = [self.port.finish(connection).body["orderId"] for connection in connections]
+        serials = [self.desk.orders()[order_id]["authorized_serial"] for order_id in ids]
+        self.assertEqual(serials, sorted(serials))
+        self.assertNotIn("INTENT", [order["status"] for order in self.desk.orders().values()])
+
+    def test_late_order_is_shown_as_new(self):
+        self.desk.fault({"engine_delay": {**LATE["engine_delay"], "ms": 10_000}})
+        order = self.port.ok("POST order", MARKET)
+        self.assertEqual((order["status"], self.stream.executions(2)), ("NEW", ["NEW NEW", "TRADE FILLED"]))
+
+    def test_lost_order_expires(self):
+        self.desk.fault("drop_request")
+        order = self.port.ok("POST order", RESTING)
+        self.assertEqual((order["status"], self.port.query(order)["status"]), ("NEW", "NEW"))
+        self.assertEqual(self.desk.orders()[order["orderId"]]["status"], "SUBMIT_UNKNOWN")
+        # In the next term it closes only its own symbol.
+        self.desk.run("leader transfer --yes")
+        self.port.ok("POST order", ETH)
+        self.assertEqual(self.stream.executions(3), ["NEW NEW", "NEW NEW", "EXPIRED EXPIRED"])
+        self.assertEqual(self.desk.orders()[order["orderId"]]["status"], "NEVER_PLACED")
+
+    def test_unknown_commit_gets_no_answer(self):
+        before = len(self.port.ok("GET openOrders"))
+        with frozen([node["pid"] for node in self.desk.healthy()[1:]]):
+            self.assertRaises(RemoteDisconnected, self.port.send, "POST order", RESTING, newClientOrderId="unknown")
+            self.assert_refused(self.port.send("POST order", RESTING, recvWindow=1000), -1008, "NOT_SENT")
+            self.assert_refused(self.port.send("GET order", symbol="BTCUSDT", origClientOrderId="unknown"), -1007, status=408)
+            # These need no leader.
+            self.assertEqual(len(self.port.ok("GET openOrders")), before)
+            Socket(self, self.port).subscribe()
+        self.assertIn("can miss a fill", self.port.holder.log.read_text())
+        eventually(lambda: self.port.ok("POST order", MARKET))
+        eventually(lambda: sum(order["status"] == "NEW" for order in self.desk.placed()) == before)
+
+    def test_node_without_quorum_refuses(self):
+        self.port.holder.stop()
+        *others, last = self.desk.healthy()
+        endpoint = self.desk.endpoints[last["id"] - 1]
+        port = Port(self, self.desk, TENURE_ENDPOINTS=endpoint)
+        with frozen([node["pid"] for node in others]):
+            eventually(lambda: self.desk.command(f"--endpoints {endpoint} lease get grid").returncode == 5)
+            self.assert_refused(port.send("POST order", MARKET, recvWindow=1000), -1008, "tenure: NO_QUORUM: ")
+
+    def test_cancel_needs_evidence(self):
+        order = self.port.ok("POST order", RESTING)
+        self.desk.fault("drop_request", CANCEL, count=None)
+        self.assert_refused(self.port.send("DELETE order", symbol="BTCUSDT", orderId=order["orderId"]), -1007, status=408)
+        self.assertEqual(self.port.query(order)["status"], "NEW")
+        self.desk.end_faults()
+        self.assertEqual(self.stream.executions(2), ["NEW NEW", "CANCELED CANCELED"])
+
+    def test_exchange_429_is_temporary(self):
+        self.desk.fault({"answer": {"signal": "too_many_requests", "executed": False, "retry_after_s": 1}})
+        self.assert_refused(self.port.send("POST order", RESTING), -1008, "-1003")
+
+    def test_logged_ban_stops_public_requests(self):
+        self.desk.fault({"answer": {"signal": "banned", "executed": False, "retry_after_s": 6}})
+        self.assert_refused(self.port.send("POST order", RESTING), -1008, "-1003")
+        eventually(lambda: "market data is paused" in self.port.holder.log.read_text())
+        before = self.desk.control("ledger")["requests_while_banned"]
+        answer = self.port.raw("GET", "/api/v3/ping")
+        self.assert_refused(answer, -1003, "tenure: BREAKER_OPEN", status=418)
+        self.assertIn("Retry-After", answer.headers)
+        self.assertEqual(self.desk.control("ledger")["requests_while_banned"], before)
+        eventually(lambda: self.port.raw("GET", "/api/v3/ping").status == 200)
+
+    def test_relayed_reads_have_a_share(self):
+        other = Port(self, self.desk, strategy="other")
+        # Each weighs 40, and the share of a minute is 1,500. The burst may reach into a second minute.
+        with ThreadPoolExecutor(80) as pool:
+            statuses = list(pool.map(lambda _: self.port.send("GET rateLimit/order").status, range(80)))
+        self.assertEqual(set(statuses), {200, 429})
+        self.assertLessEqual(statuses.count(200), (1500 + 375) // 40)
+        other.ok("GET account")
+        # A new leader has counted nothing yet.
+        self.desk.run("leader transfer --yes")
+
+
+if __name__ == "__main__":
+    unittest.main()

@@ -1,0 +1,253 @@
+"""The port on a healthy cluster: its key, ids, routes, errors and limits, and two strategies on one account."""
+
+import gzip
+import json
+import socket
+import threading
+import unittest
+from decimal import Decimal
+from http.server import BaseHTTPRequestHandler, HTTPServer
+
+from desk import DeskTest, Port, eventually
+from rest import MARKET, RESTING, Rest, Socket, now_ms
+from websockets.exceptions import InvalidStatus
+
+REQUEST_BYTES_MAX = 16 * 1024
+CONNECTIONS_MAX = 256
+
+
+class Echo(BaseHTTPRequestHandler):
+    """A source of market data that returns each request, compressed. It throttles `depth`."""
+
+    def do_GET(self):
+        self.send_response_only(429 if "depth" in self.path else 200)
+        self.send_header("Content-Encoding", self.headers["Accept-Encoding"])
+        self.send_header("Retry-After", "3600")
+        self.end_headers()
+        self.wfile.write(gzip.compress(json.dumps({"path": self.path, "key": self.headers["X-MBX-APIKEY"]}).encode()))
+
+
+class Requests(DeskTest):
+    def setUp(self):
+        super().setUp()
+        self.port = Port(self, self.desk)
+
+    def tearDown(self):
+        if self.port.holder.process.poll() is None:
+            self.port.send("DELETE openOrders", symbol="BTCUSDT")
+
+    def token(self):
+        self.desk.run("user add bot --role trader --lease-prefix grid --account main")
+        return self.desk.run("token issue bot")["token"]
+
+    def test_each_grant_has_its_own_key(self):
+        self.port.holder.stop()
+        port = Port(self, self.desk, TENURE_TOKEN=self.token(), OTHER="kept")
+        self.assertEqual(("TENURE_TOKEN" in port.environment, port.environment["OTHER"]), (False, "kept"))
+        url = port.environment["TENURE_EXCHANGE_URL"]
+        self.assertRegex(url, r"^http://127\.0\.0\.1:\d+$")
+        self.assert_refused(Rest(url, self.port.api_key, self.port.secret).send("POST order", RESTING), -2015, status=401)
+        self.assert_refused(Rest(url, port.api_key, self.port.secret).send("POST order", RESTING), -1022)
+        self.assert_refused(port.send("POST order", RESTING, timestamp=now_ms() - 5001), -1021)
+        self.assert_refused(Socket(self, Rest(url, port.api_key, "wrong")).send("session.logon"), -1022)
+        self.assert_refused(Socket(self, port).send("order.place", RESTING, is_signed=False), -2014, status=401)
+        self.assert_refused(Socket(self, port).send("userDataStream.subscribe", is_signed=False), -2015, status=401)
+
+    def test_wrong_names_fail_before_the_grant(self):
+        for words, text in [
+            ("grid --strategy gird --account main", 'no strategy \\"gird\\"'),
+            ("other --strategy grid --account main", "under the lease grid"),
+            ("grid --strategy grid --account sim", "trades on main"),
+            ("desk --strategy mm --account sim", "needs a gateway account"),
+            ("grid --strategy grid --account main --trader a,b", "--trader"),
+        ]:
+            ran = self.desk.command(f"lease exec {words} --exchange-port 0 -- true")
+            self.assertEqual(ran.returncode, 2, ran)
+            self.assertIn(text, ran.stderr)
+        taken = self.port.address.split(":")[1]
+        self.assertIn("cannot listen", self.desk.command(f"lease exec grid --strategy grid --account main --exchange-port {taken} -- true").stderr)
+
+    def test_risky_settings_are_warnings(self):
+        self.assertIn("no message_rate", self.port.holder.log.read_text())
+        self.assertNotIn("--endpoints", self.port.holder.log.read_text())
+        self.assertIn("--endpoints", Port(self, self.desk, strategy="other", TENURE_ENDPOINTS=self.desk.endpoints[0]).holder.log.read_text())
+
+    def test_bot_sees_only_its_own_ids(self):
+        stream = Socket(self, self.port).subscribe()
+        order = self.port.ok("POST order", MARKET, newClientOrderId="my-Id_1")
+        logged = self.desk.orders()[order["orderId"]]
+        self.assertRegex(logged["key"], r"^\d{13}-my-Id_1$")
+        self.assertEqual(logged["token"], int(self.port.environment["TENURE_FENCING_TOKEN"]))
+        self.assertEqual(self.desk.placed()[-1]["clientOrderId"], logged["client_order_id"])
+        event, (trade, *_) = stream.event(), self.port.ok("GET myTrades", symbol="BTCUSDT", orderId=order["orderId"])
+        self.assertEqual((order["clientOrderId"], event["c"], event["i"], trade["orderId"]), ("my-Id_1", "my-Id_1", *[logged["order_id"]] * 2))
+
+    def test_id_is_free_after_its_order(self):
+        mine = {**RESTING, "newClientOrderId": "reused"}
+        first = self.port.ok("POST order", mine)
+        self.assertEqual(self.port.ok("POST order", mine)["orderId"], first["orderId"])
+        self.assert_refused(self.port.send("POST order", mine, price="57001"), -2010, "Duplicate order sent.")
+        self.port.ok("DELETE order", symbol="BTCUSDT", origClientOrderId="reused")
+        second = self.port.ok("POST order", mine)
+        self.assertGreater(second["orderId"], first["orderId"])
+        self.assertEqual(self.port.ok("GET order", symbol="BTCUSDT", origClientOrderId="reused")["orderId"], second["orderId"])
+
+    def test_undelivered_answer_is_given_again(self):
+        mine, before = {**MARKET, "newClientOrderId": "undelivered"}, len(self.desk.placed())
+        stream = Socket(self, self.port).subscribe()
+        self.desk.fault({"delay": {"before_ms": 700}})
+        connection = self.port.begin("POST order", mine)
+        eventually(lambda: self.desk.control("faults")["faults"][0]["met"] == 1)
+        connection.close()
+        self.assertEqual(stream.executions(2), ["NEW NEW", "TRADE FILLED"])
+        self.assertEqual((self.port.ok("POST order", mine)["status"], len(self.desk.placed())), ("FILLED", before + 1))
+        self.assertEqual((self.port.ok("POST order", mine)["status"], len(self.desk.placed())), ("FILLED", before + 2))
+
+    def test_successor_sees_earlier_orders(self):
+        resting, filled = self.port.ok("POST order", RESTING), self.port.ok("POST order", MARKET, newClientOrderId="earlier")
+        self.port.holder.stop()
+        port = Port(self, self.desk)
+        self.assertEqual([order["clientOrderId"] for order in port.ok("GET openOrders")], [resting["clientOrderId"]])
+        self.assertEqual(port.ok("GET order", symbol="BTCUSDT", origClientOrderId="earlier")["orderId"], filled["orderId"])
+        self.assertEqual(port.ok("GET myTrades", symbol="BTCUSDT", limit=1)[0]["orderId"], filled["orderId"])
+        self.assertEqual(port.ok("DELETE order", symbol="BTCUSDT", orderId=resting["orderId"])["status"], "CANCELED")
+
+    def test_strategies_see_only_their_orders(self):
+        other = Port(self, self.desk, strategy="other")
+        mine, theirs = self.port.ok("POST order", RESTING), other.ok("POST order", RESTING, newClientOrderId="theirs")
+        self.assert_refused(self.port.send("GET order", symbol="BTCUSDT", orderId=theirs["orderId"]), -2013)
+        self.assert_refused(self.port.send("DELETE order", symbol="BTCUSDT", orderId=theirs["orderId"]), -2011)
+        self.assertNotIn("theirs", json.dumps(self.port.ok("GET allOrders", symbol="BTCUSDT")))
+        self.assertEqual(self.port.ok("GET account")["balances"], other.ok("GET account")["balances"])
+        self.assertEqual([order["orderId"] for order in self.port.ok("DELETE openOrders", symbol="BTCUSDT")], [mine["orderId"]])
+        self.assertEqual([order["orderId"] for order in other.ok("DELETE openOrders", symbol="BTCUSDT")], [theirs["orderId"]])
+
+    def test_unlisted_requests_are_never_forwarded(self):
+        before = self.desk.control("usage")["requests"]
+        unlisted = ["POST /sapi/v1/capital/withdraw/apply", "POST /sapi/v1/asset/transfer", "POST /api/v3/orderList/oco", "GET /api/v3/myAllocations"]
+        for request in [*unlisted, "POST /api/v3/account", "GET /api/v3/depth/../account"]:
+            self.assert_refused(self.port.send(request), -1020, request)
+            self.assertIn(request, self.port.holder.log.read_text())
+        self.assert_refused(self.port.send("POST /fapi/v1/order", RESTING), -1020, "only Binance Spot")
+        self.assert_refused(Socket(self, self.port).send("orderList.place.oco"), -1020, "orderList.place.oco")
+        for name in ["icebergQty", "trailingDelta", "selfTradePreventionMode", "goodTillDate", "strategyId"]:
+            self.assert_refused(self.port.send("POST order", RESTING, **{name: 1}), -1020, name)
+        self.assert_refused(self.port.send("GET account", other=1), -1020, "other")
+        for headers in ({"Accept": "application/sbe"}, {"X-MBX-TIME-UNIT": "MICROSECOND"}):
+            self.assert_refused(self.port.raw("GET", "/api/v3/ping", headers=headers), -1020, "SBE")
+        self.assertRaises(InvalidStatus, self.port.open, "/ws-api/v3?responseFormat=sbe")
+        after = self.desk.control("usage")["requests"]
+        self.assertEqual([name for name in after if after[name] != before.get(name) and not name.startswith("GET")], [])
+
+    def test_bad_requests_disturb_no_renewal(self):
+        port = Port(self, self.desk, strategy="other", flags="--ttl 3s")
+        session, lease = Socket(self, port), self.desk.run("lease get other")
+        frame = json.dumps({"id": 1, "method": "time"})
+        # Longer than the lease lasts without a renewal.
+        until_ms = now_ms() + 4000
+        while now_ms() < until_ms:
+            self.assert_refused(port.raw("POST", "/api/v3/order", "a" * REQUEST_BYTES_MAX), -1102, "timestamp")
+            self.assert_refused(port.raw("POST", "/api/v3/order", "a" * (REQUEST_BYTES_MAX + 1)), -1101, "limit")
+            self.assert_refused(port.raw("POST", "/api/v3/order?" + "a" * (REQUEST_BYTES_MAX + 1)), -1101, "limit")
+            self.assert_refused(port.raw("POST", "/api/v3/order?symbol=%ff"), -1100)
+            self.assert_refused(port.raw("POST", "/api/v3/order?symbol=A", "symbol=B"), -1101)
+            self.assert_refused(port.raw("POST", f"/api/v3/order?timestamp={now_ms()}&signature=a%C3%A9a"), -1022)
+            self.assert_refused(port.send("POST order", RESTING, quantity="9" * 20, price="9" * 20), -1013)
+            self.assert_refused(port.send("POST order", RESTING, symbol="a b\n"), -1121)
+            self.assert_refused(session.raw("[" * 10_000), -1135)
+            self.assertEqual(session.raw(frame.ljust(REQUEST_BYTES_MAX)).status, 200)
+            self.assert_refused(session.raw(frame.ljust(REQUEST_BYTES_MAX + 1)), -1101, "limit")
+        self.assertEqual(self.desk.run("lease get other")["token"], lease["token"])
+
+    def test_connections_are_limited(self):
+        host, number = self.port.address.split(":")
+        idle = [socket.create_connection((host, number)) for _ in range(CONNECTIONS_MAX - 1)]
+        last = self.port.begin_raw("GET", "/api/v3/time")
+        self.assertEqual(last.getresponse().status, 200)
+        self.assertRaises(ConnectionError, self.port.raw, "GET", "/api/v3/time")
+        for connection in [*idle, last]:
+            connection.close()
+        eventually(lambda: self.port.raw("GET", "/api/v3/time").status == 200)
+
+    def test_temporary_refusals_are_overload(self):
+        for on, off, reason in [
+            ("kill-switch engage --yes", "kill-switch release", "KILLED"),
+            ("breaker trip sim --yes", "breaker reset sim", "BREAKER_OPEN"),
+            ("mode set cancel-only --yes", "mode set normal", "MODE"),
+        ]:
+            with self.desk.switched(on, off):
+                self.assert_refused(self.port.send("POST order", RESTING, newClientOrderId="held"), -1008, f"tenure: {reason}: ")
+            orders = self.desk.orders()
+            self.assertEqual(orders[max(orders)]["status"], "DENIED")
+            self.assert_refused(self.port.send("GET order", symbol="BTCUSDT", origClientOrderId="held"), -2013)
+
+    def test_limits_are_permanent_except_the_rate(self):
+        self.assert_refused(self.port.send("POST order", RESTING, quantity="5"), -2010, "tenure: LIMIT: notional_max")
+        self.desk.configure(lambda desk: desk["strategies"]["grid"].update(limits={"message_rate": {"count": 2, "per_ms": 3_600_000}}))
+        self.addCleanup(self.desk.configure, lambda desk: desk["strategies"]["grid"].pop("limits"))
+        self.assert_refused([self.port.send("POST order", RESTING) for _ in range(3)][-1], -1008, "message_rate")
+
+    def test_cluster_fences_a_replaced_holder(self):
+        order, lease = self.port.ok("POST order", RESTING), self.desk.run("lease get grid")
+        self.desk.run(f"lease release grid --token {lease['token']} --holder", lease["holder"])
+        successor = Port(self, self.desk)
+        self.assert_refused(self.port.send("POST order", RESTING), -2010, "tenure: FENCED: ")
+        self.assert_refused(self.port.send("DELETE order", symbol="BTCUSDT", orderId=order["orderId"]), -2010, "tenure: FENCED: ")
+        self.assertEqual(len(successor.ok("DELETE openOrders", symbol="BTCUSDT")), 1)
+
+    def test_quote_quantity_is_rounded_down(self):
+        by_quote = {"symbol": "BTCUSDT", "side": "BUY", "type": "MARKET"}
+        order = self.port.ok("POST order", by_quote, quoteOrderQty=100)
+        self.assertEqual((order["status"], Decimal(order["origQty"])), ("FILLED", Decimal("0.00166")))
+        self.assert_refused(self.port.send("POST order", by_quote, quoteOrderQty=200_000), -2010, "notional_max")
+        self.assert_refused(self.port.send("POST order", by_quote, quoteOrderQty="0.01"), -1013, "NOTIONAL")
+        self.desk.fault({"answer": {"signal": "bad_gateway", "executed": False}}, {"path": "/api/v3/ticker/bookTicker"})
+        self.assert_refused(self.port.send("POST order", by_quote, quoteOrderQty=100), -1008, "NO_PRICE")
+
+    def test_session_trades_after_its_logon(self):
+        session = Socket(self, self.port)
+        self.assertEqual(session.send("session.logon").body["apiKey"], self.port.api_key)
+        self.assertEqual(session.send("userDataStream.subscribe", is_signed=False).body, {"subscriptionId": 0})
+        order = session.send("order.place", RESTING, is_signed=False).body
+        session.send("order.cancel", {"symbol": "BTCUSDT", "orderId": order["orderId"], "newClientOrderId": "why"}, is_signed=False)
+        self.assertEqual([(it["c"], it["C"]) for it in (session.event(), session.event())][1], ("why", order["clientOrderId"]))
+        self.assertIn("bids", session.send("depth", {"symbol": "BTCUSDT"}, is_signed=False).body)
+        session.send("session.logout", is_signed=False)
+        self.assert_refused(session.send("order.place", RESTING, is_signed=False), -2014, status=401)
+
+    def test_reconnect_gets_the_missed_events(self):
+        key = self.port.raw("POST", "/api/v3/userDataStream").body["listenKey"]
+        with self.port.open(f"/ws/{key}") as stream:
+            order = self.port.ok("POST order", RESTING)
+            next(text for text in stream if "executionReport" in text)
+        self.desk.fill(order["orderId"], quantity="0.001")
+        self.desk.fill(order["orderId"])
+        eventually(lambda: self.port.query(order)["status"] == "FILLED")
+        self.assertEqual(Socket(self, self.port).subscribe().executions(2), ["TRADE PARTIALLY_FILLED", "TRADE FILLED"])
+
+    def test_balance_events_are_relayed(self):
+        stream = Socket(self, self.port).subscribe()
+        self.assertEqual({balance["a"] for balance in stream.event("outboundAccountPosition")["B"]}, {"BTC", "ETH", "USDT"})
+        self.desk.control("deposit", {"account": "main", "asset": "ETH", "amount": "3"})
+        self.assertEqual(Decimal(stream.event("balanceUpdate")["d"]), 3)
+
+    def test_market_data_goes_without_key(self):
+        source = HTTPServer(("127.0.0.1", 0), Echo)
+        threading.Thread(target=source.serve_forever, daemon=True).start()
+        self.addCleanup(source.server_close)
+        port = Port(self, self.desk, strategy="other", flags=f"--exchange-url http://127.0.0.1:{source.server_port}")
+        compressed = {"Accept-Encoding": "gzip, deflate"}
+        target = "/api/v3/ticker?symbols=%5B%22A%22%5D"
+        self.assertEqual(port.raw("GET", f"{target}&signature=1", headers=compressed).body, {"path": target, "key": None})
+        self.assertEqual(port.raw("GET", "/api/v3/depth", headers=compressed).status, 429)
+        self.assert_refused(port.raw("GET", target, headers=compressed), -1003, "pause", status=429)
+        source.shutdown()
+
+    def test_market_stream_is_copied(self):
+        with self.port.open("/stream?streams=btcusdt@trade") as stream:
+            (fill,) = self.port.ok("POST order", MARKET)["fills"]
+            self.assertEqual(json.loads(stream.recv(30))["data"]["t"], fill["tradeId"])
+
+
+if __name__ == "__main__":
+    unittest.main()

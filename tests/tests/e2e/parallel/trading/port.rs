@@ -1,0 +1,50 @@
+//! The exchange port. The tests are in `tests/port`; each class starts a cluster of its own.
+
+use std::path::Path;
+
+use anyhow::{Context, Result, ensure};
+use tests::ports::Ports;
+use tests::suite;
+use tokio::process::Command;
+
+#[test]
+fn port_answers_and_refuses_requests() {
+    parallel("requests", &[]);
+}
+
+#[test]
+fn port_answers_like_the_exchange() {
+    parallel("differential", &[]);
+}
+
+#[test]
+fn ccxt_trades_through_faults() {
+    parallel("libraries", &["Ccxt"]);
+}
+
+#[test]
+fn python_binance_trades_through_faults() {
+    parallel("libraries", &["PythonBinance"]);
+}
+
+#[test]
+fn standby_replaces_a_frozen_bot() {
+    parallel("libraries", &["Standby"]);
+}
+
+fn parallel(file: &str, classes: &[&str]) {
+    suite::parallel(&format!("port_{file}"), run(file, classes));
+}
+
+/// Runs some classes of a file, or all.
+pub(crate) async fn run(file: &str, classes: &[&str]) -> Result<()> {
+    let Some(python) = suite::tool(&format!("port_{file}"), "TENURE_VENUE_PYTHON") else { return Ok(()) };
+    let (ports, mut tests) = (Ports::claim()?, Command::new(python));
+    tests
+        .arg("-B")
+        .arg(Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("port/test_{file}.py")))
+        .args(classes);
+    let status = tests.env("TENURE_BASE_PORT", ports.base.to_string()).kill_on_drop(true).status();
+    ensure!(status.await.context("Python cannot be run")?.success(), "see the output above");
+    Ok(())
+}
