@@ -123,10 +123,10 @@ class Desk(Exchange):
         assert ran.returncode == 0, ran
         return json.loads(ran.stdout)
 
-    def configure(self, change):
-        configuration = http("GET", BASE_PORT + 180, "api/v1/config")["configuration"]
+    def configure(self, change, node=1):
+        configuration = http("GET", BASE_PORT + 100 * node + 80, "api/v1/config")["configuration"]
         change(configuration)
-        http("PUT", BASE_PORT + 180, "api/v1/config", {"configuration": configuration, "reason": "test"})
+        http("PUT", BASE_PORT + 100 * node + 80, "api/v1/config", {"configuration": configuration, "reason": "test"})
 
     @contextlib.contextmanager
     def switched(self, on, off):

@@ -77,14 +77,20 @@ class Socket:
         test.addCleanup(self.connection.close)
 
     def send(self, method, params=None, is_signed=True):
+        return self.raw(self.request(method, params, is_signed))
+
+    def request(self, method, params, is_signed=True):
         params = {**(params or {}), "timestamp": now_ms()}
         if is_signed:
             params["apiKey"] = self.rest.api_key
             params["signature"] = self.rest.sign("&".join(f"{name}={value}" for name, value in sorted(params.items())))
-        return self.raw(json.dumps({"id": 1, "method": method, "params": params}))
+        return json.dumps({"id": 1, "method": method, "params": params})
 
     def raw(self, text):
         self.connection.send(text)
+        return self.answer()
+
+    def answer(self):
         while "event" in (message := json.loads(self.connection.recv(TIMEOUT_S))):
             self.events.append(message["event"])
         return Answer(message["status"], message.get("result", message.get("error")), None)

@@ -7,6 +7,8 @@ from http.client import RemoteDisconnected
 from desk import LATE, DeskTest, Port, eventually, frozen
 from rest import MARKET, RESTING, Socket
 
+PLACEMENTS_MAX = 1024
+
 OPEN_ORDERS = {"method": "GET", "path": "/api/v3/openOrders"}
 CANCEL = {"method": "DELETE", "path": "/api/v3/order"}
 ETH = {**RESTING, "symbol": "ETHUSDT", "quantity": "0.01", "price": "2900"}
@@ -41,6 +43,18 @@ class Faults(DeskTest):
         self.desk.healthy()
         self.assertEqual(len(self.desk.placed()), before + 1)
 
+    def test_denied_order_is_not_placed_later(self):
+        before, leader = len(self.desk.placed()), self.desk.healthy()[0]
+        self.port.ok("GET account")
+        self.desk.configure(lambda desk: desk["strategies"]["grid"].update(limits={"quantity_max": "0.001"}))
+        with frozen([leader["pid"]]):
+            self.assert_refused(self.port.send("POST order", MARKET), -2010, "quantity_max")
+            self.desk.configure(lambda desk: desk["strategies"]["grid"].pop("limits"), node=leader["id"] % 3 + 1)
+        # The old leader now finds its copy of the request, and nothing but the request id stands against it.
+        self.desk.healthy()
+        self.port.ok("POST order", MARKET)
+        self.assertEqual(len(self.desk.placed()), before + 1)
+
     def test_held_orders_keep_their_order(self):
         self.desk.fault({"delay": {"after_ms": 1500}}, OPEN_ORDERS, count=None)
         self.desk.kill_leader()
@@ -73,12 +87,20 @@ class Faults(DeskTest):
             self.assertRaises(RemoteDisconnected, self.port.send, "POST order", RESTING, newClientOrderId="unknown")
             self.assert_refused(self.port.send("POST order", RESTING, recvWindow=1000), -1008, "NOT_SENT")
             self.assert_refused(self.port.send("GET order", symbol="BTCUSDT", origClientOrderId="unknown"), -1007, status=408)
+            self.assertEqual(sum("LIMIT" in answer.body["msg"] for answer in self.flood(PLACEMENTS_MAX)), 1)
             # These need no leader.
             self.assertEqual(len(self.port.ok("GET openOrders")), before)
             Socket(self, self.port).subscribe()
         self.assertIn("can miss a fill", self.port.holder.log.read_text())
         eventually(lambda: self.port.ok("POST order", MARKET))
         eventually(lambda: sum(order["status"] == "NEW" for order in self.desk.placed()) == before)
+
+    def flood(self, count):
+        """Sends orders without waiting, and then returns their answers."""
+        sockets = [Socket(self, self.port) for _ in range(8)] * (count // 8)
+        for socket in sockets:
+            socket.connection.send(socket.request("order.place", RESTING))
+        return [socket.answer() for socket in sockets]
 
     def test_node_without_quorum_refuses(self):
         self.port.holder.stop()

@@ -10,9 +10,10 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 
 from desk import DeskTest, Port, eventually
 from rest import MARKET, RESTING, Rest, Socket, now_ms
-from websockets.exceptions import InvalidStatus
+from websockets.exceptions import ConnectionClosed, InvalidStatus
 
 REQUEST_BYTES_MAX = 16 * 1024
+MESSAGE_BYTES_MAX = 1024 * 1024
 CONNECTIONS_MAX = 256
 
 
@@ -157,6 +158,8 @@ class Requests(DeskTest):
             self.assert_refused(session.raw("[" * 10_000), -1135)
             self.assertEqual(session.raw(frame.ljust(REQUEST_BYTES_MAX)).status, 200)
             self.assert_refused(session.raw(frame.ljust(REQUEST_BYTES_MAX + 1)), -1101, "limit")
+        self.assert_refused(session.raw(frame.ljust(MESSAGE_BYTES_MAX)), -1101, "limit")
+        self.assertRaises(ConnectionClosed, session.raw, frame.ljust(MESSAGE_BYTES_MAX + 1))
         self.assertEqual(self.desk.run("lease get other")["token"], lease["token"])
 
     def test_connections_are_limited(self):

@@ -13,13 +13,15 @@
 //! | `start`, `preset` | the checks of the desk, the port's thread, and the bot's environment |
 //! | `server`, `socket`, `routes` | REST, the WebSocket API, and the table of both |
 //! | `params`, `key`, `terms` | parameters, signatures, and the terms of a new order |
-//! | `place`, `cancel`, `query` | orders, cancels and replacements; queries of orders and trades |
+//! | `place`, `quote`, `disowned` | new orders; those by quote quantity; those of which the bot has not learnt |
+//! | `cancel`, `query` | cancels and replacements; queries of orders and trades |
 //! | `cluster`, `view`, `order`, `events` | the strategy's orders as the log has them, and the user data stream |
 //! | `relay`, `public` | balances through the leader; market data from the exchange |
 //! | `json`, `refusal`, `limits` | Binance's formats and errors; every limit with its reason |
 
 mod cancel;
 mod cluster;
+mod disowned;
 mod events;
 mod json;
 mod key;
@@ -30,6 +32,7 @@ mod place;
 mod preset;
 mod public;
 mod query;
+mod quote;
 mod refusal;
 mod relay;
 mod routes;
@@ -52,6 +55,7 @@ struct Port {
     key: key::Key,
     view: view::View,
     placements: place::Placements,
+    disowned: disowned::Disowned,
     exchange: public::Exchange,
 }
 

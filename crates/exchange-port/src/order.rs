@@ -22,7 +22,7 @@ pub(crate) struct Order {
     pub(crate) serial: u64,
     pub(crate) terms: Terms,
     pub(crate) stage: Stage,
-    /// By ascending trade id.
+    /// The fills, by ascending trade id.
     pub(crate) fills: Vec<Fill>,
     pub(crate) created_ms: i64,
     pub(crate) updated_ms: i64,

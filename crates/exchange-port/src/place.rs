@@ -11,21 +11,19 @@
 //! The orders of a symbol are authorised one after the other. So they keep their order of arrival through a failover, and none
 //! follows an order whose commit is unknown.
 
-use std::collections::{BTreeSet, HashMap};
+use std::collections::HashMap;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
-use rust_decimal::Decimal;
-use tenure_client::v1::get_order_request::Which;
 use tenure_client::{Client, Error, Reason, request_id, v1};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout_at};
 
-use crate::cluster::{Deadline, desk};
+use crate::cluster::Deadline;
 use crate::key::random_order_id;
-use crate::limits::{BACKGROUND_PAUSE, DISOWNED_MAX, HOLD_MS, PLACEMENTS_MAX, RECONCILIATION_PAUSE};
-use crate::order::{self, Order, Stage, decimal};
+use crate::limits::{HOLD_MS, PLACEMENTS_MAX, RECONCILIATION_PAUSE};
+use crate::order::{self, Order, Stage};
 use crate::params::Params;
 use crate::refusal::{Reasons, Refusal};
 use crate::terms::Terms;
@@ -47,11 +45,11 @@ pub(crate) enum Outcome {
 /// A request for a new order.
 #[derive(Clone)]
 pub(crate) struct Placement {
-    client_id: String,
+    pub(crate) client_id: String,
     pub(crate) terms: Terms,
     /// The order that the new one replaces.
     pub(crate) replaced: Option<u64>,
-    deadline: Deadline,
+    pub(crate) deadline: Deadline,
 }
 
 #[derive(Default)]
@@ -59,8 +57,6 @@ pub(crate) struct Placements {
     /// The placements that have not ended, by the bot's id.
     running: Mutex<HashMap<String, Running>>,
     turns: Mutex<HashMap<String, Weak<tokio::sync::Mutex<()>>>>,
-    /// The keys of orders that the bot believes not placed, although a node that hung may still place them.
-    disowned: Mutex<BTreeSet<String>>,
 }
 
 #[derive(Clone)]
@@ -108,14 +104,6 @@ impl Placements {
         let turn = turns.get(symbol).and_then(Weak::upgrade).unwrap_or_default();
         turns.insert(symbol.to_owned(), Arc::downgrade(&turn));
         turn
-    }
-
-    fn disown(&self, key: &str) {
-        let mut disowned = self.disowned.lock();
-        disowned.insert(key.to_owned());
-        if disowned.len() > DISOWNED_MAX {
-            disowned.pop_first();
-        }
     }
 }
 
@@ -193,7 +181,7 @@ impl Port {
                     // A hold also expires by itself.
                     let _ = self.send_cancel(id, Deadline { patience: Instant::now(), ..*deadline }).await;
                 } else if attempts.is_doubtful {
-                    self.placements.disown(&key);
+                    self.disowned.insert(&key);
                 }
                 Outcome::Refused(refusal)
             }
@@ -297,24 +285,6 @@ impl Port {
         })
     }
 
-    /// Converts an amount of the quote asset at the best price of the book, rounded down to the symbol's step.
-    async fn quantity_for(&self, amount: Decimal, placement: &Placement) -> Result<Decimal, Refusal> {
-        let Placement { terms: Terms { symbol, side, .. }, deadline, .. } = placement;
-        let desk = desk(&self.client, *deadline).await?;
-        let venue = desk.venues.iter().find(|venue| venue.id == self.exchange.venue);
-        let instrument = venue.and_then(|venue| venue.symbols.iter().find(|it| it.symbol == *symbol));
-        let step = decimal(&instrument.ok_or_else(Refusal::bad_symbol)?.step);
-        let price =
-            timeout_at(deadline.patience, self.exchange.best_price(symbol, *side)).await.ok().flatten();
-        let no_price =
-            || Refusal::temporary("NO_PRICE", "quoteOrderQty needs the book's price, and there is none");
-        let steps = amount.checked_div(price.ok_or_else(no_price)?.saturating_mul(step));
-        match steps.ok_or_else(|| Refusal::filter("LOT_SIZE"))?.floor().saturating_mul(step) {
-            quantity if quantity.is_zero() => Err(Refusal::filter("NOTIONAL")),
-            quantity => Ok(quantity.normalize()),
-        }
-    }
-
     /// Waits for the exchange's answer to an authorised order. Without one the order is shown as `NEW`.
     async fn await_exchange(self: &Arc<Self>, id: u64, placement: &Placement) -> Outcome {
         let is_answered = |order: &Order| {
@@ -341,44 +311,5 @@ impl Port {
             }
         });
         outcome.unwrap_or(Outcome::Unknown)
-    }
-
-    /// Waits until the cluster says whether it has an order whose commit was unknown. If it has, the order is canceled.
-    async fn find_out(self: &Arc<Self>, key: &str, placement: &Placement) {
-        self.placements.disown(key);
-        let which =
-            Which::Key(v1::StrategyKey { strategy: self.settings.strategy.clone(), key: key.to_owned() });
-        while self.read(which.clone(), Deadline::from_now()).await.is_err() {
-            sleep(BACKGROUND_PAUSE).await;
-        }
-        // A bot that repeats its request must get this order, and not a second one.
-        if let Some(order) = self.view.by_key(&placement.client_id, key) {
-            self.view.update(order.id, |entry| {
-                if entry.order.stage == Stage::Sent {
-                    self.view.reveal(entry);
-                }
-                (entry.requested, entry.is_undelivered) = (placement.terms.clone(), true);
-            });
-        }
-    }
-
-    /// Cancels an order that exists although the bot was not told so.
-    pub(crate) fn cancel_if_disowned(self: &Arc<Self>, order: &Order) {
-        if order.stage == Stage::Denied || !self.placements.disowned.lock().remove(&order.key) {
-            return;
-        }
-        let (port, id) = (self.clone(), order.id);
-        tracing::error!(
-            order = id,
-            status = order.status(),
-            "the bot was not told of this order; canceling it if it is open"
-        );
-        tokio::spawn(async move {
-            while let Err(error) = port.send_cancel(id, Deadline::from_now()).await
-                && !error.is_lease_lost()
-            {
-                sleep(BACKGROUND_PAUSE).await;
-            }
-        });
     }
 }

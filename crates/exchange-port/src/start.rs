@@ -151,9 +151,18 @@ impl Settings {
                 .ok_or_else(|| StartError::NoExchange(venue.clone()))?,
         };
         let exchange = Exchange::new(venue, endpoint.clone(), self.connect.clone());
-        let (view, placements) = Default::default();
+        let (view, placements, disowned) = Default::default();
         let (settings, client) = (self.clone(), client.clone());
-        let port = Arc::new(Port { settings, token, client, key: Key::random(), view, placements, exchange });
+        let port = Arc::new(Port {
+            settings,
+            token,
+            client,
+            key: Key::random(),
+            view,
+            placements,
+            disowned,
+            exchange,
+        });
         let (watch, serial) = port.load().await?;
         port.view.begin(serial, now_ms());
         port.read_ban().await;
