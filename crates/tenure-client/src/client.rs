@@ -109,7 +109,7 @@ impl Client {
     /// Like [`Client::call_any`], for a call that must outlast a failover: it is repeated until a node answers or refuses it. The call
     /// must read, or run only once because of its [`request_id`].
     ///
-    /// After `patience` the call ends as soon as it is certain that no node has executed it. After `limit` its outcome is unknown.
+    /// After `patience` the call ends as soon as every node has certainly not executed it. After `limit` its outcome is unknown.
     /// If a node hung, it can still execute a write once the request id is forgotten.
     pub async fn call_until<T, F, Fut>(&self, patience: Instant, limit: Instant, call: F) -> Result<T, Error>
     where

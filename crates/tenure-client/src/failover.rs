@@ -164,6 +164,7 @@ impl Nodes {
         let (mut failed, mut failures, mut next_at) = (None, 0, Instant::now() + HEDGE_AFTER);
         loop {
             let is_unknown = matches!(failed, Some(Error::Unknown { .. }));
+            let is_first_round = failures + pending.len() < self.channels.len();
             tokio::select! {
                 biased;
                 Some((index, answer)) = pending.next() => match answer {
@@ -180,7 +181,7 @@ impl Nodes {
                     }
                     answer => return answer,
                 },
-                () = sleep_until(next_at), if !idle.is_empty() && (is_unknown || next_at < patience) => {
+                () = sleep_until(next_at), if !idle.is_empty() && (is_unknown || is_first_round || next_at < patience) => {
                     pending.extend(idle.pop_front().map(ask));
                     next_at = Instant::now() + HEDGE_AFTER;
                 }

@@ -136,9 +136,20 @@ async fn patience_ends_only_a_certain_failure() {
     let (client, [mut first, mut second]) = cluster();
     let submitted = repeat(client.clone(), Duration::ZERO);
     first.expect("Submit").await.refuse(Reason::NoQuorum);
+    second.expect("Submit").await.refuse(Reason::NoQuorum);
     assert!(matches!(submitted.await.unwrap(), Err(Error::NotExecuted { .. })));
     let submitted = repeat(client, Duration::ZERO);
     first.expect("Submit").await.refuse(Reason::OutcomeUnknown);
+    second.expect("Submit").await.refuse(Reason::NoQuorum);
+    first.expect("Submit").await.send(v1::SubmitResponse::default());
+    submitted.await.unwrap().unwrap();
+}
+
+#[tokio::test]
+async fn silent_node_is_passed_without_patience() {
+    let (client, [mut silent, mut second]) = cluster();
+    let submitted = repeat(client, Duration::ZERO);
+    let _pending = silent.expect("Submit").await;
     second.expect("Submit").await.send(v1::SubmitResponse::default());
     submitted.await.unwrap().unwrap();
 }
