@@ -119,6 +119,20 @@ class Faults(DeskTest):
         self.desk.end_faults()
         self.assertEqual(self.stream.executions(2), ["NEW NEW", "CANCELED CANCELED"])
 
+    def test_unconfirmed_replacement_is_no_error(self):
+        def replace(order):
+            return self.port.send("POST order/cancelReplace", RESTING, cancelReplaceMode="STOP_ON_FAILURE", cancelOrderId=order["orderId"])
+
+        old = self.port.ok("POST order", RESTING)
+        self.desk.fault({"engine_delay": {**LATE["engine_delay"], "ms": 11_000}}, {"path": "/api/v3/order/cancelReplace"})
+        self.desk.fault("drop_request", CANCEL, count=None)
+        status, body, _ = replace(old)
+        self.assertEqual((status, body["cancelResponse"]["code"], body["newOrderResponse"]["status"]), (200, -1007, "NEW"))
+        # Neither order is gone, so neither is "unknown".
+        for order in (old, body["newOrderResponse"]):
+            self.assert_refused(replace(order), -1008, "ORDER_STATE")
+        self.assertEqual(self.stream.executions(3), ["NEW NEW", "NEW NEW", "CANCELED CANCELED"])
+
     def test_exchange_429_is_temporary(self):
         self.desk.fault({"answer": {"signal": "too_many_requests", "executed": False, "retry_after_s": 1}})
         self.assert_refused(self.port.send("POST order", RESTING), -1008, "-1003")

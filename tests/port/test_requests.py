@@ -15,15 +15,19 @@ from websockets.exceptions import ConnectionClosed, InvalidStatus
 REQUEST_BYTES_MAX = 16 * 1024
 MESSAGE_BYTES_MAX = 1024 * 1024
 CONNECTIONS_MAX = 256
+PUBLIC_WEIGHT_MAX = 4500
+
+GZIP = {"Accept-Encoding": "gzip, deflate"}
 
 
 class Echo(BaseHTTPRequestHandler):
-    """A source of market data that returns each request, compressed. It throttles `depth`."""
+    """A source of market data that returns each request, compressed. It throttles `depth`, and takes the used weight from the query."""
 
     def do_GET(self):
         self.send_response_only(429 if "depth" in self.path else 200)
         self.send_header("Content-Encoding", self.headers["Accept-Encoding"])
         self.send_header("Retry-After", "3600")
+        self.send_header("X-MBX-USED-WEIGHT-1M", self.path.partition("used=")[2] or "1")
         self.end_headers()
         self.wfile.write(gzip.compress(json.dumps({"path": self.path, "key": self.headers["X-MBX-APIKEY"]}).encode()))
 
@@ -234,17 +238,27 @@ class Requests(DeskTest):
         self.desk.control("deposit", {"account": "main", "asset": "ETH", "amount": "3"})
         self.assertEqual(Decimal(stream.event("balanceUpdate")["d"]), 3)
 
-    def test_market_data_goes_without_key(self):
+    def echoing_port(self):
         source = HTTPServer(("127.0.0.1", 0), Echo)
         threading.Thread(target=source.serve_forever, daemon=True).start()
         self.addCleanup(source.server_close)
-        port = Port(self, self.desk, strategy="other", flags=f"--exchange-url http://127.0.0.1:{source.server_port}")
-        compressed = {"Accept-Encoding": "gzip, deflate"}
+        self.addCleanup(source.shutdown)
+        return Port(self, self.desk, strategy="other", flags=f"--exchange-url http://127.0.0.1:{source.server_port}")
+
+    def test_market_data_goes_without_key(self):
+        port = self.echoing_port()
         target = "/api/v3/ticker?symbols=%5B%22A%22%5D"
-        self.assertEqual(port.raw("GET", f"{target}&signature=1", headers=compressed).body, {"path": target, "key": None})
-        self.assertEqual(port.raw("GET", "/api/v3/depth", headers=compressed).status, 429)
-        self.assert_refused(port.raw("GET", target, headers=compressed), -1003, "pause", status=429)
-        source.shutdown()
+        self.assertEqual(port.raw("GET", f"{target}&signature=1", headers=GZIP).body, {"path": target, "key": None})
+        self.assertEqual(port.raw("GET", "/api/v3/depth", headers=GZIP).status, 429)
+        self.assert_refused(port.raw("GET", target, headers=GZIP), -1003, "pause", status=429)
+
+    def test_market_data_leaves_weight_for_nodes(self):
+        port = self.echoing_port()
+        for _ in range(2):
+            answer = port.raw("GET", f"/api/v3/ping?used={PUBLIC_WEIGHT_MAX - 1}", headers=GZIP)
+            self.assertEqual(answer.headers["X-MBX-USED-WEIGHT-1M"], str(PUBLIC_WEIGHT_MAX - 1))
+        # The pause lasts until the minute ends, which may be at once.
+        eventually(lambda: port.raw("GET", f"/api/v3/ping?used={PUBLIC_WEIGHT_MAX}", headers=GZIP).status == 429)
 
     def test_market_stream_is_copied(self):
         with self.port.open("/stream?streams=btcusdt@trade") as stream:

@@ -134,9 +134,10 @@ fn both(canceled: Result<Value, Refusal>, placed: Option<Result<Value, Refusal>>
         "newOrderResponse": placed.as_ref().map(body),
     });
     let refusal = match (canceled.is_ok(), placed.is_some_and(|placed| placed.is_ok())) {
-        (true, true) => return Ok(data.into()),
+        // Also if the cancel is not confirmed: a bot takes an error to mean that the new order is not placed.
+        (_, true) => return Ok(data.into()),
         (false, false) => Refusal::new(-2022, "Order cancel-replace failed."),
-        _ => Refusal::new(-2021, "Order cancel-replace partially failed.").with_status(409),
+        (true, false) => Refusal::new(-2021, "Order cancel-replace partially failed.").with_status(409),
     };
     Err(Refusal { cause: Some(data.to_string()), data: Some(data), ..refusal })
 }

@@ -71,3 +71,6 @@ pub(crate) const QUOTED_CHARS_MAX: usize = 80;
 /// Pause after a 429 or 418 without `Retry-After`, and the longest pause: that of Binance's longest ban.
 pub(crate) const PAUSE_DEFAULT: Duration = Duration::from_secs(60);
 pub(crate) const PAUSE_MAX: Duration = Duration::from_secs(3 * 24 * 3_600);
+
+/// Request weight of the address, of Binance's 6,000 a minute, at which market data pauses. A node at the same address needs the rest.
+pub(crate) const PUBLIC_WEIGHT_MAX: u32 = 4_500;

@@ -16,6 +16,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
 
 use parking_lot::Mutex;
+use tenure_client::v1::get_order_request::Which;
 use tenure_client::{Client, Error, Reason, request_id, v1};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout_at};
@@ -195,10 +196,7 @@ impl Port {
         key: &str,
         attempts: &mut Attempts,
     ) -> Result<Option<u64>, Refusal> {
-        if placement.replaced.is_some_and(|id| self.view.get(id).is_none_or(|order| order.stage.is_closed()))
-        {
-            return Err(Refusal::not_open());
-        }
+        self.check_replaced(placement)?;
         let order = self.new_order(placement, key).await?;
         loop {
             let reasons: Reasons = match self.submit(&order, placement, attempts).await {
@@ -216,7 +214,12 @@ impl Port {
                     let seen = self.view.by_key(&placement.client_id, key);
                     return Ok(seen.filter(|order| order.stage != Stage::Held).map(|order| order.id));
                 }
-                Err(error) if error.reason() == Some(Reason::OrderState) => return Err(Refusal::not_open()),
+                Err(error) if error.reasons().iter().any(|(code, _)| code == Reason::OrderState.name()) => {
+                    // The old order is closed, or else unconfirmed or being canceled.
+                    let old = Which::OrderId(placement.replaced.unwrap_or_default());
+                    let _ = self.read(old, placement.deadline).await;
+                    return Err(self.check_replaced(placement).err().unwrap_or_else(|| error.into()));
+                }
                 // A replacement cannot be held.
                 Err(error) if error.reason() == Some(Reason::Unreconciled) => error.reasons(),
                 Err(error) => return Err(error.into()),
@@ -227,6 +230,12 @@ impl Port {
             }
             sleep(RECONCILIATION_PAUSE).await;
         }
+    }
+
+    /// Refuses the replacement of an order that is closed.
+    fn check_replaced(&self, placement: &Placement) -> Result<(), Refusal> {
+        let is_closed = |id| self.view.get(id).is_none_or(|order| order.stage.is_closed());
+        if placement.replaced.is_some_and(is_closed) { Err(Refusal::not_open()) } else { Ok(()) }
     }
 
     /// Makes one attempt. All nodes get it under one request id: the key alone is not enough, because a denied order leaves it free.

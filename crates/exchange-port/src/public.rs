@@ -1,7 +1,7 @@
 //! Market data. It goes from the bot's machine to the exchange, never through a node, and without a key.
 //!
-//! Bots do not back off, and the machine may share its address with the nodes. So nothing is sent during a ban that the log has, or
-//! during a pause that the exchange has demanded of this port.
+//! Bots do not back off, and the machine may share its address with the nodes. So nothing is sent during a ban that the log has,
+//! during a pause that the exchange has demanded of this port, or when the address has used most of its request weight.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -21,13 +21,17 @@ use tokio::time::{Instant, sleep, timeout};
 use venue::binance::Site;
 use venue::{Connect, Endpoint, RawAnswer, ReadError};
 
-use crate::Port;
 use crate::cluster::Deadline;
-use crate::limits::{ANSWER_TIMEOUT, BACKGROUND_PAUSE, PAUSE_DEFAULT, PAUSE_MAX};
+use crate::limits::{
+    AHEAD_MS_MAX, ANSWER_TIMEOUT, BACKGROUND_PAUSE, PAUSE_DEFAULT, PAUSE_MAX, PUBLIC_WEIGHT_MAX,
+};
 use crate::refusal::Refusal;
+use crate::{Port, now_ms};
 
 const BANNED: u16 = 418;
 const THROTTLED: u16 = 429;
+
+const MINUTE_MS: i64 = 60_000;
 
 /// The characters that a query string escapes.
 const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.');
@@ -82,6 +86,11 @@ impl Exchange {
         let answer = site.read_public(path, &query.join("&"), accepts_gzip).await;
         let answer = answer.map_err(|ReadError { message, .. }| unreachable(&message))?;
         self.observe(answer.status, answer.retry_after);
+        if answer.used_weight >= Some(PUBLIC_WEIGHT_MAX) {
+            // The exchange's minute may end later than this machine's.
+            let left_ms = MINUTE_MS - (now_ms() - AHEAD_MS_MAX).rem_euclid(MINUTE_MS);
+            self.observe(THROTTLED, Some(Duration::from_millis(left_ms.cast_unsigned())));
+        }
         Ok(answer)
     }
 
@@ -126,7 +135,7 @@ impl Exchange {
                 let text = if status == BANNED {
                     "the exchange has banned the address"
                 } else {
-                    "the exchange demands a pause"
+                    "the address has used its request weight; market data is paused"
                 };
                 Err(Refusal::throttled(status, "BREAKER_OPEN", text, until - Instant::now()))
             }
@@ -138,7 +147,11 @@ impl Exchange {
         if matches!(status, BANNED | THROTTLED) {
             let until = Instant::now() + retry_after.unwrap_or(PAUSE_DEFAULT).min(PAUSE_MAX);
             if self.admit().is_ok() {
-                tracing::warn!(status, ?retry_after, "market data is paused, as the exchange demands");
+                tracing::warn!(
+                    status,
+                    ?retry_after,
+                    "market data is paused: the address is banned, or has used its request weight"
+                );
             }
             let mut pause = self.pause.lock();
             *pause = pause.max(Some((until, status)));

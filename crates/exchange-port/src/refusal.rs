@@ -17,8 +17,14 @@ pub(crate) const CANCEL_REJECTED: i64 = -2011;
 const NO_SUCH_ORDER: i64 = -2013;
 
 /// Reasons that pass without a change of the order or of the desk's limits.
-const TEMPORARY_REASONS: [Reason; 5] =
-    [Reason::Unreconciled, Reason::BreakerOpen, Reason::Killed, Reason::Mode, Reason::NodesDiffer];
+const TEMPORARY_REASONS: [Reason; 6] = [
+    Reason::Unreconciled,
+    Reason::BreakerOpen,
+    Reason::Killed,
+    Reason::Mode,
+    Reason::NodesDiffer,
+    Reason::OrderState,
+];
 
 /// The exchange's codes for too many requests, too many orders, an overload and maintenance.
 const EXCHANGE_BUSY: [i64; 4] = [-1003, -1015, -1008, -1016];

@@ -33,8 +33,8 @@ impl Port {
                     return Ok(RawAnswer {
                         status: status.try_into().unwrap_or(u16::MAX),
                         body,
-                        is_gzip: false,
                         retry_after,
+                        ..RawAnswer::default()
                     });
                 }
                 Err(error) => error,

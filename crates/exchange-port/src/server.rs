@@ -79,8 +79,8 @@ async fn answer(port: &Arc<Port>, request: Request<Incoming>, place: Place) -> i
         json(RawAnswer {
             status: refusal.status,
             body: refusal.body().to_string().into(),
-            is_gzip: false,
             retry_after: refusal.retry_after,
+            ..RawAnswer::default()
         })
     }))
 }
@@ -122,11 +122,14 @@ fn unsigned(parameters: &str) -> String {
     Vec::from_iter(parameters.split('&').filter(|pair| !pair.starts_with("signature="))).join("&")
 }
 
-fn json(RawAnswer { status, body, is_gzip, retry_after }: RawAnswer) -> Answer {
+fn json(RawAnswer { status, body, is_gzip, retry_after, used_weight }: RawAnswer) -> Answer {
     let mut answer = Response::new(Full::new(body));
     *answer.status_mut() = StatusCode::from_u16(status).unwrap_or(StatusCode::BAD_GATEWAY);
     answer.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json;charset=UTF-8"));
     answer.headers_mut().extend(is_gzip.then_some((CONTENT_ENCODING, HeaderValue::from_static("gzip"))));
+    if let Some(used) = used_weight {
+        answer.headers_mut().insert("x-mbx-used-weight-1m", used.into());
+    }
     if let Some(pause) = retry_after {
         answer.headers_mut().insert(RETRY_AFTER, (pause.as_millis().div_ceil(1_000) as u64).into());
     }

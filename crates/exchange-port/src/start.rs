@@ -80,8 +80,8 @@ impl Settings {
         let desk = desk(client, Deadline::from_now()).await?;
         let found = desk.accounts.into_iter().find(|it| it.id == *account);
         let fault = match (desk.strategies.iter().find(|it| it.id == *strategy), found) {
-            (None, _) => format!("the desk has no strategy {strategy:?}"),
-            (_, None) => format!("the desk has no account {account:?}"),
+            (None, _) => format!("the desk has no strategy {strategy:?}, or the user has no right to it"),
+            (_, None) => format!("the desk has no account {account:?}, or the user has no right to it"),
             (Some(it), _) if !it.accounts.contains(account) => {
                 format!("strategy {strategy} trades on {}, not on {account}", it.accounts.join(", "))
             }

@@ -21,8 +21,7 @@ impl LeaderRelay for ThisNode {
     ) -> Result<v1::RelayResponse, Status> {
         let read = RawRead { path: request.path, parameters: request.parameters.into_iter().collect() };
         let relayed = self.controller.relay(account, strategy, &read).await;
-        let RawAnswer { status, body, retry_after, is_gzip: _ } =
-            relayed.map_err(|error| refusal(account, error))?;
+        let RawAnswer { status, body, retry_after, .. } = relayed.map_err(|error| refusal(account, error))?;
         let retry_after_ms = retry_after.map(|pause| u64::try_from(pause.as_millis()).unwrap_or(u64::MAX));
         Ok(v1::RelayResponse { header: None, status: status.into(), body, retry_after_ms })
     }

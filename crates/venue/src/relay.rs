@@ -37,6 +37,8 @@ pub struct RawAnswer {
     /// Whether the body is compressed.
     pub is_gzip: bool,
     pub retry_after: Option<Duration>,
+    /// The request weight that the address has used in this minute.
+    pub used_weight: Option<u32>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -10,7 +10,7 @@ use hyper::{Method, Request};
 use tokio::sync::broadcast;
 
 use super::account::Account;
-use super::site::{Site, describe, request};
+use super::site::{Site, USED_WEIGHT, describe, request};
 use crate::breaker::Purpose;
 use crate::exchange::{NotSentReason, ReadError, Signal};
 use crate::pool::Body;
@@ -85,6 +85,7 @@ impl Site {
             .map_err(|failure| describe(Purpose::Question, &failure))?;
         let retry_after = reply.number(RETRY_AFTER).map(Duration::from_secs);
         let is_gzip = reply.headers.get(CONTENT_ENCODING).is_some_and(|encoding| encoding == GZIP);
-        Ok(RawAnswer { status: reply.status, body: reply.body, is_gzip, retry_after })
+        let used_weight = reply.number(USED_WEIGHT);
+        Ok(RawAnswer { status: reply.status, body: reply.body, is_gzip, retry_after, used_weight })
     }
 }

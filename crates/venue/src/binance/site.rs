@@ -33,7 +33,7 @@ use crate::ways::{Endpoints, Ways};
 pub(super) const AGENT: &str = concat!("tenure/", env!("CARGO_PKG_VERSION"));
 
 /// The header with the request weight that this address has used in the current minute.
-const USED_WEIGHT: &str = "x-mbx-used-weight-1m";
+pub(super) const USED_WEIGHT: &str = "x-mbx-used-weight-1m";
 
 /// Returns the parameters of a query. Runs again for each attempt, so that the timestamp is current.
 pub(super) type Query<'a> = dyn Fn() -> Result<String, NotSentReason> + Send + Sync + 'a;
