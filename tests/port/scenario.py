@@ -43,6 +43,7 @@ class Scenario(DeskTest):
             with self.buys_once(bot):
                 desk.fault(fault)
                 bot.buy()
+        self.assertEqual([fault["met"] for fault in desk.control("faults")["faults"]], [1, 1])
         with self.buys_once(bot):
             bot.buy(is_resting=True)
             resting = eventually(lambda: self.open_ids()[0])

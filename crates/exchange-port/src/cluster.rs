@@ -57,7 +57,8 @@ impl Port {
         let open = v1::ListOrdersRequest { statuses: OPEN.map(Into::into).into(), ..self.own_orders() };
         // Closed orders with missing fills are open to the bot.
         let unresolved = v1::ListOrdersRequest { unresolved: true, ..self.own_orders() };
-        let serial = self.page(&open, Deadline::from_now()).await?.header.unwrap_or_default().serial;
+        let newest = v1::ListOrdersRequest { limit: 1, ..v1::ListOrdersRequest::default() };
+        let serial = self.page(&newest, Deadline::from_now()).await?.header.unwrap_or_default().serial;
         let watch =
             self.client.watch_orders(&self.settings.account, &self.settings.strategy, Some(serial)).await?;
         for mut request in [open, unresolved] {
@@ -114,15 +115,16 @@ impl Port {
         }
     }
 
-    /// Reads an order into the view. Returns whether the log has it.
-    pub(crate) async fn read(self: &Arc<Self>, which: Which, deadline: Deadline) -> Result<bool, Error> {
+    /// Reads an order into the view, if the log has it.
+    pub(crate) async fn read(self: &Arc<Self>, which: Which, deadline: Deadline) -> Result<(), Error> {
         let request = &v1::GetOrderRequest { which: Some(which) };
         let get = |node| async move { Client::orders(node).get(request.clone()).await };
         match self.client.call_until(deadline.patience, deadline.limit, get).await {
-            Ok(reply) => Ok(reply.order.map(|order| self.learn(order)).is_some()),
-            Err(error) if error.reason() == Some(Reason::UnknownOrder) => Ok(false),
-            Err(error) => Err(error),
+            Ok(reply) => self.learn(reply.order.unwrap_or_default()),
+            Err(error) if error.reason() == Some(Reason::UnknownOrder) => {}
+            Err(error) => return Err(error),
         }
+        Ok(())
     }
 
     /// Returns the request for the first page of the strategy's orders.

@@ -21,7 +21,8 @@ use crate::v1::order_service_client::OrderServiceClient;
 use crate::v1::venue_service_client::VenueServiceClient;
 use crate::{Channel, ConnectOptions, Error, Reason, is_unreachable, v1};
 
-/// A client of one cluster. Any node answers any request, so it need not find the leader. Clones share their connections.
+/// A client of one cluster. Any node answers any request except a relayed read, so it need not find the leader. Clones share their
+/// connections.
 #[derive(Clone)]
 pub struct Client {
     pub(crate) nodes: Arc<Nodes>,
@@ -178,10 +179,12 @@ pub fn request_id() -> Bytes {
     Bytes::copy_from_slice(uuid::Uuid::now_v7().as_bytes())
 }
 
-/// Whether the node was unreachable, refuses all calls now, or does not support this one.
+/// Whether the node was unreachable, refuses all calls now, or does not serve this one.
 fn did_nothing(error: &Error) -> bool {
-    matches!(error.reason(), Some(Reason::OutOfService | Reason::Draining | Reason::DiskLow))
-        || error.status().is_some_and(|status| is_unreachable(status) || status.code() == Code::Unimplemented)
+    matches!(
+        error.reason(),
+        Some(Reason::OutOfService | Reason::Draining | Reason::DiskLow | Reason::NotLeader)
+    ) || error.status().is_some_and(|status| is_unreachable(status) || status.code() == Code::Unimplemented)
 }
 
 /// Whether the connection failed, before or during the call. A status that a server sends has no source.

@@ -25,6 +25,16 @@ async fn call_skips_unreachable_and_draining_nodes() {
 }
 
 #[tokio::test]
+async fn call_moves_on_to_the_leader() {
+    let (client, [mut follower, mut leader]) = cluster();
+    let relay = async |node| Client::venues(node).relay(v1::RelayRequest::default()).await;
+    let relayed = spawn(async move { in_time(client.call(relay)).await });
+    follower.expect("Relay").await.refuse(Reason::NotLeader);
+    leader.expect("Relay").await.send(v1::RelayResponse::default());
+    relayed.await.unwrap().unwrap();
+}
+
+#[tokio::test]
 async fn unreachable_cluster_has_executed_nothing() {
     let (down, _port) = closed_port();
     let client = Client::new([&down], ConnectOptions::default()).unwrap();
