@@ -22,15 +22,19 @@ use std::fmt;
 pub struct FeatureLevel(pub u32);
 
 /// First version of the program that can read each level.
-const FIRST_VERSIONS: [(FeatureLevel, &str); 3] =
-    [(FeatureLevel(3), "0.1.0"), (FeatureLevel(4), "0.2.0"), (FeatureLevel(5), "0.3.0")];
+const FIRST_VERSIONS: [(FeatureLevel, &str); 4] = [
+    (FeatureLevel(3), "0.1.0"),
+    (FeatureLevel(4), "0.2.0"),
+    (FeatureLevel(5), "0.3.0"),
+    (FeatureLevel(6), "0.4.0"),
+];
 
 impl FeatureLevel {
     /// Level of a group that never recorded one, and of a node whose build does not know levels.
     pub const UNRECORDED: Self = Self(3);
 
     /// Newest level that this build can read.
-    pub const NEWEST: Self = Self(5);
+    pub const NEWEST: Self = Self(6);
 
     /// Returns the oldest version that can read this level, or `None` for a level that this build does not know: the data itself
     /// names its version then.
