@@ -5,8 +5,12 @@
 //! chosen by `plant` once at the start of a process. Each is a bug that a careful author could have written, and breaks
 //! a promise that clients or operators can see.
 
+mod key_store;
+
 use std::fmt;
 use std::str::FromStr;
+
+pub use key_store::{limit_tombstones, tombstones_max};
 
 /// Whether this build contains planted bugs.
 pub const ON: bool = cfg!(feature = "on");

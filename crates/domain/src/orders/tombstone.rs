@@ -81,7 +81,7 @@ impl Tombstones {
     }
 
     pub(crate) fn capacity(&self) -> usize {
-        self.test_capacity.unwrap_or(TOMBSTONES_MAX)
+        self.test_capacity.or(planted::tombstones_max()).unwrap_or(TOMBSTONES_MAX)
     }
 
     /// Returns the number of tombstones that are never removed.
