@@ -25,6 +25,8 @@ pub(crate) struct AccountHandle {
     pub(crate) faults: Mutex<Faults>,
     /// Whether the event stream is connected.
     pub(crate) has_events: AtomicBool,
+    /// Whether a mass cancel has orders that it has not tried yet. It repeats no cancel until then.
+    pub(crate) has_untried_cancels: AtomicBool,
     /// Orders whose status at the exchange may differ from the one in the log.
     pub(crate) suspects: Mutex<BTreeSet<OrderId>>,
     /// The term in which the account was taken over with the present key; 0 during a take-over.
@@ -58,7 +60,19 @@ impl Rounds {
 impl AccountHandle {
     pub(crate) fn new(account: AccountId, site: Arc<SharedExchange>, exchange: Arc<dyn Exchange>) -> Self {
         let (faults, has_events, suspects, taken_over, key_replaced, wake) = Default::default();
-        Self { account, site, exchange, faults, has_events, suspects, taken_over, key_replaced, wake }
+        let has_untried_cancels = AtomicBool::new(false);
+        Self {
+            account,
+            site,
+            exchange,
+            faults,
+            has_events,
+            has_untried_cancels,
+            suspects,
+            taken_over,
+            key_replaced,
+            wake,
+        }
     }
 
     pub(crate) fn rounds(&self) -> Rounds {

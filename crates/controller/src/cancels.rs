@@ -10,17 +10,18 @@ use std::mem::replace;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use domain::Action;
 use domain::orders::command::{Authority, Cancel, OrderAction};
 use domain::orders::id::OrderId;
 use domain::orders::order::{Order, Sender};
 use domain::trading::ClosureCause;
+use domain::{Action, State, Symbol};
 use tokio::time::Instant;
 use venue::Purpose;
 
 use crate::account::AccountHandle;
+use crate::cancel_queue::{CancelQueue, Unconfirmed};
 use crate::controller::Controller;
-use crate::limits::{CANCEL_INTERVAL, CANCEL_INTERVAL_MAX};
+use crate::limits::{CANCEL_INTERVAL, CANCEL_INTERVAL_MAX, MASS_CANCELS_MAX};
 
 /// The result of the cancels of an order that is still open.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -33,48 +34,106 @@ enum Attempts {
     RefusedInHalt,
 }
 
+/// An order that is still open after a cancel.
+struct Uncanceled {
+    symbol: Symbol,
+    attempts: Attempts,
+    /// Whether a kill switch or a lost lease covers it.
+    is_of_mass_cancel: bool,
+}
+
+/// Backoff of the cancels of one order.
+struct Retry {
+    /// Time of the last repeated cancel; `None` before the first.
+    repeated_at: Option<Instant>,
+    /// Time at which the first cancel was found to have failed.
+    failed_at: Instant,
+    pause: Duration,
+    first_result: Attempts,
+}
+
 impl Controller {
     pub(crate) async fn repeat_cancels(&self, handle: &AccountHandle) {
         let mut rounds = handle.rounds();
-        // For each order the time of its last attempt, the pause after it, and the result of its first one.
-        let mut retries: BTreeMap<OrderId, (Instant, Duration, Attempts)> = BTreeMap::new();
+        let mut retries: BTreeMap<OrderId, Retry> = BTreeMap::new();
+        let mut queue = CancelQueue::default();
         let mut is_lost = false;
         loop {
-            let orders = self.uncanceled_orders(handle);
             // The exchange has these orders, whatever happened to the answers, so their cancels need not wait.
-            let resting = orders.iter().filter(|(_, attempts)| **attempts != Attempts::Premature);
-            self.0.placing.settle(&resting.map(|(order, _)| *order).collect());
+            let orders = self.uncanceled_orders(handle);
+            let resting = orders.iter().filter(|(_, order)| order.attempts != Attempts::Premature);
+            self.0.placing.settle(&resting.map(|(id, _)| *id).collect());
+
             // The pauses start anew when the exchange is back, and when it shows an order that it did not know.
             let is_back = replace(&mut is_lost, handle.site.breaker.is_open()) && !is_lost;
-            retries.retain(|order, (.., was)| {
-                !is_back && orders.get(order).is_some_and(|now| *was != Attempts::Premature || now == was)
+            retries.retain(|id, retry| {
+                !is_back && orders.get(id).is_some_and(|order| !retry.is_outdated(order.attempts))
             });
-            for (order, attempts) in
-                orders.into_iter().filter(|(order, _)| !self.0.canceling.contains(*order))
-            {
-                let (at, pause, _) =
-                    retries.entry(order).or_insert((Instant::now(), Duration::ZERO, attempts));
-                if matches!(attempts, Attempts::Refused | Attempts::RefusedInHalt) {
-                    handle.site.are_rules_doubted.store(true, Ordering::Relaxed);
-                }
-                let wait = match attempts {
-                    Attempts::RefusedInHalt => {
-                        *pause = Duration::ZERO;
-                        CANCEL_INTERVAL_MAX
-                    }
-                    Attempts::Premature | Attempts::Unconfirmed | Attempts::Refused => *pause,
-                };
-                if at.elapsed() >= wait && self.admit(&handle.site, Purpose::Cancel).is_ok() {
-                    (*at, *pause) =
-                        (Instant::now(), (*pause * 2).clamp(CANCEL_INTERVAL, CANCEL_INTERVAL_MAX));
-                    self.cancel_again(order).await;
+
+            for id in self.due_cancels(handle, &orders, &mut retries, &mut queue) {
+                if self.admit(&handle.site, Purpose::Cancel).is_ok() {
+                    retries.entry(id).and_modify(Retry::back_off);
+                    self.cancel_again(id).await;
                 }
             }
-            rounds.next().await;
+
+            // Queued cancels follow as soon as an answer makes room.
+            tokio::select! {
+                biased;
+                () = rounds.next() => {}
+                () = self.0.canceling.changed(), if !queue.is_empty() => {}
+            }
         }
     }
 
-    fn uncanceled_orders(&self, handle: &AccountHandle) -> BTreeMap<OrderId, Attempts> {
+    /// Returns the orders whose cancel must be repeated now. Those of a mass cancel go through `queue`, a few at a time.
+    fn due_cancels(
+        &self,
+        handle: &AccountHandle,
+        orders: &BTreeMap<OrderId, Uncanceled>,
+        retries: &mut BTreeMap<OrderId, Retry>,
+        queue: &mut CancelQueue,
+    ) -> Vec<OrderId> {
+        let in_flight = self.0.canceling.orders();
+        let mut due = Vec::new();
+        let mut due_in_mass = BTreeMap::new();
+        let mut unconfirmed = Unconfirmed::new();
+        for (id, order) in orders {
+            // A premature cancel can wait long for the answer to its order, and uses no connection then.
+            let is_being_sent = in_flight.contains(id) && order.attempts != Attempts::Premature;
+            if order.is_of_mass_cancel && (is_being_sent || retries.get(id).is_some_and(Retry::is_recent)) {
+                *unconfirmed.entry(order.symbol.clone()).or_default() += 1;
+            }
+            if in_flight.contains(id) {
+                continue;
+            }
+
+            if matches!(order.attempts, Attempts::Refused | Attempts::RefusedInHalt) {
+                handle.site.are_rules_doubted.store(true, Ordering::Relaxed);
+            }
+            let retry = retries.entry(*id).or_insert_with(|| Retry::new(order.attempts));
+            if order.attempts == Attempts::RefusedInHalt {
+                // The cancel is then due at once when the halt ends.
+                retry.pause = Duration::ZERO;
+            }
+            match (retry.is_due(order.attempts), order.is_of_mass_cancel) {
+                (true, true) => _ = due_in_mass.insert(*id, order.symbol.clone()),
+                (true, false) => due.push(*id),
+                (false, _) => {}
+            }
+        }
+
+        // A mass cancel tries every order once before it repeats any.
+        if handle.has_untried_cancels.load(Ordering::Relaxed) {
+            due_in_mass.clear();
+        }
+        queue.refill(due_in_mass);
+        let room = MASS_CANCELS_MAX.saturating_sub(unconfirmed.values().sum());
+        due.extend(queue.take(room, unconfirmed));
+        due
+    }
+
+    fn uncanceled_orders(&self, handle: &AccountHandle) -> BTreeMap<OrderId, Uncanceled> {
         if !self.sends_for(&handle.account, &handle.site.venue) {
             return BTreeMap::new();
         }
@@ -91,10 +150,12 @@ impl Controller {
         };
         let canceled = state.orders().pending(&handle.account).filter(|it| !it.cancels.is_empty());
         let open = canceled.filter(|it| !it.flags().forgotten).filter_map(|order| {
-            match state.orders().is_resting(order) {
-                true => Some((order.id, attempts(order))),
-                false => state.is_in_mass_cancel(order).then_some((order.id, Attempts::Premature)),
-            }
+            let attempts = match state.orders().is_resting(order) {
+                true => attempts(order),
+                false => state.is_in_mass_cancel(order).then_some(Attempts::Premature)?,
+            };
+            let is_of_mass_cancel = is_of_mass_cancel(&state, order);
+            Some((order.id, Uncanceled { symbol: order.symbol().clone(), attempts, is_of_mass_cancel }))
         });
         open.collect()
     }
@@ -106,4 +167,34 @@ impl Controller {
         // If this fails, a later round tries again.
         self.0.replica.propose(vec![Action::Order(Box::new(OrderAction::Cancel(cancel)))]).await;
     }
+}
+
+impl Retry {
+    fn new(first_result: Attempts) -> Self {
+        Self { repeated_at: None, failed_at: Instant::now(), pause: Duration::ZERO, first_result }
+    }
+
+    /// Returns whether the exchange has shown the order since its premature cancel.
+    fn is_outdated(&self, attempts: Attempts) -> bool {
+        self.first_result == Attempts::Premature && attempts != Attempts::Premature
+    }
+
+    fn is_recent(&self) -> bool {
+        self.repeated_at.is_some_and(|at| at.elapsed() < CANCEL_INTERVAL)
+    }
+
+    fn is_due(&self, attempts: Attempts) -> bool {
+        let pause = if attempts == Attempts::RefusedInHalt { CANCEL_INTERVAL_MAX } else { self.pause };
+        self.repeated_at.unwrap_or(self.failed_at).elapsed() >= pause
+    }
+
+    fn back_off(&mut self) {
+        self.repeated_at = Some(Instant::now());
+        self.pause = (self.pause * 2).clamp(CANCEL_INTERVAL, CANCEL_INTERVAL_MAX);
+    }
+}
+
+fn is_of_mass_cancel(state: &State, order: &Order) -> bool {
+    let strategy = order.intent().and_then(|intent| state.trading().configuration.strategy(&intent.strategy));
+    state.is_in_mass_cancel(order) || strategy.is_some_and(|strategy| state.has_lost_lease(strategy))
 }

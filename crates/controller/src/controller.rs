@@ -161,9 +161,10 @@ impl Controller {
             let term = self.wait_for_leadership().await;
             tracing::info!(term, accounts = self.0.accounts.len(), "taking over the accounts");
             self.0.sites.iter().for_each(|site| site.wake());
+            // The mass cancel looks first, so that a new leader repeats no cancel while orders are untried.
             let accounts =
                 self.0.accounts.values().map(|it| {
-                    join3(self.reconcile(it, term), self.repeat_cancels(it), self.cancel_in_mass(it))
+                    join3(self.reconcile(it, term), self.cancel_in_mass(it), self.repeat_cancels(it))
                 });
             let rules = self.0.sites.iter().map(|site| self.follow_rules(site, term));
             tokio::select! {

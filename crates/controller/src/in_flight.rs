@@ -28,10 +28,6 @@ impl InFlight {
         self.0.borrow().clone()
     }
 
-    pub(crate) fn contains(&self, id: OrderId) -> bool {
-        self.0.borrow().contains(&id)
-    }
-
     /// Waits until an order enters or leaves.
     pub(crate) async fn changed(&self) {
         let _ = self.0.subscribe().changed().await;

@@ -14,7 +14,7 @@
 //! | [`controller`], [`account`], [`site`] | standby and take-over; one account; one exchange with its clock |
 //! | [`sending`], [`gate`], [`in_flight`] | orders and cancels, and the last check before the first byte |
 //! | [`cancels`], [`cancel_probe`] | cancels that are repeated, and those in a pause |
-//! | [`mass_cancel`] | cancels for a kill switch, and after the loss of a lease |
+//! | [`mass_cancel`], [`cancel_queue`] | cancels for a kill switch, and after the loss of a lease; their order |
 //! | [`reconciler`], [`recorder`], [`budget`] | one account in one term; reports to the log; the rate limit of queries |
 //! | [`breaker`], [`way`], [`keys`] | the circuit breaker; whether this node reaches the exchange, and could trade |
 //! | [`prices`], [`rules`], [`notes`] | market prices; rules of symbols; observations for `tenure status` |
@@ -25,6 +25,7 @@ mod account;
 mod breaker;
 mod budget;
 mod cancel_probe;
+mod cancel_queue;
 mod cancels;
 pub mod controller;
 mod gate;

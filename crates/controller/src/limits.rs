@@ -132,8 +132,8 @@ pub const QUESTIONS_MAX: usize = 8;
 pub const CANCEL_INTERVAL: Duration = Duration::from_secs(2);
 pub const CANCEL_INTERVAL_MAX: Duration = Duration::from_secs(60);
 
-/// Maximum number of unconfirmed cancels with which a mass cancel goes on: twice the connections for cancels. In an outage the
-/// other orders wait, and cost neither requests nor queries.
+/// Maximum number of cancels in flight with which a mass cancel goes on: half the connections for cancels, so that bots can
+/// cancel too. A repeated cancel that fails keeps its place for [`CANCEL_INTERVAL`], so an outage costs 8 requests a second.
 pub const MASS_CANCELS_MAX: usize = 16;
 
 /// Most by which this node's reading of an exchange's clock can be wrong, in milliseconds.

@@ -1,9 +1,11 @@
 //! Cancels orders that no bot cancels: those of a kill switch with `--cancel`, and those of a strategy that has lost its lease.
 //!
-//! `controller.rs` runs it while this node leads. It authorises the first cancel of each order, a few at a time, and `cancels.rs`
-//! repeats it. The log has the progress, so the next leader goes on from there.
+//! `controller.rs` runs it while this node leads. It authorises the first cancel of each order, a few at a time and in the order
+//! of `cancel_queue.rs`, and `cancels.rs` repeats it. The log has the progress, so the next leader goes on from there.
 
 use std::collections::BTreeMap;
+use std::mem::take;
+use std::sync::atomic::Ordering;
 
 use domain::orders::command::{Authority, Cancel, OrderAction};
 use domain::orders::id::OrderId;
@@ -13,10 +15,11 @@ use domain::trading::mass_cancel::{MassCancel, Stage};
 use domain::trading::strategy::Strategy;
 use domain::trading::{Holder, Subject};
 use domain::{AccountId, Action, LogTime, State, StrategyId};
-use tokio::time::{sleep, timeout};
+use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 use venue::Purpose;
 
 use crate::account::AccountHandle;
+use crate::cancel_queue::{CancelQueue, Unconfirmed};
 use crate::controller::Controller;
 use crate::limits::{MASS_CANCELS_MAX, ROUND_PAUSE};
 
@@ -33,48 +36,81 @@ struct LostLease {
 impl Controller {
     pub(crate) async fn cancel_in_mass(&self, handle: &AccountHandle) {
         let mut lost = LostLeases::default();
+        let mut queue = CancelQueue::default();
         loop {
-            let (is_busy, actions) = self.next_cancels(handle, &mut lost);
-            if !actions.is_empty() {
-                self.0.replica.propose(actions).await;
+            // The search visits every order of the scope, so it runs once a round and not after each answer.
+            let round_ends = Instant::now() + ROUND_PAUSE;
+            let mut actions = self.queue_first_cancels(handle, &mut lost, &mut queue);
+            handle.has_untried_cancels.store(queue.has_untried(), Ordering::Relaxed);
+
+            while !queue.is_empty() {
+                actions.extend(self.next_cancels(handle, &mut queue));
+                if !actions.is_empty() {
+                    self.0.replica.propose(take(&mut actions)).await;
+                }
+                let _ = timeout_at(round_ends, self.0.canceling.changed()).await;
+                if Instant::now() >= round_ends {
+                    break;
+                }
             }
-            match is_busy {
-                true => _ = timeout(ROUND_PAUSE, self.0.canceling.changed()).await,
-                false => sleep(ROUND_PAUSE).await,
-            }
+            sleep_until(round_ends).await;
         }
     }
 
-    /// Returns whether any order waits for its first cancel, and the commands to propose now.
-    fn next_cancels(&self, handle: &AccountHandle, lost: &mut LostLeases) -> (bool, Vec<Action>) {
-        let Some(now) = self.0.replica.stamp().map(|stamp| stamp.time) else { return (false, Vec::new()) };
+    /// Fills the queue with the orders that need their first cancel. Returns an audit record for each lost lease whose cancels
+    /// begin with that.
+    fn queue_first_cancels(
+        &self,
+        handle: &AccountHandle,
+        lost: &mut LostLeases,
+        queue: &mut CancelQueue,
+    ) -> Vec<Action> {
         let account = &handle.account;
-        let may_cancel =
-            self.sends_for(account, &handle.site.venue) && self.admit(&handle.site, Purpose::Cancel).is_ok();
-        let (orders, room, fired) = {
-            let state = self.0.replica.local();
-            let due = lost.update(&state, account, now);
-            let orders = first_cancels(&state, account, &due, now);
-            if orders.is_empty() || !may_cancel {
-                return (false, Vec::new());
+        let may_cancel = self.may_cancel(handle);
+        let stamp = self.0.replica.stamp();
+        let state = self.0.replica.local();
+
+        let mut orders = Vec::new();
+        if let Some(stamp) = stamp {
+            let due = lost.update(&state, account, stamp.time);
+            if may_cancel {
+                orders = first_cancels(&state, account, &due, stamp.time);
             }
-            let unconfirmed = state.orders().pending(account).filter(|it| is_unconfirmed(&state, it)).count();
-            let strategies =
-                orders.iter().filter(|it| !state.is_in_mass_cancel(it)).filter_map(|it| it.intent());
-            let fired: Vec<_> =
-                strategies.filter(|it| lost.fire(&it.strategy)).map(|it| it.strategy.clone()).collect();
-            (
-                Vec::from_iter(orders.iter().map(|it| it.id)),
-                MASS_CANCELS_MAX.saturating_sub(unconfirmed),
-                fired,
-            )
-        };
-        let audits = fired.into_iter().map(|strategy| {
+        }
+        queue.refill(orders.iter().map(|order| (order.id, order.symbol().clone())).collect());
+
+        let abandoned = orders.iter().filter(|order| !state.is_in_mass_cancel(order));
+        let strategies = abandoned.filter_map(|order| order.intent()).map(|intent| &intent.strategy);
+        let audit = |strategy: &StrategyId| {
             tracing::warn!(%account, %strategy, "the lease has no holder: canceling the strategy's orders");
             let subject = format!("strategy {strategy} on account {account}");
             Action::Audit(Box::new(self.audit("lease loss cancel", subject, "its lease has no holder")))
-        });
-        (true, audits.chain(orders.into_iter().take(room).map(cancel)).collect())
+        };
+        strategies.filter(|strategy| lost.fire(strategy)).map(audit).collect()
+    }
+
+    /// Takes as many cancels from the queue as there is room for.
+    fn next_cancels(&self, handle: &AccountHandle, queue: &mut CancelQueue) -> Vec<Action> {
+        if !self.may_cancel(handle) {
+            return Vec::new();
+        }
+        let in_flight = self.0.canceling.orders();
+        let state = self.0.replica.local();
+
+        // Only a cancel in flight takes room. One that has failed puts its symbol behind the others.
+        let mut room = MASS_CANCELS_MAX;
+        let mut unconfirmed = Unconfirmed::new();
+        for order in state.orders().pending(&handle.account).filter(|order| is_unconfirmed(&state, order)) {
+            room = room.saturating_sub(usize::from(in_flight.contains(&order.id)));
+            *unconfirmed.entry(order.symbol().clone()).or_default() += 1;
+        }
+
+        queue.take(room, unconfirmed).into_iter().map(cancel).collect()
+    }
+
+    fn may_cancel(&self, handle: &AccountHandle) -> bool {
+        self.sends_for(&handle.account, &handle.site.venue)
+            && self.admit(&handle.site, Purpose::Cancel).is_ok()
     }
 
     /// Logs each stage that a kill switch reaches.
@@ -123,7 +159,7 @@ impl LostLeases {
     }
 }
 
-/// Returns the first orders of an account that must be canceled, and have no cancel yet.
+/// Returns the orders of an account that must be canceled, and have no cancel yet. An order can appear twice.
 fn first_cancels<'a>(
     state: &'a State,
     account: &AccountId,
@@ -148,17 +184,16 @@ fn first_cancels<'a>(
                 })
             },
         );
-    let first = killed.chain(abandoned).filter(|it| it.cancels.is_empty()).map(|it| (it.id, &**it));
-    BTreeMap::from_iter(first.take(MASS_CANCELS_MAX)).into_values().collect()
+    killed.chain(abandoned).filter(|order| order.cancels.is_empty()).map(|order| &**order).collect()
 }
 
 fn has_waited(strategy: &Strategy, since: LogTime, now: LogTime) -> bool {
     strategy.cancel_after_lease_loss_ms.is_some_and(|delay_ms| since.plus_ms(delay_ms) <= now)
 }
 
-/// Returns whether a resting order has a cancel that the exchange has not answered.
+/// Returns whether a resting order has a cancel, whether that is in flight or has failed.
 fn is_unconfirmed(state: &State, order: &Order) -> bool {
-    state.orders().is_resting(order) && order.is_cancel_pending(&order.venue) && !order.flags().forgotten
+    state.orders().is_resting(order) && !order.cancels.is_empty() && !order.flags().forgotten
 }
 
 fn cancel(order: OrderId) -> Action {

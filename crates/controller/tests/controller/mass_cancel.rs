@@ -1,5 +1,6 @@
 //! Tests of the cancels that the leader makes by itself: for a kill switch, and after the loss of a lease.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use domain::Action;
@@ -16,6 +17,9 @@ use crate::world::{audit, key};
 
 const RESTING: usize = 2_000;
 const IN_FLIGHT: usize = 20;
+
+/// More orders than a mass cancel has in flight.
+const FAILING: usize = 40;
 
 impl Desk {
     async fn mass_cancel(&self) -> MassCancel {
@@ -34,6 +38,26 @@ impl Desk {
             orders.push(authorized(&self.submit(&symbol(3 + number % 20), Side::Buy, "0.1").await));
         }
         orders
+    }
+
+    /// Rests 40 orders in a symbol whose cancels all fail by `fault`, and a newer order in another symbol. Returns that one.
+    async fn rest_behind_failing_symbol(&mut self, fault: Value) -> OrderId {
+        for _ in 0..FAILING {
+            self.rest_in(&symbol(3)).await;
+        }
+        let cancels = json!({"method": "DELETE", "symbol": symbol(3)});
+        let fault = json!({"on": "request", "match": cancels, "count": null, "do": fault});
+        self.operate("POST", "/faults", json!({"faults": [fault]})).await;
+        self.rest_in(&symbol(4)).await
+    }
+
+    /// Returns the order that each cancel at the exchange has named, the oldest cancel first.
+    async fn cancels_at_exchange(&self) -> Vec<String> {
+        let ledger = self.operate("GET", "/ledger", Value::Null).await;
+        let requests = ledger["requests"].as_array().expect("a list").iter();
+        let cancels = requests.filter(|request| request["door"] == "DELETE /api/v3/order");
+        let name = |cancel: &Value| format!("{} {}", cancel["symbol"], cancel["order_id"]);
+        cancels.map(name).collect()
     }
 
     async fn orders_at_exchange(&self, status: &str) -> u64 {
@@ -87,6 +111,38 @@ async fn kill_switch_cancels_late_order() {
     desk.engage_and_cancel().await;
     within(60, "the end", async || desk.mass_cancel().await.stage == Stage::Canceled).await;
     assert_eq!(desk.truth(late).await, (1, Some("CANCELED".to_owned())));
+}
+
+#[tokio::test(start_paused = true)]
+async fn failing_symbol_delays_no_other() {
+    let unknown = json!({"answer": {"signal": "backend_timeout", "executed": false}});
+    for fault in [unknown, json!("drop_request")] {
+        let mut desk = Desk::with_symbols(5).await;
+        let other = desk.rest_behind_failing_symbol(fault).await;
+
+        desk.engage_and_cancel().await;
+        let waited = desk.until(other, &[Status::Canceled]).await;
+        assert!(waited < Duration::from_millis(500), "{waited:?}");
+
+        within(60, "a repeated cancel", async || desk.cancels_at_exchange().await.len() > FAILING + 1).await;
+        let cancels = desk.cancels_at_exchange().await;
+        assert_eq!(BTreeSet::from_iter(&cancels[..=FAILING]).len(), FAILING + 1, "{cancels:?}");
+
+        desk.operate("DELETE", "/faults", Value::Null).await;
+        within(120, "the end", async || desk.mass_cancel().await.stage == Stage::Canceled).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn lease_loss_passes_failing_symbol() {
+    let mut desk = Desk::with_symbols(5).await;
+    desk.configure(|draft| draft.strategies[0].cancel_after_lease_loss_ms = Some(1_000)).await;
+    let unknown = json!({"answer": {"signal": "backend_timeout", "executed": false}});
+    let other = desk.rest_behind_failing_symbol(unknown).await;
+
+    desk.propose(Action::Release { key: key("desk"), holder: (*b"bot").into(), token: None }).await;
+    let waited = desk.until(other, &[Status::Canceled]).await;
+    assert!(waited < Duration::from_secs(2), "{waited:?}");
 }
 
 #[tokio::test(start_paused = true)]
