@@ -12,6 +12,7 @@ mod hand_over;
 mod moving;
 mod readiness;
 pub(crate) mod restoring;
+mod trading_day;
 pub(crate) mod upgrade;
 
 use std::sync::Arc;

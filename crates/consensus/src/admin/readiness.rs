@@ -29,6 +29,8 @@ pub(super) struct Readiness {
     pub(super) unfit: Option<String>,
     /// Milliseconds by which its wall clock is ahead of this node's; `None`: it does not say, or answered too slowly.
     pub(super) ahead_ms: Option<i64>,
+    /// Its wall clock, in milliseconds since 1970; `None`: it does not say.
+    pub(super) wall_ms: Option<i64>,
     /// Whether its disk is below its reserve; `None`: it does not say.
     pub(super) is_disk_low: Option<bool>,
     exchanges: Vec<peer::ReachedExchange>,
@@ -99,12 +101,16 @@ impl Admin {
                     response.into_inner();
                 let ahead_ms = clock_ahead_ms(asked_ms, wall_ms, clock.wall_ms());
                 let unfit = Some(unfit).filter(|it| !it.is_empty());
-                Some(Readiness { unfit, ahead_ms, is_disk_low: disk_low, exchanges })
+                Some(Readiness { unfit, ahead_ms, wall_ms: Some(wall_ms), is_disk_low: disk_low, exchanges })
             }
             // The member runs an earlier build, and refuses leadership itself if it has to.
-            Err(status) if status.code() == Code::Unimplemented => {
-                Some(Readiness { unfit: None, ahead_ms: None, is_disk_low: None, exchanges: Vec::new() })
-            }
+            Err(status) if status.code() == Code::Unimplemented => Some(Readiness {
+                unfit: None,
+                ahead_ms: None,
+                wall_ms: None,
+                is_disk_low: None,
+                exchanges: Vec::new(),
+            }),
             Err(status) => {
                 tracing::debug!(node = %member.id, %status, "a member did not report whether it is ready");
                 None

@@ -1,22 +1,17 @@
-//! The leader's own commands: ticks, which make leases and keys expire through the log, checkpoints, and the start of
-//! the trading day. Also the digest that each node reports at a checkpoint.
+//! The leader's own commands: ticks, which make leases and keys expire through the log, and checkpoints. Also the digest that
+//! each node reports at a checkpoint.
 //!
-//! `replica/start.rs` starts each of these tasks with the node, and the first three wait until it leads. A tick that fails is
-//! repeated after 20 ms, and the start of a day after 250 ms. A checkpoint or report that fails is not repeated,
-//! because the next one comes soon.
+//! `replica/start.rs` starts each of these tasks with the node, and the first two wait until it leads. A tick that fails is
+//! repeated after 20 ms. A checkpoint or report that fails is not repeated, because the next one comes soon.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use domain::trading::Day;
-use domain::trading::command::TradingAction;
 use domain::{Action, Command, LogTime};
 use store::Wal;
 use tokio::time::{Instant, sleep};
 
-use crate::limits::{
-    CHECKPOINT_ENTRIES, CHECKPOINT_INTERVAL, DAY_LOOK_INTERVAL, RETRY_PAUSE, TICK_IDLE, TICK_LEASES,
-};
+use crate::limits::{CHECKPOINT_ENTRIES, CHECKPOINT_INTERVAL, RETRY_PAUSE, TICK_IDLE, TICK_LEASES};
 use crate::shared::Shared;
 use crate::write::router::Router;
 use crate::write::sequencer::Sequencer;
@@ -77,32 +72,6 @@ pub(crate) async fn checkpoint(shared: Arc<Shared>, sequencer: Sequencer) {
             last = (last.0 + active, Instant::now());
         }
     }
-}
-
-/// Begins the desk's trading day when it has come by this leader's wall clock. A day that has begun never begins again.
-pub(crate) async fn roll_day(shared: Arc<Shared>, sequencer: Sequencer) {
-    let mut leadership = shared.leadership.subscribe();
-    loop {
-        if leadership.wait_for(|seen| seen.stamping).await.is_err() {
-            return;
-        }
-        if let Some(day) = new_day(&shared) {
-            // Waits for the outcome, so that each day is begun once.
-            let roll = Action::Trading(Box::new(TradingAction::RollDay(day)));
-            let _ = sequencer.submit(vec![Command::harmless(roll)]).await;
-        }
-        sleep(DAY_LOOK_INTERVAL).await;
-    }
-}
-
-/// Returns the day that must begin; `None` if it has begun already, or if the desk has no accounts.
-fn new_day(shared: &Shared) -> Option<Day> {
-    let wall_ms = shared.environment.clock.wall_ms();
-    let state = shared.state.read();
-    let configuration = &state.trading().configuration;
-    let has_accounts = configuration.accounts().next().is_some();
-    let day = configuration.day_at(wall_ms);
-    (has_accounts && day > state.trading().counters.day).then_some(day)
 }
 
 /// Reports this node's digest at each checkpoint, whichever node leads. Waits until the log is durable up to there,

@@ -124,7 +124,7 @@ impl Replica {
         task("ticks", Box::pin(ticks::tick(shared.clone(), sequencer.clone())));
         task("wall clock", Box::pin(wall_clock::record(shared.clone(), sequencer.clone())));
         task("checkpoints", Box::pin(ticks::checkpoint(shared.clone(), sequencer.clone())));
-        task("trading day", Box::pin(ticks::roll_day(shared.clone(), sequencer.clone())));
+        task("trading day", Box::pin(admin.clone().roll_day(sequencer.clone())));
         task("digest reports", Box::pin(ticks::report_digest(shared.clone(), router.clone(), wal.clone())));
         task(
             "housekeeping",

@@ -288,7 +288,7 @@ async fn snapshot_contains_orders() {
 
 /// The wall clocks of this world stand at 2023-11-14 22:13:20 UTC when it begins.
 #[tokio::test(start_paused = true)]
-async fn trading_day_begins_once_by_leader_clock() {
+async fn trading_day_begins_once_at_midnight() {
     let world = World::founded(3).await;
     let leader = world.leader().await;
     // The desk's time zone is behind UTC so far that its midnight is less than a minute ahead.
@@ -309,4 +309,32 @@ async fn trading_day_begins_once_by_leader_clock() {
     sleep(Duration::from_secs(30)).await;
     let commands = world.replica(leader).local().serial().0 - serial.0;
     assert!(commands < 150, "it is begun once, and not with every look: {commands}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn trading_day_follows_majority_of_clocks() {
+    let mut world = World::founded(3).await;
+    let leader = world.leader().await;
+    let (second, third) = (leader % 3 + 1, (leader + 1) % 3 + 1);
+    configure(&world, leader, draft(0)).await;
+    let day_after_survey = async |world: &World| {
+        sleep(2 * consensus::limits::SURVEY_INTERVAL).await;
+        world.replica(leader).local().trading().counters.day.0
+    };
+    let first = day_after_survey(&world).await;
+
+    world.step_clock(leader, 365);
+    assert_eq!(day_after_survey(&world).await, first, "the leader alone is a year ahead");
+
+    world.step_clock(leader, -730);
+    world.step_clock(second, 1);
+    world.step_clock(third, 1);
+    assert_eq!(day_after_survey(&world).await, first + 1, "the leader alone is a year behind");
+
+    world.kill(third).await;
+    world.step_clock(leader, 730);
+    assert_eq!(day_after_survey(&world).await, first + 1, "a silent voter confirms nothing");
+
+    world.step_clock(second, 1);
+    assert_eq!(day_after_survey(&world).await, first + 2, "the earlier of two clocks counts");
 }

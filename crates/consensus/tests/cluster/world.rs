@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
 use std::io;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::time::Duration;
 
 use consensus::environment::{Accepted, BoxFuture, Clock, Connect, Random, Socket, Spawn};
@@ -112,7 +112,7 @@ impl Connect for Cable {
 struct Paused {
     since: Instant,
     /// Nanoseconds by which its wall clock is fast.
-    fast_ns: i64,
+    fast_ns: Arc<AtomicI64>,
 }
 
 impl Clock for Paused {
@@ -121,7 +121,9 @@ impl Clock for Paused {
     }
 
     fn wall_ns(&self) -> i64 {
-        1_700_000_000_000_000_000 + self.fast_ns + self.since.elapsed().as_nanos() as i64
+        1_700_000_000_000_000_000
+            + self.fast_ns.load(Ordering::Relaxed)
+            + self.since.elapsed().as_nanos() as i64
     }
 }
 
@@ -237,6 +239,8 @@ pub struct World {
     stores: BTreeMap<u64, Kept>,
     pub nodes: BTreeMap<u64, Node>,
     origin: Instant,
+    /// Nanoseconds by which the wall clock of each node is fast.
+    clocks: Mutex<BTreeMap<u64, Arc<AtomicI64>>>,
     random: Arc<Counted>,
     stuck: Arc<Mutex<Stuck>>,
     pub timeouts: Timeouts,
@@ -284,6 +288,7 @@ impl World {
             stores: BTreeMap::new(),
             nodes: BTreeMap::new(),
             origin: Instant::now(),
+            clocks: Mutex::default(),
             random: Arc::new(Counted(AtomicU64::new(1))),
             stuck: Arc::default(),
             timeouts: Timeouts::LAN,
@@ -346,12 +351,22 @@ impl World {
 
     fn environment(&self, id: u64, tasks: &Arc<Mutex<JoinSet<()>>>, alive: &Arc<AtomicBool>) -> Environment {
         Environment {
-            clock: Arc::new(Paused { since: self.origin, fast_ns: 1_234_567_890 * id as i64 }),
+            clock: Arc::new(Paused { since: self.origin, fast_ns: self.fast_ns(id) }),
             random: self.random.clone(),
             connect: Arc::new(Cable { from: id, alive: alive.clone(), wires: self.wires.clone() }),
             spawn: Arc::new(Tasks { running: tasks.clone(), stuck: self.stuck.clone() }),
             crash: Arc::new(move |why| panic!("node {id} crashed: {why}")),
         }
+    }
+
+    fn fast_ns(&self, id: u64) -> Arc<AtomicI64> {
+        let skew = || Arc::new(AtomicI64::new(1_234_567_890 * id as i64));
+        self.clocks.lock().entry(id).or_insert_with(skew).clone()
+    }
+
+    /// Sets the wall clock of a node forward or back.
+    pub fn step_clock(&self, id: u64, days: i64) {
+        self.fast_ns(id).fetch_add(days * 86_400_000_000_000, Ordering::Relaxed);
     }
 
     fn log_options(&self) -> WalOptions {
