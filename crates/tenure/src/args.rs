@@ -135,7 +135,7 @@ pub enum Command {
     /// Show and change the desk: venues, accounts, strategies and limits.
     #[command(subcommand)]
     Desk(DeskCommand),
-    /// The older name of `desk` and `node check`.
+    /// The older name of `desk` and `node check --file-only`.
     #[command(subcommand, hide = true)]
     Config(Config),
     /// Stop all orders, or those of one scope, and release them again.
@@ -215,6 +215,9 @@ pub enum NodeCommand {
         /// Also check the disk, and try every listener of the nodes at the endpoints. Run it on each machine before `tenure init`.
         #[arg(long)]
         peers: bool,
+        /// Check only the text of the file, which may be that of another machine.
+        #[arg(long, conflicts_with = "peers")]
+        file_only: bool,
     },
 }
 

@@ -234,12 +234,16 @@ impl Listener {
 impl Config {
     /// Reads and checks a configuration file.
     pub fn load(file: &Path) -> Result<Self, ConfigError> {
-        let unreadable = |source| ConfigError::Unreadable { file: file.to_owned(), source };
-        let text = text::file::read(file).map_err(unreadable)?;
-        let config = Self::parse_unresolved(&text);
-        let config = config.map_err(|why| ConfigError::Wrong { file: file.to_owned(), why })?;
+        let config = Self::load_unresolved(file)?;
         config.check_hosts().map_err(|why| ConfigError::UnknownHost { file: file.to_owned(), why })?;
         Ok(config)
+    }
+
+    /// Reads and checks a file that may be another machine's: its host names need not resolve here.
+    pub fn load_unresolved(file: &Path) -> Result<Self, ConfigError> {
+        let unreadable = |source| ConfigError::Unreadable { file: file.to_owned(), source };
+        let text = text::file::read(file).map_err(unreadable)?;
+        Self::parse_unresolved(&text).map_err(|why| ConfigError::Wrong { file: file.to_owned(), why })
     }
 
     #[cfg(test)]

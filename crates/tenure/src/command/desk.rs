@@ -33,12 +33,12 @@ pub enum DeskCommand {
     Symbols(Symbols),
 }
 
-/// The older names of `tenure desk …` and `tenure node check`.
+/// The older names of `tenure desk …` and `tenure node check --file-only`.
 #[derive(Subcommand, Debug)]
 pub enum Config {
     #[command(flatten)]
     Desk(DeskCommand),
-    /// Check a node's configuration file.
+    /// Check the text of a node's configuration file.
     Check { file: PathBuf },
 }
 

@@ -54,7 +54,10 @@ pub fn run(args: Args, names: &Names) -> Result<()> {
             return Ok(());
         }
         Command::Config(Config::Check { file })
-        | Command::Node(Node { command: Some(NodeCommand::Check { file, peers: false }), .. }) => {
+        | Command::Node(Node { command: Some(NodeCommand::Check { file, file_only: true, .. }), .. }) => {
+            return node_check::run_file_only(file);
+        }
+        Command::Node(Node { command: Some(NodeCommand::Check { file, peers: false, .. }), .. }) => {
             return node_check::run(file);
         }
         // Works with endpoints that are wrong or down.

@@ -60,6 +60,41 @@ fn node_check_names_the_fault() {
     });
 }
 
+/// Settings that are right only on another machine, each with a word of the strict check's error.
+const ELSEWHERE: [(&str, &str); 3] = [
+    ("insecure = true\n[listen]\nhttp = \"192.0.2.1:7180\"", "listen.http"),
+    ("[redis]\npassword_file = \"no-such-file\"", "no-such-file"),
+    ("[tls]\ncertificate = \"no.crt\"\nkey = \"k\"\nauthority = \"a\"", "no.crt"),
+];
+
+#[test]
+fn file_only_accepts_another_machines_file() {
+    suite::parallel("config_elsewhere", async {
+        let (directory, cli) = (tempfile::tempdir()?, Cli::new(&[]));
+        let file = directory.path().join("node.toml");
+        let path = file.to_str().expect("a temporary directory has a plain name");
+        let lenient: [&[&str]; 2] = [&["config", "check", path], &["node", "check", path, "--file-only"]];
+
+        for (more, cause) in ELSEWHERE {
+            std::fs::write(&file, format!("{GOOD}{more}"))?;
+            let strict = cli.run(&["node", "check", path]).await?;
+            let names_both = strict.stderr.contains(cause) && strict.stderr.contains("--file-only");
+            ensure!(strict.code == 1 && names_both, "{more}: {strict:?}");
+            for command in lenient {
+                let checked = cli.run(command).await?;
+                ensure!(checked.code == 0 && checked.stdout.contains("ok"), "{more}: {checked:?}");
+            }
+        }
+
+        std::fs::write(&file, format!("{GOOD}nonsense = 1"))?;
+        for command in lenient {
+            let checked = cli.run(command).await?;
+            ensure!(checked.code == 1 && checked.stderr.contains("nonsense"), "{checked:?}");
+        }
+        Ok(())
+    });
+}
+
 /// Exit code after which systemd does not restart a node (`RestartPreventExitStatus=`).
 const MISCONFIGURED: i32 = 78;
 
