@@ -57,3 +57,37 @@ pub(crate) fn fix() -> Result<bool> {
         & succeeds(cargo().args(["fmt", "--all"]))?
         & succeeds(cargo().args(FORMAT_FUZZ))?)
 }
+
+#[cfg(test)]
+mod tests {
+    use std::fs;
+
+    use crate::run::{cargo, root};
+
+    #[test]
+    fn stale_lock_file_fails_every_task() {
+        let place = tempfile::tempdir().unwrap();
+        let stale = "version = 4\n\n[[package]]\nname = \"xtask\"\nversion = \"0.1.0\"\n";
+        let files = [
+            (".cargo/config.toml", &*fs::read_to_string(root().join(".cargo/config.toml")).unwrap()),
+            ("Cargo.toml", "[package]\nname = \"xtask\"\nversion = \"0.2.0\"\nedition = \"2024\"\n"),
+            ("Cargo.lock", stale),
+            ("src/main.rs", "fn main() {}"),
+        ];
+        for (name, text) in files {
+            let file = place.path().join(name);
+            fs::create_dir_all(file.parent().unwrap()).unwrap();
+            fs::write(file, text).unwrap();
+        }
+
+        let mut task = cargo();
+        task.current_dir(&place).env_remove("CARGO_TARGET_DIR").args(["xtask", "check"]);
+        let ran = task.output().unwrap();
+
+        assert!(
+            !ran.status.success() && String::from_utf8_lossy(&ran.stderr).contains("--locked"),
+            "{ran:?}"
+        );
+        assert_eq!(fs::read_to_string(place.path().join("Cargo.lock")).unwrap(), stale);
+    }
+}
