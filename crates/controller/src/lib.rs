@@ -17,7 +17,7 @@
 //! | [`mass_cancel`], [`cancel_queue`] | cancels for a kill switch, and after the loss of a lease; their order |
 //! | [`reconciler`], [`recorder`], [`budget`] | one account in one term; reports to the log; the rate limit of queries |
 //! | [`breaker`], [`way`], [`keys`] | the circuit breaker; whether this node reaches the exchange, and could trade |
-//! | [`prices`], [`rules`], [`notes`] | market prices; rules of symbols; observations for `tenure status` |
+//! | [`prices`], [`rules`], [`rule_differences`], [`notes`] | market prices; rules of symbols, and where the desk differs; observations for `tenure status` |
 //! | [`relay`] | reads and balance events for the exchange ports of bots |
 //! | [`limits`] | every limit, with its reason |
 
@@ -38,6 +38,7 @@ mod prices;
 mod reconciler;
 mod recorder;
 mod relay;
+mod rule_differences;
 mod rules;
 mod sending;
 mod site;

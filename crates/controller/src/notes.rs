@@ -2,16 +2,14 @@
 //! venues, and rules that differ from the desk. Nothing can fail here.
 
 use std::collections::BTreeSet;
-use std::fmt::Display;
 
 use domain::trading::Holder;
-use domain::trading::venue::{Instrument, Venue};
+use domain::trading::venue::Venue;
 use domain::{AccountId, VenueKind, level};
 
 use crate::account::AccountHandle;
 use crate::controller::Controller;
-use crate::limits::RULE_NOTES_MAX;
-use crate::rules::Rules;
+use crate::rule_differences;
 
 /// An observation, with the operator's next step.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,11 +28,12 @@ pub enum NoteKind {
     NoEvents,
     NoComparison,
     NotSent,
+    AssetsDiffer,
     RulesDiffer,
 }
 
 impl NoteKind {
-    pub const ALL: [Self; 8] = [
+    pub const ALL: [Self; 9] = [
         Self::UnknownVenueKind,
         Self::LossLimit,
         Self::RestoredOrders,
@@ -42,6 +41,7 @@ impl NoteKind {
         Self::NoEvents,
         Self::NoComparison,
         Self::NotSent,
+        Self::AssetsDiffer,
         Self::RulesDiffer,
     ];
 
@@ -60,11 +60,12 @@ impl NoteKind {
             Self::NoEvents => "events_interrupted",
             Self::NoComparison => "comparison_failed",
             Self::NotSent => "orders_not_sent",
+            Self::AssetsDiffer => "assets_differ",
             Self::RulesDiffer => "rules_differ",
         }
     }
 
-    fn note(self, what: String, next: impl Into<String>) -> Note {
+    pub(crate) fn note(self, what: String, next: impl Into<String>) -> Note {
         Note { kind: self, what, next: next.into() }
     }
 }
@@ -92,7 +93,7 @@ impl Controller {
                     format!("venue {id} has the unknown kind {kind}: its orders are sent as to {spot}");
                 notes.push(NoteKind::UnknownVenueKind.note(what, "correct the kind in the desk file"));
             }
-            notes.extend(rule_notes(venue, &site.rules.borrow()));
+            notes.extend(rule_differences::notes(venue, &site.rules.borrow()));
         }
         notes
     }
@@ -161,63 +162,4 @@ impl Controller {
         ];
         warnings.into_iter().filter_map(|(kind, what)| Some(kind.note(what?, "tenure venue check"))).collect()
     }
-}
-
-fn rule_notes(venue: &Venue, rules: &Rules) -> Vec<Note> {
-    let id = &venue.id;
-    let note = |what, next: String| NoteKind::RulesDiffer.note(what, next);
-    let mut differing = venue.symbols.iter().filter_map(|(symbol, desk)| {
-        let excesses = match rules.get(symbol)? {
-            Some(rules) => excesses(desk, rules.instrument.as_ref()?),
-            None => vec!["it is not listed there".to_owned()],
-        };
-        (!excesses.is_empty()).then_some((symbol, excesses))
-    });
-    let mut notes = Vec::new();
-    for (symbol, excesses) in differing.by_ref().take(RULE_NOTES_MAX) {
-        let what = format!("the desk's {symbol} differs from the rules of {id}: {}", excesses.join(", "));
-        notes.push(note(what, format!("tenure desk symbols {id} {symbol}")));
-    }
-    if let more @ 1.. = differing.count() {
-        notes.push(note(
-            format!("{more} more symbols differ from the rules of {id}"),
-            format!("tenure desk symbols {id}"),
-        ));
-    }
-    notes
-}
-
-/// Returns each setting by which the desk allows more than the exchange, or names another asset.
-fn excesses(desk: &Instrument, exchange: &Instrument) -> Vec<String> {
-    let settings: [(_, &dyn Display, &dyn Display, _); 7] = [
-        ("base", &desk.base, &exchange.base, desk.base == exchange.base),
-        ("quote", &desk.quote, &exchange.quote, desk.quote == exchange.quote),
-        ("tick", &desk.tick, &exchange.tick, desk.tick.is_multiple_of(exchange.tick)),
-        ("step", &desk.step, &exchange.step, desk.step.is_multiple_of(exchange.step)),
-        (
-            "quantity_min",
-            &desk.quantity_min,
-            &exchange.quantity_min,
-            desk.quantity_min >= exchange.quantity_min,
-        ),
-        (
-            "quantity_max",
-            &desk.quantity_max,
-            &exchange.quantity_max,
-            desk.quantity_max <= exchange.quantity_max,
-        ),
-        (
-            "notional_min",
-            &desk.notional_min,
-            &exchange.notional_min,
-            desk.notional_min >= exchange.notional_min,
-        ),
-    ];
-    let wrong = settings.into_iter().filter(|(.., fits)| !fits);
-    let wrong = wrong.map(|(name, ours, theirs, _)| format!("{name} is {ours} and {theirs} there"));
-    let types = desk
-        .order_types
-        .difference(&exchange.order_types)
-        .map(|it| format!("{} is no order type there", it.as_str()));
-    wrong.chain(types).collect()
 }

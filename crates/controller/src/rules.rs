@@ -1,7 +1,7 @@
 //! Reads the exchange's rules for the desk's symbols while this node leads.
 //!
-//! The reconcilers close halted symbols by them, and `notes.rs` shows where the desk allows more. No order waits for the rules,
-//! and after a failed read the last ones count.
+//! The reconcilers close halted symbols by them, and `rule_differences.rs` shows where the desk differs. No order waits for the
+//! rules, and after a failed read the last ones count.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;

@@ -15,10 +15,10 @@ use std::sync::Arc;
 
 use domain::limits::BALANCE_ASSETS_MAX;
 use domain::orders::table::Row;
-use domain::trading::Total;
 use domain::trading::balance::{BalanceEntry, Balances, Difference};
 use domain::trading::command::TradingAction;
 use domain::trading::venue::Venue;
+use domain::trading::{PositionKey, Total};
 use domain::{Asset, Symbol, level};
 use tokio::time::Instant;
 use venue::ReadError;
@@ -26,6 +26,7 @@ use venue::ReadError;
 use super::statement::{Flows, Statement};
 use super::{Reconciler, own_error};
 use crate::limits::{QUOTE_READS_MAX, SUSPICION_MAX};
+use crate::rule_differences::misnamed_assets;
 
 #[derive(Default)]
 pub(super) struct Suspects {
@@ -93,9 +94,17 @@ impl Reconciler<'_> {
         let (mut verdicts, mut entries, mut raised) = (Verdicts::default(), Vec::new(), Vec::new());
         entries.extend(comparison.changed_balances());
         suspects.assets.retain(|asset, _| statement.balances.contains_key(asset));
+        let misbooked = self.misbooked_assets(venue);
         for asset in statement.balances.keys().filter(|asset| logged.has_room_for(asset)) {
             let suspect = suspects.assets.get(asset);
-            let judgement = comparison.judge(asset, suspect, |it| self.is_read(it, &mut verdicts.to_read));
+            let judgement =
+                match comparison.judge(asset, suspect, |it| self.is_read(it, &mut verdicts.to_read)) {
+                    // An operator who accepted such a finding would book the same coins under both names.
+                    Judgement::Suspect(_) | Judgement::Log(Some(_)) if misbooked.contains(asset) => {
+                        Judgement::Agrees
+                    }
+                    judgement => judgement,
+                };
             verdicts.assets.insert(asset.clone(), comparison.verdict(asset, &judgement));
             match judgement {
                 Judgement::Waits => continue,
@@ -138,6 +147,24 @@ impl Reconciler<'_> {
         };
         let is_logged = self.controller.propose_trading(entries.into_iter().map(record).collect()).await;
         is_logged.then_some(()).ok_or_else(|| own_error("the log did not take the account's balances"))
+    }
+
+    /// Returns both names of each misnamed asset in the symbols that the account has traded. Any other symbol has booked nothing,
+    /// and must not hide a finding.
+    fn misbooked_assets(&self, venue: &Venue) -> BTreeSet<Asset> {
+        let rules = self.handle.site.rules.borrow().clone();
+        let state = self.state();
+        let sums = &state.trading().profits.sums;
+
+        let mut assets = BTreeSet::new();
+        for (symbol, instrument) in &venue.symbols {
+            for misnamed in misnamed_assets(symbol, instrument, &rules) {
+                if PositionKey::rows_in(sums, &self.handle.account, symbol).next().is_some() {
+                    assets.extend([misnamed.in_desk.clone(), misnamed.at_exchange.clone()]);
+                }
+            }
+        }
+        assets
     }
 
     /// Logs the opening balances of an account that has none. They are provisional if it has traded before.

@@ -1,6 +1,7 @@
 //! Three nodes and a simulated exchange in one task, under paused time.
 
 mod answers;
+mod asset_names;
 mod balances;
 mod breaker;
 mod ccxt;

@@ -46,6 +46,7 @@ pub fn effect(cluster: &Diagnosis, problem: &Problem) -> Effect {
         | "orders_restored"
         | "orders_abandoned"
         | "events_interrupted"
+        | "assets_differ"
         | "venue_kind_unknown" => Effect::Harmless,
         "api_key_unusable" | "exchange_unreachable" if is_of_learner() => Effect::Harmless,
         "api_key_unusable" | "exchange_unreachable" => Effect::UnfitNode,
