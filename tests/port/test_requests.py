@@ -245,6 +245,19 @@ class Requests(DeskTest):
         self.addCleanup(source.shutdown)
         return Port(self, self.desk, strategy="other", flags=f"--exchange-url http://127.0.0.1:{source.server_port}")
 
+    def test_exchange_info_has_stricter_rules(self):
+        def set_tick(tick):
+            self.desk.configure(lambda desk: desk["venues"]["sim"]["symbols"]["BTCUSDT"].update(tick=tick))
+
+        def published_tick():
+            filters = self.port.raw("GET", "/api/v3/exchangeInfo?symbol=BTCUSDT", headers=GZIP).body["symbols"][0]["filters"]
+            return next(it["tickSize"] for it in filters if it["filterType"] == "PRICE_FILTER")
+
+        self.addCleanup(set_tick, "0.01")
+        for tick, published in (("0.5", "0.50000000"), ("0.001", "0.01000000")):
+            set_tick(tick)
+            self.assertEqual(published_tick(), published)
+
     def test_market_data_goes_without_key(self):
         port = self.echoing_port()
         target = "/api/v3/ticker?symbols=%5B%22A%22%5D"

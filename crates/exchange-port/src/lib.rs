@@ -16,7 +16,7 @@
 //! | `place`, `quote`, `disowned` | new orders; those by quote quantity; those of which the bot has not learnt |
 //! | `cancel`, `query` | cancels and replacements; queries of orders and trades |
 //! | `cluster`, `view`, `order`, `events` | the strategy's orders as the log has them, and the user data stream |
-//! | `relay`, `public` | balances through the leader; market data from the exchange |
+//! | `relay`, `public`, `rules` | balances through the leader; market data from the exchange; the desk's rules in it |
 //! | `json`, `refusal`, `limits` | Binance's formats and errors; every limit with its reason |
 
 mod cancel;
@@ -36,6 +36,7 @@ mod quote;
 mod refusal;
 mod relay;
 mod routes;
+mod rules;
 mod server;
 mod socket;
 mod start;
@@ -57,6 +58,8 @@ struct Port {
     placements: place::Placements,
     disowned: disowned::Disowned,
     exchange: public::Exchange,
+    /// The rules of the desk's symbols, as they were read last.
+    rules: parking_lot::Mutex<rules::Rules>,
 }
 
 /// Returns the milliseconds since 1970 by this machine's clock, which is also the bot's.

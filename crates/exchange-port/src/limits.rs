@@ -20,6 +20,9 @@ pub(crate) const ORDER_POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// Pause of the work in the background: between two reads of the circuit breaker, and after a failure.
 pub(crate) const BACKGROUND_PAUSE: Duration = Duration::from_secs(1);
 
+/// Time for which `exchangeInfo` waits for the desk's present rules. A failover takes about as long.
+pub(crate) const RULES_WAIT: Duration = Duration::from_secs(1);
+
 /// Time to read the desk and the open orders after a grant. A holder that cannot start must let its standby try.
 pub(crate) const START_TIMEOUT: Duration = Duration::from_secs(30);
 

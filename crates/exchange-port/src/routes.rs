@@ -16,7 +16,8 @@ use crate::relay::ACCOUNT;
 use crate::{Port, now_ms};
 
 use self::Handling::{
-    AllOrders, Cancel, CancelAll, ListenKey, OpenOrders, Place, Public, Query, Relay, Replace, Time, Trades,
+    AllOrders, Cancel, CancelAll, ListenKey, OpenOrders, Place, Public, Query, Relay, Replace, Rules, Time,
+    Trades,
 };
 
 /// Each route: HTTP method, path, method of the WebSocket API, handling, and parameters. Public routes take any parameter.
@@ -42,7 +43,7 @@ const ROUTES: &[Route] = &[
     Route("DELETE", "/api/v3/userDataStream", "userDataStream.stop", ListenKey, &[&["listenKey"]]),
     Route("GET", "/api/v3/time", "time", Time, &[]),
     Route("GET", "/api/v3/ping", "ping", Public, &[]),
-    Route("GET", "/api/v3/exchangeInfo", "exchangeInfo", Public, &[]),
+    Route("GET", "/api/v3/exchangeInfo", "exchangeInfo", Rules, &[]),
     Route("GET", "/api/v3/depth", "depth", Public, &[]),
     Route("GET", "/api/v3/trades", "trades.recent", Public, &[]),
     Route("GET", "/api/v3/historicalTrades", "trades.historical", Public, &[]),
@@ -103,6 +104,8 @@ enum Handling {
     Time,
     /// The port forwards the request to the exchange.
     Public,
+    /// The port forwards the request, and puts the desk's rules into the answer.
+    Rules,
 }
 
 pub(crate) enum Reply {
@@ -168,7 +171,7 @@ impl Port {
     ) -> Result<Reply, Refusal> {
         let Route(_, path, _, handling, listed) = *route;
         let deadline = match handling {
-            Public | Time => Deadline::from_now(),
+            Public | Rules | Time => Deadline::from_now(),
             ListenKey => self.key.check_api_key(proof).map(|()| Deadline::from_now())?,
             // ccxt sends the margin pairs with the API key alone, as Binance allows.
             Relay if path.starts_with("/sapi/v1/margin/") => {
@@ -176,7 +179,7 @@ impl Port {
             }
             _ => Deadline::within(Duration::from_millis(self.key.check(proof, params, now_ms())?)),
         };
-        if handling != Public {
+        if !matches!(handling, Public | Rules) {
             check_names(params, listed)?;
         }
         Ok(match handling {
@@ -205,6 +208,7 @@ impl Port {
             ListenKey => json!({"listenKey": self.key.listen_key}).into(),
             Time => json!({"serverTime": now_ms()}).into(),
             Public => Reply::Raw(self.exchange.read(path, own_parameters(params), accepts_gzip).await?),
+            Rules => Reply::Raw(self.exchange_info(path, own_parameters(params), accepts_gzip).await?),
         })
     }
 }

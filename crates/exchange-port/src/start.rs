@@ -17,7 +17,7 @@ use crate::key::Key;
 use crate::limits::{BACKGROUND_PAUSE, START_TIMEOUT};
 use crate::preset::Access;
 use crate::public::Exchange;
-use crate::{Port, now_ms, server};
+use crate::{Port, now_ms, rules, server};
 
 /// The names under which a port trades, and its ways to the cluster and the exchange.
 #[derive(Clone)]
@@ -51,7 +51,7 @@ pub enum StartError {
 impl Settings {
     /// Checks the settings, so that a standby learns of a mistake long before its grant.
     pub async fn check(&self, client: &Client) -> Result<(), StartError> {
-        let account = self.account_in_desk(client).await?;
+        let account = self.account_in(&desk(client, Deadline::from_now()).await?)?;
         if account.limits.is_none_or(|limits| limits.message_rate.is_none()) {
             tracing::warn!(
                 account = self.account,
@@ -75,10 +75,9 @@ impl Settings {
     }
 
     /// Returns the account, unless the names do not fit the desk.
-    async fn account_in_desk(&self, client: &Client) -> Result<v1::Account, StartError> {
+    fn account_in(&self, desk: &v1::Configuration) -> Result<v1::Account, StartError> {
         let Self { lease, strategy, account, .. } = self;
-        let desk = desk(client, Deadline::from_now()).await?;
-        let found = desk.accounts.into_iter().find(|it| it.id == *account);
+        let found = desk.accounts.iter().find(|it| it.id == *account);
         let fault = match (desk.strategies.iter().find(|it| it.id == *strategy), found) {
             (None, _) => format!("the desk has no strategy {strategy:?}, or the user has no right to it"),
             (_, None) => format!("the desk has no account {account:?}, or the user has no right to it"),
@@ -91,7 +90,7 @@ impl Settings {
             (_, Some(it)) if it.mode() != v1::AccountMode::Gateway => {
                 format!("{account} is a direct account; the exchange port needs a gateway account")
             }
-            (_, Some(account)) => return Ok(account),
+            (_, Some(account)) => return Ok(account.clone()),
         };
         Err(StartError::Desk(fault))
     }
@@ -143,7 +142,9 @@ impl Settings {
         address: SocketAddr,
         token: u64,
     ) -> Result<Arc<Port>, StartError> {
-        let venue = self.account_in_desk(client).await?.venue;
+        let desk = desk(client, Deadline::from_now()).await?;
+        let venue = self.account_in(&desk)?.venue;
+        let rules = rules::of_venue(desk, &venue).into();
         let endpoint = match &self.exchange {
             Some(endpoint) => endpoint.clone(),
             None => exchange_of_nodes(client, &venue)
@@ -162,6 +163,7 @@ impl Settings {
             placements,
             disowned,
             exchange,
+            rules,
         });
         let (watch, serial) = port.load().await?;
         port.view.begin(serial, now_ms());
