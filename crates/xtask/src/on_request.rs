@@ -14,7 +14,7 @@ use crate::runner::{END_TO_END, Environment};
 use crate::{compatibility, libraries, test, tools};
 
 /// Commit of the last release, whose nodes must agree with those of this build.
-const RELEASED: &str = "2736104";
+const RELEASED: &str = "1077e67c";
 
 /// Sends the same requests to a cluster and to redis-server, and compares the replies.
 pub(crate) fn differential(steps: u64, seed: Option<u64>) -> Result<bool> {
@@ -100,6 +100,7 @@ fn build_released() -> Result<PathBuf> {
     let build = sources.join("target");
     let mut cargo = cargo();
     cargo.current_dir(&sources).env("CARGO_TARGET_DIR", &build);
+    // Not `--locked`: the lock file of 0.3.0 lacks three edges between crates that it has, and cargo adds them in this copy.
     if !succeeds(cargo.args(["build", "--release", "--package", "tenure"]))? {
         bail!("the build of the released commit {RELEASED} failed; see the errors above");
     }

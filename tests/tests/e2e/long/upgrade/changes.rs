@@ -1,7 +1,6 @@
-//! Causes everything that the newest feature level applies differently (`domain/src/level.rs`).
+//! Causes many kinds of entries, so that both builds must apply them alike. The caller then compares the digests.
 //!
-//! Below the level each case must end as in the last release, whichever build leads. The caller then compares the digests. From
-//! the level on, each case must show the new behaviour.
+//! The cases of this file end alike at both levels, whichever build leads. `controls.rs` has those that the newest level changes.
 
 use std::time::Duration;
 
@@ -13,7 +12,7 @@ use tests::wait;
 
 use super::desk::{Desk, STUCK, VENUE, WINDOW_MS, symbol};
 
-/// Number of fills that an order keeps below the level.
+/// Number of fills that an order has before the first round adds some.
 const FILLS_BEFORE: usize = 1_024;
 
 /// Number of fills in one report.
@@ -27,13 +26,15 @@ pub(super) struct Round<'a> {
     pub(super) desk: &'a Desk,
     /// Counts from 1.
     pub(super) number: usize,
-    pub(super) new_build_leads: bool,
     pub(super) is_raised: bool,
 }
 
 impl Round<'_> {
     pub(super) async fn run(&self) -> Result<()> {
-        self.forgotten_order().await.context("a forgotten order")?;
+        self.resume().await?;
+        if self.number == 1 {
+            self.forgotten_order().await.context("a forgotten order")?;
+        }
         self.resolutions().await.context("resolutions")?;
         self.cancel_beyond_rate().await.context("a cancel at a used-up message rate")?;
         self.unicode_symbol().await.context("a symbol beyond ASCII")?;
@@ -43,18 +44,13 @@ impl Round<'_> {
         self.futures_kind().await.context("a venue whose kind names futures")?;
         self.exchange_faults().await.context("faults of the exchange")?;
         self.positions().await.context("positions")?;
-        self.many_fills().await.context("many fills")
+        self.many_fills().await.context("many fills")?;
+        self.controls().await.context("risk controls")
     }
 
-    /// Each leader meets the order when it takes over. Below the level it closes the whole account.
+    /// The order closes its symbol until an operator resolves it.
     async fn forgotten_order(&self) -> Result<()> {
         let Desk { trader, forgotten, .. } = self.desk;
-        self.resume().await?;
-        if !self.is_raised {
-            let order = trader.get(*forgotten).await?;
-            ensure!(order["status"] == "OPEN" && !has_flag(&order, "forgotten"), "{order}");
-            return self.wait_account(STUCK, |it| it["reconciled"] == false).await;
-        }
         trader.wait_for(&format!("order get {forgotten}"), |order| has_flag(order, "forgotten")).await?;
         self.wait_account(STUCK, |it| {
             it["reconciled"] == true && it["closed_symbols"][0]["symbol"] == "ETHUSDT"
@@ -76,7 +72,7 @@ impl Round<'_> {
         }
         let resolved = trader.attempt(&resolve(quarantined)).await?;
         let order = trader.get(quarantined).await?;
-        ensure!(has_flag(&order, "quarantined") != self.is_raised, "{order} after {resolved:?}");
+        ensure!(!has_flag(&order, "quarantined"), "{order} after {resolved:?}");
         Ok(())
     }
 
@@ -91,14 +87,11 @@ impl Round<'_> {
         self.desk.authorize(&account, &format!("{account}-first")).await?;
         let order = self.desk.authorize(&account, &format!("{account}-second")).await?;
         let cancel = format!("order cancel {order} --lease desk --token {}", self.desk.token);
-        self.desk.trader.attempt(&cancel).await?.expect(if self.is_raised { 0 } else { 8 }, "LIMIT").map(drop)
+        self.desk.trader.run(&cancel).await.map(drop)
     }
 
     async fn unicode_symbol(&self) -> Result<()> {
-        let changed =
-            self.desk.change(|desk| desk["venues"]["sim"]["symbols"]["币USDT"] = symbol("币")).await;
-        ensure!(changed.is_ok() == self.is_raised, "{changed:?}");
-        Ok(())
+        self.desk.change(|desk| desk["venues"]["sim"]["symbols"]["币USDT"] = symbol("币")).await
     }
 
     /// The window of the order passes while it is committed.
@@ -108,7 +101,7 @@ impl Round<'_> {
         set_window(1).await?;
         let order =
             wait::until(RESUMED_WITHIN, "an order that is too late", || self.order_with("DENIED")).await?;
-        ensure!(order["reason"].to_string().contains("window") == self.is_raised, "{order}");
+        ensure!(order["reason"].to_string().contains("window"), "{order}");
         set_window(WINDOW_MS).await?;
         self.resume().await
     }
@@ -122,8 +115,7 @@ impl Round<'_> {
         trader.place(&terms, "FILLED").await?;
         trader.control("/halt", &json!({ "symbol": name })).await?;
         trader.submit(&format!("{terms} --wait acknowledged")).await?;
-        self.wait_account(ACCOUNT, |it| (it["closed_symbols"][0]["symbol"] == name) == self.is_raised)
-            .await?;
+        self.wait_account(ACCOUNT, |it| it["closed_symbols"][0]["symbol"] == name).await?;
         self.resume().await?;
         let remove = |desk: &mut Value| {
             desk["venues"][VENUE]["symbols"].as_object_mut().expect("it is a table").remove(&name);
@@ -135,7 +127,7 @@ impl Round<'_> {
         let trader = &self.desk.trader;
         let closes_account = async || {
             trader.place(MARKET, "REJECTED").await?;
-            self.wait_account(ACCOUNT, |it| it["reconciled"] != self.is_raised).await
+            self.wait_account(ACCOUNT, |it| it["reconciled"] == false).await
         };
         trader.fail_next_order(refusal("too_many_orders")).await?;
         closes_account().await?;
@@ -155,7 +147,7 @@ impl Round<'_> {
         set_kind("binance-futures").await?;
         let submitted = self.desk.trader.submit(MARKET).await?;
         let is_refused = submitted.stderr.contains("UNRECONCILED") && submitted.stderr.contains("futures");
-        ensure!(is_refused == self.is_raised, "{submitted:?}");
+        ensure!(is_refused, "{submitted:?}");
         set_kind("binance-spot").await?;
         self.resume().await
     }
@@ -173,10 +165,7 @@ impl Round<'_> {
             self.resume().await?;
         }
         trader.control("/firewall", &json!({"block": "connections"})).await?;
-        // The last release does not see this outage.
-        if self.new_build_leads {
-            wait_turn("open").await?;
-        }
+        wait_turn("open").await?;
         trader.submit(&format!("{MARKET} --wait acknowledged")).await?;
         trader.control("/firewall", &json!({"block": "nothing"})).await?;
         self.resume().await
@@ -193,15 +182,13 @@ impl Round<'_> {
         let report =
             json!({"order_id": order, "venue_order_id": format!("u{}", self.number), "fills": fills});
         self.desk.post("orders/report", &json!({ "reports": [report] })).await?;
-        if self.is_raised {
-            let has_fees = |it: &Value| it[0]["fees"]["BTC"].is_string() && it[0]["profit"].is_string();
-            trader.wait_for(&format!("position list --account {ACCOUNT} --symbol BTCUSDT"), has_fees).await?;
-            trader.wait_for(&format!("balance list --account {ACCOUNT}"), |it| it[0].is_object()).await?;
-        }
+        let has_fees = |it: &Value| it[0]["fees"]["BTC"].is_string() && it[0]["profit"].is_string();
+        trader.wait_for(&format!("position list --account {ACCOUNT} --symbol BTCUSDT"), has_fees).await?;
+        trader.wait_for(&format!("balance list --account {ACCOUNT}"), |it| it[0].is_object()).await?;
         Ok(())
     }
 
-    /// All rounds add to one order, so the raised level meets fills that were kept in the old way.
+    /// All rounds add to one order, so each build meets fills that the other has kept.
     async fn many_fills(&self) -> Result<()> {
         let order = self.desk.authorize("east", "many-fills").await?;
         let kept =
@@ -213,8 +200,8 @@ impl Round<'_> {
             let report = json!({"order_id": order, "venue_order_id": "many", "fills": fills});
             self.desk.post("orders/report", &json!({ "reports": [report] })).await?;
         }
-        let (kept, expected) = (kept().await?, if self.is_raised { reported } else { FILLS_BEFORE });
-        ensure!(kept == expected, "{kept} fills instead of {expected}");
+        let kept = kept().await?;
+        ensure!(kept == reported, "{kept} fills instead of {reported}");
         Ok(())
     }
 

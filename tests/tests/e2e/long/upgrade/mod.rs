@@ -4,6 +4,7 @@
 //! The cluster trades on a gateway account all the while, and meets each change of the new level under leaders of both builds.
 
 mod changes;
+mod controls;
 mod desk;
 mod elections;
 mod load;
@@ -49,7 +50,7 @@ const FILLER_BYTES: usize = 60_000;
 const AUDITS: usize = 4_100;
 
 /// Commands of the released build that scripts run, and that must go on working against newer nodes.
-const RELEASED_COMMANDS: [&[&str]; 13] = [
+const RELEASED_COMMANDS: [&[&str]; 17] = [
     &["status"],
     &["history"],
     &["member", "list"],
@@ -60,6 +61,10 @@ const RELEASED_COMMANDS: [&[&str]; 13] = [
     &["mode", "show"],
     &["breaker", "list"],
     &["reconcile", "status"],
+    &["reconcile", "findings"],
+    &["reconcile", "report"],
+    &["position", "list"],
+    &["balance", "list"],
     &["audit", "list"],
     &["upgrade", "status"],
     &["lease", "acquire", "released", "--holder", "a", "--ttl", "1s"],
@@ -106,7 +111,7 @@ fn nodes_upgrade_one_by_one_under_load() {
         }
         let refused = group.cli.run_json(&["upgrade", "finish", "--reason", "too early", "--yes"]).await?;
         let why = refused.expect(6, "REFUSED")?.stderr;
-        ensure!(why.contains("node 2") && why.contains("runs 0.2.0"), "{why}");
+        ensure!(why.contains("node 2") && why.contains("runs 0.3.0"), "{why}");
         let diagnosis = tests::http::get(group.nodes[0].file.http_port(), "/api/v1/cluster").await?.body;
         ensure!(
             diagnosis.contains("versions_differ") && !diagnosis.contains("node_unreachable"),
@@ -182,14 +187,11 @@ impl Group {
         self.desk.turn_to(&self.nodes[through - 1].file);
         let before = self.cli.json(&["status"]).await?;
         let leader = self.nodes.iter().find(|node| before["leader"] == node.file.id).context("a leader")?;
-        let (new_build_leads, is_raised) =
-            (leader.file.binary != self.released, before["level"] == wire::FORMAT_VERSION);
+        let is_raised = before["level"] == wire::FORMAT_VERSION;
         let what = format!("changes at level {} under {}", before["level"], leader.file.binary.display());
         eprintln!("{what}");
-        Round { desk: &self.desk, number: self.rounds, new_build_leads, is_raised }
-            .run()
-            .await
-            .context(what)?;
+        let round = Round { desk: &self.desk, number: self.rounds, is_raised };
+        round.run().await.context(what)?;
         let after = self.agree().await?;
         ensure!(after.leader == Some(leader.file.id), "another node has taken the lead: {after:?}");
         Ok(())
