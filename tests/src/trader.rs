@@ -27,6 +27,8 @@ pub struct Trader {
     pub exchange: Exchange,
     pub cli: Cli,
     pub account: &'static str,
+    /// The `trader` of its orders.
+    pub person: &'static str,
     /// Options that name the lease and its fencing token.
     lease: String,
     orders: AtomicU64,
@@ -59,7 +61,7 @@ impl Trader {
     pub async fn begin(exchange: Exchange, cli: Cli) -> Result<Self> {
         let lease = cli.json(&["lease", "acquire", "manual", "--holder", "test", "--ttl", "30days"]).await?;
         let lease = format!("--lease manual --token {}", lease["token"]);
-        Ok(Self { exchange, cli, account: ACCOUNT, lease, orders: AtomicU64::new(0) })
+        Ok(Self { exchange, cli, account: ACCOUNT, person: "ann", lease, orders: AtomicU64::new(0) })
     }
 
     /// Runs a command line with `-o json`.
@@ -74,7 +76,7 @@ impl Trader {
 
     /// Submits an order under a new key.
     pub async fn submit(&self, terms: &str) -> Result<CommandResult> {
-        let names = format!("--account {} --strategy manual --trader ann", self.account);
+        let names = format!("--account {} --strategy manual --trader {}", self.account, self.person);
         self.attempt(&format!("order submit {names} {} {} {terms}", self.next_key(), self.lease)).await
     }
 

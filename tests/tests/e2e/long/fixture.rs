@@ -15,7 +15,7 @@ use tests::trading::{LogClock, TEST_STOPWATCH};
 use tests::{grpc, suite, wait};
 use wire::v1::StatusRequest;
 
-use super::{fixture_desk, fixture_gateway, fixture_users};
+use super::{fixture_books, fixture_desk, fixture_gateway, fixture_users};
 use crate::parallel::interfaces::formats::{
     self, Counter, DATA, EXPECTED, Expected, Key, Lease, RecordedReply,
 };
@@ -166,10 +166,13 @@ async fn write(data: &Path) -> Result<Expected> {
     expected.leases.pop();
     lease(&mut redis, &mut expected, "venue", "carol").await?;
     let desk = expected.leases[0].token;
-    fixture_desk::open(&cli).await?;
-    let trader = Trader::begin(exchange, cli.clone()).await?;
+    fixture_desk::open(&cli, place).await?;
+    let mut trader = Trader::begin(exchange, cli.clone()).await?;
     let mut closed = fixture_desk::trade(&cli, "first", desk).await?;
     closed.extend(fixture_gateway::trade(&trader).await?);
+    fixture_books::rest_as(&mut trader, "bob").await?;
+    fixture_books::cancel_all(&trader, node.file.http_port(), "bob", "canceled").await?;
+    fixture_books::keep(&trader, node.file.http_port(), "USDT").await?;
     expected.logins = fixture_users::add(&cli, node.file.http_port(), "first").await?;
     days.pass(1)?;
     fixture_desk::archived(&cli, &closed).await?;
@@ -206,6 +209,8 @@ async fn write(data: &Path) -> Result<Expected> {
     everything(&mut redis, &mut expected, "second").await?;
     fixture_desk::trade(&cli, "second", desk).await?;
     fixture_gateway::trade(&trader).await?;
+    fixture_books::rest_as(&mut trader, "carol").await?;
+    fixture_books::keep(&trader, node.file.http_port(), "ETH").await?;
     expected.logins.extend(fixture_users::add(&cli, node.file.http_port(), "second").await?);
     lease(&mut redis, &mut expected, "late", "dave").await?;
     count_on(&mut redis).await?;
@@ -214,13 +219,15 @@ async fn write(data: &Path) -> Result<Expected> {
     let history = cli.json(&["history"]).await?;
     expected.tenures = history.as_array().context("a history is a list")?.clone();
     fixture_gateway::lose_order(&trader, "SUBMIT_UNKNOWN").await?;
+    fixture_books::lose_cancels(&trader).await?;
+    fixture_books::cancel_all(&trader, node.file.http_port(), "carol", "drained").await?;
     for number in 0..UNFINISHED {
         redis.push(&[b"SET", format!("unfinished:{number}").as_bytes(), filler.as_bytes()]);
     }
     redis.flush().await?;
     // Later builds open the directory without the exchange, too.
     let file = NodeFile { settings: SETTINGS.into(), ..node.kill().await? };
-    expected.commands = fixture_desk::printed(file, &cli).await?;
+    fixture_desk::record_output(file, &cli, &mut expected).await?;
     expected.sealed = names(data, "history")?;
     for directory in ["history", "snap", "wal"] {
         ensure!(!names(data, directory)?.is_empty(), "{directory} is empty");

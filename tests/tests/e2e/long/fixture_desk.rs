@@ -1,7 +1,7 @@
 //! Desk of a fixture: its configuration, its switches, and orders in every status that clients can cause.
 
 use std::path::Path;
-use std::time::Duration;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
@@ -9,9 +9,21 @@ use tests::cli::Cli;
 use tests::node::NodeFile;
 use tests::wait;
 
-use crate::parallel::interfaces::formats::{self, Printed};
+use crate::parallel::interfaces::formats::{self, Expected, Fetched, Printed, TradingDay};
 
 const DESK: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../cluster/desk.toml");
+
+/// Limits on the gateway account, whose use shows the counters of the day.
+const LIMITS: &str = r#"
+[strategies.manual.limits]
+position_max = "5"
+daily_notional_max = "1000000"
+daily_loss_max = "50000"
+
+[accounts.main.symbol_limits.BTCUSDT]
+daily_notional_max = "2000000"
+daily_loss_max = "60000"
+"#;
 
 /// Key of an order, its reports (separated by `/`), and the status that follows.
 const REPORTS: [(&str, &str, &str); 11] = [
@@ -40,7 +52,7 @@ const REPORTS: [(&str, &str, &str); 11] = [
 const CLOSED: [&str; 5] = ["filled", "canceled", "expired", "rejected", "never-sent"];
 
 /// Commands whose output is recorded.
-const QUESTIONS: [&str; 9] = [
+const QUESTIONS: [&str; 13] = [
     "config show",
     "kill-switch show",
     "mode show",
@@ -50,16 +62,29 @@ const QUESTIONS: [&str; 9] = [
     "breaker history sim",
     "user list",
     "token list",
+    "position list",
+    "balance list",
+    "balance transfers",
+    "reconcile findings",
 ];
 
 /// Trader whose orders are held by a kill switch.
 const STOPPED: &str = "eve";
 
+/// Upper bound of the time from the last entry of a killed node to the recording of its output.
+const LAST_ENTRY_AGE_S_MAX: u64 = 5;
+
 const ARCHIVED_WITHIN: Duration = Duration::from_secs(60);
 
 /// Configures the desk, and stops one trader, one symbol and, for a while, one venue.
-pub(crate) async fn open(cli: &Cli) -> Result<()> {
-    cli.json(&["config", "apply", DESK, "--reason", "fixture"]).await?;
+pub(crate) async fn open(cli: &Cli, place: &Path) -> Result<()> {
+    let desk = std::fs::read_to_string(DESK)?
+        .replace("# daily_loss_max", "daily_loss_max")
+        .replace("# cancel_after_lease_loss_ms", "cancel_after_lease_loss_ms");
+    let file = place.join("desk.toml");
+    std::fs::write(&file, desk + LIMITS)?;
+    cli.json(&["config", "apply", &file.to_string_lossy(), "--reason", "fixture"]).await?;
+
     run(cli, &format!("kill-switch engage --scope trader:{STOPPED} --yes --reason drill")).await?;
     run(cli, "mode set reduce-only --scope symbol:ETHUSDT --yes --reason drill").await?;
     run(cli, "breaker trip sim --yes --reason drill").await?;
@@ -119,20 +144,28 @@ pub(crate) async fn archived(cli: &Cli, closed: &[String]) -> Result<()> {
     .await
 }
 
-/// Returns the output of the build that wrote the directory, after it has opened a copy. The copy is not part of the
+/// Records the output of the build that wrote the directory, after it has opened a copy. The copy is not part of the
 /// fixture.
-pub(crate) async fn printed(file: NodeFile, cli: &Cli) -> Result<Vec<Printed>> {
+pub(crate) async fn record_output(file: NodeFile, cli: &Cli, expected: &mut Expected) -> Result<()> {
+    let wall_s = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs();
     let copy = file.data.with_file_name("copy");
     copy_all(&file.data, &copy)?;
     let node = NodeFile { data: copy, ..file }.start().await?;
     formats::active(cli).await?;
-    let mut printed = Vec::new();
+
+    let ask =
+        async |question: &str| Printed::run(cli, question.split(' ').map(str::to_owned).collect()).await;
     for question in QUESTIONS {
-        let command = question.split(' ').map(str::to_owned).collect();
-        printed.push(Printed::run(cli, command).await?);
+        expected.commands.push(ask(question).await?.without_use_of_limits());
     }
+    expected.day = Some(TradingDay { wall_s, positions: ask("position list").await? });
+
+    // The period ends before the last kill: the outage that follows lasts until the directory is opened.
+    let past = format!("/api/v1/availability?from_ms=0&to_ms={}", (wall_s - LAST_ENTRY_AGE_S_MAX) * 1000);
+    expected.routes.push(Fetched::get(&node.file, past).await?);
+
     node.kill().await?;
-    Ok(printed)
+    Ok(())
 }
 
 pub(crate) async fn run(cli: &Cli, words: &str) -> Result<Value> {

@@ -1,4 +1,4 @@
-//! HTTP requests of a recording that only an admin sends: upgrades, users, access tokens and the enforcement of rights.
+//! HTTP requests of a recording that only an admin sends: upgrades, members, users, access tokens and the enforcement of rights.
 
 use serde_json::json;
 use tests::replay::HttpExchange;
@@ -22,7 +22,7 @@ const BOT: Token = Token {
 };
 
 pub(super) fn all() -> Vec<HttpExchange> {
-    [upgrade(), users(), tokens(), enforcement(), removals()].concat()
+    [upgrade(), cluster(), users(), tokens(), enforcement(), removals()].concat()
 }
 
 fn upgrade() -> Vec<HttpExchange> {
@@ -30,6 +30,19 @@ fn upgrade() -> Vec<HttpExchange> {
         get("GET /api/v1/upgrade"),
         post("upgrade/finish", json!({"actor": "ann", "reason": "all is well"})),
         post("upgrade/finish", json!({})),
+    ]
+}
+
+fn cluster() -> Vec<HttpExchange> {
+    vec![
+        get("GET /api/v1/members"),
+        post("members/9/promote", json!({})),
+        post("members/1/remove", json!({})),
+        post("leader/transfer", json!({"to": 9})),
+        post("jobs", json!({"kind": "backup", "passed": true, "duration_ms": 1200})),
+        post("jobs", json!({"kind": "none", "passed": true})),
+        get("GET /api/v1/audits?action=none"),
+        get("POST /api/v1/certificates/reload"),
     ]
 }
 

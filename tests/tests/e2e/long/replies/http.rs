@@ -20,8 +20,19 @@ pub(super) fn before_init() -> Vec<HttpExchange> {
 
 /// Requests to the leader of a group of one node.
 pub(super) fn all() -> Vec<HttpExchange> {
-    [health(), leases(), config(), orders(), reports(), limits(), switches(), lists(), bad_requests()]
-        .concat()
+    [
+        health(),
+        leases(),
+        config(),
+        orders(),
+        reports(),
+        limits(),
+        switches(),
+        lists(),
+        books(),
+        bad_requests(),
+    ]
+    .concat()
 }
 
 fn health() -> Vec<HttpExchange> {
@@ -337,6 +348,36 @@ fn lists() -> Vec<HttpExchange> {
         "GET /api/v1/orders?limit=x",
     ];
     requests.into_iter().map(get).collect()
+}
+
+/// Positions, balances and the commands that correct them. No account of this desk has balances.
+fn books() -> Vec<HttpExchange> {
+    let adjust = |other: Value| {
+        let mut body = json!({
+            "account": "bots", "strategy": "btc", "symbol": "BTCUSDT", "by": "0.5", "price": "90", "actor": "ann", "reason": "stock",
+        });
+        body.as_object_mut().expect("it is an object").extend(other.as_object().cloned().unwrap_or_default());
+        post("positions/adjust", body)
+    };
+    let why = || json!({"actor": "ann", "reason": "checked"});
+    vec![
+        get("GET /api/v1/positions?account=bots&strategy=mm&symbol=BTCUSDT"),
+        get("GET /api/v1/positions?account=none"),
+        adjust(json!({})),
+        adjust(json!({"by": "0"})),
+        adjust(json!({"strategy": "none"})),
+        adjust(json!({"reason": ""})),
+        get("GET /api/v1/positions?account=bots&strategy=btc"),
+        get("GET /api/v1/balances"),
+        get("GET /api/v1/transfers"),
+        get("GET /api/v1/findings"),
+        post("findings/7/accept", why()),
+        get("GET /api/v1/reconciliation?account=bots"),
+        post("orders/$o-filled/resolve", why()),
+        post("orders/999999999/resolve", why()),
+        post("kill-switches/account:gateway/engage", json!({"cancel": true})),
+        post("kill-switches/account:gateway/release", why()),
+    ]
 }
 
 fn bad_requests() -> Vec<HttpExchange> {

@@ -3,8 +3,9 @@
 //! `tests/fixtures/formats/N` has the directory of one node, which was killed while it worked, and the expected data. `cargo
 //! xtask fixture N` writes it (`long/fixture.rs`).
 
+use std::ffi::OsString;
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::{Context, Result, ensure};
 use serde::{Deserialize, Serialize};
@@ -58,6 +59,35 @@ pub(crate) struct Expected {
     /// Formats before 4 have no users.
     #[serde(default)]
     pub(crate) logins: Vec<Login>,
+    /// Responses of HTTP routes. Formats before 5 have none.
+    #[serde(default)]
+    pub(crate) routes: Vec<Fetched>,
+    /// Formats before 5 have none.
+    #[serde(default)]
+    pub(crate) day: Option<TradingDay>,
+}
+
+/// Output that holds only in the trading day in which the directory was written.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct TradingDay {
+    /// A time of that day, in seconds since 1970.
+    pub(crate) wall_s: u64,
+    /// Positions with the use of their limits.
+    pub(crate) positions: Printed,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Fetched {
+    pub(crate) path: String,
+    pub(crate) json: Value,
+}
+
+impl Fetched {
+    pub(crate) async fn get(node: &NodeFile, path: String) -> Result<Self> {
+        let response = http::get(node.http_port(), &path).await?;
+        ensure!(response.code == 200, "{path}: {}", response.body);
+        Ok(Self { path, json: serde_json::from_str(&response.body)? })
+    }
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -108,6 +138,22 @@ impl Printed {
         let mut json = ran.await?.expect(0, "")?.json()?;
         forget_wall_times(&mut json);
         Ok(Self { command, json })
+    }
+
+    /// Removes the limits from each position, because the next trading day resets their use.
+    pub(crate) fn without_use_of_limits(mut self) -> Self {
+        for row in self.json.as_array_mut().into_iter().flatten().filter_map(Value::as_object_mut) {
+            row.remove("limits");
+        }
+        self
+    }
+
+    /// Fails unless the command still prints all of this.
+    async fn check(&self, cli: &Cli) -> Result<()> {
+        let Self { command, json } = self;
+        let found = Self::run(cli, command.clone()).await?.json;
+        ensure!(holds_all(&found, json), "{command:?} prints {found} instead of {json}");
+        Ok(())
     }
 }
 
@@ -169,6 +215,23 @@ fn old_formats_open_with_all_data() {
     });
 }
 
+#[test]
+fn day_counters_survive_the_upgrade() {
+    let Some(faketime) = suite::tool("format_days", "TENURE_FAKETIME") else { return };
+    suite::parallel("format_days", async move {
+        let mut compared = 0;
+        for format in std::fs::read_dir(directory())? {
+            let format = format?.path();
+            let Some(day) = read_expected(&format)?.day else { continue };
+            let kept = keeps_day(&format, &day, faketime.clone()).await;
+            kept.with_context(|| format.display().to_string())?;
+            compared += 1;
+        }
+        ensure!(compared > 0, "no fixture has the counters of a day");
+        Ok(())
+    });
+}
+
 /// Returns the directory of all fixtures.
 pub(crate) fn directory() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("fixtures/formats")
@@ -182,12 +245,10 @@ pub(crate) async fn active(cli: &Cli) -> Result<()> {
 
 /// Opens a fixture and checks its data. `unused` is removed first, to show that the rest is enough.
 async fn opens(format: &Path, unused: Option<&str>) -> Result<()> {
-    let mut expected: Expected = serde_json::from_slice(&std::fs::read(format.join(EXPECTED))?)?;
+    let mut expected = read_expected(format)?;
     let ports = Ports::claim()?;
     let place = tempfile::Builder::new().prefix("tenure-e2e-").tempdir()?;
-    let data = place.path().join("node1");
-    let archive = std::fs::File::open(format.join(DATA))?;
-    tar::Archive::new(zstd::Decoder::new(archive)?).unpack(&data)?;
+    let data = unpack(format, place.path())?;
     if let Some(unused) = unused {
         std::fs::remove_dir_all(data.join(unused))?;
     }
@@ -208,6 +269,47 @@ async fn opens(format: &Path, unused: Option<&str>) -> Result<()> {
     drop(node);
     suite::keep_on_failure(place);
     Ok(())
+}
+
+/// Opens a fixture with the wall clock set back to its trading day, and checks the use of its limits at both levels.
+async fn keeps_day(format: &Path, day: &TradingDay, faketime: OsString) -> Result<()> {
+    let ports = Ports::claim()?;
+    let place = tempfile::Builder::new().prefix("tenure-e2e-").tempdir()?;
+    let mut file = NodeFile::new(1, unpack(format, place.path())?, ports.base + 101);
+    let now_s = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs();
+    file.environment = vec![
+        ("LD_PRELOAD".into(), faketime),
+        ("FAKETIME".into(), format!("{:+}s", day.wall_s.cast_signed() - now_s.cast_signed()).into()),
+        ("FAKETIME_DONT_FAKE_MONOTONIC".into(), "1".into()),
+    ];
+    let cli = Cli::new(&[file.api()]);
+
+    let node = file.start().await?;
+    active(&cli).await?;
+    day.positions.check(&cli).await?;
+
+    finish_upgrade(&node).await?;
+    day.positions.check(&cli).await.context("at the newest feature level")?;
+
+    let node = node.kill().await?.start().await?;
+    active(&cli).await?;
+    day.positions.check(&cli).await.context("after a restart at the newest feature level")?;
+
+    drop(node);
+    suite::keep_on_failure(place);
+    Ok(())
+}
+
+fn read_expected(format: &Path) -> Result<Expected> {
+    Ok(serde_json::from_slice(&std::fs::read(format.join(EXPECTED))?)?)
+}
+
+/// Unpacks the data directory of a fixture below `place`, and returns it.
+fn unpack(format: &Path, place: &Path) -> Result<PathBuf> {
+    let data = place.join("node1");
+    let archive = std::fs::File::open(format.join(DATA))?;
+    tar::Archive::new(zstd::Decoder::new(archive)?).unpack(&data)?;
+    Ok(data)
 }
 
 /// Raises the feature level from that of the fixture to the newest, in one step.
@@ -244,9 +346,12 @@ async fn holds(node: &Node, expected: &mut Expected) -> Result<()> {
         let found = RecordedReply::ask(&mut redis, request.clone()).await?.reply;
         ensure!(found == *reply, "{request:?} is answered with {found} instead of {reply}");
     }
-    for Printed { command, json } in &expected.commands {
-        let found = Printed::run(&cli, command.clone()).await?.json;
-        ensure!(holds_all(&found, json), "{command:?} prints {found} instead of {json}");
+    for printed in &expected.commands {
+        printed.check(&cli).await?;
+    }
+    for Fetched { path, json } in &expected.routes {
+        let found = Fetched::get(&node.file, path.clone()).await?.json;
+        ensure!(holds_all(&found, json), "{path} returns {found} instead of {json}");
     }
     for login in &expected.logins {
         ensure!(login.works(&node.file).await? == login.is_valid, "{login:?} no longer holds");

@@ -28,7 +28,7 @@ const LAST_METRIC: &str = "tenure_cluster_failure_tolerance ";
 /// Keys and headers whose values differ in each run or build: ids, tokens, times, addresses and texts for people.
 const VARYING: &str = "api applied at authorized_serial changes client_order_id cluster_id commands_waiting committed http id issued_at \
      last_log level log_bytes message newest_level next order_id peer pid proof purged_index redis remaining_ms retry-after \
-     retry_after_ms revision sentinel serial snapshot_index submitted_at tenure-cluster-id tenure-log-index tenure-serial tenure-term \
+     retry_after_ms revision sentinel serial snapshot_index stage submitted_at tenure-cluster-id tenure-log-index tenure-serial tenure-term \
      term timestamp_ms token updated_at version";
 
 /// Redis commands whose replies contain times, tokens or addresses.
