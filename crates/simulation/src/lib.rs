@@ -10,7 +10,7 @@
 //! Modules in reading order: [`plan`] (what a seed determines), [`run`] (one run, from plan to verdict), `world` (the
 //! nodes) with their `clock`, `disk` and `firewall`, `exchange` (the simulated exchange), `gateway` (sends orders from the elected
 //! node), `nemesis` (fault injection), `replacement` (replaces a lost member), `clients` (the load and its recorded
-//! answers), `invariants` and `openings` (checked between steps), [`judge`] (checkers of the recorded history).
+//! answers) with their `pace`, `invariants` and `openings` (checked between steps), [`judge`] (checkers of the recorded history).
 
 mod clients;
 mod clock;
@@ -22,6 +22,7 @@ mod invariants;
 pub mod judge;
 mod nemesis;
 mod openings;
+mod pace;
 pub mod plan;
 mod replacement;
 pub mod run;

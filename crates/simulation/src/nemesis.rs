@@ -39,6 +39,8 @@ pub(crate) struct Nemesis {
     nodes: BTreeMap<Place, Arc<Node>>,
     /// Time of the next fault.
     next: Duration,
+    /// Time at which a fault last began or ended.
+    changed: Duration,
     /// Time at which the next trap is set for a node that sends an order.
     next_trap: Duration,
     /// Killed processes, and when each restarts.
@@ -77,6 +79,7 @@ impl Nemesis {
             random,
             nodes,
             next: Duration::MAX,
+            changed: Duration::ZERO,
             next_trap: Duration::ZERO,
             dead: BTreeMap::new(),
             gone: BTreeSet::new(),
@@ -135,6 +138,15 @@ impl Nemesis {
         self.next = now + self.plan.fault_interval;
     }
 
+    pub(crate) fn next_fault(&self) -> Duration {
+        self.next
+    }
+
+    /// Returns the time at which a fault last began or ended.
+    pub(crate) fn changed(&self) -> Duration {
+        self.changed
+    }
+
     /// Returns the nodes whose process has ended since the last call.
     pub(crate) fn take_buried(&mut self) -> Vec<Place> {
         std::mem::take(&mut self.buried)
@@ -169,6 +181,7 @@ impl Nemesis {
             {
                 tracing::info!(?fault, at_ms = now.as_millis() as u64, "fault");
                 *self.done.entry(fault).or_default() += 1;
+                self.changed = now;
             }
         }
     }
@@ -266,6 +279,7 @@ impl Nemesis {
         for id in due {
             self.dead.remove(&id);
             sim.bounce(self.nodes[&id].host());
+            self.changed = now;
         }
     }
 
@@ -297,6 +311,7 @@ impl Nemesis {
     }
 
     fn undo(&mut self, sim: &mut Sim<'_>, fault: ActiveFault) {
+        self.changed = sim.elapsed();
         let host = |id: &Place| self.host(*id);
         match fault {
             ActiveFault::Cut(cut) => {

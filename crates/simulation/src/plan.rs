@@ -195,6 +195,16 @@ impl LastingFault {
 pub const SPARES: u64 = 2;
 
 impl Plan {
+    /// Returns the length of a step, which is also the minimum latency of a message. Each step costs CPU time on every host, and
+    /// a slow network needs no fine ones.
+    pub fn tick(&self) -> Duration {
+        Duration::from_millis(match self.latency_max.as_millis() {
+            ..=2 => 1,
+            3..=5 => 2,
+            _ => 4,
+        })
+    }
+
     /// Whether the elected node sends orders.
     pub fn has_gateway(&self) -> bool {
         self.trading.is_some_and(|trading| trading.has_gateway)

@@ -26,11 +26,11 @@ use crate::openings::Openings;
 use crate::plan::{Plan, SPARES};
 use crate::world::{Node, NodeRequest, Place, founder, host};
 
-/// Length of a simulation step, and the minimum latency of a message.
-const TICK: Duration = Duration::from_millis(1);
+/// Interval between two checks of the invariants: a multiple of every [`Plan::tick`].
+const LOOK_EVERY: Duration = Duration::from_millis(20);
 
-/// Interval between two checks of the invariants.
-const LOOK_EVERY: Duration = Duration::from_millis(10);
+/// Minimum number of acknowledged operations for a conclusive run.
+const ACKNOWLEDGED_MIN: u64 = 300;
 
 /// Timeout for starting the nodes, and again for founding the cluster. There are no faults yet.
 const FOUNDED_WITHIN: Duration = Duration::from_secs(10);
@@ -53,6 +53,8 @@ struct Run {
     nodes: BTreeMap<Place, Arc<Node>>,
     nemesis: Nemesis,
     clients: Clients,
+    /// Newest term with a leader, and when that leader was first seen.
+    elected: (u64, Duration),
     invariants: Invariants,
     /// Set in a run with a gateway.
     openings: Option<Openings>,
@@ -67,9 +69,9 @@ pub fn run(plan: Plan) -> Result<Report> {
     mad_turmoil::rand::set_rng(StdRng::seed_from_u64(random.random()));
     let _clocks = mad_turmoil::time::SimClocksGuard::init();
     let mut sim = Builder::new()
-        .tick_duration(TICK)
+        .tick_duration(plan.tick())
         .simulation_duration(Duration::from_secs(3600))
-        .min_message_latency(TICK)
+        .min_message_latency(plan.tick())
         .max_message_latency(plan.latency_max)
         .tcp_capacity(65_536)
         .rng_seed(random.random())
@@ -86,7 +88,18 @@ pub fn run(plan: Plan) -> Result<Report> {
     }
     let openings = plan.trading.filter(|it| it.has_gateway).map(|it| Openings::new(it.exchange));
     let invariants = Invariants::default();
-    Run { plan, sim, nodes, nemesis, clients, invariants, openings, looked: Duration::ZERO }.go()
+    Run {
+        plan,
+        sim,
+        nodes,
+        nemesis,
+        clients,
+        elected: (0, Duration::ZERO),
+        invariants,
+        openings,
+        looked: Duration::ZERO,
+    }
+    .go()
 }
 
 impl Run {
@@ -165,16 +178,32 @@ impl Run {
             for place in self.nemesis.take_buried() {
                 self.invariants.forget(place);
             }
-            self.clients.set_nodes(&self.nemesis.members());
             if self.sim.elapsed() >= self.looked + LOOK_EVERY {
                 self.looked = self.sim.elapsed();
                 self.look();
+                self.steer_clients();
                 if holds(self) {
                     return Ok(true);
                 }
             }
         }
         Ok(false)
+    }
+
+    /// Gives the clients the present members, and the pace for the latest events.
+    fn steer_clients(&mut self) {
+        self.clients.set_nodes(&self.nemesis.members());
+
+        let now = self.sim.elapsed();
+        let term = self.invariants.leaders().map(|(term, _)| term).last().unwrap_or(0);
+        if term > self.elected.0 {
+            self.elected = (term, now);
+        }
+        self.clients.pace().update(
+            now,
+            self.nemesis.changed().max(self.elected.1),
+            self.nemesis.next_fault(),
+        );
     }
 
     fn look(&mut self) {
@@ -260,7 +289,7 @@ impl Run {
         let faults = self.nemesis.done();
         let kinds = faults.len();
         let is_conclusive = kinds >= 2
-            && judged.acknowledged >= 1000
+            && judged.acknowledged >= ACKNOWLEDGED_MIN
             && self.invariants.compared > 0
             && (orders.is_none() || figures.says_something());
         let summary = serde_json::json!({

@@ -34,6 +34,7 @@ use crate::clock::now_ns;
 use crate::judge::messages::MessageRecord;
 use crate::judge::orders::{self as judged, Record};
 use crate::judge::{Call, History, Operation, Outcome, Reply};
+use crate::pace::Pace;
 use crate::plan::Plan;
 use crate::world::{Place, host};
 
@@ -84,6 +85,7 @@ pub(crate) struct Clients {
 
 struct Shared {
     plan: Arc<Plan>,
+    pace: Pace,
     hosts: Mutex<Vec<(u64, String)>>,
     operations: Mutex<Vec<Operation>>,
     acknowledged: AtomicU64,
@@ -150,6 +152,7 @@ impl Clients {
     pub(crate) fn start(plan: &Arc<Plan>, sim: &mut Sim<'static>, random: &mut StdRng) -> Self {
         let shared = Arc::new(Shared {
             plan: plan.clone(),
+            pace: Pace::default(),
             hosts: Mutex::default(),
             operations: Mutex::default(),
             acknowledged: AtomicU64::new(0),
@@ -190,6 +193,10 @@ impl Clients {
         if !hosts.iter().map(|(place, _)| place).eq(places) {
             *hosts = places.iter().map(|place| (*place, host(*place))).collect();
         }
+    }
+
+    pub(crate) fn pace(&self) -> &Pace {
+        &self.shared.pace
     }
 
     pub(crate) fn enter(&self, phase: Phase) {
@@ -259,7 +266,8 @@ impl Client {
                     self.perform(&mut protocol, key, call).await;
                     let faster = if reads_only { READERS_ARE_FASTER } else { 1 };
                     let pause = (self.shared.plan.pause / faster).as_micros() as u64;
-                    sleep(Duration::from_micros(self.random.random_range(0..=2 * pause))).await;
+                    let pause = Duration::from_micros(self.random.random_range(0..=2 * pause));
+                    self.shared.pace.pause(pause).await;
                 }
                 Phase::LastLook => {
                     for (key, call) in protocol.last(&self.shared.plan) {

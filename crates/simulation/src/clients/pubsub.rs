@@ -90,7 +90,7 @@ impl PubSubClients {
                 connection = Some(open);
             }
             self.talk.lock().said.push(PublishedMessage { text, invoked_ns, told });
-            sleep(SPEAKS_EVERY.mul_f64(random.random_range(0.0..2.0))).await;
+            self.shared.pace.pause(SPEAKS_EVERY.mul_f64(random.random_range(0.0..2.0))).await;
         }
     }
 
