@@ -1,19 +1,30 @@
 //! The connections of a node to its peers, behind a firewall that can reject them. To the node, a rejected peer looks like a dead
-//! process: its connections end, and new ones are refused.
+//! process: its connections end, and new ones are refused. The firewall can also stall the data that the node sends on them.
 
+use std::collections::BTreeMap;
 use std::io;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::task::{Context, Poll, Waker};
 
 use consensus::environment::{BoxFuture, Connect, Socket};
 use domain::NodeId;
 use futures_util::StreamExt;
+use parking_lot::Mutex;
+use tokio::io::AsyncWrite;
 use tokio::sync::watch;
 use tokio_util::io::{ReaderStream, StreamReader};
 use turmoil::net::TcpStream;
+use turmoil::net::tcp::OwnedWriteHalf;
+
+/// The stalled peers, each with the tasks that wait to write to it.
+type Stalled = Arc<Mutex<BTreeMap<NodeId, Vec<Waker>>>>;
 
 #[derive(Default)]
 pub(crate) struct Firewall {
     /// The rejected peers, once for each fault that rejects them.
     rejected: watch::Sender<Vec<NodeId>>,
+    stalled: Stalled,
 }
 
 impl Firewall {
@@ -28,11 +39,22 @@ impl Firewall {
             }
         });
     }
+
+    /// Stalls the connections that this node has opened to a peer. Those that the peer has opened still work.
+    pub(crate) fn stall(&self, peer: NodeId) {
+        self.stalled.lock().entry(peer).or_default();
+    }
+
+    pub(crate) fn resume(&self, peer: NodeId) {
+        let waiting = self.stalled.lock().remove(&peer);
+        waiting.into_iter().flatten().for_each(Waker::wake);
+    }
 }
 
 impl Connect for Firewall {
     fn connect(&self, peer: NodeId, address: String) -> BoxFuture<'static, io::Result<Box<dyn Socket>>> {
         let mut rejected = self.rejected.subscribe();
+        let stalled = self.stalled.clone();
         Box::pin(async move {
             if rejected.borrow().contains(&peer) {
                 return Err(io::ErrorKind::ConnectionRefused.into());
@@ -40,7 +62,37 @@ impl Connect for Firewall {
             let (read, write) = TcpStream::connect(address).await?.into_split();
             let cut = Box::pin(async move { drop(rejected.wait_for(|it| it.contains(&peer)).await) });
             let read = StreamReader::new(ReaderStream::new(read).take_until(cut));
+            let write = Outgoing { write, peer, stalled };
             Ok(Box::new(tokio::io::join(read, write)) as Box<dyn Socket>)
         })
+    }
+}
+
+/// Sending half of a connection to a peer.
+struct Outgoing {
+    write: OwnedWriteHalf,
+    peer: NodeId,
+    stalled: Stalled,
+}
+
+impl AsyncWrite for Outgoing {
+    fn poll_write(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        bytes: &[u8],
+    ) -> Poll<io::Result<usize>> {
+        if let Some(waiting) = self.stalled.lock().get_mut(&self.peer) {
+            waiting.push(context.waker().clone());
+            return Poll::Pending;
+        }
+        Pin::new(&mut self.write).poll_write(context, bytes)
+    }
+
+    fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.write).poll_flush(context)
+    }
+
+    fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
+        Pin::new(&mut self.write).poll_shutdown(context)
     }
 }

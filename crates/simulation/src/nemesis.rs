@@ -5,6 +5,7 @@
 //! that ends itself or refuses to start without a fault that explains it is a violation.
 
 mod sending;
+mod stale_follower;
 mod strike;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -51,6 +52,7 @@ pub(crate) struct Nemesis {
     damaged: BTreeMap<Place, String>,
     /// Terms of all nodes when a power cut at the next election was planned.
     before_election: Option<BTreeMap<Place, u64>>,
+    stale_follower: Option<stale_follower::Stage>,
     replacement: Option<Replacement>,
     /// Faults in progress, and when each ends.
     lasting: Vec<(Duration, ActiveFault)>,
@@ -66,6 +68,7 @@ enum ActiveFault {
     Cut(Vec<(Place, Place)>),
     Held(Vec<(Place, Place)>),
     Rejected(Vec<(Place, NodeId)>),
+    Stalled(Place, NodeId),
     Lossy(Place, Place),
     Slow(Place, Place),
     SlowDisk(Place),
@@ -85,6 +88,7 @@ impl Nemesis {
             gone: BTreeSet::new(),
             damaged: BTreeMap::new(),
             before_election: None,
+            stale_follower: None,
             replacement: None,
             lasting: Vec::new(),
             done: BTreeMap::new(),
@@ -160,6 +164,7 @@ impl Nemesis {
     pub(crate) fn turn(&mut self, sim: &mut Sim<'_>) {
         let now = sim.elapsed();
         self.cut_power_of_voters(sim, now);
+        self.advance_stale_follower(sim, now);
         self.bury_the_dead(sim, now);
         self.stop_senders(sim, now);
         self.wake_the_dead(sim, now);
@@ -190,6 +195,7 @@ impl Nemesis {
     pub(crate) fn heal(&mut self, sim: &mut Sim<'_>) {
         self.next = Duration::MAX;
         self.before_election = None;
+        self.stale_follower = None;
         self.set_traps(None);
         for (_, fault) in std::mem::take(&mut self.lasting) {
             self.undo(sim, fault);
@@ -321,6 +327,7 @@ impl Nemesis {
             ActiveFault::Rejected(links) => {
                 links.iter().for_each(|(at, peer)| self.nodes[at].firewall.admit(*peer))
             }
+            ActiveFault::Stalled(at, peer) => self.nodes[&at].firewall.resume(peer),
             ActiveFault::Lossy(a, b) => sim.set_link_fail_rate(host(&a), host(&b), 0.0),
             ActiveFault::Slow(a, b) => {
                 sim.set_link_max_message_latency(host(&a), host(&b), self.plan.latency_max)

@@ -53,11 +53,16 @@ pub enum Fault {
     Reject,
     /// Rejects the connections between the leader and its followers for a moment. It looks dead, and lives.
     FalseSuspicion,
+    /// Pauses the leader before its followers learn of a commit, and keeps one of them behind the next leader.
+    StaleFollower,
 }
 
 impl Fault {
     /// Faults that mislead the failure detector. Each is in half of all runs.
     const MISLEADING: [Self; 2] = [Self::Reject, Self::FalseSuspicion];
+
+    /// Faults that are each in a third of all runs.
+    const OCCASIONAL: [Self; 1] = [Self::StaleFollower];
 
     /// The other faults, of which a run has two to six.
     const COMMON: [Self; 18] = [
@@ -242,6 +247,7 @@ impl Plan {
             trading: Trading::draw(&mut random),
         };
         plan.faults.extend(Fault::MISLEADING.into_iter().filter(|_| random.random()));
+        plan.faults.extend(Fault::OCCASIONAL.into_iter().filter(|_| random.random_ratio(1, 3)));
         plan
     }
 }

@@ -9,6 +9,7 @@ use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom, SliceRandom};
 use turmoil::Sim;
 
+use super::stale_follower::Stage;
 use super::{ActiveFault, FAULT_MS, Nemesis, SUSPICION_MS, draw};
 use crate::plan::Fault;
 use crate::world::{Node, NodeRequest, Place};
@@ -90,6 +91,11 @@ impl Nemesis {
                 let Some(leader) = self.leader() else { return false };
                 let end = now + draw(&mut self.random, SUSPICION_MS);
                 self.reject(both_ways(&[leader], &others(&ids, &[leader])), end)
+            }
+            Fault::StaleFollower if self.stale_follower.is_some() => false,
+            Fault::StaleFollower => {
+                self.stale_follower = Some(Stage::AwaitsCommit);
+                true
             }
             Fault::Loss => {
                 let (a, b) = self.link();
