@@ -9,19 +9,34 @@ use parking_lot::Mutex;
 use rand::rngs::StdRng;
 use rand::seq::IteratorRandom;
 use store::{Changes, FaultyDisk, MemoryState, StateStore, StoredVersion};
+use tokio::sync::watch;
 use tokio::time::sleep;
 
-/// Duration of a sync; the fault `SlowDisk` raises it.
+/// Duration of a sync. The fault `SlowDisk` raises it, and during a `DiskStall` no sync completes.
 #[derive(Default)]
-pub(crate) struct SyncTime(AtomicU64);
+pub(crate) struct SyncTime {
+    duration_us: AtomicU64,
+    stalled_since: watch::Sender<Option<Duration>>,
+}
 
 impl SyncTime {
     pub(crate) fn set(&self, time: Duration) {
-        self.0.store(time.as_micros() as u64, Ordering::Relaxed);
+        self.duration_us.store(time.as_micros() as u64, Ordering::Relaxed);
+    }
+
+    /// Begins a stall, or ends it with `None`.
+    pub(crate) fn set_stalled_since(&self, since: Option<Duration>) {
+        self.stalled_since.send_replace(since);
+    }
+
+    pub(crate) fn stalled_since(&self) -> Option<Duration> {
+        *self.stalled_since.borrow()
     }
 
     pub(crate) async fn wait(&self) {
-        sleep(Duration::from_micros(self.0.load(Ordering::Relaxed))).await;
+        sleep(Duration::from_micros(self.duration_us.load(Ordering::Relaxed))).await;
+        // The sender is in `self`.
+        let _ = self.stalled_since.subscribe().wait_for(Option::is_none).await;
     }
 }
 

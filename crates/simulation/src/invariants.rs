@@ -1,12 +1,13 @@
 //! Invariants that hold at every moment, whatever fails. `run` checks them on every running node between two steps.
 //!
 //! Indices, log time and serials never go back while a process runs, and terms never do. A term has one leader. A
-//! committed entry that a leader knows to be durable on a node stays there. Two nodes at the same serial have the same
-//! digest of their state. A violation is recorded, and the run goes on.
+//! committed entry that a leader knows to be durable on a node stays there. A node confirms no new entry while its disk
+//! stalls. Two nodes at the same serial have the same digest of their state. A violation is recorded, and the run goes on.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
-use consensus::{Replica, Role};
+use consensus::{Replica, Role, Status};
 use domain::{Digest, LogTime, NodeId};
 
 use crate::world::Place;
@@ -22,6 +23,10 @@ pub(crate) struct Invariants {
     terms: BTreeMap<Place, u64>,
     /// Last committed entry that a leader knows to be durable on each node.
     promised: BTreeMap<NodeId, u64>,
+    /// Highest index that any log has had.
+    last_log_max: u64,
+    /// Value of `last_log_max` when a disk began to stall, by node and start of the stall.
+    before_stall: BTreeMap<(NodeId, Duration), u64>,
     /// Last observation of each running process.
     lives: BTreeMap<Place, Observation>,
     /// Number of comparisons between two nodes at the same serial.
@@ -49,8 +54,21 @@ impl Invariants {
         self.lives.remove(&node);
     }
 
+    /// Forgets the stalls that have ended. Call it before the nodes are checked.
+    pub(crate) fn end_stalls(&mut self, lasting: &[(NodeId, Duration)]) {
+        self.before_stall.retain(|stall, _| lasting.contains(stall));
+    }
+
+    /// Notes the stalls that have begun. Call it after all members were checked: none of them has a later entry.
+    pub(crate) fn begin_stalls(&mut self, lasting: &[(NodeId, Duration)]) {
+        for stall in lasting {
+            self.before_stall.entry(*stall).or_insert(self.last_log_max);
+        }
+    }
+
     pub(crate) fn look(&mut self, node: Place, replica: &Replica) {
         let status = replica.status();
+        self.check_stalled_disks(&status);
         let state = replica.local();
         let (now, serial) = (state.now(), state.serial().0);
         let last = self.lives.get(&node).copied();
@@ -106,6 +124,22 @@ impl Invariants {
         }
         if let Some(digest) = digest {
             self.compare(node, serial, digest);
+        }
+    }
+
+    /// Checks that a leader counts no entry as durable on a disk that has stalled since before the entry existed.
+    fn check_stalled_disks(&mut self, status: &Status) {
+        self.last_log_max = self.last_log_max.max(status.last_log);
+
+        for (node, matching) in status.replication.iter().flatten() {
+            let confirmed = matching.unwrap_or(0);
+            let broken = self.before_stall.iter().find(|((at, _), last)| at == node && confirmed > **last);
+            if let Some((&stall, &last)) = broken {
+                self.before_stall.remove(&stall);
+                self.report(format!(
+                    "node {node} confirmed entry {confirmed}, but its disk has stalled since entry {last}"
+                ));
+            }
         }
     }
 

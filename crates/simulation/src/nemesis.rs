@@ -34,6 +34,9 @@ const FAULT_MS: std::ops::Range<u64> = 200..6000;
 /// Duration of a false suspicion: from less than a probe to more than an election.
 const SUSPICION_MS: std::ops::Range<u64> = 1..200;
 
+/// Duration of a disk stall: longer than every timeout of an election, shorter than the 10 s after which a node ends itself.
+const STALL_MS: std::ops::Range<u64> = 2000..8000;
+
 pub(crate) struct Nemesis {
     plan: Arc<Plan>,
     random: StdRng,
@@ -72,6 +75,7 @@ enum ActiveFault {
     Lossy(Place, Place),
     Slow(Place, Place),
     SlowDisk(Place),
+    StalledDisk(Place),
     FullDisk(Place),
 }
 
@@ -214,6 +218,17 @@ impl Nemesis {
         }
     }
 
+    /// Lets time pass without steps. The wall clocks of all nodes leap, and so does the log time, which the leader measures.
+    pub(crate) fn leap(&self, time: Duration) {
+        for node in self.nodes.values() {
+            node.clock.step(time.as_millis() as i64);
+        }
+        // A follower whose monotonic clock leaps would suspect the leader, and elect another before the leap is logged.
+        if let Some(leader) = self.leader() {
+            self.nodes[&leader].clock.leap_monotonic(time);
+        }
+    }
+
     /// Records processes that ended by themselves or whose disk has lost power, and schedules their restart.
     fn bury_the_dead(&mut self, sim: &mut Sim<'_>, now: Duration) {
         for place in self.living() {
@@ -333,6 +348,7 @@ impl Nemesis {
                 sim.set_link_max_message_latency(host(&a), host(&b), self.plan.latency_max)
             }
             ActiveFault::SlowDisk(id) => self.nodes[&id].sync_time.set(self.plan.sync_time),
+            ActiveFault::StalledDisk(id) => self.nodes[&id].sync_time.set_stalled_since(None),
             ActiveFault::FullDisk(id) => self.nodes[&id].directory.disk.set_capacity(u64::MAX),
         }
     }

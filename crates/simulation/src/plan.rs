@@ -35,6 +35,8 @@ pub enum Fault {
     Slow,
     /// Makes the syncs of a disk slow.
     SlowDisk,
+    /// Stalls disks for seconds: no write and no sync completes.
+    DiskStall,
     /// Fails a write or a sync with an error.
     DiskError,
     /// Fills a disk for a while.
@@ -62,7 +64,7 @@ impl Fault {
     const MISLEADING: [Self; 2] = [Self::Reject, Self::FalseSuspicion];
 
     /// Faults that are each in a third of all runs.
-    const OCCASIONAL: [Self; 1] = [Self::StaleFollower];
+    const OCCASIONAL: [Self; 2] = [Self::StaleFollower, Self::DiskStall];
 
     /// The other faults, of which a run has two to six.
     const COMMON: [Self; 18] = [
@@ -115,7 +117,7 @@ pub struct Plan {
     pub sync_time: Duration,
     /// Maximum drift of a node's clock from true time, in parts per million.
     pub drift_ppm_max: i64,
-    /// Trading load, in every other run.
+    /// Trading load, in seven runs of nine. Six of them have a gateway.
     pub trading: Option<Trading>,
 }
 
@@ -134,6 +136,10 @@ pub struct Trading {
     /// Whether the elected node sends the orders of a second account. Without it nobody does.
     pub has_gateway: bool,
     pub exchange: Exchange,
+    /// Whether the cluster cancels the orders of the first strategy when it has lost its lease. Needs a gateway.
+    pub cancels_after_lease_loss: bool,
+    /// Whether the run ends with a leap of a day, after which a small key store evicts the keys of its orders.
+    pub evicts_keys: bool,
 }
 
 /// Size, distance and failures of the exchange.
@@ -215,6 +221,10 @@ impl Plan {
         self.trading.is_some_and(|trading| trading.has_gateway)
     }
 
+    pub fn evicts_keys(&self) -> bool {
+        self.trading.is_some_and(|trading| trading.evicts_keys)
+    }
+
     /// Whether the plan has disk faults after which a node must stop.
     pub fn spoils_disks(&self) -> bool {
         let spoiling = [Fault::TornWrite, Fault::DiskError, Fault::DiskFull, Fault::PowerCut];
@@ -254,16 +264,19 @@ impl Plan {
 
 impl Trading {
     fn draw(random: &mut StdRng) -> Option<Self> {
-        let is_there = random.random_ratio(1, 2);
-        let trading = Self {
+        let is_there = random.random_ratio(7, 9);
+        let mut trading = Self {
             traders: random.random_range(2..=3),
             pause: Duration::from_millis(random.random_range(100..=400)),
             trusts_traders: random.random_ratio(4, 5),
             open_orders_max: random.random_range(5..=20),
             position_max: *["0.02", "0.05", "0.2"].choose(random).expect("it is not empty"),
-            has_gateway: random.random_ratio(2, 3),
+            has_gateway: random.random_ratio(6, 7),
             exchange: Exchange::draw(random),
+            cancels_after_lease_loss: random.random(),
+            evicts_keys: random.random_ratio(1, 3),
         };
+        trading.cancels_after_lease_loss &= trading.has_gateway;
         is_there.then_some(trading)
     }
 }

@@ -9,15 +9,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::{Result, anyhow};
-use domain::Serial;
+use domain::limits::{CANCELS_PER_ORDER_MAX, SETTLED_MS};
 use domain::orders::OrderId;
+use domain::{NodeId, Serial};
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use turmoil::{Builder, Sim};
 
 use crate::clients::{Clients, Phase, RESOLVED_WITHIN, trace};
-use crate::clock::EPOCH_MS;
-use crate::exchange;
+use crate::clock::{EPOCH_MS, LEAP};
 use crate::invariants::Invariants;
 use crate::judge::orders::{self, Figures};
 use crate::judge::{judge, messages};
@@ -25,6 +25,7 @@ use crate::nemesis::Nemesis;
 use crate::openings::Openings;
 use crate::plan::{Plan, SPARES};
 use crate::world::{Node, NodeRequest, Place, founder, host};
+use crate::{coverage, exchange};
 
 /// Interval between two checks of the invariants: a multiple of every [`Plan::tick`].
 const LOOK_EVERY: Duration = Duration::from_millis(20);
@@ -38,6 +39,9 @@ const FOUNDED_WITHIN: Duration = Duration::from_secs(10);
 /// Time after the last fault within which every symbol must open: the longest pause between two questions about an
 /// order, and the proof that it was never placed.
 const OPEN_WITHIN: Duration = Duration::from_secs(90);
+
+/// Capacity of the key store in a run that evicts keys: less than nearly every run has orders.
+const TOMBSTONES_MAX: usize = 16;
 
 /// Result of a run.
 #[derive(Debug)]
@@ -58,7 +62,15 @@ struct Run {
     invariants: Invariants,
     /// Set in a run with a gateway.
     openings: Option<Openings>,
+    watches_openings: bool,
     looked: Duration,
+}
+
+/// Term of each order's authorisation, and serial of its first cancel, by order id.
+#[derive(Default)]
+struct OrderFacts {
+    terms: BTreeMap<u64, u64>,
+    first_cancels: BTreeMap<u64, u64>,
 }
 
 /// Runs a plan from beginning to end. Call it once a process: it replaces the clocks and random numbers of the whole
@@ -67,6 +79,9 @@ pub fn run(plan: Plan) -> Result<Report> {
     let plan = Arc::new(plan);
     let mut random = StdRng::seed_from_u64(plan.seed ^ 0x7e4d_5eed);
     mad_turmoil::rand::set_rng(StdRng::seed_from_u64(random.random()));
+    if plan.evicts_keys() {
+        planted::limit_tombstones(TOMBSTONES_MAX);
+    }
     let _clocks = mad_turmoil::time::SimClocksGuard::init();
     let mut sim = Builder::new()
         .tick_duration(plan.tick())
@@ -97,6 +112,7 @@ pub fn run(plan: Plan) -> Result<Report> {
         elected: (0, Duration::ZERO),
         invariants,
         openings,
+        watches_openings: true,
         looked: Duration::ZERO,
     }
     .go()
@@ -132,12 +148,42 @@ impl Run {
         }
         self.clients.enter(Phase::LastLook);
         trouble.extend(self.wait_for_symbols("a power cut")?);
-        let settling = if self.plan.has_gateway() { RESOLVED_WITHIN } else { Duration::ZERO };
+        // Once for the outcomes of all orders, and once for the last mass cancel.
+        let settling = if self.plan.has_gateway() { 2 * RESOLVED_WITHIN } else { Duration::ZERO };
         let last_look = self.plan.liveness + settling;
         if !self.steps_until(last_look, |run| run.clients.are_done())? {
             trouble.push(format!("the final reads took longer than {last_look:?}"));
         }
-        Ok(self.report(trouble))
+
+        // A day later the orders are no longer in memory.
+        let facts = self.facts_of_orders();
+        if self.plan.evicts_keys() && trouble.is_empty() {
+            trouble.extend(self.next_day()?);
+        }
+        Ok(self.report(trouble, facts))
+    }
+
+    /// Leaps a day, cuts the power while the nodes archive orders and evict keys, and lets a trader repeat its old keys.
+    fn next_day(&mut self) -> Result<Option<String>> {
+        let liveness = self.plan.liveness;
+        let is_logged = |run: &Self| {
+            let mut replicas = run.members().filter_map(|node| node.replica());
+            replicas.any(|replica| replica.local().now() > domain::LogTime::from_ms(SETTLED_MS))
+        };
+        // The exchange stays in the previous day, so symbols are no longer watched.
+        self.watches_openings = false;
+        self.nemesis.leap(LEAP);
+        // If the leader changes first, the leap is lost. The keys are then still in memory, which is correct too.
+        self.steps_until(liveness, is_logged)?;
+
+        self.nemesis.cut_all_power(&mut self.sim);
+        if !self.steps_until(liveness, Self::is_whole)? {
+            return Ok(Some(format!("not converged {liveness:?} after a leap: {}", self.standing())));
+        }
+
+        self.clients.announce_next_day();
+        let is_done = self.steps_until(liveness, |run| run.clients.are_done())?;
+        Ok((!is_done).then(|| format!("repeating the old keys took longer than {liveness:?}")))
     }
 
     fn found(&mut self) -> Result<()> {
@@ -208,13 +254,22 @@ impl Run {
 
     fn look(&mut self) {
         let previous_ms = EPOCH_MS + self.sim.elapsed().saturating_sub(LOOK_EVERY).as_millis() as i64;
+        let stall = |node: &Arc<Node>| node.id().zip(node.sync_time.stalled_since());
+        let stalls: Vec<(NodeId, Duration)> = self.nodes.values().filter_map(stall).collect();
+        self.invariants.end_stalls(&stalls);
+
         for (id, node) in &self.nodes {
             if let Some(replica) = node.replica() {
                 self.invariants.look(*id, &replica);
-                if let Some(openings) = &mut self.openings {
+                if let Some(openings) = self.openings.as_mut().filter(|_| self.watches_openings) {
                     openings.observe(&replica, previous_ms);
                 }
             }
+        }
+
+        // The log of a stopped node may be longer than any that was seen.
+        if !stalls.is_empty() && self.members().all(|node| node.replica().is_some()) {
+            self.invariants.begin_stalls(&stalls);
         }
     }
 
@@ -259,16 +314,21 @@ impl Run {
         self.members().map(one).collect::<Vec<_>>().join("; ")
     }
 
-    /// Returns the term in which each order was authorised, by order id. It comes from the state of a node, because
-    /// clients are not shown the term.
-    fn terms_of_orders(&self) -> BTreeMap<u64, u64> {
-        let Some(replica) = self.members().find_map(|node| node.replica()) else { return BTreeMap::new() };
-        let state = replica.local();
-        let rows = state.orders().before(OrderId(Serial(u64::MAX)), |_| true);
-        rows.filter_map(|row| Some((row.id.0.0, row.authorization?.term))).collect()
+    /// Returns the facts about orders that clients are not shown. They come from the state of a node.
+    fn facts_of_orders(&self) -> OrderFacts {
+        let mut facts = OrderFacts::default();
+        let Some(replica) = self.members().find_map(|node| node.replica()) else { return facts };
+        for row in replica.local().orders().before(OrderId(Serial(u64::MAX)), |_| true) {
+            let id = row.id.0.0;
+            facts.terms.extend(row.authorization.map(|authorization| (id, authorization.term)));
+            // A full list may have lost its first cancel.
+            let first_cancel = row.cancels.first().filter(|_| row.cancels.len() < CANCELS_PER_ORDER_MAX);
+            facts.first_cancels.extend(first_cancel.map(|serial| (id, serial.0)));
+        }
+        facts
     }
 
-    fn report(mut self, mut violations: Vec<String>) -> Report {
+    fn report(mut self, mut violations: Vec<String>, facts: OrderFacts) -> Report {
         violations.extend(self.nemesis.take_violations());
         violations.append(&mut self.invariants.violations);
         let history = self.clients.history();
@@ -279,13 +339,13 @@ impl Run {
         let mut orders = self.clients.orders();
         if let Some((record, _)) = &mut orders {
             record.openings = self.openings.iter().flat_map(Openings::all).collect();
-            record.terms = self.terms_of_orders();
+            (record.terms, record.first_cancels) = (facts.terms, facts.first_cancels);
             record.leaders = self.invariants.leaders().map(|(term, place)| (term, host(place))).collect();
         }
         if let Some((record, desk)) = &orders {
             violations.extend(orders::examine(record, &history, desk).iter().map(ToString::to_string));
         }
-        let figures = orders.as_ref().map(|(record, _)| Figures::of(record)).unwrap_or_default();
+        let figures = orders.as_ref().map(|(record, desk)| Figures::of(record, desk)).unwrap_or_default();
         let faults = self.nemesis.done();
         let kinds = faults.len();
         let is_conclusive = kinds >= 2
@@ -308,6 +368,8 @@ impl Run {
             "messages_heard": talk.heard.iter().map(|heard| heard.texts.len()).sum::<usize>(),
             "orders": figures.counts,
             "orders_refused": figures.refused,
+            "commands": coverage::commands(),
+            "reasons": coverage::reasons(),
             "trace": format!("{:016x}", trace(&history, &talk, orders.as_ref().map(|(record, _)| record))),
             "conclusive": is_conclusive,
             "violations": violations.len(),

@@ -24,6 +24,7 @@ use turmoil::Sim;
 use turmoil::net::{TcpListener, TcpStream};
 
 use crate::clock::NodeClock;
+use crate::coverage;
 use crate::disk::{Directory, SyncTime};
 use crate::firewall::Firewall;
 use crate::gateway::{self, Trap};
@@ -175,6 +176,7 @@ impl Node {
         let clients = listen(REDIS_PORT).await?;
         let replica = Replica::start(self.start(id)).await?;
         self.life.lock().replica = Some(replica.clone());
+        tokio::spawn(coverage::count_commands(replica.clone()));
         let spawn = Arc::new(Tasks(self.sync_time.clone()));
         let controller = self.plan.has_gateway().then(|| gateway::control(self, &replica, spawn));
 

@@ -93,6 +93,8 @@ pub(crate) fn sim(program: &Path, count: u64, first: Option<u64>) -> Result<bool
     let fresh = runs.iter().filter(|run| !old.contains(&run.seed));
     let conclusive = fresh.filter(|run| run.code == Some(0)).count();
     println!("{}", figures(&runs, started));
+    println!("commands that no seed has reached: {}", unreached(&runs, "commands"));
+    println!("reasons for refusals that no seed has reached: {}", unreached(&runs, "reasons"));
     let refused = sums(&runs, "orders_refused");
     let unseen: Vec<&str> = match runs.len() {
         REFUSALS_SEEDS_MIN.. => REFUSALS.into_iter().filter(|it| !refused.contains_key(*it)).collect(),
@@ -200,6 +202,13 @@ fn figures(runs: &[Run], started: Instant) -> Value {
     })
 }
 
+/// Returns the names whose count is 0 in every run.
+fn unreached(runs: &[Run], what: &str) -> String {
+    let names: Vec<String> =
+        sums(runs, what).into_iter().filter(|(_, count)| *count == 0).map(|(name, _)| name).collect();
+    if names.is_empty() { "none".to_owned() } else { names.join(", ") }
+}
+
 /// Sums counts that the summaries list by name.
 fn sums(runs: &[Run], what: &str) -> BTreeMap<String, u64> {
     let mut sums: BTreeMap<String, u64> = BTreeMap::new();
@@ -207,4 +216,21 @@ fn sums(runs: &[Run], what: &str) -> BTreeMap<String, u64> {
         *sums.entry(name.clone()).or_default() += count.as_u64().unwrap_or_default();
     }
     sums
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn unreached_needs_zero_in_every_run() {
+        let run = |set: u64, tick: u64| Run {
+            seed: 0,
+            code: Some(0),
+            summary: serde_json::json!({"commands": {"Flush": 0, "Set": set, "Tick": tick}}),
+            said: String::new(),
+        };
+        assert_eq!(unreached(&[run(0, 1), run(1, 0)], "commands"), "Flush");
+        assert_eq!(unreached(&[run(0, 1)], "commands"), "Flush, Set");
+    }
 }

@@ -10,6 +10,7 @@ use wire::v1;
 use wire::v1::lease_service_client::LeaseServiceClient;
 
 use super::{Answered, Calls, Client, Family, Protocol, grpc, now_ns, returned};
+use crate::coverage;
 use crate::judge::{Call, Lease, NotHeld, Operation, Outcome, Reply};
 use crate::plan::Plan;
 
@@ -78,6 +79,7 @@ impl Protocol for Leases {
 }
 
 fn refused(status: &Status) -> Answered {
+    coverage::count_refusal(status);
     let not_held = |why| {
         let (reply, repeated) = (Reply::NotHeld(why), is_repeated(status));
         Answered::Returned(Outcome::Returned { at_ns: now_ns(), reply, serial: None, index: None, repeated })

@@ -207,6 +207,14 @@ impl Clients {
         self.desk.iter().for_each(|desk| desk.power_cut.notify_one());
     }
 
+    /// Lets a trader repeat the keys of the previous day. [`Clients::are_done`] is false until it has finished.
+    pub(crate) fn announce_next_day(&self) {
+        if let Some(desk) = &self.desk {
+            self.shared.working.fetch_add(1, Ordering::Relaxed);
+            desk.next_day.notify_one();
+        }
+    }
+
     /// Starts the count for [`Clients::is_flowing`].
     pub(crate) fn mark(&self) {
         let acknowledged = self.shared.acknowledged.load(Ordering::Relaxed);
@@ -239,9 +247,13 @@ impl Clients {
     }
 }
 
-async fn trade(desk: Option<Arc<Desk>>, phases: watch::Receiver<Phase>, random: StdRng) {
+async fn trade(desk: Option<Arc<Desk>>, phases: watch::Receiver<Phase>, mut random: StdRng) {
     if let Some(desk) = desk {
-        desk.clone().work(phases, random).await;
+        desk.clone().work(phases, StdRng::from_rng(&mut random)).await;
+        desk.leave();
+
+        desk.next_day.notified().await;
+        orders::old_keys::repeat(&desk, random).await;
         desk.leave();
     }
 }

@@ -10,7 +10,7 @@ use rand::seq::{IndexedRandom, SliceRandom};
 use turmoil::Sim;
 
 use super::stale_follower::Stage;
-use super::{ActiveFault, FAULT_MS, Nemesis, SUSPICION_MS, draw};
+use super::{ActiveFault, FAULT_MS, Nemesis, STALL_MS, SUSPICION_MS, draw};
 use crate::plan::Fault;
 use crate::world::{Node, NodeRequest, Place};
 
@@ -117,6 +117,7 @@ impl Nemesis {
                 self.lasting.push((end, ActiveFault::SlowDisk(one)));
                 true
             }
+            Fault::DiskStall => self.stall_disks(now),
             Fault::DiskFull => {
                 let one = self.any();
                 self.nodes[&one].directory.disk.set_capacity(0);
@@ -151,6 +152,21 @@ impl Nemesis {
                 true
             }
         }
+    }
+
+    /// Stalls the leader's disk, or those of random nodes. One stall follows another, so that a majority mostly works.
+    fn stall_disks(&mut self, now: Duration) -> bool {
+        if self.nodes.values().any(|node| node.sync_time.stalled_since().is_some()) {
+            return false;
+        }
+
+        let victims = if self.random.random() { Vec::from_iter(self.leader()) } else { self.victims() };
+        let end = now + draw(&mut self.random, STALL_MS);
+        for victim in &victims {
+            self.nodes[victim].sync_time.set_stalled_since(Some(now));
+            self.lasting.push((end, ActiveFault::StalledDisk(*victim)));
+        }
+        !victims.is_empty()
     }
 
     /// Kills a process and flips one bit in a file that it wrote.
@@ -193,7 +209,7 @@ impl Nemesis {
     }
 
     /// Returns a node that believes that it leads.
-    fn leader(&self) -> Option<Place> {
+    pub(super) fn leader(&self) -> Option<Place> {
         let leads =
             |place: &Place| self.nodes[place].replica().is_some_and(|it| it.status().role == Role::Leader);
         self.living().into_iter().find(leads)

@@ -2,6 +2,7 @@
 //! come from a model server that keeps the rules or breaks one.
 
 mod build;
+mod desk;
 mod orders;
 mod random;
 mod right;

@@ -41,7 +41,7 @@ fn history() -> History {
     History { operations: vec![grant(FIRST), grant(SECOND)] }
 }
 
-fn wanted(key: &str) -> OrderTerms {
+pub(crate) fn wanted(key: &str) -> OrderTerms {
     OrderTerms {
         strategy: "s1".into(),
         key: key.into(),
@@ -53,13 +53,14 @@ fn wanted(key: &str) -> OrderTerms {
         time_in_force: "GTC".into(),
         quantity: Decimal::ONE,
         price: Some(Decimal::from(100)),
+        reduce_only: false,
         lease: "desk-1".into(),
         token: FIRST,
     }
 }
 
 /// Returns an order whose id is the serial of its authorisation.
-fn shown(id: u64, key: &str) -> OrderView {
+pub(crate) fn shown(id: u64, key: &str) -> OrderView {
     let wanted = wanted(key);
     OrderView {
         id,
@@ -93,12 +94,12 @@ fn asked(shown: OrderView, existing: bool) -> OrderRequest {
     OrderRequest { node: 1, invoked_ns: 4, wanted, replaces: None, got }
 }
 
-fn refused(wanted: OrderTerms, reason: &str) -> OrderRequest {
+pub(crate) fn refused(wanted: OrderTerms, reason: &str) -> OrderRequest {
     let got = CallOutcome::Refused { at_ns: 5, reasons: vec![reason.into()] };
     OrderRequest { node: 1, invoked_ns: 4, wanted, replaces: None, got }
 }
 
-fn entered(shown: &OrderView) -> VenueOrder {
+pub(crate) fn entered(shown: &OrderView) -> VenueOrder {
     VenueOrder {
         account: shown.account.clone(),
         client_order_id: shown.client_order_id.clone(),
@@ -111,6 +112,7 @@ fn entered(shown: &OrderView) -> VenueOrder {
         executed: Decimal::ZERO,
         status: "NEW".into(),
         created_ms: 1050,
+        updated_ms: 1050,
     }
 }
 

@@ -8,7 +8,7 @@ use simulation::judge::orders::{DeskConfiguration, Gateway, OrderRule, Record, e
 const TERM: u64 = 3;
 
 fn desk(may_arrive_late: bool) -> DeskConfiguration {
-    let gateway = Some(Gateway { account: "main".into(), may_arrive_late });
+    let gateway = Some(Gateway { account: "main".into(), may_arrive_late, ..Gateway::default() });
     DeskConfiguration { account: "sim".into(), venue: "sim".into(), limits: None, gateway }
 }
 
@@ -68,6 +68,7 @@ fn right() -> Record {
         executed: Decimal::ZERO,
         status: "NEW".into(),
         created_ms: 1050,
+        updated_ms: 1050,
     });
     record.terms = [(12, TERM)].into();
     record.leaders = [(TERM, "node1".to_owned())].into();

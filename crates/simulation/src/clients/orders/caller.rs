@@ -12,6 +12,7 @@ use tonic::{Code, Response, Status};
 
 use crate::clients::{ANSWER_WITHIN, PAUSE, REPEAT_WITHIN_NS, Shared, grpc};
 use crate::clock::now_ns;
+use crate::coverage;
 use crate::judge::orders::record::CallOutcome;
 
 /// Mean number of calls before it changes to another node.
@@ -128,6 +129,7 @@ impl Caller {
 }
 
 fn fate(status: &Status) -> Fate {
+    coverage::count_refusal(status);
     let reasons: Vec<String> = all_reasons(status).into_iter().map(|(name, _)| name).collect();
     match reason_of(status) {
         Some(_) if !reasons.is_empty() => Fate::Refused(reasons),

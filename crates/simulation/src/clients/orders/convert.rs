@@ -101,7 +101,7 @@ pub(super) fn new_order(wanted: &OrderTerms, hold_ms: u64) -> v1::NewOrder {
         quantity: wanted.quantity.to_string(),
         price: wanted.price.map(|price| price.to_string()),
         stop_price: None,
-        reduce_only: false,
+        reduce_only: wanted.reduce_only,
         lease: wanted.lease.clone(),
         token: wanted.token,
         hold_ms,
@@ -212,6 +212,7 @@ pub(super) fn ledger(value: &Value) -> (Ledger, Vec<v1::OrderReport>) {
             executed: number(&text(&order["executedQty"])),
             status: text(&order["status"]),
             created_ms: order["time"].as_i64().unwrap_or_default(),
+            updated_ms: order["updateTime"].as_i64().unwrap_or_default(),
         });
     }
     ledger.arrived = requests.iter().filter_map(arrived).collect();

@@ -76,6 +76,15 @@ pub(super) async fn control(method: &str, path: &str, body: &str) -> Option<Valu
     }
 }
 
+/// Returns the exchange's ledger.
+pub(super) async fn ledger() -> Value {
+    loop {
+        if let Some(ledger) = control("GET", "/ledger", "").await {
+            return ledger;
+        }
+    }
+}
+
 /// Returns status and body if the answer is complete.
 async fn exchange(port: u16, method: &str, target: &str, body: &str) -> io::Result<(u16, Value)> {
     let mut stream = TcpStream::connect((HOST, port)).await?;

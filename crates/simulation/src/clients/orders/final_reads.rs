@@ -1,5 +1,5 @@
 //! Final reads after trading has ended. They list the orders, read the exchange's ledger, report everything in it to
-//! the log, and list the orders at every node again.
+//! the log, and list the orders at every node again. A mass cancel of all orders comes last.
 
 use std::sync::Arc;
 
@@ -13,7 +13,7 @@ use wire::v1::order_service_client::OrderServiceClient;
 
 use super::caller::Caller;
 use super::operator::{compare, switched};
-use super::{Desk, convert, exchange, settling};
+use super::{Desk, convert, exchange, mass_cancel, settling};
 use crate::judge::orders::record::{Listing, Positions};
 use crate::plan::LastingFault;
 
@@ -41,12 +41,7 @@ pub(super) async fn look(desk: &Arc<Desk>, mut random: StdRng) {
     if desk.plan.has_gateway {
         settling::settle(desk, &mut caller).await;
     }
-    let ledger = loop {
-        if let Some(ledger) = exchange::control("GET", "/ledger", "").await {
-            break ledger;
-        }
-    };
-    let (ledger, truth) = convert::ledger(&ledger);
+    let (ledger, truth) = convert::ledger(&exchange::ledger().await);
     let mut reports = std::mem::take(&mut *desk.outbox.lock());
     let shown: Vec<_> = kept.values().map(|shown| (shown.client_order_id.as_str(), shown)).collect();
     reports.extend(truth.into_iter().filter(|report| {
@@ -75,6 +70,9 @@ pub(super) async fn look(desk: &Arc<Desk>, mut random: StdRng) {
     }
     let breaker_turned = breaker_turned(&mut caller).await;
     let positions = positions(desk, &mut caller).await;
+    if desk.plan.has_gateway {
+        mass_cancel::cancel_all(desk, &mut caller).await;
+    }
     let mut record = desk.record.lock();
     (record.breaker_turned, record.positions) = (breaker_turned, positions);
     (record.kept, record.ends) = (kept, ends);

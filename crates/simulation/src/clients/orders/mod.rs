@@ -4,10 +4,13 @@
 //! [`Desk`] is shared by all of them and keeps the record that `judge/orders` checks.
 
 mod caller;
+mod configuration;
 mod convert;
 mod exchange;
 mod final_reads;
 mod incidents;
+mod mass_cancel;
+pub(super) mod old_keys;
 mod operator;
 mod settling;
 mod trader;
@@ -22,6 +25,7 @@ use tokio::sync::{Notify, watch};
 use wire::v1;
 
 use self::caller::Caller;
+use self::configuration::{DAILY_LOSS_MAX, EXIT_STRATEGY, GUARDED_STRATEGY};
 use self::operator::Operator;
 pub(crate) use self::settling::RESOLVED_WITHIN;
 use self::trader::Trader;
@@ -45,6 +49,8 @@ pub(super) struct Desk {
     configured: watch::Sender<bool>,
     /// Notified when all nodes lose their power.
     pub(super) power_cut: Notify,
+    /// Notified when the cluster is back after the leap of a day.
+    pub(super) next_day: Notify,
 }
 
 /// Order at the exchange.
@@ -66,6 +72,7 @@ impl Desk {
             sent: Mutex::default(),
             configured: watch::channel(false).0,
             power_cut: Notify::new(),
+            next_day: Notify::new(),
         })
     }
 
@@ -82,6 +89,13 @@ impl Desk {
         let gateway = self.plan.has_gateway.then(|| judge::orders::Gateway {
             account: convert::gateway(&self.plan).into(),
             may_arrive_late: self.shared.plan.faults.contains(&Fault::Hold),
+            stuck_symbol: self.plan.exchange.lasting.map(|_| LastingFault::SYMBOL.into()),
+            guarded_strategy: self.plan.cancels_after_lease_loss.then(|| GUARDED_STRATEGY.into()),
+            exit_trader: Some(judge::orders::ExitTrader {
+                strategy: EXIT_STRATEGY.into(),
+                daily_loss_max: DAILY_LOSS_MAX.into(),
+                may_begin_day: self.shared.plan.faults.contains(&Fault::ClockStep),
+            }),
         });
         judge::orders::DeskConfiguration {
             account: convert::ACCOUNT.into(),
@@ -99,8 +113,9 @@ impl Desk {
             (0..self.plan.traders).map(|at| Trader::new(self.clone(), first + at, at, draw())).collect();
         let operator = Operator::new(self.clone(), draw());
         let closing = draw();
+        let exit_trader = Trader::for_exits(self.clone(), first + self.plan.traders, draw());
         let work = traders.into_iter().map(|trader| trader.work(phases.clone()));
-        tokio::join!(join_all(work), operator.work(phases.clone()));
+        tokio::join!(join_all(work), operator.work(phases.clone()), exit_trader.trade_exits(phases.clone()));
         final_reads::look(&self, closing).await;
     }
 

@@ -11,17 +11,17 @@ use serde_json::json;
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 use tonic::transport::Channel;
-use venue_sim::engine::Symbol;
 use wire::v1;
 use wire::v1::config_service_client::ConfigServiceClient;
 
 use super::caller::Caller;
+use super::configuration::configuration;
 use super::convert::{ACCOUNT, VENUE, gateway};
-use super::{Alive, Desk, exchange, incidents, is_on};
+use super::{Alive, Desk, exchange, incidents, is_on, mass_cancel};
 use crate::clients::Phase;
 use crate::clock::now_ns;
 use crate::judge::orders::record::{ActiveSwitches, CallOutcome, Subject, Switch, SwitchKind};
-use crate::plan::{Plan, SPARES, Trading};
+use crate::plan::{Plan, SPARES};
 use crate::world::{Place, host};
 
 /// Pause between two actions in milliseconds: short enough for some dozen switches a run, long enough that most of it
@@ -61,6 +61,7 @@ impl Operator {
                 sleep(Duration::from_millis(self.random.random_range(CALM_MS))).await;
                 match self.random.random_range(0..5) {
                     0 => self.look().await,
+                    1 if desk.plan.has_gateway => self.cancel_in_mass().await,
                     _ => self.switch_for_a_while().await,
                 }
             }
@@ -101,22 +102,39 @@ impl Operator {
         ]
         .choose(&mut self.random)
         .expect("it is not empty");
-        let subjects = [
-            Subject::All,
-            Subject::Venue(VENUE.into()),
-            Subject::Account(ACCOUNT.into()),
-            Subject::Strategy("s1".into()),
-            Subject::Trader("trader1".into()),
-            Subject::Symbol("BTCUSDT".into()),
-        ];
         let subject = match what {
             SwitchKind::Breaker => Subject::Venue(VENUE.into()),
-            _ => subjects.choose(&mut self.random).expect("it is not empty").clone(),
+            _ => self.any_subject(),
         };
         self.switch(what, &subject, true).await;
         sleep(Duration::from_millis(self.random.random_range(SWITCHED_MS))).await;
         // Repeated until it is certain: a switch that stays on would prove nothing more.
         while !self.switch(what, &subject, false).await {}
+    }
+
+    /// Engages a kill switch that cancels orders, watches its progress for a while, and releases it.
+    async fn cancel_in_mass(&mut self) {
+        let subject = self.any_subject();
+        let mut mass_cancel = mass_cancel::engage(&self.desk, &mut self.caller, subject.clone()).await;
+        mass_cancel::watch(&mut self.caller, &mut mass_cancel).await;
+
+        while !self.switch(SwitchKind::Kill, &subject, false).await {}
+        let mut record = self.desk.record.lock();
+        mass_cancel.released = record.switches.last().and_then(|release| release.got.answer().copied());
+        record.mass_cancels.push(mass_cancel);
+    }
+
+    fn any_subject(&mut self) -> Subject {
+        let subjects = [
+            Subject::All,
+            Subject::Venue(VENUE.into()),
+            Subject::Account(ACCOUNT.into()),
+            Subject::Account(gateway(&self.desk.plan).into()),
+            Subject::Strategy("s1".into()),
+            Subject::Trader("trader1".into()),
+            Subject::Symbol("BTCUSDT".into()),
+        ];
+        subjects.choose(&mut self.random).expect("it is not empty").clone()
     }
 
     /// Sets a switch. Returns whether it is known to be done.
@@ -148,9 +166,9 @@ async fn set(
             let request = v1::SetKillSwitchRequest {
                 subject,
                 engaged: on,
-                cancel: false,
                 reason: reason(),
                 request_id,
+                ..Default::default()
             };
             client.set_kill_switch(request).await?.into_inner().header
         }
@@ -198,7 +216,7 @@ pub(super) fn compare(desk: &Desk, node: u64, shown: v1::ShowResponse) {
     }
 }
 
-fn to_wire(subject: &Subject) -> v1::Subject {
+pub(super) fn to_wire(subject: &Subject) -> v1::Subject {
     let (scope, name) = match subject {
         Subject::All => (v1::Scope::All, ""),
         Subject::Venue(name) => (v1::Scope::Venue, name.as_str()),
@@ -221,59 +239,8 @@ fn from_wire(subject: v1::Subject) -> Subject {
     }
 }
 
-fn reason() -> Option<v1::Reason> {
+pub(super) fn reason() -> Option<v1::Reason> {
     Some(v1::Reason { actor: "operator".into(), text: "simulation".into() })
-}
-
-/// Returns the configuration as a node shows it, with no value left to a default.
-fn configuration(plan: &Trading) -> v1::Configuration {
-    let order_types = [v1::OrderType::Limit, v1::OrderType::LimitMaker, v1::OrderType::Market];
-    let instrument = |symbol: Symbol| v1::Instrument {
-        symbol: symbol.name,
-        base: symbol.base,
-        quote: symbol.quote,
-        tick: symbol.price.step.to_string(),
-        step: symbol.lot.step.to_string(),
-        quantity_min: symbol.lot.min.to_string(),
-        quantity_max: "9000".into(),
-        notional_min: "5".into(),
-        order_types: order_types.iter().map(|it| (*it).into()).collect(),
-        reference_price: Some(symbol.opening_price.to_string()),
-        contract_size: Some("1".into()),
-    };
-    let mut symbols: Vec<_> = Symbol::many(plan.exchange.symbols).into_iter().map(instrument).collect();
-    symbols.sort_by(|one, other| one.symbol.cmp(&other.symbol));
-    let limits = plan.trusts_traders.then(|| v1::Limits {
-        open_orders_max: Some(plan.open_orders_max),
-        position_max: Some(plan.position_max.into()),
-        ..v1::Limits::default()
-    });
-    let account = |id: &str, mode: v1::AccountMode, limits: Option<v1::Limits>| v1::Account {
-        id: id.into(),
-        venue: VENUE.into(),
-        mode: mode.into(),
-        window_ms: Some(2000),
-        trust_bot_reports: plan.trusts_traders && mode == v1::AccountMode::Direct,
-        reconciliation: Some(mode == v1::AccountMode::Gateway),
-        limits: Some(limits.unwrap_or_default()),
-        ..v1::Account::default()
-    };
-    let strategy = |number: u32| v1::Strategy {
-        id: format!("s{number}"),
-        accounts: vec![gateway(plan).into(), ACCOUNT.into()],
-        lease: format!("desk-{number}"),
-        limits: Some(v1::Limits::default()),
-        ..v1::Strategy::default()
-    };
-    v1::Configuration {
-        venues: vec![v1::Venue { id: VENUE.into(), kind: "binance-spot".into(), symbols }],
-        accounts: vec![
-            account(gateway(plan), v1::AccountMode::Gateway, None),
-            account(ACCOUNT, v1::AccountMode::Direct, limits),
-        ],
-        strategies: vec![strategy(1), strategy(2)],
-        day_offset_minutes: 0,
-    }
 }
 
 /// Returns the failures of the exchange: lost requests and lost answers.

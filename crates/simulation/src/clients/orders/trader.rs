@@ -1,6 +1,7 @@
 //! Trader: takes the lease of its strategy and makes one request after another under it, sometimes under a lease that
 //! it has lost.
 
+mod exits;
 mod gateway;
 mod requests;
 mod sending;
@@ -16,12 +17,13 @@ use tokio::sync::watch;
 use tokio::time::sleep;
 
 use super::caller::Caller;
+use super::configuration::GUARDED_STRATEGY;
 use super::convert::ACCOUNT;
 use super::{Desk, is_on};
 use crate::clients::lease::Leases;
 use crate::clients::redis::Redis;
 use crate::clients::{Client, Phase};
-use crate::clock::now_ns;
+use crate::clock::{now_ns, true_ms};
 use crate::judge::Call;
 use crate::judge::orders::record::OrderTerms;
 
@@ -30,6 +32,14 @@ const TTL_MS: std::ops::Range<u64> = 500..4000;
 
 /// Length of a stall in milliseconds, during which others can take over.
 const STALL_MS: std::ops::Range<u64> = 500..3500;
+
+/// Period in which all traders of a strategy with `cancel_after_lease_loss_ms` are down once, and the end of it in which they
+/// are: longer than most leases and the delay together.
+const OUTAGE_PERIOD_MS: u64 = 20_000;
+const OUTAGE_MS: u64 = 4_500;
+
+/// Age of the timestamp in a new key. No step of a wall clock makes it a time in the future, and a day later it is still valid.
+const KEY_AGE_MS: i64 = 12 * 60 * 60 * 1000;
 
 /// Maximum number of keys remembered for a repeated request.
 const KEYS_REMEMBERED: usize = 30;
@@ -104,6 +114,9 @@ impl Trader {
     }
 
     async fn turn(&mut self) {
+        if self.is_down() {
+            return;
+        }
         if self.random.random_ratio(1, 3) {
             self.tell_some().await;
         }
@@ -124,6 +137,11 @@ impl Trader {
             94..=97 => self.renew(held.token).await,
             _ => sleep(Duration::from_millis(self.random.random_range(STALL_MS))).await,
         }
+    }
+
+    fn is_down(&self) -> bool {
+        let is_guarded = self.desk.plan.cancels_after_lease_loss && self.strategy == GUARDED_STRATEGY;
+        is_guarded && now_ns() / 1_000_000 % OUTAGE_PERIOD_MS >= OUTAGE_PERIOD_MS - OUTAGE_MS
     }
 
     /// Returns the lease if it is still valid by the trader's clock, which it sometimes ignores.
@@ -165,9 +183,16 @@ impl Trader {
         }
     }
 
+    /// Returns a new key. Only keys that begin with a timestamp are ever evicted.
+    fn new_key(&mut self) -> String {
+        self.number += 1;
+        let key = format!("{}-{}", self.name, self.number);
+        if self.desk.plan.evicts_keys { format!("{}-{key}", true_ms() - KEY_AGE_MS) } else { key }
+    }
+
     /// Returns a new random order.
     fn want(&mut self, account: &str, token: u64) -> OrderTerms {
-        self.number += 1;
+        let key = self.new_key();
         let symbols = if account == ACCOUNT { &SYMBOLS[..2] } else { &SYMBOLS };
         let (symbol, middle, places) = *symbols.choose(&mut self.random).expect("it is not empty");
         let is_buy = self.random.random::<bool>();
@@ -183,7 +208,7 @@ impl Trader {
         };
         let wanted = OrderTerms {
             strategy: self.strategy.clone(),
-            key: format!("{}-{}", self.name, self.number),
+            key,
             account: account.to_owned(),
             trader: self.name.clone(),
             symbol: symbol.to_owned(),
@@ -192,6 +217,7 @@ impl Trader {
             time_in_force: time_in_force.to_owned(),
             quantity: Decimal::new(self.random.random_range(2..=20), places),
             price: price.map(Decimal::from),
+            reduce_only: false,
             lease: self.lease.clone(),
             token,
         };

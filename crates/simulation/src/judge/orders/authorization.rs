@@ -31,6 +31,16 @@ pub(super) fn examine(record: &Record, history: &History, desk: &DeskConfigurati
     wrong
 }
 
+/// Returns a violation if an order that reduces no position was authorised in the mode reduce-only.
+pub(super) fn entry_in_reduce_only(
+    record: &Record,
+    entry: &OrderView,
+    desk: &DeskConfiguration,
+) -> Option<OrderViolation> {
+    let spans = spans(&record.switches);
+    switched(entry, entry.authorized_serial?, &spans, desk, |what| what == SwitchKind::ReduceOnly)
+}
+
 /// Authorised order or cancel.
 struct Act<'a> {
     what: &'a str,
@@ -148,24 +158,24 @@ fn switched(
 }
 
 /// Names by which a switch can cover an order.
-struct Names<'a> {
+pub(super) struct Names<'a> {
     account: &'a str,
     strategy: &'a str,
     trader: &'a str,
     symbol: &'a str,
 }
 
-fn of_shown(shown: &OrderView) -> Names<'_> {
+pub(super) fn of_shown(shown: &OrderView) -> Names<'_> {
     let OrderView { account, strategy, trader, symbol, .. } = shown;
     Names { account, strategy, trader, symbol }
 }
 
-fn of_wanted(wanted: &OrderTerms) -> Names<'_> {
+pub(super) fn of_wanted(wanted: &OrderTerms) -> Names<'_> {
     let OrderTerms { account, strategy, trader, symbol, .. } = wanted;
     Names { account, strategy, trader, symbol }
 }
 
-fn covers(subject: &Subject, names: &Names<'_>, desk: &DeskConfiguration) -> bool {
+pub(super) fn covers(subject: &Subject, names: &Names<'_>, desk: &DeskConfiguration) -> bool {
     match subject {
         Subject::All => true,
         // All accounts are at one venue.

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::record::{CallOutcome, Record};
+use super::{DeskConfiguration, cancels};
 
 /// Minimum numbers of orders that must be authorised, and that must enter the exchange, for a conclusive run. Where
 /// wall clocks are stepped, most orders arrive there outside of their time.
@@ -18,10 +19,16 @@ pub struct Figures {
 }
 
 impl Figures {
-    pub fn of(record: &Record) -> Self {
-        let Record { asked, cancels, told, switches, ledger, .. } = record;
+    pub fn of(record: &Record, desk: &DeskConfiguration) -> Self {
+        let Record { asked, cancels, told, switches, ledger, key_probes: probes, .. } = record;
         let answered = || asked.iter().filter_map(|asked| asked.got.answer());
         let all = record.orders();
+        let exit_trader = desk.gateway.as_ref().and_then(|gateway| gateway.exit_trader.as_ref());
+        let of_exit_trader = || {
+            asked.iter().filter(|asked| exit_trader.is_some_and(|it| it.strategy == asked.wanted.strategy))
+        };
+        let answered_exits =
+            of_exit_trader().filter(|asked| !asked.wanted.is_buy && asked.got.answer().is_some()).count();
         let counts = [
             ("asked", asked.len()),
             ("unknown", asked.iter().filter(|asked| matches!(asked.got, CallOutcome::Unknown)).count()),
@@ -36,6 +43,11 @@ impl Figures {
             ("cancels", cancels.iter().filter(|cancel| cancel.got.answer().is_some()).count()),
             ("reports", told.iter().filter(|told| told.got.answer().is_some()).count()),
             ("switches", switches.iter().filter(|switch| switch.on && switch.got.answer().is_some()).count()),
+            ("mass_cancels", record.mass_cancels.iter().filter(|it| it.finished_ms.is_some()).count()),
+            ("lease_loss_cancels", cancels::after_lease_loss(record, desk)),
+            ("exits", answered_exits),
+            ("refused_for_loss", of_exit_trader().filter(|asked| asked.got.is_refused_for("LIMIT")).count()),
+            ("evicted_keys", probes.iter().filter(|probe| probe.got.is_refused_for("KEY_TOO_OLD")).count()),
         ];
         let mut refused = BTreeMap::new();
         for asked in asked {

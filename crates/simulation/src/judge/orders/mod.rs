@@ -4,12 +4,16 @@
 //! Nothing here knows `domain`. Serial, token and evidence of each answer are checked against all other answers. In
 //! reading order: [`record`] (the recorded events), then the checkers, each of which works alone: `names` (a key stands
 //! for one order), `authorization` (authorisation: tokens and switches), `limits`, `durability` (acknowledged data is never lost),
-//! `ledger` (the log against the ledger), `sending` (requests of the elected node), `opening` (symbols after a take-over).
+//! `ledger` (the log against the ledger), `sending` (requests of the elected node), `opening` (symbols after a take-over),
+//! `cancels` (mass cancels and lost leases), `exits` (reducing orders and the daily loss), `eviction` (keys in a full key store).
 //!
 //! A check never accuses on doubt: where an unknown outcome allows two possibilities, it assumes the correct one.
 
 mod authorization;
+mod cancels;
 mod durability;
+mod eviction;
+mod exits;
 mod figures;
 mod ledger;
 mod limits;
@@ -21,6 +25,7 @@ mod sending;
 use std::fmt;
 
 use super::history::History;
+pub use exits::FEE_RATE;
 pub use figures::Figures;
 pub use record::Record;
 pub(crate) use sending::is_settled;
@@ -38,11 +43,25 @@ pub struct DeskConfiguration {
 }
 
 /// Account whose orders the elected node sends.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Gateway {
     pub account: String,
     /// Whether the network may delay a request for longer than its window.
     pub may_arrive_late: bool,
+    /// Symbol with a lasting fault, whose orders cannot be canceled.
+    pub stuck_symbol: Option<String>,
+    /// Strategy with `cancel_after_lease_loss_ms`.
+    pub guarded_strategy: Option<String>,
+    pub exit_trader: Option<ExitTrader>,
+}
+
+/// Strategy that trades one symbol, one order after the other, and has no limit but its daily loss.
+#[derive(Clone, Debug)]
+pub struct ExitTrader {
+    pub strategy: String,
+    pub daily_loss_max: rust_decimal::Decimal,
+    /// Whether a step of a wall clock may begin a new trading day.
+    pub may_begin_day: bool,
 }
 
 /// Limits of an account.
@@ -101,6 +120,18 @@ pub enum OrderRule {
     Unresolved,
     /// opening: a symbol took orders before the log had the outcome and the fills of its earlier orders.
     OpenedEarly,
+    /// cancels: an order is open at the exchange after a mass cancel, or after its strategy has lost the lease.
+    LeftOpen,
+    /// cancels: the cluster canceled an order without a request, a mass cancel or a lost lease.
+    CanceledWithoutReason,
+    /// exits: an order that reduces the position was refused by a control that must let it pass.
+    ExitRefused,
+    /// exits: an order that does not reduce the position passed a control that lets only exits pass.
+    EntryPassed,
+    /// eviction: a used key was taken for a new one.
+    KeyForgotten,
+    /// eviction: a new key was refused as too old.
+    NewKeyRefused,
 }
 
 /// Runs all checkers. `history` shows which tokens were granted.
@@ -112,6 +143,9 @@ pub fn examine(record: &Record, history: &History, desk: &DeskConfiguration) -> 
     wrong.extend(ledger::examine(record, desk));
     wrong.extend(desk.gateway.iter().flat_map(|gateway| sending::examine(record, gateway)));
     wrong.extend(opening::examine(record));
+    wrong.extend(cancels::examine(record, desk));
+    wrong.extend(exits::examine(record, desk));
+    wrong.extend(eviction::examine(record));
     wrong
 }
 
@@ -143,6 +177,12 @@ impl OrderRule {
             Self::SentByAnother => "sent by a node that did not lead",
             Self::Unresolved => "unresolved",
             Self::OpenedEarly => "opened too early",
+            Self::LeftOpen => "left open",
+            Self::CanceledWithoutReason => "canceled without reason",
+            Self::ExitRefused => "exit refused",
+            Self::EntryPassed => "entry passed",
+            Self::KeyForgotten => "used key forgotten",
+            Self::NewKeyRefused => "new key refused",
         }
     }
 }

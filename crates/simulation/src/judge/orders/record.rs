@@ -31,6 +31,34 @@ pub struct Record {
     pub openings: Vec<Opening>,
     /// Number of incidents at the exchange.
     pub incidents: usize,
+    pub mass_cancels: Vec<MassCancel>,
+    /// Orders at the exchange after the mass cancel with which a run ends.
+    pub after_last_mass_cancel: Vec<VenueOrder>,
+    /// Serial of the first cancel of each order, by order id.
+    pub first_cancels: BTreeMap<u64, u64>,
+    pub key_probes: Vec<KeyProbe>,
+}
+
+/// Kill switch that also cancels the orders of its scope.
+#[derive(Clone, Debug)]
+pub struct MassCancel {
+    pub subject: Subject,
+    /// Serial of the command. `None`: it was not acknowledged, and may have run at any time.
+    pub engaged: Option<u64>,
+    /// Serial of its acknowledged release.
+    pub released: Option<u64>,
+    /// Time at which a node had reported all orders as closed, by the exchange's clock.
+    pub finished_ms: Option<i64>,
+}
+
+/// Request for an order after the key store has evicted keys.
+#[derive(Clone, Debug)]
+pub struct KeyProbe {
+    pub key: String,
+    /// Id of the order that has used the key. `None`: the key is new.
+    pub used_by: Option<u64>,
+    /// Outcome, with the id of the order in the answer.
+    pub got: CallOutcome<u64>,
 }
 
 /// The first moment of a term at which a symbol of the gateway account was seen to take orders.
@@ -64,6 +92,7 @@ pub struct OrderTerms {
     pub time_in_force: String,
     pub quantity: Decimal,
     pub price: Option<Decimal>,
+    pub reduce_only: bool,
     pub lease: String,
     pub token: u64,
 }
@@ -255,6 +284,14 @@ pub struct VenueOrder {
     pub status: String,
     /// Creation time by the exchange's clock.
     pub created_ms: i64,
+    /// Time of its last change, by the same clock.
+    pub updated_ms: i64,
+}
+
+impl VenueOrder {
+    pub fn is_open(&self) -> bool {
+        matches!(self.status.as_str(), "NEW" | "PARTIALLY_FILLED")
+    }
 }
 
 impl SwitchKind {

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::record::{Ledger, Listing, OrderView, Record, VenueRequest};
-use super::{DeskConfiguration, Gateway, OrderRule, OrderViolation, ledger};
+use super::{DeskConfiguration, Gateway, OrderRule, OrderViolation, cancels, ledger};
 
 /// Statuses with a pending outcome of the order or of its cancel.
 const UNRESOLVED: [&str; 3] = ["SUBMITTING", "SUBMIT_UNKNOWN", "PENDING_CANCEL"];
@@ -73,11 +73,13 @@ fn unresolved<'a>(listing: &'a Listing, gateway: &Gateway) -> impl Iterator<Item
     of_account.filter(|shown| UNRESOLVED.contains(&shown.status.as_str()) || shown.has("fills_pending"))
 }
 
-/// Whether the log shows every order of the gateway account as the exchange has it.
+/// Whether the log shows every order of the gateway account as the exchange has it, and no lost lease leaves one to cancel.
 pub(crate) fn is_settled(ledger: &Ledger, listing: &Listing, desk: &DeskConfiguration) -> bool {
     let Some(gateway) = &desk.gateway else { return true };
     let (mut ledger, mut listing) = (ledger.clone(), listing.clone());
     ledger.orders.retain(|entered| entered.account == gateway.account);
     listing.retain(|_, shown| shown.account == gateway.account);
-    unresolved(&listing, gateway).next().is_none() && ledger::at_the_end(&ledger, 0, &listing).is_empty()
+    unresolved(&listing, gateway).next().is_none()
+        && cancels::abandoned(&ledger, &listing, gateway).is_empty()
+        && ledger::at_the_end(&ledger, 0, &listing).is_empty()
 }

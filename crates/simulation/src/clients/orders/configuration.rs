@@ -1,0 +1,76 @@
+//! Configuration of the simulated desk: its symbols, accounts, strategies and limits.
+
+use venue_sim::engine::Symbol;
+use wire::v1;
+
+use super::convert::{ACCOUNT, VENUE, gateway};
+use crate::plan::Trading;
+
+/// Strategy that has `cancel_after_lease_loss_ms` in some runs.
+pub(super) const GUARDED_STRATEGY: &str = "s1";
+
+/// The shortest delay that a desk can set, so that the pauses of its traders exceed it.
+const LEASE_LOSS_MS: u64 = 1_000;
+
+/// Strategy of the trader in `trader/exits.rs`, and its lease.
+pub(super) const EXIT_STRATEGY: &str = "s3";
+pub(super) const EXIT_LEASE: &str = "desk-3";
+
+/// The only limit of that strategy, in USDT: the fees of three round trips.
+pub(super) const DAILY_LOSS_MAX: u32 = 7;
+
+/// Returns the configuration as a node shows it, with no value left to a default.
+pub(super) fn configuration(plan: &Trading) -> v1::Configuration {
+    let order_types = [v1::OrderType::Limit, v1::OrderType::LimitMaker, v1::OrderType::Market];
+    let instrument = |symbol: Symbol| v1::Instrument {
+        symbol: symbol.name,
+        base: symbol.base,
+        quote: symbol.quote,
+        tick: symbol.price.step.to_string(),
+        step: symbol.lot.step.to_string(),
+        quantity_min: symbol.lot.min.to_string(),
+        quantity_max: "9000".into(),
+        notional_min: "5".into(),
+        order_types: order_types.iter().map(|it| (*it).into()).collect(),
+        reference_price: Some(symbol.opening_price.to_string()),
+        contract_size: Some("1".into()),
+    };
+    let mut symbols: Vec<_> = Symbol::many(plan.exchange.symbols).into_iter().map(instrument).collect();
+    symbols.sort_by(|one, other| one.symbol.cmp(&other.symbol));
+    let limits = plan.trusts_traders.then(|| v1::Limits {
+        open_orders_max: Some(plan.open_orders_max),
+        position_max: Some(plan.position_max.into()),
+        ..v1::Limits::default()
+    });
+    let account = |id: &str, mode: v1::AccountMode, limits: Option<v1::Limits>| v1::Account {
+        id: id.into(),
+        venue: VENUE.into(),
+        mode: mode.into(),
+        window_ms: Some(2000),
+        trust_bot_reports: plan.trusts_traders && mode == v1::AccountMode::Direct,
+        reconciliation: Some(mode == v1::AccountMode::Gateway),
+        limits: Some(limits.unwrap_or_default()),
+        ..v1::Account::default()
+    };
+    let strategy = |number: u32| v1::Strategy {
+        id: format!("s{number}"),
+        accounts: vec![gateway(plan).into(), ACCOUNT.into()],
+        lease: format!("desk-{number}"),
+        limits: Some(v1::Limits::default()),
+        ..v1::Strategy::default()
+    };
+    let guarded = v1::Strategy {
+        cancel_after_lease_loss_ms: plan.cancels_after_lease_loss.then_some(LEASE_LOSS_MS),
+        ..strategy(1)
+    };
+    let loss_limit = v1::Limits { daily_loss_max: Some(DAILY_LOSS_MAX.to_string()), ..v1::Limits::default() };
+    v1::Configuration {
+        venues: vec![v1::Venue { id: VENUE.into(), kind: "binance-spot".into(), symbols }],
+        accounts: vec![
+            account(gateway(plan), v1::AccountMode::Gateway, None),
+            account(ACCOUNT, v1::AccountMode::Direct, limits),
+        ],
+        strategies: vec![guarded, strategy(2), v1::Strategy { limits: Some(loss_limit), ..strategy(3) }],
+        day_offset_minutes: 0,
+    }
+}

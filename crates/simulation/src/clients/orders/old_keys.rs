@@ -1,0 +1,58 @@
+//! Requests on the next day, when the key store has evicted most keys: a trader repeats old orders, and makes a new one.
+//!
+//! It holds no lease. A node looks up the key first, and names an evicted key beside all other reasons.
+
+use std::sync::Arc;
+
+use rand::rngs::StdRng;
+use rand::seq::IteratorRandom;
+use wire::v1;
+use wire::v1::order_service_client::OrderServiceClient;
+
+use super::Desk;
+use super::caller::Caller;
+use super::convert::new_order;
+use crate::clock::{LEAP, true_ms};
+use crate::judge::orders::record::{CallOutcome, KeyProbe, OrderTerms};
+
+/// Number of random orders that are repeated, and of the newest ones, whose keys are evicted last.
+const REPEATED: usize = 10;
+
+pub(in crate::clients) async fn repeat(desk: &Arc<Desk>, mut random: StdRng) {
+    let authorized = authorized_orders(desk);
+    let newest = authorized.iter().rev().take(REPEATED);
+    let repeated: Vec<_> =
+        authorized.iter().sample(&mut random, REPEATED).into_iter().chain(newest).collect();
+
+    let mut caller = desk.caller(random);
+    for (order, wanted) in repeated {
+        probe(desk, &mut caller, wanted.clone(), Some(*order)).await;
+    }
+
+    if let Some((_, wanted)) = authorized.first() {
+        let key = format!("{}-new", true_ms() + LEAP.as_millis() as i64);
+        probe(desk, &mut caller, OrderTerms { key, ..wanted.clone() }, None).await;
+    }
+}
+
+/// Returns id and terms of the orders that were acknowledged as authorised, the oldest first.
+fn authorized_orders(desk: &Desk) -> Vec<(u64, OrderTerms)> {
+    let mut orders = Vec::new();
+    for request in &desk.record.lock().asked {
+        let Some(order) = request.got.answer() else { continue };
+        if !order.existing && order.shown.authorized_serial.is_some() {
+            orders.push((order.shown.id, request.wanted.clone()));
+        }
+    }
+    orders
+}
+
+async fn probe(desk: &Desk, caller: &mut Caller, wanted: OrderTerms, used_by: Option<u64>) {
+    let order = Some(new_order(&wanted, 0));
+    let request = v1::SubmitRequest { order, request_id: caller.request_id().into() };
+    let submit = async |channel| OrderServiceClient::new(channel).submit(request.clone()).await;
+    let (_, got) = caller.call(submit).await;
+
+    let got: CallOutcome<u64> = got.map(|response| response.order.unwrap_or_default().order_id);
+    desk.record.lock().key_probes.push(KeyProbe { key: wanted.key, used_by, got });
+}

@@ -1,0 +1,139 @@
+//! Checks the cancels that the cluster makes by itself on the gateway account.
+//!
+//! A mass cancel that is reported as finished has left no order of its scope at the exchange. Once the faults have ended, a
+//! mass cancel and a lost lease close every order that can be canceled. No other order is canceled without a request.
+
+use std::collections::BTreeMap;
+
+use super::authorization::{covers, of_shown};
+use super::record::{CallOutcome, Ledger, Listing, MassCancel, OrderView, Record, VenueOrder};
+use super::{DeskConfiguration, Gateway, OrderRule, OrderViolation};
+use crate::judge::history::serial_of_token;
+
+pub(super) fn examine(record: &Record, desk: &DeskConfiguration) -> Vec<OrderViolation> {
+    let Some(gateway) = &desk.gateway else { return Vec::new() };
+    let orders = record.orders();
+
+    let mut wrong = abandoned(&record.ledger, &orders, gateway);
+    for mass_cancel in &record.mass_cancels {
+        wrong.extend(open_when_finished(mass_cancel, &record.ledger, &orders, desk, gateway));
+    }
+    for entered in cancelable(&record.after_last_mass_cancel, gateway).filter(|entered| entered.is_open()) {
+        wrong.push(left_open(entered, "a mass cancel of all orders"));
+    }
+
+    for (order, serial) in unrequested(record, &orders, desk) {
+        if !may_have_lost_lease(&orders, order, serial, gateway) {
+            let detail = format!("canceled at serial {serial} without a request, mass cancel or lost lease");
+            wrong.push(OrderViolation::new(OrderRule::CanceledWithoutReason, &order.client_order_id, detail));
+        }
+    }
+    wrong
+}
+
+/// Returns the number of cancels that only a lost lease explains.
+pub(super) fn after_lease_loss(record: &Record, desk: &DeskConfiguration) -> usize {
+    unrequested(record, &record.orders(), desk).len()
+}
+
+/// Returns the orders whose first cancel came neither from a trader nor from a mass cancel, each with the serial of that cancel.
+fn unrequested<'a>(
+    record: &Record,
+    orders: &'a Listing,
+    desk: &DeskConfiguration,
+) -> Vec<(&'a OrderView, u64)> {
+    let mut unrequested = Vec::new();
+    for (id, &serial) in &record.first_cancels {
+        let Some(order) = orders.get(id) else { continue };
+        let is_of_gateway = desk.gateway.as_ref().is_some_and(|gateway| gateway.account == order.account);
+        let is_requested = may_be_requested(record, order, serial)
+            || record.mass_cancels.iter().any(|mass_cancel| may_cover(mass_cancel, order, serial, desk));
+        if is_of_gateway && !is_requested {
+            unrequested.push((order, serial));
+        }
+    }
+    unrequested
+}
+
+/// Returns the orders that are open at the end although their strategy has `cancel_after_lease_loss_ms`. No trader runs then.
+pub(super) fn abandoned(ledger: &Ledger, orders: &Listing, gateway: &Gateway) -> Vec<OrderViolation> {
+    let is_guarded = |order: &OrderView| gateway.guarded_strategy.as_ref() == Some(&order.strategy);
+    let guarded = at_the_exchange(ledger, orders, gateway).filter(|(_, order)| is_guarded(order));
+    let open = guarded.filter(|(entered, _)| entered.is_open());
+    open.map(|(entered, _)| left_open(entered, "its strategy has lost the lease")).collect()
+}
+
+/// Returns the orders of a mass cancel that were open at the exchange after a node had reported all as closed.
+fn open_when_finished(
+    mass_cancel: &MassCancel,
+    ledger: &Ledger,
+    orders: &Listing,
+    desk: &DeskConfiguration,
+    gateway: &Gateway,
+) -> Vec<OrderViolation> {
+    let MassCancel { subject, engaged: Some(engaged), finished_ms: Some(finished_ms), .. } = mass_cancel
+    else {
+        return Vec::new();
+    };
+
+    let mut wrong = Vec::new();
+    for (entered, order) in at_the_exchange(ledger, orders, gateway) {
+        let is_older = order.authorized_serial.is_some_and(|serial| serial < *engaged);
+        let was_open = entered.is_open() || entered.updated_ms > *finished_ms;
+        if is_older && was_open && covers(subject, &of_shown(order), desk) {
+            let after = format!("the mass cancel of {subject:?} had finished at {finished_ms}");
+            wrong.push(left_open(entered, &after));
+        }
+    }
+    wrong
+}
+
+/// Whether a trader may have made the cancel, alone or as a part of a replacement.
+fn may_be_requested(record: &Record, order: &OrderView, serial: u64) -> bool {
+    let name = &order.client_order_id;
+    let mut cancels = record.cancels.iter().filter(|cancel| cancel.client_order_id == *name);
+    let mut replacements = record.asked.iter().filter(|asked| asked.replaces.as_ref() == Some(name));
+    cancels.any(|cancel| matches!(cancel.got, CallOutcome::Unknown) || cancel.got.answer() == Some(&serial))
+        || replacements.any(|asked| matches!(asked.got, CallOutcome::Unknown | CallOutcome::Answer { .. }))
+}
+
+fn may_cover(mass_cancel: &MassCancel, order: &OrderView, serial: u64, desk: &DeskConfiguration) -> bool {
+    // A node without a quorum keeps a kill switch, and proposes it later.
+    let may_be_engaged = mass_cancel.engaged.is_none_or(|engaged| {
+        engaged < serial && mass_cancel.released.is_none_or(|released| serial < released)
+    });
+    may_be_engaged && covers(&mass_cancel.subject, &of_shown(order), desk)
+}
+
+/// Whether the lease may have been free at a serial. It was not if an earlier token had an order authorised later.
+fn may_have_lost_lease(orders: &Listing, order: &OrderView, serial: u64, gateway: &Gateway) -> bool {
+    let proves_holder = |other: &OrderView| {
+        other.lease == order.lease
+            && serial_of_token(other.token) < serial
+            && other.authorized_serial.is_some_and(|authorized| serial < authorized)
+    };
+    gateway.guarded_strategy.as_ref() == Some(&order.strategy) && !orders.values().any(proves_holder)
+}
+
+/// Returns each order that can be canceled, as the exchange and as the log have it.
+fn at_the_exchange<'a>(
+    ledger: &'a Ledger,
+    orders: &'a Listing,
+    gateway: &'a Gateway,
+) -> impl Iterator<Item = (&'a VenueOrder, &'a OrderView)> {
+    let by_name: BTreeMap<&str, &OrderView> =
+        orders.values().map(|order| (order.client_order_id.as_str(), order)).collect();
+    cancelable(&ledger.orders, gateway)
+        .filter_map(move |entered| Some((entered, *by_name.get(entered.client_order_id.as_str())?)))
+}
+
+fn cancelable<'a>(orders: &'a [VenueOrder], gateway: &'a Gateway) -> impl Iterator<Item = &'a VenueOrder> {
+    orders.iter().filter(|entered| {
+        entered.account == gateway.account && gateway.stuck_symbol.as_ref() != Some(&entered.symbol)
+    })
+}
+
+fn left_open(entered: &VenueOrder, after: &str) -> OrderViolation {
+    let detail = format!("it was open at the exchange after {after}: {entered:?}");
+    OrderViolation::new(OrderRule::LeftOpen, &entered.client_order_id, detail)
+}
