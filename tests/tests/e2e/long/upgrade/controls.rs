@@ -41,7 +41,10 @@ impl Round<'_> {
             self.desk.token
         );
         let exit = self.desk.trader.run(&exit).await?;
-        self.desk.trader.run(&format!("order report {} --not-sent", exit["order_id"])).await.map(drop)
+        self.desk.trader.run(&format!("order report {} --not-sent", exit["order_id"])).await?;
+
+        // A limit that stays exceeded could be a problem in the last status.
+        self.desk.change(|desk| desk["accounts"][&account]["limits"] = json!({})).await
     }
 
     async fn untrusted_report(&self) -> Result<()> {
