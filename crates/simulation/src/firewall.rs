@@ -1,23 +1,22 @@
 //! The connections of a node to its peers, behind a firewall that can reject them. To the node, a rejected peer looks like a dead
-//! process: its connections end, and new ones are refused. The firewall can also stall the data that the node sends on them.
+//! process: its connections end, and new ones are refused. The firewall can also stall them.
 
 use std::collections::BTreeMap;
 use std::io;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll, Waker};
+use std::task::{Context, Poll, Waker, ready};
 
 use consensus::environment::{BoxFuture, Connect, Socket};
 use domain::NodeId;
 use futures_util::StreamExt;
 use parking_lot::Mutex;
-use tokio::io::AsyncWrite;
+use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::sync::watch;
 use tokio_util::io::{ReaderStream, StreamReader};
 use turmoil::net::TcpStream;
-use turmoil::net::tcp::OwnedWriteHalf;
 
-/// The stalled peers, each with the tasks that wait to write to it.
+/// The stalled peers, each with the tasks that wait for it.
 type Stalled = Arc<Mutex<BTreeMap<NodeId, Vec<Waker>>>>;
 
 #[derive(Default)]
@@ -62,37 +61,54 @@ impl Connect for Firewall {
             let (read, write) = TcpStream::connect(address).await?.into_split();
             let cut = Box::pin(async move { drop(rejected.wait_for(|it| it.contains(&peer)).await) });
             let read = StreamReader::new(ReaderStream::new(read).take_until(cut));
-            let write = Outgoing { write, peer, stalled };
-            Ok(Box::new(tokio::io::join(read, write)) as Box<dyn Socket>)
+            let socket = Box::new(tokio::io::join(read, write));
+            Ok(Box::new(Connection { socket, peer, stalled }) as Box<dyn Socket>)
         })
     }
 }
 
-/// Sending half of a connection to a peer.
-struct Outgoing {
-    write: OwnedWriteHalf,
+/// Connection to a peer, which passes no data during a stall.
+struct Connection {
+    socket: Box<dyn Socket>,
     peer: NodeId,
     stalled: Stalled,
 }
 
-impl AsyncWrite for Outgoing {
+impl Connection {
+    fn poll_resumed(&self, context: &Context<'_>) -> Poll<()> {
+        let mut stalled = self.stalled.lock();
+        let Some(waiting) = stalled.get_mut(&self.peer) else { return Poll::Ready(()) };
+        waiting.push(context.waker().clone());
+        Poll::Pending
+    }
+}
+
+impl AsyncRead for Connection {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
+        ready!(self.poll_resumed(context));
+        Pin::new(&mut self.socket).poll_read(context, buffer)
+    }
+}
+
+impl AsyncWrite for Connection {
     fn poll_write(
         mut self: Pin<&mut Self>,
         context: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        if let Some(waiting) = self.stalled.lock().get_mut(&self.peer) {
-            waiting.push(context.waker().clone());
-            return Poll::Pending;
-        }
-        Pin::new(&mut self.write).poll_write(context, bytes)
+        ready!(self.poll_resumed(context));
+        Pin::new(&mut self.socket).poll_write(context, bytes)
     }
 
     fn poll_flush(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.write).poll_flush(context)
+        Pin::new(&mut self.socket).poll_flush(context)
     }
 
     fn poll_shutdown(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<io::Result<()>> {
-        Pin::new(&mut self.write).poll_shutdown(context)
+        Pin::new(&mut self.socket).poll_shutdown(context)
     }
 }

@@ -55,7 +55,7 @@ pub(crate) struct Nemesis {
     damaged: BTreeMap<Place, String>,
     /// Terms of all nodes when a power cut at the next election was planned.
     before_election: Option<BTreeMap<Place, u64>>,
-    stale_follower: Option<stale_follower::Stage>,
+    stale_follower: Option<stale_follower::StaleFollower>,
     replacement: Option<Replacement>,
     /// Faults in progress, and when each ends.
     lasting: Vec<(Duration, ActiveFault)>,
@@ -164,11 +164,11 @@ impl Nemesis {
         &self.done
     }
 
-    /// Ends, continues and starts faults; called between two steps.
-    pub(crate) fn turn(&mut self, sim: &mut Sim<'_>) {
+    /// Ends, continues and starts faults; called between two steps with the highest serial that a client has been shown.
+    pub(crate) fn turn(&mut self, sim: &mut Sim<'_>, shown_serial: u64) {
         let now = sim.elapsed();
         self.cut_power_of_voters(sim, now);
-        self.advance_stale_follower(sim, now);
+        self.advance_stale_follower(sim, now, shown_serial);
         self.bury_the_dead(sim, now);
         self.stop_senders(sim, now);
         self.wake_the_dead(sim, now);

@@ -220,7 +220,7 @@ impl Run {
             if self.nemesis.awaits_election() {
                 self.look();
             }
-            self.nemesis.turn(&mut self.sim);
+            self.nemesis.turn(&mut self.sim, self.clients.shown_serial());
             for place in self.nemesis.take_buried() {
                 self.invariants.forget(place);
             }

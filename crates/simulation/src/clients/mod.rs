@@ -89,6 +89,8 @@ struct Shared {
     hosts: Mutex<Vec<(u64, String)>>,
     operations: Mutex<Vec<Operation>>,
     acknowledged: AtomicU64,
+    /// Highest serial in any answer.
+    shown_serial: AtomicU64,
     working: AtomicUsize,
 }
 
@@ -156,6 +158,7 @@ impl Clients {
             hosts: Mutex::default(),
             operations: Mutex::default(),
             acknowledged: AtomicU64::new(0),
+            shown_serial: AtomicU64::new(0),
             working: AtomicUsize::new(
                 (plan.clients + READERS) as usize + usize::from(plan.trading.is_some()),
             ),
@@ -225,6 +228,10 @@ impl Clients {
     pub(crate) fn is_flowing(&self) -> bool {
         let before = self.acknowledged_before.load(Ordering::Relaxed);
         self.shared.acknowledged.load(Ordering::Relaxed) >= before + FLOWING
+    }
+
+    pub(crate) fn shown_serial(&self) -> u64 {
+        self.shared.shown_serial.load(Ordering::Relaxed)
     }
 
     pub(crate) fn are_done(&self) -> bool {
@@ -325,6 +332,9 @@ impl Client {
             }
             self.move_on().await;
         };
+        if let Outcome::Returned { serial: Some(serial), .. } = outcome {
+            self.shared.shown_serial.fetch_max(serial, Ordering::Relaxed);
+        }
         let (node, _) = self.node();
         let operation = Operation { client: self.id, node, key, call, invoked_ns, outcome };
         let is_answered = operation.reply().is_some();

@@ -9,7 +9,7 @@ use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom, SliceRandom};
 use turmoil::Sim;
 
-use super::stale_follower::Stage;
+use super::stale_follower::StaleFollower;
 use super::{ActiveFault, FAULT_MS, Nemesis, STALL_MS, SUSPICION_MS, draw};
 use crate::plan::Fault;
 use crate::world::{Node, NodeRequest, Place};
@@ -94,7 +94,7 @@ impl Nemesis {
             }
             Fault::StaleFollower if self.stale_follower.is_some() => false,
             Fault::StaleFollower => {
-                self.stale_follower = Some(Stage::AwaitsCommit);
+                self.stale_follower = Some(StaleFollower::new(now));
                 true
             }
             Fault::Loss => {
