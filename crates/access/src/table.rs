@@ -63,7 +63,7 @@ pub fn permission(method: Method) -> Permission {
         | Method::ConfigSetBreaker
         | Method::ConfigAudits
         | Method::AccessVerifyAudits => Operate,
-        Method::ConfigApply => Administer,
+        Method::ConfigApply | Method::ConfigSetDay => Administer,
 
         // Both use request weight at the exchange, which trading needs.
         Method::VenueSymbols | Method::VenueCheck => Operate,

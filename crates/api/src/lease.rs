@@ -173,9 +173,12 @@ impl LeaseService for Leases {
         &self,
         request: Request<v1::ReleaseRequest>,
     ) -> Result<Response<v1::ReleaseResponse>, Status> {
-        let v1::ReleaseRequest { name, holder: who, token: number, request_id } = request.into_inner();
+        let v1::ReleaseRequest { name, holder: who, token: number, request_id, failed } =
+            request.into_inner();
         let token = Some(token(number)?);
-        let action = Action::Release { key: key(&name)?, holder: holder(&who)?, token };
+        // An unfinished upgrade must not keep a lease from being released.
+        let is_failure = failed && self.replica.local().level() >= domain::level::RISK_RULES;
+        let action = Action::Release { key: key(&name)?, holder: holder(&who)?, token, is_failure };
         let done = self.execute(&request_id, action).await?;
         if !done.granted {
             return Err(not_held(&who, token, &done));

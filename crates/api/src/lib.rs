@@ -19,6 +19,7 @@ mod observed;
 pub mod order;
 mod page;
 pub mod refusal;
+pub mod risk;
 pub mod server;
 mod services;
 pub mod venue;

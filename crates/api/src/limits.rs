@@ -112,3 +112,7 @@ pub(crate) const AVAILABILITY_PERIOD_MS: i64 = 30 * 24 * 3_600_000;
 
 /// Time for which a request for the availability waits for a quorum. It outlasts an election.
 pub(crate) const AVAILABILITY_QUORUM_WAIT: Duration = Duration::from_secs(2);
+
+/// Maximum number of problems with one code in a status, and of warnings of one kind about a desk file. A further line counts the
+/// others: one change of a large desk can concern thousands of positions.
+pub const RISK_NOTES_PER_CODE_MAX: usize = 20;

@@ -75,6 +75,20 @@ pub(crate) fn with_retry_time(refused: &Status, pause: Duration) -> Status {
     Status::with_error_details(refused.code(), message, details)
 }
 
+/// Adds hints to the message of a refusal, and to that of its last reason: some clients show only the reasons.
+pub(crate) fn with_hints(refused: &Status, hints: &[String]) -> Status {
+    let suffix: String = hints.iter().flat_map(|hint| ["; ", hint]).collect();
+    let mut details = refused.get_error_details();
+
+    let mut violations =
+        details.precondition_failure().map(|failure| failure.violations.clone()).unwrap_or_default();
+    if let Some(last) = violations.last_mut() {
+        last.description.push_str(&suffix);
+        details.set_precondition_failure(violations);
+    }
+    Status::with_error_details(refused.code(), format!("{}{suffix}", refused.message()), details)
+}
+
 /// Returns as many messages as fit into a refusal, and the number of the others.
 fn fitting_messages(
     messages: impl Iterator<Item = (&'static str, String)>,

@@ -134,7 +134,7 @@ impl Controller {
     }
 
     fn uncanceled_orders(&self, handle: &AccountHandle) -> BTreeMap<OrderId, Uncanceled> {
-        if !self.sends_for(&handle.account, &handle.site.venue) {
+        if !self.cancels_for(handle) {
             return BTreeMap::new();
         }
         let state = self.0.replica.local();
@@ -148,7 +148,7 @@ impl Controller {
                 (true, _) => Attempts::Refused,
             }
         };
-        let canceled = state.orders().pending(&handle.account).filter(|it| !it.cancels.is_empty());
+        let canceled = state.orders().pending(&handle.account).filter(|order| state.has_firm_cancel(order));
         let open = canceled.filter(|it| !it.flags().forgotten).filter_map(|order| {
             let attempts = match state.orders().is_resting(order) {
                 true => attempts(order),

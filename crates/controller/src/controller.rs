@@ -232,6 +232,16 @@ impl Controller {
         account.is_some_and(|it| it.mode == AccountMode::Gateway && it.venue == *venue)
     }
 
+    /// Returns whether the cluster sends cancels for an account: a gateway account, or one that has left the desk with open orders.
+    pub(crate) fn cancels_for(&self, handle: &AccountHandle) -> bool {
+        let is_removed = {
+            let state = self.0.replica.local();
+            state.level() >= level::RISK_RULES
+                && state.trading().configuration.account(&handle.account).is_none()
+        };
+        is_removed || self.sends_for(&handle.account, &handle.site.venue)
+    }
+
     /// Returns whether the leader reconciles this account at this exchange: a gateway account, or a watched one.
     pub(crate) fn follows(&self, account: &AccountId, venue: &VenueId) -> bool {
         let state = self.0.replica.local();

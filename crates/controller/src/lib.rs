@@ -32,6 +32,7 @@ mod gate;
 mod in_flight;
 mod keys;
 pub mod limits;
+mod lost_leases;
 mod mass_cancel;
 mod notes;
 mod prices;

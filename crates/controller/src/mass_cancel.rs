@@ -3,18 +3,16 @@
 //! `controller.rs` runs it while this node leads. It authorises the first cancel of each order, a few at a time and in the order
 //! of `cancel_queue.rs`, and `cancels.rs` repeats it. The log has the progress, so the next leader goes on from there.
 
-use std::collections::BTreeMap;
 use std::mem::take;
 use std::sync::atomic::Ordering;
 
 use domain::orders::command::{Authority, Cancel, OrderAction};
 use domain::orders::id::OrderId;
 use domain::orders::order::{Order, Sender};
+use domain::trading::Subject;
 use domain::trading::command::TradingAction;
 use domain::trading::mass_cancel::{MassCancel, Stage};
-use domain::trading::strategy::Strategy;
-use domain::trading::{Holder, Subject};
-use domain::{AccountId, Action, LogTime, State, StrategyId};
+use domain::{AccountId, Action, State, StrategyId};
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 use venue::Purpose;
 
@@ -22,16 +20,7 @@ use crate::account::AccountHandle;
 use crate::cancel_queue::{CancelQueue, Unconfirmed};
 use crate::controller::Controller;
 use crate::limits::{MASS_CANCELS_MAX, ROUND_PAUSE};
-
-/// Strategies whose lease this leader has seen without a holder ever since a log time. A new leader begins anew, so a failover
-/// fires nothing.
-#[derive(Default)]
-struct LostLeases(BTreeMap<StrategyId, LostLease>);
-
-struct LostLease {
-    since: LogTime,
-    has_fired: bool,
-}
+use crate::lost_leases::{LostLeases, count_stops};
 
 impl Controller {
     pub(crate) async fn cancel_in_mass(&self, handle: &AccountHandle) {
@@ -72,19 +61,25 @@ impl Controller {
 
         let mut orders = Vec::new();
         if let Some(stamp) = stamp {
-            let due = lost.update(&state, account, stamp.time);
+            let abandoned = lost.abandoned_orders(&state, account, stamp.time);
             if may_cancel {
-                orders = first_cancels(&state, account, &due, stamp.time);
+                orders = [killed_orders(&state, account), abandoned].concat();
             }
         }
+        orders.retain(|order| !state.has_firm_cancel(order));
         queue.refill(orders.iter().map(|order| (order.id, order.symbol().clone())).collect());
 
         let abandoned = orders.iter().filter(|order| !state.is_in_mass_cancel(order));
         let strategies = abandoned.filter_map(|order| order.intent()).map(|intent| &intent.strategy);
         let audit = |strategy: &StrategyId| {
-            tracing::warn!(%account, %strategy, "the lease has no holder: canceling the strategy's orders");
+            let stops = count_stops(&state, strategy, &orders);
+            tracing::warn!(%account, %strategy, protective_stops = stops, "the lease has no holder: canceling the strategy's orders");
             let subject = format!("strategy {strategy} on account {account}");
-            Action::Audit(Box::new(self.audit("lease loss cancel", subject, "its lease has no holder")))
+            let reason = match stops {
+                0 => "its lease has no holder".to_owned(),
+                _ => format!("its lease has no holder; that cancels {stops} protective stops"),
+            };
+            Action::Audit(Box::new(self.audit("lease loss cancel", subject, &reason)))
         };
         strategies.filter(|strategy| lost.fire(strategy)).map(audit).collect()
     }
@@ -109,8 +104,7 @@ impl Controller {
     }
 
     fn may_cancel(&self, handle: &AccountHandle) -> bool {
-        self.sends_for(&handle.account, &handle.site.venue)
-            && self.admit(&handle.site, Purpose::Cancel).is_ok()
+        self.cancels_for(handle) && self.admit(&handle.site, Purpose::Cancel).is_ok()
     }
 
     /// Logs each stage that a kill switch reaches.
@@ -138,62 +132,16 @@ impl Controller {
     }
 }
 
-impl LostLeases {
-    /// Returns the strategies of an account whose lease has had no holder for their `cancel_after_lease_loss_ms`.
-    fn update<'a>(&mut self, state: &'a State, account: &AccountId, now: LogTime) -> Vec<&'a Strategy> {
-        let strategies = state.trading().configuration.strategies();
-        let mut lost: Vec<_> =
-            strategies.filter(|it| state.has_lost_lease(it) && it.accounts.contains(account)).collect();
-        self.0.retain(|id, _| lost.iter().any(|it| it.id == *id));
-        lost.retain(|it| {
-            let LostLease { since, .. } =
-                self.0.entry(it.id.clone()).or_insert(LostLease { since: now, has_fired: false });
-            has_waited(it, *since, now)
-        });
-        lost
-    }
-
-    /// Returns true once for each loss of a lease.
-    fn fire(&mut self, strategy: &StrategyId) -> bool {
-        self.0.get_mut(strategy).is_some_and(|it| !std::mem::replace(&mut it.has_fired, true))
-    }
-}
-
-/// Returns the orders of an account that must be canceled, and have no cancel yet. An order can appear twice.
-fn first_cancels<'a>(
-    state: &'a State,
-    account: &AccountId,
-    lost: &[&Strategy],
-    now: LogTime,
-) -> Vec<&'a Order> {
-    let orders = state.orders();
-    let killed =
-        state.trading().switches.mass_cancels.values().filter_map(|it| it.open.get(account)).flatten();
-    let killed = killed.filter_map(|id| orders.get(*id));
-    // Only symbols in which such a strategy has open orders, because a lease can be free for days.
-    let abandoned =
-        state.exposures().positions().filter(|key| !lost.is_empty() && key.account == *account).flat_map(
-            |key| {
-                let strategy = lost.iter().find(|it| key.holder == Holder::Strategy(it.id.clone()));
-                strategy.into_iter().flat_map(move |strategy| {
-                    // A holder that came and went between two rounds shows in the age of its orders.
-                    orders.resting(account, &key.symbol).filter(move |order| {
-                        order.position_key() == *key
-                            && order.authorization.is_some_and(|it| has_waited(strategy, it.at, now))
-                    })
-                })
-            },
-        );
-    killed.chain(abandoned).filter(|order| order.cancels.is_empty()).map(|order| &**order).collect()
-}
-
-fn has_waited(strategy: &Strategy, since: LogTime, now: LogTime) -> bool {
-    strategy.cancel_after_lease_loss_ms.is_some_and(|delay_ms| since.plus_ms(delay_ms) <= now)
+/// Returns the orders of an account that a kill switch must cancel.
+fn killed_orders<'a>(state: &'a State, account: &AccountId) -> Vec<&'a Order> {
+    let mass_cancels = state.trading().switches.mass_cancels.values();
+    let ids = mass_cancels.filter_map(|mass_cancel| mass_cancel.open.get(account)).flatten();
+    ids.filter_map(|id| state.orders().get(*id)).map(|row| &**row).collect()
 }
 
 /// Returns whether a resting order has a cancel, whether that is in flight or has failed.
 fn is_unconfirmed(state: &State, order: &Order) -> bool {
-    state.orders().is_resting(order) && !order.cancels.is_empty() && !order.flags().forgotten
+    state.orders().is_resting(order) && state.has_firm_cancel(order) && !order.flags().forgotten
 }
 
 fn cancel(order: OrderId) -> Action {
@@ -203,7 +151,7 @@ fn cancel(order: OrderId) -> Action {
 
 /// Returns the stage that a mass cancel has reached and not logged, with the text for the audit history.
 fn next_stage(mass_cancel: &MassCancel, is_sending: bool) -> Option<(Stage, String)> {
-    let MassCancel { stage, open, canceled, filled, never_placed } = mass_cancel;
+    let MassCancel { stage, open, canceled, filled, never_placed, .. } = mass_cancel;
     match stage {
         Stage::Engaged if !is_sending => Some((Stage::Drained, "no order of the scope is being sent".into())),
         Stage::Drained if open.is_empty() => Some((

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use domain::limits::POSITION_TOLERANCE_BPS;
+use domain::limits::{NOTIONAL_TOLERANCE_BPS, POSITION_TOLERANCE_BPS};
 use domain::trading::MarketPrice;
 use domain::trading::command::TradingAction;
 use domain::{Action, Decimal, Symbol, level};
@@ -65,7 +65,7 @@ impl Controller {
     }
 
     fn price_tolerances(&self, site: &SharedExchange) -> BTreeMap<Symbol, u32> {
-        let (configuration, held) = {
+        let (configuration, held, for_fees) = {
             let state = self.0.replica.local();
             if state.level() < level::MARKET_PRICES {
                 // Nodes of older versions could not read the prices.
@@ -78,7 +78,13 @@ impl Controller {
                 .positions
                 .keys()
                 .filter(|it| state.level() >= level::POSITIONS && is_there(&it.account));
-            (trading.configuration.clone(), BTreeSet::from_iter(held.map(|it| it.symbol.clone())))
+            let held = BTreeSet::from_iter(held.map(|it| it.symbol.clone()));
+            let counts_fees = state.level() >= level::RISK_RULES;
+            (
+                trading.configuration.clone(),
+                held,
+                if counts_fees { trading.fee_symbols(&site.venue) } else { BTreeSet::new() },
+            )
         };
         let mut tolerances = configuration.price_tolerances(&site.venue);
         for symbol in
@@ -86,6 +92,9 @@ impl Controller {
         {
             let tolerance = tolerances.entry(symbol).or_insert(POSITION_TOLERANCE_BPS);
             *tolerance = POSITION_TOLERANCE_BPS.min(*tolerance);
+        }
+        for symbol in for_fees {
+            tolerances.entry(symbol).or_insert(NOTIONAL_TOLERANCE_BPS);
         }
         tolerances
     }
@@ -95,9 +104,13 @@ impl Controller {
         let news: Vec<Action> = {
             let state = self.0.replica.local();
             let is_news = |(symbol, price): &(Symbol, Decimal)| {
-                let known = state.trading().reference_price(&site.venue, symbol, venue_ms);
                 let tolerance_bps = tolerances.get(symbol).copied().unwrap_or_default();
-                known.is_none_or(|known| known.gives_way_to(*price, tolerance_bps))
+                state.trading().lacks_price(
+                    &site.venue,
+                    symbol,
+                    MarketPrice { price: *price, venue_ms },
+                    tolerance_bps,
+                )
             };
             let record = |(symbol, price)| {
                 let (venue, price) = (site.venue.clone(), MarketPrice { price, venue_ms });

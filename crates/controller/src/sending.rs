@@ -116,7 +116,13 @@ impl Controller {
         let client_order_id = self.0.replica.local().client_order_id(order)?;
         let (intent, authorization) = order.intent().cloned().zip(order.authorization)?;
         let (timestamp_ms, window_ms) = (authorization.wall_ms, authorization.window_ms);
-        Some(Placement { client_order_id, intent, timestamp_ms, window_ms })
+        Some(Placement {
+            client_order_id,
+            intent,
+            timestamp_ms,
+            window_ms,
+            only_if_unfilled: order.is_conditional(),
+        })
     }
 
     /// Sends a cancel once the answer to the order itself has come.
@@ -129,7 +135,7 @@ impl Controller {
         let name = order_ref(&self.0.replica.local(), &order);
         let Some(desk) = self.0.accounts.get(order.account()) else { return };
         // A bot cancels the orders of its account itself.
-        if !self.sends_for(&desk.account, &desk.site.venue) {
+        if !self.cancels_for(desk) {
             return;
         }
         let gate = || match self.leads_in(term) {
@@ -160,7 +166,8 @@ impl Controller {
         }
     }
 
-    /// Replaces an order at the exchange with a new one. The old order is canceled even if the new one is rejected.
+    /// Replaces an order at the exchange with a new one. The old order is canceled even if the new one is rejected, unless the
+    /// replacement is conditional.
     async fn replace(
         &self,
         term: u64,
@@ -170,7 +177,8 @@ impl Controller {
     ) {
         self.0.placing.answered(canceled).await;
         let Some((old, order)) = self.order(canceled).zip(self.cluster_order(new)) else { return };
-        let Some(attempt) = old.cancels.last().copied() else { return };
+        // A replacement and its cancel are authorised under one serial.
+        let attempt = new.0;
         let Some((desk, placement)) = self.0.accounts.get(order.account()).zip(self.placement(&order)) else {
             return self.record_placement(&order, without_key()).await;
         };
@@ -185,6 +193,18 @@ impl Controller {
         desk.time_order(began, &replaced.order);
         (self.0.observer)(Step::Answered);
         self.record_health(desk, Call::Order, replaced.signal);
+
+        // The cancel of a conditional replacement is never sent alone. Its outcome comes first, because the log takes the cancel
+        // back when the new order fails.
+        if order.is_conditional() {
+            if !matches!(replaced.cancel, Outcome::NotSent(_)) {
+                self.record_cancel(desk, &old, attempt, replaced.cancel).await;
+            }
+            self.record_placement(&order, replaced.order).await;
+            (self.0.observer)(Step::Recorded);
+            return desk.wake_reconciler_on_failure(replaced.signal);
+        }
+
         self.record_placement(&order, replaced.order).await;
         (self.0.observer)(Step::Recorded);
         // A limit that refuses the request as a whole need not refuse the cancel alone.

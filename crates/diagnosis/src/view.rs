@@ -33,7 +33,12 @@ pub(crate) fn of(survey: &Survey, now_ms: i64) -> v1::Diagnosis {
         breakers: newest.breakers,
         kill_switches: newest.kill_switches,
         modes: newest.modes,
-        notes: survey.answers.iter().flat_map(|answer| answer.notes.clone()).collect(),
+        notes: survey
+            .answers
+            .iter()
+            .flat_map(|answer| answer.notes.clone())
+            .chain(newest.risk_notes)
+            .collect(),
         at_unix_ms: now_ms,
     }
 }

@@ -376,6 +376,7 @@ fn draft() -> Draft {
         symbols: Default::default(),
         limits: Limits::default(),
         symbol_limits: Default::default(),
+        keep_stops: false,
     };
     let symbols = [(name("BTCUSDT"), instrument)].into();
     let venue = Venue { id: name("sim"), kind: name("simulated"), symbols };

@@ -86,8 +86,8 @@ pub enum Action {
     Acquire { key: Key, holder: Arc<[u8]>, ttl_ms: u64, take_over: bool },
     /// Renews a lease that `holder` still has, under `token` if given. Uses the last TTL unless `ttl_ms` is given.
     Renew { key: Key, holder: Arc<[u8]>, token: Option<Token>, ttl_ms: Option<u64> },
-    /// Releases a lease that `holder` still has, under `token` if given.
-    Release { key: Key, holder: Arc<[u8]>, token: Option<Token> },
+    /// Releases a lease that `holder` still has, under `token` if given. `is_failure`: the holder's program has failed.
+    Release { key: Key, holder: Arc<[u8]>, token: Option<Token>, is_failure: bool },
 
     /// Publishes a message to the subscribers of a channel on every node, in the order of the log. It is not stored.
     Publish(Published),
@@ -151,7 +151,7 @@ impl Action {
     }
 
     /// Sets the time that the sender of an order signs: that of the exchange if the cluster sends the order and `exchange_ms` knows
-    /// it, and else `majority_ms`.
+    /// it, and else `majority_ms`. A new configuration gets `majority_ms` too, because the trading day depends on its time.
     pub fn resolve_signing_clock(
         &mut self,
         majority_ms: i64,
@@ -162,6 +162,11 @@ impl Action {
                 actions.iter_mut().for_each(|action| action.resolve_signing_clock(majority_ms, exchange_ms));
             }
             Self::Order(action) => action.resolve_signing_clock(majority_ms, exchange_ms),
+            Self::Trading(action) => {
+                if let TradingAction::Configure { audit, .. } = &mut **action {
+                    audit.wall_ms = majority_ms;
+                }
+            }
             _ => {}
         }
     }

@@ -18,10 +18,14 @@ use crate::trading::balance::Balances;
 use crate::trading::breaker::Breaker;
 use crate::trading::configuration::Configuration;
 use crate::trading::counters::Counters;
+use crate::trading::incident::Incidents;
+use crate::trading::lease_loss::LeaseLoss;
 use crate::trading::ledger::Ledgers;
 use crate::trading::market::MarketPrices;
 use crate::trading::profit::Profits;
 use crate::trading::reconciled::Reconciled;
+use crate::trading::reserve::Reserves;
+use crate::trading::scope::PositionKey;
 use crate::trading::switch::Switches;
 use crate::{
     Access, AccountId, Digest, Entry, Epoch, FeatureLevel, Key, LogTime, Members, Reliability, RequestId,
@@ -80,6 +84,9 @@ pub struct TradingRecords {
     pub market_prices: MarketPrices,
     pub profits: Profits,
     pub balances: BTreeMap<AccountId, Balances>,
+    pub incidents: BTreeMap<PositionKey, Incidents>,
+    pub reserves: Reserves,
+    pub lease_losses: BTreeMap<StrategyId, LeaseLoss>,
 }
 
 /// Consistent copy of the state, from which an image can be made in the background while `apply` continues.

@@ -99,6 +99,10 @@ pub(crate) struct Keyspace {
     pub(crate) touched: ChangeTracker<Key>,
     /// Keyspace notifications and published messages.
     pub(crate) events: Events,
+    /// Leases that the desk names. They always have room, so that no Redis client can lock a bot out.
+    pub(crate) desk_leases: BTreeSet<Key>,
+    /// Whether one of them got another token or was removed since this was last reset.
+    pub(crate) has_desk_lease_changed: bool,
 }
 
 /// Log time, epoch and serial of a change.
@@ -125,6 +129,12 @@ impl Keyspace {
 
     pub(crate) fn len(&self) -> usize {
         self.entries.len()
+    }
+
+    /// Returns whether there is room for these keys, none of which exists yet.
+    pub(crate) fn has_room_for<'a>(&self, new: impl IntoIterator<Item = &'a Key>) -> bool {
+        let others = new.into_iter().filter(|key| !self.desk_leases.contains(key)).count();
+        others == 0 || self.len() + others <= KEYS_MAX
     }
 
     pub(crate) fn next_end(&self) -> Option<LogTime> {
@@ -163,8 +173,12 @@ impl Keyspace {
     }
 
     pub(crate) fn insert(&mut self, key: Key, entry: Entry) {
-        if self.take_out(&key).is_none() {
+        let before = self.take_out(&key);
+        if before.is_none() {
             self.scan_order.insert(&key);
+        }
+        if before.is_none_or(|before| before.token != entry.token) {
+            self.has_desk_lease_changed |= self.desk_leases.contains(&key);
         }
         self.touched.note(&key);
         if let Some(traces) = &mut self.traces {
@@ -183,6 +197,7 @@ impl Keyspace {
 
     pub(crate) fn remove(&mut self, serial: Serial, key: &Key) -> Option<Entry> {
         let entry = self.take_out(key)?;
+        self.has_desk_lease_changed |= self.desk_leases.contains(key);
         self.scan_order.remove(key);
         self.touched.note(key);
         if let Some(traces) = &mut self.traces {
@@ -314,7 +329,7 @@ impl Keyspace {
         }
         if moves {
             self.remove(change.serial, from);
-        } else if !is_there && self.len() >= KEYS_MAX {
+        } else if !is_there && !self.has_room_for([&to]) {
             return Err(Refusal::Full);
         }
         // As in Redis, replacing the target causes no `del` event.
@@ -348,7 +363,7 @@ impl Keyspace {
                 let (end, ttl_ms) = resolve_expiry(expiry, now, entry)?;
                 Entry { value, token, revision: serial, expires_at: end, ttl_ms }
             }
-            None if self.len() >= KEYS_MAX => return Err(Refusal::Full),
+            None if !self.has_room_for([&key]) => return Err(Refusal::Full),
             None => {
                 let token = Token::new(epoch, serial);
                 let fresh = Entry { value, token, revision: serial, expires_at: None, ttl_ms: None };

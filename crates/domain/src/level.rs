@@ -121,6 +121,10 @@ pub const KEY_EVICTION: FeatureLevel = FeatureLevel(5);
 /// From this level on, history files are larger, the state lists only the latest ones, and the open file has a running digest.
 pub const BOUNDED_HISTORY: FeatureLevel = FeatureLevel(5);
 
+/// From this level on, the rules of `docs/risk.md` hold: limits leave a way out, only the exchange loosens a limit, the books
+/// match the coins, and cancels can keep protective stops.
+pub const RISK_RULES: FeatureLevel = FeatureLevel(6);
+
 impl Default for FeatureLevel {
     fn default() -> Self {
         Self::UNRECORDED

@@ -290,6 +290,32 @@ pub const POSITION_TOLERANCE_BPS: u32 = 10;
 pub const LEASE_LOSS_MS_MIN: u64 = 1_000;
 pub const LEASE_LOSS_MS_MAX: u64 = 24 * 60 * 60 * 1000;
 
+/// Greatest share by which an exit can exceed its position for fees, in basis points: a hundred times the usual fee, so that a bot
+/// can sell what it has bought, and the fees of years cannot reverse a position.
+pub const EXIT_EXCESS_BPS_MAX: u64 = 1_000;
+
+/// Greatest distance of a price that a bot reports from the exchange's price, in basis points. Markets do not move by half between
+/// two queries; a slip of the decimal point does.
+pub const REPORTED_PRICE_BPS_MAX: u32 = 5_000;
+
+/// Greatest fee or rebate in the base asset that an untrusted bot can report, in basis points of the fill. A greater one is a fee in
+/// the wrong asset, and would move the position like a fill that nobody has authorised.
+pub const REPORTED_BASE_FEE_BPS_MAX: u64 = 1_000;
+
+/// Time for which a reported price that was not used stays a problem: long enough for an alert to fire and be read.
+pub const IGNORED_PRICE_SHOWN_MS: u64 = 15 * 60 * 1000;
+
+/// Time by which the trading day can be ahead of a node's clock without being a problem, because clocks differ at midnight.
+pub const DAY_AHEAD_MS_MAX: i64 = 5 * 60 * 1000;
+
+/// Maximum number of unsettled orders that one strategy can add to a full store; entries can use half of it. With the most
+/// strategies, that is 131,072 orders beyond [`ORDERS_MAX`].
+pub const RESERVED_ORDERS_MAX: u64 = 128;
+
+/// Maximum number of keys without a timestamp that one strategy can add to a full key store; entries can use half of it. With the
+/// most strategies, that is a quarter of [`TOMBSTONES_MAX`].
+pub const RESERVED_KEYS_MAX: u64 = 256;
+
 /// Earliest usable time of a fill: September 2001. A smaller number is in seconds.
 pub const TRADE_MS_MIN: i64 = 1_000_000_000_000;
 

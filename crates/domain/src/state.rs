@@ -6,16 +6,24 @@
 mod access;
 mod accounting;
 mod activity;
+mod advice;
 mod gateway;
+mod incidents;
 mod key_store;
+mod lease_loss;
 mod mass_cancel;
 mod orders;
+mod prices;
+mod problems;
 mod reads;
 mod reliability;
+mod replace;
 mod reports;
 mod resolve;
 mod sending;
 mod snapshot;
+mod stops;
+mod stray_reports;
 mod trading;
 mod transaction;
 
@@ -37,18 +45,21 @@ use crate::orders::table::Orders;
 use crate::tenures::Tenures;
 use crate::trading::Trading;
 use crate::trading::exposure::Exposures;
+use crate::trading::lease_loss::GrantEnd;
 use crate::{
     Access, Action, Answer, Command, Epoch, FeatureLevel, HistoryEvent, LogTime, Made, Members, Outcome,
     Position, Refusal, Reliability, Scripts, Serial, TermClock, WallClockOffset, level,
 };
 
+pub use advice::Advice;
 pub use gateway::GatewayAccount;
+pub use problems::{RiskProblem, Stranded};
 
 /// State of the cluster.
 ///
 /// Invariants:
 /// * `serial` grows by one with every command applied, every action of a transaction, every key that expires, every held order
-///   that is denied at its deadline, and every order that goes to the history.
+///   that is denied at its deadline, every order that goes to the history, and every order that the raise of a level corrects.
 /// * `now` never runs backwards, and moves only by a timestamp of its own entry's term.
 /// * No key is present that expires at or before `now`. Held orders are denied at their deadline, but only
 ///   `HOLDS_ENDED_PER_COMMAND_MAX` of them with one command.
@@ -143,6 +154,7 @@ impl State {
             self.keys_ended += 1;
             self.note_expiry(&key);
         }
+        self.follow_desk_leases(GrantEnd::Failure);
         self.outcomes.remove_expired(self.now);
         self.deny_expired_holds();
         self.advance_key_store(at);
@@ -150,7 +162,11 @@ impl State {
 
     fn run(&mut self, at: Position, action: Action) -> Answer {
         let refusal = self.refusal_of(&action);
+        let is_failure = matches!(action, Action::Release { is_failure: true, .. });
+
         let answer = self.try_run(at, action).unwrap_or_else(Answer::Refused);
+        self.follow_desk_leases(if is_failure { GrantEnd::Failure } else { GrantEnd::Ordinary });
+
         if let Some(refusal) = refusal {
             self.note_refusal(refusal, &answer);
         }
@@ -198,7 +214,7 @@ impl State {
             Action::Renew { key, holder, token, ttl_ms } => {
                 self.keys.renew(change, key, &holder, token, ttl_ms)?
             }
-            Action::Release { key, holder, token } => self.keys.release(change, &key, &holder, token)?,
+            Action::Release { key, holder, token, .. } => self.keys.release(change, &key, &holder, token)?,
 
             Action::Publish(published) => {
                 if published.channel.len() > CHANNEL_BYTES_MAX || published.message.len() > MESSAGE_BYTES_MAX
@@ -260,21 +276,34 @@ impl State {
             }
             Action::RaiseLevel { level, audit } => {
                 self.audit(at, *audit)?;
-                let rises = level > self.level;
-                self.level = self.level.max(level);
-                if self.level >= level::TRACED_FROM_START {
-                    self.keys.trace(self.serial);
-                }
-                Answer::Changed(rises)
+                Answer::Changed(self.raise_level(level))
             }
             Action::BeginEpoch { after, share, audit } => {
                 self.audit(at, *audit)?;
                 self.epoch = self.epoch.max(after).next(share);
                 self.keys.block_leases(change);
                 self.note_new_epoch(share);
+                // The bots must come back to a recovered cluster, and get the whole delay for it.
+                self.update_lease_timers(GrantEnd::Ordinary);
                 Answer::Changed(true)
             }
         })
+    }
+
+    /// Raises the feature level, and brings the state up to its rules. Returns whether the level was lower.
+    fn raise_level(&mut self, level: FeatureLevel) -> bool {
+        let before = self.level;
+        self.level = before.max(level);
+
+        if self.level >= level::TRACED_FROM_START {
+            self.keys.trace(self.serial);
+        }
+        if before < level::RISK_RULES && self.level >= level::RISK_RULES {
+            self.name_desk_leases();
+            self.update_lease_timers(GrantEnd::Ordinary);
+            self.correct_closed_orders();
+        }
+        level > before
     }
 
     /// Records the leader's wall clock, so that later changes of orders have a wall clock time, too.

@@ -13,8 +13,8 @@ use domain::trading::limits::Limits;
 use domain::trading::strategy::Strategy;
 use domain::trading::venue::{Instrument, Venue};
 use domain::trading::{
-    CheckContext, CheckedCancel, Draft, Execution, Exposures, Holder, OrderExposure, PositionKey, SwitchNote,
-    Trading, Valuation,
+    CheckContext, CheckedCancel, Desk, Draft, Execution, Exposures, Holder, OrderExposure, Overlap,
+    PositionKey, SwitchNote, Trading, Valuation,
 };
 use domain::{Decimal, FeatureLevel, Lease, LeaseName, LogTime, Serial, Symbol, Token};
 
@@ -102,7 +102,7 @@ impl TestDesk {
 
     /// Submits an order and returns its number.
     pub(crate) fn submit(&mut self, intent: &Intent, mode: AccountMode) -> Result<u64, Vec<Reason>> {
-        let desk = self.trading.desk(&self.exposures);
+        let desk = self.desk();
         let valuation = desk.submit(intent, &self.request(&intent.lease, mode))?;
         self.count(intent, 1);
         Ok(self.open(intent, valuation))
@@ -114,9 +114,9 @@ impl TestDesk {
         intent: &Intent,
         mode: AccountMode,
     ) -> Result<u64, Vec<Reason>> {
-        let desk = self.trading.desk(&self.exposures);
+        let desk = self.desk();
         let replaced = &self.orders[&number].intent;
-        let valuation = desk.replace(replaced, false, intent, &self.request(&intent.lease, mode))?;
+        let valuation = desk.replace(replaced, Overlap::Both, intent, &self.request(&intent.lease, mode))?;
         self.count(intent, 2);
         Ok(self.open(intent, valuation))
     }
@@ -129,7 +129,7 @@ impl TestDesk {
         mode: AccountMode,
     ) -> Result<(), Vec<Reason>> {
         let order = self.orders[&number].intent.clone();
-        let desk = self.trading.desk(&self.exposures);
+        let desk = self.desk();
         desk.cancel(&CheckedCancel { order: &order, lease, token }, &self.request(lease, mode))?;
         self.count(&order, 1);
         Ok(())
@@ -193,6 +193,10 @@ impl TestDesk {
         order.working().iter().for_each(|working| self.exposures.add(working));
     }
 
+    fn desk(&self) -> Desk<'_> {
+        Desk { trading: &self.trading, exposures: &self.exposures, level: FeatureLevel::UNRECORDED }
+    }
+
     fn request(&self, lease: &LeaseName, mode: AccountMode) -> CheckContext<'_> {
         CheckContext {
             mode,
@@ -200,7 +204,6 @@ impl TestDesk {
             now: self.now,
             term: self.term,
             wall_ms: self.wall_ms,
-            level: FeatureLevel::UNRECORDED,
         }
     }
 }
@@ -263,6 +266,7 @@ pub(crate) fn strategy(id: &str, account: &str, lease: &str) -> Strategy {
         symbols: [].into(),
         limits: Limits::default(),
         symbol_limits: BTreeMap::new(),
+        keep_stops: false,
     }
 }
 

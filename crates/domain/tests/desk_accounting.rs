@@ -5,14 +5,16 @@
 //! | `adjust Q [to=STRATEGY] [from=by_hand\|restored] [price=P]` | moves a quantity of BTCUSDT on `main` |
 //! | `balance opening ASSET AMOUNT [provisional]`, `balance confirmed`, `balance transfer ASSET AMOUNT MS` | records a fact about `main` |
 //! | `balance difference ASSET [EXPECTED ACTUAL]`, `accept ID` | opens or ends a finding, accepts it |
-//! | `empty SCOPE [NAME]`, `stage SCOPE [NAME] STAGE` | engages a kill switch that cancels, records its stage |
-//! | `show positions\|balances\|cancels\|orphans` | prints the records |
+//! | `empty SCOPE [NAME] [keep_stops]`, `stage SCOPE [NAME] STAGE` | engages a kill switch that cancels, records its stage |
+//! | `day N` | sets the trading day as an operator |
+//! | `show positions\|balances\|cancels\|orphans\|problems\|day` | prints the records |
 
+use domain::state::{RiskProblem, Stranded};
 use domain::trading::balance::{BalanceEntry, Difference, Transfer};
 use domain::trading::command::{Adjustment, TradingAction};
 use domain::trading::mass_cancel::Stage;
 use domain::trading::position::Position;
-use domain::trading::{Total, Unassigned};
+use domain::trading::{Day, Total, Unassigned};
 use domain::{Audit, Decimal, Serial, State};
 use goldenscript::ArgumentConsumer;
 
@@ -41,7 +43,11 @@ pub(crate) fn action(
         }
         "balance" => TradingAction::RecordBalance { account: name("main"), entry: entry(args)? },
         "accept" => TradingAction::AcceptFinding { id: Serial(next(args)?.parse()?), audit },
-        "empty" => TradingAction::KillAndCancel { subject: trading::subject(args)?, audit },
+        "empty" => {
+            let subject = trading::subject(args)?;
+            TradingAction::KillAndCancel { subject, keep_stops: args.next_pos() == Some("keep_stops"), audit }
+        }
+        "day" => TradingAction::SetDay { day: Day(next(args)?.parse()?), audit },
         "stage" => {
             let (subject, word) = (trading::subject(args)?, next(args)?);
             let stage = Stage::ALL.into_iter().find(|stage| stage.as_str() == word).ok_or("no stage")?;
@@ -76,7 +82,7 @@ fn entry(args: &mut ArgumentConsumer<'_>) -> Result<BalanceEntry> {
     })
 }
 
-pub(crate) fn show(state: &State, what: &str) -> Result<Vec<String>> {
+pub(crate) fn show(state: &State, what: &str, wall_ms: i64) -> Result<Vec<String>> {
     let mut lines = Vec::new();
     match what {
         "positions" => lines.extend(state.desk().positions(|_, _| true).iter().map(position)),
@@ -86,6 +92,15 @@ pub(crate) fn show(state: &State, what: &str) -> Result<Vec<String>> {
                 for (asset, finding) in &balances.findings {
                     lines.push(format!("finding {}: {} {asset}", finding.id, finding.difference.amount()));
                 }
+            }
+        }
+        "problems" => lines.extend(state.risk_problems(wall_ms).iter().map(problem)),
+        "day" => {
+            lines.push(format!("day {}", state.trading().counters.day.0));
+            for (key, day) in
+                state.trading().profits.today.iter().filter(|(key, _)| key.limit.symbol.is_none())
+            {
+                lines.push(format!("{}: profit {}, greatest loss {}", key.limit, day.now, day.loss()));
             }
         }
         "orphans" => {
@@ -104,6 +119,10 @@ pub(crate) fn show(state: &State, what: &str) -> Result<Vec<String>> {
                     it.stage.as_str(),
                     open.join(", ")
                 ));
+                if !it.kept_stops.is_empty() || it.canceled_stops > 0 {
+                    let kept: Vec<_> = it.kept_stops.iter().map(ToString::to_string).collect();
+                    lines.push(format!("stops: kept [{}], {} to cancel", kept.join(", "), it.canceled_stops));
+                }
             }
         }
         other => return Err(format!("unknown argument: {other}").into()),
@@ -133,4 +152,23 @@ fn position(it: &Position) -> String {
     parts
         .extend(it.limits.iter().map(|usage| format!("{} {} of {}", usage.limit, usage.used, usage.allowed)));
     parts.join(", ")
+}
+
+fn problem(problem: &RiskProblem) -> String {
+    match problem {
+        RiskProblem::ExitRefused { limit, limits, .. } => format!("exit refused by {limit} of {limits}"),
+        RiskProblem::PriceIgnored { price, .. } => {
+            format!("price {} ignored for {}", price.reported, price.exchange)
+        }
+        RiskProblem::StopCanceled { order, .. } => format!("stop {order} canceled"),
+        RiskProblem::Unassigned { quantity, .. } => format!("{quantity} by hand is unassigned"),
+        RiskProblem::CoinsMissing { asset, positions, balance, .. } => {
+            format!("long {positions} {asset}, balance {balance}")
+        }
+        RiskProblem::Stranded(Stranded { missing, quantity, open_orders, .. }) => {
+            format!("{quantity} and {open_orders} orders stranded by their {missing}")
+        }
+        RiskProblem::DayAhead { day, today } => format!("day {} is ahead of {}", day.0, today.0),
+        RiskProblem::FeesLeftOut { asset, amount, .. } => format!("{amount} {asset} of fees left out"),
+    }
 }

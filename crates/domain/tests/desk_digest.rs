@@ -7,6 +7,7 @@ use domain::image::{Configured, TradingRecords};
 use domain::orders::command::{OrderAnswer, Signing};
 use domain::orders::id::{ClientOrderId, Tag};
 use domain::orders::order::{Authorization, Denial, Sender};
+use domain::orders::reason::{Limit, LimitScope};
 use domain::orders::reason::{Mode, Reason, Scope};
 use domain::orders::report::{Fact, OrderName, ReportSource, Weight};
 use domain::orders::tombstone::Tombstone;
@@ -16,10 +17,13 @@ use domain::trading::balance::{Balance, Balances, Difference, Finding, Transfer}
 use domain::trading::closure::{Closure, ClosureCause};
 use domain::trading::command::TradingAnswer;
 use domain::trading::counters::{LastTrade, NotionalKey};
+use domain::trading::incident::{IgnoredPrice, Incidents};
+use domain::trading::lease_loss::{Grant, LeaseLoss};
 use domain::trading::ledger::{Ledger, Ledgers};
 use domain::trading::mass_cancel::{MassCancel, Stage};
 use domain::trading::profit::{DayProfit, PositionSums, Profits};
 use domain::trading::reconciled::Reconciled;
+use domain::trading::reserve::Reserves;
 use domain::trading::{
     Breaker, Configuration, Counters, Day, Draft, Holder, LimitKey, MarketPrice, MarketPrices, Owner, Phase,
     PositionKey, Problem, Revision, Subject, SwitchNote, SwitchResult, Switches, Valuation,
@@ -45,6 +49,9 @@ pub(crate) fn fill(image: &mut Image) {
         market_prices: market_prices(),
         profits: profits(),
         balances: [(name("main"), balances())].into(),
+        incidents: Default::default(),
+        lease_losses: Default::default(),
+        reserves: Default::default(),
     };
     image.orders = [authorized(), held(), settled()].map(Arc::new).into();
     let tombstone = |order, until| Tombstone {
@@ -110,6 +117,18 @@ fn market_prices() -> MarketPrices {
     )
 }
 
+fn by_hand() -> PositionKey {
+    PositionKey { account: name("main"), symbol: name("BTCUSDT"), holder: Holder::ByHand }
+}
+
+fn incidents(image: &mut Image) -> &mut Incidents {
+    image.trading.incidents.entry(by_hand()).or_default()
+}
+
+fn lease_loss(image: &mut Image) -> &mut LeaseLoss {
+    image.trading.lease_losses.entry(name("mm")).or_insert(LeaseLoss { since: LogTime::ZERO, grant: None })
+}
+
 fn market_price(image: &mut Image) -> &mut MarketPrice {
     image.trading.market_prices.0.values_mut().next().expect("there is one")
 }
@@ -134,6 +153,8 @@ fn profits() -> Profits {
     Profits {
         sums: [(position_key(), PositionSums::at(decimal("147"), one()))].into(),
         today: [(NotionalKey { limit: limit_key(), quote: name("USDT") }, DayProfit::default())].into(),
+        former_bases: Default::default(),
+        unpriced_fees: Default::default(),
     }
 }
 
@@ -181,6 +202,7 @@ fn counters() -> Counters {
         day: Day(111),
         notionals: [(NotionalKey { limit: limit_key(), quote: name("USDT") }, decimal("112").into())].into(),
         last_trades: [((name("sim"), name("BTCUSDT")), last_trade())].into(),
+        reported_trades: Default::default(),
     }
 }
 
@@ -350,6 +372,53 @@ pub(crate) const CHANGES: &[Change] = &[
     }),
     ("market price", |image| market_price(image).price = decimal("102")),
     ("market price, time", |image| market_price(image).venue_ms = 147),
+    ("reported trade", |image| {
+        let trade = LastTrade { venue_ms: 1, trade: name("t"), price: decimal("1") };
+        image.trading.counters.reported_trades.insert((name("main"), name("BTCUSDT")), trade);
+    }),
+    ("unpriced fee", |image| {
+        _ = image.trading.profits.unpriced_fees.insert((by_hand(), name("BNB")), decimal("1").into())
+    }),
+    ("former base", |image| {
+        _ = image.trading.profits.former_bases.insert((name("main"), name("X")), name("X"))
+    }),
+    ("refused exit", |image| incidents(image).refused_exit = Some((Limit::Notional, LimitScope::Account))),
+    ("refused exit, limit", |image| {
+        incidents(image).refused_exit = Some((Limit::Quantity, LimitScope::Account))
+    }),
+    ("refused exit, scope", |image| {
+        incidents(image).refused_exit = Some((Limit::Notional, LimitScope::Strategy))
+    }),
+    ("canceled stop", |image| incidents(image).canceled_stop = Some(OrderId(Serial(1)))),
+    ("ignored price", |image| {
+        let (order, at) = (OrderId(Serial(1)), LogTime::ZERO);
+        incidents(image).ignored_price =
+            Some(IgnoredPrice { order, reported: decimal("1"), exchange: decimal("9"), at });
+    }),
+    ("reserved order", |image| {
+        _ = image.trading.reserves.orders.insert(by_hand().owner(), [OrderId(Serial(1))].into())
+    }),
+    ("reserved key", |image| _ = image.trading.reserves.keys.insert(name("mm"), 1)),
+    ("reserved keys", |image| _ = image.trading.reserves.keys.insert(name("mm"), 2)),
+    ("lease loss", |image| _ = lease_loss(image)),
+    ("lease loss, since", |image| lease_loss(image).since = LogTime::MAX),
+    ("lease loss, grant", |image| {
+        lease_loss(image).grant = Some(Grant { token: token(1), at: LogTime::ZERO })
+    }),
+    ("lease loss, time of the grant", |image| {
+        lease_loss(image).grant = Some(Grant { token: token(1), at: LogTime::MAX })
+    }),
+    ("kept stop", |image| {
+        image
+            .trading
+            .switches
+            .mass_cancels
+            .values_mut()
+            .for_each(|it| _ = it.kept_stops.insert(OrderId(Serial(1))))
+    }),
+    ("canceled stops", |image| {
+        image.trading.switches.mass_cancels.values_mut().for_each(|it| it.canceled_stops += 1)
+    }),
     ("turned breakers", |image| image.trading.breakers.clear()),
     ("turned breakers, another", |image| {
         let breaker = breaker(image).clone();
@@ -541,8 +610,13 @@ pub(crate) fn no_field_is_forgotten(image: Image) {
         market_prices,
         profits,
         balances,
+        incidents,
+        reserves: Reserves { orders: _, keys: _ },
+        lease_losses,
     } = trading;
-    let Profits { sums, today } = profits;
+    for (_, Incidents { refused_exit: _, ignored_price: _, canceled_stop: _ }) in incidents {}
+    for (_, LeaseLoss { since: _, grant: _ }) in lease_losses {}
+    let Profits { sums, today, unpriced_fees: _, former_bases: _ } = profits;
     for (_, PositionSums { cost: _, fees: _, price: _ }) in sums {}
     for (_, DayProfit { now: _, lowest: _ }) in today {}
     for (_, Balances { opened_ms: _, is_provisional: _, assets: _, findings: _, transfers: _ }) in balances {}
@@ -550,10 +624,22 @@ pub(crate) fn no_field_is_forgotten(image: Image) {
     for (_, Ledger { number: _, read_to: _ }) in ledgers.0 {}
     for (_, Breaker { phase: _, since: _, until: _, openings: _, trials: _, note: _ }) in breakers {}
     let Switches { kills, modes: _, breakers: _, mass_cancels } = switches;
-    for (_, MassCancel { stage: _, open: _, canceled: _, filled: _, never_placed: _ }) in mass_cancels {}
+    for (
+        _,
+        MassCancel {
+            stage: _,
+            open: _,
+            canceled: _,
+            filled: _,
+            never_placed: _,
+            kept_stops: _,
+            canceled_stops: _,
+        },
+    ) in mass_cancels
+    {}
     for (_, SwitchNote { actor: _, reason: _, serial: _, wall_ms: _ }) in kills {}
     let Reconciled { terms: _, closures: _ } = reconciled;
-    let Counters { positions, clocks, day: Day(_), notionals, last_trades } = counters;
+    let Counters { positions, clocks, day: Day(_), notionals, last_trades, reported_trades: _ } = counters;
     for (PositionKey { account: _, symbol: _, holder: _ }, _) in positions {}
     for (LimitKey { owner: _, symbol: _ }, _) in clocks {}
     for (NotionalKey { limit: _, quote: _ }, _) in notionals {}
@@ -565,6 +651,7 @@ pub(crate) fn no_field_is_forgotten(image: Image) {
             authorization: _,
             denial: _,
             cancels: _,
+            chain: _,
             venue: _,
             hints: _,
             joined_fills: _,

@@ -11,7 +11,7 @@
 //! | command | meaning |
 //! |---|---|
 //! | `at TIME`, `term N` | sets the log time or the term of the following entries |
-//! | `take LEASE HOLDER [ttl=TIME]`, `free LEASE HOLDER` | acquires a lease, releases it |
+//! | `take LEASE HOLDER [ttl=TIME]`, `free LEASE HOLDER [failed]` | acquires a lease, releases it |
 //! | `buy Q SYMBOL [at P] [FIELD=V…]`, `sell …`, `replace KEY buy …` | submits an order, as in `tests/trading.rs`; the token is that of the lease unless `token=N`; also `hold=TIME`, `wall=MS`, `mode=direct` |
 //! | `cancel KEY [lease=L] [token=N] [mode=M]`, `cancel KEY by=NAME` | requests a cancel under a lease, as an operator, or with `by=cluster` as the leader |
 //! | `venue KEY FACT…`, `bot KEY FACT…` | reports a fact, as in `tests/orders.rs`; `as=client` names the order by its client order id. Without KEY, `as=venue` names it by the venue order id `id=V`, and `client=TEXT` by a client order id of any cluster; `account=A`, `symbol=S` report it for another account or symbol |
@@ -65,15 +65,24 @@ scripts! { Script, "tests/desk_log",
     cancels
     change_of_leader
     closures
+    coins_missing
     configure
+    crashing_bot
     daily_loss
     denied
+    exit_and_shared_position
+    exit_and_years_of_fees
+    exit_needs_no_price
+    exit_passes_limits
     exits
     external
+    fees_in_third_asset
     holds
+    kept_stops
     keys
     leases
     ledgers
+    long_only
     market_price
     mass_cancel
     message_rate
@@ -82,17 +91,25 @@ scripts! { Script, "tests/desk_log",
     positions
     reference_price
     replace
+    reported_prices
     reports
     resolve_fills
     resolve_forgotten
     resolve_quarantined
     resolve_unknown
     restored
+    sale_by_hand
+    stop_is_moved
+    stop_with_fills_is_not_moved
+    stranded
+    stray_reports
     sums
     switches
+    trading_day
     trusted_bots
     two_claims
     undated_fills
+    untrusted_reports
     wall_time_of_changes
 }
 
@@ -177,6 +194,10 @@ impl Script {
         let wall_ms = wall_ms.unwrap_or(WALL_MS + i64::try_from(self.now.as_ns() / 1_000_000)?);
         let mut action = self.action(&command.name, args)?;
         action.resolve_wall_clock(wall_ms);
+        // The scripts of earlier levels begin their days themselves.
+        if self.state.level() >= domain::level::RISK_RULES {
+            action.resolve_signing_clock(wall_ms, &|_| None);
+        }
         if let Some(queue) = &mut self.queue {
             queue.push(action);
             return Ok(String::new());
@@ -273,7 +294,8 @@ impl Script {
             }
             "free" => {
                 let key = lease_name(next(args)?).key();
-                Action::Release { key, holder: text(next(args)?), token: None }
+                let holder = text(next(args)?);
+                Action::Release { key, holder, token: None, is_failure: args.next_pos() == Some("failed") }
             }
             "buy" | "sell" => {
                 let submit = self.submit(command, args)?;
@@ -446,7 +468,9 @@ fn sender(args: &mut ArgumentConsumer<'_>) -> Result<Sender> {
 impl Script {
     fn in_words(&mut self, action: &Action, answer: &Answer) -> Result<String> {
         Ok(match (action, answer) {
-            (Action::Order(action), Answer::Order(answer)) => self.of_order(action, answer),
+            (Action::Order(action), Answer::Order(answer)) => {
+                self.of_order(action, answer) + &self.advice(action, answer)
+            }
             (_, Answer::Trading(answer)) => match &**answer {
                 TradingAnswer::Configured { changes, revision: _ } => {
                     format!("configured, {changes} changes")
@@ -521,6 +545,21 @@ impl Script {
                 |row| format!("order {order}: {}", self.standing(row)),
             ),
         }
+    }
+
+    fn advice(&self, action: &OrderAction, answer: &OrderAnswer) -> String {
+        let (intent, replaced) = match action {
+            OrderAction::Submit(submit) => (&submit.intent, None),
+            OrderAction::Replace(Replace { cancel, submit }) => (&submit.intent, Some(*cancel)),
+            _ => return String::new(),
+        };
+        let (OrderAnswer::Denied { reasons, .. } | OrderAnswer::Refused { reasons }) = answer else {
+            return String::new();
+        };
+        self.state
+            .advice(intent, replaced, reasons)
+            .iter()
+            .fold(String::new(), |all, advice| format!("{all}\n    ({advice})"))
     }
 
     fn standing(&self, order: &Order) -> String {
@@ -599,7 +638,13 @@ impl Script {
                     lines.push(format!("{venue} is {phase} until {until}, trials {trials}"));
                 }
             }
-            Some(other) => lines = desk_accounting::show(&self.state, other)?,
+            Some(other) => {
+                lines = desk_accounting::show(
+                    &self.state,
+                    other,
+                    WALL_MS + i64::try_from(self.now.as_ns() / 1_000_000)?,
+                )?
+            }
         }
         Ok(if lines.is_empty() { "nothing".to_owned() } else { lines.join("\n") })
     }

@@ -15,6 +15,7 @@ use domain::orders::report::Weight;
 use domain::orders::table::Row;
 use domain::orders::tombstone::{StrategyKey, Tombstone};
 use domain::orders::{Fact, Filter, Intent, Order, OrderId, Report, Side, Status};
+use domain::trading::PositionKey;
 use domain::trading::account::AccountMode;
 use domain::trading::command::TradingAction;
 use domain::trading::limits::{Limits, MessageRate};
@@ -245,6 +246,7 @@ impl Log {
                 key: lease_name("desk").key(),
                 holder: b"bot".as_slice().into(),
                 token: None,
+                is_failure: false,
             },
             39..=40 => Action::RaiseLevel { level: FeatureLevel::NEWEST, audit: audit() },
             41..=43 => order(OrderAction::Resolve { order: id(), audit: audit() }),
@@ -438,6 +440,45 @@ fn order_above_the_limit_is_refused() {
     assert!(is_full(&ask(submit(&log, "more"))));
     assert!(!is_full(&ask(submit(&log, "last"))), "it is known");
     assert_eq!(state.orders().len(), ORDERS_MAX);
+}
+
+#[test]
+fn full_store_keeps_a_reserve_for_exits() {
+    let log = Log::new(Limits::default());
+    let mut image = Image { level: domain::level::RISK_RULES, ..many(&log, ORDERS_MAX, false) };
+    image.trading.counters.positions.insert(PositionKey::of(&intent()), decimal("1000").into());
+    let mut state = state_of(image);
+    let mut is_refused = |key: String, side| {
+        let intent = Intent { key: name(&key), side, token: log.token(), ..intent() };
+        let submit =
+            OrderAction::Submit(Submit { intent, sender: Sender::Cluster, hold_ms: 0, wall_ms: Some(0) });
+        is_full(&state.apply(log.at, Command::harmless(Action::Order(Box::new(submit)))).answer)
+    };
+
+    for side in [Side::Buy, Side::Sell] {
+        let refused = (0..).position(|number| is_refused(format!("{side:?}{number}"), side));
+        assert_eq!(refused, Some(domain::limits::RESERVED_ORDERS_MAX as usize / 2), "{side:?}");
+    }
+}
+
+#[test]
+fn desk_lease_has_room_in_full_keyspace() {
+    let log = Log::new(Limits::default());
+    let mut state =
+        state_of(Image { level: domain::level::RISK_RULES, keys: Vec::new(), ..log.state.image() });
+    let mut is_granted = |name: &str| {
+        let acquire = Action::Acquire {
+            key: lease_name(name).key(),
+            holder: (*b"bot").into(),
+            ttl_ms: 1000,
+            take_over: false,
+        };
+        matches!(state.apply(log.at, Command::harmless(acquire)).answer, Answer::Lease { granted: true, .. })
+    };
+
+    let granted = (0..).take_while(|number| is_granted(&format!("other{number}"))).count();
+    assert_eq!(granted, domain::limits::KEYS_MAX);
+    assert!(is_granted("desk"));
 }
 
 #[test]

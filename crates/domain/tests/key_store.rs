@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use domain::limits::{KEY_AHEAD_MS_MAX, SETTLED_MS, TOMBSTONE_MS, TOMBSTONES_MAX};
+use domain::limits::{KEY_AHEAD_MS_MAX, RESERVED_KEYS_MAX, SETTLED_MS, TOMBSTONE_MS, TOMBSTONES_MAX};
 use domain::orders::command::{OrderAction, OrderAnswer, Replace, Submit};
 use domain::orders::id::Tag;
 use domain::orders::order::Sender;
@@ -305,4 +305,17 @@ proptest! {
             prop_assert!(desk.state.orders().tombstone_count() <= CAPACITY);
         }
     }
+}
+
+#[test]
+fn full_key_store_keeps_a_reserve() {
+    let mut desk = Desk::new(domain::level::RISK_RULES);
+    let entries = RESERVED_KEYS_MAX as usize / 2;
+    for number in 0..CAPACITY + entries {
+        assert_eq!(desk.outcome("mm", &format!("k{number}")), "authorised", "{number}");
+    }
+    desk.restart();
+
+    assert_eq!(desk.outcome("mm", "more"), "FULL");
+    assert_eq!(desk.outcome("mm2", "first"), "authorised", "each strategy has its own share");
 }

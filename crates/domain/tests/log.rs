@@ -161,7 +161,7 @@ pub(crate) fn action() -> impl Strategy<Value = Action> {
             .prop_map(|(key, holder, ttl_ms, take_over)| Action::Acquire { key, holder, ttl_ms, take_over }),
         2 => (key(), value(), token(), option::of(ttl_ms()))
             .prop_map(|(key, holder, token, ttl_ms)| Action::Renew { key, holder, token, ttl_ms }),
-        1 => (key(), value(), token()).prop_map(|(key, holder, token)| Action::Release { key, holder, token }),
+        1 => (key(), value(), token()).prop_map(|(key, holder, token)| Action::Release { key, holder, token, is_failure: false }),
     ];
     let nodes = || vec(node(), 0..4);
     let cluster = prop_oneof![

@@ -64,6 +64,12 @@ fn reasons() -> Vec<(String, Reason)> {
         reasons.push((format!("duplicate {scope}"), Reason::Duplicate { scope, window_ms: 500, age_ms: 7 }));
     }
     reasons.push(("key too old".into(), Reason::KeyTooOld { watermark_ms: 1_764_500_000_000 }));
+    for scope in LimitScope::ALL {
+        reasons.push((
+            format!("long only {scope}"),
+            Reason::LongOnly { scope, sellable: "1.5".parse().unwrap() },
+        ));
+    }
     reasons
 }
 

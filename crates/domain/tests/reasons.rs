@@ -31,6 +31,8 @@ fn kind(reason: &Reason) -> String {
         Reason::Limit { limit, scope, .. } => format!("limit {limit} {scope}"),
         // Needs feature level 4; the desk of this test is below it.
         Reason::Collar { scope, .. } => format!("limit price_collar_bps {scope}"),
+        // Needs feature level 6; the script `long_only` has it.
+        Reason::LongOnly { scope, .. } => format!("limit long_only {scope}"),
         Reason::MessageRate { scope, .. } => format!("limit message_rate {scope}"),
         Reason::Duplicate { scope, .. } => format!("limit duplicate_window_ms {scope}"),
         Reason::NoReferencePrice => "no reference price".into(),
@@ -114,6 +116,8 @@ fn tight() -> Limits {
         daily_notional_max: Some(decimal("100")),
         duplicate_window_ms: Some(1000),
         daily_loss_max: Some(decimal("1")),
+        limit_exits: None,
+        long_only: false,
     }
 }
 

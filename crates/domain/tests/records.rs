@@ -142,6 +142,8 @@ fn full() -> Draft {
         daily_notional_max: Some(decimal("8")),
         duplicate_window_ms: Some(9),
         daily_loss_max: None,
+        limit_exits: None,
+        long_only: false,
     };
     draft.accounts.push(account("alt", "sim"));
     draft.accounts[0].limits = all.clone();

@@ -107,7 +107,7 @@ fn actions() -> Vec<(&'static str, Action)> {
         ("flush", Action::Flush { database: Some(0), audit: note() }),
         ("acquire", Action::Acquire { key: k.clone(), holder, ttl_ms: 5, take_over: true }),
         ("renew", Action::Renew { key: k.clone(), holder: me.clone(), token: None, ttl_ms: Some(5) }),
-        ("release", Action::Release { key: k, holder: me, token: None }),
+        ("release", Action::Release { key: k, holder: me, token: None, is_failure: false }),
         (
             "publish",
             Action::Publish(Published { channel: (*b"c").into(), message: (*b"m").into(), sharded: false }),

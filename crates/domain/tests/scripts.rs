@@ -429,6 +429,7 @@ impl Script {
                 key: self.key(args)?,
                 holder: text(args.next_pos().ok_or("no holder")?),
                 token: token(args)?,
+                is_failure: false,
             },
 
             "flush" => {

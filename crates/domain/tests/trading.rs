@@ -284,6 +284,7 @@ impl Script {
             "offset" => draft.day_offset_minutes = word.parse()?,
             "drop" => {
                 draft.venues.retain(|it| it.id.as_str() != word);
+                draft.venues.iter_mut().for_each(|venue| venue.symbols.retain(|it, _| it.as_str() != word));
                 draft.accounts.retain(|it| it.id.as_str() != word);
                 draft.strategies.retain(|it| it.id.as_str() != word);
             }
@@ -313,6 +314,7 @@ impl Script {
         if let Some(text) = args.take_key("reference_price") {
             it.reference_price = text.parse().ok();
         }
+        args.take_key("base").into_iter().for_each(|text| it.base = name(text));
         args.take_key("quote").into_iter().for_each(|text| it.quote = name(text));
         if let Some(types) = args.take_key("types") {
             it.order_types = types.split('/').filter_map(|word| order_type(word).ok()).collect();
@@ -361,6 +363,7 @@ impl Script {
         args.take_key("lease").into_iter().for_each(|lease| it.lease = lease_name(lease));
         it.cancel_after_lease_loss_ms =
             args.take_key("cancel_after_lease_loss_ms").map(number).transpose()?;
+        it.keep_stops = args.take_key("keep_stops").map(str::parse).transpose()?.unwrap_or_default();
         Ok(())
     }
 
@@ -432,6 +435,8 @@ fn limits(args: &mut ArgumentConsumer<'_>) -> Result<Limits> {
     limits.open_orders_max = args.take_key("open_orders_max").map(str::parse).transpose()?;
     limits.daily_loss_max = args.take_key("daily_loss_max").map(str::parse).transpose()?;
     limits.duplicate_window_ms = args.take_key("duplicate_window_ms").map(str::parse).transpose()?;
+    limits.limit_exits = args.take_key("limit_exits").map(str::parse).transpose()?;
+    limits.long_only = args.take_key("long_only").map(str::parse).transpose()?.unwrap_or_default();
     if let Some(rate) = args.take_key("message_rate") {
         let (count, per_ms) = rate.split_once('/').ok_or("a rate is COUNT/MILLISECONDS")?;
         limits.message_rate = Some(MessageRate { count: count.parse()?, per_ms: per_ms.parse()? });

@@ -72,6 +72,16 @@ impl Port {
             Outcome::Refused(refusal) => return Err(refusal),
             Outcome::Unknown => return Ok(Reply::Nothing),
         };
+        if let Err(refusal) = &placed
+            && self.has_stayed(old.id, deadline).await
+        {
+            let text = format_args!(
+                "order {} stays, because its replacement was not placed: {}",
+                old.id, refusal.msg
+            );
+            return both(Err(Refusal::temporary("NOT_SENT", text)), None);
+        }
+
         let canceled = self.await_cancel(old.id, &cancel_id, deadline).await;
         let is_attempted = canceled.is_ok() || placed.is_ok();
         both(canceled, is_attempted.then_some(placed))

@@ -115,6 +115,19 @@ impl Port {
         }
     }
 
+    /// Returns whether an order is open without a pending cancel, as after a conditional replacement that has failed.
+    pub(crate) async fn has_stayed(&self, id: u64, deadline: Deadline) -> bool {
+        let request = &v1::GetOrderRequest { which: Some(Which::OrderId(id)) };
+        let get = |node| async move { Client::orders(node).get(request.clone()).await };
+        let order = self
+            .client
+            .call_until(deadline.patience, deadline.limit, get)
+            .await
+            .ok()
+            .and_then(|reply| reply.order);
+        order.is_some_and(|order| matches!(order.status(), OrderStatus::Open | OrderStatus::PartiallyFilled))
+    }
+
     /// Reads an order into the view, if the log has it.
     pub(crate) async fn read(self: &Arc<Self>, which: Which, deadline: Deadline) -> Result<(), Error> {
         let request = &v1::GetOrderRequest { which: Some(which) };

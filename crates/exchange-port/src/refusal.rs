@@ -26,6 +26,9 @@ const TEMPORARY_REASONS: [Reason; 6] = [
     Reason::OrderState,
 ];
 
+/// Limits that pass by waiting.
+const TEMPORARY_LIMITS: [&str; 2] = ["message_rate", "duplicate_window_ms"];
+
 /// The exchange's codes for too many requests, too many orders, an overload and maintenance.
 const EXCHANGE_BUSY: [i64; 4] = [-1003, -1015, -1008, -1016];
 
@@ -141,7 +144,8 @@ impl Refusal {
         }
         let is_temporary = |(code, message): &(String, String)| {
             TEMPORARY_REASONS.iter().any(|reason| reason.name() == code)
-                || (code == Reason::Limit.name() && message.contains("message_rate"))
+                || (code == Reason::Limit.name()
+                    && TEMPORARY_LIMITS.iter().any(|limit| message.contains(limit)))
         };
         Self::new(
             if reasons.iter().all(is_temporary) { TEMPORARY } else { PERMANENT },

@@ -125,6 +125,9 @@ pub(crate) struct Release {
     holder: String,
     /// The token of the grant.
     token: u64,
+    /// The holder's program has failed. A short grant then does not restart `cancel_after_lease_loss_ms`.
+    #[serde(default)]
+    failed: bool,
     request_id: Option<String>,
 }
 
@@ -181,9 +184,9 @@ pub(crate) async fn release(
     Name(name): Name,
     Body(body): Body<Release>,
 ) -> Result<Reply<View>, Refusal> {
-    let Release { holder, token, request_id } = body;
+    let Release { holder, token, failed, request_id } = body;
     let request_id = parse_request_id(request_id.as_deref())?;
-    let request = v1::ReleaseRequest { name: name.clone(), holder, token, request_id };
+    let request = v1::ReleaseRequest { name: name.clone(), holder, token, request_id, failed };
     let v1::ReleaseResponse { header } = leases.release(Request::new(request)).await?.into_inner();
     Ok(Reply::new(header, View::new(name, None)))
 }

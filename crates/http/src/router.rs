@@ -135,6 +135,8 @@ fn table() -> Routes {
         .describe("Opens a circuit breaker: no more orders go to the venue")
         .route("/api/v1/breakers/{venue}/reset", post(Method::ConfigSetBreaker, switch::reset))
         .describe("Closes a circuit breaker; needs a reason")
+        .route("/api/v1/trading-day/set", post(Method::ConfigSetDay, switch::set_day))
+        .describe("Sets the trading day back to the present one; needs a reason")
         .section("Accounts")
         .route("/api/v1/positions", get(Method::AccountPositions, account::positions))
         .describe("Returns positions by account, strategy and symbol")

@@ -16,19 +16,25 @@ pub use key_store::{limit_tombstones, tombstones_max};
 pub const ON: bool = cfg!(feature = "on");
 
 macro_rules! bugs {
-    ($($(#[$doc:meta])* $bug:ident = $name:literal,)+) => {
+    ($($(#[$doc:meta])* $bug:ident = $name:literal,)+ ; $($(#[$risk_doc:meta])* $risk:ident = $risk_name:literal,)+) => {
         /// Planted bug, named after the rule that it breaks.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum Bug {
             $($(#[$doc])* $bug,)+
+            $($(#[$risk_doc])* $risk,)+
         }
 
         impl Bug {
+            /// All bugs that the simulation of a cluster must find.
             pub const ALL: &[Self] = &[$(Self::$bug,)+];
+
+            /// Bugs that the checker of the risk rules must find.
+            pub const OF_RISK_RULES: &[Self] = &[$(Self::$risk,)+];
 
             pub const fn name(self) -> &'static str {
                 match self {
                     $(Self::$bug => $name,)+
+                    $(Self::$risk => $risk_name,)+
                 }
             }
         }
@@ -117,6 +123,17 @@ bugs! {
     ForwardedUnderNewId = "forwarded-under-new-id",
     /// An attempt without an answer is reported as refused.
     UnknownToldAsRefused = "unknown-told-as-refused",
+    ;
+
+    // Risk rules, one for each section of docs/risk.md.
+    /// `daily_loss_max` refuses exits too.
+    LossLimitTrapsExit = "loss-limit-traps-exit",
+    /// The price in a trusted bot's report counts for every account of the exchange.
+    BotSetsAllPrices = "bot-sets-all-prices",
+    /// A sale by hand makes the account short, although its holdings cover it.
+    SaleByHandIsShort = "sale-by-hand-is-short",
+    /// Every grant restarts `cancel_after_lease_loss_ms`, however it ends.
+    CrashRestartsDelay = "crash-restarts-delay",
 }
 
 /// Whether this bug is the active one.
@@ -147,7 +164,7 @@ pub struct UnknownBug(String);
 
 impl fmt::Display for UnknownBug {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let names: Vec<&str> = Bug::ALL.iter().map(|bug| bug.name()).collect();
+        let names: Vec<&str> = Bug::ALL.iter().chain(Bug::OF_RISK_RULES).map(|bug| bug.name()).collect();
         write!(f, "unknown planted bug {}; known bugs: {}", self.0, names.join(", "))
     }
 }
@@ -158,7 +175,8 @@ impl FromStr for Bug {
     type Err = UnknownBug;
 
     fn from_str(name: &str) -> Result<Self, UnknownBug> {
-        Self::ALL.iter().copied().find(|bug| bug.name() == name).ok_or_else(|| UnknownBug(name.to_owned()))
+        let mut bugs = Self::ALL.iter().chain(Self::OF_RISK_RULES).copied();
+        bugs.find(|bug| bug.name() == name).ok_or_else(|| UnknownBug(name.to_owned()))
     }
 }
 
@@ -174,7 +192,7 @@ mod tests {
 
     #[test]
     fn each_name_parses_to_its_bug() {
-        for bug in Bug::ALL {
+        for bug in Bug::ALL.iter().chain(Bug::OF_RISK_RULES) {
             assert_eq!(bug.name().parse(), Ok(*bug));
         }
         assert!("ack".parse::<Bug>().is_err());

@@ -55,6 +55,7 @@ pub fn draft(lease: &str) -> Draft {
         symbols: Default::default(),
         limits: Limits::default(),
         symbol_limits: Default::default(),
+        keep_stops: false,
     };
     Draft {
         venues: vec![Venue { id: name("sim"), kind: name("simulated"), symbols }],

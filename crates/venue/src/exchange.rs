@@ -113,6 +113,8 @@ pub struct Placement {
     pub timestamp_ms: i64,
     /// The exchange refuses the order if it arrives more than this long after the timestamp.
     pub window_ms: u64,
+    /// Only in a replacement: the exchange must refuse both halves if the old order has any fill.
+    pub only_if_unfilled: bool,
 }
 
 /// A reference to an order at the exchange. At least one of the two ids is set.

@@ -107,7 +107,8 @@ impl From<&Action> for kind::Action {
                 token: token.map(|token| token.as_u64()),
                 ttl_ms: *ttl_ms,
             }),
-            Action::Release { key, holder, token } => Self::Release(log::Release {
+            Action::Release { key, holder, token, is_failure } => Self::Release(log::Release {
+                is_failure: *is_failure,
                 key: Some(key.into()),
                 holder: bytes_of(holder),
                 token: token.map(|token| token.as_u64()),
@@ -229,7 +230,8 @@ impl TryFrom<kind::Action> for Action {
                 token: token.map(|token| token_of("Renew.token", token)).transpose()?,
                 ttl_ms,
             },
-            kind::Action::Release(log::Release { key, holder, token }) => Self::Release {
+            kind::Action::Release(log::Release { key, holder, token, is_failure }) => Self::Release {
+                is_failure,
                 key: key_of("Release.key", key)?,
                 holder: value_of(&holder),
                 token: token.map(|token| token_of("Release.token", token)).transpose()?,
@@ -298,6 +300,9 @@ impl TryFrom<kind::Action> for Action {
                 trading(TradingAction::RecordReconciled { account, term })
             }
             kind::Action::RollDay(log::RollDay { day }) => trading(TradingAction::RollDay(Day(day))),
+            kind::Action::SetDay(log::SetDay { day, audit }) => {
+                trading(TradingAction::SetDay { day: Day(day), audit: audit_of("SetDay.audit", audit)? })
+            }
 
             kind::Action::AddUser(add) => access(add.try_into()?),
             kind::Action::ChangeRights(change) => access(change.try_into()?),

@@ -9,6 +9,7 @@ use domain::orders::command::{Authority, Cancel, OrderAction};
 use domain::trading::Draft;
 use domain::trading::account::OnDifference;
 use domain::trading::command::TradingAction;
+use domain::trading::limits::Limits;
 use domain::{Action, Command, FeatureLevel, LogTime, Stamp};
 use prost::Message;
 
@@ -26,7 +27,7 @@ use crate::{DecodeError, level, log};
 /// | 3 | orders, desk configuration, trading controls | 0.1.0 |
 /// | 4 | feature levels, automatic circuit breakers, account ledgers, market prices, token epochs, users | 0.2.0 |
 /// | 5 | resolved orders, closed symbols and accounts, futures accounts, symbols and assets beyond ASCII, balances, adjustments, mass cancels, wall clocks, backups and drills | 0.3.0 |
-/// | 6 | none | 0.4.0 |
+/// | 6 | `limit_exits`, `long_only`, `keep_stops`, releases after a failure, setting the day | 0.4.0 |
 ///
 /// A released format never changes: new kinds of entries get the next number.
 pub const FORMAT_VERSION: u32 = FeatureLevel::NEWEST.0;
@@ -105,12 +106,28 @@ fn is_of_level_5(action: &TradingAction) -> bool {
     }
 }
 
-fn is_draft_of_level_5(Draft { accounts, strategies, .. }: &Draft) -> bool {
-    let of_accounts = accounts.iter().flat_map(|it| it.symbol_limits.values().chain([&it.limits]));
-    let of_strategies = strategies.iter().flat_map(|it| it.symbol_limits.values().chain([&it.limits]));
-    of_accounts.chain(of_strategies).any(|limits| limits.daily_loss_max.is_some())
+fn is_draft_of_level_5(draft: &Draft) -> bool {
+    let Draft { accounts, strategies, .. } = draft;
+    all_limits(draft).any(|limits| limits.daily_loss_max.is_some())
         || accounts.iter().any(|it| it.watch || it.on_difference != OnDifference::Warn)
         || strategies.iter().any(|it| it.cancel_after_lease_loss_ms.is_some())
+}
+
+fn is_of_level_6(action: &TradingAction) -> bool {
+    match action {
+        TradingAction::Configure { draft, .. } => {
+            all_limits(draft).any(|limits| limits.limit_exits.is_some() || limits.long_only)
+                || draft.strategies.iter().any(|strategy| strategy.keep_stops)
+        }
+        TradingAction::KillAndCancel { keep_stops, .. } => *keep_stops,
+        _ => matches!(action, TradingAction::SetDay { .. }),
+    }
+}
+
+fn all_limits(Draft { accounts, strategies, .. }: &Draft) -> impl Iterator<Item = &Limits> {
+    let of_accounts = accounts.iter().flat_map(|it| it.symbol_limits.values().chain([&it.limits]));
+    let of_strategies = strategies.iter().flat_map(|it| it.symbol_limits.values().chain([&it.limits]));
+    of_accounts.chain(of_strategies)
 }
 
 /// Returns the oldest format that can represent the action with all fields that are set in it.
@@ -118,6 +135,9 @@ pub(crate) fn format_of(action: &Action) -> u32 {
     match action {
         // A build that cannot read the new level must stop at this entry, and not at a later one.
         Action::RaiseLevel { level, .. } => level.0.max(4),
+        Action::Release { is_failure: true, .. } => 6,
+        Action::Trading(trading) if is_of_level_6(trading) => 6,
+        Action::Transaction { actions, .. } => actions.iter().map(format_of).fold(2, u32::max),
         _ if has_unicode_name(action) => 5,
         Action::RecordClock(_) | Action::RecordJob { .. } => 5,
         Action::Order(order) if is_order_of_level_5(order) => 5,
@@ -125,7 +145,6 @@ pub(crate) fn format_of(action: &Action) -> u32 {
         Action::Trading(trading) if is_of_level_4(trading) => 4,
         Action::BeginEpoch { .. } | Action::Access(_) => 4,
         Action::Order(_) | Action::Trading(_) => 3,
-        Action::Transaction { actions, .. } => actions.iter().map(format_of).fold(2, u32::max),
         Action::Copy { .. }
         | Action::Alter { .. }
         | Action::Publish(_)

@@ -22,6 +22,7 @@ pub fn of_order(reason: &OrderReason) -> Reason {
         OrderReason::Unreconciled | OrderReason::Closed(_) => Reason::Unreconciled,
         OrderReason::NodesDiffer => Reason::NodesDiffer,
         OrderReason::Limit { .. }
+        | OrderReason::LongOnly { .. }
         | OrderReason::Collar { .. }
         | OrderReason::MessageRate { .. }
         | OrderReason::Duplicate { .. }
@@ -62,6 +63,7 @@ mod tests {
             OrderReason::Unreconciled,
             OrderReason::NodesDiffer,
             OrderReason::Limit { limit: Limit::Quantity, scope, allowed, found },
+            OrderReason::LongOnly { scope, sellable: allowed },
             OrderReason::Collar { scope, allowed, found, reference },
             OrderReason::MessageRate { scope, count: 2, per_ms: 1, retry_ms: 1 },
             OrderReason::Duplicate { scope, window_ms: 1, age_ms: 1 },

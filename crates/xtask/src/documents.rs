@@ -17,7 +17,7 @@ struct Interface {
     page: &'static str,
 }
 
-const INTERFACES: [Interface; 7] = [
+const INTERFACES: [Interface; 8] = [
     Interface {
         what: "route",
         source: "crates/http/src/router.rs",
@@ -57,6 +57,12 @@ const INTERFACES: [Interface; 7] = [
     Interface {
         what: "problem",
         source: "crates/controller/src/notes.rs",
+        before: " => \"",
+        page: "docs/problems.md",
+    },
+    Interface {
+        what: "problem",
+        source: "crates/api/src/risk/code.rs",
         before: " => \"",
         page: "docs/problems.md",
     },

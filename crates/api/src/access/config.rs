@@ -26,6 +26,10 @@ guarded! {
             guard.sign(&mut request.reason);
             guard.switch(None)
         };
+        set_day(SetDayRequest) -> SetDayResponse = |guard, request| {
+            guard.sign(&mut request.reason);
+            guard.switch(None)
+        };
         audits(AuditsRequest) -> AuditsResponse = |guard, _| {
             guard.check(Subject::AllLeases)?;
             guard.check(Subject::AllAccounts)

@@ -3,6 +3,7 @@
 
 use domain::trading::command::Adjustment;
 use domain::trading::position::Position;
+use domain::trading::{Holder, PositionKey};
 use domain::trading::{Subject, Total, Unassigned};
 use domain::{AccountId, Decimal, State, StrategyId, Symbol};
 use tonic::Status;
@@ -88,11 +89,13 @@ pub(super) fn adjustment(request: &v1::AdjustPositionRequest) -> Result<Adjustme
     Ok(Adjustment { account, symbol, from, to, quantity, price })
 }
 
-/// Rejects an adjustment for a strategy that could never trade the position.
-pub(super) fn check(
-    state: &State,
-    Adjustment { account, symbol, to, .. }: &Adjustment,
-) -> Result<(), Status> {
+/// Rejects an adjustment for a strategy that could never trade the position, unless it takes a position away from it.
+pub(super) fn check(state: &State, adjustment: &Adjustment) -> Result<(), Status> {
+    let Adjustment { account, symbol, to, .. } = adjustment;
+    if moves_towards_zero(state, adjustment) {
+        return Ok(());
+    }
+
     let configuration = &state.trading().configuration;
     let venue = &configuration.account(account).ok_or_else(|| unknown("account", account))?.venue;
     let Some(id) = to else { return Ok(()) };
@@ -104,6 +107,23 @@ pub(super) fn check(
         return Ok(());
     }
     Err(Reason::NotPermitted.status(format!("strategy {id} may not trade {symbol} on account {account}")))
+}
+
+/// Returns whether an adjustment only lowers an existing position. That works under names that the desk no longer has.
+fn moves_towards_zero(
+    state: &State,
+    Adjustment { account, symbol, from, to, quantity, .. }: &Adjustment,
+) -> bool {
+    let (holder, change) = match (to, from) {
+        (Some(strategy), _) => (Holder::Strategy(strategy.clone()), Total::from(*quantity)),
+        (None, Some(source)) => ((*source).into(), Total::from(*quantity).negated()),
+        (None, None) => return false,
+    };
+
+    let key = PositionKey { account: account.clone(), symbol: symbol.clone(), holder };
+    let before = state.trading().quantity(&key);
+    state.is_left_behind(&key)
+        && (before.min(Total::ZERO)..=before.max(Total::ZERO)).contains(&before.plus(change))
 }
 
 pub(super) fn audit_subject(

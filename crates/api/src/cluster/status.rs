@@ -16,6 +16,7 @@ use crate::account::balance::findings;
 use crate::call::local_header;
 use crate::config::switch::{breaker_state, standing_switches};
 use crate::limits::QUORUM_WAIT_MAX;
+use crate::risk;
 
 impl Cluster {
     /// Waits for the turn of a request that copies the state of trading. With thousands of switches that takes milliseconds, and
@@ -35,7 +36,7 @@ impl Cluster {
         let status = self.replica.status();
         let me = status.members.iter().find(|member| member.id == status.node);
         let voter = me.is_some_and(|member| member.voter);
-        let (accounts, findings, breakers, (kill_switches, modes)) = {
+        let (accounts, findings, breakers, (kill_switches, modes), risk_notes, upgrade_effects) = {
             let state = self.replica.local();
             let switches = &state.trading().switches;
             (
@@ -43,6 +44,8 @@ impl Cluster {
                 findings(state.trading()),
                 standing_breakers(&state),
                 standing_switches(switches),
+                risk::notes(&state, (self.wall_ms)()),
+                risk::upgrade_effects(&state, (self.wall_ms)()),
             )
         };
         let LocalFacts {
@@ -73,6 +76,8 @@ impl Cluster {
             key_faults: key_faults.into_iter().map(key_fault).collect(),
             ways,
             notes,
+            risk_notes,
+            upgrade_effects,
             findings,
             certificates,
             latent_faults,

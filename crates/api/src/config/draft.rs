@@ -153,6 +153,7 @@ fn strategy(strategy: &v1::Strategy, faults: &mut RequestErrors) -> Option<Strat
         lease: lease?,
         symbols: symbols?,
         cancel_after_lease_loss_ms: strategy.cancel_after_lease_loss_ms,
+        keep_stops: strategy.keep_stops,
         limits: limits_of_all,
         symbol_limits,
     })
@@ -212,6 +213,8 @@ fn limits(limits: Option<&v1::Limits>, faults: &mut RequestErrors) -> Limits {
         message_rate: it.message_rate.map(rate),
         daily_notional_max: faults.optional("daily_notional_max", it.daily_notional_max.as_ref()),
         daily_loss_max: faults.optional("daily_loss_max", it.daily_loss_max.as_ref()),
+        limit_exits: it.limit_exits,
+        long_only: it.long_only,
         duplicate_window_ms: it.duplicate_window_ms,
     }
 }
@@ -278,6 +281,7 @@ fn strategy_to_wire(strategy: &Strategy) -> v1::Strategy {
         lease: strategy.lease.to_string(),
         symbols: strategy.symbols.iter().map(ToString::to_string).collect(),
         cancel_after_lease_loss_ms: strategy.cancel_after_lease_loss_ms,
+        keep_stops: strategy.keep_stops,
         limits: Some(limits_to_wire(&strategy.limits)),
         symbol_limits: symbol_limits_to_wire(&strategy.symbol_limits),
     }
@@ -302,6 +306,8 @@ fn limits_to_wire(limits: &Limits) -> v1::Limits {
         message_rate: limits.message_rate.map(rate),
         daily_notional_max: text(limits.daily_notional_max),
         daily_loss_max: text(limits.daily_loss_max),
+        limit_exits: limits.limit_exits,
+        long_only: limits.long_only,
         duplicate_window_ms: limits.duplicate_window_ms,
     }
 }

@@ -9,7 +9,7 @@ use crate::limits::NOT_CANCELED_LISTED_MAX;
 
 /// Returns the progress in a scope; `None` unless its kill switch cancels orders.
 pub(super) fn progress(state: &State, subject: &Subject) -> Option<v1::MassCancel> {
-    let MassCancel { stage, ref open, canceled, filled, never_placed } =
+    let MassCancel { stage, ref open, canceled, filled, never_placed, ref kept_stops, canceled_stops } =
         *state.trading().switches.mass_cancels.get(subject)?;
     let orders = state.orders();
     let is_known = |id| orders.get(id).is_some_and(|it| orders.is_resting(it) && !it.flags().forgotten);
@@ -25,6 +25,8 @@ pub(super) fn progress(state: &State, subject: &Subject) -> Option<v1::MassCance
         unknown: unknown.len() as u64,
         not_canceled: (not_canceled_orders.len() + direct.count()) as u64,
         not_canceled_orders,
+        stops_kept: kept_stops.len() as u64,
+        stops_canceled: canceled_stops,
     })
 }
 

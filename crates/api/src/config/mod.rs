@@ -18,7 +18,9 @@ use crate::cluster::WallClock;
 use crate::faults::RequestErrors;
 use crate::limits::AUDITS_MAX;
 use crate::refusal::{Reason, from_archive, from_read, reason_of, status_of_all};
+use crate::risk;
 
+mod day;
 mod draft;
 mod mass_cancel;
 pub(crate) mod switch;
@@ -147,11 +149,15 @@ impl ConfigService for Config {
         let draft = draft::from_wire(&configuration, &mut faults);
         faults.into_result(Reason::Invalid)?;
         let reason = if dry_run { reason } else { require_reason(reason)? };
-        let (header, now) = self.read(|state| state.trading().configuration.clone()).await?;
+
         // Validate without the lock: it takes long for thousands of records.
         let new = Configuration::try_from(draft.clone()).map_err(|problems| misconfigured(&problems))?;
+        let compare = |state: &State| (state.trading().configuration.clone(), risk::warnings(state, &new));
+        let (header, (now, risks)) = self.read(compare).await?;
+
         let changes = now.diff(&new).iter().map(ToString::to_string).collect();
-        let (revision, warnings) = (new.revision().to_string(), draft::warnings(&configuration));
+        let (revision, warnings) =
+            (new.revision().to_string(), [draft::warnings(&configuration), risks].concat());
         let response = v1::ApplyResponse { header: None, changes, revision, warnings };
         if dry_run {
             return match expected {
@@ -188,8 +194,16 @@ impl ConfigService for Config {
         &self,
         request: Request<v1::SetKillSwitchRequest>,
     ) -> Result<Response<v1::SetKillSwitchResponse>, Status> {
-        let v1::SetKillSwitchRequest { subject, engaged, reason, request_id, cancel } = request.into_inner();
+        let v1::SetKillSwitchRequest {
+            subject,
+            engaged,
+            reason,
+            request_id,
+            cancel,
+            cancel_except_stops: keep_stops,
+        } = request.into_inner();
         let subject = switch::subject(subject)?;
+        let cancel = cancel || keep_stops;
         if cancel && !engaged {
             return Err(Reason::Invalid.status("cancel: must not be true when the kill switch is released"));
         }
@@ -197,9 +211,10 @@ impl ConfigService for Config {
         let action = if engaged { "kill-switch engage" } else { "kill-switch release" };
         let audit = self.audit(action, subject.to_string(), reason);
         // An unfinished upgrade must not keep trading from being stopped.
-        let cancels = cancel && self.replica.local().level() >= level::MASS_CANCELS;
+        let needed = if keep_stops { level::RISK_RULES } else { level::MASS_CANCELS };
+        let cancels = cancel && self.replica.local().level() >= needed;
         let set = match cancels {
-            true => TradingAction::KillAndCancel { subject: subject.clone(), audit },
+            true => TradingAction::KillAndCancel { subject: subject.clone(), keep_stops, audit },
             false => TradingAction::SetKillSwitch { subject: subject.clone(), engaged, audit },
         };
         let (header, changed) = if engaged {
@@ -262,6 +277,13 @@ impl ConfigService for Config {
             false => switch::state_after_reset(&self.replica, &venue, was_unreachable).await,
         };
         Ok(Response::new(v1::SetBreakerResponse { header: Some(header), changed, state: state.into() }))
+    }
+
+    async fn set_day(
+        &self,
+        request: Request<v1::SetDayRequest>,
+    ) -> Result<Response<v1::SetDayResponse>, Status> {
+        self.set_day_back(request.into_inner()).await.map(Response::new)
     }
 
     async fn switches(

@@ -87,7 +87,7 @@ impl Orders {
             _ => return Err(reused_request_id()),
         };
         if let Some((reasons, denied)) = refused {
-            return Err(self.refused(&outcome, &intent, reasons, denied).await);
+            return Err(self.refused(&outcome, (&intent, None), reasons, denied).await);
         }
         let result = match self.granted(&outcome, answer, sender, &intent) {
             Some(order) => v1::OrderResult { order: Some(order), ..v1::OrderResult::default() },
@@ -420,10 +420,10 @@ impl OrderService for Orders {
             let mut answers = answers.iter();
             let mut results = Vec::new();
             for count in counts {
-                // All facts of a report concern one order, so the last answer stands for all of them.
-                let last =
-                    answers.by_ref().take(count.unwrap_or(0)).last().map_or(&unknown, |answer| *answer);
-                results.push(result(view, last, None));
+                // All facts of a report concern one order, so one answer stands for all of them: a refusal if there is any.
+                let own = answers.by_ref().take(count.unwrap_or(0));
+                let answer = own.max_by_key(|answer| matches!(answer, OrderAnswer::Refused { .. }));
+                results.push(result(view, answer.map_or(&unknown, |answer| *answer), None));
             }
             results
         };

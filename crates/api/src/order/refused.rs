@@ -1,4 +1,4 @@
-//! Refusals of orders, with the time until a retry can succeed, or the quantity that would pass.
+//! Refusals of orders, with the time until a retry can succeed, the quantity that would pass, and the causes behind a limit.
 //!
 //! `mod.rs` calls it when the log has refused or denied a new order. If the time cannot be read, the client gets the refusal
 //! without it.
@@ -14,7 +14,7 @@ use tonic::Status;
 
 use crate::order::Orders;
 use crate::order::view::View;
-use crate::refusal::{from_reasons, with_retry_time};
+use crate::refusal::{from_reasons, with_hints, with_retry_time};
 
 /// Returns the refusal for an order that does not exist.
 pub(super) fn unknown_order() -> Status {
@@ -22,19 +22,36 @@ pub(super) fn unknown_order() -> Status {
 }
 
 impl Orders {
-    /// Returns the refusal of an order. `denied` is the id under which it is recorded. If a circuit breaker is open, the refusal
-    /// says when it may let orders through.
+    /// Returns the refusal of an order, with what the trader can do about it. `replaced` is the order that it was to replace, and
+    /// `denied` the id under which it is recorded.
     pub(super) async fn refused(
         &self,
         outcome: &Outcome,
-        intent: &Intent,
+        (intent, replaced): (&Intent, Option<OrderId>),
         reasons: &[Reason],
         denied: Option<OrderId>,
     ) -> Status {
         let refused = from_reasons(reasons, denied, outcome.repeated);
-        if !reasons.contains(&Reason::BreakerOpen) {
-            return self.with_quantity(refused, outcome, intent, reasons).await;
+        if reasons.contains(&Reason::BreakerOpen) {
+            return self.with_breaker_pause(refused, outcome, intent).await;
         }
+
+        // Only a node that has applied the refusal can explain it, and a fenced bot must not wait for that.
+        if !reasons.iter().any(|reason| reason.spares_exits() || *reason == Reason::NoReferencePrice) {
+            return refused;
+        }
+        let explain = |view: View<'_>| {
+            let advice =
+                view.state.advice(intent, replaced, reasons).into_iter().map(|advice| advice.to_string());
+            let quantity = replaced.is_none().then(|| passing_quantity(view, intent, reasons)).flatten();
+            quantity.into_iter().chain(advice).collect::<Vec<_>>()
+        };
+        let hints = self.show(outcome, explain).await.unwrap_or_default();
+        with_hints(&refused, &hints)
+    }
+
+    /// Adds the time until an open circuit breaker may let orders through.
+    async fn with_breaker_pause(&self, refused: Status, outcome: &Outcome, intent: &Intent) -> Status {
         let pause_ms = self
             .show(outcome, |view| view.state.trading().breaker_pause_ms(&intent.account, view.present.now))
             .await;
@@ -44,44 +61,28 @@ impl Orders {
             _ => refused,
         }
     }
+}
 
-    /// Adds the greatest quantity that would pass, if every reason is about the position.
-    async fn with_quantity(
-        &self,
-        refused: Status,
-        outcome: &Outcome,
-        intent: &Intent,
-        reasons: &[Reason],
-    ) -> Status {
-        if reasons.iter().any(|reason| passing(reason, intent, Total::ZERO).is_none()) {
-            return refused;
-        }
-        let most = |view: View<'_>| {
-            let reducible = match view.state.trading().difference_stop(&intent.account) {
-                Some((Mode::CancelOnly, _)) => Total::ZERO,
-                _ => view.state.desk().reducible(intent, view.state.level()),
-            };
-            let most = reasons
-                .iter()
-                .filter_map(|reason| passing(reason, intent, reducible))
-                .min()?
-                .max(Total::ZERO);
-            let step =
-                view.state.trading().configuration.instrument_of(&intent.account, &intent.symbol)?.step;
-            Some(Total::from(most.decimal().rounded_down_to(step)))
-                .filter(|most| *most < intent.quantity.into())
-        };
-        let Ok(Some(most)) = self.show(outcome, most).await else { return refused };
-        let hint = if most.is_zero() {
-            "no quantity would pass".to_owned()
-        } else {
-            format!("a quantity of at most {most} would pass")
-        };
-        Status::with_details(
-            refused.code(),
-            format!("{}; {hint}", refused.message()),
-            refused.details().to_vec().into(),
-        )
+/// Returns a hint at the greatest quantity that would pass, if every reason is about the position.
+fn passing_quantity(view: View<'_>, intent: &Intent, reasons: &[Reason]) -> Option<String> {
+    let trading = view.state.trading();
+    let reducible = match trading.difference_stop(&intent.account) {
+        Some((Mode::CancelOnly, _)) => Total::ZERO,
+        _ => view.state.desk().reducible(intent),
+    };
+
+    let bounds: Option<Vec<Total>> =
+        reasons.iter().map(|reason| passing(reason, intent, reducible)).collect();
+    let most = bounds?.into_iter().min()?.max(Total::ZERO);
+    let step = trading.configuration.instrument_of(&intent.account, &intent.symbol)?.step;
+    let most = Total::from(most.decimal().rounded_down_to(step));
+
+    if most >= intent.quantity.into() {
+        None
+    } else if most.is_zero() {
+        Some("no quantity would pass".to_owned())
+    } else {
+        Some(format!("a quantity of at most {most} would pass"))
     }
 }
 
@@ -91,6 +92,7 @@ fn passing(reason: &Reason, intent: &Intent, reducible: Total) -> Option<Total> 
         Reason::Limit { limit: Limit::Position, allowed, found, .. } => {
             Some(Total::from(intent.quantity).minus((*found).into()).plus((*allowed).into()))
         }
+        Reason::LongOnly { sellable, .. } => Some((*sellable).into()),
         Reason::Invalid(Field::ReduceOnly, Fault::WouldNotReduce)
         | Reason::Mode(_, Mode::ReduceOnly)
         | Reason::Limit { limit: Limit::DailyLoss, .. } => Some(reducible),

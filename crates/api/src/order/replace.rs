@@ -14,7 +14,7 @@ use crate::faults::RequestErrors;
 use crate::order::request::{self, OrderRef};
 use crate::order::view::View;
 use crate::order::{Found, Orders, action, order};
-use crate::refusal::{Reason, from_reasons};
+use crate::refusal::Reason;
 
 impl Orders {
     pub(super) async fn replace_order(
@@ -33,7 +33,7 @@ impl Orders {
         let (name, mut submit) = name.zip(submit).expect("the request has no errors");
         let Found { row, sender } = self.find_or_refuse(&name).await?;
         submit.sender = sender;
-        let key = submit.intent.strategy_key();
+        let (key, intent) = (submit.intent.strategy_key(), submit.intent.clone());
         let replace = Replace { cancel: row.id, submit };
         let outcome = propose(&self.replica, &request_id, action(OrderAction::Replace(replace))).await?;
         let Answer::Order(answer) = &outcome.answer else { return Err(reused_request_id()) };
@@ -41,7 +41,9 @@ impl Orders {
             OrderAnswer::Replacing { canceled, order, .. } => (*canceled, *order),
             // `Authorized`: the old order was held and is withdrawn.
             OrderAnswer::Existing { order } | OrderAnswer::Authorized { order, .. } => (row.id, *order),
-            OrderAnswer::Refused { reasons } => return Err(from_reasons(reasons, None, outcome.repeated)),
+            OrderAnswer::Refused { reasons } => {
+                return Err(self.refused(&outcome, (&intent, Some(row.id)), reasons, None).await);
+            }
             _ => return Err(reused_request_id()),
         };
         let old_key = row.strategy_key();

@@ -17,7 +17,7 @@ use domain::orders::report::Terms;
 use domain::orders::status::{self, Flags};
 use domain::orders::tombstone::{StrategyKey, Tombstone};
 use domain::trading::{Configuration, Total};
-use domain::{AccountId, Asset, LogTime, Made, State, WallClockOffset};
+use domain::{AccountId, Asset, LogTime, Made, State, WallClockOffset, level};
 use wire::v1;
 
 use crate::limits::REPLY_FILLS_MAX;
@@ -34,6 +34,9 @@ const ORPHANED: &str = "orphaned";
 
 /// Flag of an external order that this cluster placed after the backup from which it was restored.
 const RESTORED: &str = "restored";
+
+/// Flag of a stop of a gateway account that covers its strategy's position.
+const PROTECTIVE_STOP: &str = "protective_stop";
 
 /// A consistent view of the state, from which orders are converted.
 #[derive(Clone, Copy)]
@@ -138,9 +141,16 @@ impl View<'_> {
             (evidence.fills.len() > fills_max || evidence.fills.overflow.is_some()).then_some(FILLS_OMITTED);
         let (orphaned, restored) =
             (self.state.is_orphaned(order).then_some(ORPHANED), order.restored_id().map(|_| RESTORED));
+        let is_protective = self.state.level() >= level::RISK_RULES
+            && self.state.is_gateway_order(order)
+            && self.state.is_protective_stop(order);
         status::flags(order, evidence)
             .words()
-            .chain([unconfirmed, omitted, orphaned, restored].into_iter().flatten())
+            .chain(
+                [unconfirmed, omitted, orphaned, restored, is_protective.then_some(PROTECTIVE_STOP)]
+                    .into_iter()
+                    .flatten(),
+            )
             .map(str::to_owned)
             .collect()
     }

@@ -214,6 +214,7 @@ async fn repeated_switch_runs_once() {
             cancel: false,
             reason: reason(),
             request_id,
+            cancel_except_stops: false,
         })
     };
     let first = world.config().set_kill_switch(request(true)).await.unwrap().into_inner();

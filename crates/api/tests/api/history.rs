@@ -172,7 +172,12 @@ async fn archived_orders_stay_listed() {
     ids.reverse();
     // The lease would expire during the day, and the open order become orphaned then.
     world
-        .run(Action::Release { key: Key::new(0, b"desk".as_slice()), holder: (*b"bot").into(), token: None })
+        .run(Action::Release {
+            key: Key::new(0, b"desk".as_slice()),
+            holder: (*b"bot").into(),
+            token: None,
+            is_failure: false,
+        })
         .await;
     let page = |limit| v1::ListOrdersRequest { limit, ..Default::default() };
     let before = world.listed(page(3)).await;

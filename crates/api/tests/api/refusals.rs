@@ -93,7 +93,7 @@ async fn invalid_order_is_refused_with_reason() {
 
     world.configure(testing::desk::draft("desk")).await;
     let (key, holder) = (Key::new(0, *b"desk"), (*b"bot").into());
-    world.run(Action::Release { key, holder, token: Token::from_u64(world.token) }).await;
+    world.run(Action::Release { key, holder, token: Token::from_u64(world.token), is_failure: false }).await;
     let refused = world.authorize(world.order("k1")).await.unwrap_err();
     assert_refused(&refused, Reason::Expired, Code::FailedPrecondition);
 }

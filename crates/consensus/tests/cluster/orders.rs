@@ -68,6 +68,7 @@ pub fn draft(day_offset_minutes: i32) -> Draft {
             symbols: BTreeSet::new(),
             limits: Limits::default(),
             symbol_limits: BTreeMap::new(),
+            keep_stops: false,
         }],
         day_offset_minutes,
     }

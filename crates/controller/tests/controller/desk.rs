@@ -437,6 +437,7 @@ fn draft(symbols: usize) -> Draft {
         symbols: BTreeSet::new(),
         limits: Limits::default(),
         symbol_limits: BTreeMap::new(),
+        keep_stops: false,
     };
     let listed = Symbol::many(symbols.max(2)).into_iter().take(symbols);
     let symbols = listed

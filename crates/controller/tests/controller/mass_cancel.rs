@@ -27,7 +27,11 @@ impl Desk {
     }
 
     async fn engage_and_cancel(&self) {
-        let engage = TradingAction::KillAndCancel { subject: Subject::All, audit: Box::new(audit()) };
+        let engage = TradingAction::KillAndCancel {
+            subject: Subject::All,
+            audit: Box::new(audit()),
+            keep_stops: false,
+        };
         self.propose(Action::Trading(Box::new(engage))).await;
     }
 
@@ -140,7 +144,13 @@ async fn lease_loss_passes_failing_symbol() {
     let unknown = json!({"answer": {"signal": "backend_timeout", "executed": false}});
     let other = desk.rest_behind_failing_symbol(unknown).await;
 
-    desk.propose(Action::Release { key: key("desk"), holder: (*b"bot").into(), token: None }).await;
+    desk.propose(Action::Release {
+        key: key("desk"),
+        holder: (*b"bot").into(),
+        token: None,
+        is_failure: false,
+    })
+    .await;
     let waited = desk.until(other, &[Status::Canceled]).await;
     assert!(waited < Duration::from_secs(2), "{waited:?}");
 }
@@ -155,7 +165,26 @@ async fn lease_loss_cancels_after_its_delay() {
     sleep(Duration::from_secs(30)).await;
     assert_eq!(desk.status(order).await, Status::Open, "a failover fires nothing");
 
-    desk.propose(Action::Release { key: key("desk"), holder: (*b"bot").into(), token: None }).await;
+    desk.propose(Action::Release {
+        key: key("desk"),
+        holder: (*b"bot").into(),
+        token: None,
+        is_failure: false,
+    })
+    .await;
     let waited = desk.until(order, &[Status::Canceled]).await;
     assert!((5_000..6_000).contains(&waited.as_millis()), "{waited:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn removed_account_is_still_canceled() {
+    let mut desk = Desk::open().await;
+    let order = desk.rest().await;
+    desk.configure(|draft| (draft.accounts, draft.strategies) = (Vec::new(), Vec::new())).await;
+    let killed = desk.kill_leader().await;
+    desk.restart(killed).await;
+
+    desk.engage_and_cancel().await;
+    desk.until(order, &[Status::Canceled]).await;
+    assert_eq!(desk.truth(order).await, (1, Some("CANCELED".to_owned())));
 }

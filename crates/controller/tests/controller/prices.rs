@@ -25,6 +25,8 @@ const COLLAR: Limits = Limits {
     daily_notional_max: None,
     duplicate_window_ms: None,
     daily_loss_max: None,
+    limit_exits: None,
+    long_only: false,
 };
 
 /// Returns the price in the log.

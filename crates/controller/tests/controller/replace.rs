@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use domain::orders::Status;
+use domain::orders::{OrderId, Status};
 use serde_json::json;
 use tokio::time::sleep;
 
-use crate::desk::Desk;
+use crate::desk::{Desk, name};
 
 const CANCEL_REPLACE: &str = "/api/v3/order/cancelReplace";
 
@@ -68,4 +68,56 @@ async fn rejected_replacement_still_cancels_old_order() {
     desk.until(old, &[Status::Canceled]).await;
     sleep(Duration::from_secs(30)).await;
     assert_eq!(desk.truth(new).await.1, None);
+}
+
+/// Returns a desk with a resting order of the size of `position_max`, so that only a conditional replacement passes.
+async fn desk_at_its_limit() -> (Desk, OrderId) {
+    let mut desk = Desk::open().await;
+    desk.configure(|draft| draft.strategies[0].limits.position_max = Some(name("0.01"))).await;
+    let old = desk.rest().await;
+    (desk, old)
+}
+
+#[tokio::test(start_paused = true)]
+async fn order_at_position_limit_is_replaced() {
+    let (mut desk, old) = desk_at_its_limit().await;
+    let new = desk.replace(old).await;
+    desk.until(new, &[Status::Open]).await;
+    assert_eq!(desk.truth(old).await, (1, Some("CANCELED".into())));
+}
+
+#[tokio::test(start_paused = true)]
+async fn conditional_replacement_stops_at_unseen_fill() {
+    let (mut desk, old) = desk_at_its_limit().await;
+    let lose = json!({"on": "event", "match": {"execution": "TRADE"}, "do": "lose"});
+    desk.operate("POST", "/faults", json!({"faults": [lose]})).await;
+    let fill =
+        json!({"symbol": "BTCUSDT", "client_order_id": desk.client_order_id(old), "quantity": "0.004"});
+    desk.operate("POST", "/fill", fill).await;
+
+    let new = desk.replace(old).await;
+    desk.until(old, &[Status::PartiallyFilled]).await;
+    sleep(Duration::from_secs(120)).await;
+
+    assert!(desk.status(new).await.is_terminal());
+    assert_eq!(desk.truth(new).await, (1, None));
+    assert_eq!(desk.truth(old).await, (1, Some("PARTIALLY_FILLED".into())), "the cancel is not repeated");
+}
+
+#[tokio::test(start_paused = true)]
+async fn lost_conditional_replacement_keeps_old_order() {
+    let (mut desk, old) = desk_at_its_limit().await;
+    let drop =
+        json!({"on": "request", "match": {"method": "POST", "path": CANCEL_REPLACE}, "do": "drop_request"});
+    desk.operate("POST", "/faults", json!({"faults": [drop]})).await;
+
+    let new = desk.replace(old).await;
+    desk.until(new, &[Status::SubmitUnknown]).await;
+    let killed = desk.kill_leader().await;
+    desk.restart(killed).await;
+    desk.until(new, &[Status::NeverPlaced]).await;
+    sleep(Duration::from_secs(120)).await;
+
+    assert_eq!(desk.status(old).await, Status::Open);
+    assert_eq!(desk.truth(old).await, (1, Some("NEW".into())));
 }

@@ -7,7 +7,7 @@ use crate::Key;
 use std::sync::Arc;
 
 use super::{Change, Keyspace};
-use crate::limits::{KEYS_MAX, VALUE_BYTES_MAX};
+use crate::limits::VALUE_BYTES_MAX;
 use crate::{Answer, ExpireCondition, Expiry, KeyEvent, Refusal, Serial, SetCondition};
 
 impl Keyspace {
@@ -48,7 +48,8 @@ impl Keyspace {
         if !pairs.iter().all(|(key, value)| key.fits() && value.len() <= VALUE_BYTES_MAX) {
             return Err(Refusal::TooLarge);
         }
-        if self.len() + pairs.iter().filter(|(key, _)| !self.entries.contains_key(key)).count() > KEYS_MAX {
+        if !self.has_room_for(pairs.iter().map(|(key, _)| key).filter(|key| !self.entries.contains_key(key)))
+        {
             return Err(Refusal::Full);
         }
         for (key, value) in pairs {

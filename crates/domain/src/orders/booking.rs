@@ -5,6 +5,8 @@
 
 use crate::Decimal;
 use crate::orders::evidence::Evidence;
+use crate::orders::fills::Fills;
+use crate::orders::intent::Side;
 use crate::orders::order::{Order, Sender};
 use crate::orders::status;
 use crate::trading::exposure::OrderExposure;
@@ -38,6 +40,26 @@ impl Order {
             valuation: self.valuation.as_ref(),
         };
         (is_open || remaining.is_positive()).then_some(working)
+    }
+
+    /// Returns the side and the quantity by which untrusted reports have moved the position beyond the order's authorisation:
+    /// with more fills than were authorised, or with busts of fills that never were.
+    pub(crate) fn unauthorized_fills(&self) -> Option<(Side, Decimal)> {
+        if self.hints.fills.is_empty() {
+            return None;
+        }
+
+        let net = |fills: &Fills| fills.traded().saturating_minus(fills.busted());
+        let (counted, confirmed) = (net(&self.evidence().fills), net(&self.venue.fills));
+        let authorized =
+            self.authorization.and(self.intent()).map_or(Decimal::ZERO, |intent| intent.quantity);
+
+        let excess = counted.saturating_minus(confirmed.max(authorized));
+        let shortfall = confirmed.min(Decimal::ZERO).saturating_minus(counted);
+        let side = self.side()?;
+        [(side, excess), (side.opposite(), shortfall)]
+            .into_iter()
+            .find(|(_, quantity)| quantity.is_positive())
     }
 
     /// Returns the booking for fills that are beyond the limit of the order, or that an operator has given up on.

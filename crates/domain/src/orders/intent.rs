@@ -204,6 +204,11 @@ impl Intent {
 impl Side {
     pub const ALL: [Self; 2] = [Self::Buy, Self::Sell];
 
+    #[must_use]
+    pub fn opposite(self) -> Self {
+        if self == Self::Buy { Self::Sell } else { Self::Buy }
+    }
+
     /// Returns the name in the API.
     pub fn as_str(self) -> &'static str {
         match self {

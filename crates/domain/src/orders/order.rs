@@ -26,8 +26,8 @@ use crate::{AccountId, Decimal, Epoch, FeatureLevel, LogTime, Serial, Symbol, Ve
 ///
 /// * An authorisation is never withdrawn. Only an order with an intent is authorised, and only once.
 /// * A denied order was never authorised.
-/// * Evidence only grows, with two exceptions: `adopt` drops the proof of absence of an order that the venue shows after all,
-///   and `resolve` drops the doubt about a cancel.
+/// * Evidence only grows, with three exceptions: `adopt` drops the proof of absence of an order that the venue shows after all,
+///   `resolve` drops the doubt about a cancel, and `drop_hints` drops what bots have said about an order that they did not send.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Order {
     pub id: OrderId,
@@ -36,6 +36,8 @@ pub struct Order {
     pub denial: Option<Denial>,
     /// Serials under which its cancels were authorised, the [`CANCELS_PER_ORDER_MAX`] last.
     pub cancels: BTreeSet<Serial>,
+    /// Place among conditional replacements, if it is one or was the object of one.
+    pub chain: Option<Chain>,
     /// Reports that count: those of the venue, and of bots that the account trusts.
     pub venue: Evidence,
     /// Reports of bots that the account does not trust.
@@ -109,6 +111,15 @@ pub enum Denial {
     Refused(Vec<Reason>),
 }
 
+/// Link in a chain of conditional replacements. The venue places each only if it cancels the one before without a fill, so at
+/// most one order of a chain is ever filled.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Chain {
+    pub first: OrderId,
+    /// Order that this one replaces; `None` for the first.
+    pub replaces: Option<OrderId>,
+}
+
 /// Current term and log time, on which the status of an order depends.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct TermAndTime {
@@ -140,6 +151,7 @@ impl Order {
             authorization: None,
             denial: None,
             cancels: BTreeSet::new(),
+            chain: None,
             venue: Evidence::default(),
             hints: Evidence::default(),
             joined_fills: JoinedFills::default(),
@@ -249,6 +261,13 @@ impl Order {
         said
     }
 
+    /// Drops all reports of bots, and with them the fills that only they have shown.
+    pub(crate) fn drop_hints(&mut self, serial: Serial, at: LogTime) {
+        self.hints = Evidence::default();
+        self.joined_fills = JoinedFills::default();
+        self.changed(serial, at);
+    }
+
     /// Replaces the intent by that of a repeated submission: the same key, perhaps another lease.
     pub fn renew(&mut self, intent: Intent) {
         self.origin = Origin::Intent(Box::new(intent));
@@ -329,6 +348,16 @@ impl Order {
 
     pub(crate) fn is_sent_by(&self, sender: Sender) -> bool {
         self.authorization.is_some_and(|authorization| authorization.sender == sender)
+    }
+
+    /// Returns whether the order was submitted with a stop price.
+    pub fn is_stop(&self) -> bool {
+        self.intent().is_some_and(|intent| intent.order_type.has_stop())
+    }
+
+    /// Returns whether the order may be placed only if the one that it replaces is canceled without a fill.
+    pub fn is_conditional(&self) -> bool {
+        self.chain.is_some_and(|chain| chain.replaces.is_some())
     }
 
     pub fn is_external(&self) -> bool {

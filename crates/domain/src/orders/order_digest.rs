@@ -6,7 +6,7 @@
 //! `table.rs` computes it whenever an order changes, and `history.rs` when an order is archived. Nothing can fail here.
 
 use crate::digest::{Digest, Feed};
-use crate::orders::order::{Authorization, Denial, Order, Origin};
+use crate::orders::order::{Authorization, Chain, Denial, Order, Origin};
 use crate::orders::reason_digest::feed_reasons;
 use crate::orders::resolution::Presence;
 use crate::time::LogTime;
@@ -21,6 +21,7 @@ impl Order {
             authorization,
             denial,
             cancels,
+            chain,
             venue,
             hints,
             joined_fills: _,
@@ -87,6 +88,9 @@ impl Order {
         }
         if let Some(resolution) = resolution {
             resolution.feed(&mut feed);
+        }
+        if let Some(Chain { first, replaces }) = chain {
+            feed.bytes(b"chain").u64(first.0.0).option(replaces.map(|order| order.0.0));
         }
         Digest(feed.u128(venue.digest().0).u128(hints.digest().0).finish())
     }
@@ -173,6 +177,9 @@ mod tests {
             |it| it.denial = Some(Denial::Refused(vec![])),
             |it| it.denial = Some(Denial::Refused(vec![Reason::Full])),
             |it| _ = it.cancels.insert(Serial(2)),
+            |it| it.chain = Some(Chain { first: it.id, replaces: None }),
+            |it| it.chain = Some(Chain { first: it.id, replaces: Some(it.id) }),
+            |it| it.chain = Some(Chain { first: OrderId(Serial(0)), replaces: None }),
             |it| it.authorization = Some(authorization()),
             |it| it.authorization = Some(Authorization { serial: Serial(3), ..authorization() }),
             |it| it.authorization = Some(Authorization { term: 2, ..authorization() }),

@@ -7,7 +7,7 @@
 //! Nothing can fail here.
 
 use crate::orders::id::OrderId;
-use crate::trading::closure::Closure;
+use crate::trading::closure::{Closure, ClosureCause};
 use crate::words::words;
 use crate::{Decimal, LeaseName, Token};
 
@@ -42,6 +42,8 @@ pub enum Reason {
     NodesDiffer,
     /// A limit would be exceeded.
     Limit { limit: Limit, scope: LimitScope, allowed: Decimal, found: Decimal },
+    /// The sale would make the strategy short, and `long_only` is set. `sellable` is the greatest quantity that would not.
+    LongOnly { scope: LimitScope, sellable: Decimal },
     /// The price is outside the price collar. `allowed` is the farthest price on its side.
     Collar { scope: LimitScope, allowed: Decimal, found: Decimal, reference: ReferencePrice },
     /// The message rate is exceeded. The order passes after `retry_ms`, if nothing else is sent meanwhile.
@@ -82,6 +84,8 @@ pub enum Field {
     Cumulative,
     /// Trades of a report.
     Trades,
+    /// Commission of a reported trade.
+    Commission,
 }
 
 /// Fault of a field.
@@ -183,6 +187,13 @@ pub enum Limit {
     DailyLoss,
 }
 
+impl Limit {
+    /// Returns whether `limit_exits` decides if the limit applies to exits.
+    pub fn is_on_size(self) -> bool {
+        matches!(self, Self::Quantity | Self::Notional | Self::DailyNotional | Self::OpenOrders)
+    }
+}
+
 impl Reason {
     /// All results of [`Reason::code`].
     pub const CODES: [&str; 19] = [
@@ -224,6 +235,7 @@ impl Reason {
             Self::Unreconciled | Self::Closed(_) => "UNRECONCILED",
             Self::NodesDiffer => "NODES_DIFFER",
             Self::Limit { .. }
+            | Self::LongOnly { .. }
             | Self::Collar { .. }
             | Self::MessageRate { .. }
             | Self::Duplicate { .. }
@@ -248,10 +260,23 @@ impl Reason {
                 | Self::Closed(_)
                 | Self::NodesDiffer
                 | Self::Limit { .. }
+                | Self::LongOnly { .. }
                 | Self::Collar { .. }
                 | Self::Duplicate { .. }
                 | Self::NoReferencePrice
         )
+    }
+
+    /// Returns whether the reason can be one that an exit would pass.
+    pub fn spares_exits(&self) -> bool {
+        match self {
+            Self::Limit { .. } | Self::LongOnly { .. } => true,
+            Self::Mode(_, Mode::ReduceOnly) | Self::Invalid(Field::ReduceOnly, _) => true,
+            Self::Closed(closure) => {
+                closure.cause.allows_reducing() || closure.cause == ClosureCause::Difference
+            }
+            _ => false,
+        }
     }
 
     /// Returns after how long the same order is no longer rejected for this reason, if only time stands against it.
@@ -293,6 +318,7 @@ words! {
         Order => "order",
         Cumulative => "filled_quantity",
         Trades => "trades",
+        Commission => "commission",
     }
     Scope {
         All => "all",

@@ -56,6 +56,7 @@ fn write_reason(reason: &Reason, f: &mut String) -> fmt::Result {
         Reason::Limit { limit, scope, allowed, found } => {
             write!(f, "{limit} of {scope}: {found}, and {allowed} is allowed")
         }
+        Reason::LongOnly { scope, sellable } => write!(f, "long_only of {scope}: {sellable}"),
         Reason::Collar { scope, allowed, found, reference: ReferencePrice { price, source, age_ms } } => {
             let source = *source as u8;
             write!(f, "price_collar_bps of {scope}: {found}, {allowed}, {price}, {source}, {age_ms:?}")

@@ -17,7 +17,7 @@ impl fmt::Display for Reason {
             Self::Unknown(Field::Order) => f.write_str("unknown order"),
             Self::Unknown(field) => write!(f, "unknown {field}: it is not in the desk's configuration"),
             Self::NotPermitted(field) => write!(f, "the strategy may not trade this {field}; the desk's configuration shows what it may trade"),
-            Self::AccountMode => f.write_str("wrong mode for this account: submit orders of gateway accounts, authorise those of direct accounts"),
+            Self::AccountMode => f.write_str("wrong mode for this account: submit orders of gateway accounts; authorise and report those of direct accounts"),
             Self::WrongLease { expected } => write!(f, "wrong lease: this account and strategy trade under the lease {expected}"),
             Self::LeaseFree => f.write_str("nobody holds the lease: acquire it, and use its new token"),
             Self::Fenced { current } => write!(f, "fenced: the lease is now held under token {current}; stop trading"),
@@ -27,7 +27,7 @@ impl fmt::Display for Reason {
             Self::NodesDiffer => {
                 f.write_str("nodes hold different states, and no majority agrees: run `tenure status`")
             }
-            Self::Unreconciled => f.write_str("the account has not been reconciled since the last leader election"),
+            Self::Unreconciled => f.write_str("the account has not been reconciled since the last leader election; retry, and see `tenure status` if that lasts"),
             Self::Closed(closure) => write!(f, "{closure}: {}", closure.cause.remedy()),
             Self::Limit { limit: Limit::PriceCollar, scope, allowed, found } => write_collar(f, *scope, *allowed, *found),
             Self::Limit { limit: Limit::DailyLoss, scope, allowed, found } => write!(
@@ -35,6 +35,10 @@ impl fmt::Display for Reason {
                 "daily_loss_max of {scope} exceeded: the loss reached {found}, limit {allowed}; only reducing orders pass until the next trading day"
             ),
             Self::Limit { limit, scope, allowed, found } => write!(f, "{limit} of {scope} exceeded: {found}, limit {allowed}"),
+            Self::LongOnly { scope, sellable } => write!(
+                f,
+                "long_only of {scope} is set, and the sale exceeds the strategy's position: {sellable} is left to sell, counting its open sales"
+            ),
             Self::Collar { scope, allowed, found, reference } => {
                 write_collar(f, *scope, *allowed, *found)?;
                 write!(f, " ({reference})")?;
@@ -49,7 +53,8 @@ impl fmt::Display for Reason {
             ),
             Self::Duplicate { scope, window_ms, age_ms } => write!(
                 f,
-                "duplicate order: an identical one was authorised {age_ms} ms ago (duplicate_window_ms of {scope}: {window_ms})"
+                "duplicate order: an identical one was authorised {age_ms} ms ago (duplicate_window_ms of {scope}: {window_ms}); retry in {} ms",
+                window_ms.saturating_sub(*age_ms)
             ),
             Self::NoReferencePrice => {
                 f.write_str("no reference price to check the order against: set reference_price of the symbol")

@@ -106,6 +106,15 @@ impl Orders {
         symbol.into_iter().flat_map(|it| &it.resting).filter_map(|id| self.rows.get(id))
     }
 
+    /// Returns the orders in a symbol of an account that the venue may still fill, the oldest first.
+    pub fn open_in(&self, account: &AccountId, symbol: &Symbol) -> Vec<&Row> {
+        let unanswered =
+            self.pending(account).filter(|row| row.symbol() == symbol && row.end_at_venue().is_none());
+        let by_id: BTreeMap<_, _> =
+            self.resting(account, symbol).chain(unanswered).map(|row| (row.id, row)).collect();
+        by_id.into_values().collect()
+    }
+
     /// Returns whether the venue has shown an order, and not closed it.
     pub fn is_resting(&self, order: &Order) -> bool {
         let symbol = self.by_account.get(order.account()).and_then(|it| it.symbols.get(order.symbol()));

@@ -4,19 +4,19 @@
 
 use super::State;
 use crate::trading::balance::BalanceEntry;
-use crate::trading::check::Desk;
 use crate::trading::command::{Adjustment, TradingAnswer};
-use crate::trading::scope::PositionKey;
+use crate::trading::desk::Desk;
+use crate::trading::scope::{Holder, PositionKey};
 use crate::trading::switch::SwitchResult;
 use crate::trading::total::Total;
-use crate::{AccountId, Audit, Decimal, Position, Refusal, Serial, Symbol, VenueId, level};
+use crate::{AccountId, Audit, Position, Refusal, Serial, level};
 
 const CHANGED: TradingAnswer = TradingAnswer::Switched(SwitchResult::Changed);
 
 impl State {
     /// Returns the trading records with the sums of the open orders.
     pub fn desk(&self) -> Desk<'_> {
-        self.trading.desk(&self.exposures)
+        Desk { trading: &self.trading, exposures: &self.exposures, level: self.level }
     }
 
     /// Answers [`TradingAnswer::Stale`] if the source does not hold the quantity, as after another operator has assigned it.
@@ -27,20 +27,33 @@ impl State {
         audit: Audit,
     ) -> Result<TradingAnswer, Refusal> {
         let Adjustment { account, symbol, from, to, quantity, .. } = adjustment;
-        let configuration = &self.trading.configuration;
-        let is_known = to.as_ref().is_none_or(|id| configuration.strategy(id).is_some());
-        let Some(venue) = configuration.account(account).filter(|_| is_known).map(|it| it.venue.clone())
-        else {
-            return Ok(TradingAnswer::Unknown);
-        };
         let key = |holder| PositionKey { account: account.clone(), symbol: symbol.clone(), holder };
-        if from.is_some_and(|holder| !self.has_quantity(&key(holder.into()), (*quantity).into())) {
+        let source = from.map(|holder| key(holder.into()));
+        let target = to.clone().map(|strategy| key(Holder::Strategy(strategy)));
+
+        let has_account = self.trading.configuration.account(account).is_some();
+        let is_configured =
+            has_account && to.as_ref().is_none_or(|id| self.trading.configuration.strategy(id).is_some());
+        if !is_configured && !target.as_ref().or(source.as_ref()).is_some_and(|key| self.is_left_behind(key))
+        {
+            return Ok(TradingAnswer::Unknown);
+        }
+        if source.as_ref().is_some_and(|source| !self.has_quantity(source, (*quantity).into())) {
             return Ok(TradingAnswer::Stale);
         }
+
         self.audit(at, audit)?;
-        let price = self.trading.market_price(&venue, symbol, self.wall_ms().unwrap_or_default());
+        let price = self.trading.market_price(account, symbol, self.wall_ms().unwrap_or_default());
         self.trading.adjust(adjustment, price);
+        for position in source.iter().chain(&target) {
+            self.follow_position(position);
+        }
         Ok(CHANGED)
+    }
+
+    /// Returns whether a position can be adjusted although the desk no longer has its names.
+    pub fn is_left_behind(&self, key: &PositionKey) -> bool {
+        self.level >= level::RISK_RULES && !self.trading.quantity(key).is_zero()
     }
 
     /// Returns whether a quantity is between zero and a position, before or after its fees.
@@ -76,14 +89,6 @@ impl State {
             format!("finding {id}: {asset} of account {account}, expected {expected}, actual {actual}");
         self.audit(at, Audit { subject, ..audit })?;
         Ok(CHANGED)
-    }
-
-    /// Values the positions in a symbol at its market price, or without one at `fallback`.
-    pub(super) fn revalue(&mut self, venue: &VenueId, symbol: &Symbol, fallback: Option<Decimal>) {
-        let market = self.trading.market_price(venue, symbol, self.wall_ms().unwrap_or_default());
-        if let Some(price) = market.or(fallback).filter(|_| self.level >= level::POSITIONS) {
-            self.trading.revalue(venue, symbol, price);
-        }
     }
 
     /// Returns the leader's wall clock at the present log time; `None` until a leader has logged it.

@@ -4,21 +4,23 @@
 //! with an unknown key.
 
 use super::State;
-use super::orders::Checked;
 use crate::history::HistoryEvent;
 use crate::limits::{ARCHIVED_PER_ENTRY_MAX, ORDERS_MAX, SETTLED_MS, SETTLED_ORDERS_MAX};
 use crate::orders::id::OrderId;
 use crate::orders::intent::Intent;
+use crate::orders::order::Order;
 use crate::orders::reason::Reason;
 use crate::orders::tombstone::{self, Tombstone};
+use crate::trading::check::{Checked, Overlap};
+use crate::trading::{Class, Owner};
 use crate::{Position, level};
 
 impl State {
     /// Rejects an order with an unknown key if the key may have been evicted, or if there is no room.
-    pub(super) fn with_key_store(&self, intent: &Intent, checked: Checked) -> Checked {
+    pub(super) fn with_key_store(&self, intent: &Intent, overlap: Overlap, checked: Checked) -> Checked {
         let watermark = self.orders.tombstones.watermark_over(&intent.strategy, &intent.key);
         let too_old = watermark.map(|watermark_ms| Reason::KeyTooOld { watermark_ms });
-        let full = (!self.has_room_for(intent)).then_some(Reason::Full);
+        let full = (!self.has_room_for(intent, overlap)).then_some(Reason::Full);
         if too_old.is_none() && full.is_none() {
             return checked;
         }
@@ -26,16 +28,50 @@ impl State {
         Err(too_old.into_iter().chain(checked.err().unwrap_or_default()).chain(full).collect())
     }
 
-    /// Returns whether there is room for an order, and later for its tombstone.
-    fn has_room_for(&self, intent: &Intent) -> bool {
+    /// Returns whether there is room for an order, and later for its tombstone: in the stores, or in its strategy's reserves.
+    fn has_room_for(&self, intent: &Intent, overlap: Overlap) -> bool {
+        let (has_place, has_key) = (self.orders.len() < ORDERS_MAX, self.has_room_for_key(intent));
+        if has_place && has_key || self.level < level::RISK_RULES {
+            return has_place && has_key;
+        }
+
+        let reserves = &self.trading.reserves;
+        let class = self.desk().classify(intent, overlap.added_quantity(intent.quantity.into()));
+        (has_place || reserves.has_room_for_order(&Owner::Strategy(intent.strategy.clone()), class))
+            && (has_key || reserves.has_room_for_key(&intent.strategy, class))
+    }
+
+    /// Returns whether there is room for an order that the venue has shown. It exists whatever its class, so it can use the whole
+    /// reserve of its account.
+    pub(super) fn has_room_for_external(&self, order: &Order) -> bool {
+        let owner = Owner::Account(order.account().clone());
+        self.orders.len() < ORDERS_MAX
+            || self.level >= level::RISK_RULES
+                && self.trading.reserves.has_room_for_order(&owner, Class::Exit)
+    }
+
+    fn has_room_for_key(&self, intent: &Intent) -> bool {
         let (orders, tombstones) = (self.orders.len(), &self.orders.tombstones);
-        let has_room_for_key = if self.level >= level::KEY_EVICTION {
-            // Any order in memory may become a permanent tombstone.
-            orders + tombstones.permanent_count() < tombstones.capacity() || intent.key.made_ms().is_some()
-        } else {
-            orders + tombstones.len() < tombstones.capacity()
-        };
-        orders < ORDERS_MAX && has_room_for_key
+        if self.level < level::KEY_EVICTION {
+            return orders + tombstones.len() < tombstones.capacity();
+        }
+
+        // Any order in memory may become a permanent tombstone.
+        orders + tombstones.permanent_count() < tombstones.capacity() || intent.key.made_ms().is_some()
+    }
+
+    /// Charges a new order to the reserves of its owner, as far as the stores have no room for it.
+    pub(super) fn take_from_reserves(&mut self, order: &Order) {
+        if self.level < level::RISK_RULES {
+            return;
+        }
+
+        if self.orders.len() >= ORDERS_MAX {
+            self.trading.reserves.orders.entry(order.position_key().owner()).or_default().insert(order.id);
+        }
+        if let Some(intent) = order.intent().filter(|intent| !self.has_room_for_key(intent)) {
+            *self.trading.reserves.keys.entry(intent.strategy.clone()).or_default() += 1;
+        }
     }
 
     /// Archives the orders that are due, and removes expired tombstones and watermarks.

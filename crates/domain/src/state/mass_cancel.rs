@@ -1,75 +1,135 @@
-//! Cancels that the cluster makes by itself: for a kill switch, and after a strategy has lost its lease.
+//! Cancels that the cluster makes by itself for a kill switch.
 //!
 //! The elected node finds the orders here, and `apply` checks each cancel again, so that one from a leader with an old view is
 //! refused. Orders that were placed by hand are never among them.
 
+use std::collections::BTreeSet;
+
 use super::State;
 use crate::orders::id::OrderId;
-use crate::orders::order::Order;
+use crate::orders::order::{Order, Sender};
 use crate::orders::table::Row;
-use crate::trading::Configuration;
 use crate::trading::account::AccountMode;
+use crate::trading::controls::{Choices, Control};
 use crate::trading::mass_cancel::{MassCancel, Stage};
 use crate::trading::scope::Subject;
-use crate::trading::strategy::Strategy;
-use crate::{AccountId, Serial};
+use crate::trading::{Class, Configuration};
+use crate::{AccountId, Serial, Symbol, level};
 
 impl State {
-    /// Begins the mass cancel of an engaged kill switch. One that is under way goes on with its counts.
-    pub(super) fn begin_mass_cancel(&mut self, subject: Subject) {
-        if self.trading.switches.mass_cancels.get(&subject).is_some_and(|it| it.stage != Stage::Canceled) {
+    /// Begins the mass cancel of an engaged kill switch. One that is under way goes on with its counts, and loses the stops that it
+    /// has kept unless `keep_stops` is given again.
+    pub(super) fn begin_mass_cancel(&mut self, subject: Subject, keep_stops: bool) {
+        let choices = Choices { keep_stops, ..Choices::default() };
+        let cancels_stops = Control::MassCancel.applies_to(Class::ProtectiveStop, choices);
+
+        let mass_cancels = &mut self.trading.switches.mass_cancels;
+        if let Some(running) =
+            mass_cancels.get_mut(&subject).filter(|running| running.stage != Stage::Canceled)
+        {
+            for stop in running.kept_stops.clone().into_iter().filter(|_| cancels_stops) {
+                running.give_up_stop(self.orders.get(stop).expect("a kept stop is open").account(), stop);
+            }
             return;
         }
+
         let mut mass_cancel = MassCancel::default();
-        for order in
-            self.unsettled_in(&subject).filter(|it| is_gateway(&self.trading.configuration, it.account()))
-        {
+        let stops = self.protective_stops_in(&subject);
+        if cancels_stops {
+            mass_cancel.canceled_stops = stops.len() as u64;
+        } else {
+            mass_cancel.kept_stops = stops;
+        }
+
+        for order in self.unsettled_in(&subject).filter(|order| self.is_gateway_order(order)) {
             mass_cancel.note(order.account(), order.id, order.end_at_venue());
         }
         self.trading.switches.mass_cancels.insert(subject, mass_cancel);
     }
 
+    /// Returns the protective stops among the orders that a mass cancel in a scope would cancel.
+    pub fn protective_stops_in(&self, subject: &Subject) -> BTreeSet<OrderId> {
+        if self.level < level::RISK_RULES {
+            return BTreeSet::new();
+        }
+
+        let stops =
+            self.unsettled_in(subject).filter(|order| order.is_stop() && self.is_gateway_order(order));
+        let positions: BTreeSet<_> = stops.map(|order| order.position_key()).collect();
+        let is_covered = |order: &Order| covers(&self.trading.configuration, subject, order);
+        positions.iter().flat_map(|position| self.protective_stops_among(position, is_covered)).collect()
+    }
+
     /// Updates the mass cancels for an order that has changed.
     pub(super) fn note_in_mass_cancels(&mut self, order: &Order) {
+        if self.trading.switches.mass_cancels.is_empty() {
+            return;
+        }
+
+        let is_gateway_order = self.is_gateway_order(order);
         let configuration = &self.trading.configuration;
         for (subject, mass_cancel) in &mut self.trading.switches.mass_cancels {
-            let is_covered =
-                is_gateway(configuration, order.account()) && covers(configuration, subject, order);
-            if is_covered || mass_cancel.contains(order.account(), order.id) {
+            let is_listed =
+                mass_cancel.contains(order.account(), order.id) || mass_cancel.kept_stops.contains(&order.id);
+            if is_listed || is_gateway_order && covers(configuration, subject, order) {
                 mass_cancel.note(order.account(), order.id, order.end_at_venue());
             }
         }
     }
 
-    /// Returns the open orders of a scope that the cluster cannot cancel, because bots send the requests of their account.
-    pub fn direct_orders_in(&self, subject: &Subject) -> impl Iterator<Item = &Row> {
-        let is_direct = |it: &&Row| !is_gateway(&self.trading.configuration, it.account());
-        self.unsettled_in(subject).filter(is_direct).filter(|it| it.is_open())
+    /// Gives up the kept stops in a symbol of an account that no longer fit their positions.
+    pub(super) fn judge_kept_stops(&mut self, account: &AccountId, symbol: &Symbol) {
+        let mut surplus = Vec::new();
+        for (subject, mass_cancel) in &self.trading.switches.mass_cancels {
+            let kept = mass_cancel.kept_stops.iter().filter_map(|id| self.orders.get(*id));
+            let kept: Vec<_> =
+                kept.filter(|stop| stop.account() == account && stop.symbol() == symbol).collect();
+
+            let positions: BTreeSet<_> = kept.iter().map(|stop| stop.position_key()).collect();
+            let is_covered = |order: &Order| covers(&self.trading.configuration, subject, order);
+            let fitting: BTreeSet<_> = positions
+                .iter()
+                .flat_map(|position| self.protective_stops_among(position, is_covered))
+                .collect();
+            surplus.extend(
+                kept.iter().filter(|stop| !fitting.contains(&stop.id)).map(|stop| (subject.clone(), stop.id)),
+            );
+        }
+
+        for (subject, stop) in surplus {
+            let mass_cancel = self.trading.switches.mass_cancels.get_mut(&subject).expect("it was just read");
+            mass_cancel.give_up_stop(account, stop);
+        }
     }
 
-    /// Returns whether the cluster may cancel an order without a request.
-    pub(super) fn must_cancel(&self, order: &Order) -> bool {
-        let strategy = order.intent().and_then(|it| self.trading.configuration.strategy(&it.strategy));
-        self.is_in_mass_cancel(order) || strategy.is_some_and(|it| self.has_lost_lease(it))
+    /// Returns the open orders of a scope that the cluster cannot cancel, because bots send the requests of their account.
+    pub fn direct_orders_in(&self, subject: &Subject) -> impl Iterator<Item = &Row> {
+        self.unsettled_in(subject).filter(|order| !self.is_gateway_order(order) && order.is_open())
+    }
+
+    /// Returns whether the cluster sends the requests about an order. It also does for its own orders on an account that has left
+    /// the desk, because nobody else could cancel them.
+    pub fn is_gateway_order(&self, order: &Order) -> bool {
+        match self.trading.configuration.account(order.account()) {
+            Some(account) => account.mode == AccountMode::Gateway,
+            None => self.level >= level::RISK_RULES && order.is_sent_by(Sender::Cluster),
+        }
     }
 
     pub fn is_in_mass_cancel(&self, order: &Order) -> bool {
         self.trading.switches.mass_cancels.values().any(|it| it.contains(order.account(), order.id))
     }
 
-    /// Returns whether a strategy has `cancel_after_lease_loss_ms`, and its lease has no holder.
-    pub fn has_lost_lease(&self, strategy: &Strategy) -> bool {
-        strategy.cancel_after_lease_loss_ms.is_some() && self.lease_of(&strategy.lease).is_none()
+    /// Returns whether a scope can have a kill switch: the desk has its name, or orders are left under it.
+    pub(super) fn is_known_subject(&self, subject: &Subject) -> bool {
+        self.trading.configuration.has_subject(subject)
+            || self.level >= level::RISK_RULES && self.unsettled_in(subject).next().is_some()
     }
 
     fn unsettled_in(&self, subject: &Subject) -> impl Iterator<Item = &Row> {
         let unsettled = self.orders.before(OrderId(Serial(u64::MAX)), |standing| !standing.is_settled);
         unsettled.filter(move |it| covers(&self.trading.configuration, subject, it))
     }
-}
-
-fn is_gateway(configuration: &Configuration, account: &AccountId) -> bool {
-    configuration.account(account).is_some_and(|it| it.mode == AccountMode::Gateway)
 }
 
 /// Returns whether an order is of this cluster and in a scope. A restored order is of no strategy and no trader.

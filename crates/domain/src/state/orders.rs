@@ -1,4 +1,4 @@
-//! Applies requests about orders (submit, cancel, replace), and keeps keys, limits, positions and history in step with them.
+//! Applies requests about orders (submit, cancel), and keeps keys, limits, positions and history in step with them.
 //!
 //! Every order changes in one function, [`State::put_order_with`], so that every sum over orders matches them. A rejected
 //! request leaves the orders as they are.
@@ -11,7 +11,7 @@ use std::sync::Arc;
 use super::State;
 use crate::history::HistoryEvent;
 use crate::limits::{HOLD_MS_MAX, HOLDS_ENDED_PER_COMMAND_MAX};
-use crate::orders::command::{Authority, Cancel, OrderAnswer, Replace, Signing, Submit};
+use crate::orders::command::{Authority, Cancel, OrderAnswer, Signing, Submit};
 use crate::orders::fill::{Fill, FillKey};
 use crate::orders::id::{ClientOrderId, OrderId};
 use crate::orders::intent::Intent;
@@ -21,12 +21,11 @@ use crate::orders::status::Status;
 use crate::orders::table::Row;
 use crate::orders::transition;
 use crate::trading::account::AccountMode;
-use crate::trading::check;
+use crate::trading::check::{self, Checked, Overlap};
 use crate::trading::records::Trading;
+use crate::trading::scope::PositionKey;
 use crate::trading::venue::Valuation;
 use crate::{Answer, Lease, LeaseName, Position, Refusal, TermClock, level};
-
-pub(super) type Checked = Result<Option<Valuation>, Vec<Reason>>;
 
 /// Handling of an order that has reasons against it.
 enum Verdict {
@@ -66,7 +65,7 @@ impl State {
     }
 
     /// Returns the order that already has this key, or the reason that it is a different one.
-    fn known(&self, intent: &Intent) -> Option<Result<OrderId, Reason>> {
+    pub(super) fn known(&self, intent: &Intent) -> Option<Result<OrderId, Reason>> {
         let key = intent.strategy_key();
         let (order, payload) = match (self.orders.by_key(&key), self.orders.tombstone(&key)) {
             (Some(row), _) => (row.id, row.intent()?.payload()),
@@ -89,16 +88,23 @@ impl State {
                 self.authorize(at, order, sender, wall_ms, valuation)
             }
             // It remains held: a later attempt may still authorise it.
-            Err(reasons) => match Verdict::of(&reasons, true) {
-                Verdict::Hold => OrderAnswer::Held { order: id, reasons },
-                Verdict::Deny | Verdict::Refuse => OrderAnswer::Refused { reasons },
-            },
+            Err(reasons) => {
+                self.note_refused_exit(&intent, Overlap::None, &reasons);
+                match Verdict::of(&reasons, true) {
+                    Verdict::Hold => OrderAnswer::Held { order: id, reasons },
+                    Verdict::Deny | Verdict::Refuse => OrderAnswer::Refused { reasons },
+                }
+            }
         }
     }
 
     fn submit_new(&mut self, at: Position, submit: Submit, wall_ms: i64) -> OrderAnswer {
         let Submit { intent, sender, hold_ms, wall_ms: _ } = submit;
-        let checked = self.with_key_store(&intent, self.check(at, &intent, sender, wall_ms));
+        let checked = self.with_key_store(&intent, Overlap::None, self.check(at, &intent, sender, wall_ms));
+        if let Err(reasons) = &checked {
+            self.note_refused_exit(&intent, Overlap::None, reasons);
+        }
+
         let id = OrderId(self.serial);
         let mut order = self.new_order(intent, wall_ms);
         let reasons = match checked {
@@ -125,7 +131,7 @@ impl State {
         }
     }
 
-    fn new_order(&self, intent: Intent, wall_ms: i64) -> Order {
+    pub(super) fn new_order(&self, intent: Intent, wall_ms: i64) -> Order {
         let recorded_ms = Some(wall_ms);
         Order { epoch: self.epoch, recorded_ms, ..Order::recorded(OrderId(self.serial), intent, self.now) }
     }
@@ -137,7 +143,7 @@ impl State {
     }
 
     /// Rejects the order while the digests of nodes differ and no majority decides: nobody knows then what is authorised.
-    fn with_agreement(&self, checked: Checked) -> Checked {
+    pub(super) fn with_agreement(&self, checked: Checked) -> Checked {
         if !self.checkpoint.is_undecided(&self.members) {
             return checked;
         }
@@ -146,7 +152,7 @@ impl State {
         Err(reasons)
     }
 
-    fn request<'a>(
+    pub(super) fn request<'a>(
         &self,
         at: Position,
         sender: Sender,
@@ -157,10 +163,10 @@ impl State {
             Sender::Cluster => AccountMode::Gateway,
             Sender::Bot => AccountMode::Direct,
         };
-        check::CheckContext { mode, lease, now: self.now, term: at.term, wall_ms, level: self.level }
+        check::CheckContext { mode, lease, now: self.now, term: at.term, wall_ms }
     }
 
-    fn authorize(
+    pub(super) fn authorize(
         &mut self,
         at: Position,
         mut order: Order,
@@ -179,7 +185,10 @@ impl State {
         }
         let answer = OrderAnswer::Authorized { order: order.id, signing: self.signing(&order, wall_ms) };
         self.learn_wall_time(at, wall_ms);
+
+        let id = order.id;
         self.put_order(order);
+        self.note_authorized(id);
         answer
     }
 
@@ -200,8 +209,10 @@ impl State {
         let answer = match order.cancel(self.serial, self.present(at)).expect("a cancel was allowed") {
             Status::Denied => OrderAnswer::Withdrawn { order: id },
             _ => {
-                if let Authority::Lease { .. } = by {
-                    self.count_messages(&order, 1);
+                match by {
+                    Authority::Lease { .. } => self.count_messages(&order, 1),
+                    Authority::Cluster => self.note_canceled_stop(&order),
+                    Authority::Operator(_) => {}
                 }
                 let signing = self.signing(&order, wall_ms);
                 OrderAnswer::Canceling { order: id, attempt: self.serial, signing }
@@ -224,7 +235,7 @@ impl State {
     ) -> Vec<Reason> {
         let (name, token) = match by {
             Authority::Lease { lease, token } => (lease, token),
-            Authority::Cluster if !self.must_cancel(order) => {
+            Authority::Cluster if !self.is_in_mass_cancel(order) && !self.is_abandoned(order) => {
                 return vec![Reason::NotPermitted(Field::Order)];
             }
             Authority::Cluster | Authority::Operator(_) => return Vec::new(),
@@ -238,55 +249,6 @@ impl State {
         let Some(intent) = order.intent() else { return vec![Reason::NotPermitted(Field::Order)] };
         let cancel = check::CheckedCancel { order: intent, lease: name, token: *token };
         self.desk().cancel(&cancel, &request).err().unwrap_or_default()
-    }
-
-    /// Replaces an order: both the cancel and the new order are authorised, or neither. A reason against one is a reason against
-    /// both.
-    pub(super) fn replace_order(&mut self, at: Position, replace: Replace) -> Result<Answer, Refusal> {
-        let Replace { cancel: id, submit: Submit { intent, sender, wall_ms, .. } } = replace;
-        let wall_ms = wall_ms.ok_or(Refusal::WallClock)?;
-        match self.known(&intent) {
-            Some(Err(reason)) => return Ok(refused(vec![reason])),
-            Some(Ok(order)) => return Ok(Answer::Order(Box::new(OrderAnswer::Existing { order }))),
-            None => {}
-        }
-        let Some(mut canceled) = self.orders.get(id).map(|row| (**row).clone()) else {
-            return Ok(refused(vec![Reason::Unknown(Field::Order)]));
-        };
-        let Some(replaced) = canceled.intent() else {
-            return Ok(refused(vec![Reason::NotPermitted(Field::Order)]));
-        };
-        let lease = self.lease_of(&intent.lease);
-        let request = self.request(at, sender, lease.as_ref(), wall_ms);
-        let desk = self.desk();
-        let leads_to = canceled.status_after(transition::OrderRequest::Replace, self.present(at));
-        let is_withdrawn = leads_to == Ok(Status::Denied);
-        let checked = desk.replace(replaced, is_withdrawn, &intent, &request);
-        let mut checked = self.with_agreement(self.with_key_store(&intent, checked));
-        if let Err(reason) = leads_to {
-            let mut reasons = checked.err().unwrap_or_default();
-            reasons.push(reason);
-            checked = Err(reasons);
-        }
-        let valuation = match checked {
-            Ok(valuation) => valuation,
-            Err(reasons) => return Ok(refused(reasons)),
-        };
-        canceled.cancel(self.serial, self.present(at)).expect("a cancel was allowed");
-        if !is_withdrawn {
-            self.count_messages(&canceled, 1);
-        }
-        self.learn_wall_time(at, wall_ms);
-        self.put_order(canceled);
-        let order = self.new_order(intent, wall_ms);
-        let answer = match self.authorize(at, order, sender, wall_ms, valuation) {
-            OrderAnswer::Authorized { order, signing } if !is_withdrawn => {
-                OrderAnswer::Replacing { canceled: id, order, signing }
-            }
-            // Nothing is sent about an order that was withdrawn.
-            authorized => authorized,
-        };
-        Ok(Answer::Order(Box::new(answer)))
     }
 }
 
@@ -319,19 +281,45 @@ impl State {
         let before = self.orders.get(after.id).cloned();
         let wall_ms = |clock: TermClock| clock.wall_zero.wall_ms(after.updated_at);
         after.updated_ms = after.updated_ms.or_else(|| self.term_clock.map(wall_ms));
-        if let Some(before) = &before {
-            self.exposures.remove_order(before);
+
+        match &before {
+            Some(before) => self.exposures.remove_order(before),
+            None => self.take_from_reserves(&after),
         }
         self.exposures.add_order(&after);
+
         let held = self.observed_position(&after);
-        self.trading.count_order(before.as_deref(), &after, trades, self.level);
+        let wall_ms = self.wall_ms().unwrap_or_default();
+        self.trading.count_order(before.as_deref(), &after, trades, self.level, wall_ms);
         self.note_in_mass_cancels(&after);
         self.trading_touched.records = true;
+
         let after = Row::new(after);
         if let Some(held) = held {
             self.note_order(before.as_deref(), &after, held);
         }
-        self.orders.put(after);
+        self.orders.put(after.clone());
+
+        if self.level >= level::RISK_RULES {
+            self.follow_order(&after);
+        }
+    }
+
+    /// Updates the records that depend on an order or on its position, after the order has changed.
+    fn follow_order(&mut self, order: &Order) {
+        let position = order.position_key();
+        if order.settled_at.is_some() {
+            self.trading.reserves.release(&position.owner(), order.id);
+        }
+
+        self.keep_replaced_order(order);
+        self.follow_position(&position);
+    }
+
+    /// Updates the records that depend on a position, after it may have changed.
+    pub(super) fn follow_position(&mut self, position: &PositionKey) {
+        self.note_position(position);
+        self.judge_kept_stops(&position.account, &position.symbol);
     }
 
     /// Removes an order from memory. Its trades stay counted.
@@ -362,7 +350,7 @@ impl State {
         )
     }
 
-    fn count_messages(&mut self, order: &Order, messages: u64) {
+    pub(super) fn count_messages(&mut self, order: &Order, messages: u64) {
         let Some(intent) = order.intent() else { return };
         let Self { trading, now, .. } = self;
         let of = (&intent.account, &intent.strategy, &intent.symbol);

@@ -1,21 +1,20 @@
-//! Applies reports about orders: finds the order, adds the evidence, and updates the last prices.
+//! Applies reports about orders: finds the order, and adds the evidence.
 //!
-//! A report about a known order is rejected only for invalid fields, never for what it says. A report of a venue about an unknown
-//! order may create an external order.
+//! A venue's report about a known order is rejected only for invalid fields, never for what it says. One about an unknown order
+//! may create an external order. Bots report only on direct accounts.
 //!
 //! `State::apply` calls it for each report, which the API proposes for bots and the elected node for venues. An external order
 //! beyond the limit of orders is refused.
 
 use super::State;
 use super::orders::refused;
-use crate::limits::{ORDERS_MAX, TRADE_AHEAD_MS_MAX, TRADE_MS_MIN};
+use crate::limits::REPORTED_BASE_FEE_BPS_MAX;
 use crate::orders::OrderId;
 use crate::orders::command::OrderAnswer;
 use crate::orders::order::{Order, Origin, Sender};
-use crate::orders::reason::{Field, Reason};
+use crate::orders::reason::{Fault, Field, Reason};
 use crate::orders::report::{OrderName, Report, ReportSource, Weight};
 use crate::orders::table::Row;
-use crate::trading::counters::LastTrade;
 use crate::{Answer, Lease, Refusal, VenueOrderId, level};
 
 impl State {
@@ -26,38 +25,57 @@ impl State {
         if !faults.is_empty() {
             return Ok(refused(faults));
         }
-        let known = self.find_reported(report).map(|row| (**row).clone());
-        let (mut weight, mut is_news) = (Weight::Evidence, true);
-        let answer = match known {
-            Some(mut order) => {
-                let (id, bots) = (order.id, self.weight_of_bots(&order));
-                weight = report.weight(bots);
-                let adopts = self.is_dated(report) && self.is_orphaned(&order) && self.has_holder(&order);
-                is_news = order.report(report, bots, self.serial, self.now, self.level);
-                if adopts {
-                    order.changed(self.serial, self.now);
-                }
-                if is_news || adopts {
-                    if self.level() >= level::SHOWN_IS_NOT_ABSENT {
-                        order.adopt();
-                    }
-                    self.put_order_with(order, report.trades());
-                }
-                OrderAnswer::Reported { order: id }
-            }
-            None => self.report_of_external(report),
+
+        let Some(order) = self.find_reported(report).map(|row| (**row).clone()) else {
+            return Ok(Answer::Order(Box::new(self.report_of_external(report))));
         };
-        if let (OrderAnswer::Reported { .. }, Some((_, fill))) = (&answer, report.trades().last()) {
-            if weight == Weight::Evidence {
-                self.observe(report, is_news);
-            }
-            if let Some(venue) =
-                self.trading.configuration.account(&report.account).map(|it| it.venue.clone())
-            {
-                self.revalue(&venue, &report.symbol, is_news.then_some(fill.price));
-            }
+        if let Some(reason) = self.reason_against_report(&order, report) {
+            return Ok(refused(vec![reason]));
         }
-        Ok(Answer::Order(Box::new(answer)))
+
+        let (id, weight) = (order.id, report.weight(self.weight_of_bots(&order)));
+        let is_news = self.add_evidence(order, report);
+        self.take_prices(id, report, weight, is_news);
+        Ok(Answer::Order(Box::new(OrderAnswer::Reported { order: id })))
+    }
+
+    /// Returns the reason why a bot may not make a report. The cluster follows the orders of a gateway account itself, and a
+    /// report needs no lease: any client could close a live order otherwise.
+    fn reason_against_report(&self, order: &Order, report: &Report) -> Option<Reason> {
+        if report.by == ReportSource::Venue || self.level < level::RISK_RULES {
+            return None;
+        }
+        if self.is_gateway_order(order) {
+            return Some(Reason::AccountMode);
+        }
+
+        // A fee in the base asset moves the position like a fill, but no authorisation bounds it.
+        let position = order.position_key();
+        let base = self.trading.base_of(&position).filter(|_| self.weight_of_bots(order) == Weight::Hint)?;
+        report.trades().iter().find_map(|(_, fill)| {
+            let fee = fill.commission.as_ref().filter(|fee| fee.asset == *base)?;
+            let maximum = fill.quantity.basis_points(REPORTED_BASE_FEE_BPS_MAX)?;
+            (fee.amount.absolute() > maximum)
+                .then_some(Reason::Invalid(Field::Commission, Fault::AboveMaximum { maximum }))
+        })
+    }
+
+    /// Adds a report to its order. Returns whether anything in it was new.
+    fn add_evidence(&mut self, mut order: Order, report: &Report) -> bool {
+        let adopts = self.is_dated(report) && self.is_orphaned(&order) && self.has_holder(&order);
+        let is_news = order.report(report, self.weight_of_bots(&order), self.serial, self.now, self.level);
+        if adopts {
+            order.changed(self.serial, self.now);
+        }
+
+        if is_news || adopts {
+            if self.level >= level::SHOWN_IS_NOT_ABSENT {
+                order.adopt();
+            }
+            self.give_way_to_venue(&mut order);
+            self.put_order_with(order, report.trades());
+        }
+        is_news
     }
 
     /// Returns whether nobody follows an open order of a direct account: its bot has lost the lease, and the next holder has not
@@ -77,34 +95,8 @@ impl State {
     }
 
     /// Returns whether the time at which a report arrives counts.
-    fn is_dated(&self, report: &Report) -> bool {
+    pub(super) fn is_dated(&self, report: &Report) -> bool {
         report.by == ReportSource::Bot && self.level >= level::BOT_REPORTS_ARE_DATED
-    }
-
-    /// Updates last prices from a report, new or not, because the result must not depend on the order of reports. A hint moves no
-    /// price that other orders are checked against.
-    ///
-    /// A bot's fill without a time in milliseconds counts from its first arrival. Otherwise it would outlast all later fills, or
-    /// none would count after it.
-    fn observe(&mut self, report: &Report, is_news: bool) {
-        let arrived_ms = self.wall_ms().filter(|_| self.is_dated(report));
-        let Self { trading, trading_touched, .. } = self;
-        for (key, fill) in report.trades().iter().filter(|(_, fill)| !fill.is_bust) {
-            let mut seen = LastTrade::of(key, fill);
-            if let Some(now_ms) = arrived_ms {
-                let usable = TRADE_MS_MIN..=now_ms.saturating_add(TRADE_AHEAD_MS_MAX);
-                // A build before 0.3.0 may have kept a trade from the future.
-                trading
-                    .counters
-                    .last_trades
-                    .retain(|(_, symbol), it| *symbol != report.symbol || it.venue_ms <= *usable.end());
-                if !usable.contains(&seen.venue_ms) {
-                    seen.venue_ms = if is_news { now_ms } else { i64::MIN };
-                }
-            }
-            trading.counters.observe(&trading.configuration, (&report.account, &report.symbol), seen);
-            trading_touched.records = true;
-        }
     }
 
     fn report_of_external(&mut self, report: &Report) -> OrderAnswer {
@@ -114,7 +106,7 @@ impl State {
             .flatten();
         match external {
             None => OrderAnswer::Refused { reasons: vec![Reason::Unknown(Field::Order)] },
-            Some(_) if self.orders.len() >= ORDERS_MAX => {
+            Some(order) if !self.has_room_for_external(&order) => {
                 OrderAnswer::Refused { reasons: vec![Reason::Full] }
             }
             Some(mut order) => {
@@ -126,6 +118,7 @@ impl State {
                         .filter(|it| self.tag == Some(it.tag) && self.level >= level::EXTERNAL_ORIGINS);
                 }
                 self.put_order_with(order, report.trades());
+                self.take_prices(id, report, Weight::Evidence, true);
                 OrderAnswer::Reported { order: id }
             }
         }

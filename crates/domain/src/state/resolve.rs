@@ -11,7 +11,7 @@ use crate::orders::order::Order;
 use crate::orders::reason::{Field, Reason};
 use crate::orders::report::Text;
 use crate::trading::venue::Valuation;
-use crate::{Answer, Audit, Position, Refusal};
+use crate::{Answer, Audit, Position, Refusal, level};
 
 impl State {
     pub(super) fn resolve_order(
@@ -23,9 +23,17 @@ impl State {
         let Some(mut order) = self.orders.get(id).map(|row| (**row).clone()) else {
             return Ok(refused(vec![Reason::Unknown(Field::Order)]));
         };
-        if order.resolve(Text::new(&audit.reason), self.serial, self.present(at)).is_err() {
+
+        // Without its stray reports the order may need no resolution at all.
+        let is_corrected = self.level >= level::RISK_RULES && self.has_stray_reports(&order);
+        if is_corrected {
+            order.drop_hints(self.serial, self.now);
+        }
+        let is_resolved = order.resolve(Text::new(&audit.reason), self.serial, self.present(at)).is_ok();
+        if !is_resolved && !is_corrected {
             return Ok(refused(vec![Reason::NotInState]));
         }
+
         self.audit(at, audit)?;
         if order.estimated_price().is_none() {
             order.valuation = self.market_valuation(&order);
@@ -39,7 +47,7 @@ impl State {
         let configuration = &self.trading.configuration;
         let venue = &configuration.account(order.account())?.venue;
         let wall_ms = self.wall_ms().unwrap_or_default();
-        let market = self.trading.reference_price(venue, order.symbol(), wall_ms)?;
+        let market = self.trading.account_price(order.account(), order.symbol(), wall_ms)?;
         Some(configuration.instrument(venue, order.symbol())?.valuation(market.price))
     }
 }

@@ -24,14 +24,8 @@ impl State {
         };
         let lease = self.lease_of(&intent.lease);
         let TermAndTime { term, now } = present;
-        let request = check::CheckContext {
-            mode,
-            lease: lease.as_ref(),
-            now,
-            term,
-            wall_ms: authorization.wall_ms,
-            level: self.level,
-        };
+        let request =
+            check::CheckContext { mode, lease: lease.as_ref(), now, term, wall_ms: authorization.wall_ms };
         let mut reasons = self.desk().send(intent, &request);
         if self.checkpoint.is_undecided(&self.members) {
             reasons.push(Reason::NodesDiffer);

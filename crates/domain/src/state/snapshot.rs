@@ -108,6 +108,9 @@ impl State {
             market_prices,
             profits,
             balances,
+            incidents,
+            reserves,
+            lease_losses,
             configuration: _,
         } = &self.trading;
         TradingRecords {
@@ -119,6 +122,9 @@ impl State {
             market_prices: market_prices.clone(),
             profits: profits.clone(),
             balances: balances.clone(),
+            incidents: incidents.clone(),
+            reserves: reserves.clone(),
+            lease_losses: lease_losses.clone(),
         }
     }
 
@@ -155,6 +161,9 @@ impl State {
             market_prices,
             profits,
             balances,
+            incidents,
+            reserves,
+            lease_losses,
         } = image.trading;
         let configuration = state.trading.configuration;
         state.trading = Trading {
@@ -167,6 +176,9 @@ impl State {
             market_prices,
             profits,
             balances,
+            incidents,
+            reserves,
+            lease_losses,
         };
         for order in image.orders {
             state.restore_order(order);
@@ -176,6 +188,7 @@ impl State {
         }
         state.orders.tombstones.watermarks = image.watermarks;
         state.keys.traces = image.traces;
+        state.name_desk_leases();
         // In the order in which they were made, so that outcomes that expire together are stored together.
         let mut outcomes = image.outcomes;
         outcomes.sort_unstable_by_key(|(_, remembered)| remembered.made.serial);

@@ -12,7 +12,8 @@ use crate::orders::id::Tag;
 use crate::orders::reason::Mode;
 use crate::trading::breaker::{Breaker, BreakerTransition};
 use crate::trading::command::{TradingAction, TradingAnswer};
-use crate::trading::configuration::{Draft, Revision};
+use crate::trading::configuration::{Configuration, Draft, Revision};
+use crate::trading::lease_loss::GrantEnd;
 use crate::trading::mass_cancel::Stage;
 use crate::trading::records::Trading;
 use crate::trading::scope::Subject;
@@ -28,10 +29,10 @@ impl State {
             TradingAction::SetKillSwitch { subject, engaged, audit } => {
                 self.set_kill_switch(at, subject, engaged, *audit)?
             }
-            TradingAction::KillAndCancel { subject, audit } => {
+            TradingAction::KillAndCancel { subject, keep_stops, audit } => {
                 let answer = self.set_kill_switch(at, subject.clone(), true, *audit)?;
                 if self.trading.switches.kills.contains_key(&subject) {
-                    self.begin_mass_cancel(subject);
+                    self.begin_mass_cancel(subject, keep_stops);
                 }
                 answer
             }
@@ -57,7 +58,7 @@ impl State {
             TradingAction::RecordPrice { venue, symbol, price } => {
                 let Trading { market_prices, configuration, .. } = &mut self.trading;
                 let answer = market_prices.record(configuration, (venue.clone(), symbol.clone()), price);
-                self.revalue(&venue, &symbol, None);
+                self.revalue(&venue, &symbol, |_| None);
                 answer
             }
             TradingAction::RecordReconciled { account, term } => {
@@ -81,9 +82,12 @@ impl State {
                 }
             }
             TradingAction::RollDay(day) => {
-                let is_new = day > self.trading.counters.day;
-                self.trading.counters.roll(day);
-                self.trading.profits.today.retain(|_, _| !is_new);
+                let is_new = day > self.trading.counters.day && self.trading.set_day(day);
+                TradingAnswer::Switched(if is_new { SwitchResult::Changed } else { SwitchResult::Unchanged })
+            }
+            TradingAction::SetDay { day, audit } => {
+                self.audit(at, *audit)?;
+                let is_new = self.trading.set_day(day);
                 TradingAnswer::Switched(if is_new { SwitchResult::Changed } else { SwitchResult::Unchanged })
             }
         };
@@ -114,6 +118,9 @@ impl State {
                 if self.level >= level::MODE_CLOSES_ACCOUNT {
                     self.trading.close_changed_modes(&before);
                 }
+                if self.level >= level::RISK_RULES {
+                    self.carry_over(&before, audit.wall_ms);
+                }
                 if self.level >= level::DESK_BEGINS_WELL {
                     self.trading.forget_older_prices(&before);
                     self.trading.begin_first_day(audit.wall_ms);
@@ -132,6 +139,14 @@ impl State {
         }
     }
 
+    /// Carries the day, the positions and the leases over to a new configuration, so that it resets and strands nothing.
+    fn carry_over(&mut self, before: &Configuration, wall_ms: i64) {
+        self.trading.renumber_day(before, wall_ms);
+        self.trading.keep_former_bases(before, self.exposures.positions());
+        self.name_desk_leases();
+        self.update_lease_timers(GrantEnd::Ordinary);
+    }
+
     fn set_kill_switch(
         &mut self,
         at: Position,
@@ -140,7 +155,7 @@ impl State {
         audit: Audit,
     ) -> Result<TradingAnswer, Refusal> {
         let is_switched = self.trading.switches.kills.contains_key(&subject);
-        if !is_switched && !self.trading.configuration.has_subject(&subject) {
+        if !is_switched && !self.is_known_subject(&subject) {
             return Ok(TradingAnswer::Unknown);
         }
         let note = self.write_audit_note(at, &audit)?;

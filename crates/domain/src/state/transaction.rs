@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::State;
 use crate::limits::{
-    INNER_ANSWER_BYTES, KEYS_MAX, TRANSACTION_ACTIONS_MAX, TRANSACTION_ACTIONS_MAX_BEFORE,
+    INNER_ANSWER_BYTES, TRANSACTION_ACTIONS_MAX, TRANSACTION_ACTIONS_MAX_BEFORE,
     TRANSACTION_ANSWER_BYTES_MAX, TRANSACTION_GUARDS_MAX,
 };
 use crate::{Action, Answer, Entry, Guard, Key, Position, Refusal, level};
@@ -40,7 +40,7 @@ impl State {
             return Ok(Answer::Conflict);
         }
         let made = actions.iter().flat_map(Action::created_keys).filter(|key| self.keys.get(key).is_none());
-        if self.keys.len() + made.collect::<BTreeSet<_>>().len() > KEYS_MAX {
+        if !self.keys.has_room_for(made.collect::<BTreeSet<_>>()) {
             return Err(Refusal::Full);
         }
         Ok(Answer::All(actions.into_iter().map(|action| self.run_next(at, action)).collect()))

@@ -4,15 +4,20 @@
 //! `state/orders.rs` calls it whenever an order changes, and `state/trading.rs` for prices and adjustments. Below feature level 5
 //! only the counters change. Nothing can fail here.
 
+use std::collections::BTreeSet;
+
+use crate::limits::FEE_ASSETS_MAX;
 use crate::orders::fill::{Fill, FillKey};
-use crate::orders::order::Order;
-use crate::orders::reason::PriceSource;
+use crate::orders::order::{Order, Sender};
 use crate::trading::command::Adjustment;
-use crate::trading::execution::ExecutionChange;
+use crate::trading::configuration::Configuration;
+use crate::trading::execution::{Execution, ExecutionChange};
+use crate::trading::exposure::update_or_remove;
 use crate::trading::profit::PositionSums;
 use crate::trading::records::Trading;
 use crate::trading::scope::{Holder, Owner, PositionKey};
 use crate::trading::total::Total;
+use crate::trading::venue::Instrument;
 use crate::{Asset, Decimal, FeatureLevel, Symbol, VenueId, level};
 
 impl Trading {
@@ -23,34 +28,72 @@ impl Trading {
         after: &Order,
         trades: &[(FillKey, Fill)],
         level: FeatureLevel,
+        wall_ms: i64,
     ) {
-        for change in ExecutionChange::between(before, after, trades) {
+        let is_bots_word =
+            level >= level::RISK_RULES && (after.is_sent_by(Sender::Bot) || !after.hints.fills.is_empty());
+
+        for reported in ExecutionChange::between(before, after, trades) {
+            // A slip of the decimal point would be a profit that lifts the loss limit, or a loss that stops the account.
+            let mut change = reported.clone();
+            if is_bots_word
+                && let Some(price) =
+                    self.refuting_price(&change.execution.key, change.execution.price, wall_ms)
+            {
+                change.execution.price = price;
+            }
+
             if level >= level::POSITIONS {
-                self.count_profit(&change);
-                self.count_balances(&change);
+                self.count_profit(&change, level);
+                self.count_balances(&reported);
             }
             self.counters.count(&self.configuration, &change);
         }
     }
 
-    /// Must run before the counters have the change.
-    fn count_profit(&mut self, change: &ExecutionChange) {
+    /// Must run before the counters and the balances have the change.
+    fn count_profit(&mut self, change: &ExecutionChange, level: FeatureLevel) {
+        let Execution { key, price, .. } = &change.execution;
+        let newly_covered = self.covered_after(key, change.bought(), level).minus(self.covered_after(
+            key,
+            Total::ZERO,
+            level,
+        ));
+
         let Self { profits, counters, configuration, .. } = self;
-        let key = &change.execution.key;
-        let quantity = counters.position(key);
-        let first = || PositionSums::at(change.execution.price, quantity);
-        let sums = profits.sums.entry(key.clone()).or_insert_with(first);
-        sums.price_once(change.execution.price);
         let instrument = configuration.instrument_of(&key.account, &key.symbol);
-        let before = instrument.map(|it| sums.profit(quantity, it));
+        let quantity = counters.position(key);
+        let sums = profits.sums.entry(key.clone()).or_insert_with(|| PositionSums::at(*price, quantity));
+        sums.price_once(*price);
+        let before = instrument.map(|instrument| sums.profit(quantity, instrument));
+
+        // Covered coins are carried at the position's price, so that their sale is neither a profit nor a loss.
         sums.cost = sums.cost.plus(change.cost());
+        sums.cost = sums.cost.plus(newly_covered.times(*price)).minus(newly_covered.times(sums.price));
         if let Some((asset, fee)) = change.fee() {
             sums.add_fee(asset, fee);
         }
-        if let Some((instrument, before)) = instrument.zip(before) {
-            let after = sums.profit(quantity.plus(change.bought()), instrument);
-            profits.add_to_day(key, &instrument.quote, after.minus(before));
+
+        let Some((instrument, before)) = instrument.zip(before) else { return };
+        let after = sums.profit(quantity.plus(change.bought()), instrument);
+
+        // The assets of a position's fees are limited in number, and so are those that wait for a price.
+        if let Some((asset, fee)) = change.fee()
+            && level >= level::RISK_RULES
+            && instrument.is_third_asset(asset)
+            && (sums.fees.len() < FEE_ASSETS_MAX || sums.fees.contains_key(asset))
+        {
+            update_or_remove(&mut profits.unpriced_fees, (key.clone(), asset.clone()), |sum| sum.plus(fee));
         }
+        profits.add_to_day(key, &instrument.quote, after.minus(before));
+    }
+
+    /// Returns the part of a position that is a covered sale by hand, once it has changed by `bought`.
+    fn covered_after(&self, key: &PositionKey, bought: Total, level: FeatureLevel) -> Total {
+        if key.holder != Holder::ByHand || level < level::RISK_RULES {
+            return Total::ZERO;
+        }
+        self.covered_sale(key, self.quantity(key).plus(bought).negated())
     }
 
     /// The assets of a symbol outside the desk are unknown, so its trades become findings.
@@ -66,36 +109,58 @@ impl Trading {
         }
     }
 
-    /// Returns the last price of the market or of the desk's fills. A configured price is none: it may be months old.
-    pub fn market_price(&self, venue: &VenueId, symbol: &Symbol, wall_ms: i64) -> Option<Decimal> {
-        let reference = self.reference_price(venue, symbol, wall_ms)?;
-        (reference.source != PriceSource::Configuration).then_some(reference.price)
+    /// Values the positions in a symbol of a venue, each at the market price of its account. One that has none is valued at the
+    /// price that `fallback` returns for it.
+    pub(crate) fn revalue(
+        &mut self,
+        (venue, symbol): (&VenueId, &Symbol),
+        fallback: impl Fn(&PositionKey) -> Option<Decimal>,
+        level: FeatureLevel,
+        wall_ms: i64,
+    ) {
+        let configuration = self.configuration.clone();
+        let Some(instrument) = configuration.instrument(venue, symbol) else { return };
+
+        let mut days = Vec::new();
+        for account in configuration.accounts().filter(|account| account.venue == *venue) {
+            let traded =
+                PositionKey::rows_in(&self.counters.positions, &account.id, symbol).map(|(key, _)| key);
+            let valued = PositionKey::rows_in(&self.profits.sums, &account.id, symbol).map(|(key, _)| key);
+            let keys: BTreeSet<PositionKey> = traded.chain(valued).cloned().collect();
+            if keys.is_empty() {
+                continue;
+            }
+
+            let market = self.market_price(&account.id, symbol, wall_ms);
+            for key in keys {
+                let Some(price) = market.or_else(|| fallback(&key)) else { continue };
+                let change = self.set_price(&key, price, instrument, level);
+                days.extend(self.profits.add_to_day(&key, &instrument.quote, change));
+            }
+        }
+
+        // Only now: the loss of one strategy may be the gain of another on the same account.
+        self.profits.keep_lowest(days);
     }
 
-    /// Values all positions in a symbol of a venue at a price.
-    pub(crate) fn revalue(&mut self, venue: &VenueId, symbol: &Symbol, price: Decimal) {
-        let Self { profits, counters, configuration, .. } = self;
-        let Some(instrument) = configuration.instrument(venue, symbol) else { return };
-        let mut days = Vec::new();
-        for account in configuration.accounts().filter(|it| it.venue == *venue) {
-            for (key, quantity) in PositionKey::rows_in(&counters.positions, &account.id, symbol) {
-                profits.sums.entry(key.clone()).or_insert_with(|| PositionSums::at(price, *quantity));
-            }
-            let keys = PositionKey::rows_in(&profits.sums, &account.id, symbol).map(|(key, _)| key.clone());
-            for key in keys.collect::<Vec<_>>() {
-                let (quantity, sums) =
-                    (counters.position(&key), profits.sums.get_mut(&key).expect("it was listed"));
-                sums.price_once(price);
-                let before = sums.profit(quantity, instrument);
-                sums.price = price;
-                let change = sums.profit(quantity, instrument).minus(before);
-                days.extend(profits.add_to_day(&key, &instrument.quote, change));
-            }
-        }
-        // Only now: the loss of one strategy may be the gain of another on the same account.
-        for key in days {
-            profits.today.entry(key).and_modify(|day| day.lowest = day.lowest.min(day.now));
-        }
+    /// Values a position at a price, and returns the change of its profit.
+    fn set_price(
+        &mut self,
+        key: &PositionKey,
+        price: Decimal,
+        instrument: &Instrument,
+        level: FeatureLevel,
+    ) -> Total {
+        let quantity = self.counters.position(key);
+        let covered = self.covered_after(key, Total::ZERO, level);
+        let sums = self.profits.sums.entry(key.clone()).or_insert_with(|| PositionSums::at(price, quantity));
+        sums.price_once(price);
+        let before = sums.profit(quantity, instrument);
+
+        // The proceeds of covered coins follow the price, which takes their part out of the profit.
+        sums.cost = sums.cost.plus(covered.times(sums.price)).minus(covered.times(price));
+        sums.price = price;
+        sums.profit(quantity, instrument).minus(before)
     }
 
     /// Moves a quantity to a strategy or to the holdings. The profit of the day stays as it is.
@@ -132,7 +197,44 @@ impl Trading {
 
     /// Returns the quantity of a position after its fees in the base asset.
     pub fn quantity(&self, key: &PositionKey) -> Total {
-        let instrument = self.configuration.instrument_of(&key.account, &key.symbol);
-        self.counters.position(key).minus(instrument.map_or(Total::ZERO, |it| self.fee(key, &it.base)))
+        self.counters.position(key).minus(self.base_fee(key))
+    }
+
+    pub(crate) fn base_fee(&self, key: &PositionKey) -> Total {
+        self.base_of(key).map_or(Total::ZERO, |base| self.fee(key, base))
+    }
+
+    /// Returns the base asset of a position, also after its symbol or its account has left the desk.
+    pub fn base_of(&self, key: &PositionKey) -> Option<&Asset> {
+        match self.configuration.instrument_of(&key.account, &key.symbol) {
+            Some(instrument) => Some(&instrument.base),
+            None => self.profits.former_bases.get(&(key.account.clone(), key.symbol.clone())),
+        }
+    }
+
+    /// Remembers the base assets of the positions that a new configuration no longer describes. `open` are the positions that
+    /// have open orders.
+    pub(crate) fn keep_former_bases<'a>(
+        &mut self,
+        before: &Configuration,
+        open: impl Iterator<Item = &'a PositionKey>,
+    ) {
+        let mut bases = std::mem::take(&mut self.profits.former_bases);
+        let mut keep = |PositionKey { account, symbol, .. }: &PositionKey| {
+            if let Some(instrument) = before.instrument_of(account, symbol) {
+                bases.insert((account.clone(), symbol.clone()), instrument.base.clone());
+            }
+        };
+        self.position_keys().for_each(&mut keep);
+        open.for_each(keep);
+
+        bases.retain(|(account, symbol), _| self.configuration.instrument_of(account, symbol).is_none());
+        self.profits.former_bases = bases;
+    }
+
+    /// Returns the key of each position that was ever traded or adjusted, once.
+    pub fn position_keys(&self) -> impl Iterator<Item = &PositionKey> {
+        let unvalued = self.counters.positions.keys().filter(|key| !self.profits.sums.contains_key(key));
+        self.profits.sums.keys().chain(unvalued)
     }
 }

@@ -42,6 +42,8 @@ pub enum TradingAction {
     /// Engages a kill switch, and has the elected node cancel the open orders of its scope.
     KillAndCancel {
         subject: Subject,
+        /// Whether protective stops stay.
+        keep_stops: bool,
         audit: Box<Audit>,
     },
     /// Records that the mass cancel of a kill switch has reached a stage. Sent by the elected node.
@@ -109,6 +111,11 @@ pub enum TradingAction {
     },
     /// Begins a trading day.
     RollDay(Day),
+    /// Sets the trading day after a fault of the clocks. An earlier day keeps the counters of the day.
+    SetDay {
+        day: Day,
+        audit: Box<Audit>,
+    },
 }
 
 /// Move of a quantity between two holders of an account. `None` is its holdings, which are in no position.
@@ -164,6 +171,7 @@ impl TradingAction {
             | Self::RecordBalance { .. }
             | Self::AcceptFinding { .. }
             | Self::AdjustPosition { .. }
+            | Self::SetDay { .. }
             | Self::RollDay(_) => false,
         }
     }
@@ -176,6 +184,7 @@ impl TradingAction {
             | Self::KillAndCancel { audit, .. }
             | Self::AdvanceMassCancel { audit, .. }
             | Self::AcceptFinding { audit, .. }
+            | Self::SetDay { audit, .. }
             | Self::SetMode { audit, .. }
             | Self::SetBreaker { audit, .. }
             | Self::TurnBreaker { audit, .. } => 2 * NAME_BYTES_MAX + audit.bytes(),

@@ -37,6 +37,11 @@ impl LastTrade {
     pub fn of(key: &FillKey, fill: &Fill) -> Self {
         Self { venue_ms: fill.venue_ms.unwrap_or(i64::MIN), trade: key.trade.clone(), price: fill.price }
     }
+
+    fn feed(&self, feed: &mut Feed) {
+        let Self { venue_ms, trade, price } = self;
+        price.feed(feed.i64(*venue_ms).bytes(trade.as_str().as_bytes()));
+    }
 }
 
 /// Counters of a desk. Sums do not know their summands: a fill that was counted must not be counted again.
@@ -49,7 +54,10 @@ pub struct Counters {
     pub day: Day,
     /// Notional traded since the day began. Never zero.
     pub notionals: BTreeMap<NotionalKey, Total>,
+    /// Last trades that count for every account of a venue.
     pub last_trades: BTreeMap<(VenueId, Symbol), LastTrade>,
+    /// Last trades that a trusted bot has reported. They count for its account alone.
+    pub reported_trades: BTreeMap<(AccountId, Symbol), LastTrade>,
 }
 
 impl Counters {
@@ -70,10 +78,18 @@ impl Counters {
         if !seen.price.is_positive() || configuration.instrument(&account.venue, symbol).is_none() {
             return;
         }
-        let key = (account.venue.clone(), symbol.clone());
-        let last = self.last_trades.entry(key).or_insert_with(|| seen.clone());
-        if seen > *last {
-            *last = seen;
+        keep_latest(&mut self.last_trades, (account.venue.clone(), symbol.clone()), seen);
+    }
+
+    /// Updates the last trade of one account from the report of a trusted bot.
+    pub(crate) fn observe_reported(
+        &mut self,
+        configuration: &Configuration,
+        (account, symbol): (&AccountId, &Symbol),
+        seen: LastTrade,
+    ) {
+        if configuration.instrument_of(account, symbol).is_some() {
+            keep_latest(&mut self.reported_trades, (account.clone(), symbol.clone()), seen);
         }
     }
 
@@ -147,6 +163,8 @@ impl Counters {
         let has_rate = |key: &LimitKey| configuration.limits(key).is_some_and(|it| it.message_rate.is_some());
         self.clocks.retain(|key, _| has_rate(key));
         self.last_trades.retain(|(venue, symbol), _| configuration.instrument(venue, symbol).is_some());
+        self.reported_trades
+            .retain(|(account, symbol), _| configuration.instrument_of(account, symbol).is_some());
     }
 
     pub fn position(&self, key: &PositionKey) -> Total {
@@ -191,7 +209,7 @@ impl Counters {
     }
 
     pub(crate) fn feed(&self, feed: &mut Feed) {
-        let Self { positions, clocks, day, notionals, last_trades } = self;
+        let Self { positions, clocks, day, notionals, last_trades, reported_trades } = self;
         feed.i64(day.0);
         for len in [positions.len(), clocks.len(), notionals.len(), last_trades.len()] {
             feed.u64(len as u64);
@@ -209,10 +227,19 @@ impl Counters {
             feed.bytes(quote.as_str().as_bytes());
             notional.feed(feed);
         }
-        for ((venue, symbol), LastTrade { venue_ms, trade, price }) in last_trades {
-            feed.bytes(venue.as_str().as_bytes()).bytes(symbol.as_str().as_bytes());
-            feed.i64(*venue_ms).bytes(trade.as_str().as_bytes());
-            price.feed(feed);
+        for ((venue, symbol), trade) in last_trades {
+            trade.feed(feed.bytes(venue.as_str().as_bytes()).bytes(symbol.as_str().as_bytes()));
         }
+        for ((account, symbol), trade) in reported_trades {
+            feed.bytes(b"reported trade");
+            trade.feed(feed.bytes(account.as_str().as_bytes()).bytes(symbol.as_str().as_bytes()));
+        }
+    }
+}
+
+fn keep_latest<K: Ord>(trades: &mut BTreeMap<K, LastTrade>, key: K, seen: LastTrade) {
+    let last = trades.entry(key).or_insert_with(|| seen.clone());
+    if seen > *last {
+        *last = seen;
     }
 }

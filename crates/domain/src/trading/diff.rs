@@ -153,14 +153,23 @@ impl Account {
 
 impl Strategy {
     fn fields(&self) -> Fields {
-        let Self { id: _, accounts, lease, symbols, cancel_after_lease_loss_ms, limits: _, symbol_limits: _ } =
-            self;
+        let Self {
+            id: _,
+            accounts,
+            lease,
+            symbols,
+            cancel_after_lease_loss_ms,
+            keep_stops,
+            limits: _,
+            symbol_limits: _,
+        } = self;
         let symbols = if symbols.is_empty() { "all".to_owned() } else { names(symbols) };
         vec![
             ("accounts", names(accounts)),
             ("lease", LeaseName::to_string(lease)),
             ("symbols", symbols),
             ("cancel_after_lease_loss_ms", or_none(*cancel_after_lease_loss_ms)),
+            ("keep_stops", or_none(keep_stops.then_some(true))),
         ]
     }
 }
@@ -180,6 +189,8 @@ impl Limits {
             ("daily_notional_max", or_none(daily_notional_max.map(Decimal::shortest))),
             ("daily_loss_max", or_none(self.daily_loss_max.map(Decimal::shortest))),
             ("duplicate_window_ms", or_none(*duplicate_window_ms)),
+            ("limit_exits", or_none(self.limit_exits)),
+            ("long_only", or_none(self.long_only.then_some(true))),
         ]
     }
 }

@@ -110,7 +110,8 @@ impl<'a> Executions<'a> {
     fn changed_keys<'b>(&'b self, after: &'b Self, trades: &'b [(FillKey, Fill)]) -> BTreeSet<&'b FillKey> {
         // In the listed layout, a new fill can displace any other.
         let are_others_kept = trades.is_empty() || self.fills.layout == Layout::Summed;
-        if are_others_kept && self.side() == after.side() {
+        let are_hints_kept = after.has_hinted_fills() || !self.has_hinted_fills();
+        if are_others_kept && are_hints_kept && self.side() == after.side() {
             trades.iter().map(|(key, _)| key).collect()
         } else {
             self.fills.iter().chain(after.fills.iter()).map(|(key, _)| key).collect()
@@ -133,6 +134,10 @@ impl<'a> Executions<'a> {
         let booked =
             booking.map(|it| change(it.quantity.absolute(), it.price, None, !it.quantity.is_positive()));
         fills.chain(booked).collect()
+    }
+
+    fn has_hinted_fills(&self) -> bool {
+        self.order.is_some_and(|(order, _)| !order.hints.fills.is_empty())
     }
 
     fn side(&self) -> Option<Side> {

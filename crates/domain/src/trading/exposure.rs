@@ -47,29 +47,49 @@ pub struct Exposures {
     open: BTreeMap<LimitKey, OpenTotals>,
     /// Restored orders alone, by the keys of their account.
     restored: BTreeMap<LimitKey, OpenTotals>,
-    /// Remaining quantities of the legs of each order list on one side. Only one of them can be filled, so the greatest counts.
-    lists: BTreeMap<(PositionKey, Side, VenueOrderId), BTreeMap<OrderId, Decimal>>,
+    /// Remaining quantities of the orders on one side of which only one can be filled.
+    alternatives: Greatest<(PositionKey, Side, Alternatives)>,
+    /// Notionals of the orders of each chain of replacements.
+    chain_notionals: Greatest<(OrderId, Asset)>,
+    /// Fills that bots have reported beyond their authorisations, and that nothing confirms. No row counts orders.
+    unauthorized: BTreeMap<PositionKey, OpenTotals>,
     notional: BTreeMap<(LimitKey, Asset), Total>,
     /// Orders in memory by their terms and the time of their authorisation, for the duplicate check.
     authorised: BTreeSet<(u128, LogTime, OrderId)>,
 }
 
+/// Orders of which the venue fills at most one.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Alternatives {
+    /// Legs of an order list, such as an OCO.
+    List(VenueOrderId),
+    /// Conditional replacements of one another, by the first of them.
+    Chain(OrderId),
+}
+
+/// Groups of amounts, each of which counts with its greatest.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Greatest<K>(BTreeMap<K, BTreeMap<OrderId, Total>>);
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Change {
+    Add,
+    Remove,
+}
+
 impl Exposures {
     pub fn add(&mut self, order: &OrderExposure<'_>) {
-        self.sum(order, OpenTotals::plus, Total::plus);
+        self.sum(order, order.remaining.into(), order.notional(), Change::Add);
     }
 
     /// Removes an order, which must be given as it was when it was added.
     pub fn remove(&mut self, order: &OrderExposure<'_>) {
-        self.sum(order, OpenTotals::minus, Total::minus);
+        self.sum(order, order.remaining.into(), order.notional(), Change::Remove);
     }
 
     /// Adds an order to the sums, and its terms to the duplicate check.
     pub(crate) fn add_order(&mut self, order: &Order) {
-        if let Some(mut working) = order.exposure() {
-            self.count_leg(order, &mut working, |legs, remaining| legs.insert(order.id, remaining));
-            self.add(&working);
-        }
+        self.count_order(order, Change::Add);
         if let (Some(authorization), Some(intent)) = (&order.authorization, order.intent()) {
             self.remember(intent.terms(), authorization.at, order.id);
         }
@@ -77,32 +97,44 @@ impl Exposures {
 
     /// Removes an order and its terms. The order must be given as it was when it was added.
     pub(crate) fn remove_order(&mut self, order: &Order) {
-        if let Some(mut working) = order.exposure() {
-            self.count_leg(order, &mut working, |legs, _| legs.remove(&order.id));
-            self.remove(&working);
-        }
+        self.count_order(order, Change::Remove);
         if let (Some(authorization), Some(intent)) = (&order.authorization, order.intent()) {
             self.forget(intent.terms(), authorization.at, order.id);
         }
     }
 
-    /// Changes the legs of an order's list, and reduces the order's exposure to the change of the greatest leg.
-    fn count_leg(
-        &mut self,
-        order: &Order,
-        working: &mut OrderExposure<'_>,
-        change: impl FnOnce(&mut BTreeMap<OrderId, Decimal>, Decimal) -> Option<Decimal>,
-    ) {
-        let Some(list) = order.list() else { return };
-        let key = (working.key.clone(), working.side, list.clone());
-        let mut legs = self.lists.remove(&key).unwrap_or_default();
-        let greatest = |legs: &BTreeMap<OrderId, Decimal>| legs.values().copied().max().unwrap_or_default();
-        let before = greatest(&legs);
-        change(&mut legs, working.remaining);
-        working.remaining = greatest(&legs).saturating_minus(before).absolute();
-        if !legs.is_empty() {
-            self.lists.insert(key, legs);
+    fn count_order(&mut self, order: &Order, change: Change) {
+        if let Some((side, quantity)) = order.unauthorized_fills() {
+            let fills = OpenTotals::of(side, quantity.into(), 0);
+            update_or_remove(&mut self.unauthorized, order.position_key(), |sum| {
+                change.of_orders(sum, fills)
+            });
         }
+
+        let Some(exposure) = order.exposure() else { return };
+        let (mut quantity, mut notional) = (Total::from(exposure.remaining), exposure.notional());
+        let group = |alternatives| (exposure.key.clone(), exposure.side, alternatives);
+
+        // An order that has alternatives counts only with the amount by which it changes the greatest of them.
+        if let Some(list) = order.list() {
+            quantity =
+                self.alternatives.change(group(Alternatives::List(list.clone())), order.id, quantity, change);
+            notional =
+                exposure.valuation.map_or(Total::ZERO, |valuation| valuation.notional(quantity.decimal()));
+        } else if let Some(chain) = order.chain {
+            quantity =
+                self.alternatives.change(group(Alternatives::Chain(chain.first)), order.id, quantity, change);
+            if let Some(valuation) = exposure.valuation {
+                notional = self.chain_notionals.change(
+                    (chain.first, valuation.quote.clone()),
+                    order.id,
+                    notional,
+                    change,
+                );
+            }
+        }
+
+        self.sum(&exposure, quantity, notional, change);
     }
 
     /// Remembers the terms of an order ([`Intent::terms`](crate::orders::intent::Intent::terms)) and when it was authorised, as
@@ -129,6 +161,11 @@ impl Exposures {
         self.restored.get(key).copied().unwrap_or_default()
     }
 
+    /// Returns the quantities of a position that only untrusted reports show, beyond the authorised quantities of its orders.
+    pub fn unauthorized(&self, key: &PositionKey) -> OpenTotals {
+        self.unauthorized.get(key).copied().unwrap_or_default()
+    }
+
     /// Returns the keys of all positions with open orders.
     pub fn positions(&self) -> impl Iterator<Item = &PositionKey> {
         self.own.keys()
@@ -146,26 +183,60 @@ impl Exposures {
         self.authorised.range(first..=last).next_back().map(|(_, at, _)| *at)
     }
 
-    fn sum(
-        &mut self,
-        order: &OrderExposure<'_>,
-        change: impl Fn(OpenTotals, OpenTotals) -> OpenTotals,
-        change_total: impl Fn(Total, Total) -> Total,
-    ) {
-        let OrderExposure { key: ref position, side, remaining, is_open, valuation } = *order;
-        let one = OpenTotals::of(side, remaining.into(), is_open.into());
-        update_or_remove(&mut self.own, position.clone(), |open| change(open, one));
+    fn sum(&mut self, order: &OrderExposure<'_>, quantity: Total, notional: Total, change: Change) {
+        let position = &order.key;
+        let one = OpenTotals::of(order.side, quantity, order.is_open.into());
+        update_or_remove(&mut self.own, position.clone(), |open| change.of_orders(open, one));
+
         for key in LimitKey::all(&position.account, position.holder.strategy(), &position.symbol) {
             if position.holder == Holder::Restored {
-                update_or_remove(&mut self.restored, key.clone(), |open| change(open, one));
+                update_or_remove(&mut self.restored, key.clone(), |open| change.of_orders(open, one));
             }
-            if let Some(valuation) = valuation {
-                let notional = valuation.notional(remaining);
+            if let Some(valuation) = order.valuation {
                 let key = (key.clone(), valuation.quote.clone());
-                update_or_remove(&mut self.notional, key, |sum| change_total(sum, notional));
+                update_or_remove(&mut self.notional, key, |sum| change.of_total(sum, notional));
             }
-            update_or_remove(&mut self.open, key, |open| change(open, one));
+            update_or_remove(&mut self.open, key, |open| change.of_orders(open, one));
         }
+    }
+}
+
+impl OrderExposure<'_> {
+    pub fn notional(&self) -> Total {
+        self.valuation.map_or(Total::ZERO, |valuation| valuation.notional(self.remaining))
+    }
+}
+
+impl<K> Default for Greatest<K> {
+    fn default() -> Self {
+        Self(BTreeMap::new())
+    }
+}
+
+impl<K: Ord> Greatest<K> {
+    /// Adds or removes the amount of an order. Returns by how much the greatest amount of its group has risen or fallen.
+    fn change(&mut self, group: K, order: OrderId, amount: Total, change: Change) -> Total {
+        let mut amounts = self.0.remove(&group).unwrap_or_default();
+        amounts.remove(&order);
+        let greatest_other = amounts.values().copied().max().unwrap_or_default();
+
+        if change == Change::Add {
+            amounts.insert(order, amount);
+        }
+        if !amounts.is_empty() {
+            self.0.insert(group, amounts);
+        }
+        amount.minus(greatest_other).max(Total::ZERO)
+    }
+}
+
+impl Change {
+    fn of_orders(self, sum: OpenTotals, one: OpenTotals) -> OpenTotals {
+        if self == Self::Add { sum.plus(one) } else { sum.minus(one) }
+    }
+
+    fn of_total(self, sum: Total, one: Total) -> Total {
+        if self == Self::Add { sum.plus(one) } else { sum.minus(one) }
     }
 }
 

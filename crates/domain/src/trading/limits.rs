@@ -29,10 +29,14 @@ pub struct Limits {
     pub message_rate: Option<MessageRate>,
     /// Greatest notional of a trading day: today's trades and the open orders.
     pub daily_notional_max: Option<Decimal>,
-    /// Greatest loss of a trading day. Beyond it only orders that reduce a position pass, until the next day.
+    /// Greatest loss of a trading day. Beyond it only exits pass, until the next day.
     pub daily_loss_max: Option<Decimal>,
     /// Duplicate window in milliseconds: for this long after an order, an identical one under another key is rejected.
     pub duplicate_window_ms: Option<u64>,
+    /// Whether the limits on size apply to exits too. `None`: the desk file does not say, and they do.
+    pub limit_exits: Option<bool>,
+    /// Whether a strategy must not sell more than its position.
+    pub long_only: bool,
 }
 
 /// Rate limit on orders and cancels: at most `count` in any `per_ms` milliseconds. A replace counts as two.
@@ -46,6 +50,19 @@ pub struct MessageRate {
 }
 
 impl Limits {
+    pub fn limits_exits(&self) -> bool {
+        self.limit_exits.unwrap_or(true)
+    }
+
+    pub fn has_notional(&self) -> bool {
+        self.notional_max.or(self.daily_notional_max).is_some()
+    }
+
+    /// Returns whether any limit is set that [`Limits::limit_exits`] decides about.
+    pub fn has_size(&self) -> bool {
+        self.has_notional() || self.quantity_max.is_some() || self.open_orders_max.is_some()
+    }
+
     pub(crate) fn feed(&self, feed: &mut Feed) {
         let Self { price_collar_bps, quantity_max, notional_max, position_max, open_orders_max, .. } = self;
         for number in [quantity_max, notional_max, position_max, &self.daily_notional_max] {
@@ -57,6 +74,9 @@ impl Limits {
         // Limits from before this field existed keep their digest.
         if let Some(loss) = self.daily_loss_max {
             loss.feed(feed.bytes(b"daily loss"));
+        }
+        if self.limit_exits.is_some() || self.long_only {
+            feed.bytes(b"exits").option(self.limit_exits.map(u64::from)).u64(self.long_only.into());
         }
     }
 }

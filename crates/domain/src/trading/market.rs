@@ -7,13 +7,16 @@
 use std::collections::BTreeMap;
 
 use crate::digest::Feed;
-use crate::limits::{MARKET_PRICE_AGE_MS_MAX, NOTIONAL_TOLERANCE_BPS, TRADE_AHEAD_MS_MAX};
+use crate::limits::{
+    MARKET_PRICE_AGE_MS_MAX, NOTIONAL_TOLERANCE_BPS, REPORTED_PRICE_BPS_MAX, TRADE_AHEAD_MS_MAX,
+};
 use crate::orders::reason::{PriceSource, ReferencePrice};
 use crate::trading::command::TradingAnswer;
 use crate::trading::configuration::Configuration;
 use crate::trading::counters::LastTrade;
 use crate::trading::limits::Limits;
 use crate::trading::records::Trading;
+use crate::trading::scope::PositionKey;
 use crate::trading::switch::SwitchResult;
 use crate::{AccountId, Decimal, Symbol, VenueId};
 
@@ -103,8 +106,7 @@ impl Limits {
     /// Returns the tolerance that these limits need, in basis points. `None`: none of them needs a price.
     fn price_tolerance_bps(&self) -> Option<u32> {
         let of_collar = self.price_collar_bps.map(|bps| (bps / 10).max(1));
-        let has_notional = self.notional_max.or(self.daily_notional_max).is_some();
-        of_collar.into_iter().chain(has_notional.then_some(NOTIONAL_TOLERANCE_BPS)).min()
+        of_collar.into_iter().chain(self.has_notional().then_some(NOTIONAL_TOLERANCE_BPS)).min()
     }
 }
 
@@ -118,17 +120,85 @@ impl ReferencePrice {
 }
 
 impl Trading {
-    /// Returns the newest price of a symbol. `wall_ms` is the current time, in milliseconds since 1970.
+    /// Returns the newest price of a symbol that counts for every account of a venue. `wall_ms` is the current time, in
+    /// milliseconds since 1970.
     pub fn reference_price(&self, venue: &VenueId, symbol: &Symbol, wall_ms: i64) -> Option<ReferencePrice> {
+        self.newest_price(venue, symbol, None, wall_ms)
+    }
+
+    /// Returns the newest price of a symbol for one account, for which the reports of its trusted bots count too.
+    pub fn account_price(
+        &self,
+        account: &AccountId,
+        symbol: &Symbol,
+        wall_ms: i64,
+    ) -> Option<ReferencePrice> {
+        let reported = self.counters.reported_trades.get(&(account.clone(), symbol.clone()));
+        self.newest_price(&self.configuration.account(account)?.venue, symbol, reported, wall_ms)
+    }
+
+    /// Returns the price at which an account's positions are valued. A configured price is none: it may be months old.
+    pub fn market_price(&self, account: &AccountId, symbol: &Symbol, wall_ms: i64) -> Option<Decimal> {
+        let reference = self.account_price(account, symbol, wall_ms)?;
+        (reference.source != PriceSource::Configuration).then_some(reference.price)
+    }
+
+    /// Returns whether the log should record a venue's price, because any of its accounts has another one or an old one.
+    pub fn lacks_price(
+        &self,
+        venue: &VenueId,
+        symbol: &Symbol,
+        asked: MarketPrice,
+        tolerance_bps: u32,
+    ) -> bool {
+        let is_off = |known: Option<ReferencePrice>| {
+            known.is_none_or(|known| known.gives_way_to(asked.price, tolerance_bps))
+        };
+        let is_there =
+            |id: &AccountId| self.configuration.account(id).is_some_and(|account| account.venue == *venue);
+
+        let mut reported = self
+            .counters
+            .reported_trades
+            .keys()
+            .filter(|(account, traded)| traded == symbol && is_there(account));
+        is_off(self.reference_price(venue, symbol, asked.venue_ms))
+            || reported.any(|(account, _)| is_off(self.account_price(account, symbol, asked.venue_ms)))
+    }
+
+    /// Returns the exchange's price if a price that a bot has reported is too far from it to be true. An outdated price of the
+    /// exchange refutes nothing.
+    pub(crate) fn refuting_price(
+        &self,
+        key: &PositionKey,
+        reported: Decimal,
+        wall_ms: i64,
+    ) -> Option<Decimal> {
+        let venue = &self.configuration.account(&key.account)?.venue;
+        let known = self.reference_price(venue, &key.symbol, wall_ms)?;
+
+        let is_current = known.age_ms.is_some_and(|age_ms| age_ms <= MARKET_PRICE_AGE_MS_MAX);
+        (is_current && known.price.bound(reported, REPORTED_PRICE_BPS_MAX).is_some()).then_some(known.price)
+    }
+
+    fn newest_price(
+        &self,
+        venue: &VenueId,
+        symbol: &Symbol,
+        reported: Option<&LastTrade>,
+        wall_ms: i64,
+    ) -> Option<ReferencePrice> {
         let key = (venue.clone(), symbol.clone());
         let market = self.market_prices.0.get(&key);
+        let age_ms = |venue_ms: i64| u64::try_from(wall_ms.saturating_sub(venue_ms)).unwrap_or_default();
+
         // A fill that claims to be from the future must not outlast every price of the venue.
         let latest_ms = wall_ms.saturating_add(TRADE_AHEAD_MS_MAX);
         let is_newest = |trade: &&LastTrade| {
             market.is_none_or(|market| trade.venue_ms > market.venue_ms && trade.venue_ms <= latest_ms)
         };
-        let age_ms = |venue_ms: i64| u64::try_from(wall_ms.saturating_sub(venue_ms)).unwrap_or_default();
-        if let Some(trade) = self.counters.last_trades.get(&key).filter(is_newest) {
+        let trades = self.counters.last_trades.get(&key).into_iter().chain(reported);
+        if let Some(trade) = trades.filter(is_newest).max() {
             let is_dated = trade.venue_ms > i64::MIN;
             let age_ms = is_dated.then(|| age_ms(trade.venue_ms));
             return Some(ReferencePrice { price: trade.price, source: PriceSource::Fill, age_ms });

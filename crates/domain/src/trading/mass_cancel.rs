@@ -25,6 +25,10 @@ pub struct MassCancel {
     pub filled: u64,
     /// Orders that were not sent, were rejected, or are proven absent.
     pub never_placed: u64,
+    /// Protective stops that stay, as long as they fit their positions.
+    pub kept_stops: BTreeSet<OrderId>,
+    /// Number of protective stops among the orders to cancel.
+    pub canceled_stops: u64,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -50,6 +54,11 @@ impl MassCancel {
 
     /// Notes an order of the scope with its terminal status at the venue, or without one.
     pub(crate) fn note(&mut self, account: &AccountId, order: OrderId, end: Option<Status>) {
+        if self.kept_stops.contains(&order) {
+            self.kept_stops.retain(|kept| *kept != order || end.is_none());
+            return;
+        }
+
         let Some(end) = end else {
             self.open.entry(account.clone()).or_default().insert(order);
             self.stage = self.stage.min(Stage::Drained);
@@ -65,6 +74,14 @@ impl MassCancel {
         }
     }
 
+    /// Adds a kept stop to the orders to cancel.
+    pub(crate) fn give_up_stop(&mut self, account: &AccountId, order: OrderId) {
+        if self.kept_stops.remove(&order) {
+            self.canceled_stops += 1;
+            self.note(account, order, None);
+        }
+    }
+
     /// Enters a later stage, the last one only without open orders. Returns whether it did.
     pub(crate) fn advance(&mut self, stage: Stage) -> bool {
         let advances = stage > self.stage && (stage != Stage::Canceled || self.open.is_empty());
@@ -75,11 +92,17 @@ impl MassCancel {
     }
 
     pub(crate) fn feed(&self, feed: &mut Feed) {
-        let Self { stage, open, canceled, filled, never_placed } = self;
+        let Self { stage, open, canceled, filled, never_placed, kept_stops, canceled_stops } = self;
         feed.u64(*stage as u64).u64(*canceled).u64(*filled).u64(*never_placed).u64(open.len() as u64);
         for (account, orders) in open {
             feed.bytes(account.as_str().as_bytes()).u64(orders.len() as u64);
             orders.iter().for_each(|order| _ = feed.u64(order.0.0));
+        }
+
+        // A mass cancel from before these fields existed keeps its digest.
+        if !kept_stops.is_empty() || *canceled_stops > 0 {
+            feed.bytes(b"stops").u64(*canceled_stops).u64(kept_stops.len() as u64);
+            kept_stops.iter().for_each(|order| _ = feed.u64(order.0.0));
         }
     }
 }

@@ -10,22 +10,35 @@
 //! * Counters: [`total`] sums exactly, [`scope`] says what counts together, [`rate`] limits messages, [`counters`] has trades,
 //!   [`market`] the reference prices, [`exposure`] the open orders.
 //! * Accounting: [`execution`] has the fills that [`accounting`] counts into [`profit`] and [`balance`]; [`position`] lists them.
-//! * Decision: [`records`] holds all replicated records, [`command`] changes them, [`check`] decides whether an order may be sent.
+//!   [`holdings`] covers sales by hand, and [`fees`] converts fees in a third asset.
+//! * Protection: [`reserve`] keeps room in full stores, [`lease_loss`] times the absence of a bot, [`incident`] remembers events
+//!   for `status`.
+//! * Decision: [`records`] holds all replicated records, [`command`] changes them, and [`desk`] joins them with the open orders.
+//!   [`exit`] classifies an order, [`controls`] says which control applies to its class, and [`check`] decides whether it may be
+//!   sent. [`before_level_6`] has the rules that old logs need.
 //!
 //! Everything except [`breaker::venue_failures`] is a function of the log. Only an applied command changes it.
 
 pub mod account;
 mod accounting;
 pub mod balance;
+mod before_level_6;
 pub mod breaker;
 pub mod check;
 pub mod closure;
 pub mod command;
 pub mod configuration;
+pub mod controls;
 pub mod counters;
+pub mod desk;
 pub mod diff;
 pub mod execution;
+mod exit;
 pub mod exposure;
+mod fees;
+mod holdings;
+pub mod incident;
+pub mod lease_loss;
 pub mod ledger;
 pub mod limits;
 pub mod market;
@@ -35,6 +48,7 @@ pub mod profit;
 pub mod rate;
 pub mod reconciled;
 pub mod records;
+pub mod reserve;
 pub mod scope;
 pub mod strategy;
 pub mod switch;
@@ -42,10 +56,12 @@ pub mod total;
 pub mod venue;
 
 pub use breaker::{Breaker, BreakerTransition, Phase};
-pub use check::{CheckContext, CheckedCancel, Desk};
+pub use check::{CheckContext, CheckedCancel, Overlap};
 pub use closure::{Closure, ClosureCause, Closures};
 pub use configuration::{Configuration, Day, Draft, Problem, Revision};
+pub use controls::Class;
 pub use counters::Counters;
+pub use desk::Desk;
 pub use execution::Execution;
 pub use exposure::{Exposures, OrderExposure};
 pub use ledger::{Ledger, LedgerEntry, Ledgers};

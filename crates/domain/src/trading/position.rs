@@ -4,7 +4,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::trading::check::{Desk, Usage};
+use crate::trading::check::Usage;
+use crate::trading::desk::Desk;
 use crate::trading::exposure::OpenTotals;
 use crate::trading::scope::{Holder, Owner, PositionKey};
 use crate::trading::total::Total;
@@ -43,8 +44,7 @@ impl Desk<'_> {
     }
 
     fn position_keys(&self) -> impl Iterator<Item = &PositionKey> {
-        let traded = self.trading.counters.positions.keys().chain(self.trading.profits.sums.keys());
-        traded.chain(self.exposures.positions())
+        self.trading.position_keys().chain(self.exposures.positions())
     }
 
     /// Returns the wanted positions that were ever traded or have open orders, each account's row before those of its strategies.

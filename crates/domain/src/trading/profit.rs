@@ -18,13 +18,17 @@ use crate::trading::counters::NotionalKey;
 use crate::trading::scope::{LimitKey, PositionKey};
 use crate::trading::total::Total;
 use crate::trading::venue::Instrument;
-use crate::{Asset, Decimal};
+use crate::{AccountId, Asset, Decimal, Symbol};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Profits {
     /// A position has no sums until it has a price: one from before feature level 5, or one that an operator has assigned.
     pub sums: BTreeMap<PositionKey, PositionSums>,
     pub today: BTreeMap<NotionalKey, DayProfit>,
+    /// Today's fees in a third asset that has no price yet. Never zero.
+    pub unpriced_fees: BTreeMap<(PositionKey, Asset), Total>,
+    /// Base assets of traded symbols that the desk no longer has. Without them a closed position would show its fees as coins.
+    pub former_bases: BTreeMap<(AccountId, Symbol), Asset>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -103,6 +107,13 @@ impl Profits {
         keys
     }
 
+    /// Makes the present profit of these days their lowest one, if it is.
+    pub(crate) fn keep_lowest(&mut self, days: Vec<NotionalKey>) {
+        for key in days {
+            self.today.entry(key).and_modify(|day| day.lowest = day.lowest.min(day.now));
+        }
+    }
+
     pub(crate) fn feed(&self, feed: &mut Feed) {
         // Builds without profits compute the same digest while there is no row.
         for (key, PositionSums { cost, fees, price }) in &self.sums {
@@ -117,6 +128,14 @@ impl Profits {
             limit.feed(feed.bytes(b"day profit").bytes(quote.as_str().as_bytes()));
             now.feed(feed);
             lowest.feed(feed);
+        }
+        for ((key, asset), fee) in &self.unpriced_fees {
+            key.feed(feed.bytes(b"unpriced fee").bytes(asset.as_str().as_bytes()));
+            fee.feed(feed);
+        }
+        for ((account, symbol), base) in &self.former_bases {
+            feed.bytes(b"former base").bytes(account.as_str().as_bytes());
+            feed.bytes(symbol.as_str().as_bytes()).bytes(base.as_str().as_bytes());
         }
     }
 }

@@ -10,19 +10,20 @@ use crate::orders::reason::Mode;
 use crate::trading::account::{Account, OnDifference};
 use crate::trading::balance::Balances;
 use crate::trading::breaker::{Breaker, Phase};
-use crate::trading::check::Desk;
 use crate::trading::closure::{Closure, ClosureCause};
 use crate::trading::configuration::{Configuration, Day, Draft, Problem};
 use crate::trading::counters::Counters;
 use crate::trading::diff::Change;
-use crate::trading::exposure::Exposures;
+use crate::trading::incident::{Incidents, feed_incidents};
+use crate::trading::lease_loss::LeaseLoss;
 use crate::trading::ledger::Ledgers;
 use crate::trading::market::MarketPrices;
 use crate::trading::profit::Profits;
 use crate::trading::reconciled::{Reconciled, gateway_venue};
-use crate::trading::scope::Subject;
+use crate::trading::reserve::Reserves;
+use crate::trading::scope::{PositionKey, Subject};
 use crate::trading::switch::{SwitchNote, Switches};
-use crate::{AccountId, Digest, LogTime, Symbol, VenueId};
+use crate::{AccountId, Digest, LogTime, StrategyId, Symbol, VenueId};
 
 /// Trading records. The sums of open orders are not among them: they follow from the orders.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -39,6 +40,10 @@ pub struct Trading {
     pub profits: Profits,
     /// Balances of the accounts that the leader follows, from its first comparison on.
     pub balances: BTreeMap<AccountId, Balances>,
+    pub incidents: BTreeMap<PositionKey, Incidents>,
+    pub reserves: Reserves,
+    /// Timers of the strategies that have `cancel_after_lease_loss_ms`.
+    pub lease_losses: BTreeMap<StrategyId, LeaseLoss>,
 }
 
 impl Trading {
@@ -83,6 +88,11 @@ impl Trading {
         };
         counters.last_trades.retain(|key, _| is_unset(key));
         market_prices.0.retain(|key, _| is_unset(key));
+        counters.reported_trades.retain(|(account, symbol), _| {
+            configuration
+                .account(account)
+                .is_some_and(|account| is_unset(&(account.venue.clone(), symbol.clone())))
+        });
     }
 
     /// Begins the first trading day when there is an account, so that trades count even before the cluster first looks at the
@@ -90,6 +100,28 @@ impl Trading {
     pub(crate) fn begin_first_day(&mut self, wall_ms: i64) {
         if self.counters.day == Day::default() && self.configuration.accounts().next().is_some() {
             self.counters.roll(self.configuration.day_at(wall_ms));
+        }
+    }
+
+    /// Sets the trading day. Only a later day resets the counters of the day. Returns whether the day has changed.
+    pub(crate) fn set_day(&mut self, day: Day) -> bool {
+        let before = self.counters.day;
+        if day > before {
+            self.counters.roll(day);
+            self.profits.today.clear();
+            self.profits.unpriced_fees.clear();
+        }
+
+        self.counters.day = day;
+        day != before
+    }
+
+    /// Gives the present day the number that it has under a new `day_offset_minutes`. With its old number the next day would
+    /// begin at once, or a day late.
+    pub(crate) fn renumber_day(&mut self, before: &Configuration, wall_ms: i64) {
+        if self.counters.day != Day::default() {
+            let shift = self.configuration.day_at(wall_ms).0 - before.day_at(wall_ms).0;
+            self.counters.day = Day(self.counters.day.0.saturating_add(shift));
         }
     }
 
@@ -175,10 +207,6 @@ impl Trading {
         }
     }
 
-    pub fn desk<'a>(&'a self, exposures: &'a Exposures) -> Desk<'a> {
-        Desk { trading: self, exposures }
-    }
-
     /// Returns the digest of the trading records alone.
     pub fn digest(&self) -> Digest {
         let mut feed = Feed::new("trading");
@@ -197,6 +225,9 @@ impl Trading {
             market_prices,
             profits,
             balances,
+            incidents,
+            reserves,
+            lease_losses,
         } = self;
         configuration.feed(feed);
         switches.feed(feed);
@@ -215,6 +246,11 @@ impl Trading {
         profits.feed(feed);
         for (account, balances) in balances {
             balances.feed(feed.bytes(b"balances").bytes(account.as_str().as_bytes()));
+        }
+        feed_incidents(incidents, feed);
+        reserves.feed(feed);
+        for (strategy, timer) in lease_losses {
+            timer.feed(feed.bytes(b"lease loss").bytes(strategy.as_str().as_bytes()));
         }
     }
 }

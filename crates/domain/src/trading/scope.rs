@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 
 use crate::digest::Feed;
+use crate::orders::intent::Intent;
 use crate::orders::reason::{LimitScope, Scope};
 use crate::{AccountId, StrategyId, Symbol, TraderId, VenueId};
 
@@ -85,6 +86,10 @@ pub enum Unassigned {
     Restored,
 }
 
+impl Unassigned {
+    pub const ALL: [Self; 2] = [Self::ByHand, Self::Restored];
+}
+
 impl From<Unassigned> for Holder {
     fn from(holder: Unassigned) -> Self {
         match holder {
@@ -95,6 +100,17 @@ impl From<Unassigned> for Holder {
 }
 
 impl PositionKey {
+    /// Returns the position for which an order of a strategy counts.
+    pub fn of(intent: &Intent) -> Self {
+        let holder = Holder::Strategy(intent.strategy.clone());
+        Self { account: intent.account.clone(), symbol: intent.symbol.clone(), holder }
+    }
+
+    /// Returns the strategy that holds the position, or else its account.
+    pub fn owner(&self) -> Owner {
+        self.holder.strategy().cloned().map_or_else(|| Owner::Account(self.account.clone()), Owner::Strategy)
+    }
+
     #[must_use]
     pub fn held_by(&self, holder: Holder) -> Self {
         Self { account: self.account.clone(), symbol: self.symbol.clone(), holder }

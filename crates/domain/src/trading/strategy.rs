@@ -22,6 +22,8 @@ pub struct Strategy {
     pub symbols: BTreeSet<Symbol>,
     /// Time without a holder of the lease after which the leader cancels the strategy's orders on gateway accounts.
     pub cancel_after_lease_loss_ms: Option<u64>,
+    /// Whether those cancels leave protective stops.
+    pub keep_stops: bool,
     pub limits: Limits,
     pub symbol_limits: BTreeMap<Symbol, Limits>,
 }
@@ -32,7 +34,16 @@ impl Strategy {
     }
 
     pub(crate) fn feed(&self, feed: &mut Feed) {
-        let Self { id, accounts, lease, symbols, cancel_after_lease_loss_ms, limits, symbol_limits } = self;
+        let Self {
+            id,
+            accounts,
+            lease,
+            symbols,
+            cancel_after_lease_loss_ms,
+            keep_stops,
+            limits,
+            symbol_limits,
+        } = self;
         feed.bytes(id.as_str().as_bytes()).bytes(lease.as_str().as_bytes()).u64(accounts.len() as u64);
         for account in accounts {
             feed.bytes(account.as_str().as_bytes());
@@ -45,6 +56,9 @@ impl Strategy {
         // A strategy from before this field existed keeps its digest.
         if let Some(delay_ms) = cancel_after_lease_loss_ms {
             feed.bytes(b"lease loss").u64(*delay_ms);
+        }
+        if *keep_stops {
+            feed.bytes(b"keep stops");
         }
     }
 }

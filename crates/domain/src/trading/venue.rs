@@ -129,6 +129,11 @@ impl Instrument {
         INSTRUMENT_BYTES + self.base.as_str().len() + self.quote.as_str().len() + digits
     }
 
+    /// Returns whether an asset is neither the base nor the quote asset, as BNB is in BTCUSDT.
+    pub fn is_third_asset(&self, asset: &Asset) -> bool {
+        *asset != self.base && *asset != self.quote
+    }
+
     pub fn valuation(&self, price: Decimal) -> Valuation {
         Valuation { price, contract_size: self.contract_size, quote: self.quote.clone() }
     }

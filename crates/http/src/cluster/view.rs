@@ -154,6 +154,8 @@ impl From<v1::StatusResponse> for NodeView {
             certificates,
             optional_tls,
             latent_faults,
+            risk_notes,
+            upgrade_effects: _,
         } = status;
         Self {
             node: node.unwrap_or_default().into(),
@@ -172,7 +174,7 @@ impl From<v1::StatusResponse> for NodeView {
                 ahead_ms: it.ahead_ms,
             }),
             key_faults: each(key_faults, |v1::KeyFault { account, fault }| KeyFault { account, fault }),
-            notes: each(notes, Into::into),
+            notes: each([notes, risk_notes].concat(), Into::into),
             certificates: each(certificates, Into::into),
             optional_tls,
             latent_faults: each(latent_faults, |it| LatentFault {

@@ -129,6 +129,8 @@ struct Strategy {
     symbols: Vec<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
     cancel_after_lease_loss_ms: Option<u64>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    keep_stops: bool,
     #[serde(default, skip_serializing_if = "Limits::are_none")]
     limits: Limits,
     #[serde(default, skip_serializing_if = "RecordsByName::is_empty")]
@@ -157,6 +159,10 @@ struct Limits {
     daily_loss_max: Option<Number>,
     #[serde(skip_serializing_if = "Option::is_none")]
     duplicate_window_ms: Option<u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    limit_exits: Option<bool>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    long_only: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
@@ -296,18 +302,42 @@ impl Account {
 
 impl Strategy {
     fn into_wire(id: String, it: Self) -> v1::Strategy {
-        let Self { accounts, lease, symbols, cancel_after_lease_loss_ms, limits, symbol_limits: by_symbol } =
-            it;
+        let Self {
+            accounts,
+            lease,
+            symbols,
+            cancel_after_lease_loss_ms,
+            keep_stops,
+            limits,
+            symbol_limits: by_symbol,
+        } = it;
         let (limits, symbol_limits) = (Some(limits.into()), symbol_limits(by_symbol));
-        v1::Strategy { id, accounts, lease, symbols, cancel_after_lease_loss_ms, limits, symbol_limits }
+        v1::Strategy {
+            id,
+            accounts,
+            lease,
+            symbols,
+            cancel_after_lease_loss_ms,
+            keep_stops,
+            limits,
+            symbol_limits,
+        }
     }
 
     fn from_wire(it: v1::Strategy) -> (String, Self) {
-        let v1::Strategy { id, accounts, lease, symbols, cancel_after_lease_loss_ms, limits, symbol_limits } =
-            it;
+        let v1::Strategy {
+            id,
+            accounts,
+            lease,
+            symbols,
+            cancel_after_lease_loss_ms,
+            keep_stops,
+            limits,
+            symbol_limits,
+        } = it;
         let limits = limits.unwrap_or_default().into();
         let symbol_limits = symbol_limits_from_wire(symbol_limits);
-        (id, Self { accounts, lease, symbols, cancel_after_lease_loss_ms, limits, symbol_limits })
+        (id, Self { accounts, lease, symbols, cancel_after_lease_loss_ms, keep_stops, limits, symbol_limits })
     }
 }
 
@@ -353,6 +383,8 @@ impl From<Limits> for v1::Limits {
                 .map(|MessageRate { count, per_ms }| v1::MessageRate { count, per_ms }),
             daily_notional_max: digits(it.daily_notional_max),
             daily_loss_max: digits(it.daily_loss_max),
+            limit_exits: it.limit_exits,
+            long_only: it.long_only,
             duplicate_window_ms: it.duplicate_window_ms,
         }
     }
@@ -371,6 +403,8 @@ impl From<v1::Limits> for Limits {
                 .map(|v1::MessageRate { count, per_ms }| MessageRate { count, per_ms }),
             daily_notional_max: it.daily_notional_max.map(Number),
             daily_loss_max: it.daily_loss_max.map(Number),
+            limit_exits: it.limit_exits,
+            long_only: it.long_only,
             duplicate_window_ms: it.duplicate_window_ms,
         }
     }

@@ -62,6 +62,10 @@ pub struct MassCancel {
     pub unknown: u64,
     pub not_canceled: u64,
     pub not_canceled_orders: Vec<u64>,
+    /// Protective stops that stay.
+    pub stops_kept: u64,
+    /// Protective stops among the orders to cancel.
+    pub stops_canceled: u64,
 }
 
 /// The schema of a [`MassCancel`] that is flattened into another object, or missing: none of its fields is required.
@@ -90,8 +94,21 @@ impl From<v1::MassCancel> for MassCancel {
             unknown,
             not_canceled,
             not_canceled_orders,
+            stops_kept,
+            stops_canceled,
         } = it;
-        Self { stage, canceled, filled, never_placed, open, unknown, not_canceled, not_canceled_orders }
+        Self {
+            stage,
+            canceled,
+            filled,
+            never_placed,
+            open,
+            unknown,
+            not_canceled,
+            not_canceled_orders,
+            stops_kept,
+            stops_canceled,
+        }
     }
 }
 
@@ -201,10 +218,11 @@ impl SwitchedKillSwitch {
         response: v1::SetKillSwitchResponse,
     ) -> Self {
         let v1::SetKillSwitchResponse { header: _, changed, mut warning, mass_cancel } = response;
-        if request.cancel && mass_cancel.is_none() {
-            warning =
-                "no order is canceled: that needs version 0.3.0 on all nodes, and `tenure upgrade finish`"
-                    .into();
+        if (request.cancel || request.cancel_except_stops) && mass_cancel.is_none() {
+            let version = if request.cancel_except_stops { "0.4.0" } else { "0.3.0" };
+            warning = format!(
+                "no order is canceled: that needs version {version} on all nodes, and `tenure upgrade finish`"
+            );
         }
         let mass_cancel = mass_cancel.map(MassCancel::from);
         Self { scope: scope.to_string(), engaged: request.engaged, changed, warning, mass_cancel }
@@ -254,6 +272,8 @@ pub(crate) struct SetMode {
 pub(crate) struct Engage {
     /// Also cancels the open orders of the scope.
     cancel: bool,
+    /// Only with `cancel`: protective stops stay.
+    keep_stops: bool,
     actor: String,
     reason: String,
     request_id: Option<String>,
@@ -275,9 +295,11 @@ pub(crate) async fn kill_switches(State(config): State<Config>) -> Result<List<K
 pub(crate) async fn engage(
     State(config): State<Config>,
     Name(scope): Name,
-    OptionalBody(Engage { cancel, actor, reason, request_id }): OptionalBody<Engage>,
+    OptionalBody(Engage { cancel, keep_stops, actor, reason, request_id }): OptionalBody<Engage>,
 ) -> Result<Reply<SwitchedKillSwitch>, Refusal> {
-    let request = v1::SetKillSwitchRequest { engaged: true, cancel, ..Default::default() };
+    let cancel_except_stops = cancel && keep_stops;
+    let request =
+        v1::SetKillSwitchRequest { engaged: true, cancel, cancel_except_stops, ..Default::default() };
     set_kill_switch(&config, &scope, request, ChangeReason { actor, reason, request_id }).await
 }
 
@@ -302,6 +324,25 @@ async fn set_kill_switch(
     let request = v1::SetKillSwitchRequest { subject, reason, request_id, ..request };
     let response = config.set_kill_switch(Request::new(request.clone())).await?.into_inner();
     Ok(Reply::new(response.header.clone(), SwitchedKillSwitch::new(&scope, &request, response)))
+}
+
+/// The trading day after `desk set-day`.
+#[derive(Debug, Serialize, ToSchema)]
+pub struct TradingDay {
+    pub day: String,
+    /// False if the trading day was not ahead.
+    pub changed: bool,
+}
+
+/// Sets the trading day back to the present one. Needs a reason.
+pub(crate) async fn set_day(
+    State(config): State<Config>,
+    Body(why): Body<ChangeReason>,
+) -> Result<Reply<TradingDay>, Refusal> {
+    let (reason, request_id) = why.into_wire()?;
+    let response = config.set_day(Request::new(v1::SetDayRequest { reason, request_id })).await?;
+    let v1::SetDayResponse { header, day, changed } = response.into_inner();
+    Ok(Reply::new(header, TradingDay { day, changed }))
 }
 
 pub(crate) async fn modes(State(config): State<Config>) -> Result<List<TradingMode>, Refusal> {

@@ -8,6 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use api::cluster::Cluster;
+use api::risk::RiskCode;
 use controller::NoteKind;
 use tokio::runtime::Handle;
 use wire::v1::DiagnoseRequest;
@@ -55,6 +56,7 @@ impl Problems {
             return;
         };
         let codes = diagnosis::CODES.iter().copied().chain(NoteKind::ALL.map(NoteKind::code));
+        let codes = codes.chain(RiskCode::PROBLEMS.map(RiskCode::as_str));
         let mut counts: BTreeMap<String, u64> = codes.map(|code| (code.to_owned(), 0)).collect();
         for problem in answer.into_inner().diagnosis.unwrap_or_default().problems {
             *counts.entry(problem.code).or_default() += 1;

@@ -31,9 +31,11 @@ pub(super) fn renew(call: &mut Call<'_>) -> Result<Plan, Error> {
 pub(super) fn release(call: &mut Call<'_>) -> Result<Plan, Error> {
     let key = call.arguments.own_key(call.session.database)?;
     let holder = call.arguments.value()?;
-    Ok(Plan::write(call.name, Action::Release { key, holder, token: None }, |answer| match answer {
-        Answer::Lease { granted, .. } => Some(Reply::flag(*granted)),
-        _ => None,
+    Ok(Plan::write(call.name, Action::Release { key, holder, token: None, is_failure: false }, |answer| {
+        match answer {
+            Answer::Lease { granted, .. } => Some(Reply::flag(*granted)),
+            _ => None,
+        }
     }))
 }
 

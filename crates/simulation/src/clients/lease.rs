@@ -53,7 +53,7 @@ impl Protocol for Leases {
                 })
             }
             Call::Release { holder, token } => {
-                let request = v1::ReleaseRequest { name, holder, token, request_id };
+                let request = v1::ReleaseRequest { name, holder, token, request_id, failed: false };
                 client.release(request).await.map(|response| (Reply::Released, response.into_inner().header))
             }
             _ => client.get(v1::GetRequest { name }).await.map(|response| {

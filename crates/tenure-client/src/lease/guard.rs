@@ -110,10 +110,20 @@ impl LeaseGuard {
     /// Stops the renewals and frees the lease, so that the next holder need not wait for its expiry. If this fails with an error
     /// other than [a lost lease](Error::is_lease_lost), the lease expires.
     pub async fn release(self) -> Result<(), Error> {
+        self.free(false).await
+    }
+
+    /// Releases the lease because the program has failed. If the grant was short, that does not restart the strategy's
+    /// `cancel_after_lease_loss_ms`, so a bot that keeps crashing does not keep its orders alive.
+    pub async fn release_after_failure(self) -> Result<(), Error> {
+        self.free(true).await
+    }
+
+    async fn free(self, failed: bool) -> Result<(), Error> {
         self.task.abort();
         let Grant { nodes, options, token } = &*self.grant;
         let (name, holder) = (options.name.clone(), options.holder.clone());
-        let request = &v1::ReleaseRequest { name, holder, token: *token, request_id: request_id() };
+        let request = &v1::ReleaseRequest { name, holder, token: *token, request_id: request_id(), failed };
         let call = |node| async move { Client::leases(node).release(request.clone()).await };
         let asking = nodes.hedged(call, options.retry_after(), is_final);
         timeout(CALL_TIMEOUT, asking).await.map_err(|_| no_answer())?.map(drop)

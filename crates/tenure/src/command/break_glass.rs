@@ -51,6 +51,8 @@ pub struct CancelAll {
 struct Canceled {
     account: String,
     canceled: usize,
+    /// Stop orders among them. Without the cluster nobody knows which of them protected a position.
+    stops_canceled: usize,
     /// Orders of the cluster that the exchange still lists.
     open: usize,
     /// Orders that were left alone: those placed by hand, and those of other clusters by tag.
@@ -86,10 +88,10 @@ pub(super) async fn run(
 }
 
 async fn cancel_all(exchange: &dyn Exchange, mut tag: Option<Tag>, result: &mut Canceled) -> Result<()> {
-    let (mut canceled, pause) = (BTreeSet::new(), OnceLock::new());
+    let (mut canceled, mut stops, pause) = (BTreeSet::new(), BTreeSet::new(), OnceLock::new());
     for round in 0..=ROUNDS {
         exchange.measure_clock().await?;
-        let mut by_tag = open_orders(exchange).await?;
+        let mut by_tag = open_orders(exchange, &mut stops).await?;
         result.by_hand = by_tag.remove(&None).map_or(0, |orders| orders.len());
         tag = tag.or(by_tag.keys().next().copied().flatten().filter(|_| by_tag.len() == 1));
         // The list can lag behind the cancels.
@@ -106,7 +108,8 @@ async fn cancel_all(exchange: &dyn Exchange, mut tag: Option<Tag>, result: &mut 
             async |order: &OrderRef| (name_of(order), exchange.cancel(order, Serial(0), &gate).await);
         let mut answers = stream::iter(&own).map(cancel).buffer_unordered(CANCEL_CONNECTIONS);
         while let Some((name, Answer { outcome, signal })) = answers.next().await {
-            if matches!(outcome, Outcome::Accepted(_)) && canceled.insert(name) {
+            if matches!(outcome, Outcome::Accepted(_)) && canceled.insert(name.clone()) {
+                result.stops_canceled += usize::from(stops.contains(&name));
                 (result.canceled, result.open) = (result.canceled + 1, result.open - 1);
             }
             if let Signal::Throttled(time) | Signal::Blocked(time) | Signal::Banned(time) = signal {
@@ -120,8 +123,12 @@ async fn cancel_all(exchange: &dyn Exchange, mut tag: Option<Tag>, result: &mut 
     Ok(())
 }
 
-/// Returns the open orders by the tag of their cluster; under `None` those that were placed by hand.
-async fn open_orders(exchange: &dyn Exchange) -> Result<BTreeMap<Option<Tag>, Vec<OrderRef>>> {
+/// Returns the open orders by the tag of their cluster; under `None` those that were placed by hand. Adds the stop orders
+/// to `stops`.
+async fn open_orders(
+    exchange: &dyn Exchange,
+    stops: &mut BTreeSet<(Symbol, Option<VenueOrderId>)>,
+) -> Result<BTreeMap<Option<Tag>, Vec<OrderRef>>> {
     let mut by_tag: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for report in
         exchange.open_orders().await?.into_iter().filter(|it| matches!(it.fact, Fact::Status { .. }))
@@ -129,6 +136,9 @@ async fn open_orders(exchange: &dyn Exchange) -> Result<BTreeMap<Option<Tag>, Ve
         let client_order_id = if let OrderName::Client(id) = report.order { Some(id) } else { None };
         let order =
             OrderRef { symbol: report.symbol, client_order_id, venue_order_id: report.venue_order_id };
+        if report.terms.and_then(|terms| terms.order_type).is_some_and(|order_type| order_type.has_stop()) {
+            stops.insert(name_of(&order));
+        }
         by_tag.entry(client_order_id.map(|id| id.tag)).or_default().push(order);
     }
     Ok(by_tag)
@@ -139,13 +149,24 @@ fn name_of(order: &OrderRef) -> (Symbol, Option<VenueOrderId>) {
 }
 
 fn table(results: &[Canceled]) -> Table {
-    let mut table = Table::with_head(&["account", "canceled", "open", "by_hand", "other_clusters", "error"]);
-    for Canceled { account, canceled, open, by_hand, other_clusters, error } in results {
+    let mut table = Table::with_head(&[
+        "account",
+        "canceled",
+        "open",
+        "by_hand",
+        "other_clusters",
+        "error",
+        "stops_canceled",
+    ]);
+    for Canceled { account, canceled, stops_canceled, open, by_hand, other_clusters, error } in results {
         let others: Vec<_> =
             other_clusters.iter().map(|(tag, count)| format!("{count} with tag {tag}")).collect();
         let others = Some(others.join(", ")).filter(|it| !it.is_empty());
         let counts = [canceled, open, by_hand].map(usize::to_string);
-        table.row([account.clone()].into_iter().chain(counts).chain([others, error.clone()].map(or_dash)));
+        let texts = [others, error.clone()].map(or_dash);
+        table.row(
+            [account.clone()].into_iter().chain(counts).chain(texts).chain([stops_canceled.to_string()]),
+        );
     }
     table
 }

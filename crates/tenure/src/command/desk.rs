@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use anyhow::Result;
 use api::Reason;
 use clap::{Args, Subcommand};
+use http::switch::TradingDay;
 use http::{Applied, Desk, Shown};
 use serde::Serialize;
 use tenure_client::{Client, request_id};
@@ -31,6 +32,12 @@ pub enum DeskCommand {
     Schema,
     /// Print the trading rules that an exchange publishes for its symbols, as tables for the desk file.
     Symbols(Symbols),
+    /// Set the trading day back to today, after the clocks of the nodes were ahead. The counters of the day stay.
+    SetDay {
+        /// Reason for the change, kept in the audit history.
+        #[arg(long)]
+        reason: String,
+    },
 }
 
 /// The older names of `tenure desk …` and `tenure node check --file-only`.
@@ -72,6 +79,7 @@ pub async fn run(client: &Client, command: DeskCommand, format: Format) -> Resul
         DeskCommand::Apply(arguments) => apply(client, arguments, format).await,
         DeskCommand::Show => show(client, format).await,
         DeskCommand::Symbols(arguments) => desk_symbols::run(client, arguments, format).await,
+        DeskCommand::SetDay { reason } => set_day(client, reason, format).await,
         DeskCommand::Schema => unreachable!("it asks no node"),
     }
 }
@@ -84,6 +92,15 @@ pub fn schema(format: Format) -> Result<()> {
 
 async fn show(client: &Client, format: Format) -> Result<()> {
     Ok(format.one(&Shown::from(shown(client).await?), desk_file::render)?)
+}
+
+async fn set_day(client: &Client, reason: String, format: Format) -> Result<()> {
+    let request = v1::SetDayRequest { reason: Some(super::audit_reason(reason)), request_id: request_id() };
+    let v1::SetDayResponse { header: _, day, changed } =
+        client.call(|c| async { Client::config(c).set_day(request.clone()).await }).await?;
+
+    let state = if changed { "was set back to" } else { "is not ahead, and stays" };
+    Ok(format.one(&TradingDay { day, changed }, |set| format!("the trading day {state} {}", set.day))?)
 }
 
 pub async fn shown(client: &Client) -> Result<v1::ShowResponse, Failure> {

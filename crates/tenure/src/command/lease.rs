@@ -126,7 +126,13 @@ pub async fn run(client: &Client, lease: Lease, format: Format) -> Result<()> {
             Ok(print(format, &response.lease.unwrap_or_default().into())?)
         }
         Lease::Release { name, holder, token } => {
-            let request = v1::ReleaseRequest { name: name.clone(), holder, token, request_id: request_id() };
+            let request = v1::ReleaseRequest {
+                name: name.clone(),
+                holder,
+                token,
+                request_id: request_id(),
+                failed: false,
+            };
             client.call_repeatable(|c| async { Client::leases(c).release(request.clone()).await }).await?;
             let free = v1::Lease { name, ..v1::Lease::default() };
             Ok(print(format, &free.into())?)

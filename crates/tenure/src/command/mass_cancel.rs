@@ -9,8 +9,11 @@ use anyhow::Result;
 use domain::trading::mass_cancel::Stage;
 use http::switch::{KillSwitch, MassCancel, SwitchedKillSwitch};
 use tenure_client::Client;
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep, timeout};
+use wire::switch::Scope;
+use wire::v1;
 
+use super::order::count_protective_stops;
 use super::switch::switches;
 use crate::failure::{Exit, Failure};
 use crate::output::Format;
@@ -24,6 +27,29 @@ const STALL_MAX: Duration = Duration::from_secs(60);
 
 /// Maximum number of orders that a message names. The JSON has more.
 const ORDERS_NAMED_MAX: usize = 20;
+
+/// Time for counting protective stops. The question must not keep an operator from stopping trading.
+const COUNT_WITHIN: Duration = Duration::from_secs(2);
+
+/// Returns a sentence about the protective stops that a mass cancel in a scope would cancel; an empty one if there are none.
+pub(super) async fn stops_at_stake(client: &Client, Scope(subject): &Scope) -> String {
+    let is_covered = |order: &v1::Order| match subject.scope() {
+        v1::Scope::Unspecified | v1::Scope::All => true,
+        v1::Scope::Venue => order.venue == subject.name,
+        v1::Scope::Account => order.account == subject.name,
+        v1::Scope::Strategy => order.strategy == subject.name,
+        v1::Scope::Trader => order.trader == subject.name,
+        v1::Scope::Symbol => order.symbol == subject.name,
+    };
+
+    match timeout(COUNT_WITHIN, count_protective_stops(client, Default::default(), is_covered)).await {
+        Ok(Ok(0)) => String::new(),
+        Ok(Ok(count)) => format!(" That cancels {count} protective stops; --keep-stops leaves them."),
+        _ => {
+            " That cancels protective stops too, which could not be counted; --keep-stops leaves them.".into()
+        }
+    }
+}
 
 pub(super) async fn follow(client: &Client, mut switched: SwitchedKillSwitch, format: Format) -> Result<()> {
     let scope = switched.scope.clone();
@@ -103,6 +129,8 @@ pub(super) fn counts(it: &MassCancel) -> String {
         (it.open, "still open"),
         (it.never_placed, "never placed"),
         (it.not_canceled, "of direct accounts not canceled"),
+        (it.stops_canceled, "protective stops among them"),
+        (it.stops_kept, "protective stops kept"),
     ];
     let counts = [(it.canceled, "canceled"), (it.filled, "filled"), (it.unknown, "unknown")].into_iter();
     let counts = counts.chain(rare.into_iter().filter(|(count, _)| *count > 0));

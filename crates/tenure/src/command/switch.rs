@@ -33,6 +33,9 @@ pub enum KillSwitchCommand {
         /// after a minute without progress, 8 if orders of direct accounts stay open.
         #[arg(long)]
         cancel: bool,
+        /// Leave the stop orders that protect positions.
+        #[arg(long, requires = "cancel")]
+        keep_stops: bool,
         #[command(flatten)]
         why: Why,
     },
@@ -116,31 +119,54 @@ pub struct ScopeFilter {
 }
 
 pub async fn kill_switch(client: &Client, command: KillSwitchCommand, format: Format) -> Result<()> {
-    let (ScopeArgument { scope }, engaged, cancel, reason) = match command {
+    let (ScopeArgument { scope }, request) = match command {
         KillSwitchCommand::Show { scope } => return show_kill_switches(client, scope, format).await,
-        KillSwitchCommand::Engage { scope, cancel, why } => {
-            let question = match cancel {
-                true => format!("Stop all new orders, and cancel the open ones ({})?", scope.scope),
-                false => format!(
+        KillSwitchCommand::Engage { scope, cancel, keep_stops, why } => {
+            let question = match (cancel, keep_stops) {
+                (true, true) => format!(
+                    "Stop all new orders, and cancel the open ones except protective stops ({})?",
+                    scope.scope
+                ),
+                (true, false) => {
+                    // An operator who has confirmed already must not wait for a list.
+                    let stops = if why.yes {
+                        String::new()
+                    } else {
+                        mass_cancel::stops_at_stake(client, &scope.scope).await
+                    };
+                    format!("Stop all new orders, and cancel the open ones ({})?{stops}", scope.scope)
+                }
+                (false, _) => format!(
                     "Stop all new orders ({})? Cancels still work, unless the mode is halted.",
                     scope.scope
                 ),
             };
-            (scope, true, cancel, confirmed(why, &question)?)
+            let request = v1::SetKillSwitchRequest {
+                engaged: true,
+                // A node of 0.3.0 would ignore the wish to keep stops, so it must not hear of a cancel then.
+                cancel: cancel && !keep_stops,
+                cancel_except_stops: keep_stops,
+                reason: Some(confirmed(why, &question)?),
+                ..Default::default()
+            };
+            (scope, request)
         }
-        KillSwitchCommand::Release { scope, reason } => (scope, false, false, audit_reason(reason)),
+        KillSwitchCommand::Release { scope, reason } => {
+            (scope, v1::SetKillSwitchRequest { reason: Some(audit_reason(reason)), ..Default::default() })
+        }
     };
-    let (subject, reason) = (Some(scope.0.clone()), Some(reason));
-    let request = v1::SetKillSwitchRequest { subject, engaged, reason, request_id: request_id(), cancel };
+
+    let request =
+        v1::SetKillSwitchRequest { subject: Some(scope.0.clone()), request_id: request_id(), ..request };
     let response = client.set_kill_switch(request.clone()).await?;
     let switched = SwitchedKillSwitch::new(&scope, &request, response);
     if !switched.warning.is_empty() {
         warn(&switched.warning);
     }
-    if cancel {
+    if request.cancel || request.cancel_except_stops {
         return mass_cancel::follow(client, switched, format).await;
     }
-    let state = if engaged { "engaged" } else { "released" };
+    let state = if request.engaged { "engaged" } else { "released" };
     print(format, &switched, &switched.scope, state, switched.changed)
 }
 

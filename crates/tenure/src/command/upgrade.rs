@@ -5,6 +5,8 @@
 
 mod plan;
 
+use std::time::Duration;
+
 use anyhow::Result;
 use clap::Subcommand;
 use consensus::{Build, Contact};
@@ -48,6 +50,7 @@ pub async fn run(client: &Client, command: UpgradeCommand, format: Format) -> Re
         UpgradeCommand::Status => Ok(format.one(&status(client).await?, table)?),
         UpgradeCommand::Plan { to } => {
             let plan = Plan::new(&diagnose(client).await?, &status(client).await?, &to);
+            let plan = Plan { effects: effects(client).await, ..plan };
             Ok(format.one(&plan, plan::table)?)
         }
         UpgradeCommand::Finish { reason: text, yes } => {
@@ -63,6 +66,12 @@ async fn status(client: &Client) -> Result<Upgrade> {
         Err(failure) if is_unsupported(&failure) => Ok(from_versions(&diagnose(client).await?)),
         Err(failure) => Err(failure.into()),
     }
+}
+
+/// Returns what finishing the upgrade changes for the desk. Only a node of the new version knows it.
+async fn effects(client: &Client) -> Vec<String> {
+    let statuses = client.statuses(Duration::ZERO).await.into_iter().filter_map(|(_, status)| status.ok());
+    statuses.map(|status| status.upgrade_effects).find(|effects| !effects.is_empty()).unwrap_or_default()
 }
 
 /// Whether all endpoints run version 0.1.0, which does not support the calls of this file.

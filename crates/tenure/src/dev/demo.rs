@@ -44,7 +44,11 @@ pub async fn add_strategy(client: &Client) -> Result<()> {
         id: NAME.into(),
         accounts: vec![ACCOUNT.into()],
         lease: NAME.into(),
-        limits: Some(v1::Limits { open_orders_max: Some(10), ..Default::default() }),
+        limits: Some(v1::Limits {
+            open_orders_max: Some(10),
+            limit_exits: Some(false),
+            ..Default::default()
+        }),
         symbol_limits: [("BTCUSDT", "0.2"), ("ETHUSDT", "2.5")].map(position_max).into(),
         ..Default::default()
     });

@@ -44,10 +44,16 @@ const LAST_WORD_WITHIN: Duration = Duration::from_millis(100);
 /// Exit code of a program that SIGKILL ended, as shells report it.
 const KILLED: u8 = 137;
 
+/// Reason of the failure when a request to stop comes before the program has started.
+const STOPPED: &str = "STOPPED";
+
 /// The reason why the program ended.
 enum End {
-    /// The program exited by itself or after a forwarded signal, with this exit code.
-    Program(u8),
+    /// The program exited by itself or after a forwarded signal.
+    Program {
+        code: u8,
+        was_asked_to_stop: bool,
+    },
     Lost(String),
     /// The guard was killed.
     Unguarded,
@@ -78,7 +84,7 @@ async fn keep(
     // After a normal end only the guard is left.
     let ended = process_tree::end_all(None);
     if ended.is_ok() {
-        release_lease(exec, lease).await;
+        release_lease(exec, lease, has_failed(&held)).await;
     }
     let program = exec.command[0].to_string_lossy();
     ended.with_context(|| {
@@ -86,7 +92,7 @@ async fn keep(
     })?;
     let next = format!("tenure lease get {}", exec.name);
     match held? {
-        End::Program(code) => Ok(ExitCode::from(code)),
+        End::Program { code, .. } => Ok(ExitCode::from(code)),
         End::Lost(why) => {
             let message = format!("lease {} was lost and {program} was stopped: {why}", exec.name);
             Err(Failure::new(Exit::Lost, "LOST", message, &next).into())
@@ -132,7 +138,7 @@ async fn acquire(
                     _ = stops.next() => return Err(stopped(exec, signal)),
                 };
                 if let Ok(Ok(Acquisition::Granted(lease))) = last {
-                    release_lease(exec, lease).await;
+                    release_lease(exec, lease, false).await;
                 }
                 return Err(stopped(exec, signal));
             }
@@ -197,14 +203,25 @@ fn stopped(exec: &Exec, signal: Signal) -> Failure {
         Signal::INT => "SIGINT",
         _ => "SIGHUP",
     };
-    not_acquired(exec, "STOPPED", &format!("stopped by {name} before the program was started"))
+    not_acquired(exec, STOPPED, &format!("stopped by {name} before the program was started"))
+}
+
+/// Returns whether the program has ended in a way that nobody wanted, or could not be started.
+fn has_failed(end: &Result<End>) -> bool {
+    match end {
+        Ok(End::Program { code, was_asked_to_stop }) => *code != 0 && !was_asked_to_stop,
+        Ok(End::Lost(_) | End::Unguarded) => true,
+        Err(error) => error.downcast_ref::<Failure>().is_none_or(|failure| failure.reason != STOPPED),
+    }
 }
 
 /// Releases the lease, so that the next holder need not wait for its expiry. Another holder may already have it, which is no
 /// error.
-async fn release_lease(exec: &Exec, lease: LeaseGuard) {
+async fn release_lease(exec: &Exec, lease: LeaseGuard, has_failed: bool) {
     let token = lease.token();
-    match timeout(RELEASE_WITHIN, lease.release()).await {
+    let release =
+        async { if has_failed { lease.release_after_failure().await } else { lease.release().await } };
+    match timeout(RELEASE_WITHIN, release).await {
         Ok(Ok(())) => tracing::info!(lease = exec.name, token, "released the lease"),
         Ok(Err(error)) if error.is_lease_lost() => {}
         _ => tracing::warn!(lease = exec.name, token, "the lease could not be released; it will expire"),
@@ -240,7 +257,16 @@ async fn hold(
     }
     let terms = Terms::of(exec.ttl);
     let leash = terms.leash(lease.valid_until());
-    let mut keeper = Keeper { lease, terms, leash, line, cover_at: None, lost: None, kills: false };
+    let mut keeper = Keeper {
+        lease,
+        terms,
+        leash,
+        line,
+        cover_at: None,
+        lost: None,
+        is_asked_to_stop: false,
+        kills: false,
+    };
     keeper.run(&alarm, stops).await
 }
 
@@ -254,6 +280,7 @@ struct Keeper<'a> {
     cover_at: Option<BootTime>,
     /// The reason for the loss of the lease.
     lost: Option<String>,
+    is_asked_to_stop: bool,
     /// Whether a second request to stop has arrived, so that the program is killed.
     kills: bool,
 }
@@ -268,7 +295,6 @@ enum Due {
 
 impl Keeper<'_> {
     async fn run(&mut self, alarm: &BootTimer, stops: &mut StopSignals) -> Result<End> {
-        let mut is_asked_to_stop = false;
         let mut told = self.line.tell(&GuardCommand::Hold(self.leash));
         loop {
             let now = BootTime::now();
@@ -286,8 +312,8 @@ impl Keeper<'_> {
                 signal = stops.next() => {
                     // SIGHUP usually means that the program is to reload its configuration, so it never counts as a request to
                     // stop.
-                    self.kills |= is_asked_to_stop && signal != Signal::HUP;
-                    is_asked_to_stop |= signal != Signal::HUP;
+                    self.kills |= self.is_asked_to_stop && signal != Signal::HUP;
+                    self.is_asked_to_stop |= signal != Signal::HUP;
                     self.pass_on(signal)
                 }
                 extended = self.lease.extended(self.leash.stop_at), if self.lost.is_none() => match extended {
@@ -346,8 +372,10 @@ impl Keeper<'_> {
             (None, Some(ExitReport { overdue: true, .. })) => {
                 End::Lost("no renewal succeeded in time, or this process was stopped".into())
             }
-            (None, Some(ExitReport { code, .. })) => End::Program(code),
-            (None, None) if self.kills => End::Program(KILLED),
+            (None, Some(ExitReport { code, .. })) => {
+                End::Program { code, was_asked_to_stop: self.is_asked_to_stop }
+            }
+            (None, None) if self.kills => End::Program { code: KILLED, was_asked_to_stop: true },
             (None, None) => End::Unguarded,
         }
     }

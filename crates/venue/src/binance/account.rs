@@ -176,7 +176,7 @@ fn with_timestamp(mut parameters: Vec<(&str, String)>, now_ms: Option<i64>) -> R
 
 /// Returns the parameters of a new order: the authorised values, to the digit, with the timestamp of the authorisation.
 pub(super) fn new_order(placement: &Placement) -> String {
-    let Placement { client_order_id, intent, timestamp_ms, window_ms } = placement;
+    let Placement { client_order_id, intent, timestamp_ms, window_ms, only_if_unfilled: _ } = placement;
     let mut parameters = vec![
         ("symbol", intent.symbol.to_string()),
         ("side", intent.side.as_str().to_owned()),

@@ -55,13 +55,18 @@ impl CancelReplaceResult {
 }
 
 /// Returns the parameters that name the order to cancel and prevent a new order if that fails.
-fn condition(canceled: &OrderRef) -> Result<String, NotSentReason> {
+fn condition(canceled: &OrderRef, only_if_unfilled: bool) -> Result<String, NotSentReason> {
     let (name, id) = match (&canceled.venue_order_id, &canceled.client_order_id) {
         (Some(venue), _) => ("cancelOrderId", venue.to_string()),
         (None, Some(client)) => ("cancelOrigClientOrderId", client.to_string()),
         (None, None) => return Err(NotSentReason("the order has no id that the exchange knows".into())),
     };
-    Ok(query(&[("cancelReplaceMode", "STOP_ON_FAILURE".to_owned()), (name, id)]))
+
+    let mut parameters = vec![("cancelReplaceMode", "STOP_ON_FAILURE".to_owned()), (name, id)];
+    if only_if_unfilled {
+        parameters.push(("cancelRestrictions", "ONLY_NEW".to_owned()));
+    }
+    Ok(query(&parameters))
 }
 
 impl Account {
@@ -73,7 +78,7 @@ impl Account {
         gate: &Gate<'_>,
     ) -> ReplaceAnswer {
         let make = || {
-            let query = [new_order(placement), condition(canceled)?].join("&");
+            let query = [new_order(placement), condition(canceled, placement.only_if_unfilled)?].join("&");
             let request = request(Method::POST, CANCEL_REPLACE, &query, Some(&self.key))?;
             gate()?;
             Ok(request)

@@ -78,6 +78,7 @@ impl World {
     pub(crate) fn limit_buy(&self, serial: u64) -> Placement {
         let timestamp_ms = self.account.now_ms().expect("it was measured");
         Placement {
+            only_if_unfilled: false,
             client_order_id: client(serial),
             intent: intent("59000"),
             timestamp_ms,

@@ -17,7 +17,7 @@ use crate::{DecodeError, log};
 alike! {
     Field as OrderField {
         Key, Account, Strategy, Symbol, OrderType, TimeInForce, Quantity, Price, StopPrice, Notional, ReduceOnly, Order,
-        Cumulative, Trades
+        Cumulative, Trades, Commission
     }
     Scope as SwitchScope { All, Venue, Account, Strategy, Trader, Symbol }
     Mode as TradingMode { Normal, ReduceOnly, CancelOnly, Halted }
@@ -55,6 +55,10 @@ impl From<&Reason> for log::Reason {
                 scope: limit_scope(scope),
                 allowed: decimal_text(allowed),
                 found: decimal_text(found),
+            }),
+            Reason::LongOnly { scope, sellable } => Kind::LongOnly(log::LongOnlyReason {
+                scope: limit_scope(scope),
+                sellable: decimal_text(sellable),
             }),
             Reason::Collar { scope, allowed, found, reference } => Kind::Collar(log::CollarReason {
                 scope: limit_scope(scope),
@@ -118,6 +122,10 @@ impl TryFrom<log::Reason> for Reason {
                 scope: limit_scope_of(scope)?,
                 allowed: decimal_of("LimitReason.allowed", &allowed)?,
                 found: decimal_of("LimitReason.found", &found)?,
+            },
+            Kind::LongOnly(log::LongOnlyReason { scope, sellable }) => Self::LongOnly {
+                scope: limit_scope_of(scope)?,
+                sellable: decimal_of("LongOnlyReason.sellable", &sellable)?,
             },
             Kind::Collar(log::CollarReason { scope, allowed, found, reference, source, age_ms }) => {
                 let price = decimal_of("CollarReason.reference", &reference)?;

@@ -5,7 +5,7 @@
 
 use domain::orders::evidence::{CancelEvidence, Ends, Evidence};
 use domain::orders::fills::JoinedFills;
-use domain::orders::order::{Authorization, Denial, Order, Origin};
+use domain::orders::order::{Authorization, Chain, Denial, Order, Origin};
 use domain::orders::report::{Terms, Text};
 use domain::orders::tombstone::{StrategyKey, Tombstone, Watermark};
 use domain::trading::venue::Valuation;
@@ -33,6 +33,7 @@ impl From<&Order> for log::OrderRow {
             authorization,
             denial,
             cancels,
+            chain,
             venue,
             hints,
             joined_fills: _,
@@ -63,6 +64,10 @@ impl From<&Order> for log::OrderRow {
             authorization: authorization.as_ref().map(Into::into),
             denial: denial.as_ref().map(Into::into),
             cancels: cancels.iter().map(|cancel| cancel.0).collect(),
+            chain: chain.map(|Chain { first, replaces }| log::Chain {
+                first: first.0.0,
+                replaces: replaces.map(|order| order.0.0),
+            }),
             venue: said(venue),
             hints: said(hints),
             presence: log::Presence::from(*presence).into(),
@@ -90,6 +95,7 @@ impl TryFrom<log::OrderRow> for Order {
             authorization,
             denial,
             cancels,
+            chain,
             venue,
             hints,
             presence,
@@ -120,6 +126,10 @@ impl TryFrom<log::OrderRow> for Order {
             authorization: authorization.map(TryInto::try_into).transpose()?,
             denial: denial.map(TryInto::try_into).transpose()?,
             cancels: ascending_set("OrderRow.cancels", cancels.into_iter().map(|cancel| Ok(Serial(cancel))))?,
+            chain: chain.map(|log::Chain { first, replaces }| Chain {
+                first: order_of(first),
+                replaces: replaces.map(order_of),
+            }),
             venue: evidence(venue)?.unwrap_or_default(),
             hints: evidence(hints)?.unwrap_or_default(),
             joined_fills: JoinedFills::default(),

@@ -67,10 +67,13 @@ pub(crate) fn trading_kind(action: &TradingAction) -> kind::Action {
                 term: *term,
             })
         }
-        TradingAction::KillAndCancel { subject, audit } => kind::Action::KillAndCancel(log::KillAndCancel {
-            subject: Some(subject.into()),
-            audit: Some((&**audit).into()),
-        }),
+        TradingAction::KillAndCancel { subject, keep_stops, audit } => {
+            kind::Action::KillAndCancel(log::KillAndCancel {
+                keep_stops: *keep_stops,
+                subject: Some(subject.into()),
+                audit: Some((&**audit).into()),
+            })
+        }
         TradingAction::AdvanceMassCancel { subject, stage, audit } => {
             kind::Action::AdvanceMassCancel(log::AdvanceMassCancel {
                 subject: Some(subject.into()),
@@ -88,5 +91,8 @@ pub(crate) fn trading_kind(action: &TradingAction) -> kind::Action {
             kind::Action::AcceptFinding(log::AcceptFinding { id: id.0, audit: Some((&**audit).into()) })
         }
         TradingAction::RollDay(Day(day)) => kind::Action::RollDay(log::RollDay { day: *day }),
+        TradingAction::SetDay { day: Day(day), audit } => {
+            kind::Action::SetDay(log::SetDay { day: *day, audit: Some((&**audit).into()) })
+        }
     }
 }

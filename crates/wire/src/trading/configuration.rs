@@ -170,14 +170,23 @@ impl TryFrom<log::Account> for Account {
 
 impl From<&Strategy> for log::Strategy {
     fn from(strategy: &Strategy) -> Self {
-        let Strategy { id, accounts, lease, symbols, cancel_after_lease_loss_ms, limits, symbol_limits } =
-            strategy;
+        let Strategy {
+            id,
+            accounts,
+            lease,
+            symbols,
+            cancel_after_lease_loss_ms,
+            keep_stops,
+            limits,
+            symbol_limits,
+        } = strategy;
         Self {
             id: id.as_str().into(),
             accounts: accounts.iter().map(ToString::to_string).collect(),
             lease: lease.as_str().into(),
             symbols: symbols.iter().map(ToString::to_string).collect(),
             cancel_after_lease_loss_ms: *cancel_after_lease_loss_ms,
+            keep_stops: *keep_stops,
             limits: Some(limits.into()),
             symbol_limits: all_limits(symbol_limits),
         }
@@ -188,8 +197,16 @@ impl TryFrom<log::Strategy> for Strategy {
     type Error = DecodeError;
 
     fn try_from(strategy: log::Strategy) -> Result<Self, DecodeError> {
-        let log::Strategy { id, accounts, lease, symbols, cancel_after_lease_loss_ms, limits, symbol_limits } =
-            strategy;
+        let log::Strategy {
+            id,
+            accounts,
+            lease,
+            symbols,
+            cancel_after_lease_loss_ms,
+            keep_stops,
+            limits,
+            symbol_limits,
+        } = strategy;
         let accounts = accounts.iter().map(|account| parse_stored("Strategy.accounts", account));
         let symbols = symbols.iter().map(|symbol| parse_stored("Strategy.symbols", symbol));
         Ok(Self {
@@ -198,6 +215,7 @@ impl TryFrom<log::Strategy> for Strategy {
             lease: lease_name_of("Strategy.lease", &lease)?,
             symbols: ascending_set("Strategy.symbols", symbols)?,
             cancel_after_lease_loss_ms,
+            keep_stops,
             limits: required_field("Strategy.limits", limits)?.try_into()?,
             symbol_limits: all_limits_of(symbol_limits)?,
         })
@@ -235,6 +253,8 @@ impl From<&Limits> for log::Limits {
             daily_notional_max: daily_notional_max.as_ref().map(decimal_text),
             duplicate_window_ms: *duplicate_window_ms,
             daily_loss_max: limits.daily_loss_max.as_ref().map(decimal_text),
+            limit_exits: limits.limit_exits,
+            long_only: limits.long_only,
         }
     }
 }
@@ -254,6 +274,8 @@ impl TryFrom<log::Limits> for Limits {
             daily_notional_max: decimal_option_of("Limits.daily_notional_max", limits.daily_notional_max)?,
             duplicate_window_ms: limits.duplicate_window_ms,
             daily_loss_max: decimal_option_of("Limits.daily_loss_max", limits.daily_loss_max)?,
+            limit_exits: limits.limit_exits,
+            long_only: limits.long_only,
         })
     }
 }

@@ -4,8 +4,9 @@
 //! [`DecodeError`]; `error.rs` says what follows.
 
 use domain::trading::command::TradingAction;
+use domain::trading::counters::LastTrade;
 use domain::trading::{MarketPrice, MarketPrices};
-use domain::{Symbol, VenueId};
+use domain::{AccountId, Symbol, VenueId};
 
 use crate::order::{decimal_of, decimal_text, parse_stored};
 use crate::sorted_rows::ascending_map;
@@ -38,4 +39,28 @@ pub(crate) fn price_rows(prices: &MarketPrices) -> Vec<log::MarketPrice> {
 
 pub(crate) fn prices_of(rows: Vec<log::MarketPrice>) -> Result<MarketPrices, DecodeError> {
     Ok(MarketPrices(ascending_map("TradingRow.market_prices", rows.into_iter().map(price_of))?))
+}
+
+pub(super) fn reported_trade_row(
+    ((account, symbol), last): (&(AccountId, Symbol), &LastTrade),
+) -> log::ReportedTradeRow {
+    log::ReportedTradeRow {
+        account: account.to_string(),
+        symbol: symbol.to_string(),
+        venue_ms: last.venue_ms,
+        trade: last.trade.to_string(),
+        price: decimal_text(&last.price),
+    }
+}
+
+pub(super) fn reported_trade_of(
+    row: log::ReportedTradeRow,
+) -> Result<((AccountId, Symbol), LastTrade), DecodeError> {
+    let log::ReportedTradeRow { account, symbol, venue_ms, trade, price } = row;
+    let key = (
+        parse_stored("ReportedTradeRow.account", &account)?,
+        parse_stored("ReportedTradeRow.symbol", &symbol)?,
+    );
+    let trade = parse_stored("ReportedTradeRow.trade", &trade)?;
+    Ok((key, LastTrade { venue_ms, trade, price: decimal_of("ReportedTradeRow.price", &price)? }))
 }

@@ -22,6 +22,7 @@ alike! {
 pub(crate) fn beginning_of(message: log::KillAndCancel) -> Result<TradingAction, DecodeError> {
     Ok(TradingAction::KillAndCancel {
         subject: subject_of("KillAndCancel.subject", message.subject)?,
+        keep_stops: message.keep_stops,
         audit: audit_of("KillAndCancel.audit", message.audit)?,
     })
 }
@@ -35,25 +36,47 @@ pub(crate) fn advance_of(message: log::AdvanceMassCancel) -> Result<TradingActio
 }
 
 pub(super) fn mass_cancel_row((subject, mass_cancel): (&Subject, &MassCancel)) -> log::MassCancelRow {
-    let MassCancel { stage, ref open, canceled, filled, never_placed } = *mass_cancel;
+    let MassCancel { stage, ref open, canceled, filled, never_placed, ref kept_stops, canceled_stops } =
+        *mass_cancel;
     let open = open.iter().map(|(account, orders)| OpenOrders {
         account: account.to_string(),
         orders: orders.iter().map(|order| order.0.0).collect(),
     });
     let (subject, stage) = (Some(subject.into()), log::Stage::from(stage).into());
-    log::MassCancelRow { subject, stage, open: open.collect(), canceled, filled, never_placed }
+    let kept_stops = kept_stops.iter().map(|order| order.0.0).collect();
+    log::MassCancelRow {
+        subject,
+        stage,
+        open: open.collect(),
+        canceled,
+        filled,
+        never_placed,
+        kept_stops,
+        canceled_stops,
+    }
 }
 
 pub(super) fn mass_cancel_of(row: log::MassCancelRow) -> Result<(Subject, MassCancel), DecodeError> {
-    let log::MassCancelRow { subject, stage, open, canceled, filled, never_placed } = row;
+    let log::MassCancelRow {
+        subject,
+        stage,
+        open,
+        canceled,
+        filled,
+        never_placed,
+        kept_stops,
+        canceled_stops,
+    } = row;
     let open = open.into_iter().map(|OpenOrders { account, orders }| {
         let orders = ascending_set("OpenOrders.orders", orders.into_iter().map(|order| Ok(order_of(order))))?;
         Ok((parse_stored("OpenOrders.account", &account)?, orders))
     });
     let open = ascending_map("MassCancelRow.open", open)?;
+    let kept_stops =
+        ascending_set("MassCancelRow.kept_stops", kept_stops.into_iter().map(|order| Ok(order_of(order))))?;
     let stage = enum_of::<log::Stage>("MassCancelRow.stage", stage)?.try_into()?;
     Ok((
         subject_of("MassCancelRow.subject", subject)?,
-        MassCancel { stage, open, canceled, filled, never_placed },
+        MassCancel { stage, open, canceled, filled, never_placed, kept_stops, canceled_stops },
     ))
 }

@@ -12,4 +12,5 @@ pub mod ledger;
 pub mod market;
 pub mod mass_cancel;
 pub mod position;
+mod protection;
 pub mod records;

@@ -5,11 +5,11 @@
 
 use std::collections::BTreeMap;
 
-use domain::Audit;
 use domain::trading::command::{Adjustment, TradingAction};
 use domain::trading::counters::NotionalKey;
 use domain::trading::profit::{DayProfit, PositionSums, Profits};
 use domain::trading::{Holder, PositionKey, Total, Unassigned};
+use domain::{AccountId, Asset, Audit, Symbol};
 
 use crate::error::required_field;
 use crate::log::adjust_position::From as Source;
@@ -79,9 +79,21 @@ pub(super) fn day_row((key, DayProfit { now, lowest }): (&NotionalKey, &DayProfi
     log::DayProfitRow { limit, quote, now: now.to_string(), lowest: lowest.to_string() }
 }
 
+pub(super) fn unpriced_fee_row(((key, asset), fee): (&(PositionKey, Asset), &Total)) -> log::UnpricedFeeRow {
+    log::UnpricedFeeRow { key: Some(key_row(key)), asset: asset.to_string(), amount: fee.to_string() }
+}
+
+pub(super) fn former_base_row(
+    ((account, symbol), base): (&(AccountId, Symbol), &Asset),
+) -> log::FormerBaseRow {
+    log::FormerBaseRow { account: account.to_string(), symbol: symbol.to_string(), base: base.to_string() }
+}
+
 pub(super) fn profits_of(
     sums: Vec<log::PositionSumsRow>,
     days: Vec<log::DayProfitRow>,
+    fees: Vec<log::UnpricedFeeRow>,
+    bases: Vec<log::FormerBaseRow>,
 ) -> Result<Profits, DecodeError> {
     let sums = sums.into_iter().map(|log::PositionSumsRow { key, cost, fees, price }| {
         let sums = PositionSums {
@@ -98,13 +110,30 @@ pub(super) fn profits_of(
             (parse_stored("DayProfitRow.now", &now)?, parse_stored("DayProfitRow.lowest", &lowest)?);
         Ok((key, DayProfit { now, lowest }))
     });
+    let fees = fees.into_iter().map(|log::UnpricedFeeRow { key, asset, amount }| {
+        let position = key_of(&required_field("UnpricedFeeRow.key", key)?)?;
+        Ok((
+            (position, parse_stored("UnpricedFeeRow.asset", &asset)?),
+            parse_stored("UnpricedFeeRow.amount", &amount)?,
+        ))
+    });
+    let bases = bases.into_iter().map(|log::FormerBaseRow { account, symbol, base }| {
+        let key = (
+            parse_stored("FormerBaseRow.account", &account)?,
+            parse_stored("FormerBaseRow.symbol", &symbol)?,
+        );
+        Ok((key, parse_stored("FormerBaseRow.base", &base)?))
+    });
+
     Ok(Profits {
         sums: ascending_map("TradingRow.position_sums", sums)?,
         today: ascending_map("TradingRow.day_profits", days)?,
+        unpriced_fees: ascending_map("TradingRow.unpriced_fees", fees)?,
+        former_bases: ascending_map("TradingRow.former_bases", bases)?,
     })
 }
 
-fn key_row(PositionKey { account, symbol, holder }: &PositionKey) -> log::PositionRow {
+pub(super) fn key_row(PositionKey { account, symbol, holder }: &PositionKey) -> log::PositionRow {
     log::PositionRow {
         account: account.to_string(),
         symbol: symbol.to_string(),
@@ -114,7 +143,7 @@ fn key_row(PositionKey { account, symbol, holder }: &PositionKey) -> log::Positi
     }
 }
 
-fn key_of(row: &log::PositionRow) -> Result<PositionKey, DecodeError> {
+pub(super) fn key_of(row: &log::PositionRow) -> Result<PositionKey, DecodeError> {
     let holder = match (&row.strategy, row.restored) {
         (None, false) => Holder::ByHand,
         (None, true) => Holder::Restored,

@@ -20,9 +20,15 @@ use crate::trading::balance::{balances_of, balances_row};
 use crate::trading::breaker::{breaker_of, breaker_row};
 use crate::trading::closure::{closure_rows, closures_of};
 use crate::trading::ledger::{ledger_rows, ledgers_of};
-use crate::trading::market::{price_rows, prices_of};
+use crate::trading::market::{price_rows, prices_of, reported_trade_of, reported_trade_row};
 use crate::trading::mass_cancel::{mass_cancel_of, mass_cancel_row};
-use crate::trading::position::{day_row, position_rows, positions_of, profits_of, sums_row};
+use crate::trading::position::{
+    day_row, former_base_row, position_rows, positions_of, profits_of, sums_row, unpriced_fee_row,
+};
+use crate::trading::protection::{
+    incidents_of, incidents_row, lease_loss_of, lease_loss_row, reserved_keys_row, reserved_orders_row,
+    reserves_of,
+};
 use crate::{DecodeError, log};
 
 impl From<&Subject> for log::Subject {
@@ -110,9 +116,12 @@ pub(crate) fn trading_row(records: &TradingRecords) -> log::TradingRow {
         market_prices,
         profits,
         balances,
+        incidents,
+        reserves,
+        lease_losses,
     } = records;
     let Switches { kills, mass_cancels, modes, breakers } = switches;
-    let Counters { positions, clocks, day, notionals, last_trades } = counters;
+    let Counters { positions, clocks, day, notionals, last_trades, reported_trades } = counters;
     let kill = |(subject, note): (&Subject, &SwitchNote)| log::KillRow {
         subject: Some(subject.into()),
         note: Some(note.into()),
@@ -165,6 +174,13 @@ pub(crate) fn trading_row(records: &TradingRecords) -> log::TradingRow {
         position_sums: profits.sums.iter().map(sums_row).collect(),
         day_profits: profits.today.iter().map(day_row).collect(),
         balances: balances.iter().map(balances_row).collect(),
+        reported_trades: reported_trades.iter().map(reported_trade_row).collect(),
+        unpriced_fees: profits.unpriced_fees.iter().map(unpriced_fee_row).collect(),
+        former_bases: profits.former_bases.iter().map(former_base_row).collect(),
+        incidents: incidents.iter().map(incidents_row).collect(),
+        reserved_orders: reserves.orders.iter().map(reserved_orders_row).collect(),
+        reserved_keys: reserves.keys.iter().map(reserved_keys_row).collect(),
+        lease_losses: lease_losses.iter().map(lease_loss_row).collect(),
     }
 }
 
@@ -222,12 +238,32 @@ pub(crate) fn trading_of(row: log::TradingRow) -> Result<TradingRecords, DecodeE
         day: Day(row.day),
         notionals: ascending_map("TradingRow.notionals", notionals)?,
         last_trades: ascending_map("TradingRow.last_trades", last_trades)?,
+        reported_trades: ascending_map(
+            "TradingRow.reported_trades",
+            row.reported_trades.into_iter().map(reported_trade_of),
+        )?,
     };
     let turned = row.turned_breakers.into_iter().map(breaker_of);
     let breakers = ascending_map("TradingRow.turned_breakers", turned)?;
     let ledgers = ledgers_of(row.ledgers)?;
     let market_prices = prices_of(row.market_prices)?;
-    let profits = profits_of(row.position_sums, row.day_profits)?;
+    let profits = profits_of(row.position_sums, row.day_profits, row.unpriced_fees, row.former_bases)?;
     let balances = ascending_map("TradingRow.balances", row.balances.into_iter().map(balances_of))?;
-    Ok(TradingRecords { switches, reconciled, counters, breakers, ledgers, market_prices, profits, balances })
+    let incidents = ascending_map("TradingRow.incidents", row.incidents.into_iter().map(incidents_of))?;
+    let reserves = reserves_of(row.reserved_orders, row.reserved_keys)?;
+    let lease_losses =
+        ascending_map("TradingRow.lease_losses", row.lease_losses.into_iter().map(lease_loss_of))?;
+    Ok(TradingRecords {
+        switches,
+        reconciled,
+        counters,
+        breakers,
+        ledgers,
+        market_prices,
+        profits,
+        balances,
+        incidents,
+        reserves,
+        lease_losses,
+    })
 }

@@ -163,11 +163,8 @@ fn action() -> BoxedStrategy<Action> {
             .prop_map(|(key, holder, ttl_ms, take_over)| Action::Acquire { key, holder, ttl_ms, take_over }),
         (key(), value(), option::of(token()), option::of(any::<u64>()))
             .prop_map(|(key, holder, token, ttl_ms)| Action::Renew { key, holder, token, ttl_ms }),
-        (key(), value(), option::of(token())).prop_map(|(key, holder, token)| Action::Release {
-            key,
-            holder,
-            token
-        }),
+        (key(), value(), option::of(token()), any::<bool>())
+            .prop_map(|(key, holder, token, is_failure)| Action::Release { is_failure, key, holder, token }),
     ];
     let cluster =
         prop_oneof![

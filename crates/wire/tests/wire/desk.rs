@@ -157,6 +157,7 @@ pub(crate) fn order() -> Order {
         epoch: Epoch::new(1).expect("small"),
         recorded_ms: None,
         updated_ms: None,
+        chain: None,
     }
 }
 
@@ -182,6 +183,8 @@ pub(crate) fn limits() -> Limits {
         daily_notional_max: Some(number("7")),
         duplicate_window_ms: Some(8),
         daily_loss_max: None,
+        limit_exits: None,
+        long_only: false,
     }
 }
 
@@ -226,6 +229,7 @@ pub(crate) fn draft() -> Draft {
             symbols: [name("BTC")].into(),
             limits: limits(),
             symbol_limits: symbol_limits(),
+            keep_stops: false,
         }],
         day_offset_minutes: -60,
     }
@@ -267,6 +271,10 @@ pub(crate) fn trading() -> TradingRecords {
             day: Day(-2),
             notionals: [(NotionalKey { limit: of_strategy, quote: name("USDT") }, name("30"))].into(),
             last_trades: [((name("sim"), name("BTC")), last)].into(),
+            reported_trades: Default::default(),
         },
+        incidents: Default::default(),
+        lease_losses: Default::default(),
+        reserves: Default::default(),
     }
 }

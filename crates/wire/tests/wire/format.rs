@@ -78,7 +78,7 @@ fn payloads() -> Vec<(&'static str, Payload)> {
         ("flush", Action::Flush { database: Some(0), audit: audit() }),
         ("acquire", Action::Acquire { key: key(), holder: (*b"v").into(), ttl_ms: 10, take_over: true }),
         ("renew", Action::Renew { key: key(), holder: (*b"v").into(), token, ttl_ms: Some(10) }),
-        ("release", Action::Release { key: key(), holder: (*b"v").into(), token }),
+        ("release", Action::Release { key: key(), holder: (*b"v").into(), token, is_failure: false }),
         ("reserve-node", Action::ReserveNode { audit: audit() }),
         ("record-tenure", Action::RecordTenure(Box::new(tenure()))),
         ("checkpoint", Action::Checkpoint),

@@ -10,5 +10,6 @@ mod format_3;
 mod format_4;
 mod format_5_orders;
 mod format_5_reliability;
+mod format_6;
 mod long_rows;
 mod round_trips;

@@ -1,41 +1,179 @@
 //! Limits part of the pre-trade check: message rate, open orders, duplicates, sizes, positions, notionals and the price collar.
 //!
-//! Every set of limits that covers an order is checked, and each limit that the order exceeds gives a reason.
-//!
-//! `check.rs` calls it for each new order, and for the message rate of cancels. If a limit needs a price and none is known, that
-//! is a reason, too.
+//! Every set of limits that covers an order is checked, and each limit that the order exceeds gives a reason. If
+//! a limit needs a price and none is known, that is a reason, too.
 
-use super::Desk;
+use super::objections::Objections;
+use super::request::Overlap;
 use crate::orders::intent::{Intent, OrderType, Side};
 use crate::orders::reason::{Limit, LimitScope, PriceSource, Reason, ReferencePrice};
+use crate::trading::before_level_6;
+use crate::trading::controls::Control;
+use crate::trading::desk::Desk;
 use crate::trading::limits::Limits;
-use crate::trading::scope::{LimitKey, Owner};
+use crate::trading::scope::{LimitKey, Owner, PositionKey};
 use crate::trading::total::Total;
 use crate::trading::venue::{Instrument, Valuation};
 use crate::{Decimal, FeatureLevel, LogTime, level};
 
-/// Messages and open orders that a request adds.
-#[derive(Clone, Copy)]
-pub(super) struct RequestCost {
-    messages: u64,
-    /// Increase in the number of open orders.
-    orders: u64,
-}
+impl Desk<'_> {
+    /// Checks the message rate, the number of open orders and the duplicate window.
+    pub(super) fn check_pace(
+        &self,
+        intent: &Intent,
+        overlap: Overlap,
+        now: LogTime,
+        objections: &mut Objections,
+    ) {
+        objections.add(Control::MessageRate, self.check_message_rate(intent, overlap.messages(), now));
 
-impl RequestCost {
-    pub(super) const NEW: Self = Self { messages: 1, orders: 1 };
-    pub(super) const REPLACING: Self = Self { messages: 2, orders: 0 };
-    pub(super) const CANCEL: Self = Self { messages: 1, orders: 0 };
+        for (key, limits) in self.limits(intent) {
+            let Some(orders_max) = limits.open_orders_max else { continue };
+            let allowed = Decimal::from(u64::from(orders_max));
+            let found = Decimal::from(self.open(&key).orders + overlap.added_orders());
+            objections
+                .add_size(limits, exceeded(Limit::OpenOrders, key.scope(), Some(allowed), found.into()));
+        }
+
+        objections.add(Control::DuplicateWindow, self.check_duplicate(intent, now));
+    }
+
+    pub(super) fn check_message_rate(&self, intent: &Intent, messages: u64, now: LogTime) -> Vec<Reason> {
+        let reason = |(key, limits): (LimitKey, &Limits)| {
+            let rate = limits.message_rate?;
+            let clock = self.trading.counters.clocks.get(&key).copied().unwrap_or_default();
+            let retry_ms = rate.wait_ms(clock, messages, now);
+            let reason =
+                Reason::MessageRate { scope: key.scope(), count: rate.count, per_ms: rate.per_ms, retry_ms };
+            (retry_ms > 0).then_some(reason)
+        };
+        self.limits(intent).filter_map(reason).collect()
+    }
+
+    fn check_duplicate(&self, intent: &Intent, now: LogTime) -> Vec<Reason> {
+        let Some(last) = self.exposures.last_authorised(intent.terms()) else { return Vec::new() };
+        let age_ms = now.as_ns().saturating_sub(last.as_ns()) / 1_000_000;
+        let reason = |(key, limits): (LimitKey, &Limits)| {
+            let window_ms = limits.duplicate_window_ms.filter(|window_ms| age_ms < *window_ms)?;
+            Some(Reason::Duplicate { scope: key.scope(), window_ms, age_ms })
+        };
+        self.limits(intent).filter_map(reason).collect()
+    }
+
+    /// Checks quantity, position, loss, price collar and notionals, and returns the order's valuation. The intent must have no
+    /// faults, because its numbers are used.
+    pub(super) fn check_amounts(
+        &self,
+        intent: &Intent,
+        overlap: Overlap,
+        instrument: &Instrument,
+        wall_ms: i64,
+        objections: &mut Objections,
+    ) -> Option<Valuation> {
+        let market = self.trading.account_price(&intent.account, &intent.symbol, wall_ms);
+        let valuation = valuation(intent, instrument, market.map(|market| market.price));
+        let reference = collar_reference(intent, market);
+
+        let mut lacks_price = false;
+        for (key, limits) in self.limits(intent) {
+            let scope = key.scope();
+            objections.add_size(
+                limits,
+                exceeded(Limit::Quantity, scope, limits.quantity_max, intent.quantity.into()),
+            );
+            self.check_position(intent, overlap, instrument, (&key, limits), objections);
+
+            if limits.daily_loss_max.is_some() {
+                let loss = self.trading.profits.loss(&key, &instrument.quote);
+                objections
+                    .add(Control::DailyLoss, exceeded(Limit::DailyLoss, scope, limits.daily_loss_max, loss));
+            }
+
+            if let Some(reference) = reference {
+                objections
+                    .add(Control::PriceCollar, outside_collar(intent, limits, scope, reference, self.level));
+            } else {
+                lacks_price |= limits.price_collar_bps.is_some() && intent.price.is_some();
+            }
+
+            if let Some(valuation) = &valuation {
+                let notional = valuation.notional(intent.quantity);
+                let daily =
+                    self.daily_notional(&key, &valuation.quote).plus(overlap.added_notional(notional));
+                objections.add_size(limits, exceeded(Limit::Notional, scope, limits.notional_max, notional));
+                objections.add_size(
+                    limits,
+                    exceeded(Limit::DailyNotional, scope, limits.daily_notional_max, daily),
+                );
+            } else {
+                lacks_price |= limits.has_notional() && objections.is_sized_by(limits);
+            }
+        }
+
+        objections.add_faults(lacks_price.then_some(Reason::NoReferencePrice));
+        valuation
+    }
+
+    /// Checks the position that results if this order and every open one on its side are filled.
+    fn check_position(
+        &self,
+        intent: &Intent,
+        overlap: Overlap,
+        instrument: &Instrument,
+        (key, limits): (&LimitKey, &Limits),
+        objections: &mut Objections,
+    ) {
+        let Intent { symbol, side, quantity, .. } = intent;
+        let added = overlap.added_quantity((*quantity).into());
+
+        if limits.long_only && *side == Side::Sell {
+            let sellable = self.sellable(&PositionKey::of(intent));
+            let reason = Reason::LongOnly { scope: key.scope(), sellable: sellable.decimal() };
+            objections.add(Control::LongOnly, (added > sellable).then_some(reason));
+        }
+
+        if limits.position_max.is_none() {
+            return;
+        }
+        let before = self.worst_position(&key.owner, symbol, instrument, *side);
+        let after = before.plus(added);
+        let reason = |position| exceeded(Limit::Position, key.scope(), limits.position_max, position);
+
+        if self.level < level::RISK_RULES {
+            let fees = self.trading.fee_of(&key.owner, symbol, &instrument.base);
+            let position = before_level_6::limited_position(after, objections.class.is_exit(), *side, fees);
+            return objections.add_faults(reason(position));
+        }
+
+        // The exit of one strategy can take away the hedge of another.
+        let is_further_from_zero = after > before.max(before.negated());
+        let control = match self.is_shared(&key.owner) && is_further_from_zero {
+            true => Control::SharedPosition,
+            false => Control::Position,
+        };
+        objections.add(control, reason(after));
+    }
+
+    /// Returns whether the position of an owner can be the sum of several strategies or accounts.
+    fn is_shared(&self, owner: &Owner) -> bool {
+        match owner {
+            Owner::Account(_) => true,
+            Owner::Strategy(id) => {
+                self.trading.configuration.strategy(id).is_some_and(|strategy| strategy.accounts.len() > 1)
+            }
+        }
+    }
+
+    fn limits(&self, intent: &Intent) -> impl Iterator<Item = (LimitKey, &Limits)> {
+        let keys = LimitKey::all(&intent.account, Some(&intent.strategy), &intent.symbol);
+        keys.into_iter().filter_map(|key| self.trading.configuration.limits(&key).map(|limits| (key, limits)))
+    }
 }
 
 /// Returns the valuation of an order: the most that it may cost. A buy costs at most its own price, and a post-only order is
 /// filled at its own price. Any other order may be filled for more, and is valued at the greatest of its price, its stop price
 /// and the market price. Returns `None` if there is no price to value it by.
-pub(super) fn valuation(
-    intent: &Intent,
-    instrument: &Instrument,
-    market: Option<Decimal>,
-) -> Option<Valuation> {
+fn valuation(intent: &Intent, instrument: &Instrument, market: Option<Decimal>) -> Option<Valuation> {
     let Intent { side, order_type, price, stop_price, .. } = intent;
     let is_capped = *side == Side::Buy || *order_type == OrderType::LimitMaker;
     let price = match price {
@@ -48,113 +186,13 @@ pub(super) fn valuation(
 
 /// Returns the price that the collar is measured from: the stop price of a stop order, because the market will be there when it
 /// triggers, or else the market price.
-pub(super) fn reference(intent: &Intent, market: Option<ReferencePrice>) -> Option<ReferencePrice> {
+fn collar_reference(intent: &Intent, market: Option<ReferencePrice>) -> Option<ReferencePrice> {
     let stop = |price| ReferencePrice { price, source: PriceSource::Stop, age_ms: None };
     if intent.order_type.has_stop() { intent.stop_price.map(stop) } else { market }
 }
 
-impl Desk<'_> {
-    pub(super) fn check_message_rate(
-        &self,
-        intent: &Intent,
-        weight: RequestCost,
-        now: LogTime,
-    ) -> Vec<Reason> {
-        let reason = |(key, limits): (LimitKey, &Limits)| {
-            let rate = limits.message_rate?;
-            let clock = self.trading.counters.clocks.get(&key).copied().unwrap_or_default();
-            let retry_ms = rate.wait_ms(clock, weight.messages, now);
-            let reason =
-                Reason::MessageRate { scope: key.scope(), count: rate.count, per_ms: rate.per_ms, retry_ms };
-            (retry_ms > 0).then_some(reason)
-        };
-        self.limits(intent).filter_map(reason).collect()
-    }
-
-    pub(super) fn too_many(&self, intent: &Intent, weight: RequestCost) -> Vec<Reason> {
-        let reason = |(key, limits): (LimitKey, &Limits)| {
-            let allowed = Decimal::from(u64::from(limits.open_orders_max?));
-            let found = Decimal::from(self.open(&key).orders + weight.orders);
-            exceeded(Limit::OpenOrders, key.scope(), Some(allowed), found.into())
-        };
-        self.limits(intent).filter_map(reason).collect()
-    }
-
-    pub(super) fn repeated(&self, intent: &Intent, now: LogTime) -> Vec<Reason> {
-        let Some(last) = self.exposures.last_authorised(intent.terms()) else { return Vec::new() };
-        let age_ms = now.as_ns().saturating_sub(last.as_ns()) / 1_000_000;
-        let reason = |(key, limits): (LimitKey, &Limits)| {
-            let window_ms = limits.duplicate_window_ms.filter(|window_ms| age_ms < *window_ms)?;
-            Some(Reason::Duplicate { scope: key.scope(), window_ms, age_ms })
-        };
-        self.limits(intent).filter_map(reason).collect()
-    }
-
-    /// Checks quantity, position, loss, notionals and price collar. The intent must have no faults, because its numbers are used.
-    pub(super) fn too_large(
-        &self,
-        intent: &Intent,
-        instrument: &Instrument,
-        reference: Option<ReferencePrice>,
-        valuation: Option<&Valuation>,
-        level: FeatureLevel,
-    ) -> Vec<Reason> {
-        let quantity = Total::from(intent.quantity);
-        let mut reasons = Vec::new();
-        let mut needs_price = false;
-        let reduces = || self.reduces(intent, intent.quantity, level);
-        for (key, limits) in self.limits(intent) {
-            let scope = key.scope();
-            reasons.extend(exceeded(Limit::Quantity, scope, limits.quantity_max, quantity));
-            if limits.position_max.is_some() {
-                let position = self.position(intent, &key.owner, instrument, reduces());
-                reasons.extend(exceeded(Limit::Position, scope, limits.position_max, position));
-            }
-            if limits.daily_loss_max.is_some() && !reduces() {
-                let loss = self.trading.profits.loss(&key, &instrument.quote);
-                reasons.extend(exceeded(Limit::DailyLoss, scope, limits.daily_loss_max, loss));
-            }
-            match reference {
-                Some(reference) => reasons.extend(outside(intent, limits, scope, reference, level)),
-                None => needs_price |= limits.price_collar_bps.is_some() && intent.price.is_some(),
-            }
-            match valuation {
-                Some(valuation) => {
-                    let notional = valuation.notional(intent.quantity);
-                    reasons.extend(exceeded(Limit::Notional, scope, limits.notional_max, notional));
-                    let daily = self.daily_notional(&key, &valuation.quote).plus(notional);
-                    reasons.extend(exceeded(Limit::DailyNotional, scope, limits.daily_notional_max, daily));
-                }
-                None => needs_price |= limits.notional_max.or(limits.daily_notional_max).is_some(),
-            }
-        }
-        if needs_price {
-            reasons.push(Reason::NoReferencePrice);
-        }
-        reasons
-    }
-
-    fn limits(&self, intent: &Intent) -> impl Iterator<Item = (LimitKey, &Limits)> {
-        let keys = LimitKey::all(&intent.account, Some(&intent.strategy), &intent.symbol);
-        keys.into_iter().filter_map(|key| self.trading.configuration.limits(&key).map(|limits| (key, limits)))
-    }
-
-    /// Returns the position on the order's side if this order and every open one on that side are filled.
-    fn position(&self, intent: &Intent, owner: &Owner, instrument: &Instrument, reduces: bool) -> Total {
-        let Intent { symbol, side, quantity, .. } = intent;
-        let position = self.worst_position(owner, symbol, instrument, *side).plus((*quantity).into());
-        // Fees never block an exit.
-        let is_exit = reduces && *side == Side::Sell;
-        if is_exit {
-            position.minus(self.trading.fee_of(owner, symbol, &instrument.base).max(Total::ZERO))
-        } else {
-            position
-        }
-    }
-}
-
 /// Returns a reason if the price is outside the collar. A bound that is too large for a decimal rejects nothing.
-fn outside(
+fn outside_collar(
     intent: &Intent,
     limits: &Limits,
     scope: LimitScope,

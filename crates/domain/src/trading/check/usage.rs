@@ -3,14 +3,14 @@
 //! `limits.rs` adds a new order to these figures, and `position.rs` lists them. Restored orders count for every strategy of their
 //! account, wherever they tighten a limit. Nothing can fail here.
 
-use super::Desk;
 use crate::orders::intent::Side;
 use crate::orders::reason::{Limit, LimitScope};
+use crate::trading::desk::Desk;
 use crate::trading::exposure::OpenTotals;
 use crate::trading::scope::{Holder, LimitKey, Owner, PositionKey};
 use crate::trading::total::Total;
 use crate::trading::venue::Instrument;
-use crate::{AccountId, Asset, Decimal, Symbol};
+use crate::{AccountId, Asset, Decimal, Symbol, level};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Usage {
@@ -66,7 +66,20 @@ impl Desk<'_> {
             signed(trading.quantity(&key)).max(Total::ZERO)
         });
         let open = self.open(&LimitKey { owner: owner.clone(), symbol: Some(symbol.clone()) });
-        own.plus(restored.sum()).plus(open.on(side))
+        let covered = signed(self.covered_by_hand(owner, symbol, side));
+        own.plus(restored.sum()).plus(open.on(side)).plus(covered)
+    }
+
+    /// Returns the sales by hand that an account's holdings cover, which make nobody short. Open ones count on their side.
+    fn covered_by_hand(&self, owner: &Owner, symbol: &Symbol, side: Side) -> Total {
+        let Owner::Account(account) = owner else { return Total::ZERO };
+        if self.level < level::RISK_RULES {
+            return Total::ZERO;
+        }
+
+        let key = PositionKey { account: account.clone(), symbol: symbol.clone(), holder: Holder::ByHand };
+        let offered = if side == Side::Sell { self.exposures.own(&key).sell } else { Total::ZERO };
+        self.trading.covered_sale(&key, offered.minus(self.trading.quantity(&key)))
     }
 
     pub(super) fn open(&self, key: &LimitKey) -> OpenTotals {

@@ -171,6 +171,11 @@ impl DraftIndex<'_> {
                 "needs a gateway account: the cluster cancels nothing on direct ones",
             );
         }
+        problems.unless(
+            !strategy.keep_stops || strategy.cancel_after_lease_loss_ms.is_some(),
+            &format!("{at}.keep_stops"),
+            "needs cancel_after_lease_loss_ms: without it a lost lease cancels nothing",
+        );
         strategy.limits.check(&format!("{at}.limits"), problems);
         for (symbol, limits) in &strategy.symbol_limits {
             let at = format!("{at}.symbol_limits.{symbol}");

@@ -105,7 +105,7 @@ impl LeaseWork {
     async fn release(&mut self) -> Result<(), Status> {
         let (name, holder) = (self.name.clone(), self.holder.clone());
         let token = std::mem::take(&mut self.token);
-        let request = v1::ReleaseRequest { name, holder, token, request_id: request_id() };
+        let request = v1::ReleaseRequest { name, holder, token, request_id: request_id(), failed: false };
         self.leases.release(request).await.map(drop)
     }
 }

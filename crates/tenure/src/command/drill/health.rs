@@ -45,6 +45,13 @@ pub fn effect(cluster: &Diagnosis, problem: &Problem) -> Effect {
         | "loss_limit_reached"
         | "orders_restored"
         | "orders_abandoned"
+        | "exit_refused"
+        | "price_ignored"
+        | "stop_canceled"
+        | "trades_unassigned"
+        | "coins_missing"
+        | "position_stranded"
+        | "day_ahead"
         | "events_interrupted"
         | "assets_differ"
         | "venue_kind_unknown" => Effect::Harmless,

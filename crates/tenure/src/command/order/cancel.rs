@@ -12,7 +12,7 @@ use super::read::{self, Pages};
 use super::table;
 use crate::command::order::args::{Authority, Filter, OrderName};
 use crate::failure::Failure;
-use crate::output::Format;
+use crate::output::{Format, warn};
 
 /// Statuses of open orders without a pending cancel.
 const CANCELABLE: [OrderStatus; 5] = [
@@ -34,8 +34,14 @@ pub(super) async fn one(client: &Client, id: OrderName, authority: Authority, fo
 /// The exchange's own "cancel all" is not used: it would also cancel orders that people placed by hand. Stops at the first order
 /// that is refused, after printing the canceled ones.
 pub(super) async fn all(client: &Client, filter: Filter, authority: Authority, format: Format) -> Result<()> {
+    let statuses = CANCELABLE.map(i32::from).into();
+    let request = v1::ListOrdersRequest { statuses, ..read::request(filter, None, None) };
+    if let Ok(stops @ 1..) = count_protective_stops(client, request.clone(), |_| true).await {
+        warn(format!("this cancels {stops} protective stops: their positions are unprotected afterwards"));
+    }
+
     let mut canceled = Vec::new();
-    let result = cancel_each(client, filter, &authority, &mut canceled).await;
+    let result = cancel_each(client, request, &authority, &mut canceled).await;
     format.many(&canceled, |canceled| table::many(canceled.iter().map(|canceled| &canceled.order)))?;
     result.map_err(|failure| {
         let message = format!("canceling {} orders, then failed: {}", canceled.len(), failure.message);
@@ -43,14 +49,29 @@ pub(super) async fn all(client: &Client, filter: Filter, authority: Authority, f
     })
 }
 
+/// Counts the protective stops among the open orders that a request lists and a cancel covers.
+pub(in crate::command) async fn count_protective_stops(
+    client: &Client,
+    request: v1::ListOrdersRequest,
+    is_covered: impl Fn(&v1::Order) -> bool,
+) -> Result<usize, Failure> {
+    let request = v1::ListOrdersRequest { statuses: CANCELABLE.map(i32::from).into(), ..request };
+    let mut pages = Pages::new(client, request, None);
+
+    let mut count = 0;
+    while let Some(page) = pages.next().await? {
+        let stops = page.iter().filter(|order| order.flags.iter().any(|flag| flag == "protective_stop"));
+        count += stops.filter(|order| is_covered(order)).count();
+    }
+    Ok(count)
+}
+
 async fn cancel_each(
     client: &Client,
-    filter: Filter,
+    request: v1::ListOrdersRequest,
     authority: &Authority,
     canceled: &mut Vec<Canceled>,
 ) -> Result<(), Failure> {
-    let statuses = CANCELABLE.map(i32::from).into();
-    let request = v1::ListOrdersRequest { statuses, ..read::request(filter, None, None) };
     let mut pages = Pages::new(client, request, None);
     while let Some(page) = pages.next().await? {
         for order in page {

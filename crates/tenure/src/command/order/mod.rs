@@ -25,6 +25,8 @@ mod read;
 mod table;
 mod tail;
 
+pub(super) use cancel::count_protective_stops;
+
 pub async fn run(client: &Client, order: Order, format: Format) -> Result<()> {
     let done = match order {
         Order::Submit { order, wait, wait_timeout } => {

@@ -19,6 +19,8 @@ pub struct Plan {
     pub why: String,
     /// How to go back. Null if there is no way back.
     pub undo: Option<String>,
+    /// The changes that `tenure upgrade finish` brings for this desk. Empty until a node runs the new version.
+    pub effects: Vec<String>,
 }
 
 #[derive(Debug, PartialEq, Eq, Serialize)]
@@ -48,7 +50,7 @@ impl Plan {
         let undo = (upgrade.level < upgrade.newest_level || !all_new).then(|| {
             "install the old version on a node and restart it; both versions write the same data".into()
         });
-        Self { to: to.into(), steps, next, why, undo }
+        Self { to: to.into(), steps, next, why, undo, effects: Vec::new() }
     }
 }
 
@@ -104,7 +106,15 @@ pub fn table(plan: &Plan) -> String {
     }
     let next = plan.next.as_deref().unwrap_or("nothing");
     let undo = plan.undo.as_deref().unwrap_or("no longer possible");
-    format!("{steps}\nnext: {next}\nwhy: {}\ngo back: {undo}\n", plan.why)
+    let mut text = format!("{steps}\nnext: {next}\nwhy: {}\ngo back: {undo}\n", plan.why);
+
+    if !plan.effects.is_empty() {
+        text += &format!(
+            "\nfinishing the upgrade changes this for the desk:\n  * {}\n",
+            plan.effects.join("\n  * ")
+        );
+    }
+    text
 }
 
 #[cfg(test)]

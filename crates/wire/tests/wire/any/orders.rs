@@ -9,7 +9,7 @@ use domain::orders::fill::{Commission, Fill, FillKey};
 use domain::orders::fills::{Fills, JoinedFills, KeptFill, Layout, Overflow};
 use domain::orders::id::{ClientOrderId, OrderId, Tag};
 use domain::orders::intent::{Intent, OrderType, Side, TimeInForce};
-use domain::orders::order::{Authorization, Denial, Order, Origin, Sender};
+use domain::orders::order::{Authorization, Chain, Denial, Order, Origin, Sender};
 use domain::orders::reason::{
     Fault, Field, Limit, LimitScope, Mode, PriceSource, Reason, ReferencePrice, Scope,
 };
@@ -318,10 +318,19 @@ pub(crate) fn order() -> BoxedStrategy<Order> {
     let hints = prop_oneof![2 => Just(Evidence::default()), 1 => evidence()];
     let stands = (serial(), time(), option::of(time()), option::of(time()), option::of(valuation));
     let wall = (option::of(any::<i64>()), option::of(any::<i64>()));
+    let chain = (order_id(), option::of(order_id())).prop_map(|(first, replaces)| Chain { first, replaces });
     let presence = select(vec![Presence::AsReported, Presence::Forgotten, Presence::Gone]);
-    (asked, btree_set(serial(), 0..3), said, hints, stands, wall, (presence, option::of(resolution())))
+    (
+        asked,
+        btree_set(serial(), 0..3),
+        said,
+        hints,
+        stands,
+        wall,
+        (presence, option::of(resolution()), option::of(chain)),
+    )
         .prop_map(|(asked, cancels, venue, hints, stands, (recorded_ms, updated_ms), resolved)| {
-            let (presence, resolution) = resolved;
+            let (presence, resolution, chain) = resolved;
             let (id, origin, authorization, denial, epoch) = asked;
             let (revision, updated_at, settled_at, held_until, valuation) = stands;
             Order {
@@ -330,6 +339,7 @@ pub(crate) fn order() -> BoxedStrategy<Order> {
                 authorization,
                 denial,
                 cancels,
+                chain,
                 venue,
                 hints,
                 joined_fills: JoinedFills::default(),
@@ -392,6 +402,7 @@ pub(crate) fn reason() -> BoxedStrategy<Reason> {
         Reason::NoReferencePrice,
         Reason::KeyExpired,
         Reason::KeyTooOld { watermark_ms: 1_764_500_000_000 },
+        Reason::LongOnly { scope: LimitScope::Strategy, sellable: Decimal::ONE },
         Reason::NotInState,
         Reason::Full,
         Reason::NodesDiffer,

@@ -4,7 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use domain::image::{Configured, TradingRecords};
-use domain::orders::reason::Mode;
+use domain::orders::OrderId;
+use domain::orders::reason::{Limit, LimitScope, Mode};
 use domain::orders::report::Weight;
 use domain::trading::account::{Account, AccountMode, OnDifference};
 use domain::trading::balance::{Balance, BalanceEntry, Balances, Difference, Finding, Transfer};
@@ -13,12 +14,15 @@ use domain::trading::closure::{Closure, ClosureCause, Closures};
 use domain::trading::command::{Adjustment, TradingAction, TradingAnswer};
 use domain::trading::configuration::{Configuration, Day, Draft, Problem, Revision};
 use domain::trading::counters::{Counters, LastTrade, NotionalKey};
+use domain::trading::incident::{IgnoredPrice, Incidents};
+use domain::trading::lease_loss::{Grant, LeaseLoss};
 use domain::trading::ledger::{Ledger, LedgerEntry, Ledgers};
 use domain::trading::limits::{Limits, MessageRate};
 use domain::trading::market::{MarketPrice, MarketPrices};
 use domain::trading::mass_cancel::{MassCancel, Stage};
 use domain::trading::profit::{DayProfit, PositionSums, Profits};
 use domain::trading::reconciled::Reconciled;
+use domain::trading::reserve::Reserves;
 use domain::trading::scope::{Holder, LimitKey, Owner, PositionKey, Subject, Unassigned};
 use domain::trading::strategy::Strategy as Trader;
 use domain::trading::switch::{SwitchNote, SwitchResult, Switches};
@@ -60,8 +64,8 @@ fn limits() -> BoxedStrategy<Limits> {
     let rate = any::<(u32, u64)>().prop_map(|(count, per_ms)| MessageRate { count, per_ms });
     let numbers = || (option::of(decimal()), option::of(decimal()));
     let plain = any::<(Option<u32>, Option<u32>, Option<u64>)>();
-    (plain, numbers(), numbers(), option::of(rate), option::of(decimal()))
-        .prop_map(|(plain, orders, sums, message_rate, daily_loss_max)| {
+    (plain, numbers(), numbers(), option::of(rate), option::of(decimal()), any::<(Option<bool>, bool)>())
+        .prop_map(|(plain, orders, sums, message_rate, daily_loss_max, (limit_exits, long_only))| {
             let (price_collar_bps, open_orders_max, duplicate_window_ms) = plain;
             let ((quantity_max, notional_max), (position_max, daily_notional_max)) = (orders, sums);
             Limits {
@@ -74,6 +78,8 @@ fn limits() -> BoxedStrategy<Limits> {
                 daily_notional_max,
                 duplicate_window_ms,
                 daily_loss_max,
+                limit_exits,
+                long_only,
             }
         })
         .boxed()
@@ -118,10 +124,27 @@ fn account() -> BoxedStrategy<Account> {
 fn trader() -> BoxedStrategy<Trader> {
     let on = (btree_set(name(), 0..3), btree_set(name(), 0..3));
     let all_limits = (limits(), btree_map(name(), limits(), 0..2));
-    (name(), lease_name(), on, all_limits, any::<Option<u64>>())
-        .prop_map(|(id, lease, (accounts, symbols), (limits, symbol_limits), cancel_after_lease_loss_ms)| {
-            Trader { cancel_after_lease_loss_ms, id, accounts, lease, symbols, limits, symbol_limits }
-        })
+    (name(), lease_name(), on, all_limits, any::<(Option<u64>, bool)>())
+        .prop_map(
+            |(
+                id,
+                lease,
+                (accounts, symbols),
+                (limits, symbol_limits),
+                (cancel_after_lease_loss_ms, keep_stops),
+            )| {
+                Trader {
+                    cancel_after_lease_loss_ms,
+                    keep_stops,
+                    id,
+                    accounts,
+                    lease,
+                    symbols,
+                    limits,
+                    symbol_limits,
+                }
+            },
+        )
         .boxed()
 }
 
@@ -166,6 +189,7 @@ fn configuration() -> BoxedStrategy<Configuration> {
                 id,
                 accounts: ids.clone(),
                 cancel_after_lease_loss_ms: None,
+                keep_stops: false,
                 symbols: if trader.symbols.is_empty() { BTreeSet::new() } else { symbols.clone() },
                 limits: mended(trader.limits),
                 symbol_limits: symbols
@@ -214,6 +238,7 @@ fn mended(limits: Limits) -> Limits {
         daily_notional_max: limits.daily_notional_max.map(positive),
         duplicate_window_ms: limits.duplicate_window_ms.map(|it| 1 + it % 3_600_000),
         daily_loss_max: limits.daily_loss_max.map(positive),
+        ..limits
     }
 }
 
@@ -325,8 +350,18 @@ fn profits() -> BoxedStrategy<Profits> {
     let sums = (total(), btree_map(name(), total(), 0..3), decimal())
         .prop_map(|(cost, fees, price)| PositionSums { cost, fees, price });
     let day = (total(), total()).prop_map(|(now, lowest)| DayProfit { now, lowest });
-    (btree_map(position_key(), sums, 0..3), btree_map(notional_key(), day, 0..3))
-        .prop_map(|(sums, today)| Profits { sums, today })
+    (
+        btree_map(position_key(), sums, 0..3),
+        btree_map(notional_key(), day, 0..3),
+        btree_map((position_key(), name()), total(), 0..3),
+        btree_map((name(), name()), name(), 0..3),
+    )
+        .prop_map(|(sums, today, unpriced_fees, former_bases)| Profits {
+            sums,
+            today,
+            unpriced_fees,
+            former_bases,
+        })
         .boxed()
 }
 
@@ -371,9 +406,11 @@ fn balances() -> BoxedStrategy<Balances> {
 }
 
 fn mass_cancel() -> BoxedStrategy<MassCancel> {
-    let open = btree_map(name(), btree_set(serial().prop_map(domain::orders::OrderId), 1..3), 0..3);
-    (select(&Stage::ALL), open, any::<(u64, u64, u64)>())
-        .prop_map(|(stage, open, (canceled, filled, never_placed))| MassCancel {
+    let open = btree_map(name(), btree_set(serial().prop_map(OrderId), 1..3), 0..3);
+    (select(&Stage::ALL), open, btree_set(serial().prop_map(OrderId), 0..3), any::<(u64, u64, u64, u64)>())
+        .prop_map(|(stage, open, kept_stops, (canceled, filled, never_placed, canceled_stops))| MassCancel {
+            kept_stops,
+            canceled_stops,
             stage,
             open,
             canceled,
@@ -412,7 +449,10 @@ fn accounting_action() -> BoxedStrategy<TradingAction> {
         (adjustment, audit())
             .prop_map(|(adjustment, audit)| TradingAction::AdjustPosition { adjustment, audit }),
         (serial(), audit()).prop_map(|(id, audit)| TradingAction::AcceptFinding { id, audit }),
-        (subject(), audit()).prop_map(|(subject, audit)| TradingAction::KillAndCancel { subject, audit }),
+        (subject(), any::<bool>(), audit()).prop_map(|(subject, keep_stops, audit)| {
+            TradingAction::KillAndCancel { subject, keep_stops, audit }
+        }),
+        (any::<i64>(), audit()).prop_map(|(day, audit)| TradingAction::SetDay { day: Day(day), audit }),
         (subject(), select(&Stage::ALL), audit())
             .prop_map(|(subject, stage, audit)| TradingAction::AdvanceMassCancel { subject, stage, audit }),
     ]
@@ -464,19 +504,23 @@ pub(super) fn trading() -> BoxedStrategy<TradingRecords> {
         .prop_map(|(account, symbols)| Closures { account, symbols });
     let reconciled = (btree_map(name(), any::<u64>(), 0..3), btree_map(name(), closures, 0..3))
         .prop_map(|(terms, closures)| Reconciled { terms, closures });
-    let last_trade = (any::<i64>(), name(), decimal()).prop_map(|(venue_ms, trade, price)| LastTrade {
-        venue_ms,
-        trade,
-        price,
-    });
+    let last_trade = || {
+        (any::<i64>(), name(), decimal()).prop_map(|(venue_ms, trade, price)| LastTrade {
+            venue_ms,
+            trade,
+            price,
+        })
+    };
     let counters = (
         btree_map(position_key(), total(), 0..4),
         btree_map(limit_key(), time(), 0..3),
         any::<i64>(),
         btree_map(notional_key(), total(), 0..4),
-        btree_map((name(), name()), last_trade, 0..3),
+        btree_map((name(), name()), last_trade(), 0..3),
+        btree_map((name(), name()), last_trade(), 0..3),
     )
-        .prop_map(|(positions, clocks, day, notionals, last_trades)| Counters {
+        .prop_map(|(positions, clocks, day, notionals, last_trades, reported_trades)| Counters {
+            reported_trades,
             positions,
             clocks,
             day: Day(day),
@@ -494,10 +538,25 @@ pub(super) fn trading() -> BoxedStrategy<TradingRecords> {
         market_prices,
         profits(),
         btree_map(name(), balances(), 0..2),
+        (btree_map(position_key(), incidents(), 0..3), reserves(), btree_map(name(), lease_loss(), 0..3)),
     )
         .prop_map(
-            |(switches, reconciled, counters, breakers, ledgers, market_prices, profits, balances)| {
+            |(
+                switches,
+                reconciled,
+                counters,
+                breakers,
+                ledgers,
+                market_prices,
+                profits,
+                balances,
+                protection,
+            )| {
+                let (incidents, reserves, lease_losses) = protection;
                 TradingRecords {
+                    incidents,
+                    reserves,
+                    lease_losses,
                     profits,
                     balances,
                     switches,
@@ -510,4 +569,30 @@ pub(super) fn trading() -> BoxedStrategy<TradingRecords> {
             },
         );
     prop_oneof![1 => Just(TradingRecords::default()), 2 => any].boxed()
+}
+
+fn incidents() -> BoxedStrategy<Incidents> {
+    let limit = (select(&Limit::ALL), select(&LimitScope::ALL));
+    let price = (serial().prop_map(OrderId), decimal(), decimal(), time())
+        .prop_map(|(order, reported, exchange, at)| IgnoredPrice { order, reported, exchange, at });
+    (option::of(limit), option::of(price), option::of(serial().prop_map(OrderId)))
+        .prop_map(|(refused_exit, ignored_price, canceled_stop)| Incidents {
+            refused_exit,
+            ignored_price,
+            canceled_stop,
+        })
+        .boxed()
+}
+
+fn reserves() -> BoxedStrategy<Reserves> {
+    let orders =
+        btree_map(limit_key().prop_map(|key| key.owner), btree_set(serial().prop_map(OrderId), 1..3), 0..3);
+    (orders, btree_map(name(), any::<u64>(), 0..3))
+        .prop_map(|(orders, keys)| Reserves { orders, keys })
+        .boxed()
+}
+
+fn lease_loss() -> BoxedStrategy<LeaseLoss> {
+    let grant = (super::token(), time()).prop_map(|(token, at)| Grant { token, at });
+    (time(), option::of(grant)).prop_map(|(since, grant)| LeaseLoss { since, grant }).boxed()
 }

@@ -203,7 +203,9 @@ impl Client for Leases {
         let token = grpc::token(&granted.into_inner())?;
         client.renew(grpc::renew(&name, "load", token)).await?;
         let request_id = grpc::request_id();
-        client.release(v1::ReleaseRequest { name, holder: "load".into(), token, request_id }).await?;
+        client
+            .release(v1::ReleaseRequest { name, holder: "load".into(), token, request_id, failed: false })
+            .await?;
         Ok(())
     }
 }

@@ -119,6 +119,8 @@ async fn configure(port: u16) -> Result<()> {
         daily_notional_max: Some("100".into()),
         duplicate_window_ms: Some(60_000),
         daily_loss_max: None,
+        limit_exits: None,
+        long_only: false,
     };
     let direct = desk.accounts[0].clone();
     desk.accounts.push(v1::Account { id: TIGHT.into(), limits: Some(limits), ..direct.clone() });

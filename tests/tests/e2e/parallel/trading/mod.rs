@@ -17,6 +17,7 @@ mod orders_bench;
 pub(crate) mod port;
 mod positions;
 mod reconcile;
+mod risk;
 mod switches;
 mod trades;
 mod venue_check;

@@ -1,0 +1,32 @@
+//! Sets the trading day back after the clocks of the nodes were ahead.
+//!
+//! The request names no day, and a day that is not ahead stays. So the command cannot reset the counters of the day.
+
+use domain::state::RiskProblem;
+use domain::trading::command::TradingAction;
+use tonic::Status;
+use wire::v1;
+
+use super::{Config, require_reason};
+use crate::risk::date;
+
+impl Config {
+    pub(super) async fn set_day_back(
+        &self,
+        request: v1::SetDayRequest,
+    ) -> Result<v1::SetDayResponse, Status> {
+        let v1::SetDayRequest { reason, request_id } = request;
+        let reason = require_reason(reason)?;
+
+        let wall_ms = (self.wall_ms)();
+        let (header, (logged, ahead)) =
+            self.read(|state| (state.trading().counters.day, state.day_ahead(wall_ms))).await?;
+        let Some(RiskProblem::DayAhead { day, today }) = ahead else {
+            return Ok(v1::SetDayResponse { header: Some(header), day: date(logged), changed: false });
+        };
+
+        let audit = self.audit("desk set-day", format!("{} → {}", date(day), date(today)), reason);
+        let (header, changed) = self.switch(&request_id, TradingAction::SetDay { day: today, audit }).await?;
+        Ok(v1::SetDayResponse { header: Some(header), day: date(today), changed })
+    }
+}

@@ -1,0 +1,116 @@
+//! Finds the orders of strategies whose lease has been lost for their `cancel_after_lease_loss_ms`.
+//!
+//! The log times each loss. A new leader waits the whole delay again, so that a failover cancels nothing: bots could not reach
+//! the cluster during it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use domain::orders::order::Order;
+use domain::trading::PositionKey;
+use domain::trading::strategy::Strategy;
+use domain::{AccountId, LogTime, State, StrategyId};
+
+/// Lost leases of one account's strategies, as this leader sees them.
+#[derive(Default)]
+pub(crate) struct LostLeases {
+    leading_since: Option<LogTime>,
+    by_strategy: BTreeMap<StrategyId, LostLease>,
+}
+
+struct LostLease {
+    since: LogTime,
+    has_fired: bool,
+}
+
+impl LostLeases {
+    /// Returns the resting orders of an account that must be canceled now.
+    pub(crate) fn abandoned_orders<'a>(
+        &mut self,
+        state: &'a State,
+        account: &AccountId,
+        now: LogTime,
+    ) -> Vec<&'a Order> {
+        let due = self.due_strategies(state, account, now);
+        if due.is_empty() {
+            return Vec::new();
+        }
+
+        // Only positions with open orders, because a lease can be free for days.
+        let mut orders = Vec::new();
+        for position in state.exposures().positions().filter(|position| position.account == *account) {
+            if let Some(strategy) =
+                due.iter().find(|strategy| position.holder.strategy() == Some(&strategy.id))
+            {
+                orders.extend(orders_of(state, strategy, position, now));
+            }
+        }
+        orders
+    }
+
+    fn due_strategies<'a>(
+        &mut self,
+        state: &'a State,
+        account: &AccountId,
+        now: LogTime,
+    ) -> Vec<&'a Strategy> {
+        let leading_since = *self.leading_since.get_or_insert(now);
+        let mut before = std::mem::take(&mut self.by_strategy);
+
+        let mut due = Vec::new();
+        for strategy in
+            state.trading().configuration.strategies().filter(|strategy| strategy.accounts.contains(account))
+        {
+            // Below feature level 6 the log has no timer, and the loss counts from the round that first sees it.
+            let timer = state.trading().lease_losses.get(&strategy.id);
+            if !timer.map_or_else(|| state.has_lost_lease(strategy), |timer| timer.grant.is_none()) {
+                continue;
+            }
+
+            let mut lost = before.remove(&strategy.id).unwrap_or(LostLease { since: now, has_fired: false });
+            if let Some(timer) = timer {
+                lost.since = timer.since.max(leading_since);
+            }
+            if has_waited(strategy, lost.since, now) {
+                due.push(strategy);
+            }
+            self.by_strategy.insert(strategy.id.clone(), lost);
+        }
+        due
+    }
+
+    /// Returns true once for each loss of a lease.
+    pub(crate) fn fire(&mut self, strategy: &StrategyId) -> bool {
+        self.by_strategy.get_mut(strategy).is_some_and(|lost| !std::mem::replace(&mut lost.has_fired, true))
+    }
+}
+
+/// Returns the orders to cancel in one position. An order that is younger than the delay is spared: its bot may be back in a
+/// moment.
+fn orders_of<'a>(
+    state: &'a State,
+    strategy: &Strategy,
+    position: &PositionKey,
+    now: LogTime,
+) -> Vec<&'a Order> {
+    let kept = if strategy.keep_stops { state.protective_stops(position) } else { BTreeSet::new() };
+    let is_old = |order: &Order| {
+        order.authorization.is_some_and(|authorization| has_waited(strategy, authorization.at, now))
+    };
+
+    let resting = state.orders().resting(&position.account, &position.symbol).map(|row| &**row);
+    resting
+        .filter(|order| order.position_key() == *position && is_old(order) && !kept.contains(&order.id))
+        .collect()
+}
+
+fn has_waited(strategy: &Strategy, since: LogTime, now: LogTime) -> bool {
+    strategy.cancel_after_lease_loss_ms.is_some_and(|delay_ms| since.plus_ms(delay_ms) <= now)
+}
+
+/// Returns the number of protective stops among the orders of a strategy.
+pub(crate) fn count_stops(state: &State, strategy: &StrategyId, orders: &[&Order]) -> usize {
+    let stops = orders
+        .iter()
+        .filter(|order| order.is_stop() && order.position_key().holder.strategy() == Some(strategy));
+    stops.filter(|order| state.is_protective_stop(order)).count()
+}

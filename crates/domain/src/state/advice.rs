@@ -1,0 +1,85 @@
+//! Advice for a refused order: the causes behind its reasons that a trader could not see from them.
+//!
+//! The API adds it to the message of a refusal. It is computed from the present state and is never stored.
+
+use std::fmt;
+
+use super::State;
+use crate::level;
+use crate::orders::id::OrderId;
+use crate::orders::intent::Intent;
+use crate::orders::reason::{LimitScope, Reason};
+use crate::trading::{Overlap, PositionKey, Total, Unassigned};
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Advice {
+    /// The order is an exit, and would pass the limits on size of this scope with `limit_exits = false`.
+    LimitExits(LimitScope),
+    /// The order is against the position, but unassigned trades may have closed this much of it.
+    Unassigned { holder: Unassigned, quantity: Total },
+    /// The old order of a replacement counts beside the new one.
+    CancelFirst,
+}
+
+impl State {
+    /// Returns the advice for an order that was refused for these reasons. `replaced` is the order that it was to replace.
+    pub fn advice(&self, intent: &Intent, replaced: Option<OrderId>, reasons: &[Reason]) -> Vec<Advice> {
+        if self.level < level::RISK_RULES {
+            return Vec::new();
+        }
+
+        let old = replaced.and_then(|id| self.orders.get(id)).filter(|old| old.exposure().is_some());
+        let overlap =
+            old.map_or(Overlap::None, |old| self.conditional_overlap(old, intent).unwrap_or(Overlap::Both));
+        let limit = self.limit_against_exit(intent, overlap, reasons);
+        let mut advice = Vec::from_iter(limit.map(|(_, scope)| Advice::LimitExits(scope)));
+
+        let desk = self.desk();
+        let is_exit = desk.classify(intent, overlap.added_quantity(intent.quantity.into())).is_exit();
+        if is_exit || !reasons.iter().any(Reason::spares_exits) {
+            return advice;
+        }
+
+        let key = PositionKey::of(intent);
+        if desk.closing_side(&key) == intent.side && !self.trading.quantity(&key).is_zero() {
+            for holder in Unassigned::ALL {
+                let quantity = desk.unassigned_against(&key, intent.side, holder);
+                advice.extend((!quantity.is_zero()).then_some(Advice::Unassigned { holder, quantity }));
+            }
+        }
+
+        // The old order is in the way if it counts beside the new one, or if it is the greater of the two.
+        let is_in_the_way =
+            overlap.added_quantity(intent.quantity.into()).is_zero() || overlap == Overlap::Both;
+        if old.is_some_and(|old| old.side() == Some(intent.side)) && is_in_the_way {
+            advice.push(Advice::CancelFirst);
+        }
+        advice
+    }
+}
+
+impl fmt::Display for Advice {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::LimitExits(scope) => {
+                write!(
+                    f,
+                    "this order is an exit: it passes with limit_exits = false in the limits of {scope}"
+                )
+            }
+            Self::Unassigned { holder, quantity } => {
+                let (trades, source) = match holder {
+                    Unassigned::ByHand => ("trades by hand", "by-hand"),
+                    Unassigned::Restored => ("restored orders", "restored"),
+                };
+                write!(
+                    f,
+                    "{trades} of {quantity} count against the position until they are assigned with `tenure position adjust --from {source}`"
+                )
+            }
+            Self::CancelFirst => f.write_str(
+                "the old order counts until it is canceled: cancel it first, then place the new one",
+            ),
+        }
+    }
+}

@@ -1,0 +1,98 @@
+//! Records the incidents of positions, and drops them when their cause is gone. Below feature level 6 there are none.
+
+use super::State;
+use crate::level;
+use crate::orders::id::OrderId;
+use crate::orders::intent::Intent;
+use crate::orders::order::Order;
+use crate::orders::reason::{Limit, LimitScope, Reason};
+use crate::trading::exposure::update_or_remove;
+use crate::trading::incident::Incidents;
+use crate::trading::{Class, LimitKey, Overlap, PositionKey, Total};
+
+impl State {
+    /// Records that a limit on size has refused an exit.
+    pub(super) fn note_refused_exit(&mut self, intent: &Intent, overlap: Overlap, reasons: &[Reason]) {
+        // A request of a fenced bot, or an invalid one, would not have passed with any limits.
+        let is_valid = reasons.iter().all(|reason| reason.is_risk_control() || reason.retry_ms().is_some());
+        if is_valid && let Some(limit) = self.limit_against_exit(intent, overlap, reasons) {
+            self.change_incidents(PositionKey::of(intent), |incidents| incidents.refused_exit = Some(limit));
+        }
+    }
+
+    /// Returns the first limit among the reasons that an order would pass with `limit_exits = false`.
+    pub(super) fn limit_against_exit(
+        &self,
+        intent: &Intent,
+        overlap: Overlap,
+        reasons: &[Reason],
+    ) -> Option<(Limit, LimitScope)> {
+        let limit = reasons.iter().find_map(|reason| match reason {
+            Reason::Limit { limit, scope, .. } if limit.is_on_size() => Some((*limit, *scope)),
+            Reason::NoReferencePrice => self.notional_limit_on_exits(intent),
+            _ => None,
+        })?;
+
+        let class = self.desk().classify(intent, overlap.added_quantity(intent.quantity.into()));
+        class.is_exit().then_some(limit)
+    }
+
+    fn notional_limit_on_exits(&self, intent: &Intent) -> Option<(Limit, LimitScope)> {
+        LimitKey::all(&intent.account, Some(&intent.strategy), &intent.symbol).into_iter().find_map(|key| {
+            let limits = self.trading.configuration.limits(&key)?;
+            let limit = if limits.notional_max.is_some() { Limit::Notional } else { Limit::DailyNotional };
+            (limits.has_notional() && limits.limits_exits()).then_some((limit, key.scope()))
+        })
+    }
+
+    /// Records that the cluster cancels a stop against a position.
+    pub(super) fn note_canceled_stop(&mut self, order: &Order) {
+        let key = order.position_key();
+        if order.is_stop() && order.side() == Some(self.desk().closing_side(&key)) && self.is_tradable(&key) {
+            self.change_incidents(key, |incidents| incidents.canceled_stop = Some(order.id));
+        }
+    }
+
+    /// Drops the incidents that a newly authorised order ends.
+    pub(super) fn note_authorized(&mut self, order: OrderId) {
+        let intent =
+            self.orders.get(order).and_then(|order| order.intent()).expect("the order was just authorised");
+        let key = PositionKey::of(intent);
+        if !self.trading.incidents.contains_key(&key) {
+            return;
+        }
+
+        let class = self.desk().classify(intent, Total::ZERO);
+        self.change_incidents(key, |incidents| {
+            incidents.refused_exit = incidents.refused_exit.filter(|_| !class.is_exit());
+            incidents.canceled_stop = incidents.canceled_stop.filter(|_| class != Class::ProtectiveStop);
+        });
+    }
+
+    /// Drops the incidents of a position that is closed by now, so that they do not return with the next one.
+    pub(super) fn note_position(&mut self, key: &PositionKey) {
+        if self.trading.incidents.contains_key(key) && !self.is_tradable(key) {
+            self.change_incidents(key.clone(), |incidents| {
+                (incidents.refused_exit, incidents.canceled_stop) = (None, None)
+            });
+        }
+    }
+
+    /// Returns whether a position is more than dust: fees leave rests that no order can close.
+    pub(super) fn is_tradable(&self, key: &PositionKey) -> bool {
+        let quantity = self.trading.quantity(key);
+        let size = quantity.max(quantity.negated());
+        let instrument = self.trading.configuration.instrument_of(&key.account, &key.symbol);
+        !size.is_zero() && instrument.is_none_or(|instrument| size >= instrument.quantity_min.into())
+    }
+
+    pub(super) fn change_incidents(&mut self, key: PositionKey, change: impl FnOnce(&mut Incidents)) {
+        if self.level >= level::RISK_RULES {
+            update_or_remove(&mut self.trading.incidents, key, |mut incidents| {
+                change(&mut incidents);
+                incidents
+            });
+            self.trading_touched.records = true;
+        }
+    }
+}

@@ -1,0 +1,102 @@
+//! Takes the prices of reported fills, and values positions anew.
+//!
+//! A price moves limits, so its reach follows the trust in its source: the exchange's counts for all its accounts, a trusted
+//! bot's for its own account, and an untrusted bot's for none. Below feature level 6 a trusted bot's counted like the exchange's.
+
+use planted::Bug;
+
+use super::State;
+use crate::limits::{TRADE_AHEAD_MS_MAX, TRADE_MS_MIN};
+use crate::orders::id::OrderId;
+use crate::orders::report::{Report, ReportSource, Weight};
+use crate::trading::counters::LastTrade;
+use crate::trading::incident::IgnoredPrice;
+use crate::trading::{PositionKey, Trading};
+use crate::{Decimal, Symbol, VenueId, level};
+
+impl State {
+    /// Updates prices from the fills of a report, new or not, because the result must not depend on the order of reports.
+    pub(super) fn take_prices(&mut self, order: OrderId, report: &Report, weight: Weight, is_news: bool) {
+        let Some((_, last_fill)) = report.trades().last() else { return };
+        let position = self.orders.get(order).expect("the order was just reported").position_key();
+        let has_rules = self.level >= level::RISK_RULES;
+
+        if weight == Weight::Evidence {
+            self.drop_future_trades(report);
+        }
+        for (key, fill) in report.trades().iter().filter(|(_, fill)| !fill.is_bust) {
+            let is_bots = has_rules && report.by == ReportSource::Bot;
+            if is_bots && self.ignore_if_refuted(order, &position, fill.price) || weight == Weight::Hint {
+                continue;
+            }
+
+            let trade = self.dated(LastTrade::of(key, fill), report, is_news);
+            let Trading { counters, configuration, .. } = &mut self.trading;
+            if is_bots && !planted::is_active(Bug::BotSetsAllPrices) {
+                counters.observe_reported(configuration, (&report.account, &report.symbol), trade);
+            } else {
+                counters.observe(configuration, (&report.account, &report.symbol), trade);
+            }
+            self.trading_touched.records = true;
+        }
+
+        // Without any market price a position is valued at its own last fill: its profit would be unknown otherwise.
+        let Some(venue) =
+            self.trading.configuration.account(&report.account).map(|account| account.venue.clone())
+        else {
+            return;
+        };
+        let fallback =
+            |key: &PositionKey| (is_news && (!has_rules || *key == position)).then_some(last_fill.price);
+        self.revalue(&venue, &report.symbol, fallback);
+    }
+
+    /// Values the positions in a symbol at their market price, or without one at the price that `fallback` returns.
+    pub(super) fn revalue(
+        &mut self,
+        venue: &VenueId,
+        symbol: &Symbol,
+        fallback: impl Fn(&PositionKey) -> Option<Decimal>,
+    ) {
+        let wall_ms = self.wall_ms().unwrap_or_default();
+        if self.level >= level::POSITIONS {
+            self.trading.revalue((venue, symbol), fallback, self.level, wall_ms);
+            self.trading.convert_fees(wall_ms);
+        }
+    }
+
+    /// Returns whether the exchange's price refutes one that a bot has reported, and records the incident.
+    fn ignore_if_refuted(&mut self, order: OrderId, position: &PositionKey, reported: Decimal) -> bool {
+        let wall_ms = self.wall_ms().unwrap_or_default();
+        let Some(exchange) = self.trading.refuting_price(position, reported, wall_ms) else { return false };
+
+        let ignored = IgnoredPrice { order, reported, exchange, at: self.now };
+        self.change_incidents(position.clone(), |incidents| incidents.ignored_price = Some(ignored));
+        true
+    }
+
+    /// Dates a bot's fill that has no time in milliseconds by its first arrival. Otherwise it would outlast all later fills, or
+    /// none would count after it.
+    fn dated(&self, trade: LastTrade, report: &Report, is_news: bool) -> LastTrade {
+        let Some(now_ms) = self.arrival_ms(report) else { return trade };
+        if (TRADE_MS_MIN..=now_ms.saturating_add(TRADE_AHEAD_MS_MAX)).contains(&trade.venue_ms) {
+            return trade;
+        }
+        LastTrade { venue_ms: if is_news { now_ms } else { i64::MIN }, ..trade }
+    }
+
+    /// Drops the last trades in a report's symbol that are from the future. A build before 0.3.0 may have kept one.
+    fn drop_future_trades(&mut self, report: &Report) {
+        let has_trade = report.trades().iter().any(|(_, fill)| !fill.is_bust);
+        let Some(now_ms) = self.arrival_ms(report).filter(|_| has_trade) else { return };
+
+        let latest_ms = now_ms.saturating_add(TRADE_AHEAD_MS_MAX);
+        let trades = &mut self.trading.counters.last_trades;
+        trades.retain(|(_, symbol), trade| *symbol != report.symbol || trade.venue_ms <= latest_ms);
+        self.trading_touched.records = true;
+    }
+
+    fn arrival_ms(&self, report: &Report) -> Option<i64> {
+        self.wall_ms().filter(|_| self.is_dated(report))
+    }
+}

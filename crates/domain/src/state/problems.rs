@@ -1,0 +1,218 @@
+//! Problems of positions and limits, for `tenure status`. They are computed from the present state, so each ends with its cause.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::State;
+use crate::limits::{DAY_AHEAD_MS_MAX, IGNORED_PRICE_SHOWN_MS};
+use crate::orders::id::OrderId;
+use crate::orders::reason::{Field, Limit, LimitScope};
+use crate::trading::incident::{IgnoredPrice, Incidents};
+use crate::trading::{Configuration, Day, Holder, LimitKey, PositionKey, Total, Unassigned};
+use crate::{AccountId, Asset, level};
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum RiskProblem {
+    /// A limit on size has refused the last exit of a position.
+    ExitRefused {
+        position: PositionKey,
+        limit: Limit,
+        limits: LimitKey,
+    },
+    PriceIgnored {
+        position: PositionKey,
+        price: IgnoredPrice,
+    },
+    /// The cluster has canceled a stop of a position, and its strategy has no bot.
+    StopCanceled {
+        position: PositionKey,
+        order: OrderId,
+    },
+    /// Trades by hand lower what a strategy may reduce. `position` is theirs.
+    Unassigned {
+        position: PositionKey,
+        quantity: Total,
+    },
+    /// The strategies' long positions exceed the balance that the log expects.
+    CoinsMissing {
+        account: AccountId,
+        asset: Asset,
+        positions: Total,
+        balance: Total,
+    },
+    Stranded(Stranded),
+    /// The trading day is ahead of the clock, so the counters of the day will not be reset in time.
+    DayAhead {
+        day: Day,
+        today: Day,
+    },
+    /// Fees of the day that are not in its loss, because their asset has no price.
+    FeesLeftOut {
+        account: AccountId,
+        asset: Asset,
+        amount: Total,
+    },
+}
+
+/// Position or open orders under a name that a configuration does not have, or does not let trade.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Stranded {
+    pub position: PositionKey,
+    /// Account, strategy or symbol that is missing.
+    pub missing: Field,
+    pub quantity: Total,
+    pub open_orders: u64,
+}
+
+impl State {
+    /// Returns all problems. `wall_ms` is the present time, in milliseconds since 1970.
+    pub fn risk_problems(&self, wall_ms: i64) -> Vec<RiskProblem> {
+        if self.level < level::RISK_RULES {
+            return Vec::new();
+        }
+
+        let mut problems = Vec::new();
+        for (position, incidents) in &self.trading.incidents {
+            problems.extend(self.lasting_incidents(position, incidents));
+        }
+        problems.extend(self.unassigned_against_strategies());
+        problems.extend(self.missing_coins());
+        problems.extend(self.stranded_by(&self.trading.configuration).into_iter().map(RiskProblem::Stranded));
+        problems.extend(self.day_ahead(wall_ms));
+        problems.extend(self.fees_left_out());
+        problems
+    }
+
+    /// Returns the positions and open orders of strategies that could not be closed under a configuration.
+    pub fn stranded_by(&self, configuration: &Configuration) -> Vec<Stranded> {
+        let keys: BTreeSet<_> = self.trading.position_keys().chain(self.exposures.positions()).collect();
+
+        let mut stranded = Vec::new();
+        for key in keys {
+            let Some(missing) = missing_name(configuration, key) else { continue };
+            let (quantity, open_orders) = (self.trading.quantity(key), self.exposures.own(key).orders);
+            if !quantity.is_zero() || open_orders > 0 {
+                stranded.push(Stranded { position: key.clone(), missing, quantity, open_orders });
+            }
+        }
+        stranded
+    }
+
+    /// Returns the trading day if it is ahead of a clock, as after a time in which a majority of the clocks was wrong.
+    pub fn day_ahead(&self, wall_ms: i64) -> Option<RiskProblem> {
+        let (configuration, day) = (&self.trading.configuration, self.trading.counters.day);
+        let is_ahead = day > configuration.day_at(wall_ms.saturating_add(DAY_AHEAD_MS_MAX));
+        is_ahead.then(|| RiskProblem::DayAhead { day, today: configuration.day_at(wall_ms) })
+    }
+
+    fn lasting_incidents(&self, position: &PositionKey, incidents: &Incidents) -> Vec<RiskProblem> {
+        let Incidents { refused_exit, ignored_price, canceled_stop } = *incidents;
+        let mut problems = Vec::new();
+
+        if let Some((limit, scope)) = refused_exit
+            && let Some(limits) = self.limits_on_exits(position, scope)
+        {
+            problems.push(RiskProblem::ExitRefused { position: position.clone(), limit, limits });
+        }
+
+        if let Some(price) = ignored_price.filter(|price| self.now < price.at.plus_ms(IGNORED_PRICE_SHOWN_MS))
+        {
+            problems.push(RiskProblem::PriceIgnored { position: position.clone(), price });
+        }
+
+        if let Some(order) = canceled_stop.filter(|_| !self.has_bot(position) && !self.is_protected(position))
+        {
+            problems.push(RiskProblem::StopCanceled { position: position.clone(), order });
+        }
+        problems
+    }
+
+    /// Returns the limits of a scope if they still hold exits back.
+    fn limits_on_exits(&self, position: &PositionKey, scope: LimitScope) -> Option<LimitKey> {
+        let keys = LimitKey::all(&position.account, position.holder.strategy(), &position.symbol);
+        let key = keys.into_iter().find(|key| key.scope() == scope)?;
+        let limits = self.trading.configuration.limits(&key)?;
+        (limits.has_size() && limits.limits_exits()).then_some(key)
+    }
+
+    fn has_bot(&self, position: &PositionKey) -> bool {
+        let strategy = position.holder.strategy().and_then(|id| self.trading.configuration.strategy(id));
+        strategy.is_some_and(|strategy| self.lease_of(&strategy.lease).is_some())
+    }
+
+    /// Returns whether stops cover a position up to a rest that is too small for an order.
+    fn is_protected(&self, position: &PositionKey) -> bool {
+        let stops = self.protective_stops(position);
+        let covered =
+            stops.iter().filter_map(|id| self.orders.get(*id)?.open_quantity()).map(Total::from).sum();
+        let quantity = self.trading.quantity(position);
+
+        let rest = quantity.max(quantity.negated()).minus(covered);
+        let instrument = self.trading.configuration.instrument_of(&position.account, &position.symbol);
+        instrument.is_some_and(|instrument| rest < instrument.quantity_min.into())
+    }
+
+    fn unassigned_against_strategies(&self) -> Vec<RiskProblem> {
+        let desk = self.desk();
+        let mut by_hand = BTreeSet::new();
+        for key in self.trading.position_keys().filter(|key| key.holder.strategy().is_some()) {
+            let against = desk.unassigned_against(key, desk.closing_side(key), Unassigned::ByHand);
+            if !against.is_zero() && self.is_tradable(key) {
+                by_hand.insert(key.held_by(Holder::ByHand));
+            }
+        }
+
+        let problem =
+            |position| RiskProblem::Unassigned { quantity: self.trading.quantity(&position), position };
+        by_hand.into_iter().map(problem).collect()
+    }
+
+    fn missing_coins(&self) -> Vec<RiskProblem> {
+        let mut problems = Vec::new();
+        for ((account, asset), positions) in self.trading.long_positions() {
+            let confirmed = self.trading.balances.get(account).filter(|balances| !balances.is_provisional);
+            let Some(balance) = confirmed.map(|balances| balances.of(asset).expected()) else { continue };
+            if positions > balance {
+                problems.push(RiskProblem::CoinsMissing {
+                    account: account.clone(),
+                    asset: asset.clone(),
+                    positions,
+                    balance,
+                });
+            }
+        }
+        problems
+    }
+
+    /// Returns the fees without a price on the accounts where a limit on the loss would count them.
+    fn fees_left_out(&self) -> Vec<RiskProblem> {
+        let has_loss_limit = |position: &PositionKey| {
+            let keys = LimitKey::all(&position.account, position.holder.strategy(), &position.symbol);
+            keys.iter()
+                .filter_map(|key| self.trading.configuration.limits(key))
+                .any(|limits| limits.daily_loss_max.is_some())
+        };
+
+        let mut sums = BTreeMap::new();
+        for ((position, asset), fee) in &self.trading.profits.unpriced_fees {
+            if has_loss_limit(position) {
+                let sum: &mut Total = sums.entry((position.account.clone(), asset.clone())).or_default();
+                *sum = sum.plus(*fee);
+            }
+        }
+        sums.into_iter()
+            .map(|((account, asset), amount)| RiskProblem::FeesLeftOut { account, asset, amount })
+            .collect()
+    }
+}
+
+/// Returns the name for which a strategy cannot trade its position under a configuration.
+fn missing_name(configuration: &Configuration, key: &PositionKey) -> Option<Field> {
+    let Some(strategy) = configuration.strategy(key.holder.strategy()?) else { return Some(Field::Strategy) };
+    if !strategy.accounts.contains(&key.account) {
+        return Some(Field::Account);
+    }
+
+    let has_symbol =
+        strategy.may_trade(&key.symbol) && configuration.instrument_of(&key.account, &key.symbol).is_some();
+    (!has_symbol).then_some(Field::Symbol)
+}

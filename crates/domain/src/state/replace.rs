@@ -1,0 +1,141 @@
+//! Applies the replacement of an order: both the cancel and the new order are authorised, or neither.
+//!
+//! As a rule both orders count, because the old one can be filled before its cancel arrives. Where that would refuse the request,
+//! a gateway account gets a conditional replacement instead: the venue places the new order only if the old one has no fills.
+//! So a stop over a whole position can be moved, and the position never loses it to a replacement that was not placed.
+
+use super::State;
+use super::orders::refused;
+use crate::orders::command::{OrderAnswer, Replace, Submit};
+use crate::orders::id::OrderId;
+use crate::orders::intent::Intent;
+use crate::orders::order::{Chain, Order, Sender};
+use crate::orders::reason::{Field, Reason};
+use crate::orders::status::Status;
+use crate::orders::transition::OrderRequest;
+use crate::trading::Overlap;
+use crate::trading::check::Checked;
+use crate::{Answer, Position, Refusal, Serial, level};
+
+impl State {
+    pub(super) fn replace_order(&mut self, at: Position, replace: Replace) -> Result<Answer, Refusal> {
+        let Replace { cancel: id, submit: Submit { intent, sender, wall_ms, .. } } = replace;
+        let wall_ms = wall_ms.ok_or(Refusal::WallClock)?;
+        match self.known(&intent) {
+            Some(Err(reason)) => return Ok(refused(vec![reason])),
+            Some(Ok(order)) => return Ok(Answer::Order(Box::new(OrderAnswer::Existing { order }))),
+            None => {}
+        }
+
+        let Some(mut old) = self.orders.get(id).map(|row| (**row).clone()) else {
+            return Ok(refused(vec![Reason::Unknown(Field::Order)]));
+        };
+        if old.is_external() {
+            return Ok(refused(vec![Reason::NotPermitted(Field::Order)]));
+        }
+
+        let (overlap, checked) = self.check_replacement(at, &old, &intent, sender, wall_ms);
+        let valuation = match checked {
+            Ok(valuation) => valuation,
+            Err(reasons) => {
+                self.note_refused_exit(&intent, overlap, &reasons);
+                return Ok(refused(reasons));
+            }
+        };
+
+        let mut new = self.new_order(intent, wall_ms);
+        if let Overlap::Greater { .. } = overlap {
+            let first = old.chain.get_or_insert(Chain { first: id, replaces: None }).first;
+            new.chain = Some(Chain { first, replaces: Some(id) });
+        }
+
+        // Nothing is sent about a held order: it is withdrawn.
+        let is_withdrawn =
+            old.cancel(self.serial, self.present(at)).expect("a cancel was allowed") == Status::Denied;
+        if !is_withdrawn {
+            self.count_messages(&old, 1);
+        }
+        self.learn_wall_time(at, wall_ms);
+        self.put_order(old);
+
+        let answer = match self.authorize(at, new, sender, wall_ms, valuation) {
+            OrderAnswer::Authorized { order, signing } if !is_withdrawn => {
+                OrderAnswer::Replacing { canceled: id, order, signing }
+            }
+            authorized => authorized,
+        };
+        Ok(Answer::Order(Box::new(answer)))
+    }
+
+    /// Checks a replacement, and returns how the two orders count. One that passes with both is never made conditional, because
+    /// a conditional one fails at the venue after the smallest fill.
+    fn check_replacement(
+        &self,
+        at: Position,
+        old: &Order,
+        intent: &Intent,
+        sender: Sender,
+        wall_ms: i64,
+    ) -> (Overlap, Checked) {
+        let replaced = old.intent().expect("an external order is not replaced");
+        let lease = self.lease_of(&intent.lease);
+        let request = self.request(at, sender, lease.as_ref(), wall_ms);
+        let check = |overlap| {
+            let checked = self.desk().replace(replaced, overlap, intent, &request);
+            self.with_agreement(self.with_key_store(intent, overlap, checked))
+        };
+
+        match old.status_after(OrderRequest::Replace, self.present(at)) {
+            Ok(Status::Denied) => (Overlap::None, check(Overlap::None)),
+            Ok(_) => match (check(Overlap::Both), self.conditional_overlap(old, intent)) {
+                (Err(_), Some(greater)) => (greater, check(greater)),
+                (checked, _) => (Overlap::Both, checked),
+            },
+            Err(not_in_state) => {
+                let mut reasons = check(Overlap::Both).err().unwrap_or_default();
+                reasons.push(not_in_state);
+                (Overlap::Both, Err(reasons))
+            }
+        }
+    }
+
+    /// Returns how a conditional replacement would count; `None` if the order cannot have one. The cluster must send it itself, to
+    /// be sure of the condition.
+    pub(super) fn conditional_overlap(&self, old: &Order, intent: &Intent) -> Option<Overlap> {
+        let is_possible = self.level >= level::RISK_RULES
+            && old.is_sent_by(Sender::Cluster)
+            && self.is_gateway_order(old)
+            && old.side() == Some(intent.side)
+            && old.filled_quantity().is_zero();
+
+        let exposure = old.exposure().filter(|_| is_possible)?;
+        Some(Overlap::Greater { quantity: exposure.remaining.into(), notional: exposure.notional() })
+    }
+
+    /// Takes back the cancel of an order whose conditional replacement was never placed. If the venue has canceled the order all
+    /// the same, its reports will say so.
+    pub(super) fn keep_replaced_order(&mut self, replacement: &Order) {
+        let Some(old) = replacement.chain.and_then(|chain| self.orders.get(chain.replaces?)) else { return };
+        let has_failed = replacement.end_at_venue().is_some() && !replacement.venue.is_alive();
+        if !has_failed || old.end_at_venue().is_some() || !old.cancels.contains(&replacement.id.0) {
+            return;
+        }
+
+        let mut old = (**old).clone();
+        old.cancels.remove(&replacement.id.0);
+        old.changed(self.serial, self.now);
+        self.put_order(old);
+    }
+
+    /// Returns whether an order has a cancel that must be repeated until the order is closed. The cancel of a conditional
+    /// replacement is none until the venue shows the new order.
+    pub fn has_firm_cancel(&self, order: &Order) -> bool {
+        // A replacement and its cancel are authorised under one serial.
+        let is_conditional = |cancel: &Serial| {
+            let replacement = self.orders.get(OrderId(*cancel));
+            replacement
+                .is_some_and(|replacement| replacement.is_conditional() && !replacement.venue.is_alive())
+        };
+        !order.cancels.iter().all(is_conditional)
+    }
+}

@@ -1,0 +1,64 @@
+//! Protective stops: finds the stops that cover a position, for the cancels that must leave them or say that they do not.
+//!
+//! A stop that stays must never sell more than the position, so the choice is made again whenever the position shrinks.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::State;
+use crate::orders::id::OrderId;
+use crate::orders::order::Order;
+use crate::trading::{Class, PositionKey, Total};
+
+impl State {
+    /// Returns the oldest stops against a position that together do not exceed it, if all its other orders are canceled.
+    pub fn protective_stops(&self, key: &PositionKey) -> BTreeSet<OrderId> {
+        self.protective_stops_among(key, |_| true)
+    }
+
+    /// Returns the same for a cancel that covers only some orders of the position. The others stay, and use up the position first.
+    pub(super) fn protective_stops_among(
+        &self,
+        key: &PositionKey,
+        is_covered: impl Fn(&Order) -> bool,
+    ) -> BTreeSet<OrderId> {
+        let desk = self.desk();
+        let side = desk.closing_side(key);
+        let closable = desk.closable(key, side);
+
+        let mut open = self.orders.open_in(&key.account, &key.symbol);
+        open.retain(|order| {
+            let is_leaving = self.has_firm_cancel(order) || self.is_in_mass_cancel(order);
+            order.position_key() == *key && order.side() == Some(side) && !is_leaving
+        });
+        open.sort_by_key(|order| is_covered(order));
+
+        let mut stops = BTreeSet::new();
+        let mut committed = Total::ZERO;
+        let mut by_chain = BTreeMap::new();
+        for order in open {
+            let Some((intent, exposure)) = order.intent().zip(order.exposure()) else { continue };
+
+            // A stop that is being moved counts once, and both its orders stay: either may be the one at the venue.
+            let counted: &mut Total =
+                by_chain.entry(order.chain.map_or(order.id, |chain| chain.first)).or_default();
+            let added = Total::from(exposure.remaining).minus(*counted).max(Total::ZERO);
+
+            if is_covered(order) {
+                if Class::of(intent.order_type, committed.plus(added), closable) != Class::ProtectiveStop {
+                    continue;
+                }
+                stops.insert(order.id);
+            }
+            committed = committed.plus(added);
+            *counted = counted.plus(added);
+        }
+        stops
+    }
+
+    /// Returns whether an order is one of the protective stops of its position.
+    pub fn is_protective_stop(&self, order: &Order) -> bool {
+        order.is_stop()
+            && order.end_at_venue().is_none()
+            && self.protective_stops(&order.position_key()).contains(&order.id)
+    }
+}

@@ -1,0 +1,41 @@
+//! Objections: the reasons against one order, filtered by the table of controls.
+
+use crate::orders::reason::Reason;
+use crate::trading::controls::{Choices, Class, Control};
+use crate::trading::limits::Limits;
+
+/// Reasons against an order so far. Their order is a part of the replicated state, and must not change.
+pub(super) struct Objections {
+    pub(super) class: Class,
+    pub(super) reasons: Vec<Reason>,
+}
+
+impl Objections {
+    pub(super) fn against(class: Class) -> Self {
+        Self { class, reasons: Vec::new() }
+    }
+
+    /// Adds faults of the request itself, which hold for every class.
+    pub(super) fn add_faults(&mut self, faults: impl IntoIterator<Item = Reason>) {
+        self.reasons.extend(faults);
+    }
+
+    /// Adds the reasons of a control, if it applies to the class of the order.
+    pub(super) fn add(&mut self, control: Control, reasons: impl IntoIterator<Item = Reason>) {
+        if control.applies_to(self.class, Choices::default()) {
+            self.reasons.extend(reasons);
+        }
+    }
+
+    /// Adds the reason of a limit on size, if its table of limits applies it to the class of the order.
+    pub(super) fn add_size(&mut self, limits: &Limits, reason: Option<Reason>) {
+        if self.is_sized_by(limits) {
+            self.reasons.extend(reason);
+        }
+    }
+
+    pub(super) fn is_sized_by(&self, limits: &Limits) -> bool {
+        Control::Size
+            .applies_to(self.class, Choices { limit_exits: limits.limits_exits(), ..Choices::default() })
+    }
+}

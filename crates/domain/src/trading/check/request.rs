@@ -1,0 +1,79 @@
+//! Inputs of the pre-trade check besides the order: who asks and when, and what the request adds to the counters.
+
+use crate::orders::intent::Intent;
+use crate::trading::account::{Account, AccountMode};
+use crate::trading::strategy::Strategy;
+use crate::trading::total::Total;
+use crate::trading::venue::Instrument;
+use crate::{Lease, LeaseName, LogTime, Token};
+
+/// Context of a check: the sender, the lease and the time.
+#[derive(Clone, Copy, Debug)]
+pub struct CheckContext<'a> {
+    /// `Gateway`: the cluster is to send the order. `Direct`: the cluster authorises an order that a bot sends.
+    pub mode: AccountMode,
+    /// Lease that the order or the cancel names, as it is held at `now`. `None`: it is free.
+    pub lease: Option<&'a Lease>,
+    pub now: LogTime,
+    /// Term of the log entry.
+    pub term: u64,
+    /// Leader's wall clock, in milliseconds since 1970. Only the age of keys and of prices depends on it.
+    pub wall_ms: i64,
+}
+
+/// Cancel requested by a bot.
+#[derive(Clone, Copy, Debug)]
+pub struct CheckedCancel<'a> {
+    /// Intent of the order to cancel.
+    pub order: &'a Intent,
+    /// Lease of the bot that cancels: the current holder may cancel the orders of its predecessors.
+    pub lease: &'a LeaseName,
+    pub token: Token,
+}
+
+/// Way in which an order counts beside the one that it replaces.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Overlap {
+    /// No other order is at the exchange: this one is new, or replaces a held one.
+    None,
+    /// Both can be filled, so both count.
+    Both,
+    /// The exchange places the new order only if the old one has no fills, so the greater one counts. The fields are those of
+    /// the old order.
+    Greater { quantity: Total, notional: Total },
+}
+
+impl Overlap {
+    /// Returns the part of a new order's quantity that the open orders do not contain yet.
+    pub fn added_quantity(self, new: Total) -> Total {
+        match self {
+            Self::None | Self::Both => new,
+            Self::Greater { quantity, .. } => new.minus(quantity).max(Total::ZERO),
+        }
+    }
+
+    pub(super) fn added_notional(self, new: Total) -> Total {
+        match self {
+            Self::None | Self::Both => new,
+            Self::Greater { notional, .. } => new.minus(notional).max(Total::ZERO),
+        }
+    }
+
+    /// Returns the increase in the number of open orders.
+    pub(super) fn added_orders(self) -> u64 {
+        (self == Self::None).into()
+    }
+
+    /// Returns the number of messages to the exchange: a replacement is a cancel and an order.
+    pub(super) fn messages(self) -> u64 {
+        if self == Self::None { 1 } else { 2 }
+    }
+}
+
+/// Configuration records that an order names.
+#[derive(Clone, Copy)]
+pub(super) struct ConfiguredRecords<'a> {
+    pub(super) account: Option<&'a Account>,
+    pub(super) strategy: Option<&'a Strategy>,
+    pub(super) instrument: Option<&'a Instrument>,
+}

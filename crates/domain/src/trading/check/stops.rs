@@ -1,0 +1,98 @@
+//! Part of the pre-trade check that stops trading: kill switches, modes, circuit breakers, and closed accounts and symbols.
+
+use super::objections::Objections;
+use super::request::{CheckContext, ConfiguredRecords};
+use crate::level;
+use crate::orders::intent::Intent;
+use crate::orders::reason::{Fault, Field, Mode, Reason, Scope};
+use crate::trading::account::Account;
+use crate::trading::breaker::Breaker;
+use crate::trading::controls::{Choices, Class, Control};
+use crate::trading::desk::Desk;
+use crate::trading::scope::Subject;
+
+impl Desk<'_> {
+    /// Adds the reasons of everything that stops trading, and rejects a reduce-only order that is no exit.
+    pub(super) fn check_stops(
+        &self,
+        records: ConfiguredRecords<'_>,
+        intent: &Intent,
+        request: &CheckContext<'_>,
+        breaker_stops: impl Fn(&Breaker) -> bool,
+        objections: &mut Objections,
+    ) {
+        let switches = &self.trading.switches;
+        let killed = subjects(records, intent).filter(|subject| switches.kills.contains_key(subject));
+        objections.add(Control::KillSwitch, killed.map(|subject| Reason::Killed(subject.scope())));
+
+        for (scope, mode) in self.modes(records, intent) {
+            objections.add(control_of(mode), [Reason::Mode(scope, mode)]);
+        }
+
+        if let Some(account) = records.account {
+            let is_open = switches.breakers.contains_key(&account.venue)
+                || self.trading.breakers.get(&account.venue).is_some_and(breaker_stops);
+            objections.add(Control::Breaker, is_open.then_some(Reason::BreakerOpen));
+
+            if let Some((control, reason)) = self.closure(account, intent, objections.class, request) {
+                objections.add(control, [reason]);
+            }
+        }
+
+        let not_reducing = Reason::Invalid(Field::ReduceOnly, Fault::WouldNotReduce);
+        objections.add(Control::ReduceOnly, intent.reduce_only.then_some(not_reducing));
+    }
+
+    /// Returns the reason why the account, or else the order's symbol, is not open.
+    fn closure(
+        &self,
+        account: &Account,
+        intent: &Intent,
+        class: Class,
+        request: &CheckContext<'_>,
+    ) -> Option<(Control, Reason)> {
+        let reconciled = &self.trading.reconciled;
+        if self.level >= level::CLOSURES
+            && let Some(closure) = self.trading.account_closure(&account.id)
+        {
+            return Some((Control::Closure, Reason::Closed(closure)));
+        }
+        if account.reconciliation && !reconciled.is_in(&account.id, request.term) {
+            return Some((Control::Closure, Reason::Unreconciled));
+        }
+
+        // An exit that passes a finding must still meet the closure of its symbol.
+        if let Some((mode, closure)) = self.trading.difference_stop(&account.id)
+            && control_of(mode).applies_to(class, Choices::default())
+        {
+            return Some((control_of(mode), Reason::Closed(closure)));
+        }
+
+        let closure = reconciled.closures.get(&account.id)?.symbols.get(&intent.symbol)?;
+        let control = if closure.cause.allows_reducing() { Control::UnknownOrder } else { Control::Closure };
+        Some((control, Reason::Closed(closure.clone())))
+    }
+
+    /// Returns the modes other than normal that cover an order.
+    pub(super) fn modes(&self, records: ConfiguredRecords<'_>, intent: &Intent) -> Vec<(Scope, Mode)> {
+        let modes =
+            subjects(records, intent).map(|subject| (subject.scope(), self.trading.switches.mode(&subject)));
+        modes.filter(|(_, mode)| *mode != Mode::Normal).collect()
+    }
+}
+
+fn control_of(mode: Mode) -> Control {
+    if mode == Mode::ReduceOnly { Control::ReduceOnly } else { Control::StoppingMode }
+}
+
+/// Returns every scope whose kill switch or mode covers an order.
+fn subjects(records: ConfiguredRecords<'_>, intent: &Intent) -> impl Iterator<Item = Subject> {
+    let venue = records.account.map(|account| Subject::Venue(account.venue.clone()));
+    let named = [
+        Subject::Account(intent.account.clone()),
+        Subject::Strategy(intent.strategy.clone()),
+        Subject::Trader(intent.trader.clone()),
+        Subject::Symbol(intent.symbol.clone()),
+    ];
+    std::iter::once(Subject::All).chain(venue).chain(named)
+}

@@ -1,0 +1,94 @@
+//! Room for exits: the quantity that closes a strategy's position, and the class of an order that follows from it.
+//!
+//! Exits pass limits, so the room must never be greater than the coins that the strategy really has. Whatever is in doubt is
+//! taken off it.
+
+use crate::limits::EXIT_EXCESS_BPS_MAX;
+use crate::orders::intent::{Intent, Side};
+use crate::trading::controls::Class;
+use crate::trading::desk::Desk;
+use crate::trading::scope::{Holder, PositionKey, Unassigned};
+use crate::trading::total::Total;
+use crate::{Decimal, level};
+
+impl Desk<'_> {
+    /// Returns the class of an order. `added` is the part of its quantity that the open orders do not contain yet.
+    pub fn classify(&self, intent: &Intent, added: Total) -> Class {
+        let key = PositionKey::of(intent);
+        let committed = self.open_against(&key, intent.side).plus(added);
+        Class::of(intent.order_type, committed, self.closable(&key, intent.side))
+    }
+
+    /// Returns the greatest quantity with which a new order like this one is an exit.
+    pub fn reducible(&self, intent: &Intent) -> Total {
+        let key = PositionKey::of(intent);
+        let room = self.closable(&key, intent.side).minus(self.open_against(&key, intent.side));
+        room.max(Total::ZERO)
+    }
+
+    /// Returns the greatest quantity that a strategy can sell without going short. Unassigned trades do not lower it: they make
+    /// no strategy short.
+    pub fn sellable(&self, key: &PositionKey) -> Total {
+        let position = self.confirmed_position(key, Side::Sell);
+        let room = self.with_fee_allowance(key, Side::Sell, position).minus(self.exposures.own(key).sell);
+        room.max(Total::ZERO)
+    }
+
+    /// Returns the quantity that exits on a side can have together; zero if that side does not close the position.
+    pub fn closable(&self, key: &PositionKey, side: Side) -> Total {
+        if self.level < level::RISK_RULES {
+            return self.closable_before_level_6(key, side);
+        }
+
+        // An unassigned trade against the position may have closed it. One that would raise it proves nothing.
+        let mut position = self.confirmed_position(key, side);
+        for holder in Unassigned::ALL {
+            position = position.minus(self.unassigned_against(key, side, holder));
+        }
+
+        self.with_fee_allowance(key, side, position)
+    }
+
+    /// Returns the quantity of the unassigned trades that are on the side which closes a position.
+    pub fn unassigned_against(&self, key: &PositionKey, side: Side, holder: Unassigned) -> Total {
+        self.confirmed_position(&key.held_by(holder.into()), side).negated().max(Total::ZERO)
+    }
+
+    /// Returns the side that closes a position.
+    pub fn closing_side(&self, key: &PositionKey) -> Side {
+        if self.trading.quantity(key) < Total::ZERO { Side::Buy } else { Side::Sell }
+    }
+
+    /// Returns the position that orders on a side would close, without the fills that a bot has reported beyond its
+    /// authorisations. Below zero the position is on the other side.
+    fn confirmed_position(&self, key: &PositionKey, side: Side) -> Total {
+        let unauthorized = self.exposures.unauthorized(key).on(side.opposite());
+        closed_by(side, self.trading.quantity(key)).minus(unauthorized)
+    }
+
+    /// Adds the fees in the base asset, because bots sell what they have bought, not what was left after fees. Fees add up
+    /// over the years, so a share of the position bounds them.
+    fn with_fee_allowance(&self, key: &PositionKey, side: Side, position: Total) -> Total {
+        if position <= Total::ZERO {
+            return Total::ZERO;
+        }
+
+        let fees = closed_by(side, self.trading.base_fee(key)).max(Total::ZERO);
+        let share = Decimal::ONE.basis_points(EXIT_EXCESS_BPS_MAX).expect("a share of one does not overflow");
+        position.plus(fees.min(position.times(share)))
+    }
+
+    /// Returns the open quantity that competes for a position. A restored order may be one of the strategy's own.
+    fn open_against(&self, key: &PositionKey, side: Side) -> Total {
+        let own = self.exposures.own(key).on(side);
+        if self.level < level::POSITIONS {
+            return own;
+        }
+        own.plus(self.exposures.own(&key.held_by(Holder::Restored)).on(side))
+    }
+}
+
+/// Returns a position as seen from the side that would close it: a long one is above zero for a sale.
+pub(super) fn closed_by(side: Side, position: Total) -> Total {
+    if side == Side::Sell { position } else { position.negated() }
+}

@@ -1,0 +1,105 @@
+//! Fees in a third asset, such as BNB, as a part of the day's loss.
+//!
+//! A fee is converted once, at the first price that is known after it was paid. Until then it waits in
+//! [`Profits::unpriced_fees`](crate::trading::profit::Profits::unpriced_fees), and `status` notes that it is left out. The
+//! profit of a position never contains it.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::trading::records::Trading;
+use crate::trading::scope::PositionKey;
+use crate::trading::venue::Venue;
+use crate::{AccountId, Asset, Decimal, Symbol, VenueId};
+
+/// Symbol whose price converts one asset into another.
+#[derive(Clone, Copy)]
+enum Conversion<'a> {
+    /// The amount is in the base asset, and is multiplied by the price.
+    FromBase(&'a Symbol),
+    /// The amount is in the quote asset, and is divided by the price.
+    FromQuote(&'a Symbol),
+}
+
+impl Trading {
+    /// Moves every fee that has a price by now into the profit of the day.
+    pub(crate) fn convert_fees(&mut self, wall_ms: i64) {
+        // Most fees of an account are in one asset, and the search for its symbol reads all symbols.
+        let mut rates = BTreeMap::new();
+        let mut converted = Vec::new();
+        for ((key, asset), fee) in &self.profits.unpriced_fees {
+            let Some(instrument) = self.configuration.instrument_of(&key.account, &key.symbol) else {
+                continue;
+            };
+            let quote = &instrument.quote;
+            let rate = rates
+                .entry((&key.account, asset, quote))
+                .or_insert_with(|| self.rate(&key.account, asset, quote, wall_ms));
+            if let Some(rate) = rate {
+                converted.push(((key.clone(), asset.clone()), quote.clone(), fee.times(*rate)));
+            }
+        }
+
+        let mut days = Vec::new();
+        for (fee, quote, value) in converted {
+            days.extend(self.profits.add_to_day(&fee.0, &quote, value.negated()));
+            self.profits.unpriced_fees.remove(&fee);
+        }
+        self.profits.keep_lowest(days);
+    }
+
+    /// Returns the symbols of a venue whose prices are needed for the fees that the desk pays there.
+    pub fn fee_symbols(&self, venue: &VenueId) -> BTreeSet<Symbol> {
+        let Some(venue) = self.configuration.venue(venue) else { return BTreeSet::new() };
+        let is_there = |key: &PositionKey| {
+            self.configuration.account(&key.account).is_some_and(|account| account.venue == venue.id)
+        };
+
+        let mut pairs = BTreeSet::new();
+        for (key, sums) in self.profits.sums.iter().filter(|(key, _)| is_there(key)) {
+            let Some(instrument) = venue.symbols.get(&key.symbol) else { continue };
+            let third_assets = sums.fees.keys().filter(|asset| instrument.is_third_asset(asset));
+            pairs.extend(third_assets.map(|asset| (asset, &instrument.quote)));
+        }
+
+        let conversions = pairs.into_iter().filter_map(|(from, to)| conversions(venue, from, to)).flatten();
+        conversions
+            .map(|(Conversion::FromBase(symbol) | Conversion::FromQuote(symbol))| symbol.clone())
+            .collect()
+    }
+
+    /// Returns the worth of one unit of an asset in another; `None` if a symbol or its price is missing.
+    fn rate(&self, account: &AccountId, from: &Asset, to: &Asset, wall_ms: i64) -> Option<Decimal> {
+        let venue = self.configuration.venue(&self.configuration.account(account)?.venue)?;
+
+        let mut rate = Decimal::ONE;
+        for conversion in conversions(venue, from, to)? {
+            rate = match conversion {
+                Conversion::FromBase(symbol) => rate.times(self.market_price(account, symbol, wall_ms)?)?,
+                Conversion::FromQuote(symbol) => {
+                    rate.divided_by(self.market_price(account, symbol, wall_ms)?)?
+                }
+            };
+        }
+        Some(rate)
+    }
+}
+
+/// Returns the symbols that lead from one asset to another: one, or two as from BNB over USDT to BTC.
+fn conversions<'a>(venue: &'a Venue, from: &Asset, to: &Asset) -> Option<Vec<Conversion<'a>>> {
+    if let Some(direct) = conversion(venue, from, to) {
+        return Some(vec![direct]);
+    }
+
+    let mut markets = venue.symbols.iter().filter(|(_, instrument)| instrument.base == *from);
+    markets.find_map(|(symbol, instrument)| {
+        Some(vec![Conversion::FromBase(symbol), conversion(venue, &instrument.quote, to)?])
+    })
+}
+
+fn conversion<'a>(venue: &'a Venue, from: &Asset, to: &Asset) -> Option<Conversion<'a>> {
+    venue.symbols.iter().find_map(|(symbol, instrument)| match (&instrument.base, &instrument.quote) {
+        assets if assets == (from, to) => Some(Conversion::FromBase(symbol)),
+        assets if assets == (to, from) => Some(Conversion::FromQuote(symbol)),
+        _ => None,
+    })
+}

@@ -1,0 +1,59 @@
+//! Holdings: the coins of an account that are in no position, and the sales by hand that they cover.
+//!
+//! An owner who sells long-term coins at the exchange is not short afterwards. Such a sale stays in the position `by hand` until
+//! an operator assigns it, but it must neither use `position_max` nor gain or lose with the market.
+
+use std::collections::BTreeMap;
+
+use planted::Bug;
+
+use crate::trading::records::Trading;
+use crate::trading::scope::{Holder, PositionKey};
+use crate::trading::total::Total;
+use crate::{AccountId, Asset};
+
+impl Trading {
+    /// Returns the part of a quantity sold by hand that the holdings cover. `key` is the position `by hand`.
+    pub(crate) fn covered_sale(&self, key: &PositionKey, sold: Total) -> Total {
+        if sold <= Total::ZERO || planted::is_active(Bug::SaleByHandIsShort) {
+            return Total::ZERO;
+        }
+        sold.min(self.holdings(key)).max(Total::ZERO)
+    }
+
+    /// Returns the holdings in the base asset of a position `by hand`, as they were before its trades.
+    fn holdings(&self, by_hand: &PositionKey) -> Total {
+        let (Some(balances), Some(base)) = (self.balances.get(&by_hand.account), self.base_of(by_hand))
+        else {
+            return Total::ZERO;
+        };
+
+        let mut holdings = balances.of(base).expected();
+        for key in self.position_keys().filter(|key| key.account == by_hand.account) {
+            if self.base_of(key) != Some(base) {
+                continue;
+            }
+            // Symbols with the same base share the holdings, and are served in the order of their names.
+            let quantity = self.quantity(key);
+            let is_served =
+                key.holder == Holder::ByHand && key.symbol < by_hand.symbol && quantity < Total::ZERO;
+            if !is_served {
+                holdings = holdings.minus(quantity);
+            }
+        }
+        holdings
+    }
+
+    /// Returns the sum of the strategies' long positions in each asset of each account.
+    pub fn long_positions(&self) -> BTreeMap<(&AccountId, &Asset), Total> {
+        let mut sums = BTreeMap::new();
+        for key in self.position_keys().filter(|key| key.holder.strategy().is_some()) {
+            let quantity = self.quantity(key);
+            if let Some(base) = self.base_of(key).filter(|_| quantity > Total::ZERO) {
+                let sum: &mut Total = sums.entry((&key.account, base)).or_default();
+                *sum = sum.plus(quantity);
+            }
+        }
+        sums
+    }
+}

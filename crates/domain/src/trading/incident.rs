@@ -1,0 +1,44 @@
+//! Incidents: events about a position that an operator must hear of, and that nothing else in the state would show.
+//!
+//! A position keeps only its last incident of each kind. `state/problems.rs` decides which of them are still problems.
+
+use std::collections::BTreeMap;
+
+use crate::digest::Feed;
+use crate::orders::id::OrderId;
+use crate::orders::reason::{Limit, LimitScope};
+use crate::trading::scope::PositionKey;
+use crate::{Decimal, LogTime};
+
+/// Last incidents of one position.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Incidents {
+    /// Limit that has refused an exit because `limit_exits` is true.
+    pub refused_exit: Option<(Limit, LimitScope)>,
+    pub ignored_price: Option<IgnoredPrice>,
+    /// Stop against the position that the cluster has canceled.
+    pub canceled_stop: Option<OrderId>,
+}
+
+/// Price of a fill that a bot has reported, and that was too far from the exchange's price to be used.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct IgnoredPrice {
+    pub order: OrderId,
+    pub reported: Decimal,
+    pub exchange: Decimal,
+    pub at: LogTime,
+}
+
+pub(crate) fn feed_incidents(incidents: &BTreeMap<PositionKey, Incidents>, feed: &mut Feed) {
+    for (key, Incidents { refused_exit, ignored_price, canceled_stop }) in incidents {
+        key.feed(feed.bytes(b"incidents"));
+        feed.option(refused_exit.map(|(limit, _)| limit as u64));
+        feed.option(refused_exit.map(|(_, scope)| scope as u64));
+        feed.option(canceled_stop.map(|order| order.0.0));
+
+        if let Some(IgnoredPrice { order, reported, exchange, at }) = ignored_price {
+            reported.feed(feed.bytes(b"ignored price").u64(order.0.0).u64(at.as_ns()));
+            exchange.feed(feed);
+        }
+    }
+}

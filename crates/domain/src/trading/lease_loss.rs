@@ -1,0 +1,69 @@
+//! Timer of `cancel_after_lease_loss_ms`: the time since a strategy last had a working bot.
+//!
+//! A bot that crashes right after each start holds the lease again and again. It must not keep its orders alive by that, so only
+//! a grant that lasts, or that is released in good order, restarts the timer.
+
+use planted::Bug;
+
+use crate::digest::Feed;
+use crate::{LogTime, Token};
+
+/// Timer of one strategy.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LeaseLoss {
+    /// End of the last grant that counted.
+    pub since: LogTime,
+    /// Present grant; `None` while the lease is free.
+    pub grant: Option<Grant>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Grant {
+    pub token: Token,
+    pub at: LogTime,
+}
+
+/// Way in which a command frees a lease.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum GrantEnd {
+    /// The holder has released the lease, or a Redis client has deleted it.
+    Ordinary,
+    /// The lease has expired, or its holder has released it after a failure.
+    Failure,
+}
+
+impl LeaseLoss {
+    /// Starts the timer. The age of a present grant is unknown, so it counts as one that has lasted.
+    pub(crate) fn begin(token: Option<Token>, now: LogTime) -> Self {
+        Self { since: now, grant: token.map(|token| Grant { token, at: LogTime::ZERO }) }
+    }
+
+    /// Follows the lease to its present token.
+    pub(crate) fn follow(&mut self, token: Option<Token>, end: GrantEnd, delay_ms: u64, now: LogTime) {
+        if self.grant.map(|grant| grant.token) == token {
+            return;
+        }
+
+        // A new token without a release in between is a restart that has taken over its own lease.
+        let is_released = token.is_none() && end == GrantEnd::Ordinary;
+        let has_counted = |grant: Grant| {
+            is_released || grant.at.plus_ms(delay_ms) <= now || planted::is_active(Bug::CrashRestartsDelay)
+        };
+        if self.grant.is_some_and(has_counted) {
+            self.since = now;
+        }
+
+        self.grant = token.map(|token| Grant { token, at: now });
+    }
+
+    /// Returns whether the lease is free and the delay is over.
+    pub(crate) fn is_due(&self, delay_ms: u64, now: LogTime) -> bool {
+        self.grant.is_none() && self.since.plus_ms(delay_ms) <= now
+    }
+
+    pub(crate) fn feed(&self, feed: &mut Feed) {
+        let Self { since, grant } = self;
+        feed.u64(since.as_ns());
+        feed.option(grant.map(|grant| grant.token.as_u64())).option(grant.map(|grant| grant.at.as_ns()));
+    }
+}

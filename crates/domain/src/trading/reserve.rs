@@ -1,0 +1,64 @@
+//! Reserves: room for orders and keys beyond the limits of the stores, of which every owner has its own share.
+//!
+//! One runaway bot can fill a store. The others then go on trading within their shares, and every strategy can still close its
+//! positions, because entries get only half of a share.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::StrategyId;
+use crate::digest::Feed;
+use crate::limits::{RESERVED_KEYS_MAX, RESERVED_ORDERS_MAX};
+use crate::orders::id::OrderId;
+use crate::trading::controls::Class;
+use crate::trading::scope::Owner;
+
+/// Use of the reserves. Empty until a store is full.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Reserves {
+    /// Orders that came into a full store and are not settled yet: by strategy, and external ones by account. No set is empty.
+    pub orders: BTreeMap<Owner, BTreeSet<OrderId>>,
+    /// Number of keys without a timestamp that came into a full store. They are kept forever, so it never falls.
+    pub keys: BTreeMap<StrategyId, u64>,
+}
+
+impl Reserves {
+    pub(crate) fn has_room_for_order(&self, owner: &Owner, class: Class) -> bool {
+        let used = self.orders.get(owner).map_or(0, BTreeSet::len);
+        (used as u64) < share(RESERVED_ORDERS_MAX, class)
+    }
+
+    pub(crate) fn has_room_for_key(&self, strategy: &StrategyId, class: Class) -> bool {
+        self.keys.get(strategy).copied().unwrap_or_default() < share(RESERVED_KEYS_MAX, class)
+    }
+
+    /// Frees the place of an order, if it has one.
+    pub(crate) fn release(&mut self, owner: &Owner, order: OrderId) {
+        let Some(orders) = self.orders.get_mut(owner) else { return };
+        orders.remove(&order);
+        if orders.is_empty() {
+            self.orders.remove(owner);
+        }
+    }
+
+    pub(crate) fn feed(&self, feed: &mut Feed) {
+        let Self { orders, keys } = self;
+        for (owner, orders) in orders {
+            let (kind, name) = match owner {
+                Owner::Account(id) => (0, id.as_str()),
+                Owner::Strategy(id) => (1, id.as_str()),
+            };
+            feed.bytes(b"reserved orders").u64(kind).bytes(name.as_bytes()).u64(orders.len() as u64);
+            for order in orders {
+                feed.u64(order.0.0);
+            }
+        }
+
+        for (strategy, count) in keys {
+            feed.bytes(b"reserved keys").bytes(strategy.as_str().as_bytes()).u64(*count);
+        }
+    }
+}
+
+fn share(reserve: u64, class: Class) -> u64 {
+    if class.is_exit() { reserve } else { reserve / 2 }
+}

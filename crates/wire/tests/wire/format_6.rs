@@ -1,0 +1,55 @@
+//! Tests of what needs format version 6. An older node would read these commands without their new fields.
+
+use domain::orders::id::Tag;
+use domain::trading::command::TradingAction;
+use domain::trading::{Day, Draft, Subject};
+use domain::{Action, FeatureLevel, Key};
+use wire::required_level;
+
+use crate::desk::{audit, draft};
+
+fn configure(change: fn(&mut Draft)) -> Action {
+    let mut draft = draft();
+    change(&mut draft);
+    let tag = Tag::parse("desk").expect("four characters");
+    Action::Trading(Box::new(TradingAction::Configure { draft, expected: None, tag, audit: audit() }))
+}
+
+fn release(is_failure: bool) -> Action {
+    Action::Release {
+        key: Key::new(0, b"desk".as_slice()),
+        holder: (*b"bot").into(),
+        token: None,
+        is_failure,
+    }
+}
+
+fn kill(keep_stops: bool) -> Action {
+    Action::Trading(Box::new(TradingAction::KillAndCancel {
+        subject: Subject::All,
+        keep_stops,
+        audit: audit(),
+    }))
+}
+
+#[test]
+fn new_fields_need_level_6() {
+    for action in [
+        configure(|draft| draft.accounts[0].limits.limit_exits = Some(true)),
+        configure(|draft| draft.strategies[0].limits.long_only = true),
+        configure(|draft| draft.strategies[0].keep_stops = true),
+        release(true),
+        Action::Transaction { guards: Vec::new(), actions: vec![release(true)] },
+        kill(true),
+        Action::Trading(Box::new(TradingAction::SetDay { day: Day(1), audit: audit() })),
+    ] {
+        assert_eq!(required_level(&action), FeatureLevel(6), "{action:?}");
+    }
+}
+
+#[test]
+fn commands_without_them_keep_their_level() {
+    for action in [configure(|_| ()), release(false), kill(false)] {
+        assert!(required_level(&action) < FeatureLevel(6), "{action:?}");
+    }
+}

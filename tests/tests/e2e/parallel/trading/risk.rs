@@ -1,0 +1,151 @@
+//! The risk rules as an operator meets them: warnings, refusals, problems, and the commands that end them.
+
+use anyhow::{Context, Result, ensure};
+use serde_json::Value;
+use tests::cli::CommandResult;
+use tests::cluster::Cluster;
+use tests::exchange::Exchange;
+use tests::gateway::{cluster_at, wait_settled};
+use tests::suite;
+use tests::trader::Trader;
+
+const STOP: &str = "--symbol BTCUSDT --side sell --type stop_loss_limit --quantity 0.01 --stop-price 50000 --price 49900 --tif gtc";
+const BID: &str = "--symbol BTCUSDT --side buy --type limit --quantity 0.001 --price 56000 --tif gtc";
+
+/// Returns a desk whose strategy `manual` is long 0.01 BTC.
+async fn open() -> Result<(Cluster, Trader)> {
+    let exchange = Exchange::start().await?;
+    let cluster = cluster_at(format!("http://{}", exchange.address())).await?;
+    wait_settled(&cluster).await?;
+    let trader = Trader::begin(exchange, cluster.cli()).await?;
+    trader.run("position adjust --account main --strategy manual --symbol BTCUSDT --by 0.01 --reason stock --yes").await?;
+    Ok((cluster, trader))
+}
+
+/// Applies the present desk file with a change.
+async fn change_desk(trader: &Trader, change: impl FnOnce(&mut toml::Table)) -> Result<CommandResult> {
+    let mut desk: toml::Table = trader.cli.run(&["desk", "show"]).await?.stdout.parse()?;
+    change(&mut desk);
+
+    let file = tempfile::NamedTempFile::new()?;
+    std::fs::write(&file, desk.to_string())?;
+    trader.attempt(&format!("desk apply {} --reason test --yes", file.path().display())).await?.expect(0, "")
+}
+
+async fn limit_strategy(trader: &Trader, limits: toml::Table) -> Result<CommandResult> {
+    change_desk(trader, |desk| set_for_strategy(desk, "limits", limits.into())).await
+}
+
+fn set_for_strategy(desk: &mut toml::Table, key: &str, value: toml::Value) {
+    desk["strategies"]["manual"].as_table_mut().expect("a strategy is a table").insert(key.into(), value);
+}
+
+fn problem<'a>(status: &'a Value, code: &str) -> Option<&'a Value> {
+    status["problems"].as_array()?.iter().find(|problem| problem["code"] == code)
+}
+
+#[test]
+fn refused_exit_names_its_way_out() {
+    suite::parallel("refused_exit", async {
+        let (_cluster, trader) = open().await?;
+        let applied = limit_strategy(&trader, toml::toml! { notional_max = "100" }).await?;
+        ensure!(applied.stderr.contains("strategies.manual.limits: limit_exits is not set"), "{applied:?}");
+
+        let refused = trader.submit(STOP).await?.expect(8, "LIMIT")?;
+        ensure!(refused.stderr.contains("limit_exits = false"), "{refused:?}");
+        trader.wait_for("status", |status| problem(status, "exit_refused").is_some()).await?;
+
+        let applied =
+            limit_strategy(&trader, toml::toml! { notional_max = "100" limit_exits = false }).await?;
+        ensure!(!applied.stderr.contains("strategies.manual"), "{applied:?}");
+        trader.wait_for("status", |status| problem(status, "exit_refused").is_none()).await?;
+        trader.place(STOP, "OPEN").await.map(drop)
+    });
+}
+
+#[test]
+fn kill_switch_counts_and_keeps_stops() {
+    suite::parallel("keep_stops", async {
+        let (_cluster, trader) = open().await?;
+        let (stop, bid) = (trader.place(STOP, "OPEN").await?, trader.place(BID, "OPEN").await?);
+        let asked = trader.attempt("kill-switch engage --cancel").await?.expect(2, "USAGE")?;
+        ensure!(asked.stderr.contains("cancels 1 protective stops"), "{asked:?}");
+
+        let kept = trader.run("kill-switch engage --cancel --keep-stops --yes").await?;
+        ensure!(kept["stops_kept"] == 1 && kept["canceled"] == 1, "{kept}");
+        ensure!(
+            trader.get(stop).await?["status"] == "OPEN" && trader.get(bid).await?["status"] == "CANCELED"
+        );
+
+        let canceled = trader.run("kill-switch engage --cancel --yes").await?;
+        ensure!(canceled["stops_canceled"] == 1 && canceled["stops_kept"] == 0, "{canceled}");
+        trader.wait_status(stop, "CANCELED").await.map(drop)
+    });
+}
+
+#[test]
+fn stranded_position_ends_by_named_commands() {
+    suite::parallel("stranded", async {
+        let (_cluster, trader) = open().await?;
+        let bid = trader.place(BID, "OPEN").await?;
+        let applied = change_desk(&trader, |desk| {
+            let strategies = desk["strategies"].as_table_mut().expect("a table");
+            let strategy = strategies.remove("manual").expect("the desk has it");
+            strategies.insert("renamed".into(), strategy);
+        })
+        .await?;
+        ensure!(applied.stderr.contains("a position of 0.01 and 1 open orders"), "{applied:?}");
+
+        for step in ["kill-switch engage", "position adjust"] {
+            let names_step = |status: &Value| {
+                problem(status, "position_stranded")
+                    .is_some_and(|problem| problem["next"].to_string().contains(step))
+            };
+            let status = trader.wait_for("status", names_step).await?;
+            let next = problem(&status, "position_stranded")
+                .and_then(|problem| problem["next"].as_str())
+                .context("a next step")?;
+            trader.run(&format!("{} --yes", next.trim_start_matches("tenure "))).await?;
+        }
+
+        trader.wait_status(bid, "CANCELED").await?;
+        trader.wait_for("status", |status| problem(status, "position_stranded").is_none()).await.map(drop)
+    });
+}
+
+#[test]
+fn crashes_under_exec_lose_the_orders() {
+    suite::parallel("crashing_bot", async {
+        let (_cluster, trader) = open().await?;
+        change_desk(&trader, |desk| set_for_strategy(desk, "cancel_after_lease_loss_ms", 5_000.into()))
+            .await?;
+        let stop = trader.place(STOP, "OPEN").await?;
+        let token = trader.run("lease get manual").await?["token"].clone();
+        trader.run(&format!("lease release manual --holder test --token {token}")).await?;
+
+        // The lease is never free for as long as the delay, so only the mark of a failure can end the order.
+        tests::wait::until(std::time::Duration::from_secs(60), "the cancel of the stop", || async {
+            trader.cli.run(&["lease", "exec", "manual", "--", "false"]).await?;
+            Ok((trader.get(stop).await?["status"] == "CANCELED").then_some(()))
+        })
+        .await?;
+
+        trader.wait_for("status", |status| problem(status, "stop_canceled").is_some()).await?;
+        let audit = trader.run("audit list").await?.to_string();
+        ensure!(audit.contains("1 protective stops"), "{audit}");
+        Ok(())
+    });
+}
+
+#[test]
+fn set_day_cannot_reset_a_right_day() {
+    suite::parallel("set_day", async {
+        let (_cluster, trader) = open().await?;
+        let set = trader.run("desk set-day --reason test").await?;
+        ensure!(
+            set["changed"] == false && set["day"].as_str().is_some_and(|day| day.starts_with("20")),
+            "{set}"
+        );
+        Ok(())
+    });
+}
