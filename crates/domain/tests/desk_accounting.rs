@@ -2,7 +2,7 @@
 //!
 //! | command | meaning |
 //! |---|---|
-//! | `adjust Q [to=STRATEGY] [from=by_hand\|restored] [price=P]` | moves a quantity of BTCUSDT on `main` |
+//! | `adjust Q [to=STRATEGY] [from=by_hand\|restored] [price=P]` | moves a quantity of BTCUSDT on `main`, or with `symbol=S` and `account=A` of another position |
 //! | `balance opening ASSET AMOUNT [provisional]`, `balance confirmed`, `balance transfer ASSET AMOUNT MS` | records a fact about `main` |
 //! | `balance difference ASSET [EXPECTED ACTUAL]`, `accept ID` | opens or ends a finding, accepts it |
 //! | `empty SCOPE [NAME] [keep_stops]`, `stage SCOPE [NAME] STAGE` | engages a kill switch that cancels, records its stage |
@@ -32,8 +32,8 @@ pub(crate) fn action(
         "adjust" => {
             let holder = |word| if word == "restored" { Unassigned::Restored } else { Unassigned::ByHand };
             let adjustment = Adjustment {
-                account: name("main"),
-                symbol: name("BTCUSDT"),
+                account: name(args.take_key("account").unwrap_or("main")),
+                symbol: name(args.take_key("symbol").unwrap_or("BTCUSDT")),
                 quantity: next(args)?.parse()?,
                 from: args.take_key("from").map(holder),
                 to: args.take_key("to").map(name),

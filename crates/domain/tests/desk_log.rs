@@ -25,6 +25,9 @@
 //! | `reconcile ACCOUNT [term=N]`, `roll DAY`, `tick` | records a reconciliation, begins a day, advances log time |
 //! | `members NODE…`, `checkpoint`, `digest NODE HEX`, `raise LEVEL`, `epoch` | changes the group, compares digests, raises the feature level, begins an epoch |
 //! | `limit …`, `venues …`, `kind KIND`, `symbol …`, `account …`, `strategy …`, `twice`, `drop …` | changes the draft, as in `tests/trading.rs`; `limit` also applies it |
+//! | `limits …` | sets limits in the draft like `limit`, and does not apply it |
+//! | `clear` | applies an empty desk, with which the scripts of `cargo xtask risk` begin. Later configurations have the wall time |
+//! | `capacity N` | lowers the capacity of the key store |
 //! | `configure [tag=TAG]` | applies the draft as the configuration |
 //! | `multi`, then commands, then `exec` | runs the commands as a transaction |
 //! | `show`, `show changes\|counters\|open\|history\|keys\|ledgers\|switches` | prints the orders, or other records |
@@ -128,6 +131,9 @@ struct Script {
     by_key: BTreeMap<String, OrderId>,
     keys: u64,
     queue: Option<Vec<Action>>,
+    /// Capacity of the key store, if the script has lowered it. It is in no image.
+    key_capacity: Option<usize>,
+    is_cleared: bool,
 }
 
 impl Default for Script {
@@ -141,6 +147,8 @@ impl Default for Script {
             by_key: BTreeMap::new(),
             keys: 0,
             queue: None,
+            key_capacity: None,
+            is_cleared: false,
         };
         for action in [
             script.configuration("desk", None),
@@ -176,6 +184,18 @@ impl Runner for Script {
                 self.book.draft(what, &mut args)?;
                 String::new()
             }
+            "limits" => {
+                self.book.limit(&mut args)?;
+                String::new()
+            }
+            "clear" => {
+                self.clear();
+                String::new()
+            }
+            "capacity" => {
+                self.key_capacity = Some(next(&mut args)?.parse()?);
+                String::new()
+            }
             "show" => self.show(args.next_pos())?,
             _ => self.command(command, &mut args)?,
         };
@@ -195,7 +215,7 @@ impl Script {
         let mut action = self.action(&command.name, args)?;
         action.resolve_wall_clock(wall_ms);
         // The scripts of earlier levels begin their days themselves.
-        if self.state.level() >= domain::level::RISK_RULES {
+        if self.state.level() >= domain::level::RISK_RULES || self.is_cleared {
             action.resolve_signing_clock(wall_ms, &|_| None);
         }
         if let Some(queue) = &mut self.queue {
@@ -210,6 +230,10 @@ impl Script {
     fn apply(&mut self, action: Action) -> Outcome {
         self.at.index += 1;
         self.at.stamp = Some(Stamp { term: self.at.term, time: self.now });
+        if let Some(capacity) = self.key_capacity {
+            self.state.limit_tombstones_for_test(capacity);
+            self.twin.limit_tombstones_for_test(capacity);
+        }
         let outcome = self.state.apply(self.at, Command::harmless(action.clone()));
         assert_eq!(self.twin.apply(self.at, Command::harmless(action)), outcome);
         let image = self.state.image();
@@ -219,6 +243,17 @@ impl Script {
         assert_eq!(anew.next_end(), self.twin.next_end());
         self.state = anew;
         outcome
+    }
+
+    /// Removes all accounts, strategies and symbols.
+    fn clear(&mut self) {
+        let draft = &mut self.book.0.draft;
+        draft.accounts.clear();
+        draft.strategies.clear();
+        draft.venues[0].symbols.clear();
+
+        self.apply(self.configuration("desk", None));
+        self.is_cleared = true;
     }
 
     fn configuration(&self, tag: &str, expected: Option<Revision>) -> Action {

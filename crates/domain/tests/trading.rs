@@ -341,6 +341,7 @@ impl Script {
             it.on_difference =
                 OnDifference::ALL.into_iter().find(|it| it.as_str() == word).ok_or("no word")?;
         }
+        it.watch = args.take_key("watch").map(str::parse).transpose()?.unwrap_or(it.watch);
         it.lease = args.take_key("lease").map(lease_name).or(it.lease.take());
         it.window_ms = args.take_key("window_ms").map(number).transpose()?.unwrap_or(it.window_ms);
         Ok(())
