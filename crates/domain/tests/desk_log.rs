@@ -73,6 +73,7 @@ scripts! { Script, "tests/desk_log",
     crashing_bot
     daily_loss
     denied
+    exchange_overrules_bot
     exit_and_shared_position
     exit_and_years_of_fees
     exit_needs_no_price

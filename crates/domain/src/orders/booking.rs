@@ -3,13 +3,14 @@
 //! Both are functions of the order alone. `trading/exposure.rs` and `trading/execution.rs` take back the values from before each
 //! change and count those after it, so a fill that is found late replaces its booking. Nothing can fail here.
 
-use crate::Decimal;
 use crate::orders::evidence::Evidence;
+use crate::orders::fill::{Fill, FillKey};
 use crate::orders::fills::Fills;
 use crate::orders::intent::Side;
 use crate::orders::order::{Order, Sender};
 use crate::orders::status;
 use crate::trading::exposure::OrderExposure;
+use crate::{Decimal, FeatureLevel, level};
 
 /// Executed quantity that counts in positions and notionals although the order keeps no fill for it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,6 +61,20 @@ impl Order {
         [(side, excess), (side.opposite(), shortfall)]
             .into_iter()
             .find(|(_, quantity)| quantity.is_positive())
+    }
+
+    /// Returns a fill of the joined evidence with the values that count in the books.
+    ///
+    /// Where two reports differ, the joined fill has the lesser values. An untrusted bot could lower a cost or a fee by that, so
+    /// the venue's price and fee take their place.
+    pub(crate) fn as_counted(&self, key: &FillKey, joined: &Fill, level: FeatureLevel) -> Fill {
+        let prefers_venue = level >= level::RISK_RULES && self.is_sent_by(Sender::Bot);
+        let Some(confirmed) = self.venue.fills.get(key).filter(|_| prefers_venue) else {
+            return joined.clone();
+        };
+
+        let commission = confirmed.commission.as_ref().or(joined.commission.as_ref()).cloned();
+        Fill { price: confirmed.price, commission, ..*joined }
     }
 
     /// Returns the booking for fills that are beyond the limit of the order, or that an operator has given up on.

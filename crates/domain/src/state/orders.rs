@@ -289,8 +289,7 @@ impl State {
         self.exposures.add_order(&after);
 
         let held = self.observed_position(&after);
-        let wall_ms = self.wall_ms().unwrap_or_default();
-        self.trading.count_order(before.as_deref(), &after, trades, self.level, wall_ms);
+        self.trading.count_order(before.as_deref(), &after, trades, self.level);
         self.note_in_mass_cancels(&after);
         self.trading_touched.records = true;
 

@@ -3,34 +3,69 @@
 //! A price moves limits, so its reach follows the trust in its source: the exchange's counts for all its accounts, a trusted
 //! bot's for its own account, and an untrusted bot's for none. Below feature level 6 a trusted bot's counted like the exchange's.
 
+use std::borrow::Cow;
+
 use planted::Bug;
 
 use super::State;
-use crate::limits::{TRADE_AHEAD_MS_MAX, TRADE_MS_MIN};
+use crate::limits::{REPORTED_PRICE_BPS_MAX, TRADE_AHEAD_MS_MAX, TRADE_MS_MIN};
 use crate::orders::id::OrderId;
-use crate::orders::report::{Report, ReportSource, Weight};
+use crate::orders::order::Order;
+use crate::orders::report::{Fact, Report, ReportSource, Weight};
 use crate::trading::counters::LastTrade;
 use crate::trading::incident::IgnoredPrice;
 use crate::trading::{PositionKey, Trading};
 use crate::{Decimal, Symbol, VenueId, level};
 
 impl State {
+    /// Returns a report as it goes into its order: with the exchange's price in the place of a bot's that is too far from it.
+    ///
+    /// A slip of the decimal point would be a profit that lifts the loss limit, or a loss that stops the account. The order keeps
+    /// the corrected price, so that the fill is taken back at the price at which it was counted, whatever the market does.
+    pub(super) fn screen_prices<'a>(&mut self, order: &Order, report: &'a Report) -> Cow<'a, Report> {
+        if self.level < level::RISK_RULES || report.by != ReportSource::Bot || report.trades().is_empty() {
+            return Cow::Borrowed(report);
+        }
+
+        let (position, evidence) = (order.position_key(), order.evidence());
+        let mut trades = report.trades().to_vec();
+        for (key, fill) in &mut trades {
+            // A known fill was judged when it first came. The market may have moved since, and a repetition must change nothing.
+            let corrected = match order.hints.fills.get(key).or(evidence.fills.get(key)) {
+                Some(known) => known.price.bound(fill.price, REPORTED_PRICE_BPS_MAX).map(|_| known.price),
+                None => self.refute(order.id, &position, fill.price),
+            };
+            fill.price = corrected.unwrap_or(fill.price);
+        }
+        Cow::Owned(Report { fact: Fact::Trades(trades), ..report.clone() })
+    }
+
     /// Updates prices from the fills of a report, new or not, because the result must not depend on the order of reports.
-    pub(super) fn take_prices(&mut self, order: OrderId, report: &Report, weight: Weight, is_news: bool) {
-        let Some((_, last_fill)) = report.trades().last() else { return };
-        let position = self.orders.get(order).expect("the order was just reported").position_key();
+    /// `screened` is the same report after [`Self::screen_prices`].
+    pub(super) fn take_prices(
+        &mut self,
+        order: OrderId,
+        report: &Report,
+        screened: &Report,
+        weight: Weight,
+        is_news: bool,
+    ) {
+        let Some((last_key, last_fill)) = screened.trades().last() else { return };
+        let order = self.orders.get(order).expect("the order was just reported");
+        let (position, last_price) =
+            (order.position_key(), order.as_counted(last_key, last_fill, self.level).price);
         let has_rules = self.level >= level::RISK_RULES;
 
         if weight == Weight::Evidence {
             self.drop_future_trades(report);
         }
-        for (key, fill) in report.trades().iter().filter(|(_, fill)| !fill.is_bust) {
-            let is_bots = has_rules && report.by == ReportSource::Bot;
-            if is_bots && self.ignore_if_refuted(order, &position, fill.price) || weight == Weight::Hint {
+        for ((key, fill), (_, kept)) in report.trades().iter().zip(screened.trades()) {
+            if fill.is_bust || fill.price != kept.price || weight == Weight::Hint {
                 continue;
             }
 
             let trade = self.dated(LastTrade::of(key, fill), report, is_news);
+            let is_bots = has_rules && report.by == ReportSource::Bot;
             let Trading { counters, configuration, .. } = &mut self.trading;
             if is_bots && !planted::is_active(Bug::BotSetsAllPrices) {
                 counters.observe_reported(configuration, (&report.account, &report.symbol), trade);
@@ -47,7 +82,7 @@ impl State {
             return;
         };
         let fallback =
-            |key: &PositionKey| (is_news && (!has_rules || *key == position)).then_some(last_fill.price);
+            |key: &PositionKey| (is_news && (!has_rules || *key == position)).then_some(last_price);
         self.revalue(&venue, &report.symbol, fallback);
     }
 
@@ -65,14 +100,13 @@ impl State {
         }
     }
 
-    /// Returns whether the exchange's price refutes one that a bot has reported, and records the incident.
-    fn ignore_if_refuted(&mut self, order: OrderId, position: &PositionKey, reported: Decimal) -> bool {
-        let wall_ms = self.wall_ms().unwrap_or_default();
-        let Some(exchange) = self.trading.refuting_price(position, reported, wall_ms) else { return false };
+    /// Returns the exchange's price if it refutes one that a bot has reported, and records the incident.
+    fn refute(&mut self, order: OrderId, position: &PositionKey, reported: Decimal) -> Option<Decimal> {
+        let exchange = self.trading.refuting_price(position, reported, self.wall_ms().unwrap_or_default())?;
 
         let ignored = IgnoredPrice { order, reported, exchange, at: self.now };
         self.change_incidents(position.clone(), |incidents| incidents.ignored_price = Some(ignored));
-        true
+        Some(exchange)
     }
 
     /// Dates a bot's fill that has no time in milliseconds by its first arrival. Otherwise it would outlast all later fills, or

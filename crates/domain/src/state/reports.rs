@@ -34,8 +34,9 @@ impl State {
         }
 
         let (id, weight) = (order.id, report.weight(self.weight_of_bots(&order)));
-        let is_news = self.add_evidence(order, report);
-        self.take_prices(id, report, weight, is_news);
+        let screened = self.screen_prices(&order, report);
+        let is_news = self.add_evidence(order, &screened);
+        self.take_prices(id, report, &screened, weight, is_news);
         Ok(Answer::Order(Box::new(OrderAnswer::Reported { order: id })))
     }
 
@@ -118,7 +119,7 @@ impl State {
                         .filter(|it| self.tag == Some(it.tag) && self.level >= level::EXTERNAL_ORIGINS);
                 }
                 self.put_order_with(order, report.trades());
-                self.take_prices(id, report, Weight::Evidence, true);
+                self.take_prices(id, report, report, Weight::Evidence, true);
                 OrderAnswer::Reported { order: id }
             }
         }

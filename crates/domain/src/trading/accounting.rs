@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use crate::limits::FEE_ASSETS_MAX;
 use crate::orders::fill::{Fill, FillKey};
-use crate::orders::order::{Order, Sender};
+use crate::orders::order::Order;
 use crate::trading::command::Adjustment;
 use crate::trading::configuration::Configuration;
 use crate::trading::execution::{Execution, ExecutionChange};
@@ -28,24 +28,11 @@ impl Trading {
         after: &Order,
         trades: &[(FillKey, Fill)],
         level: FeatureLevel,
-        wall_ms: i64,
     ) {
-        let is_bots_word =
-            level >= level::RISK_RULES && (after.is_sent_by(Sender::Bot) || !after.hints.fills.is_empty());
-
-        for reported in ExecutionChange::between(before, after, trades) {
-            // A slip of the decimal point would be a profit that lifts the loss limit, or a loss that stops the account.
-            let mut change = reported.clone();
-            if is_bots_word
-                && let Some(price) =
-                    self.refuting_price(&change.execution.key, change.execution.price, wall_ms)
-            {
-                change.execution.price = price;
-            }
-
+        for change in ExecutionChange::between(before, after, trades, level) {
             if level >= level::POSITIONS {
                 self.count_profit(&change, level);
-                self.count_balances(&reported);
+                self.count_balances(&change);
             }
             self.counters.count(&self.configuration, &change);
         }

@@ -14,7 +14,7 @@ use crate::orders::order::Order;
 use crate::trading::scope::PositionKey;
 use crate::trading::total::Total;
 use crate::trading::venue::Instrument;
-use crate::{Asset, Decimal};
+use crate::{Asset, Decimal, FeatureLevel};
 
 /// Fill of an order, or quantity that is booked without one.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -45,8 +45,14 @@ impl Execution {
 impl ExecutionChange {
     /// Returns the difference between two versions of an order: new fills, fills that others have replaced, and its booking.
     /// `trades` were reported in between. Nothing counts while the side of the order is unknown.
-    pub(crate) fn between(before: Option<&Order>, after: &Order, trades: &[(FillKey, Fill)]) -> Vec<Self> {
-        let (old, new) = (before.map(Executions::of).unwrap_or_default(), Executions::of(after));
+    pub(crate) fn between(
+        before: Option<&Order>,
+        after: &Order,
+        trades: &[(FillKey, Fill)],
+        level: FeatureLevel,
+    ) -> Vec<Self> {
+        let old = before.map(|before| Executions::of(before, level)).unwrap_or_default();
+        let new = Executions::of(after, level);
         let keys = old.changed_keys(&new, trades);
         let mut changes = old.but_for(&new, &keys);
         changes.iter_mut().for_each(|change| change.is_undone = true);
@@ -98,12 +104,24 @@ struct Executions<'a> {
     order: Option<(&'a Order, Side)>,
     fills: Fills,
     booking: Option<Booking>,
+    level: FeatureLevel,
 }
 
 impl<'a> Executions<'a> {
-    fn of(order: &'a Order) -> Self {
+    fn of(order: &'a Order, level: FeatureLevel) -> Self {
         let Some(side) = order.side() else { return Self::default() };
-        Self { order: Some((order, side)), fills: order.evidence().fills.clone(), booking: order.booking() }
+        Self {
+            order: Some((order, side)),
+            fills: order.evidence().fills.clone(),
+            booking: order.booking(),
+            level,
+        }
+    }
+
+    /// Returns a fill with the values that count.
+    fn get(&self, key: &FillKey) -> Option<Fill> {
+        let (order, _) = self.order?;
+        Some(order.as_counted(key, self.fills.get(key)?, self.level))
     }
 
     /// Returns the keys of the fills that may count differently after `trades` were added.
@@ -127,9 +145,9 @@ impl<'a> Executions<'a> {
         };
         let has_turned = self.side() != other.side();
         let differing =
-            |key| self.fills.get(key).filter(|fill| has_turned || other.fills.get(key) != Some(fill));
+            |key| self.get(key).filter(|fill| has_turned || other.get(key).as_ref() != Some(fill));
         let fills = keys.iter().copied().filter_map(differing);
-        let fills = fills.map(|it| change(it.quantity, it.price, it.commission.clone(), it.is_bust));
+        let fills = fills.map(|fill| change(fill.quantity, fill.price, fill.commission, fill.is_bust));
         let booking = self.booking.filter(|_| has_turned || self.booking != other.booking);
         let booked =
             booking.map(|it| change(it.quantity.absolute(), it.price, None, !it.quantity.is_positive()));
