@@ -104,6 +104,7 @@ scripts! { Script, "tests/desk_log",
     restored
     sale_by_hand
     stop_is_moved
+    stop_is_moved_again
     stop_with_fills_is_not_moved
     stranded
     stray_reports

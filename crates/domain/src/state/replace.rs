@@ -108,8 +108,9 @@ impl State {
             && old.side() == Some(intent.side)
             && old.filled_quantity().is_zero();
 
-        let exposure = old.exposure().filter(|_| is_possible)?;
-        Some(Overlap::Greater { quantity: exposure.remaining.into(), notional: exposure.notional() })
+        // An earlier order of the chain counts until its cancel is reported, and may be greater than this one.
+        let (quantity, notional) = self.exposures.with_chain(old).filter(|_| is_possible)?;
+        Some(Overlap::Greater { quantity, notional })
     }
 
     /// Takes back the cancel of an order whose conditional replacement was never placed. If the venue has canceled the order all

@@ -166,6 +166,18 @@ impl Exposures {
         self.unauthorized.get(key).copied().unwrap_or_default()
     }
 
+    /// Returns the quantity and the notional with which an order counts together with the other orders of its chain.
+    pub(crate) fn with_chain(&self, order: &Order) -> Option<(Total, Total)> {
+        let exposure = order.exposure()?;
+        let Some(chain) = order.chain else { return Some((exposure.remaining.into(), exposure.notional())) };
+
+        let notional = exposure
+            .valuation
+            .map(|valuation| self.chain_notionals.of(&(chain.first, valuation.quote.clone())));
+        let quantity = self.alternatives.of(&(exposure.key, exposure.side, Alternatives::Chain(chain.first)));
+        Some((quantity, notional.unwrap_or_default()))
+    }
+
     /// Returns the keys of all positions with open orders.
     pub fn positions(&self) -> impl Iterator<Item = &PositionKey> {
         self.own.keys()
@@ -214,6 +226,10 @@ impl<K> Default for Greatest<K> {
 }
 
 impl<K: Ord> Greatest<K> {
+    fn of(&self, group: &K) -> Total {
+        self.0.get(group).and_then(|amounts| amounts.values().copied().max()).unwrap_or_default()
+    }
+
     /// Adds or removes the amount of an order. Returns by how much the greatest amount of its group has risen or fallen.
     fn change(&mut self, group: K, order: OrderId, amount: Total, change: Change) -> Total {
         let mut amounts = self.0.remove(&group).unwrap_or_default();

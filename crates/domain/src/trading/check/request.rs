@@ -39,7 +39,7 @@ pub enum Overlap {
     /// Both can be filled, so both count.
     Both,
     /// The exchange places the new order only if the old one has no fills, so the greater one counts. The fields are those of
-    /// the old order.
+    /// the greatest open order in the chain of the old one.
     Greater { quantity: Total, notional: Total },
 }
 
