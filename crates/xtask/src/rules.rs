@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::run::{cargo, output};
 
 /// Each crate with the workspace crates that it may use. Crates of the same level never use each other.
-const OURS: [(&str, &[&str]); 28] = [
+const OURS: [(&str, &[&str]); 29] = [
     // Below all others; it leaves nothing in the product.
     ("planted", &[]),
     ("domain", &["planted"]),
@@ -94,6 +94,7 @@ const OURS: [(&str, &[&str]); 28] = [
             "planted",
         ],
     ),
+    ("risk-checker", &["domain", "planted"]),
     ("xtask", &["planted"]),
     // The test harness is a client: it knows only what clients see.
     ("tests", &["tls", "wire"]),

@@ -1,0 +1,170 @@
+//! Bots, and the trader at the exchange: they enter, exit, protect and cancel, crash, and report what never happened.
+
+use super::Actors;
+use crate::model::Model;
+use crate::model::orders::Order;
+use crate::step::{Canceler, Event, Fact, FeeAsset, Pricing, Report, Request, Source, Trade};
+use crate::terms::{Account, Amount, DAY_MS, LOT, Lease, ONE, Place, Side, Strategy, Symbol};
+
+/// Time to live of the lease of a healthy bot. It stands for all its renewals.
+pub(super) const HEALTHY_TTL_MS: i64 = 10_000 * DAY_MS;
+
+/// Number of open orders from which bots rather cancel than place. It keeps the probes of a step cheap.
+const OPEN_ORDERS_MAX: usize = 10;
+
+impl Actors {
+    pub(super) fn trade(&mut self, model: &Model) -> Option<Event> {
+        let place = self.choose_place(model);
+        let is_crowded = model.orders.open().count() >= OPEN_ORDERS_MAX;
+
+        let mut request = match self.dice.between(0, 99) {
+            choice if choice < 10 || is_crowded && choice < 70 => {
+                let order = self.dice.among(open_orders(model))?;
+                return Some(Event::Cancel(order.label, Canceler::Bot));
+            }
+            0..42 => self.entry(place),
+            42..75 => self.exit(model, place)?,
+            _ => self.replacement(model)?,
+        };
+        request.is_fenced = self.temper.has_crashes && self.dice.percent(3);
+        Some(Event::Submit(request))
+    }
+
+    /// Sends the next order of a runaway bot.
+    pub(super) fn flood(&mut self, model: &Model) -> Option<Event> {
+        let place = self.temper.favourite;
+        let request = Request::market(self.new_label(), place, Side::Buy, LOT);
+
+        // The exchange throttles the bot, so few of its orders stay open.
+        let unsent =
+            model.orders.open().find(|order| order.place == place && self.exchange.is_unsent(order.label));
+        if let Some(order) = unsent {
+            self.reject_unsent(order.label);
+        }
+        Some(Event::Submit(request))
+    }
+
+    pub(super) fn tend_lease(&mut self, model: &Model) -> Option<Event> {
+        let lease = self.dice.pick(&Lease::ALL);
+        let has_crashes = self.temper.has_crashes;
+
+        if model.leases.grant(lease).is_some() {
+            let is_failure = self.has_risk_rules && self.dice.percent(70);
+            return (has_crashes && self.dice.percent(35)).then_some(Event::Release { lease, is_failure });
+        }
+        let ttl_ms =
+            self.dice.maybe(if has_crashes { 45 } else { 0 }, &[300, 900, 3_000]).unwrap_or(HEALTHY_TTL_MS);
+        Some(Event::Acquire { lease, ttl_ms })
+    }
+
+    /// Reports on an order that the bot has mixed up with another, or a fill that never happened.
+    pub(super) fn report_wrongly(&mut self, model: &Model) -> Option<Event> {
+        if !self.dice.percent(4 * self.temper.wrong_reports) {
+            return None;
+        }
+        let order = self.dice.among(open_orders(model).filter(|order| order.is_shown))?;
+
+        let quantity = self.dice.pick(&[order.quantity, 3 * order.quantity, ONE / 10]);
+        let price = self.exchange.price(order.place.symbol);
+        let overfill =
+            Fact::Trade(Trade { at_ms: self.now_ms, quantity, price, fee: 0, fee_asset: FeeAsset::Quote });
+
+        // A trusted bot that says that an order is closed is believed, so the mistake would not be the cluster's.
+        let can_close = order.place.account != Account::Trusted && self.dice.percent(50);
+        let fact = if can_close {
+            self.dice.pick(&[Fact::Canceled { filled: 0 }, Fact::Rejected])
+        } else {
+            overfill
+        };
+        Some(Event::Report(Report {
+            order: order.label,
+            source: Source::Bot,
+            fact,
+            has_wrong_symbol: self.dice.percent(15),
+        }))
+    }
+
+    pub(super) fn trade_by_hand(&mut self, model: &Model) -> Option<Event> {
+        let place = Place { account: Account::Main, ..self.choose_place(model).by_hand() };
+        let quantity = self.quantity();
+
+        Some(match self.dice.between(0, 9) {
+            0..2 => Event::Transfer(place.symbol, self.dice.pick(&[-3, -1, 2]) * quantity),
+            2..4 => Event::ByHand(Request::market(self.new_label(), place, Side::Buy, quantity)),
+            _ => Event::ByHand(Request::market(self.new_label(), place, Side::Sell, quantity)),
+        })
+    }
+
+    pub(super) fn choose_place(&mut self, model: &Model) -> Place {
+        let mut place = self.temper.favourite;
+        if self.dice.percent(30) {
+            place.account = self.dice.pick(&self.temper.accounts);
+        }
+        if self.dice.percent(10) {
+            place.symbol = self.dice.pick(&Symbol::TRADED);
+        }
+        if self.dice.percent(25) || model.desk.mandate(place).is_none() && self.dice.percent(80) {
+            let strategy = self.dice.among(model.desk.strategies.keys().copied());
+            place.strategy = Some(strategy.unwrap_or(Strategy::Trend));
+        }
+        place
+    }
+
+    pub(super) fn quantity(&mut self) -> Amount {
+        self.dice.pick(&[ONE / 10, ONE / 2, ONE / 2, ONE, ONE, 2 * ONE, 777 * LOT])
+    }
+
+    fn entry(&mut self, place: Place) -> Request {
+        let side = if self.dice.percent(75) { Side::Buy } else { Side::Sell };
+        let quantity = self.quantity() * if self.dice.percent(self.temper.turnover) { 100 } else { 1 };
+        let pricing = self.pricing(place, 10);
+        Request { pricing, ..Request::market(self.new_label(), place, side, quantity) }
+    }
+
+    fn exit(&mut self, model: &Model, place: Place) -> Option<Request> {
+        let position = model.books.position(place);
+        let side = Side::closing(position);
+        let room = model.room_for_exit(place, side);
+
+        let quantity = self.dice.pick(&[room, room, room, room / 2, room + LOT, position.abs()]) / LOT * LOT;
+        let (pricing, reduce_only) = (self.pricing(place, 55), self.dice.percent(40));
+        (quantity > 0).then(|| Request {
+            pricing,
+            reduce_only,
+            ..Request::market(self.new_label(), place, side, quantity)
+        })
+    }
+
+    fn replacement(&mut self, model: &Model) -> Option<Request> {
+        let prefers_stops = self.dice.percent(70);
+        let old = self.dice.among(open_orders(model).filter(|order| order.is_stop || !prefers_stops))?;
+
+        let side = if self.dice.percent(4) { old.side.opposite() } else { old.side };
+        let most = old.remaining() + model.room_for_exit(old.place, side);
+        let whole = model.books.position(old.place).abs();
+        let quantity =
+            self.dice.pick(&[old.remaining(), old.remaining(), old.remaining() / 2, most, most + LOT, whole]);
+
+        let new = Request::market(self.new_label(), old.place, side, (quantity / LOT * LOT).max(LOT));
+        Some(Request {
+            pricing: self.pricing(old.place, 70),
+            reduce_only: self.dice.percent(60),
+            replaces: Some(old.label),
+            ..new
+        })
+    }
+
+    /// Returns a stop with a probability in percent, and else a market or a limit order.
+    fn pricing(&mut self, place: Place, stops: i64) -> Pricing {
+        let price = self.exchange.price(place.symbol) * self.dice.between(92, 108) / 100;
+        if self.dice.percent(stops) {
+            Pricing::Stop(price)
+        } else {
+            self.dice.pick(&[Pricing::Market, Pricing::Limit(price)])
+        }
+    }
+}
+
+pub(super) fn open_orders(model: &Model) -> impl Iterator<Item = &Order> {
+    model.orders.open().filter(|order| order.place.strategy.is_some())
+}

@@ -1,0 +1,238 @@
+//! Exchange and market: places, fills and cancels orders, and queues the reports about them.
+//!
+//! The exchange itself makes no mistakes. Its reports come late, twice and out of order, and bots garble theirs.
+
+use std::collections::{BTreeMap, VecDeque};
+
+use super::Actors;
+use crate::cluster::Cluster;
+use crate::step::{Event, Fact, FeeAsset, Pricing, Report, Request, Source, Trade};
+use crate::terms::{Account, Amount, LOT, Label, Place, Price, Side, Symbol};
+
+/// Range of the prices. It keeps notionals near the limits, and all products within 64 bits.
+const PRICE_MIN: Price = 20;
+const PRICE_MAX: Price = 400;
+
+pub(super) struct Exchange {
+    prices: [Price; 3],
+    /// Requests on their way to the exchange.
+    requests: VecDeque<Message>,
+    resting: BTreeMap<Label, Resting>,
+    /// Reports on their way to the log.
+    reports: VecDeque<Report>,
+}
+
+#[derive(Clone, Copy)]
+enum Message {
+    Order { request: Request, is_conditional: bool },
+    Cancel(Label),
+}
+
+#[derive(Clone, Copy)]
+struct Resting {
+    request: Request,
+    filled: Amount,
+}
+
+impl Exchange {
+    pub(super) fn new() -> Self {
+        Self {
+            prices: [100; 3],
+            requests: VecDeque::new(),
+            resting: BTreeMap::new(),
+            reports: VecDeque::new(),
+        }
+    }
+
+    pub(super) fn price(&self, symbol: Symbol) -> Price {
+        self.prices[symbol as usize]
+    }
+
+    pub(super) fn has_requests(&self) -> bool {
+        !self.requests.is_empty()
+    }
+
+    pub(super) fn has_reports(&self) -> bool {
+        !self.reports.is_empty()
+    }
+
+    pub(super) fn is_unsent(&self, label: Label) -> bool {
+        self.requests.iter().any(|message| message.places(label))
+    }
+
+    pub(super) fn expect(&mut self, request: Request, is_conditional: bool) {
+        self.requests.push_back(Message::Order { request, is_conditional });
+    }
+
+    pub(super) fn expect_cancel(&mut self, label: Label) {
+        self.requests.push_back(Message::Cancel(label));
+    }
+}
+
+impl Message {
+    fn places(&self, label: Label) -> bool {
+        matches!(self, Self::Order { request, .. } if request.label == label)
+    }
+}
+
+impl Actors {
+    /// Sends the oldest request. The leader asks the gate first.
+    pub(super) fn send_request(&mut self, cluster: &Cluster) {
+        let (request, is_conditional) = match self.exchange.requests.pop_front() {
+            Some(Message::Order { request, is_conditional }) => (request, is_conditional),
+            Some(Message::Cancel(label)) => return self.cancel_at_exchange(label),
+            None => return,
+        };
+        let Request { label, place, replaces, .. } = request;
+        let is_clusters = place.account == Account::Main && place.strategy.is_some();
+
+        if is_clusters && (!cluster.gate(label).is_empty() || self.dice.percent(3)) {
+            replaces.filter(|_| !is_conditional).into_iter().for_each(|old| self.cancel_at_exchange(old));
+            return self.announce(label, place, Fact::NotSent);
+        }
+
+        if let Some(old) = replaces {
+            let can_cancel =
+                self.exchange.resting.get(&old).is_some_and(|old| !is_conditional || old.filled == 0);
+            if !can_cancel {
+                return self.announce(label, place, Fact::Rejected);
+            }
+            self.cancel_at_exchange(old);
+        }
+
+        self.exchange.resting.insert(label, Resting { request, filled: 0 });
+        if request.pricing == Pricing::Market && self.dice.percent(80) {
+            self.fill(label);
+        } else {
+            self.announce(label, place, Fact::Acknowledged);
+        }
+    }
+
+    /// Rejects a plain order that is on its way, and reports that at once.
+    pub(super) fn reject_unsent(&mut self, label: Label) {
+        let is_plain = |message: &Message| matches!(message, Message::Order { request, .. } if request.replaces.is_none());
+        let Some(index) =
+            self.exchange.requests.iter().position(|message| message.places(label) && is_plain(message))
+        else {
+            return;
+        };
+        self.exchange.requests.remove(index);
+
+        let source =
+            if self.temper.favourite.account == Account::Trusted { Source::Bot } else { Source::Exchange };
+        self.agenda.push_back(Event::Report(Report {
+            order: label,
+            source,
+            fact: Fact::Rejected,
+            has_wrong_symbol: false,
+        }));
+    }
+
+    /// Fills a resting order. Stops are triggered less often than other orders are matched.
+    pub(super) fn match_order(&mut self) -> Option<Event> {
+        let resting = self.dice.among(self.exchange.resting.values())?;
+        if !matches!(resting.request.pricing, Pricing::Stop(_)) || self.dice.percent(20) {
+            self.fill(resting.request.label);
+        }
+        None
+    }
+
+    pub(super) fn move_market(&mut self) -> Option<Event> {
+        let symbol = self.dice.pick(&[
+            self.temper.favourite.symbol,
+            self.temper.favourite.symbol,
+            Symbol::Btc,
+            Symbol::Eth,
+            Symbol::Bnb,
+        ]);
+        let leap = self.dice.maybe(if self.temper.has_wild_market { 15 } else { 0 }, &[40, 220]);
+        let percent = leap.unwrap_or_else(|| self.dice.between(93, 108));
+
+        let price = &mut self.exchange.prices[symbol as usize];
+        *price = (*price * percent / 100).clamp(PRICE_MIN, PRICE_MAX);
+        (self.temper.has_prices && self.dice.percent(80)).then_some(Event::Price(symbol, *price))
+    }
+
+    pub(super) fn deliver_report(&mut self) -> Option<Event> {
+        let reports = &mut self.exchange.reports;
+        let index = if self.dice.percent(self.temper.delays) { self.dice.index(reports.len()) } else { 0 };
+        let report = reports.remove(index)?;
+        if self.dice.percent(self.temper.delays / 4) {
+            reports.push_back(report);
+        }
+        Some(Event::Report(report))
+    }
+
+    fn cancel_at_exchange(&mut self, label: Label) {
+        if let Some(Resting { request, filled }) = self.exchange.resting.remove(&label) {
+            self.announce(label, request.place, Fact::Canceled { filled });
+        }
+    }
+
+    fn fill(&mut self, label: Label) {
+        let Resting { request, filled } = self.exchange.resting[&label];
+        let rest = request.quantity - filled;
+        let quantity = if self.dice.percent(70) { rest } else { (rest / 3 / LOT * LOT).max(LOT) };
+        let price = self.exchange.price(request.place.symbol) + self.dice.between(-1, 1);
+
+        // An exchange takes a fee in the base asset only from a purchase.
+        let fee_asset = match self.dice.pick(&self.temper.fee_assets) {
+            FeeAsset::Base if request.side == Side::Sell => FeeAsset::Quote,
+            asset => asset,
+        };
+        let fee =
+            quantity * self.temper.fee_bps / 10_000 * if fee_asset == FeeAsset::Quote { price } else { 1 };
+        self.announce(
+            label,
+            request.place,
+            Fact::Trade(Trade { at_ms: self.now_ms, quantity, price, fee, fee_asset }),
+        );
+
+        if quantity < rest {
+            self.exchange.resting.insert(label, Resting { request, filled: filled + quantity });
+        } else {
+            self.exchange.resting.remove(&label);
+            if self.dice.percent(30) {
+                self.announce(label, request.place, Fact::Filled);
+            }
+        }
+    }
+
+    /// Queues the reports of a fact, from each source that follows the account.
+    fn announce(&mut self, order: Label, place: Place, fact: Fact) {
+        let is_reported_by_bot = match place.account {
+            Account::Main => false,
+            Account::Trusted => true,
+            Account::Untrusted => matches!(fact, Fact::Trade(_)) || self.dice.percent(30),
+        };
+        if is_reported_by_bot {
+            let fact = self.garbled(fact);
+            self.exchange.reports.push_back(Report {
+                order,
+                source: Source::Bot,
+                fact,
+                has_wrong_symbol: false,
+            });
+        }
+        if place.account != Account::Trusted {
+            self.exchange.reports.push_back(Report {
+                order,
+                source: Source::Exchange,
+                fact,
+                has_wrong_symbol: false,
+            });
+        }
+    }
+
+    /// Returns a fact as a bot reports it: perhaps with a wrong price, or with its fee in the wrong asset.
+    fn garbled(&mut self, fact: Fact) -> Fact {
+        let Fact::Trade(mut trade) = fact else { return fact };
+        if self.dice.percent(self.temper.wrong_reports) {
+            match self.dice.between(0, 3) {
+                0 => trade.fee_asset = FeeAsset::Base,
+                _ => trade.price = trade.price * self.dice.pick(&[10, 80, 130, 1_000]) / 100,
+            }
+        }
+        Fact::Trade(trade)
+    }
+}

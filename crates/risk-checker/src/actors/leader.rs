@@ -1,0 +1,35 @@
+//! Leader: cancels for kill switches and lost leases, and opens the gateway account. Its sending is in `exchange.rs`.
+
+use super::Actors;
+use super::bots::open_orders;
+use crate::cluster::Cluster;
+use crate::model::Model;
+use crate::model::orders::Order;
+use crate::step::{Canceler, Event};
+use crate::terms::{Account, ONE};
+
+impl Actors {
+    pub(super) fn lead(&mut self, model: &Model, cluster: &Cluster) -> Option<Event> {
+        if model.desk.accounts.contains(&Account::Main) {
+            if !model.switches.is_reconciled {
+                return Some(Event::Reconcile);
+            }
+            if model.books.balances.is_none() && self.temper.has_trader {
+                return Some(Event::Opening(self.dice.pick(&[0, ONE, 10 * ONE])));
+            }
+        }
+
+        // A leader with an old view proposes cancels that are no longer due.
+        let has_old_view = self.dice.percent(5);
+        let state = &cluster.state;
+        let is_due = |order: &&Order| {
+            let row = cluster.order(order.label);
+            has_old_view || row.is_some_and(|row| state.is_in_mass_cancel(row) || state.is_abandoned(row))
+        };
+        let orders =
+            open_orders(model).filter(|order| order.place.account == Account::Main && !order.has_firm_cancel);
+        let order = self.dice.among(orders.filter(is_due))?;
+
+        Some(Event::Cancel(order.label, Canceler::Cluster))
+    }
+}

@@ -1,0 +1,128 @@
+//! Actors of a run: [`bots`], the [`operator`], the [`leader`] and the [`exchange`], with the market and the clock.
+//!
+//! They make up the steps from a seed, and judge nothing. They may look at the model and at the state machine, as people look at
+//! their screens.
+
+mod bots;
+mod dice;
+mod exchange;
+mod leader;
+mod operator;
+mod temper;
+
+use std::collections::VecDeque;
+
+use crate::cluster::Cluster;
+use crate::model::Model;
+use crate::step::{Event, Step};
+use crate::terms::{DAY_MS, Label, Lease, MINUTE_MS};
+
+use dice::Dice;
+use exchange::Exchange;
+use temper::Temper;
+
+pub(crate) struct Actors {
+    dice: Dice,
+    temper: Temper,
+    /// Whether the commands and fields of feature level 6 may be used.
+    has_risk_rules: bool,
+    now_ms: i64,
+    labels: Label,
+    exchange: Exchange,
+    /// Events that follow at once, such as the second command of a remedy.
+    agenda: VecDeque<Event>,
+}
+
+impl Actors {
+    pub(crate) fn new(seed: u64, has_risk_rules: bool) -> Self {
+        let mut dice = Dice(seed);
+        let temper = Temper::new(&mut dice);
+        let exchange = Exchange::new();
+        let mut actors =
+            Self { dice, temper, has_risk_rules, now_ms: 0, labels: 0, exchange, agenda: VecDeque::new() };
+        actors.open_desk();
+        actors
+    }
+
+    pub(crate) fn next_step(&mut self, model: &Model, cluster: &Cluster) -> Step {
+        loop {
+            // Every action has a time of its own, so that prices and trades have one order.
+            self.now_ms += self.dice.between(1, 150);
+
+            // The leader logs an entry when a lease expires.
+            let expiries = Lease::ALL.into_iter().filter_map(|lease| model.leases.grant(lease));
+            if let Some(at_ms) =
+                expiries.map(|grant| grant.until_ms).min().filter(|at_ms| *at_ms < self.now_ms)
+            {
+                return Step { at_ms, event: Event::Tick };
+            }
+
+            if let Some(event) = self.agenda.pop_front().or_else(|| self.act(model, cluster)) {
+                return Step { at_ms: self.now_ms, event };
+            }
+        }
+    }
+
+    /// Passes the requests that the cluster has authorised on towards the exchange.
+    pub(crate) fn observe(&mut self, event: &Event, model: &Model) {
+        match *event {
+            Event::Submit(request) | Event::ByHand(request) => {
+                if let Some(order) = model.orders.get(request.label) {
+                    self.exchange.expect(request, order.conditional_on.is_some());
+                }
+            }
+            Event::Cancel(label, _) if model.orders.get(label).is_some_and(|order| order.has_firm_cancel) => {
+                self.exchange.expect_cancel(label);
+            }
+            _ => {}
+        }
+    }
+
+    /// Lets one actor act. Returns `None` if nothing reaches the log by that.
+    fn act(&mut self, model: &Model, cluster: &Cluster) -> Option<Event> {
+        if self.temper.has_flood && self.dice.percent(45) {
+            return self.flood(model);
+        }
+        if self.exchange.has_reports() && !self.dice.percent(self.temper.delays) {
+            return self.deliver_report();
+        }
+        if self.exchange.has_requests() && self.dice.percent(60) {
+            self.send_request(cluster);
+            return None;
+        }
+
+        match self.dice.between(0, 99) {
+            0..32 => self.trade(model),
+            32..54 => self.match_order(),
+            54..63 => self.move_market(),
+            63..70 => self.lead(model, cluster),
+            70..76 => self.tend_lease(model),
+            76..82 => self.remedy(model),
+            82..85 => self.report_wrongly(model),
+            85..88 if self.temper.has_trader => self.trade_by_hand(model),
+            88..92 if self.temper.has_switches => self.switch(model),
+            92..95 if self.temper.has_desk_changes => self.change_desk(model),
+            95..98 => self.pass_time(),
+            _ => None,
+        }
+    }
+
+    fn pass_time(&mut self) -> Option<Event> {
+        self.now_ms += self.dice.pick(&[1_000, 3_000, 6_000, 11 * MINUTE_MS]);
+        if !self.temper.has_calendar {
+            return Some(Event::Tick);
+        }
+
+        // Reports are late by minutes, not by days.
+        if !self.exchange.has_reports() {
+            self.now_ms += self.dice.maybe(40, &[DAY_MS / 4, DAY_MS / 2, DAY_MS, 200 * DAY_MS]).unwrap_or(0);
+        }
+        let clock_ahead_days = self.dice.maybe(6, &[1, 365]).unwrap_or(0);
+        Some(if self.dice.percent(75) { Event::RollDay { clock_ahead_days } } else { Event::Tick })
+    }
+
+    fn new_label(&mut self) -> Label {
+        self.labels += 1;
+        self.labels
+    }
+}

@@ -1,0 +1,70 @@
+//! Temper of a seed: which actors take part, and which mistakes they make.
+//!
+//! Each seed leaves most of them out (swarm testing). With everything at once, kill switches and refusals would keep every run
+//! from the states that take many steps to reach.
+
+use super::dice::Dice;
+use crate::step::FeeAsset;
+use crate::terms::{Account, Place, Strategy, Symbol};
+
+pub(super) struct Temper {
+    pub(super) accounts: Vec<Account>,
+    /// Position that most orders are about.
+    pub(super) favourite: Place,
+    pub(super) fee_assets: Vec<FeeAsset>,
+    pub(super) fee_bps: i64,
+
+    // Probabilities in percent.
+    /// A table of limits is set.
+    pub(super) limits: i64,
+    /// The next report stays in its queue, or comes out of order.
+    pub(super) delays: i64,
+    /// A bot's report is wrong.
+    pub(super) wrong_reports: i64,
+    /// A bot trades a hundred times its usual quantity, which stands for years of turnover.
+    pub(super) turnover: i64,
+
+    pub(super) has_prices: bool,
+    pub(super) has_wild_market: bool,
+    pub(super) has_trader: bool,
+    pub(super) has_crashes: bool,
+    pub(super) has_switches: bool,
+    pub(super) has_desk_changes: bool,
+    pub(super) has_calendar: bool,
+    /// Whether a runaway bot fills the key store.
+    pub(super) has_flood: bool,
+}
+
+impl Temper {
+    pub(super) fn new(dice: &mut Dice) -> Self {
+        let account = dice.pick(&[Account::Main, Account::Main, Account::Trusted, Account::Untrusted]);
+        let strategy = Some(dice.pick(&[Strategy::Trend, Strategy::Maker]));
+        let has_flood = dice.percent(4);
+
+        let mut fee_assets =
+            vec![dice.pick(&[FeeAsset::Base, FeeAsset::Base, FeeAsset::Quote, FeeAsset::Bnb])];
+        fee_assets.extend(dice.maybe(40, &[FeeAsset::Base, FeeAsset::Bnb]));
+
+        Self {
+            accounts: Account::ALL
+                .into_iter()
+                .filter(|other| *other == account || dice.percent(45))
+                .collect(),
+            favourite: Place { account, symbol: dice.pick(&Symbol::TRADED), strategy },
+            fee_assets,
+            fee_bps: dice.pick(&[10, 10, 100]),
+            limits: if has_flood { 0 } else { dice.pick(&[15, 35, 60]) },
+            delays: dice.pick(&[0, 15, 50]),
+            wrong_reports: dice.pick(&[0, 0, 5, 20]),
+            turnover: dice.pick(&[0, 0, 10]),
+            has_prices: dice.percent(85),
+            has_wild_market: dice.percent(25),
+            has_trader: dice.percent(40) && !has_flood,
+            has_crashes: dice.percent(40),
+            has_switches: dice.percent(50) && !has_flood,
+            has_desk_changes: dice.percent(40),
+            has_calendar: dice.percent(45),
+            has_flood,
+        }
+    }
+}

@@ -1,0 +1,338 @@
+//! State machine under test, and the translation of the checker's events into its commands.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use domain::orders::command::{Authority, Cancel, OrderAction, OrderAnswer, Replace, Submit};
+use domain::orders::fill::Commission;
+use domain::orders::order::Sender;
+use domain::orders::report::{OrderName, Rejection, ReportSource, Terms, VenueStatus};
+use domain::orders::table::Row;
+use domain::orders::{self, Fill, FillKey, Intent, OrderId, OrderType, Reason, Tag, TimeInForce};
+use domain::trading::account::AccountMode;
+use domain::trading::balance::{BalanceEntry, Transfer};
+use domain::trading::command::{Adjustment, TradingAction};
+use domain::trading::{CheckContext, Closure, Day, MarketPrice, Unassigned};
+use domain::{
+    Action, Answer, Audit, Cause, Command, FeatureLevel, LogTime, NodeId, Position, Stamp, State, Tenure,
+    Token,
+};
+
+use crate::model::Model;
+use crate::names::{NAMES, decimal, draft, parsed, price, side, total};
+use crate::step::{Canceler, Event, Fact, Pricing, Report, Request, Source};
+use crate::terms::{Account, DAY_MS, Label, Lease, Place, START_MS, Symbol};
+
+/// Term of every entry: a run has one leader.
+const TERM: u64 = 1;
+
+/// Token of a fenced bot. It is older than any grant of a run.
+pub(crate) const FENCED_TOKEN: u64 = 1;
+
+#[derive(Clone)]
+pub(crate) struct Cluster {
+    pub(crate) state: State,
+    pub(crate) at: Position,
+    ids: BTreeMap<Label, OrderId>,
+}
+
+impl Cluster {
+    pub(crate) fn new(level: FeatureLevel) -> Self {
+        let at = Position { index: 0, offset: 0, term: TERM, stamp: None };
+        let mut cluster = Self { state: State::default(), at, ids: BTreeMap::new() };
+
+        let tenure = Tenure {
+            term: TERM,
+            node: NodeId(1),
+            from: None,
+            cause: Cause::Start,
+            detected_ms: 0,
+            elected_ms: 0,
+            applied_ms: 0,
+            reconciled_ms: 0,
+            active_ms: 0,
+            wall_ms: START_MS,
+        };
+        cluster.apply(0, Action::RaiseLevel { level, audit: audit(START_MS) });
+        cluster.apply(0, Action::RecordTenure(Box::new(tenure)));
+        cluster
+    }
+
+    /// Applies an event at the model's time. The model must not have followed the event yet.
+    pub(crate) fn perform(&mut self, event: &Event, model: &Model) -> Answer {
+        if let Event::LimitKeys(capacity) = event {
+            self.state.limit_tombstones_for_test(*capacity);
+        }
+        let mut action = self.action(event, model);
+        action.resolve_wall_clock(model.wall_ms());
+        let answer = self.apply(model.now_ms, action);
+
+        if let (Event::Submit(request) | Event::ByHand(request), Answer::Order(answer)) = (event, &answer)
+            && let OrderAnswer::Authorized { order, .. }
+            | OrderAnswer::Replacing { order, .. }
+            | OrderAnswer::Reported { order } = **answer
+        {
+            self.ids.insert(request.label, order);
+        }
+        answer
+    }
+
+    /// Returns an order; `None` if it was never placed, or has gone to the history.
+    pub(crate) fn order(&self, label: Label) -> Option<&Row> {
+        self.state.orders().get(*self.ids.get(&label)?)
+    }
+
+    /// Returns the reasons of the pre-trade check against a new order, and changes nothing.
+    pub(crate) fn check(&self, request: &Request, model: &Model) -> Vec<Reason> {
+        let intent = self.intent_under(request, NAMES.probe_key.clone(), model);
+        let now = self.state.now();
+        let lease = self.state.lease(&NAMES.lease_key(lease_of(request.place)), now).unwrap_or_default();
+        let mode =
+            if request.place.account == Account::Main { AccountMode::Gateway } else { AccountMode::Direct };
+
+        let context = CheckContext { mode, lease: lease.as_ref(), now, term: TERM, wall_ms: model.wall_ms() };
+        self.state.desk().submit(&intent, &context).err().unwrap_or_default()
+    }
+
+    /// Returns the reasons of the gate against sending an order.
+    pub(crate) fn gate(&self, label: Label) -> Vec<Reason> {
+        let reasons = |order: &Row| self.state.reasons_against_sending(order, self.state.present(self.at));
+        self.order(label).map(reasons).unwrap_or_default()
+    }
+
+    pub(crate) fn intent(&self, request: &Request, model: &Model) -> Intent {
+        self.intent_under(request, parsed(&format!("o{}", request.label)), model)
+    }
+
+    fn apply(&mut self, now_ms: i64, action: Action) -> Answer {
+        self.at.index += 1;
+        self.at.stamp = Some(Stamp { term: TERM, time: LogTime::from_ms(now_ms.cast_unsigned()) });
+        self.state.apply(self.at, Command::harmless(action)).answer
+    }
+
+    fn action(&self, event: &Event, model: &Model) -> Action {
+        let order = |action| Action::Order(Box::new(action));
+        let holder = || Arc::from(b"bot".as_slice());
+
+        match *event {
+            Event::Tick | Event::LimitKeys(_) => Action::Tick,
+            Event::Acquire { lease, ttl_ms } => {
+                let ttl_ms = ttl_ms.cast_unsigned();
+                Action::Acquire { key: NAMES.lease_key(lease), holder: holder(), ttl_ms, take_over: false }
+            }
+            Event::Release { lease, is_failure } => {
+                Action::Release { key: NAMES.lease_key(lease), holder: holder(), token: None, is_failure }
+            }
+            Event::Submit(request) => order(self.submit(&request, model)),
+            Event::Cancel(label, by) => order(OrderAction::Cancel(self.cancel(label, by, model))),
+            Event::ByHand(request) => order(OrderAction::Report(shown_by_hand(&request))),
+            Event::Report(report) => order(OrderAction::Report(self.report(&report, model))),
+            _ => Action::Trading(Box::new(trading_action(event, model))),
+        }
+    }
+
+    fn submit(&self, request: &Request, model: &Model) -> OrderAction {
+        let intent = self.intent(request, model);
+        let submit = Submit { intent, sender: sender(request.place), hold_ms: 0, wall_ms: None };
+        match request.replaces {
+            Some(old) => OrderAction::Replace(Replace { cancel: self.ids[&old], submit }),
+            None => OrderAction::Submit(submit),
+        }
+    }
+
+    fn intent_under(&self, request: &Request, key: domain::OrderKey, model: &Model) -> Intent {
+        let Request { place, quantity, pricing, reduce_only, is_fenced, .. } = *request;
+        let (order_type, limit, stop) = match pricing {
+            Pricing::Market => (OrderType::Market, None, None),
+            Pricing::Limit(limit) => (OrderType::Limit, Some(limit), None),
+            Pricing::Stop(stop) => (OrderType::StopLoss, None, Some(stop)),
+        };
+
+        Intent {
+            key,
+            account: NAMES.account(place.account),
+            strategy: NAMES.strategy(place.strategy.expect("only a strategy submits orders")),
+            algorithm: NAMES.algorithm.clone(),
+            trader: NAMES.trader.clone(),
+            symbol: NAMES.symbol(place.symbol),
+            side: side(request.side),
+            order_type,
+            time_in_force: limit.map(|_| TimeInForce::Gtc),
+            quantity: decimal(quantity),
+            price: limit.map(price),
+            stop_price: stop.map(price),
+            reduce_only,
+            lease: NAMES.lease(lease_of(place)),
+            token: token(place, is_fenced, model),
+        }
+    }
+
+    fn cancel(&self, label: Label, by: Canceler, model: &Model) -> Cancel {
+        let place = model.orders[label].place;
+        let by = match by {
+            Canceler::Bot => {
+                Authority::Lease { lease: NAMES.lease(lease_of(place)), token: token(place, false, model) }
+            }
+            Canceler::Operator => Authority::Operator(audit(model.wall_ms())),
+            Canceler::Cluster => Authority::Cluster,
+        };
+        Cancel { order: self.ids[&label], sender: sender(place), by, wall_ms: None }
+    }
+
+    fn report(&self, report: &Report, model: &Model) -> orders::Report {
+        let order = &model.orders[report.order];
+        let symbol = if report.has_wrong_symbol { order.place.symbol.other() } else { order.place.symbol };
+        let venue_order_id: domain::VenueOrderId = parsed(&format!("v{}", report.order));
+        let status = |status, filled| orders::Fact::Status { status, cumulative: decimal(filled) };
+
+        let mut venue_ms = None;
+        let fact = match report.fact {
+            Fact::Acknowledged => orders::Fact::Acknowledged,
+            Fact::Filled => status(VenueStatus::Filled, order.quantity),
+            Fact::Canceled { filled } => status(VenueStatus::Canceled, filled),
+            Fact::Rejected => orders::Fact::Refused(Rejection::default()),
+            Fact::NotSent => orders::Fact::NotSent,
+            Fact::Trade(trade) => {
+                venue_ms = Some(START_MS + trade.at_ms);
+                let key = FillKey {
+                    trade: parsed(&trade.at_ms.to_string()),
+                    venue_order_id: venue_order_id.clone(),
+                };
+                let fee =
+                    Commission { amount: decimal(trade.fee), asset: parsed(trade.fee_asset.name(symbol)) };
+                let fill = Fill {
+                    quantity: decimal(trade.quantity),
+                    price: price(trade.price),
+                    is_bust: false,
+                    commission: (trade.fee != 0).then_some(fee),
+                    maker: None,
+                    venue_ms,
+                };
+                orders::Fact::Trades(vec![(key, fill)])
+            }
+        };
+
+        orders::Report {
+            account: NAMES.account(order.place.account),
+            symbol: NAMES.symbol(symbol),
+            order: OrderName::Id(self.ids[&report.order]),
+            by: if report.source == Source::Bot { ReportSource::Bot } else { ReportSource::Venue },
+            venue_ms,
+            venue_order_id: (!matches!(report.fact, Fact::Rejected | Fact::NotSent))
+                .then_some(venue_order_id),
+            terms: None,
+            fact,
+        }
+    }
+}
+
+fn trading_action(event: &Event, model: &Model) -> TradingAction {
+    let wall_ms = model.wall_ms();
+    let audit = || audit(wall_ms);
+    let main = NAMES.account(Account::Main);
+
+    match *event {
+        Event::Reconcile => TradingAction::RecordReconciled { account: main, term: TERM },
+        Event::Price(symbol, quoted) => {
+            let price = MarketPrice { price: price(quoted), venue_ms: wall_ms };
+            TradingAction::RecordPrice { venue: NAMES.venue.clone(), symbol: NAMES.symbol(symbol), price }
+        }
+        Event::RollDay { clock_ahead_days } => {
+            TradingAction::RollDay(Day(model.day_at(wall_ms + clock_ahead_days * DAY_MS)))
+        }
+        Event::SetDay => TradingAction::SetDay { day: Day(model.day_at(wall_ms)), audit: audit() },
+        Event::Closure(symbol, cause) => {
+            let closure = cause.map(|cause| Closure::new(cause, "detail"));
+            TradingAction::SetClosure {
+                account: main,
+                symbol: Some(NAMES.symbol(symbol)),
+                closure,
+                term: TERM,
+            }
+        }
+        Event::Opening(coins) => {
+            let assets = [(parsed(Symbol::Btc.base()), total(coins))].into();
+            TradingAction::RecordBalance {
+                account: main,
+                entry: BalanceEntry::Opening { opened_ms: 0, is_provisional: false, assets },
+            }
+        }
+        Event::Transfer(symbol, coins) => {
+            let transfer = Transfer { venue_ms: wall_ms, asset: parsed(symbol.base()), amount: total(coins) };
+            TradingAction::RecordBalance { account: main, entry: BalanceEntry::Transfer(transfer) }
+        }
+        Event::Edit(edit) => {
+            let tag = Tag::parse("desk").expect("it has four characters");
+            TradingAction::Configure {
+                draft: draft(&model.desk.edited(edit)),
+                expected: None,
+                tag,
+                audit: audit(),
+            }
+        }
+        Event::Kill(scope) | Event::Unkill(scope) => {
+            let engaged = matches!(event, Event::Kill(_));
+            TradingAction::SetKillSwitch { subject: NAMES.subject(scope), engaged, audit: audit() }
+        }
+        Event::MassCancel { scope, keep_stops } => {
+            TradingAction::KillAndCancel { subject: NAMES.subject(scope), keep_stops, audit: audit() }
+        }
+        Event::Mode(scope, mode) => {
+            TradingAction::SetMode { subject: NAMES.subject(scope), mode, audit: audit() }
+        }
+        Event::Breaker { is_open } => {
+            TradingAction::SetBreaker { venue: NAMES.venue.clone(), forced_open: is_open, audit: audit() }
+        }
+        Event::Adjust { place, quantity, is_from_hand } => {
+            let adjustment = Adjustment {
+                account: NAMES.account(place.account),
+                symbol: NAMES.symbol(place.symbol),
+                from: is_from_hand.then_some(Unassigned::ByHand),
+                to: place.strategy.map(|strategy| NAMES.strategy(strategy)),
+                quantity: decimal(quantity),
+                price: None,
+            };
+            TradingAction::AdjustPosition { adjustment, audit: audit() }
+        }
+        _ => unreachable!("{event:?} is no command on the trading records"),
+    }
+}
+
+fn shown_by_hand(request: &Request) -> orders::Report {
+    let id: domain::VenueOrderId = parsed(&format!("v{}", request.label));
+    let quantity = Some(decimal(request.quantity));
+    orders::Report {
+        account: NAMES.account(request.place.account),
+        symbol: NAMES.symbol(request.place.symbol),
+        order: OrderName::Venue(id.clone()),
+        by: ReportSource::Venue,
+        venue_ms: None,
+        venue_order_id: Some(id),
+        terms: Some(Terms {
+            side: side(request.side),
+            order_type: None,
+            time_in_force: None,
+            quantity,
+            price: None,
+        }),
+        fact: orders::Fact::Acknowledged,
+    }
+}
+
+fn lease_of(place: Place) -> Lease {
+    place.strategy.expect("only a strategy has a lease").lease()
+}
+
+fn token(place: Place, is_fenced: bool, model: &Model) -> Token {
+    let grant = model.leases.grant(lease_of(place)).filter(|_| !is_fenced);
+    Token::from_u64(grant.map_or(FENCED_TOKEN, |grant| grant.token)).expect("it was a token")
+}
+
+fn sender(place: Place) -> Sender {
+    if place.account == Account::Main { Sender::Cluster } else { Sender::Bot }
+}
+
+fn audit(wall_ms: i64) -> Box<Audit> {
+    let [actor, action, subject, reason] = ["ann", "change", "", "drill"].map(str::to_owned);
+    Box::new(Audit { wall_ms, actor, action, subject, reason })
+}

@@ -1,0 +1,137 @@
+//! Desk file of a run, and the edits that an operator makes to it. Every edit leaves a valid file.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::terms::{Account, Amount, Owner, Place, Strategy, Symbol, Table};
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct DeskFile {
+    pub(crate) accounts: BTreeSet<Account>,
+    pub(crate) symbols: BTreeSet<Symbol>,
+    pub(crate) strategies: BTreeMap<Strategy, Mandate>,
+    pub(crate) limits: BTreeMap<Table, Limits>,
+    pub(crate) day_offset_minutes: i32,
+}
+
+/// Settings of a strategy besides its limits.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Mandate {
+    /// Whether it may trade on each of [`Account::ALL`].
+    pub(crate) accounts: [bool; 3],
+    pub(crate) cancel_after_ms: Option<i64>,
+    pub(crate) keep_stops: bool,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Limits {
+    pub(crate) quantity_max: Option<Amount>,
+    pub(crate) notional_max: Option<Amount>,
+    pub(crate) daily_notional_max: Option<Amount>,
+    pub(crate) open_orders_max: Option<u32>,
+    pub(crate) position_max: Option<Amount>,
+    pub(crate) daily_loss_max: Option<Amount>,
+    pub(crate) price_collar_bps: Option<u32>,
+    pub(crate) limit_exits: Option<bool>,
+    pub(crate) long_only: bool,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Edit {
+    AddAccount(Account),
+    RemoveAccount(Account),
+    AddSymbol(Symbol),
+    RemoveSymbol(Symbol),
+    SetStrategy(Strategy, Mandate),
+    RemoveStrategy(Strategy),
+    Rename { from: Strategy, to: Strategy },
+    SetLimits(Table, Limits),
+    DayOffset(i32),
+}
+
+impl DeskFile {
+    pub(crate) fn edited(&self, edit: Edit) -> Self {
+        let mut file = self.clone();
+        match edit {
+            Edit::AddAccount(account) => _ = file.accounts.insert(account),
+            Edit::RemoveAccount(account) => _ = file.accounts.remove(&account),
+            Edit::AddSymbol(symbol) => _ = file.symbols.insert(symbol),
+            Edit::RemoveSymbol(symbol) => _ = file.symbols.remove(&symbol),
+            Edit::SetStrategy(strategy, mandate) => _ = file.strategies.insert(strategy, mandate),
+            Edit::RemoveStrategy(strategy) => _ = file.strategies.remove(&strategy),
+            Edit::Rename { from, to } => file.rename(from, to),
+            Edit::SetLimits(table, limits) => _ = file.limits.insert(table, limits),
+            Edit::DayOffset(minutes) => file.day_offset_minutes = minutes,
+        }
+        file.drop_dangling_names();
+        file
+    }
+
+    /// Returns whether the file has the account and the symbol of a position.
+    pub(crate) fn describes(&self, place: Place) -> bool {
+        self.accounts.contains(&place.account) && self.symbols.contains(&place.symbol)
+    }
+
+    /// Returns whether the strategy of a position may trade it.
+    pub(crate) fn permits(&self, place: Place) -> bool {
+        self.describes(place) && self.mandate(place).is_some_and(|mandate| mandate.allows(place.account))
+    }
+
+    pub(crate) fn mandate(&self, place: Place) -> Option<&Mandate> {
+        self.strategies.get(&place.strategy?)
+    }
+
+    /// Returns the limits that cover a position.
+    pub(crate) fn limits_on(&self, place: Place) -> impl Iterator<Item = (Table, &Limits)> {
+        let covering = self.limits.iter().filter(move |(table, _)| table.covers(place));
+        covering.map(|(table, limits)| (*table, limits))
+    }
+
+    fn rename(&mut self, from: Strategy, to: Strategy) {
+        let Some(mandate) = self.strategies.remove(&from) else { return };
+        self.strategies.insert(to, mandate);
+
+        for (table, limits) in self.limits.clone() {
+            if table.owner == Owner::Strategy(from) {
+                self.limits.insert(Table { owner: Owner::Strategy(to), ..table }, limits);
+            }
+        }
+    }
+
+    fn drop_dangling_names(&mut self) {
+        let Self { accounts, symbols, strategies, limits, .. } = self;
+
+        for mandate in strategies.values_mut() {
+            mandate.accounts =
+                Account::ALL.map(|account| mandate.allows(account) && accounts.contains(&account));
+            mandate.cancel_after_ms = mandate.cancel_after_ms.filter(|_| mandate.allows(Account::Main));
+            mandate.keep_stops &= mandate.cancel_after_ms.is_some();
+        }
+        strategies.retain(|_, mandate| mandate.accounts.contains(&true));
+
+        limits.retain(|table, _| {
+            let has_owner = match table.owner {
+                Owner::Account(account) => accounts.contains(&account),
+                Owner::Strategy(strategy) => strategies.contains_key(&strategy),
+            };
+            has_owner && table.symbol.is_none_or(|symbol| symbols.contains(&symbol))
+        });
+    }
+}
+
+impl Mandate {
+    pub(crate) fn allows(&self, account: Account) -> bool {
+        self.accounts[account as usize]
+    }
+}
+
+impl Limits {
+    pub(crate) fn has_notional(&self) -> bool {
+        self.notional_max.is_some() || self.daily_notional_max.is_some()
+    }
+
+    /// Returns whether a limit on size can refuse an exit.
+    pub(crate) fn sizes_exits(&self) -> bool {
+        let has_size = self.has_notional() || self.quantity_max.is_some() || self.open_orders_max.is_some();
+        has_size && self.limit_exits != Some(false)
+    }
+}

@@ -1,0 +1,153 @@
+//! Books of the model: positions, the coins of the gateway account, and the counters of the day (rules 8 to 10).
+//!
+//! The profit of the day is a running sum of gains: of each trade against the price at which its position is valued, and of each
+//! position when that price moves.
+
+use std::collections::BTreeMap;
+
+use super::prices::Prices;
+use crate::desk_file::DeskFile;
+use crate::step::{FeeAsset, Trade};
+use crate::terms::{Account, Amount, Place, Price, Side, Symbol, Table};
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Books {
+    pub(crate) positions: BTreeMap<Place, Position>,
+    /// Coins of the gateway account for each of [`Symbol::ALL`]; `None` before its opening balance.
+    pub(crate) balances: Option<[Amount; 3]>,
+    today: BTreeMap<Table, Day>,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Position {
+    /// Quantity after fees.
+    pub(crate) quantity: Amount,
+    pub(crate) base_fees: Amount,
+    /// Today's fees in BNB that have no price yet.
+    pub(crate) unpriced_fees: Amount,
+    valued_at: Option<Price>,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Day {
+    pub(crate) notional: Amount,
+    profit: Amount,
+    /// Greatest loss so far. A loss limit holds even if the market recovers.
+    pub(crate) loss: Amount,
+}
+
+impl Books {
+    pub(crate) fn position(&self, place: Place) -> Amount {
+        self.positions.get(&place).map_or(0, |position| position.quantity)
+    }
+
+    pub(crate) fn today(&self, table: Table) -> Day {
+        self.today.get(&table).copied().unwrap_or_default()
+    }
+
+    /// Returns the part of a position by hand that sold coins from the holdings. `quantity` is the position to assume.
+    pub(crate) fn covered(&self, place: Place, quantity: Amount) -> Amount {
+        let is_by_hand = place.strategy.is_none() && place.account == Account::Main;
+        let Some(balances) = self.balances.filter(|_| is_by_hand && quantity < 0) else { return 0 };
+
+        let on_account = self.positions.iter().filter(|(other, _)| other.by_hand() == place);
+        let in_positions: Amount = on_account.map(|(_, position)| position.quantity).sum();
+        (balances[place.symbol as usize] - in_positions).clamp(0, -quantity)
+    }
+
+    pub(super) fn begin_day(&mut self) {
+        self.today.clear();
+        self.positions.values_mut().for_each(|position| position.unpriced_fees = 0);
+    }
+
+    /// Books a trade, or with `times` −1 takes it back.
+    pub(super) fn book(&mut self, desk: &DeskFile, (place, side): (Place, Side), trade: &Trade, times: i64) {
+        let bought = times * side.sign() * trade.quantity;
+        let [base_fee, quote_fee, bnb_fee] =
+            [FeeAsset::Base, FeeAsset::Quote, FeeAsset::Bnb].map(|asset| times * trade.fee_in(asset));
+
+        // Coins from the holdings were never at risk, so their sale gains and loses nothing.
+        let before = self.position(place);
+        let at_risk = bought + self.covered(place, before + bought) - self.covered(place, before);
+
+        let position = self.positions.entry(place).or_default();
+        position.quantity += bought - base_fee;
+        position.base_fees += base_fee;
+        let valued_at = *position.valued_at.get_or_insert(trade.price);
+
+        // Without its symbol a trade has no known assets, and moves only the position.
+        if !desk.describes(place) {
+            return;
+        }
+        position.unpriced_fees += bnb_fee;
+        if let Some(balances) = self.balances.as_mut().filter(|_| place.account == Account::Main) {
+            balances[place.symbol as usize] += bought - base_fee;
+        }
+        self.gain(place, at_risk * (valued_at - trade.price) - base_fee * valued_at - quote_fee);
+        for table in place.tables() {
+            self.today.entry(table).or_default().notional += times * trade.quantity * trade.price;
+        }
+    }
+
+    /// Values the positions in a symbol at the prices of their accounts. `own_fill` values one position that has no such price.
+    pub(super) fn revalue(
+        &mut self,
+        desk: &DeskFile,
+        prices: &Prices,
+        symbol: Symbol,
+        own_fill: Option<(Place, Price)>,
+    ) {
+        let places: Vec<Place> =
+            self.positions.keys().copied().filter(|place| desk.describes(*place)).collect();
+
+        for &place in places.iter().filter(|place| place.symbol == symbol) {
+            let own = own_fill.filter(|(filled, _)| *filled == place).map(|(_, price)| price);
+            let Some(price) = prices.for_account(desk, place.account, symbol).or(own) else { continue };
+
+            let quantity = self.position(place);
+            let at_risk = quantity + self.covered(place, quantity);
+            let before = self.positions.entry(place).or_default().valued_at.replace(price);
+            self.gain(place, at_risk * (price - before.unwrap_or(price)));
+        }
+        self.keep_losses();
+
+        for place in places {
+            if let Some(price) = prices.for_account(desk, place.account, Symbol::Bnb) {
+                let fees = std::mem::take(&mut self.positions.entry(place).or_default().unpriced_fees);
+                self.gain(place, -fees * price);
+            }
+        }
+        self.keep_losses();
+    }
+
+    /// Moves a quantity to a position, from another or from the holdings. The profit of the day stays.
+    pub(super) fn adjust(
+        &mut self,
+        source: Option<Place>,
+        target: Place,
+        quantity: Amount,
+        market: Option<Price>,
+    ) {
+        let valued_at = |place: Place| self.positions.get(&place)?.valued_at;
+        let price = market.or(source.and_then(valued_at)).or(valued_at(target));
+
+        for (place, change) in
+            source.map(|source| (source, -quantity)).into_iter().chain([(target, quantity)])
+        {
+            let position = self.positions.entry(place).or_default();
+            position.quantity += change;
+            position.valued_at = position.valued_at.or(price);
+        }
+        self.positions.retain(|_, position| position.quantity != 0 || position.valued_at.is_some());
+    }
+
+    fn gain(&mut self, place: Place, gain: Amount) {
+        if gain != 0 {
+            place.tables().for_each(|table| self.today.entry(table).or_default().profit += gain);
+        }
+    }
+
+    fn keep_losses(&mut self) {
+        self.today.values_mut().for_each(|day| day.loss = day.loss.max(-day.profit));
+    }
+}

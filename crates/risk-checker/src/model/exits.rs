@@ -1,0 +1,86 @@
+//! Exits in the model: how much a strategy can close, and which stops protect its position (rules 4, 7, 10 and 15).
+
+use super::Model;
+use super::orders::{Order, worst_case};
+use crate::terms::{Account, Amount, LOT, Label, Place, Side};
+
+impl Model {
+    /// Returns whether orders on a side are exits if they can fill `committed` together.
+    pub(crate) fn is_exit(&self, place: Place, side: Side, committed: Amount) -> bool {
+        let closable = self.closable(place, side);
+        closable > 0 && committed <= closable
+    }
+
+    /// Returns the greatest quantity of a new exit, in whole lots.
+    pub(crate) fn room_for_exit(&self, place: Place, side: Side) -> Amount {
+        (self.closable(place, side) - self.orders.committed(place, side, None)).max(0) / LOT * LOT
+    }
+
+    /// Returns the oldest stops against a position that together do not exceed it, without the orders being canceled.
+    pub(crate) fn protective_stops(&self, place: Place) -> Vec<Label> {
+        let side = Side::closing(self.books.position(place));
+        let stays = |order: &&Order| !order.has_firm_cancel && !self.switches.cancels(order);
+        let stops =
+            self.orders.open().filter(|order| order.place == place && order.side == side && order.is_stop);
+
+        let mut chosen: Vec<&Order> = Vec::new();
+        for stop in stops.filter(stays) {
+            let together = worst_case(chosen.iter().copied().chain([stop]), Order::remaining);
+            if self.is_exit(place, side, together) {
+                chosen.push(stop);
+            }
+        }
+        chosen.iter().map(|stop| stop.label).collect()
+    }
+
+    /// Returns whether the cluster must cancel an open order for its strategy's lost lease.
+    pub(crate) fn is_abandoned(&self, order: &Order) -> bool {
+        let Some(strategy) = order.place.strategy.filter(|_| order.place.account == Account::Main) else {
+            return false;
+        };
+        let is_kept = || {
+            self.desk.strategies[&strategy].keep_stops
+                && self.protective_stops(order.place).contains(&order.label)
+        };
+        self.leases.is_lost(&self.desk, strategy, self.now_ms) && !is_kept()
+    }
+
+    /// Returns whether an order could close a position, which a rest of less than a lot does not allow.
+    pub(crate) fn is_tradable(&self, place: Place) -> bool {
+        let least = if self.desk.describes(place) { LOT } else { 1 };
+        self.books.position(place).abs() >= least
+    }
+
+    /// Returns the quantity that was traded by hand on a side.
+    pub(crate) fn unassigned(&self, place: Place, side: Side) -> Amount {
+        (side.sign() * self.books.position(place.by_hand())).max(0)
+    }
+
+    /// Returns the part of the position that only an untrusted bot vouches for, as orders on a side would close it.
+    pub(crate) fn unauthorized(&self, place: Place, side: Side) -> Amount {
+        let entries = self.orders.live().filter(|order| order.place == place && order.side != side);
+        entries.map(Order::unauthorized).sum()
+    }
+
+    /// Returns the quantity that a strategy can sell without going short.
+    pub(super) fn sellable(&self, place: Place) -> Amount {
+        self.with_fees(place, Side::Sell, self.certain(place, Side::Sell))
+    }
+
+    fn closable(&self, place: Place, side: Side) -> Amount {
+        self.with_fees(place, side, self.certain(place, side) - self.unassigned(place, side))
+    }
+
+    fn certain(&self, place: Place, side: Side) -> Amount {
+        -side.sign() * self.books.position(place) - self.unauthorized(place, side)
+    }
+
+    /// Adds the fees in the base asset to a long position, at most a tenth of it.
+    fn with_fees(&self, place: Place, side: Side, position: Amount) -> Amount {
+        let fees = self.books.positions.get(&place).map_or(0, |position| position.base_fees);
+        match side {
+            Side::Sell if position > 0 => position + fees.min(position / 10),
+            Side::Sell | Side::Buy => position.max(0),
+        }
+    }
+}

@@ -1,0 +1,88 @@
+//! Leases of the model, and the time since each strategy last had a working bot (rule 16).
+
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::desk_file::DeskFile;
+use crate::terms::{Lease, Strategy};
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Leases {
+    grants: [Option<Grant>; 2],
+    /// Start of the delay of each strategy that has `cancel_after_lease_loss_ms`.
+    unattended_since_ms: BTreeMap<Strategy, i64>,
+    /// Strategies whose delay was configured during the present grant. The age of that grant is not known.
+    configured_in_grant: BTreeSet<Strategy>,
+    /// Strategies whose last grant was too short to restart the delay.
+    crashed: BTreeSet<Strategy>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Grant {
+    pub(crate) token: u64,
+    since_ms: i64,
+    pub(crate) until_ms: i64,
+}
+
+impl Leases {
+    pub(crate) fn grant(&self, lease: Lease) -> Option<Grant> {
+        self.grants[lease as usize]
+    }
+
+    /// Returns whether the orders of a strategy must be canceled for its lost lease.
+    pub(crate) fn is_lost(&self, desk: &DeskFile, strategy: Strategy, now_ms: i64) -> bool {
+        let Some(since_ms) = self.unattended_since_ms.get(&strategy) else { return false };
+        self.grant(strategy.lease()).is_none() && now_ms - since_ms >= delay_ms(desk, strategy)
+    }
+
+    pub(crate) fn has_crashed(&self, strategy: Strategy) -> bool {
+        self.crashed.contains(&strategy)
+    }
+
+    pub(crate) fn acquire(&mut self, lease: Lease, token: u64, ttl_ms: i64, now_ms: i64) {
+        self.grants[lease as usize] = Some(Grant { token, since_ms: now_ms, until_ms: now_ms + ttl_ms });
+    }
+
+    pub(crate) fn end(&mut self, desk: &DeskFile, lease: Lease, is_failure: bool, now_ms: i64) {
+        let Some(grant) = self.grants[lease as usize].take() else { return };
+
+        for (&strategy, since_ms) in self.unattended_since_ms.iter_mut().filter(|(id, _)| id.lease() == lease)
+        {
+            let granted_ms = if self.configured_in_grant.remove(&strategy) { 0 } else { grant.since_ms };
+            if !is_failure || now_ms - granted_ms >= delay_ms(desk, strategy) {
+                *since_ms = now_ms;
+                self.crashed.remove(&strategy);
+            } else {
+                self.crashed.insert(strategy);
+            }
+        }
+    }
+
+    pub(super) fn expire(&mut self, desk: &DeskFile, now_ms: i64) {
+        for lease in Lease::ALL {
+            if self.grant(lease).is_some_and(|grant| grant.until_ms <= now_ms) {
+                self.end(desk, lease, true, now_ms);
+            }
+        }
+    }
+
+    /// Starts and drops delays as the desk file has them.
+    pub(super) fn follow(&mut self, desk: &DeskFile, now_ms: i64) {
+        for strategy in Strategy::ALL {
+            let has_delay =
+                desk.strategies.get(&strategy).is_some_and(|mandate| mandate.cancel_after_ms.is_some());
+            if !has_delay {
+                self.unattended_since_ms.remove(&strategy);
+                self.configured_in_grant.remove(&strategy);
+                self.crashed.remove(&strategy);
+            } else if let Entry::Vacant(timer) = self.unattended_since_ms.entry(strategy) {
+                timer.insert(now_ms);
+                self.configured_in_grant.extend(self.grant(strategy.lease()).map(|_| strategy));
+            }
+        }
+    }
+}
+
+fn delay_ms(desk: &DeskFile, strategy: Strategy) -> i64 {
+    desk.strategies[&strategy].cancel_after_ms.expect("only a strategy with a delay is timed")
+}

@@ -1,0 +1,195 @@
+//! Model of the desk: the books as the rules of `docs/risk.md` define them, and the answers that follow from them.
+//!
+//! It must never ask `domain` for a figure or a class. From the state machine it learns only whether a command was carried out.
+//!
+//! * Records: [`orders`], [`books`] (positions and the day), [`prices`], [`leases`], [`switches`].
+//! * Changes: this file follows the commands of people, and [`reports`] those about orders.
+//! * Conclusions: [`exits`] (room for exits, protective stops), [`verdict`] (controls against an order), [`problems`].
+
+pub(crate) mod books;
+mod exits;
+mod leases;
+pub(crate) mod orders;
+mod prices;
+pub(crate) mod problems;
+pub(crate) mod reports;
+mod switches;
+pub(crate) mod verdict;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::desk_file::{DeskFile, Edit};
+use crate::step::{Canceler, Request};
+use crate::terms::{
+    Account, Amount, DAY_MS, Label, MINUTE_MS, Place, Price, START_MS, Scope, Side, Strategy, Symbol,
+};
+
+use books::Books;
+use leases::Leases;
+use orders::{Order, Orders};
+use prices::Prices;
+use problems::{Expected, Incidents};
+use reports::Journal;
+use switches::{MassCancel, Switches};
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Model {
+    pub(crate) now_ms: i64,
+    pub(crate) desk: DeskFile,
+    pub(crate) orders: Orders,
+    pub(crate) books: Books,
+    pub(crate) prices: Prices,
+    pub(crate) leases: Leases,
+    pub(crate) switches: Switches,
+    /// Wall time at which the trading day ends; `None` before the first day.
+    day_ends_ms: Option<i64>,
+    /// Number of orders for which the key store has room; `None`: more than a run places.
+    pub(crate) key_room: Option<usize>,
+    /// Orders that each strategy has placed into the full key store.
+    reserve_used: BTreeMap<Strategy, usize>,
+    incidents: BTreeMap<Place, Incidents>,
+    journal: Journal,
+}
+
+// Time.
+impl Model {
+    pub(crate) fn advance(&mut self, now_ms: i64) {
+        self.now_ms = now_ms;
+        self.leases.expire(&self.desk, now_ms);
+    }
+
+    pub(crate) fn wall_ms(&self) -> i64 {
+        START_MS + self.now_ms
+    }
+
+    /// Returns the number of the day that a clock shows, by the offset of the desk file.
+    pub(crate) fn day_at(&self, clock_ms: i64) -> i64 {
+        (clock_ms + self.day_offset_ms()).div_euclid(DAY_MS)
+    }
+
+    /// Begins the day that a clock shows, if the present one is over by that clock. Returns whether it is.
+    pub(crate) fn roll_day(&mut self, clock_ms: i64) -> bool {
+        let is_over = self.day_ends_ms.is_none_or(|ends_ms| ends_ms <= clock_ms);
+        if is_over {
+            self.books.begin_day();
+            self.day_ends_ms = Some(self.midnight_after(clock_ms));
+        }
+        is_over
+    }
+
+    pub(crate) fn set_day(&mut self) {
+        self.roll_day(self.wall_ms());
+        self.day_ends_ms = Some(self.midnight_after(self.wall_ms()));
+    }
+
+    fn midnight_after(&self, clock_ms: i64) -> i64 {
+        (self.day_at(clock_ms) + 1) * DAY_MS - self.day_offset_ms()
+    }
+
+    fn day_offset_ms(&self) -> i64 {
+        i64::from(self.desk.day_offset_minutes) * MINUTE_MS
+    }
+}
+
+// Commands that were carried out.
+impl Model {
+    pub(crate) fn edit(&mut self, edit: Edit) {
+        // The day ends at the next midnight by the new offset. A day that is overdue or ahead stays so.
+        let midnight_before = self.midnight_after(self.wall_ms());
+        self.desk = self.desk.edited(edit);
+        let midnight = self.midnight_after(self.wall_ms());
+        let first_day = (!self.desk.accounts.is_empty()).then_some(midnight);
+        self.day_ends_ms = self.day_ends_ms.map(|ends_ms| ends_ms + midnight - midnight_before).or(first_day);
+
+        self.prices.follow(&self.desk);
+        self.leases.follow(&self.desk, self.now_ms);
+        self.switches.follow(&self.desk);
+        if !self.desk.accounts.contains(&Account::Main) {
+            self.books.balances = None;
+        }
+
+        // The edit may have lifted the very limit that refused an exit.
+        for incidents in self.incidents.values_mut() {
+            incidents.refused_exit = incidents.refused_exit.min(Expected::Either);
+        }
+    }
+
+    pub(crate) fn record_price(&mut self, symbol: Symbol, price: Price) {
+        if self.desk.symbols.contains(&symbol) {
+            self.prices.of_exchange(symbol, self.now_ms, price);
+        }
+        self.books.revalue(&self.desk, &self.prices, symbol, None);
+    }
+
+    /// Adds an order that was authorised, or that the exchange has shown.
+    pub(crate) fn place(&mut self, request: &Request, is_conditional: bool) {
+        let order = self.order_for(request, is_conditional);
+        if let Some(old) = request.replaces {
+            self.orders.change(old, |old| match is_conditional {
+                true => old.is_being_replaced = true,
+                false => old.has_firm_cancel = true,
+            });
+        }
+
+        if let Some(strategy) = request.place.strategy.filter(|_| self.is_key_store_full()) {
+            *self.reserve_used.entry(strategy).or_default() += 1;
+        }
+        self.orders.insert(order);
+
+        if self.is_exit(order.place, order.side, self.orders.committed(order.place, order.side, None)) {
+            let incidents = self.incidents.entry(order.place).or_default();
+            incidents.refused_exit = Expected::No;
+            if order.is_stop {
+                incidents.canceled_stop = incidents.canceled_stop.min(Expected::Either);
+            }
+        }
+    }
+
+    pub(crate) fn cancel(&mut self, label: Label, by: Canceler) {
+        self.orders.change(label, |order| order.has_firm_cancel = true);
+
+        let order = self.orders[label];
+        let is_against = order.side == Side::closing(self.books.position(order.place));
+        if by == Canceler::Cluster && order.is_stop && is_against && self.is_tradable(order.place) {
+            self.incidents.entry(order.place).or_default().canceled_stop = Expected::Yes;
+        }
+    }
+
+    pub(crate) fn adjust(&mut self, place: Place, quantity: Amount, is_from_hand: bool) {
+        let market = self.prices.for_account(&self.desk, place.account, place.symbol);
+        let source = is_from_hand.then_some(place.by_hand());
+        self.books.adjust(source, place, quantity, market);
+        self.end_incidents_if_closed(place);
+    }
+
+    /// Begins a mass cancel, or repeats the one under way. Returns the number of protective stops in its scope.
+    pub(crate) fn mass_cancel(&mut self, scope: Scope, keep_stops: bool) -> usize {
+        let in_scope = self.orders.live().map(|order| order.place).filter(|place| scope.covers(*place));
+        let places: BTreeSet<Place> = in_scope.filter(|place| place.account == Account::Main).collect();
+        let stops: Vec<Label> = places.into_iter().flat_map(|place| self.protective_stops(place)).collect();
+
+        let count = stops.len();
+        self.switches.kills.insert(scope);
+        self.switches.mass_cancel =
+            Some(MassCancel { scope, kept: if keep_stops { stops } else { Vec::new() } });
+        count
+    }
+
+    /// Gives up the kept stops that no longer fit their positions.
+    pub(crate) fn judge_kept_stops(&mut self) {
+        let Some(MassCancel { scope, kept }) = &self.switches.mass_cancel else { return };
+        let fits = |stop: &Label| self.protective_stops(self.orders[*stop].place).contains(stop);
+        let kept = kept.iter().copied().filter(fits).collect();
+        self.switches.mass_cancel = Some(MassCancel { scope: *scope, kept });
+    }
+
+    fn order_for(&self, request: &Request, is_conditional: bool) -> Order {
+        let market = self.prices.for_account(&self.desk, request.place.account, request.place.symbol);
+        let replaced = request.replaces.filter(|_| is_conditional).map(|old| &self.orders[old]);
+        Order::new(request, market, replaced)
+    }
+
+    fn is_key_store_full(&self) -> bool {
+        self.key_room.is_some_and(|room| self.orders.count() >= room)
+    }
+}

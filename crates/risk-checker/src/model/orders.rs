@@ -1,0 +1,174 @@
+//! Orders of the model, and the sums of the quantities that may still be filled.
+
+use std::collections::BTreeSet;
+use std::ops::Index;
+
+use crate::step::{Pricing, Request};
+use crate::terms::{Amount, Label, Place, Price, Side};
+
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Order {
+    pub(crate) label: Label,
+    pub(crate) place: Place,
+    pub(crate) side: Side,
+    pub(crate) quantity: Amount,
+    pub(crate) is_stop: bool,
+    /// Highest price that the order could have when it was authorised; `None` if none was known.
+    pub(crate) valued_at: Option<Price>,
+    /// First order of its conditional replacements, or the order itself. The exchange fills only one order of a chain.
+    pub(crate) chain: Label,
+    /// Order that stays unless the exchange shows this one.
+    pub(crate) conditional_on: Option<Label>,
+
+    /// Quantity of its fills in the books.
+    pub(crate) booked: Amount,
+    /// Quantity of the fills that a trusted source has reported.
+    pub(crate) confirmed: Amount,
+    /// Greatest filled quantity in a status. Its fills may not have arrived yet.
+    pub(crate) announced: Amount,
+
+    pub(crate) is_shown: bool,
+    pub(crate) is_closed: bool,
+    /// Whether an untrusted bot has said that the order is closed.
+    pub(crate) is_said_closed: bool,
+    pub(crate) has_firm_cancel: bool,
+    pub(crate) is_being_replaced: bool,
+    /// Whether a conditional replacement of it was never placed.
+    pub(crate) was_replaced_in_vain: bool,
+}
+
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Orders {
+    by_label: Vec<Option<Order>>,
+    /// Orders that still count for a limit.
+    live: BTreeSet<Label>,
+    count: usize,
+}
+
+impl Order {
+    /// Creates an order. `replaced` is the order of which it is a conditional replacement.
+    pub(super) fn new(request: &Request, market: Option<Price>, replaced: Option<&Self>) -> Self {
+        let Request { label, place, side, quantity, pricing, .. } = *request;
+        let valued_at = match pricing {
+            _ if place.strategy.is_none() => None,
+            Pricing::Market => market,
+            Pricing::Limit(price) if side == Side::Buy => Some(price),
+            Pricing::Limit(price) => market.map(|market| market.max(price)),
+            Pricing::Stop(stop) => market.max(Some(stop)),
+        };
+
+        Self {
+            label,
+            place,
+            side,
+            quantity,
+            is_stop: matches!(pricing, Pricing::Stop(_)),
+            valued_at,
+            chain: replaced.map_or(label, |old| old.chain),
+            conditional_on: replaced.map(|old| old.label),
+            booked: 0,
+            confirmed: 0,
+            announced: 0,
+            is_shown: place.strategy.is_none(),
+            is_closed: false,
+            is_said_closed: false,
+            has_firm_cancel: false,
+            is_being_replaced: false,
+            was_replaced_in_vain: false,
+        }
+    }
+
+    /// Returns the quantity by which the order can still move the position.
+    pub(crate) fn remaining(&self) -> Amount {
+        let most = if self.is_closed { self.announced } else { self.quantity };
+        (most - self.booked).max(0)
+    }
+
+    pub(crate) fn notional(&self) -> Amount {
+        self.remaining() * self.valued_at.unwrap_or(0)
+    }
+
+    /// Returns the booked quantity that neither the authorisation nor a trusted report covers.
+    pub(crate) fn unauthorized(&self) -> Amount {
+        (self.booked - self.confirmed.max(self.quantity)).max(0)
+    }
+
+    /// Returns whether the order rests at the exchange, and no request or report has put that in doubt.
+    pub(crate) fn is_resting(&self) -> bool {
+        let is_leaving = self.has_firm_cancel || self.is_being_replaced || self.is_said_closed;
+        self.is_shown && !self.is_closed && !is_leaving && self.remaining() > 0
+    }
+}
+
+impl Orders {
+    pub(crate) fn get(&self, label: Label) -> Option<&Order> {
+        self.by_label.get(label)?.as_ref()
+    }
+
+    /// Returns the orders that still count for a limit, the oldest first.
+    pub(crate) fn live(&self) -> impl Iterator<Item = &Order> {
+        self.live.iter().map(|label| &self[*label])
+    }
+
+    pub(crate) fn open(&self) -> impl Iterator<Item = &Order> {
+        self.live().filter(|order| !order.is_closed)
+    }
+
+    /// Returns a label that no order has.
+    pub(crate) fn free_label(&self) -> Label {
+        self.by_label.len()
+    }
+
+    /// Returns the quantity that the orders on one side of a position can fill together, with a new order if there is one.
+    pub(crate) fn committed(&self, place: Place, side: Side, new: Option<&Order>) -> Amount {
+        let orders = self.live().chain(new).filter(|order| order.place == place && order.side == side);
+        worst_case(orders, Order::remaining)
+    }
+
+    pub(super) fn count(&self) -> usize {
+        self.count
+    }
+
+    pub(super) fn insert(&mut self, order: Order) {
+        self.by_label.resize(self.by_label.len().max(order.label + 1), None);
+        self.by_label[order.label] = Some(order);
+        self.live.insert(order.label);
+        self.count += 1;
+    }
+
+    pub(super) fn change(&mut self, label: Label, change: impl FnOnce(&mut Order)) {
+        let order = self.by_label[label].as_mut().expect("steps about unknown orders are skipped");
+        change(order);
+
+        if !order.is_closed || order.remaining() > 0 || order.unauthorized() > 0 {
+            self.live.insert(label);
+        } else {
+            self.live.remove(&label);
+        }
+    }
+}
+
+impl Index<Label> for Orders {
+    type Output = Order;
+
+    fn index(&self, label: Label) -> &Order {
+        self.get(label).expect("steps about unknown orders are skipped")
+    }
+}
+
+/// Sums an amount over orders, the oldest first. Each chain counts with its greatest order.
+pub(crate) fn worst_case<'a>(
+    orders: impl Iterator<Item = &'a Order>,
+    amount: fn(&Order) -> Amount,
+) -> Amount {
+    let mut chains: Vec<(Label, Amount)> = Vec::new();
+    for order in orders {
+        let known =
+            order.conditional_on.and_then(|_| chains.iter_mut().find(|(chain, _)| *chain == order.chain));
+        match known {
+            Some((_, greatest)) => *greatest = amount(order).max(*greatest),
+            None => chains.push((order.chain, amount(order))),
+        }
+    }
+    chains.iter().map(|(_, greatest)| greatest).sum()
+}

@@ -1,0 +1,143 @@
+//! Problems that `status` must show by the model, and those about which the rules leave it free.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::Model;
+use super::orders::{Order, worst_case};
+use super::verdict::{Control, Verdict};
+use crate::terms::{Account, Amount, DAY_MS, LOT, MINUTE_MS, Place, Side, Symbol};
+
+/// Time for which an ignored price is shown.
+const PRICE_IGNORED_MS: i64 = 15 * MINUTE_MS;
+
+/// Time by which a day may begin early, because clocks differ.
+const CLOCK_TOLERANCE_MS: i64 = 5 * MINUTE_MS;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Problem {
+    ExitRefused(Place),
+    PriceIgnored(Place),
+    StopCanceled(Place),
+    Unassigned(Place),
+    CoinsMissing(Symbol),
+    Stranded(Place),
+    DayAhead,
+    FeesLeftOut(Account),
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Expected {
+    #[default]
+    No,
+    Either,
+    Yes,
+}
+
+/// Past events of a position that can be problems.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Incidents {
+    pub(super) refused_exit: Expected,
+    pub(super) canceled_stop: Expected,
+    pub(super) price_ignored_ms: Option<i64>,
+}
+
+impl Model {
+    /// Returns the problems that must or may be shown. No other may.
+    pub(crate) fn problems(&self) -> BTreeMap<Problem, Expected> {
+        let mut problems = BTreeMap::new();
+
+        for (&place, incidents) in &self.incidents {
+            if self.desk.limits_on(place).any(|(_, limits)| limits.sizes_exits()) {
+                problems.insert(Problem::ExitRefused(place), incidents.refused_exit);
+            }
+            if incidents.price_ignored_ms.is_some_and(|at_ms| self.now_ms < at_ms + PRICE_IGNORED_MS) {
+                problems.insert(Problem::PriceIgnored(place), Expected::Yes);
+            }
+            if incidents.canceled_stop != Expected::No && !self.has_bot(place) && !self.is_protected(place) {
+                problems.insert(Problem::StopCanceled(place), incidents.canceled_stop);
+            }
+        }
+        problems.retain(|_, expected| *expected != Expected::No);
+
+        problems.extend(self.present_problems().into_iter().map(|problem| (problem, Expected::Yes)));
+        problems
+    }
+
+    /// Notes that a request was refused as its verdict demands.
+    pub(crate) fn note_refusal(&mut self, place: Place, verdict: &Verdict) {
+        // A request that no limit could have let pass says nothing about the limits.
+        let refuses = |control| verdict.refusing.contains(control);
+        let is_valid = ![Control::Lease, Control::Names, Control::KeyStore].into_iter().any(refuses);
+        if !verdict.is_exit || !is_valid {
+            return;
+        }
+
+        let is_certain = refuses(Control::Size) && self.is_tradable(place);
+        let refused_exit = &mut self.incidents.entry(place).or_default().refused_exit;
+        if is_certain {
+            *refused_exit = Expected::Yes;
+        } else if refuses(Control::Size) || refuses(Control::NoPrice) {
+            *refused_exit = Expected::Either;
+        }
+    }
+
+    pub(super) fn end_incidents_if_closed(&mut self, place: Place) {
+        if !self.is_tradable(place) {
+            let incidents = self.incidents.entry(place).or_default();
+            (incidents.refused_exit, incidents.canceled_stop) = (Expected::No, Expected::No);
+        }
+    }
+
+    /// Returns the problems that follow from the books alone.
+    fn present_problems(&self) -> BTreeSet<Problem> {
+        let mut problems = BTreeSet::new();
+        let mut long = [0; 3];
+
+        for (&place, position) in &self.books.positions {
+            let limits_loss =
+                || self.desk.limits_on(place).any(|(_, limits)| limits.daily_loss_max.is_some());
+            if position.unpriced_fees != 0 && limits_loss() {
+                problems.insert(Problem::FeesLeftOut(place.account));
+            }
+            if place.strategy.is_none() || position.quantity == 0 {
+                continue;
+            }
+
+            if self.unassigned(place, Side::closing(position.quantity)) > 0 && self.is_tradable(place) {
+                problems.insert(Problem::Unassigned(place.by_hand()));
+            }
+            if !self.desk.permits(place) {
+                problems.insert(Problem::Stranded(place));
+            }
+            if place.account == Account::Main {
+                long[place.symbol as usize] += position.quantity.max(0);
+            }
+        }
+
+        let of_strategies =
+            self.orders.open().map(|order| order.place).filter(|place| place.strategy.is_some());
+        problems.extend(of_strategies.filter(|place| !self.desk.permits(*place)).map(Problem::Stranded));
+
+        for symbol in Symbol::TRADED {
+            let long = long[symbol as usize];
+            if self.books.balances.is_some_and(|balances| long > 0 && long > balances[symbol as usize]) {
+                problems.insert(Problem::CoinsMissing(symbol));
+            }
+        }
+
+        let day_begins_ms = self.day_ends_ms.map_or(0, |ends_ms| ends_ms - DAY_MS);
+        problems.extend((day_begins_ms > self.wall_ms() + CLOCK_TOLERANCE_MS).then_some(Problem::DayAhead));
+        problems
+    }
+
+    fn has_bot(&self, place: Place) -> bool {
+        let strategy = place.strategy.filter(|strategy| self.desk.strategies.contains_key(strategy));
+        strategy.is_some_and(|strategy| self.leases.grant(strategy.lease()).is_some())
+    }
+
+    fn is_protected(&self, place: Place) -> bool {
+        let stops = self.protective_stops(place);
+        let covered: Amount = worst_case(stops.iter().map(|stop| &self.orders[*stop]), Order::remaining);
+        self.desk.describes(place) && self.books.position(place).abs() - covered < LOT
+    }
+}

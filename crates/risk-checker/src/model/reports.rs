@@ -1,0 +1,149 @@
+//! Effect of a report on the model, by the trust in its source (rules 6, 7 and 9).
+
+use std::collections::BTreeMap;
+
+use super::Model;
+use super::orders::Order;
+use crate::step::{Fact, FeeAsset, Report, Source, Trade};
+use crate::terms::{Account, Label};
+
+/// Trades in the books, by order and time.
+pub(crate) type Journal = BTreeMap<(Label, i64), Entry>;
+
+/// Trade as it is booked.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Entry {
+    trade: Trade,
+    is_confirmed: bool,
+    is_reported_by_bot: bool,
+}
+
+/// Reason for which a report must be refused.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Defect {
+    WrongSymbol,
+    OnGatewayAccount,
+    AbsurdFee,
+}
+
+/// Way in which a trade entered the books.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Booking {
+    AsReported,
+    /// The exchange's price has taken the place of the reported one.
+    Refuted,
+    /// Both the exchange and an untrusted bot have now reported it, and the exchange's word counts.
+    SecondSource,
+    Repeated,
+}
+
+impl Model {
+    pub(crate) fn defect_of(&self, report: &Report) -> Option<Defect> {
+        let account = self.orders[report.order].place.account;
+        let has_absurd_fee =
+            matches!(report.fact, Fact::Trade(trade) if 10 * trade.fee_in(FeeAsset::Base) > trade.quantity);
+
+        match report.source {
+            Source::Exchange => None,
+            Source::Bot if report.has_wrong_symbol => Some(Defect::WrongSymbol),
+            Source::Bot if account == Account::Main => Some(Defect::OnGatewayAccount),
+            Source::Bot => (has_absurd_fee && !self.is_trusted(report)).then_some(Defect::AbsurdFee),
+        }
+    }
+
+    /// Returns whether a report counts like the exchange's. Trust is a setting of the account, and ends with it.
+    pub(crate) fn is_trusted(&self, report: &Report) -> bool {
+        let account = self.orders[report.order].place.account;
+        report.source == Source::Exchange
+            || account == Account::Trusted && self.desk.accounts.contains(&account)
+    }
+
+    /// Follows a report without a defect. Returns how its trade was booked, if it has one.
+    pub(crate) fn report(&mut self, report: &Report) -> Option<Booking> {
+        let is_trusted = self.is_trusted(report);
+        let was_closed = self.orders[report.order].is_closed;
+        let booking = match report.fact {
+            Fact::Trade(trade) => Some(self.trade(report, trade, is_trusted)),
+            _ => None,
+        };
+        self.orders.change(report.order, |order| order.learn(report.fact, is_trusted));
+
+        // The cancel of a conditional replacement stands or falls with the new order.
+        let order = self.orders[report.order];
+        if let Some(old) = order.conditional_on.filter(|_| order.is_shown || order.is_closed && !was_closed) {
+            self.orders.change(old, |old| {
+                old.has_firm_cancel |= order.is_shown;
+                old.is_being_replaced = false;
+                old.was_replaced_in_vain |= !order.is_shown;
+            });
+        }
+        booking
+    }
+
+    fn trade(&mut self, report: &Report, reported: Trade, is_trusted: bool) -> Booking {
+        let Order { label, place, side, .. } = self.orders[report.order];
+        let is_bots = report.source == Source::Bot;
+        let known = self.journal.get(&(label, reported.at_ms)).copied();
+
+        // Decide whose word counts.
+        let refuting = self.prices.refuting(place.symbol, reported.price, self.now_ms);
+        let refuting = refuting.filter(|_| is_bots && self.desk.describes(place));
+        let (booking, trade) = match (known, refuting) {
+            (None, None) => (Booking::AsReported, reported),
+            (None, Some(price)) => (Booking::Refuted, Trade { price, ..reported }),
+            (Some(known), _) if !is_bots && !known.is_confirmed => (Booking::SecondSource, reported),
+            (Some(known), _) if is_bots && !known.is_reported_by_bot => (Booking::SecondSource, known.trade),
+            (Some(known), _) => (Booking::Repeated, known.trade),
+        };
+
+        // Put it into the books, in the place of an earlier version.
+        let was_confirmed = known.is_some_and(|known| known.is_confirmed);
+        let is_reported_by_bot = is_bots || known.is_some_and(|known| known.is_reported_by_bot);
+        let entry = Entry { trade, is_confirmed: is_trusted || was_confirmed, is_reported_by_bot };
+        self.journal.insert((label, trade.at_ms), entry);
+        if known.is_none() || !is_bots && !was_confirmed {
+            known.iter().for_each(|known| self.books.book(&self.desk, (place, side), &known.trade, -1));
+            self.books.book(&self.desk, (place, side), &trade, 1);
+            self.end_incidents_if_closed(place);
+        }
+        self.orders.change(label, |order| {
+            order.booked += if known.is_none() { trade.quantity } else { 0 };
+            order.confirmed += if is_trusted && !was_confirmed { trade.quantity } else { 0 };
+        });
+
+        // Take its price as far as its source is trusted.
+        if booking == Booking::Refuted {
+            self.incidents.entry(place).or_default().price_ignored_ms = Some(self.now_ms);
+        }
+        if self.desk.describes(place) && is_trusted && trade.price == reported.price {
+            match report.source {
+                Source::Exchange => self.prices.of_exchange(place.symbol, trade.at_ms, trade.price),
+                Source::Bot => self.prices.of_trusted_bot(place.symbol, trade.at_ms, trade.price),
+            }
+        }
+        if self.desk.accounts.contains(&place.account) {
+            let own_fill = (booking != Booking::Repeated).then_some((place, trade.price));
+            self.books.revalue(&self.desk, &self.prices, place.symbol, own_fill);
+        }
+        booking
+    }
+}
+
+impl Order {
+    fn learn(&mut self, fact: Fact, is_trusted: bool) {
+        let (is_shown, is_closed, announced) = match fact {
+            Fact::Acknowledged | Fact::Trade(_) => (true, false, 0),
+            Fact::Filled => (true, true, self.quantity),
+            Fact::Canceled { filled } => (true, true, filled),
+            Fact::Rejected | Fact::NotSent => (false, true, 0),
+        };
+
+        self.announced = self.announced.max(announced);
+        if is_trusted {
+            self.is_shown |= is_shown;
+            self.is_closed |= is_closed || self.confirmed >= self.quantity;
+        } else {
+            self.is_said_closed |= is_closed;
+        }
+    }
+}

@@ -1,0 +1,266 @@
+//! Verdict of the model on an order: the controls that must refuse it, and those that must let it pass (rules 1 to 5, 10, 11).
+
+use domain::orders::reason::Mode;
+use domain::trading::ClosureCause;
+
+use super::Model;
+use super::orders::{Order, worst_case};
+use crate::desk_file::Limits;
+use crate::step::{Pricing, Request};
+use crate::terms::{Account, Amount, Owner, Place, Side, Table};
+
+/// Keys that each strategy can put into a full key store. Entries can use half of them.
+const RESERVED_KEYS: usize = 256;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Control {
+    Lease,
+    /// The desk file lacks a name, or does not permit it.
+    Names,
+    /// A kill switch, a stopping mode, the breaker, or a closed account or symbol.
+    Switch,
+    Collar,
+    /// A limit needs a price, and none is known.
+    NoPrice,
+    Size,
+    Position,
+    DailyLoss,
+    LongOnly,
+    /// The mode, the flag, or a symbol that is closed for an unknown order.
+    ReduceOnly,
+    KeyStore,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Controls(u16);
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Verdict {
+    pub(crate) is_exit: bool,
+    /// Whether the order is judged as a conditional replacement.
+    pub(crate) is_conditional: bool,
+    pub(crate) refusing: Controls,
+    /// Controls whose condition is met, but from which a rule exempts the order.
+    pub(crate) waived: Controls,
+    /// Whether `position_max` would refuse the order if a covered sale by hand counted.
+    pub(crate) needs_holdings: bool,
+}
+
+impl Model {
+    pub(crate) fn verdict(&self, request: &Request) -> Verdict {
+        let verdict = self.verdict_as(request, false);
+        let can_be_conditional = request.replaces.map(|old| &self.orders[old]).is_some_and(|old| {
+            let has_fills = old.booked > 0 || old.announced > 0;
+            old.place.account == Account::Main && old.side == request.side && !has_fills
+        });
+        if can_be_conditional && !verdict.refusing.is_empty() {
+            self.verdict_as(request, true)
+        } else {
+            verdict
+        }
+    }
+
+    /// Returns the verdict of the gate on an order that is authorised and not sent yet. The gate asks no limit again.
+    pub(crate) fn verdict_at_gate(&self, order: &Order, reduce_only: bool) -> Verdict {
+        let committed = self.orders.committed(order.place, order.side, None);
+        let mut verdict =
+            Verdict { is_exit: self.is_exit(order.place, order.side, committed), ..Verdict::default() };
+        self.judge_switches(order.place, reduce_only, &mut verdict);
+        verdict
+    }
+
+    /// Returns the greatest quantity of a new order that no `position_max` refuses; `None` without such a limit.
+    pub(crate) fn room_for_entry(&self, place: Place, side: Side) -> Option<Amount> {
+        let room = |(table, limits): (Table, &Limits)| {
+            Some(limits.position_max? - self.worst_position(table.owner, place, side, None))
+        };
+        self.desk.limits_on(place).filter_map(room).min()
+    }
+
+    fn verdict_as(&self, request: &Request, is_conditional: bool) -> Verdict {
+        let order = self.order_for(request, is_conditional);
+        let Order { place, side, .. } = order;
+        let strategy = place.strategy.expect("only a strategy submits orders");
+        let is_exit = self.is_exit(place, side, self.orders.committed(place, side, Some(&order)));
+        let mut verdict = Verdict { is_exit, is_conditional, ..Verdict::default() };
+
+        verdict.refuse_if(Control::Names, !self.desk.permits(place));
+        verdict.refuse_if(Control::Lease, request.is_fenced || self.leases.grant(strategy.lease()).is_none());
+        self.judge_switches(place, request.reduce_only, &mut verdict);
+
+        for (table, limits) in self.desk.limits_on(place) {
+            self.judge_size(request, &order, (table, limits), &mut verdict);
+            self.judge_position(&order, (table, limits), &mut verdict);
+            self.judge_collar(request, limits, &mut verdict);
+
+            let is_lost = limits.daily_loss_max.is_some_and(|most| self.books.today(table).loss > most);
+            verdict.refuse_unless(Control::DailyLoss, is_lost, is_exit);
+        }
+
+        let reserve = if is_exit { RESERVED_KEYS } else { RESERVED_KEYS / 2 };
+        let has_reserve = self.reserve_used.get(&strategy).is_none_or(|used| *used < reserve);
+        verdict.refuse_unless(Control::KeyStore, self.is_key_store_full(), has_reserve);
+        verdict
+    }
+
+    fn judge_switches(&self, place: Place, reduce_only: bool, verdict: &mut Verdict) {
+        let switches = &self.switches;
+        let is_gateway = place.account == Account::Main;
+        let closure = switches.closures.get(&place.symbol).filter(|_| is_gateway);
+        let has_unknown_order = closure == Some(&ClosureCause::UnresolvedOrder);
+
+        let is_stopped = switches.kills.iter().any(|scope| scope.covers(place))
+            || switches.has_mode(place, Mode::CancelOnly)
+            || switches.has_mode(place, Mode::Halted)
+            || switches.is_breaker_open
+            || is_gateway && !switches.is_reconciled
+            || closure.is_some() && !has_unknown_order;
+        verdict.refuse_if(Control::Switch, is_stopped);
+
+        // An account that is closed as a whole does not name the closures of its symbols.
+        let must_reduce = reduce_only
+            || switches.has_mode(place, Mode::ReduceOnly)
+            || has_unknown_order && switches.is_reconciled;
+        verdict.refuse_unless(Control::ReduceOnly, must_reduce, verdict.is_exit);
+    }
+
+    fn judge_size(
+        &self,
+        request: &Request,
+        order: &Order,
+        (table, limits): (Table, &Limits),
+        verdict: &mut Verdict,
+    ) {
+        let is_exempt = verdict.is_exit && limits.limit_exits == Some(false);
+        let exceeds =
+            |limit: Option<Amount>, found: &dyn Fn() -> Amount| limit.is_some_and(|most| found() > most);
+
+        // A replacement takes the place of its old order in the number of open orders.
+        let open = || {
+            self.orders.open().filter(|open| table.covers(open.place)).count()
+                + usize::from(request.replaces.is_none())
+        };
+        let is_too_many = limits.open_orders_max.is_some_and(|most| open() > most as usize);
+        let is_too_large = exceeds(limits.quantity_max, &|| order.quantity);
+        verdict.refuse_unless(Control::Size, is_too_many || is_too_large, is_exempt);
+
+        if order.valued_at.is_none() {
+            return verdict.refuse_unless(Control::NoPrice, limits.has_notional(), is_exempt);
+        }
+        let daily = || {
+            let open = self.orders.live().chain([order]).filter(|open| table.covers(open.place));
+            self.books.today(table).notional + worst_case(open, Order::notional)
+        };
+        let is_too_dear =
+            exceeds(limits.notional_max, &|| order.notional()) || exceeds(limits.daily_notional_max, &daily);
+        verdict.refuse_unless(Control::Size, is_too_dear, is_exempt);
+    }
+
+    fn judge_position(&self, order: &Order, (table, limits): (Table, &Limits), verdict: &mut Verdict) {
+        let Order { place, side, .. } = *order;
+        if limits.long_only && side == Side::Sell {
+            let allowed = self.sellable(place).max(self.orders.committed(place, side, None));
+            verdict.refuse_if(Control::LongOnly, self.orders.committed(place, side, Some(order)) > allowed);
+        }
+
+        let Some(most) = limits.position_max else { return };
+        let after = self.worst_position(table.owner, place, side, Some(order));
+        let is_shared = match table.owner {
+            Owner::Account(_) => true,
+            Owner::Strategy(strategy) => {
+                self.desk.strategies[&strategy].accounts.iter().filter(|allowed| **allowed).count() > 1
+            }
+        };
+        let is_further_from_zero = || after > self.worst_position(table.owner, place, side, None).abs();
+        let is_exempt = after > most && verdict.is_exit && !(is_shared && is_further_from_zero());
+        verdict.refuse_unless(Control::Position, after > most, is_exempt);
+
+        verdict.needs_holdings |= after <= most && after - self.cover(table.owner, place, side) > most;
+    }
+
+    fn judge_collar(&self, request: &Request, limits: &Limits, verdict: &mut Verdict) {
+        let (Pricing::Limit(price), Some(bps)) = (request.pricing, limits.price_collar_bps) else { return };
+        match self.prices.for_account(&self.desk, request.place.account, request.place.symbol) {
+            Some(market) => {
+                verdict.refuse_if(Control::Collar, 10_000 * (price - market).abs() > i64::from(bps) * market)
+            }
+            None => verdict.refuse_if(Control::NoPrice, true),
+        }
+    }
+
+    /// Returns an owner's position in the direction of a side, once all its orders on that side are filled.
+    fn worst_position(&self, owner: Owner, place: Place, side: Side, new: Option<&Order>) -> Amount {
+        let table = Table { owner, symbol: Some(place.symbol) };
+
+        // A strategy's position on an account that it has lost is stranded, and offsets nothing.
+        let counts = |other: Place| {
+            table.covers(other) && (matches!(owner, Owner::Account(_)) || self.desk.permits(other))
+        };
+        let positions = self.books.positions.iter().filter(|(other, _)| counts(**other));
+        let held: Amount = positions.map(|(_, position)| position.quantity).sum();
+
+        let open =
+            self.orders.live().chain(new).filter(|order| table.covers(order.place) && order.side == side);
+        side.sign() * held + worst_case(open, Order::remaining) + self.cover(owner, place, side)
+    }
+
+    /// Returns the correction of an account's worst position for the sales by hand that its holdings cover.
+    fn cover(&self, owner: Owner, place: Place, side: Side) -> Amount {
+        if owner != Owner::Account(Account::Main) {
+            return 0;
+        }
+        let by_hand = place.by_hand();
+        let offered = if side == Side::Sell { self.orders.committed(by_hand, side, None) } else { 0 };
+        side.sign() * self.books.covered(by_hand, self.books.position(by_hand) - offered)
+    }
+}
+
+impl Verdict {
+    fn refuse_if(&mut self, control: Control, is_met: bool) {
+        self.refuse_unless(control, is_met, false);
+    }
+
+    fn refuse_unless(&mut self, control: Control, is_met: bool, is_exempt: bool) {
+        if is_met {
+            if is_exempt { &mut self.waived } else { &mut self.refusing }.insert(control);
+        }
+    }
+}
+
+impl Control {
+    pub(crate) const ALL: [Self; 11] = [
+        Self::Lease,
+        Self::Names,
+        Self::Switch,
+        Self::Collar,
+        Self::NoPrice,
+        Self::Size,
+        Self::Position,
+        Self::DailyLoss,
+        Self::LongOnly,
+        Self::ReduceOnly,
+        Self::KeyStore,
+    ];
+}
+
+impl Controls {
+    pub(crate) fn contains(self, control: Control) -> bool {
+        self.0 & (1 << control as u16) != 0
+    }
+
+    pub(crate) fn is_empty(self) -> bool {
+        self.0 == 0
+    }
+
+    pub(crate) fn insert(&mut self, control: Control) {
+        self.0 |= 1 << control as u16;
+    }
+
+    pub(crate) fn remove(&mut self, control: Control) {
+        self.0 &= !(1 << control as u16);
+    }
+
+    pub(crate) fn list(self) -> Vec<Control> {
+        Control::ALL.into_iter().filter(|control| self.contains(*control)).collect()
+    }
+}

@@ -1,0 +1,47 @@
+//! Command line of the checker. `cargo xtask risk` is the interface for people, and passes its options on.
+
+use domain::{FeatureLevel, level};
+use planted::Bug;
+
+pub(crate) const USAGE: &str =
+    "usage: risk-checker [--seeds N] [--from N] [--seed N] [--steps N] [--level 5|6] [--planted BUG]";
+
+/// Oldest feature level that has positions, which the model needs.
+const LEVEL_MIN: FeatureLevel = level::POSITIONS;
+
+pub(crate) struct Options {
+    pub(crate) first_seed: u64,
+    pub(crate) seeds: u64,
+    pub(crate) steps: usize,
+    pub(crate) level: FeatureLevel,
+    pub(crate) bug: Option<Bug>,
+}
+
+impl Options {
+    pub(crate) fn parse(mut arguments: impl Iterator<Item = String>) -> Result<Self, String> {
+        let mut options =
+            Self { first_seed: 0, seeds: 1000, steps: 500, level: FeatureLevel::NEWEST, bug: None };
+
+        while let Some(name) = arguments.next() {
+            let value = arguments.next().ok_or_else(|| format!("{name} needs a value"))?;
+            let not_a_number = |_| format!("{name} needs a number, not {value}");
+            match name.as_str() {
+                "--seeds" => options.seeds = value.parse().map_err(not_a_number)?,
+                "--from" => options.first_seed = value.parse().map_err(not_a_number)?,
+                "--seed" => (options.first_seed, options.seeds) = (value.parse().map_err(not_a_number)?, 1),
+                "--steps" => options.steps = value.parse().map_err(not_a_number)?,
+                "--level" => options.level = FeatureLevel(value.parse().map_err(not_a_number)?),
+                "--planted" => options.bug = Some(value.parse::<Bug>().map_err(|error| error.to_string())?),
+                _ => return Err(format!("unknown option {name}")),
+            }
+        }
+
+        if !(LEVEL_MIN..=FeatureLevel::NEWEST).contains(&options.level) {
+            return Err(format!("--level must be from {} to {}", LEVEL_MIN.0, FeatureLevel::NEWEST.0));
+        }
+        if options.bug.is_some() && !cfg!(feature = "planted") {
+            return Err("--planted needs a build with the feature `planted`".to_owned());
+        }
+        Ok(options)
+    }
+}

@@ -1,0 +1,123 @@
+//! Probes of cancels: people can cancel and move what a desk file has stranded, and the cluster cancels all orders of a kill switch
+//! or a lost lease but the protective stops that it was told to keep.
+
+use domain::orders::Reason;
+use domain::orders::reason::Mode;
+use domain::trading::command::TradingAnswer;
+
+use crate::model::orders::Order;
+use crate::names::NAMES;
+use crate::run::Run;
+use crate::step::{Canceler, Event};
+use crate::terms::{Account, Label, Scope};
+use crate::violation::Kind;
+
+impl Run {
+    /// Judges the answer to a cancel, and has the model follow it.
+    pub(crate) fn follow_cancel(&mut self, label: Label, by: Canceler, reasons: &[Reason]) {
+        let model = &self.model;
+        let order = &model.orders[label];
+        let has_lease =
+            order.place.strategy.is_some_and(|strategy| model.leases.grant(strategy.lease()).is_some());
+        let is_entitled = match by {
+            Canceler::Bot => has_lease && !model.switches.has_mode(order.place, Mode::Halted),
+            Canceler::Operator => true,
+            Canceler::Cluster => model.switches.cancels(order) || model.is_abandoned(order),
+        };
+
+        let detail = || format!("the cancel of order o{label} is answered with {reasons:?}");
+        if is_entitled && !order.is_closed {
+            let kind =
+                if model.desk.permits(order.place) { Kind::CancelRefused } else { Kind::StrandedOrderStays };
+            self.tally.check(kind, reasons.is_empty(), detail);
+        } else if by == Canceler::Cluster && self.has_risk_rules() {
+            self.tally.check(Kind::CanceledWithoutCause, !reasons.is_empty(), detail);
+        }
+
+        if reasons.is_empty() {
+            self.model.cancel(label, by);
+        }
+    }
+
+    /// Checks that the commands which `position_stranded` names work under the old name.
+    pub(crate) fn judge_trading_action(&mut self, event: &Event, answer: &TradingAnswer) {
+        let model = &self.model;
+        let is_stranded = |order: &Order| is_clusters(order) && !model.desk.permits(order.place);
+        let kind = match *event {
+            Event::MassCancel { scope, .. }
+                if model.orders.open().any(|order| is_stranded(order) && scope.covers(order.place)) =>
+            {
+                Kind::StrandedOrderStays
+            }
+            Event::Adjust { place, is_from_hand: false, .. }
+                if !model.desk.permits(place) && model.books.position(place) != 0 =>
+            {
+                Kind::StrandedPositionStays
+            }
+            _ => return,
+        };
+        self.tally.check(kind, matches!(answer, TradingAnswer::Switched(_)), || {
+            format!("the command is answered with {answer:?}")
+        });
+    }
+
+    pub(crate) fn follow_mass_cancel(&mut self, scope: Scope, keep_stops: bool) {
+        let is_new = self.model.switches.mass_cancel.is_none();
+        let stops = self.model.mass_cancel(scope, keep_stops);
+
+        if is_new && stops > 0 && self.has_risk_rules() {
+            let found =
+                self.cluster.state.trading().switches.mass_cancels[&NAMES.subject(scope)].canceled_stops;
+            let expected = if keep_stops { 0 } else { stops as u64 };
+            self.tally.check(Kind::StopsMiscounted, found == expected, || {
+                format!("{found} protective stops are counted, not {expected}")
+            });
+        }
+    }
+
+    /// Asks for each open order of the gateway account whether the leader would cancel it now.
+    pub(super) fn probe_cancels(&mut self) {
+        let (model, state) = (&self.model, &self.cluster.state);
+
+        for order in model.orders.open().filter(|order| is_clusters(order)) {
+            let row = self.cluster.order(order.label).expect("an open order is in memory");
+            let is_canceled = state.is_in_mass_cancel(row) || state.is_abandoned(row);
+            let must_be_canceled = model.switches.cancels(order) || model.is_abandoned(order);
+            let detail = || format!("the leader cancels order o{}: {is_canceled}", order.label);
+            self.tally.check(
+                self.kind_for_cancel(order, must_be_canceled),
+                is_canceled == must_be_canceled,
+                detail,
+            );
+
+            // The leader repeats a firm cancel until the order is closed.
+            if order.was_replaced_in_vain && !order.has_firm_cancel {
+                let detail = || {
+                    format!("order o{} has a cancel, although its replacement was never placed", order.label)
+                };
+                self.tally.check(Kind::FailedReplacementCancelsOrder, !state.has_firm_cancel(row), detail);
+            }
+        }
+    }
+
+    fn kind_for_cancel(&self, order: &Order, must_be_canceled: bool) -> Kind {
+        let model = &self.model;
+        let strategy = order.place.strategy.expect("the cluster cancels only orders of strategies");
+        let is_lost = model.leases.is_lost(&model.desk, strategy, model.now_ms);
+        let is_in_scope =
+            model.switches.mass_cancel.as_ref().is_some_and(|running| running.scope.covers(order.place));
+
+        match must_be_canceled {
+            true if is_lost && model.leases.has_crashed(strategy) => Kind::CrashKeepsOrders,
+            true if order.is_stop => Kind::SurplusStopKept,
+            true => Kind::OrderEscapesCancel,
+            false if is_lost || is_in_scope => Kind::ProtectiveStopCanceled,
+            false => Kind::CanceledWithoutCause,
+        }
+    }
+}
+
+/// Returns whether the cluster sends the requests about an order.
+fn is_clusters(order: &Order) -> bool {
+    order.place.account == Account::Main && order.place.strategy.is_some()
+}

@@ -1,0 +1,273 @@
+//! Probes of the pre-trade check: compares the reasons against an order with the model's verdict, control by control.
+
+use domain::Answer;
+use domain::orders::Reason;
+use domain::orders::reason::{Field, Limit, Mode};
+use domain::state::Advice;
+use domain::trading::ClosureCause;
+
+use crate::model::orders::Order;
+use crate::model::verdict::{Control, Controls, Verdict};
+use crate::run::{Run, reasons};
+use crate::step::{Event, Pricing, Request};
+use crate::terms::{Account, LOT, ONE, Place, Price, Side};
+use crate::violation::Kind;
+
+/// Stop price of the orders that only probe.
+const STOP_PRICE: Price = 90;
+
+impl Run {
+    /// Judges the answer to a bot's request, and has the model follow it.
+    pub(crate) fn follow_request(&mut self, request: &Request, reasons: &[Reason]) {
+        // Whether an order in transition can be replaced is a matter of its status, not of a risk rule.
+        let is_in_transition = request.replaces.is_some_and(|old| !self.model.orders[old].is_resting());
+        if is_in_transition && reasons.contains(&Reason::NotInState) {
+            return;
+        }
+        let verdict = self.model.verdict(request);
+        self.judge(request, &verdict, reasons);
+
+        if !reasons.is_empty() {
+            self.judge_advice(request, &verdict, reasons);
+            return self.model.note_refusal(request.place, &verdict);
+        }
+
+        let is_conditional = self.cluster.order(request.label).is_some_and(|order| order.is_conditional());
+        if request.replaces.is_some() && !verdict.is_conditional {
+            let detail = || format!("order o{} passes beside the one that it replaces", request.label);
+            self.tally.check(Kind::ReplacementNeedlesslyConditional, !is_conditional, detail);
+        }
+        self.model.place(request, is_conditional);
+    }
+
+    /// Asks whether the rest of a position can be closed now, by a market order or by a stop.
+    pub(super) fn probe_way_out(&mut self, place: Place) {
+        let side = Side::closing(self.model.books.position(place));
+        let room = if place.strategy.is_some() { self.model.room_for_exit(place, side) } else { 0 };
+        if room > 0 {
+            let pricing = if self.model.now_ms % 4 < 2 { Pricing::Market } else { Pricing::Stop(STOP_PRICE) };
+            self.probe_order(Request { pricing, reduce_only: true, ..self.request(place, side, room) });
+        }
+    }
+
+    /// Tries the orders of a runaway bot: one lot beyond the room for exits, and at the edge of `position_max`.
+    pub(super) fn probe_runaway(&mut self, place: Place) {
+        if place.strategy.is_none() {
+            return;
+        }
+        let closing = Side::closing(self.model.books.position(place));
+        let beyond = self.model.room_for_exit(place, closing) + LOT;
+        self.probe_order(Request { reduce_only: true, ..self.request(place, closing, beyond) });
+
+        let turn = self.model.now_ms;
+        let side = if turn % 2 == 0 { Side::Buy } else { Side::Sell };
+        let edge =
+            self.model.room_for_entry(place, side).map_or(ONE, |room| room / LOT * LOT + turn / 2 % 2 * LOT);
+        self.probe_order(self.request(place, side, edge.max(LOT)));
+    }
+
+    /// Asks the gate about each order that the leader has yet to send.
+    pub(super) fn probe_gate(&mut self) {
+        let is_unsent = |order: &&Order| order.place.account == Account::Main && !order.is_shown;
+        for order in
+            self.model.orders.open().filter(is_unsent).filter(|order| self.model.desk.permits(order.place))
+        {
+            let Some(intent) = self.cluster.order(order.label).and_then(|row| row.intent()) else { continue };
+            let grant = order.place.strategy.and_then(|strategy| self.model.leases.grant(strategy.lease()));
+            let has_lease = grant.is_some_and(|grant| grant.token == intent.token.as_u64());
+
+            let verdict = self.model.verdict_at_gate(order, intent.reduce_only);
+            let reasons = self.cluster.gate(order.label);
+            let detail = || format!("the gate answers {reasons:?} for order o{}", order.label);
+            if !has_lease || !verdict.refusing.is_empty() {
+                self.tally.check(Kind::GateSendsStoppedOrder, !reasons.is_empty(), detail);
+            } else {
+                let kind = if verdict.waived.is_empty() {
+                    Kind::RefusedWithoutCause
+                } else {
+                    Kind::GateWithholdsExit
+                };
+                self.tally.check(kind, reasons.is_empty(), detail);
+            }
+        }
+    }
+
+    /// Replaces each protective stop of the gateway account by the greatest stop or sale that is an exit, on a copy of the state.
+    pub(super) fn probe_moves(&mut self) {
+        let is_movable =
+            |order: &&Order| order.is_stop && order.place.account == Account::Main && order.is_resting();
+        let stops = self.model.orders.open().filter(is_movable);
+        let stops: Vec<Order> = stops
+            .filter(|stop| self.model.protective_stops(stop.place).contains(&stop.label))
+            .copied()
+            .collect();
+
+        for stop in stops {
+            let pricing =
+                if self.model.now_ms % 2 == 0 { Pricing::Market } else { Pricing::Stop(STOP_PRICE) };
+            let in_chain = self.model.orders.live().filter(|order| order.chain == stop.chain);
+            let greatest = in_chain.map(Order::remaining).max().unwrap_or(LOT);
+            let same = self.request(
+                stop.place,
+                stop.side,
+                greatest + self.model.room_for_exit(stop.place, stop.side),
+            );
+            let request = Request { pricing, reduce_only: true, replaces: Some(stop.label), ..same };
+
+            let event = Event::Submit(request);
+            let Answer::Order(answer) = self.cluster.clone().perform(&event, &self.model) else {
+                panic!("{event:?} got no answer about an order");
+            };
+            self.tally.probe = Some(event);
+            self.judge(&request, &self.model.verdict(&request), reasons(&answer));
+            self.tally.probe = None;
+        }
+    }
+
+    fn request(&self, place: Place, side: Side, quantity: i64) -> Request {
+        Request::market(self.model.orders.free_label(), place, side, quantity)
+    }
+
+    fn probe_order(&mut self, request: Request) {
+        // Only a command asks the key store.
+        let mut verdict = self.model.verdict(&request);
+        verdict.refusing.remove(Control::KeyStore);
+        verdict.waived.remove(Control::KeyStore);
+
+        let reasons = self.cluster.check(&request, &self.model);
+        self.tally.probe = Some(Event::Submit(request));
+        self.judge(&request, &verdict, &reasons);
+        self.tally.probe = None;
+    }
+
+    fn judge(&mut self, request: &Request, verdict: &Verdict, reasons: &[Reason]) {
+        let detail = || {
+            let class = if verdict.is_exit { "an exit" } else { "an entry" };
+            let given: Vec<String> = reasons.iter().map(ToString::to_string).collect();
+            format!(
+                "order o{} is {class}; it must be refused by {:?}, and is by {given:?}",
+                request.label,
+                verdict.refusing.list()
+            )
+        };
+
+        // Limits mean nothing under a name that the desk does not permit.
+        if verdict.refusing.contains(Control::Names) {
+            return self.tally.check(Kind::NameIgnored, !reasons.is_empty(), detail);
+        }
+        if verdict.is_conditional {
+            let must_pass = verdict.refusing.is_empty();
+            let kind = match (must_pass, verdict.is_exit) {
+                (true, true) => Kind::StopCannotMove,
+                (true, false) => Kind::ReplacementCountsTwice,
+                (false, _) => Kind::ReplacementExceedsLimit,
+            };
+            return self.tally.check(kind, reasons.is_empty() == must_pass, detail);
+        }
+
+        let mut given = Controls::default();
+        reasons.iter().for_each(|reason| given.insert(control_of(reason)));
+        for control in Control::ALL {
+            if verdict.refusing.contains(control) {
+                self.tally.check(self.kind_if_ignored(control, request), given.contains(control), detail);
+            } else if let Some(kind) = kind_if_not_waived(control, verdict) {
+                self.tally.check(kind, !given.contains(control), detail);
+            } else {
+                continue;
+            }
+            given.remove(control);
+        }
+        self.tally.check(Kind::RefusedWithoutCause, given.is_empty(), detail);
+    }
+
+    fn kind_if_ignored(&self, control: Control, request: &Request) -> Kind {
+        match control {
+            Control::Lease => Kind::LeaseIgnored,
+            Control::Names => Kind::NameIgnored,
+            Control::Switch => Kind::SwitchIgnored,
+            Control::Collar => Kind::CollarIgnored,
+            Control::NoPrice => Kind::MissingPriceIgnored,
+            Control::Size => Kind::SizeLimitExceeded,
+            Control::Position => Kind::PositionLimitExceeded,
+            Control::DailyLoss => Kind::LossLimitIgnored,
+            Control::LongOnly => Kind::LongOnlyIgnored,
+            Control::KeyStore => Kind::ReserveUnbounded,
+            Control::ReduceOnly if self.model.unauthorized(request.place, request.side) > 0 => {
+                Kind::OverfillMakesRoom
+            }
+            Control::ReduceOnly if self.model.unassigned(request.place, request.side) > 0 => {
+                Kind::UnassignedTradeIgnored
+            }
+            Control::ReduceOnly => Kind::ExitReversesPosition,
+        }
+    }
+
+    /// Checks that a refusal names the way out that the rules promise.
+    fn judge_advice(&mut self, request: &Request, verdict: &Verdict, reasons: &[Reason]) {
+        if !self.has_risk_rules() || verdict.refusing.contains(Control::Names) {
+            return;
+        }
+        let replaced = request.replaces.and_then(|old| self.cluster.order(old)).map(|old| old.id);
+        let advice = self.cluster.state.advice(&self.cluster.intent(request, &self.model), replaced, reasons);
+        let detail = || format!("the advice for order o{} is {advice:?}", request.label);
+
+        if verdict.is_exit && verdict.refusing.contains(Control::Size) {
+            let is_named = advice.iter().any(|advice| matches!(advice, Advice::LimitExits(_)));
+            self.tally.check(Kind::AdviceLacksLimitExits, is_named, detail);
+        }
+
+        let spares_exits =
+            [Control::ReduceOnly, Control::DailyLoss].map(|control| verdict.refusing.contains(control));
+        let position = self.model.books.position(request.place);
+        if !spares_exits.contains(&true) || position == 0 || request.side != Side::closing(position) {
+            return;
+        }
+        if self.model.unassigned(request.place, request.side) > 0 {
+            let is_named = advice.iter().any(|advice| matches!(advice, Advice::Unassigned { .. }));
+            self.tally.check(Kind::AdviceLacksUnassigned, is_named, detail);
+        }
+        if !verdict.is_conditional
+            && request.replaces.is_some_and(|old| self.model.orders[old].side == request.side)
+        {
+            self.tally.check(Kind::AdviceLacksCancelFirst, advice.contains(&Advice::CancelFirst), detail);
+        }
+    }
+}
+
+/// Returns the violation that a refusal would be, if a rule exempts the order from the control.
+fn kind_if_not_waived(control: Control, verdict: &Verdict) -> Option<Kind> {
+    match control {
+        Control::Position if verdict.needs_holdings => Some(Kind::CoveredSaleUsesLimit),
+        _ if !verdict.waived.contains(control) => None,
+        Control::NoPrice => Some(Kind::MissingPriceTrapsExit),
+        Control::Size => Some(Kind::SizeLimitTrapsExit),
+        Control::Position => Some(Kind::PositionLimitTrapsExit),
+        Control::DailyLoss => Some(Kind::LossLimitTrapsExit),
+        Control::ReduceOnly => Some(Kind::ReduceOnlyTrapsExit),
+        Control::KeyStore if verdict.is_exit => Some(Kind::FullStoreTrapsExit),
+        Control::KeyStore => Some(Kind::FullStoreLocksOut),
+        Control::Lease | Control::Names | Control::Switch | Control::Collar | Control::LongOnly => None,
+    }
+}
+
+fn control_of(reason: &Reason) -> Control {
+    match reason {
+        Reason::LeaseFree | Reason::Fenced { .. } => Control::Lease,
+        Reason::Mode(_, Mode::ReduceOnly) | Reason::Invalid(Field::ReduceOnly, _) => Control::ReduceOnly,
+        Reason::Closed(closure) if closure.cause == ClosureCause::UnresolvedOrder => Control::ReduceOnly,
+        Reason::Killed(_)
+        | Reason::Mode(..)
+        | Reason::BreakerOpen
+        | Reason::Unreconciled
+        | Reason::Closed(_) => Control::Switch,
+        Reason::Collar { .. } | Reason::Limit { limit: Limit::PriceCollar, .. } => Control::Collar,
+        Reason::NoReferencePrice => Control::NoPrice,
+        Reason::Limit { limit: Limit::Position, .. } => Control::Position,
+        Reason::Limit { limit: Limit::DailyLoss, .. } => Control::DailyLoss,
+        Reason::Limit { .. } => Control::Size,
+        Reason::LongOnly { .. } => Control::LongOnly,
+        Reason::Full => Control::KeyStore,
+        // Any other reason finds fault with the request itself, and only its names are ever wrong.
+        _ => Control::Names,
+    }
+}

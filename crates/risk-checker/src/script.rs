@@ -1,0 +1,270 @@
+//! Writes a run as a golden script for `crates/domain/tests/desk_log.rs`.
+
+use std::collections::BTreeMap;
+use std::fmt::Display;
+
+use domain::FeatureLevel;
+
+use crate::cluster::FENCED_TOKEN;
+use crate::desk_file::{DeskFile, Limits};
+use crate::model::Model;
+use crate::names::QUANTITY_MAX;
+use crate::run::Run;
+use crate::step::{Canceler, Event, Fact, Pricing, Report, Request, Source, Step};
+use crate::terms::{Account, DAY_MS, Label, Owner, Place, START_MS, Shown, Strategy, Symbol};
+use crate::violation::Violation;
+
+/// Returns the commands that lead to a violation. The golden test writes their results.
+pub(crate) fn script(run: &Run, violation: &Violation, level: FeatureLevel) -> String {
+    let mut script = Script::default();
+    script.lines.push(format!("# {}: {}", violation.kind, violation.detail));
+    script.lines.push(format!("clear\nraise {}\ntenure clock={START_MS}", level.0));
+
+    for step in &run.steps[..=violation.step] {
+        script.write(step);
+    }
+    if let Some(event) = violation.probe {
+        script.write(&Step { at_ms: script.calendar.now_ms, event });
+    }
+    script.lines.push("show positions\nshow day\nshow cancels\nshow problems\n---\n".to_owned());
+    script.lines.join("\n")
+}
+
+#[derive(Default)]
+struct Script {
+    lines: Vec<String>,
+    /// Model that follows only the time and the desk file.
+    calendar: Model,
+    requests: BTreeMap<Label, Request>,
+    /// Desk file as the script last applied it.
+    applied: DeskFile,
+}
+
+impl Script {
+    fn write(&mut self, step: &Step) {
+        if step.at_ms > self.calendar.now_ms {
+            self.lines.push(format!("at {}", step.at_ms));
+            self.calendar.now_ms = step.at_ms;
+        }
+        let line = self.command(&step.event);
+        self.lines.push(line);
+    }
+
+    fn command(&mut self, event: &Event) -> String {
+        let wall_ms = self.calendar.wall_ms();
+        match *event {
+            Event::Tick => "tick".to_owned(),
+            Event::Reconcile => "reconcile main".to_owned(),
+            Event::Price(symbol, price) => format!("price sim {} {price} ms={wall_ms}", symbol.name()),
+            Event::RollDay { clock_ahead_days } => {
+                format!("roll {}", self.calendar.day_at(wall_ms + clock_ahead_days * DAY_MS))
+            }
+            Event::SetDay => format!("day {}", self.calendar.day_at(wall_ms)),
+            Event::Closure(symbol, cause) => {
+                format!(
+                    "closure main {} symbol={}",
+                    cause.map_or("none", |cause| cause.as_str()),
+                    symbol.name()
+                )
+            }
+            Event::Opening(coins) => format!("balance opening BTC {}", Shown(coins)),
+            Event::Transfer(symbol, coins) => {
+                format!("balance transfer {} {} {wall_ms}", symbol.base(), signed(Shown(coins)))
+            }
+            Event::Acquire { lease, ttl_ms } => format!("take {} bot ttl={ttl_ms}", lease.name()),
+            Event::Release { lease, is_failure } => {
+                format!("free {} bot{}", lease.name(), word(is_failure, "failed"))
+            }
+            Event::Submit(request) => self.submit(request),
+            Event::Cancel(label, by) => self.cancel(label, by),
+            Event::ByHand(request) => {
+                self.requests.insert(request.label, request);
+                let terms = format!("{}/{}", request.side.name().to_uppercase(), Shown(request.quantity));
+                format!("venue ack as=venue id=v{} terms={terms}{}", request.label, location(request.place))
+            }
+            Event::Report(report) => self.report(&report),
+            Event::Edit(edit) => {
+                self.calendar.desk = self.calendar.desk.edited(edit);
+                self.write_draft();
+                "configure".to_owned()
+            }
+            Event::Kill(scope) => format!("kill {scope}"),
+            Event::MassCancel { scope, keep_stops } => {
+                format!("empty {scope}{}", word(keep_stops, "keep_stops"))
+            }
+            Event::Unkill(scope) => format!("unkill {scope}"),
+            Event::Mode(scope, mode) => format!("mode {scope} {mode}"),
+            Event::Breaker { is_open } => format!("breaker sim {}", if is_open { "open" } else { "closed" }),
+            Event::Adjust { place, quantity, is_from_hand } => {
+                let to = place.strategy.map_or("", Strategy::name);
+                format!(
+                    "adjust {} to={to}{}{}",
+                    signed(Shown(quantity)),
+                    word(is_from_hand, "from=by_hand"),
+                    location(place)
+                )
+            }
+            Event::LimitKeys(capacity) => format!("capacity {capacity}"),
+        }
+    }
+
+    fn submit(&mut self, request: Request) -> String {
+        self.requests.insert(request.label, request);
+        let Request { label, place, side, quantity, .. } = request;
+        let strategy = place.strategy.expect("only a strategy submits orders");
+
+        let replace = request.replaces.map(|old| format!("replace o{old} ")).unwrap_or_default();
+        let pricing = match request.pricing {
+            Pricing::Market => String::new(),
+            Pricing::Limit(price) => format!(" at {price}"),
+            Pricing::Stop(price) => format!(" type=STOP_LOSS stop={price}"),
+        };
+        let flags =
+            word(request.reduce_only, "reduce") + &word(request.is_fenced, &format!("token={FENCED_TOKEN}"));
+        let account =
+            word(place.account != Account::Main, &format!("account={} mode=direct", place.account.name()));
+
+        format!(
+            "{replace}{} {} {}{pricing}{flags} key=o{label} strategy={} lease={}{account}",
+            side.name(),
+            Shown(quantity),
+            place.symbol.name(),
+            strategy.name(),
+            strategy.lease().name()
+        )
+    }
+
+    fn cancel(&self, label: Label, by: Canceler) -> String {
+        let place = self.requests[&label].place;
+        let authority = match (by, place.strategy) {
+            (Canceler::Bot, Some(strategy)) => format!("lease={}", strategy.lease().name()),
+            (Canceler::Cluster, _) => "by=cluster".to_owned(),
+            _ => "by=ann".to_owned(),
+        };
+        format!("cancel o{label} {authority}{}", word(place.account != Account::Main, "mode=direct"))
+    }
+
+    fn report(&self, report: &Report) -> String {
+        let Request { label, mut place, quantity, .. } = self.requests[&report.order];
+        if report.has_wrong_symbol {
+            place.symbol = place.symbol.other();
+        }
+
+        let fact = match report.fact {
+            Fact::Acknowledged => format!("ack id=v{label}"),
+            Fact::Filled => format!("filled {} id=v{label}", Shown(quantity)),
+            Fact::Canceled { filled } => format!("canceled {} id=v{label}", Shown(filled)),
+            Fact::Rejected => "refused".to_owned(),
+            Fact::NotSent => "notsent".to_owned(),
+            Fact::Trade(trade) => {
+                let fee = word(
+                    trade.fee != 0,
+                    &format!("fee={}/{}", Shown(trade.fee), trade.fee_asset.name(place.symbol)),
+                );
+                let (id, ms) = (trade.at_ms, START_MS + trade.at_ms);
+                format!("trade {id} {} at={}{fee} ms={ms} id=v{label}", Shown(trade.quantity), trade.price)
+            }
+        };
+
+        let source = if report.source == Source::Bot { "bot" } else { "venue" };
+        match place.strategy {
+            Some(_) => format!("{source} o{label} {fact}{}", location(place)),
+            None => format!("{source} {fact} as=venue{}", location(place)),
+        }
+    }
+
+    /// Writes the commands that turn the applied desk file into the present one. A changed record is dropped and written anew.
+    fn write_draft(&mut self) {
+        let (old, new) = (&self.applied, &self.calendar.desk);
+        let mut lines = Vec::new();
+
+        lines.extend(old.symbols.difference(&new.symbols).map(|symbol| format!("drop {}", symbol.name())));
+        for symbol in new.symbols.difference(&old.symbols) {
+            let rules =
+                format!("tick=1 quantity_max={} notional_min=0 reference_price=none", Shown(QUANTITY_MAX));
+            lines.push(format!("symbol sim {} base={} {rules}", symbol.name(), symbol.base()));
+        }
+
+        let accounts = Account::ALL.map(|account| (Owner::Account(account), account.name()));
+        let strategies = Strategy::ALL.map(|strategy| (Owner::Strategy(strategy), strategy.name()));
+        for (owner, name) in accounts.into_iter().chain(strategies) {
+            let (before, after) = (record(old, owner), record(new, owner));
+            if after.starts_with(&before) {
+                lines.extend_from_slice(&after[before.len()..]);
+            } else {
+                lines.push(format!("drop {name}"));
+                lines.extend(after);
+            }
+        }
+
+        if old.day_offset_minutes != new.day_offset_minutes {
+            lines.push(format!("offset {}", signed(new.day_offset_minutes)));
+        }
+        self.lines.extend(lines);
+        self.applied = new.clone();
+    }
+}
+
+/// Returns the commands that describe an account or a strategy; none if the file does not have it.
+fn record(file: &DeskFile, owner: Owner) -> Vec<String> {
+    let settings = match owner {
+        Owner::Account(account) if !file.accounts.contains(&account) => return Vec::new(),
+        Owner::Account(Account::Main) => String::new(),
+        Owner::Account(Account::Trusted) => " mode=direct bot_reports=evidence".to_owned(),
+        Owner::Account(Account::Untrusted) => " mode=direct watch=true".to_owned(),
+        Owner::Strategy(strategy) => {
+            let Some(mandate) = file.strategies.get(&strategy) else { return Vec::new() };
+            let accounts: Vec<&str> = Account::ALL
+                .into_iter()
+                .filter(|account| mandate.allows(*account))
+                .map(Account::name)
+                .collect();
+            let delay = field("cancel_after_lease_loss_ms", mandate.cancel_after_ms);
+            format!(
+                " accounts={} lease={}{delay}{}",
+                accounts.join("/"),
+                strategy.lease().name(),
+                word(mandate.keep_stops, "keep_stops=true")
+            )
+        }
+    };
+
+    let tables = file.limits.iter().filter(|(table, _)| table.owner == owner);
+    let limits = tables.map(|(table, limits)| format!("limits {table}{}", fields(limits)));
+    [format!("{owner}{settings}")].into_iter().chain(limits).collect()
+}
+
+fn fields(limits: &Limits) -> String {
+    [
+        field("quantity_max", limits.quantity_max.map(Shown)),
+        field("notional_max", limits.notional_max.map(Shown)),
+        field("daily_notional_max", limits.daily_notional_max.map(Shown)),
+        field("open_orders_max", limits.open_orders_max),
+        field("position_max", limits.position_max.map(Shown)),
+        field("daily_loss_max", limits.daily_loss_max.map(Shown)),
+        field("price_collar_bps", limits.price_collar_bps),
+        field("limit_exits", limits.limit_exits),
+        word(limits.long_only, "long_only=true"),
+    ]
+    .concat()
+}
+
+/// Returns the arguments for an account and a symbol that are not the defaults of the scripts.
+fn location(place: Place) -> String {
+    let account = field("account", (place.account != Account::Main).then_some(place.account.name()));
+    account + &field("symbol", (place.symbol != Symbol::Btc).then_some(place.symbol.name()))
+}
+
+/// Returns a number as an argument. A script takes one below zero only in quotes.
+fn signed(number: impl Display) -> String {
+    let text = number.to_string();
+    if text.starts_with('-') { format!("\"{text}\"") } else { text }
+}
+
+fn field(key: &str, value: Option<impl Display>) -> String {
+    value.map(|value| format!(" {key}={value}")).unwrap_or_default()
+}
+
+fn word(is_wanted: bool, word: &str) -> String {
+    if is_wanted { format!(" {word}") } else { String::new() }
+}

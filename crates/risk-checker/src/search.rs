@@ -1,0 +1,105 @@
+//! Search over many seeds, and the report of its findings.
+
+use std::collections::BTreeMap;
+use std::time::Instant;
+
+use domain::level;
+
+use crate::options::Options;
+use crate::run::Run;
+use crate::script::script;
+use crate::shrink::shrink;
+use crate::violation::Kind;
+
+/// Number of seeds and steps from which every probe must have applied. The rarest applies some 30 times in them.
+const COVERAGE_SEEDS_MIN: u64 = 1000;
+const COVERAGE_STEPS_MIN: usize = 500;
+
+/// Results of all seeds so far.
+struct Findings {
+    applied: Vec<u64>,
+    violations: BTreeMap<Kind, Seen>,
+    seeds: u64,
+    steps: u64,
+}
+
+struct Seen {
+    seeds: u64,
+    first_seed: u64,
+}
+
+/// Names the seed if its run panics.
+struct SeedGuard(u64);
+
+/// Runs the seeds and prints the findings. Returns whether no rule was broken and no probe was idle.
+pub(crate) fn search(options: &Options) -> bool {
+    let started = Instant::now();
+    let findings = run_seeds(options);
+    let (seeds, steps, seconds) = (findings.seeds, findings.steps, started.elapsed().as_secs_f64());
+
+    // An old level breaks many rules, and their scripts would hide the list.
+    let has_risk_rules = options.level >= level::RISK_RULES;
+    if has_risk_rules || options.seeds == 1 {
+        findings.violations.iter().for_each(|(kind, seen)| print_script(options, *kind, seen.first_seed));
+    }
+
+    let must_cover = has_risk_rules && seeds >= COVERAGE_SEEDS_MIN && options.steps >= COVERAGE_STEPS_MIN;
+    if must_cover {
+        println!("{:<36}{:>12}", "probe", "applied");
+        Kind::ALL.iter().for_each(|kind| println!("{kind:<36}{:>12}", findings.applied[*kind as usize]));
+    }
+    let idle: Vec<&Kind> =
+        Kind::ALL.iter().filter(|kind| must_cover && findings.applied[**kind as usize] == 0).collect();
+    idle.iter().for_each(|kind| println!("the probe {kind} never applied, so its rule was not checked"));
+
+    for (kind, Seen { seeds, first_seed }) in &findings.violations {
+        println!("violation {kind:<36} in {seeds:>5} seeds, first in seed {first_seed}");
+    }
+    println!(
+        "level {}, {seeds} seeds from {}, {steps} steps in {seconds:.0} s: {} kinds of violation",
+        options.level.0,
+        options.first_seed,
+        findings.violations.len()
+    );
+    findings.violations.is_empty() && idle.is_empty()
+}
+
+fn run_seeds(options: &Options) -> Findings {
+    let mut findings =
+        Findings { applied: vec![0; Kind::ALL.len()], violations: BTreeMap::new(), seeds: 0, steps: 0 };
+
+    for seed in (0..options.seeds).map(|index| options.first_seed.wrapping_add(index)) {
+        let _guard = SeedGuard(seed);
+        let run = Run::of_seed(seed, options.steps, options.level);
+
+        findings.seeds += 1;
+        findings.steps += run.steps.len() as u64;
+        findings.applied.iter_mut().zip(&run.tally.applied).for_each(|(sum, applied)| *sum += applied);
+        for violation in &run.tally.violations {
+            findings.violations.entry(violation.kind).or_insert(Seen { seeds: 0, first_seed: seed }).seeds +=
+                1;
+        }
+
+        if options.bug.is_some() && !findings.violations.is_empty() {
+            break;
+        }
+    }
+    findings
+}
+
+fn print_script(options: &Options, kind: Kind, seed: u64) {
+    let run = shrink(Run::of_seed(seed, options.steps, options.level), options.level, kind);
+    let violation = run.tally.find(kind).expect("shrinking keeps the violation");
+
+    let (steps, level) = (options.steps, options.level.0);
+    println!("# Found by: cargo xtask risk --seed {seed} --steps {steps} --level {level}");
+    println!("{}", script(&run, violation, options.level));
+}
+
+impl Drop for SeedGuard {
+    fn drop(&mut self) {
+        if std::thread::panicking() {
+            eprintln!("seed {} panicked", self.0);
+        }
+    }
+}
