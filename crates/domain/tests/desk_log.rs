@@ -81,6 +81,12 @@ scripts! { Script, "tests/desk_log",
     exits
     external
     fees_in_third_asset
+    found_covered_sale
+    found_day_offset
+    found_full_key_store
+    found_gateway_report
+    found_overfill
+    found_replacement
     holds
     kept_stops
     keys
