@@ -33,9 +33,9 @@ pub(crate) enum Task {
     Fix,
     /// Run all kinds of tests, with the real program and foreign clients
     Test {
-        /// Run only the tests whose name contains this text; `scripts`, `power` and `simulation` name whole parts
+        /// Run only the tests whose name contains this text; `scripts`, `power`, `simulation` and `risk` name whole parts
         filter: Option<String>,
-        /// Repeat less, and leave out the simulation
+        /// Repeat less, and leave out the simulation and the checker of the risk rules
         #[arg(long, conflicts_with = "whole")]
         quick: bool,
         /// Test the release build, with more simulated clusters and new inputs for the property tests
@@ -64,6 +64,8 @@ pub(crate) enum Task {
     },
     /// Simulate clusters under faults
     Sim(Sim),
+    /// Check the risk rules with random traders, beside a model of the books
+    Risk(Risk),
     /// Fuzz the parsers: Redis protocol, log recovery, snapshots, backup files, answers of the exchange
     Fuzz {
         /// Run only this target
@@ -203,6 +205,28 @@ pub(crate) struct Sim {
     pub(crate) planted: Option<Option<Bug>>,
 }
 
+#[derive(Args, Default)]
+pub(crate) struct Risk {
+    /// Run this many seeds; by default those of one minute
+    #[arg(long)]
+    pub(crate) seeds: Option<u64>,
+    /// Number of steps of each seed; by default 500
+    #[arg(long)]
+    pub(crate) steps: Option<u64>,
+    /// First seed; by default the committed source code determines it
+    #[arg(long)]
+    pub(crate) from: Option<u64>,
+    /// Run one seed, and print each kind of violation as a golden script
+    #[arg(long, conflicts_with_all = ["seeds", "from"])]
+    pub(crate) seed: Option<u64>,
+    /// Feature level; by default the newest. Level 5 lists the rules that release 0.3.0 breaks
+    #[arg(long)]
+    pub(crate) level: Option<u64>,
+    /// Run seeds until each planted bug of the risk rules is found
+    #[arg(long, exclusive = true)]
+    pub(crate) planted: bool,
+}
+
 #[derive(Subcommand)]
 pub(crate) enum Bench {
     /// Measure Tenure beside etcd, Redis and another build: failover, writes, reads, the idle cluster (50 minutes)
@@ -274,6 +298,9 @@ mod tests {
             "sim --seeds 5 --from 7",
             "sim --planted",
             "sim --planted ack-before-sync",
+            "risk",
+            "risk --seeds 20000 --steps 500 --from 0 --level 5",
+            "risk --planted",
             "bench compare write --rounds 1 --help",
             "bench elections --minutes 1",
             "bench take-over --kills 3 --trial",
@@ -290,6 +317,8 @@ mod tests {
             "sim",
             "sim --seed 1 --from 2",
             "sim --planted none",
+            "risk --seed 1 --seeds 2",
+            "risk --planted --level 5",
             "soak --minutes 1441",
             "power --cuts 0",
             "alerts --minutes 2",

@@ -21,6 +21,7 @@ mod on_request;
 mod openapi;
 mod planted;
 mod profile;
+mod risk;
 mod rules;
 mod run;
 mod runner;
@@ -73,6 +74,7 @@ fn dispatch(task: Task) -> Result<bool> {
         Task::Sim(Sim { seed: Some(seed), .. }) => sim::one(seed),
         Task::Sim(Sim { seeds: Some(count), from, .. }) => sim::sim(&sim::build()?, count, from),
         Task::Sim(Sim { planted, .. }) => planted::search(planted.flatten()),
+        Task::Risk(options) => risk::risk(&options),
         Task::Differential { steps, seed } => on_request::differential(steps, seed),
         Task::Fuzz { target, seconds } => fuzz::fuzz(target.as_deref(), seconds),
         Task::Power { cuts, seed } => on_request::power(&Profile::Release.program()?, cuts, seed),

@@ -133,7 +133,7 @@ pub(crate) fn build() -> Result<PathBuf> {
 }
 
 /// Returns the first seed of the committed code: new for each change in `crates`, and the same for everybody who runs it.
-fn of_the_code() -> Result<u64> {
+pub(crate) fn of_the_code() -> Result<u64> {
     let tree = Command::new("git").args(["rev-parse", "HEAD:crates"]).current_dir(root()).output();
     let tree = String::from_utf8(tree.context("cannot run git")?.stdout)?;
     let digits = tree.get(..12).context("git shows no commit; give a seed")?;

@@ -15,7 +15,7 @@ use crate::profile::{self, Profile, cargo_ci};
 use crate::run::{root, succeeds, target};
 use crate::runner::{END_TO_END, Environment, Runner, Selection};
 use crate::timing::Timing;
-use crate::{on_request, planted, sim, tools};
+use crate::{on_request, planted, risk, sim, tools};
 
 /// Extent of a test run.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -70,6 +70,8 @@ pub(crate) fn test(extent: Extent, filter: Option<&str>) -> Result<bool> {
     std::thread::scope(|scope| {
         let simulates = is_wanted("simulation") && extent != Extent::Quick;
         let simulation = simulates.then(|| scope.spawn(|| simulate(extent)));
+        let checks_risk = is_wanted("risk") && extent != Extent::Quick;
+        let risk_rules = checks_risk.then(|| scope.spawn(check_risk_rules));
         runner.run(&Selection { filters, except: &[PARALLEL, EXCLUSIVE, LONG], ..Selection::default() })?;
         parts.end("tests of the crates");
         runner.run(&end_to_end(&[EXCLUSIVE, LONG], PARALLEL_THREADS))?;
@@ -81,6 +83,10 @@ pub(crate) fn test(extent: Extent, filter: Option<&str>) -> Result<bool> {
         if let Some(simulation) = simulation {
             join(simulation)?.into_iter().for_each(|has_passed| runner.add(has_passed));
             parts.end("rest of the simulation");
+        }
+        if let Some(risk_rules) = risk_rules {
+            join(risk_rules)?.into_iter().for_each(|has_passed| runner.add(has_passed));
+            parts.end("rest of the risk checker");
         }
         anyhow::Ok(())
     })?;
@@ -119,6 +125,12 @@ fn simulate(extent: Extent) -> Result<[bool; 2]> {
     let program = sim::build()?;
     let seeds = if extent == Extent::Whole { sim::SEEDS_WHOLE } else { sim::SEEDS };
     Ok([sim::sim(&program, seeds, None)?, planted::check_common_bugs(&program)?])
+}
+
+/// Builds and runs the checker of the risk rules at the lowest priority, like the simulation.
+fn check_risk_rules() -> Result<[bool; 2]> {
+    rustix::process::setpriority_process(None, BACKGROUND)?;
+    risk::test()
 }
 
 fn cut_power(runner: &mut Runner, program: &Path, extent: Extent) -> Result<()> {

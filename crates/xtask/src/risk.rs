@@ -1,0 +1,91 @@
+//! `cargo xtask risk`: runs the checker of the risk rules, and proves with planted bugs that it finds violations.
+
+use std::path::{Path, PathBuf};
+use std::process::{Command, Stdio};
+
+use anyhow::{Context, Result, ensure};
+use planted::Bug;
+
+use crate::args::Risk;
+use crate::profile::{self, Profile};
+use crate::run::succeeds;
+use crate::sim;
+
+/// Number of seeds in a test run: about one minute of a processor.
+const SEEDS: u64 = 2_400;
+
+/// Maximum number of seeds for a planted bug. One that takes more could pass a test run unnoticed.
+const PLANTED_SEEDS_MAX: u64 = 500;
+
+/// Start of a line in which the checker reports a kind of violation.
+const VIOLATION: &str = "violation ";
+
+pub(crate) fn risk(options: &Risk) -> Result<bool> {
+    let program = build()?;
+    if options.planted { find_planted_bugs(&program) } else { check(&program, options) }
+}
+
+/// Runs the part of `cargo xtask test`. Returns whether the seeds passed, and whether the planted bugs were found.
+pub(crate) fn test() -> Result<[bool; 2]> {
+    let program = build()?;
+    Ok([check(&program, &Risk::default())?, find_planted_bugs(&program)?])
+}
+
+fn check(program: &Path, options: &Risk) -> Result<bool> {
+    let first = options.seed.or(options.from).map_or_else(sim::of_the_code, Ok)?;
+    let seeds = if options.seed.is_some() { 1 } else { options.seeds.unwrap_or(SEEDS) };
+
+    let mut command = Command::new(program);
+    let numbers = [
+        ("--from", Some(first)),
+        ("--seeds", Some(seeds)),
+        ("--steps", options.steps),
+        ("--level", options.level),
+    ];
+    for (name, number) in numbers {
+        if let Some(number) = number {
+            command.args([name, &number.to_string()]);
+        }
+    }
+    succeeds(&mut command)
+}
+
+fn find_planted_bugs(program: &Path) -> Result<bool> {
+    let mut found = 0;
+    for bug in Bug::OF_RISK_RULES {
+        let seeds = PLANTED_SEEDS_MAX.to_string();
+        let Some(violation) = first_violation(program, &["--planted", bug.name(), "--seeds", &seeds])? else {
+            println!("{:<26} not found within {seeds} seeds", bug.name());
+            continue;
+        };
+
+        // A seed proves nothing if it also fails without the bug.
+        let seed = violation.rsplit(' ').next().unwrap_or_default();
+        let is_sound = first_violation(program, &["--seed", seed])?.is_none();
+        ensure!(is_sound, "seed {seed} fails without a planted bug; run `cargo xtask risk --seed {seed}`");
+
+        println!("{:<26} {violation}", bug.name());
+        found += 1;
+    }
+
+    println!("{found} of {} planted bugs of the risk rules found", Bug::OF_RISK_RULES.len());
+    Ok(found == Bug::OF_RISK_RULES.len())
+}
+
+/// Runs the checker, and returns its line about the first kind of violation. The line ends with a seed.
+fn first_violation(program: &Path, arguments: &[&str]) -> Result<Option<String>> {
+    let output = Command::new(program).args(arguments).stderr(Stdio::inherit()).output();
+    let printed = String::from_utf8(output.context("cannot run the checker of the risk rules")?.stdout)?;
+    Ok(printed.lines().find_map(|line| line.strip_prefix(VIOLATION)).map(str::to_owned))
+}
+
+/// Builds the checker. With the features of the simulation's build, the two share all their libraries.
+fn build() -> Result<PathBuf> {
+    profile::build(&["--bin", "risk-checker", "--features", "simulation/planted,risk-checker/planted"])?;
+
+    // A build of the tests can put a checker without planted bugs under the first name.
+    let [built, kept] =
+        ["risk-checker", "risk-checker-planted"].map(|name| Profile::Ci.directory().join(name));
+    std::fs::copy(built, &kept)?;
+    Ok(kept)
+}
