@@ -37,7 +37,7 @@ pub struct Order {
     /// Serials under which its cancels were authorised, the [`CANCELS_PER_ORDER_MAX`] last.
     pub cancels: BTreeSet<Serial>,
     /// Place among conditional replacements, if it is one or was the object of one.
-    pub chain: Option<Chain>,
+    pub chain: Option<Box<Chain>>,
     /// Reports that count: those of the venue, and of bots that the account trusts.
     pub venue: Evidence,
     /// Reports of bots that the account does not trust.
@@ -357,7 +357,7 @@ impl Order {
 
     /// Returns whether the order may be placed only if the one that it replaces is canceled without a fill.
     pub fn is_conditional(&self) -> bool {
-        self.chain.is_some_and(|chain| chain.replaces.is_some())
+        self.chain.as_ref().is_some_and(|chain| chain.replaces.is_some())
     }
 
     pub fn is_external(&self) -> bool {

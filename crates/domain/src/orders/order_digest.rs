@@ -89,7 +89,7 @@ impl Order {
         if let Some(resolution) = resolution {
             resolution.feed(&mut feed);
         }
-        if let Some(Chain { first, replaces }) = chain {
+        if let Some(Chain { first, replaces }) = chain.as_deref() {
             feed.bytes(b"chain").u64(first.0.0).option(replaces.map(|order| order.0.0));
         }
         Digest(feed.u128(venue.digest().0).u128(hints.digest().0).finish())
@@ -177,9 +177,9 @@ mod tests {
             |it| it.denial = Some(Denial::Refused(vec![])),
             |it| it.denial = Some(Denial::Refused(vec![Reason::Full])),
             |it| _ = it.cancels.insert(Serial(2)),
-            |it| it.chain = Some(Chain { first: it.id, replaces: None }),
-            |it| it.chain = Some(Chain { first: it.id, replaces: Some(it.id) }),
-            |it| it.chain = Some(Chain { first: OrderId(Serial(0)), replaces: None }),
+            |it| it.chain = Some(Box::new(Chain { first: it.id, replaces: None })),
+            |it| it.chain = Some(Box::new(Chain { first: it.id, replaces: Some(it.id) })),
+            |it| it.chain = Some(Box::new(Chain { first: OrderId(Serial(0)), replaces: None })),
             |it| it.authorization = Some(authorization()),
             |it| it.authorization = Some(Authorization { serial: Serial(3), ..authorization() }),
             |it| it.authorization = Some(Authorization { term: 2, ..authorization() }),

@@ -8,7 +8,8 @@
 //! * A key that begins with a timestamp is rejected by its age ([`KEY_AGE_MS_MAX`](crate::limits::KEY_AGE_MS_MAX)) long before
 //!   its tombstone expires ([`TOMBSTONE_MS`]). The difference is the error that a wall clock may have. The tombstone of any other
 //!   key stays forever.
-//! * There are never more than [`TOMBSTONES_MAX`]. Beyond that the key with the oldest timestamp is evicted, and raises the
+//! * Apart from the reserves of the strategies there are at most [`TOMBSTONES_MAX`]. Beyond that
+//!   the key with the oldest timestamp is evicted, and raises the
 //!   [`Watermark`] of its strategy. So until its expiry every archived key has a tombstone or is at or below a watermark.
 //! * Eviction follows the timestamps in the keys, not the time of archiving: a key from a fast clock goes last, and does not
 //!   raise the watermark above the keys that other bots make now.

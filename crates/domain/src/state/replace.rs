@@ -45,8 +45,8 @@ impl State {
 
         let mut new = self.new_order(intent, wall_ms);
         if let Overlap::Greater { .. } = overlap {
-            let first = old.chain.get_or_insert(Chain { first: id, replaces: None }).first;
-            new.chain = Some(Chain { first, replaces: Some(id) });
+            let first = old.chain.get_or_insert_with(|| Box::new(Chain { first: id, replaces: None })).first;
+            new.chain = Some(Box::new(Chain { first, replaces: Some(id) }));
         }
 
         // Nothing is sent about a held order: it is withdrawn.
@@ -116,7 +116,9 @@ impl State {
     /// Takes back the cancel of an order whose conditional replacement was never placed. If the venue has canceled the order all
     /// the same, its reports will say so.
     pub(super) fn keep_replaced_order(&mut self, replacement: &Order) {
-        let Some(old) = replacement.chain.and_then(|chain| self.orders.get(chain.replaces?)) else { return };
+        let Some(old) = replacement.chain.as_ref().and_then(|chain| self.orders.get(chain.replaces?)) else {
+            return;
+        };
         let has_failed = replacement.end_at_venue().is_some() && !replacement.venue.is_alive();
         if !has_failed || old.end_at_venue().is_some() || !old.cancels.contains(&replacement.id.0) {
             return;

@@ -40,7 +40,7 @@ impl State {
 
             // A stop that is being moved counts once, and both its orders stay: either may be the one at the venue.
             let counted: &mut Total =
-                by_chain.entry(order.chain.map_or(order.id, |chain| chain.first)).or_default();
+                by_chain.entry(order.chain.as_ref().map_or(order.id, |chain| chain.first)).or_default();
             let added = Total::from(exposure.remaining).minus(*counted).max(Total::ZERO);
 
             if is_covered(order) {

@@ -121,7 +121,7 @@ impl Exposures {
                 self.alternatives.change(group(Alternatives::List(list.clone())), order.id, quantity, change);
             notional =
                 exposure.valuation.map_or(Total::ZERO, |valuation| valuation.notional(quantity.decimal()));
-        } else if let Some(chain) = order.chain {
+        } else if let Some(chain) = &order.chain {
             quantity =
                 self.alternatives.change(group(Alternatives::Chain(chain.first)), order.id, quantity, change);
             if let Some(valuation) = exposure.valuation {
@@ -169,7 +169,7 @@ impl Exposures {
     /// Returns the quantity and the notional with which an order counts together with the other orders of its chain.
     pub(crate) fn with_chain(&self, order: &Order) -> Option<(Total, Total)> {
         let exposure = order.exposure()?;
-        let Some(chain) = order.chain else { return Some((exposure.remaining.into(), exposure.notional())) };
+        let Some(chain) = &order.chain else { return Some((exposure.remaining.into(), exposure.notional())) };
 
         let notional = exposure
             .valuation

@@ -64,7 +64,7 @@ impl From<&Order> for log::OrderRow {
             authorization: authorization.as_ref().map(Into::into),
             denial: denial.as_ref().map(Into::into),
             cancels: cancels.iter().map(|cancel| cancel.0).collect(),
-            chain: chain.map(|Chain { first, replaces }| log::Chain {
+            chain: chain.as_deref().map(|Chain { first, replaces }| log::Chain {
                 first: first.0.0,
                 replaces: replaces.map(|order| order.0.0),
             }),
@@ -126,9 +126,8 @@ impl TryFrom<log::OrderRow> for Order {
             authorization: authorization.map(TryInto::try_into).transpose()?,
             denial: denial.map(TryInto::try_into).transpose()?,
             cancels: ascending_set("OrderRow.cancels", cancels.into_iter().map(|cancel| Ok(Serial(cancel))))?,
-            chain: chain.map(|log::Chain { first, replaces }| Chain {
-                first: order_of(first),
-                replaces: replaces.map(order_of),
+            chain: chain.map(|log::Chain { first, replaces }| {
+                Box::new(Chain { first: order_of(first), replaces: replaces.map(order_of) })
             }),
             venue: evidence(venue)?.unwrap_or_default(),
             hints: evidence(hints)?.unwrap_or_default(),

@@ -318,7 +318,8 @@ pub(crate) fn order() -> BoxedStrategy<Order> {
     let hints = prop_oneof![2 => Just(Evidence::default()), 1 => evidence()];
     let stands = (serial(), time(), option::of(time()), option::of(time()), option::of(valuation));
     let wall = (option::of(any::<i64>()), option::of(any::<i64>()));
-    let chain = (order_id(), option::of(order_id())).prop_map(|(first, replaces)| Chain { first, replaces });
+    let chain = (order_id(), option::of(order_id()))
+        .prop_map(|(first, replaces)| Box::new(Chain { first, replaces }));
     let presence = select(vec![Presence::AsReported, Presence::Forgotten, Presence::Gone]);
     (
         asked,
