@@ -7,6 +7,7 @@
 use std::io;
 
 use anyhow::Result;
+use api::Reason;
 use http::order::{Denial, Replaced, Submitted, View};
 use tenure_client::{Client, request_id};
 use wire::v1;
@@ -230,10 +231,15 @@ async fn report(client: &Client, told: Report, format: Format) -> Result<()> {
     let result = reply.results.into_iter().next().unwrap_or_default();
     match result.order {
         Some(order) => Ok(print(&order.into(), format)?),
-        // The order moved to the history before the report arrived.
-        None => {
-            let said = result.denials.into_iter().map(|denial| denial.message).collect::<Vec<_>>().join("; ");
-            Err(Failure::new(Exit::NotFound, "UNKNOWN_ORDER", said, "tenure order list").into())
-        }
+        None => Err(refused_report(&result.denials).into()),
     }
+}
+
+/// Returns the failure for a report that was not recorded. Without a reason, the order moved to the history before it arrived.
+fn refused_report(denials: &[v1::Denial]) -> Failure {
+    let named = |denial: &v1::Denial| Reason::ALL.into_iter().find(|reason| reason.name() == denial.reason);
+    let reason = denials.iter().find_map(named).unwrap_or(Reason::UnknownOrder);
+    let messages: Vec<&str> = denials.iter().map(|denial| denial.message.as_str()).collect();
+
+    Failure::from_status(reason.status(messages.join("; ")))
 }

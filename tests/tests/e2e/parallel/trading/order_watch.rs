@@ -5,9 +5,12 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use rustix::process::Signal;
-use serde_json::Value;
+use serde_json::{Value, json};
+use tests::exchange::Exchange;
+use tests::gateway::{cluster_at, wait_settled};
 use tests::order_desk::Desk;
 use tests::suite;
+use tests::trader::{RESTING, Trader};
 use tokio::io::{AsyncBufReadExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdout, Command};
 use tokio::time::timeout;
@@ -74,22 +77,25 @@ fn order_tail_survives_node_kill() {
 #[test]
 fn submit_waits_for_venue_outcome() {
     suite::parallel("order_wait", async {
-        let desk = Desk::open().await?;
-        let wait = [("--wait", "acknowledged"), ("--wait-timeout", "30s")];
-        for (key, words, exit, reason, status) in [
-            ("k1", &["--acknowledged"][..], 0, "", "OPEN"),
-            ("k2", &["--ended", "rejected", "--code", "-2010"], 1, "REJECTED", "REJECTED"),
-        ] {
-            let submitted = desk.ask("submit", "desk", key, &[]).await?.expect(0, "")?.json()?;
-            let id = submitted["order_id"].to_string();
-            let cli = desk.cli();
-            let report = [&["order", "report", &id], words].concat();
-            // A repeated submission returns the same order and waits for the same outcome.
-            let (waited, told) = tokio::join!(desk.ask("submit", "desk", key, &wait), cli.json(&report));
-            told?;
-            let waited = waited?.expect(exit, reason)?.json()?;
-            ensure!(waited["status"] == status, "{waited}");
-        }
+        let exchange = Exchange::start().await?;
+        let cluster = cluster_at(format!("http://{}", exchange.address())).await?;
+        wait_settled(&cluster).await?;
+        let trader = Trader::begin(exchange, cluster.cli()).await?;
+        // Once one order is open, the account takes orders.
+        trader.place(RESTING, "OPEN").await?;
+
+        let waiting = format!("{RESTING} --wait acknowledged --wait-timeout 30s");
+        let open = trader.submit(&waiting).await?.expect(0, "")?.json()?;
+        ensure!(open["status"] == "OPEN", "{open}");
+
+        // The exchange alone says what became of an order of a gateway account.
+        let report = format!("order report {} --ended canceled", open["order_id"]);
+        trader.attempt(&report).await?.expect(2, "ACCOUNT_MODE")?;
+
+        let ban = json!({"answer": {"signal": "banned", "retry_after_s": 1, "executed": false}});
+        trader.fail_next_order(ban).await?;
+        let rejected = trader.submit(&waiting).await?.expect(1, "REJECTED")?.json()?;
+        ensure!(rejected["status"] == "REJECTED", "{rejected}");
         Ok(())
     });
 }
