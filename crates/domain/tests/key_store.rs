@@ -172,9 +172,11 @@ fn future_key_does_not_raise_watermark() {
 #[test]
 fn permanent_keys_stay_and_fill_store() {
     let mut desk = Desk::new(FeatureLevel::NEWEST);
-    desk.archive(&["a", "b", "c"].map(|key| ("mm", key.to_owned())));
+    let reserved = (0..RESERVED_KEYS_MAX / 2).map(|number| format!("reserved{number}"));
+    let keys = ["a", "b", "c"].map(String::from).into_iter().chain(reserved);
+    keys.for_each(|key| desk.archive(&[("mm", key)]));
     assert_eq!(desk.outcome("mm", "d"), "FULL");
-    let timed = key(SETTLED_MS.cast_signed());
+    let timed = key(desk.now_ms.cast_signed());
     desk.archive(&[("mm", timed.clone())]);
     assert_eq!((desk.outcome("mm", &timed), desk.outcome("mm", "a")), ("KEY_TOO_OLD", "existing"));
 }
@@ -302,7 +304,8 @@ proptest! {
                 *newest = made_ms.max(*newest);
             }
             prop_assert!(outcome != "authorised" || authorised.insert((strategy, key.clone())), "{key}");
-            prop_assert!(desk.state.orders().tombstone_count() <= CAPACITY);
+            let reserved: u64 = desk.state.trading().reserves.keys.values().sum();
+            prop_assert!(desk.state.orders().tombstone_count() <= CAPACITY + reserved as usize);
         }
     }
 }

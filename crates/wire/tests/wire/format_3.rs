@@ -138,7 +138,8 @@ fn reasons() -> Vec<Reason> {
         Fault::WouldNotReduce,
         Fault::NotAsReplaced,
     ];
-    let mut reasons: Vec<Reason> = Field::ALL.map(Reason::Unknown).into();
+    let fields = Field::ALL.into_iter().filter(|field| *field != Field::Commission);
+    let mut reasons: Vec<Reason> = fields.map(Reason::Unknown).collect();
     reasons.extend(faults.map(|fault| Reason::Invalid(Field::Price, fault)));
     reasons.extend(Scope::ALL.map(Reason::Killed));
     reasons.extend(Mode::ALL.map(|mode| Reason::Mode(Scope::All, mode)));

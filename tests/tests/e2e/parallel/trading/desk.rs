@@ -98,7 +98,7 @@ fn desk_file_round_trips() {
         ensure!(done["changes"].as_array().is_some_and(|lines| lines.len() == 12), "{done}");
         ensure!(done["changes"] == json!(lines[..12]) && done["dry_run"] == false, "{done}");
         // The revision is part of the format of the log.
-        ensure!(done["revision"] == "4b6d596432dbaeff7b81a06aa7e6e813", "{done}");
+        ensure!(done["revision"] == "e772fbaf232961c76ea8d449e9068da4", "{done}");
         let shown = desk.shown().await?;
         ensure!(shown["revision"] == done["revision"], "{shown}");
         ensure!(shown["configuration"]["accounts"]["sim"]["mode"] == "direct", "{shown}");
@@ -120,6 +120,11 @@ fn desk_file_round_trips() {
         // Every node returns the same, also over HTTP.
         let over_http = http::get(cluster.http(3), "/api/v1/config").await?;
         ensure!(serde_json::from_str::<Value>(&over_http.body)? == desk.shown().await?, "{}", over_http.body);
+
+        // A file without the keys of feature level 6 has the revision that 0.3.0 gives it.
+        let released = desk.apply(&EXAMPLE.replace("limit_exits = false\n", ""), &[]).await?;
+        let released = released.expect(0, "")?.json()?;
+        ensure!(released["revision"] == "4b6d596432dbaeff7b81a06aa7e6e813", "{released}");
         Ok(())
     });
 }
