@@ -67,7 +67,7 @@ fn reasons() -> Vec<(String, Reason)> {
     for scope in LimitScope::ALL {
         reasons.push((
             format!("long only {scope}"),
-            Reason::LongOnly { scope, sellable: "1.5".parse().unwrap() },
+            Reason::LongOnly { scope, sellable: "1.5".parse().expect("a decimal") },
         ));
     }
     reasons

@@ -5,13 +5,15 @@
 //!   status allows.
 //! * Reports: [`report`] is one fact from a venue or a bot, [`fill`] one trade, [`fills`] all trades of an order (kept in a
 //!   `fill_map`), [`evidence`] the sum of all reports.
-//! * Orders: [`order`] is the record, [`status`] derives its status from the evidence, [`contradiction`] finds reports that
-//!   cannot all be true, [`resolution`] is an operator's decision about it, [`booking`] what it counts for in limits.
+//! * Orders: [`order`] is the record, `authorization` says who may send it, [`status`] derives its status from the evidence,
+//!   [`contradiction`] finds reports that cannot all be true, [`resolution`] is an operator's decision about it, [`booking`]
+//!   what it counts for in limits.
 //! * Storage: [`table`] holds the orders in memory, [`tombstone`] the keys of archived ones, [`filter`] selects orders for a
 //!   list.
 //!
 //! Requests may be rejected. A report about a known order is rejected only for an invalid field, never because it comes late.
 
+mod authorization;
 pub mod booking;
 pub mod by_account;
 pub mod command;

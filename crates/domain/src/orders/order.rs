@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use planted::Bug;
 
 use crate::limits::{CANCEL_BYTES, CANCELS_PER_ORDER_MAX, ORDER_BYTES};
+pub use crate::orders::authorization::{Authorization, Sender};
 use crate::orders::contradiction::Contradiction;
 use crate::orders::evidence::{CancelEvidence, Evidence};
 use crate::orders::fills::JoinedFills;
@@ -77,28 +78,6 @@ pub enum Origin {
         /// Venue's id of its order list, such as an OCO.
         list: Option<VenueOrderId>,
     },
-}
-
-/// Authorisation to send an order to its venue, once.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Authorization {
-    pub serial: Serial,
-    pub term: u64,
-    pub at: LogTime,
-    pub sender: Sender,
-    /// Wall clock time in milliseconds since 1970, by the clock of the leader that proposed it. The sender signs it.
-    pub wall_ms: i64,
-    /// Receive window: how long after `wall_ms` the venue accepts the order.
-    pub window_ms: u64,
-}
-
-/// Sender of an order to its venue.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Sender {
-    /// The node that leads in the term of the authorisation.
-    Cluster,
-    /// The bot that was authorised.
-    Bot,
 }
 
 /// Reason why an order was never authorised and never will be.
@@ -454,12 +433,5 @@ impl Order {
         let evidence = self.venue.bytes() + self.hints.bytes();
         let reason = self.resolution.as_ref().map_or(0, |resolution| resolution.reason.as_str().len());
         ORDER_BYTES + texts + reason + self.cancels.len() * CANCEL_BYTES + evidence
-    }
-}
-
-impl Authorization {
-    /// Returns the time by the venue's clock after which the venue no longer accepts the order, in milliseconds since 1970.
-    pub fn not_after_ms(&self) -> i64 {
-        self.wall_ms.saturating_add_unsigned(self.window_ms)
     }
 }

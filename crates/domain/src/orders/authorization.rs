@@ -1,0 +1,32 @@
+//! Authorisation of an order: who may send it to its venue, and until when.
+
+use crate::{LogTime, Serial};
+
+/// Authorisation to send an order to its venue, once.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Authorization {
+    pub serial: Serial,
+    pub term: u64,
+    pub at: LogTime,
+    pub sender: Sender,
+    /// Wall clock time in milliseconds since 1970, by the clock of the leader that proposed it. The sender signs it.
+    pub wall_ms: i64,
+    /// Receive window: how long after `wall_ms` the venue accepts the order.
+    pub window_ms: u64,
+}
+
+/// Sender of an order to its venue.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Sender {
+    /// The node that leads in the term of the authorisation.
+    Cluster,
+    /// The bot that was authorised.
+    Bot,
+}
+
+impl Authorization {
+    /// Returns the time by the venue's clock after which the venue no longer accepts the order, in milliseconds since 1970.
+    pub fn not_after_ms(&self) -> i64 {
+        self.wall_ms.saturating_add_unsigned(self.window_ms)
+    }
+}
