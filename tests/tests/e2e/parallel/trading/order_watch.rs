@@ -89,7 +89,7 @@ fn submit_waits_for_venue_outcome() {
         ensure!(open["status"] == "OPEN", "{open}");
 
         // The exchange alone says what became of an order of a gateway account.
-        let report = format!("order report {} --ended canceled", open["order_id"]);
+        let report = format!("order report {} --ended canceled --filled 0", open["order_id"]);
         trader.attempt(&report).await?.expect(2, "ACCOUNT_MODE")?;
 
         let ban = json!({"answer": {"signal": "banned", "retry_after_s": 1, "executed": false}});
