@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use consensus::{Replica, Role, Status};
+use consensus::{Replica, Role};
 use domain::{Digest, LogTime, NodeId};
 
 use crate::world::Place;
@@ -68,7 +68,11 @@ impl Invariants {
 
     pub(crate) fn look(&mut self, node: Place, replica: &Replica) {
         let status = replica.status();
-        self.check_stalled_disks(&status);
+        self.last_log_max = self.last_log_max.max(status.last_log);
+        for (node, matching) in status.replication.iter().flatten() {
+            self.check_stalled_disk(*node, matching.unwrap_or(0));
+        }
+
         let state = replica.local();
         let (now, serial) = (state.now(), state.serial().0);
         let last = self.lives.get(&node).copied();
@@ -128,18 +132,13 @@ impl Invariants {
     }
 
     /// Checks that a leader counts no entry as durable on a disk that has stalled since before the entry existed.
-    fn check_stalled_disks(&mut self, status: &Status) {
-        self.last_log_max = self.last_log_max.max(status.last_log);
-
-        for (node, matching) in status.replication.iter().flatten() {
-            let confirmed = matching.unwrap_or(0);
-            let broken = self.before_stall.iter().find(|((at, _), last)| at == node && confirmed > **last);
-            if let Some((&stall, &last)) = broken {
-                self.before_stall.remove(&stall);
-                self.report(format!(
-                    "node {node} confirmed entry {confirmed}, but its disk has stalled since entry {last}"
-                ));
-            }
+    fn check_stalled_disk(&mut self, node: NodeId, confirmed: u64) {
+        let broken = self.before_stall.iter().find(|((at, _), last)| *at == node && confirmed > **last);
+        if let Some((&stall, &last)) = broken {
+            self.before_stall.remove(&stall);
+            self.report(format!(
+                "node {node} confirmed entry {confirmed}, but its disk has stalled since entry {last}"
+            ));
         }
     }
 
@@ -162,5 +161,26 @@ impl Invariants {
     fn report(&mut self, what: String) {
         tracing::error!(what, "invariant violated");
         self.violations.push(what);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn stalled_disk_confirms_no_new_entry() {
+        let mut invariants = Invariants { last_log_max: 7, ..Invariants::default() };
+        invariants.begin_stalls(&[(NodeId(2), Duration::ZERO)]);
+
+        invariants.check_stalled_disk(NodeId(2), 7);
+        invariants.check_stalled_disk(NodeId(3), 8);
+        assert!(invariants.violations.is_empty());
+
+        invariants.check_stalled_disk(NodeId(2), 8);
+        assert_eq!(
+            invariants.violations,
+            ["node 2 confirmed entry 8, but its disk has stalled since entry 7"]
+        );
     }
 }

@@ -6,8 +6,13 @@
 
 use std::process::ExitCode;
 
+use mimalloc::MiMalloc;
 use simulation::plan::Plan;
 use simulation::run;
+
+/// The allocator of the product. That of the C library takes a quarter of the CPU time of a run.
+#[global_allocator]
+static ALLOCATOR: MiMalloc = MiMalloc;
 
 fn main() -> ExitCode {
     consensus::abort_on_panic();
