@@ -291,16 +291,20 @@ pub const LEASE_LOSS_MS_MIN: u64 = 1_000;
 pub const LEASE_LOSS_MS_MAX: u64 = 24 * 60 * 60 * 1000;
 
 /// Greatest share by which an exit can exceed its position for fees, in basis points: a hundred times the usual fee, so that a bot
-/// can sell what it has bought, and the fees of years cannot reverse a position.
+/// can sell what it has bought, and the fees of years cannot reverse a position. Unassigned trades up to the same share cost
+/// a position none of its stops.
 pub const EXIT_EXCESS_BPS_MAX: u64 = 1_000;
+
+/// Greatest number of open orders that the refusal of an exit names.
+pub const ADVISED_ORDERS_MAX: usize = 3;
 
 /// Greatest distance of a price that a bot reports from the exchange's price, in basis points. Markets do not move by half between
 /// two queries; a slip of the decimal point does.
 pub const REPORTED_PRICE_BPS_MAX: u32 = 5_000;
 
-/// Greatest fee or rebate in the base asset that an untrusted bot can report, in basis points of the fill. A greater one is a fee in
-/// the wrong asset, and would move the position like a fill that nobody has authorised.
-pub const REPORTED_BASE_FEE_BPS_MAX: u64 = 1_000;
+/// Greatest rebate, and greatest fee in the base asset, that an untrusted bot can report, in basis points of the fill. A greater
+/// one is a mistake in the asset or the amount, and would loosen a limit.
+pub const REPORTED_FEE_BPS_MAX: u64 = 1_000;
 
 /// Time for which a reported price that was not used stays a problem: long enough for an alert to fire and be read.
 pub const IGNORED_PRICE_SHOWN_MS: u64 = 15 * 60 * 1000;

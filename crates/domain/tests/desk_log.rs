@@ -76,6 +76,7 @@ scripts! { Script, "tests/desk_log",
     exchange_overrules_bot
     exit_and_shared_position
     exit_and_years_of_fees
+    exit_names_orders_in_its_way
     exit_needs_no_price
     exit_passes_limits
     exits
@@ -88,6 +89,7 @@ scripts! { Script, "tests/desk_log",
     found_overfill
     found_replacement
     holds
+    kept_stop_loss
     kept_stops
     keys
     leases
@@ -96,6 +98,7 @@ scripts! { Script, "tests/desk_log",
     market_price
     mass_cancel
     message_rate
+    misnamed_asset
     nodes_differ
     orphaned
     positions
@@ -111,6 +114,7 @@ scripts! { Script, "tests/desk_log",
     sale_by_hand
     stop_is_moved
     stop_is_moved_again
+    stop_outlasts_unsent_replacement
     stop_with_fills_is_not_moved
     stranded
     stray_reports

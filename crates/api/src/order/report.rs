@@ -37,7 +37,9 @@ impl ParsedReport {
         faults.known::<v1::CancelOutcome>("cancel", report.cancel);
         let facts = facts(report, venue_order_id.as_ref(), faults);
         let cancel = cancel(report);
-        if facts.is_empty() && cancel.is_none() {
+        // A malformed fill or final status has its own error.
+        let names_a_fact = !report.fills.is_empty() || report.ended() != v1::OrderStatus::Unspecified;
+        if facts.is_empty() && cancel.is_none() && !names_a_fact {
             faults.add_error("acknowledged", "missing; a report must contain at least one fact");
         }
         let venue_ms = (report.time_ms != 0).then_some(report.time_ms);

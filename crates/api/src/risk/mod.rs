@@ -2,7 +2,7 @@
 //!
 //! Each problem names the command that ends it, or says that it ends by itself. Nothing can fail here.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, UNIX_EPOCH};
 
 use domain::orders::reason::Field;
@@ -10,7 +10,7 @@ use domain::state::{RiskProblem, Stranded};
 use domain::trading::incident::IgnoredPrice;
 use domain::trading::limits::Limits;
 use domain::trading::{Configuration, Day, LimitKey, Owner, PositionKey, Total};
-use domain::{State, Symbol, level};
+use domain::{State, StrategyId, Symbol, level};
 use wire::v1;
 
 use crate::limits::RISK_NOTES_PER_CODE_MAX;
@@ -22,7 +22,7 @@ pub use code::RiskCode;
 /// Returns the observations about positions and limits at a wall-clock time.
 pub(crate) fn notes(state: &State, wall_ms: i64) -> Vec<v1::TradingNote> {
     let mut by_code: BTreeMap<String, Vec<v1::TradingNote>> = BTreeMap::new();
-    for note in state.risk_problems(wall_ms).iter().map(note) {
+    for note in state.risk_problems(wall_ms).iter().map(|problem| note(state, problem)) {
         by_code.entry(note.code.clone()).or_default().push(note);
     }
 
@@ -34,7 +34,7 @@ pub(crate) fn notes(state: &State, wall_ms: i64) -> Vec<v1::TradingNote> {
     by_code.into_values().flatten().collect()
 }
 
-fn note(problem: &RiskProblem) -> v1::TradingNote {
+fn note(state: &State, problem: &RiskProblem) -> v1::TradingNote {
     let (code, what, next) = match problem {
         RiskProblem::ExitRefused { position, limit, limits } => (
             RiskCode::ExitRefused,
@@ -52,15 +52,15 @@ fn note(problem: &RiskProblem) -> v1::TradingNote {
         RiskProblem::StopCanceled { position, order } => (
             RiskCode::StopCanceled,
             format!("the cluster has canceled stop {order} of {}, which has no bot", named(position)),
-            "start the bot, or close the position: tenure lease exec LEASE -- tenure order submit …".into(),
+            format!("start the bot, or close the position: {}", closing_command(state, position)),
         ),
         RiskProblem::Unassigned { position: PositionKey { account, symbol, .. }, quantity } => (
             RiskCode::TradesUnassigned,
             format!(
-                "trades by hand of {quantity} in {symbol} on account {account} lower what its strategies can reduce"
+                "trades by hand of {quantity} in {symbol} on account {account} lower what its strategies can reduce; assign them to the holdings, or with --strategy to a strategy"
             ),
             format!(
-                "tenure position adjust --account {account} --symbol {symbol} --from by-hand --by {quantity} [--strategy S] --reason WHY"
+                "tenure position adjust --account {account} --symbol {symbol} --from by-hand --by {quantity} --reason WHY"
             ),
         ),
         RiskProblem::CoinsMissing { account, asset, positions, balance } => (
@@ -69,12 +69,12 @@ fn note(problem: &RiskProblem) -> v1::TradingNote {
                 "the strategies of account {account} are long {positions} {asset}, but its balance is {balance}"
             ),
             format!(
-                "bring the coins back, or lower a position: tenure position adjust --account {account} --strategy S --symbol X --by {} --reason WHY",
+                "check the name {asset} in the desk file, bring the coins back, or lower a position: tenure position adjust --account {account} --strategy S --symbol X --by {} --reason WHY",
                 balance.minus(*positions)
             ),
         ),
         RiskProblem::Stranded(stranded) => {
-            (RiskCode::PositionStranded, describe(stranded), way_out(stranded))
+            (RiskCode::PositionStranded, describe(stranded), way_out(state, stranded))
         }
         RiskProblem::DayAhead { day, today } => (
             RiskCode::DayAhead,
@@ -88,9 +88,9 @@ fn note(problem: &RiskProblem) -> v1::TradingNote {
         RiskProblem::FeesLeftOut { account, asset, amount } => (
             RiskCode::FeesLeftOut,
             format!(
-                "today's fees of {amount} {asset} on account {account} are left out of daily_loss_max: {asset} has no price"
+                "today's fees of {amount} {asset} on account {account} are left out of daily_loss_max: {asset} has no price until the desk file has a symbol of it"
             ),
-            format!("add a symbol of {asset} to the desk file, and wait for its price"),
+            "tenure desk symbols --help".into(),
         ),
     };
 
@@ -98,7 +98,8 @@ fn note(problem: &RiskProblem) -> v1::TradingNote {
     v1::TradingNote { is_warning, what, next, code: code.as_str().into() }
 }
 
-/// Returns the warnings about a new configuration: limits that would trap a trader, and positions that it would strand.
+/// Returns the warnings about a new configuration: limits that would trap a trader, positions that it would strand, and losses
+/// that it would no longer count.
 pub(crate) fn warnings(state: &State, new: &Configuration) -> Vec<String> {
     if state.level() < level::RISK_RULES {
         return Vec::new();
@@ -108,9 +109,24 @@ pub(crate) fn warnings(state: &State, new: &Configuration) -> Vec<String> {
         format!("{}: limit_exits is not set, so these limits can refuse the order that closes a position; set it to false", path(&key))
     });
     let stranded = state.stranded_by(new).into_iter().map(|stranded| {
-        format!("{}; restore the name, or afterwards run: {}", describe(&stranded), way_out(&stranded))
+        format!("{}; restore the name, or afterwards run: {}", describe(&stranded), way_out(state, &stranded))
     });
-    [first_of(unset), first_of(stranded)].concat()
+    let uncounted = removed_with_loss(state, new).into_iter().map(|strategy| {
+        format!("strategy {strategy} has made a loss today and is removed: under a new name its limits of the day begin at zero")
+    });
+    [first_of(unset), first_of(stranded), first_of(uncounted)].concat()
+}
+
+/// Returns the strategies that a new configuration removes after a loss on this day.
+fn removed_with_loss<'a>(state: &'a State, new: &Configuration) -> BTreeSet<&'a StrategyId> {
+    let losses = state.trading().profits.today.iter().filter(|(_, day)| day.loss() > Total::ZERO);
+    let strategies = losses.filter_map(|(key, _)| match &key.limit.owner {
+        Owner::Strategy(id) => Some(id),
+        Owner::Account(_) => None,
+    });
+
+    let present = &state.trading().configuration;
+    strategies.filter(|id| present.strategy(id).is_some() && new.strategy(id).is_none()).collect()
 }
 
 /// Returns what feature level 6 will change for the desk; nothing if the cluster has it.
@@ -142,8 +158,9 @@ pub(crate) fn upgrade_effects(state: &State, wall_ms: i64) -> Vec<String> {
 
     let stranded = state.stranded_by(configuration).into_iter().map(RiskProblem::Stranded);
     let problems = stranded.chain(state.day_ahead(wall_ms));
-    effects
-        .extend(first_of(problems.map(|problem| format!("new problem in status: {}", note(&problem).what))));
+    effects.extend(first_of(
+        problems.map(|problem| format!("new problem in status: {}", note(state, &problem).what)),
+    ));
     effects
 }
 
@@ -172,11 +189,19 @@ fn describe(Stranded { position, missing, quantity, open_orders }: &Stranded) ->
         Field::Strategy => "the desk lacks the strategy".to_owned(),
         other => format!("the desk does not let it trade this {other}"),
     };
-    format!("{} has a position of {quantity} and {open_orders} open orders, but {cause}", named(position))
+    let hint = if quantity.is_zero() {
+        String::new()
+    } else {
+        format!(" (to keep the position, also adjust its new strategy by {quantity})")
+    };
+    format!(
+        "{} has a position of {quantity} and {open_orders} open orders, but {cause}{hint}",
+        named(position)
+    )
 }
 
 /// Returns the command for the next step: first the orders, which can still change the position.
-fn way_out(Stranded { position, missing, quantity, open_orders }: &Stranded) -> String {
+fn way_out(state: &State, Stranded { position, missing, quantity, open_orders }: &Stranded) -> String {
     let PositionKey { account, symbol, holder } = position;
     let strategy = holder.strategy().map_or("", |strategy| strategy.as_str());
     if *open_orders == 0 {
@@ -190,9 +215,34 @@ fn way_out(Stranded { position, missing, quantity, open_orders }: &Stranded) -> 
     match missing {
         Field::Strategy => format!("tenure kill-switch engage --scope strategy:{strategy} --cancel"),
         _ => format!(
-            "tenure lease exec LEASE -- tenure order cancel --all --strategy {strategy} --account {account} --symbol {symbol}"
+            "tenure lease exec {} -- tenure order cancel --all --strategy {strategy} --account {account} --symbol {symbol}",
+            lease_name(state, position)
         ),
     }
+}
+
+/// Returns the command that closes a position by a market order.
+fn closing_command(state: &State, position: &PositionKey) -> String {
+    let PositionKey { account, symbol, holder } = position;
+    let strategy = holder.strategy().map_or("", |strategy| strategy.as_str());
+    let lease = lease_name(state, position);
+
+    let held = state.trading().quantity(position);
+    let (side, size) = if held < Total::ZERO { ("buy", held.negated()) } else { ("sell", held) };
+    let step = state.trading().configuration.instrument_of(account, symbol).map(|instrument| instrument.step);
+    let quantity = step.map_or(size.decimal(), |step| size.decimal().rounded_down_to(step));
+
+    format!(
+        "tenure lease exec {lease} -- tenure order submit --account {account} --strategy {strategy} --symbol {symbol} \
+         --side {side} --type market --quantity {quantity} --reduce-only --key close-{}",
+        state.serial().0
+    )
+}
+
+/// Returns the lease of a position's strategy, or a placeholder if the desk lacks the strategy.
+fn lease_name(state: &State, position: &PositionKey) -> String {
+    let strategy = position.holder.strategy().and_then(|id| state.trading().configuration.strategy(id));
+    strategy.map_or("LEASE".to_owned(), |strategy| strategy.lease.to_string())
 }
 
 fn named(position: &PositionKey) -> String {

@@ -250,6 +250,10 @@ impl OrderType {
         matches!(self, Self::StopLoss | Self::StopLossLimit | Self::TakeProfit | Self::TakeProfitLimit)
     }
 
+    pub fn is_take_profit(self) -> bool {
+        matches!(self, Self::TakeProfit | Self::TakeProfitLimit)
+    }
+
     pub fn has_time_in_force(self) -> bool {
         matches!(self, Self::Limit | Self::StopLossLimit | Self::TakeProfitLimit)
     }

@@ -6,8 +6,10 @@ use std::fmt;
 
 use super::State;
 use crate::level;
+use crate::limits::ADVISED_ORDERS_MAX;
 use crate::orders::id::OrderId;
 use crate::orders::intent::Intent;
+use crate::orders::order::Order;
 use crate::orders::reason::{LimitScope, Reason};
 use crate::trading::{Overlap, PositionKey, Total, Unassigned};
 
@@ -19,6 +21,10 @@ pub enum Advice {
     Unassigned { holder: Unassigned, quantity: Total },
     /// The old order of a replacement counts beside the new one.
     CancelFirst,
+    /// Another open order of the strategy uses up the position.
+    OpenOrder(OrderId),
+    /// An order uses up the position although its bot has reported its end, because the bot is not trusted.
+    UnconfirmedEnd(OrderId),
 }
 
 impl State {
@@ -48,6 +54,10 @@ impl State {
             }
         }
 
+        if Total::from(intent.quantity) <= desk.closable(&key, intent.side) {
+            advice.extend(self.competing_orders(intent, replaced));
+        }
+
         // The old order is in the way if it counts beside the new one, or if it is the greater of the two.
         let is_in_the_way =
             overlap.added_quantity(intent.quantity.into()).is_zero() || overlap == Overlap::Both;
@@ -55,6 +65,22 @@ impl State {
             advice.push(Advice::CancelFirst);
         }
         advice
+    }
+
+    /// Names the first open orders without which an order would be an exit. Those that look closed come first.
+    fn competing_orders(&self, intent: &Intent, replaced: Option<OrderId>) -> Vec<Advice> {
+        let key = PositionKey::of(intent);
+        let mut open = self.orders.open_in(&key.account, &key.symbol);
+        open.retain(|order| {
+            order.position_key() == key && order.side() == Some(intent.side) && Some(order.id) != replaced
+        });
+        open.sort_by_key(|order| order.is_open());
+
+        let advise = |order: &Order| match order.is_open() {
+            true => Advice::OpenOrder(order.id),
+            false => Advice::UnconfirmedEnd(order.id),
+        };
+        open.into_iter().take(ADVISED_ORDERS_MAX).map(|order| advise(order)).collect()
     }
 }
 
@@ -79,6 +105,13 @@ impl fmt::Display for Advice {
             }
             Self::CancelFirst => f.write_str(
                 "the old order counts until it is canceled: cancel it first, then place the new one",
+            ),
+            Self::OpenOrder(order) => {
+                write!(f, "open order {order} counts against the position: cancel or replace it")
+            }
+            Self::UnconfirmedEnd(order) => write!(
+                f,
+                "order {order} counts as open, because only an untrusted bot has reported its end: check it at the exchange, then run `tenure reconcile resolve {order}`"
             ),
         }
     }

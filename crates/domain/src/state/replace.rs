@@ -1,8 +1,8 @@
 //! Applies the replacement of an order: both the cancel and the new order are authorised, or neither.
 //!
 //! As a rule both orders count, because the old one can be filled before its cancel arrives. Where that would refuse the request,
-//! a gateway account gets a conditional replacement instead: the venue places the new order only if the old one has no fills.
-//! So a stop over a whole position can be moved, and the position never loses it to a replacement that was not placed.
+//! and for a protective stop, a gateway account gets a conditional replacement instead: the venue places the new order only if the
+//! old one has no fills. So a stop over a whole position can be moved, and is never lost to a replacement that was not sent.
 
 use super::State;
 use super::orders::refused;
@@ -67,8 +67,8 @@ impl State {
         Ok(Answer::Order(Box::new(answer)))
     }
 
-    /// Checks a replacement, and returns how the two orders count. One that passes with both is never made conditional, because
-    /// a conditional one fails at the venue after the smallest fill.
+    /// Checks a replacement, and returns how the two orders count. One that passes with both is made conditional only for a
+    /// protective stop, because a conditional one fails at the venue after the smallest fill.
     fn check_replacement(
         &self,
         at: Position,
@@ -88,7 +88,9 @@ impl State {
         match old.status_after(OrderRequest::Replace, self.present(at)) {
             Ok(Status::Denied) => (Overlap::None, check(Overlap::None)),
             Ok(_) => match (check(Overlap::Both), self.conditional_overlap(old, intent)) {
-                (Err(_), Some(greater)) => (greater, check(greater)),
+                (checked, Some(greater)) if checked.is_err() || self.is_protective_stop(old) => {
+                    (greater, check(greater))
+                }
                 (checked, _) => (Overlap::Both, checked),
             },
             Err(not_in_state) => {

@@ -8,14 +8,15 @@
 
 use super::State;
 use super::orders::refused;
-use crate::limits::REPORTED_BASE_FEE_BPS_MAX;
+use crate::limits::REPORTED_FEE_BPS_MAX;
 use crate::orders::OrderId;
 use crate::orders::command::OrderAnswer;
+use crate::orders::fill::Fill;
 use crate::orders::order::{Order, Origin, Sender};
 use crate::orders::reason::{Fault, Field, Reason};
 use crate::orders::report::{OrderName, Report, ReportSource, Weight};
 use crate::orders::table::Row;
-use crate::{Answer, Lease, Refusal, VenueOrderId, level};
+use crate::{Answer, Asset, Lease, Refusal, VenueOrderId, level};
 
 impl State {
     /// Applies a report. A report about an unknown order is rejected unless it creates an external one: only a venue knows orders
@@ -50,15 +51,14 @@ impl State {
             return Some(Reason::AccountMode);
         }
 
-        // A fee in the base asset moves the position like a fill, but no authorisation bounds it.
+        if self.weight_of_bots(order) != Weight::Hint {
+            return None;
+        }
+
         let position = order.position_key();
-        let base = self.trading.base_of(&position).filter(|_| self.weight_of_bots(order) == Weight::Hint)?;
-        report.trades().iter().find_map(|(_, fill)| {
-            let fee = fill.commission.as_ref().filter(|fee| fee.asset == *base)?;
-            let maximum = fill.quantity.basis_points(REPORTED_BASE_FEE_BPS_MAX)?;
-            (fee.amount.absolute() > maximum)
-                .then_some(Reason::Invalid(Field::Commission, Fault::AboveMaximum { maximum }))
-        })
+        let base = self.trading.base_of(&position)?;
+        let fault = report.trades().iter().find_map(|(_, fill)| implausible_fee(fill, base))?;
+        Some(Reason::Invalid(Field::Commission, fault))
     }
 
     /// Adds a report to its order. Returns whether anything in it was new.
@@ -155,4 +155,19 @@ impl State {
         let account = self.trading.configuration.account(order.account());
         account.map_or(Weight::Hint, |account| account.bot_reports)
     }
+}
+
+/// Returns the fault of a fee that would loosen a limit by more than any exchange's fee can.
+///
+/// A fee in the base asset moves the position like a fill, but no authorisation bounds it. A rebate lowers the loss of the day.
+fn implausible_fee(fill: &Fill, base: &Asset) -> Option<Fault> {
+    let fee = fill.commission.as_ref()?;
+    let is_in_base = fee.asset == *base;
+    let traded = if is_in_base { fill.quantity } else { fill.quantity.times(fill.price)? };
+    let maximum = traded.basis_points(REPORTED_FEE_BPS_MAX)?;
+
+    if fee.amount < maximum.negated() {
+        return Some(Fault::BelowMinimum { minimum: maximum.negated() });
+    }
+    (is_in_base && fee.amount > maximum).then_some(Fault::AboveMaximum { maximum })
 }

@@ -11,6 +11,7 @@ use crate::trading::{Class, PositionKey, Total};
 
 impl State {
     /// Returns the oldest stops against a position that together do not exceed it, if all its other orders are canceled.
+    /// A take-profit limits no loss, so it gets only what the stop-loss orders leave.
     pub fn protective_stops(&self, key: &PositionKey) -> BTreeSet<OrderId> {
         self.protective_stops_among(key, |_| true)
     }
@@ -23,14 +24,16 @@ impl State {
     ) -> BTreeSet<OrderId> {
         let desk = self.desk();
         let side = desk.closing_side(key);
-        let closable = desk.closable(key, side);
+        let protectable = desk.protectable(key, side);
 
         let mut open = self.orders.open_in(&key.account, &key.symbol);
         open.retain(|order| {
             let is_leaving = self.has_firm_cancel(order) || self.is_in_mass_cancel(order);
             order.position_key() == *key && order.side() == Some(side) && !is_leaving
         });
-        open.sort_by_key(|order| is_covered(order));
+        let takes_profit =
+            |order: &Order| order.intent().is_some_and(|intent| intent.order_type.is_take_profit());
+        open.sort_by_key(|order| (is_covered(order), takes_profit(order)));
 
         let mut stops = BTreeSet::new();
         let mut committed = Total::ZERO;
@@ -44,7 +47,7 @@ impl State {
             let added = Total::from(exposure.remaining).minus(*counted).max(Total::ZERO);
 
             if is_covered(order) {
-                if Class::of(intent.order_type, committed.plus(added), closable) != Class::ProtectiveStop {
+                if Class::of(intent.order_type, committed.plus(added), protectable) != Class::ProtectiveStop {
                     continue;
                 }
                 stops.insert(order.id);

@@ -143,6 +143,7 @@ impl State {
     fn carry_over(&mut self, before: &Configuration, wall_ms: i64) {
         self.trading.renumber_day(before, wall_ms);
         self.trading.keep_former_bases(before, self.exposures.positions());
+        self.trading.correct_asset_names(before);
         self.name_desk_leases();
         self.update_lease_timers(GrantEnd::Ordinary);
     }

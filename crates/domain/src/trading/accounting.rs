@@ -64,9 +64,11 @@ impl Trading {
         let Some((instrument, before)) = instrument.zip(before) else { return };
         let after = sums.profit(quantity.plus(change.bought()), instrument);
 
-        // The assets of a position's fees are limited in number, and so are those that wait for a price.
+        // The assets of a position's fees are limited in number, and so are those that wait for a price. A rebate is left out:
+        // the fill does not bound its worth, and it would lower the loss of the day.
         if let Some((asset, fee)) = change.fee()
             && level >= level::RISK_RULES
+            && !change.is_rebate()
             && instrument.is_third_asset(asset)
             && (sums.fees.len() < FEE_ASSETS_MAX || sums.fees.contains_key(asset))
         {
@@ -217,6 +219,18 @@ impl Trading {
 
         bases.retain(|(account, symbol), _| self.configuration.instrument_of(account, symbol).is_none());
         self.profits.former_bases = bases;
+    }
+
+    /// Moves the fills that were booked under a wrong name of an asset to the name that a new configuration gives it.
+    pub(crate) fn correct_asset_names(&mut self, before: &Configuration) {
+        for (account, balances) in &mut self.balances {
+            let venues = before.venue_of(account).zip(self.configuration.venue_of(account));
+            let Some((old, new)) = venues else { continue };
+
+            for (wrong, right) in new.renamed_assets(old) {
+                balances.rename(wrong, right);
+            }
+        }
     }
 
     /// Returns the key of each position that was ever traded or adjusted, once.

@@ -106,6 +106,19 @@ impl Balances {
         }
     }
 
+    /// Moves the fills of an asset to another name, if they are all that the asset has. One that the venue has shown exists
+    /// there, so its fills cannot be told from those under the wrong name.
+    pub(crate) fn rename(&mut self, wrong: &Asset, right: &Asset) {
+        let fills = self.of(wrong).fills;
+        if self.assets.get(wrong) != Some(&Balance { fills, ..Balance::default() }) {
+            return;
+        }
+
+        self.assets.remove(wrong);
+        self.findings.remove(wrong);
+        self.change(right, |it| it.fills = it.fills.plus(fills));
+    }
+
     pub(crate) fn record(&mut self, entry: BalanceEntry, serial: Serial) {
         match entry {
             BalanceEntry::Opening { opened_ms, is_provisional, assets } => {

@@ -209,6 +209,10 @@ impl Configuration {
         self.venues.get(id)
     }
 
+    pub(crate) fn venue_of(&self, account: &AccountId) -> Option<&Venue> {
+        self.venue(&self.account(account)?.venue)
+    }
+
     pub fn account(&self, id: &AccountId) -> Option<&Account> {
         self.accounts.get(id)
     }

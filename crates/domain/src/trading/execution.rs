@@ -88,6 +88,10 @@ impl ExecutionChange {
         (!planted::is_active(Bug::FeeLeftOut)).then(|| (asset, self.signed((*amount).into())))
     }
 
+    pub(crate) fn is_rebate(&self) -> bool {
+        self.execution.commission.as_ref().is_some_and(|fee| fee.amount < Decimal::ZERO)
+    }
+
     /// Returns the changes of the base and of the quote asset, before fees.
     pub fn flows<'a>(&self, instrument: &'a Instrument) -> [(&'a Asset, Total); 2] {
         [(&instrument.base, self.bought()), (&instrument.quote, self.cost().negated())]

@@ -40,13 +40,26 @@ impl Desk<'_> {
             return self.closable_before_level_6(key, side);
         }
 
-        // An unassigned trade against the position may have closed it. One that would raise it proves nothing.
-        let mut position = self.confirmed_position(key, side);
-        for holder in Unassigned::ALL {
-            position = position.minus(self.unassigned_against(key, side, holder));
-        }
-
+        let position = self.confirmed_position(key, side).minus(self.all_unassigned_against(key, side));
         self.with_fee_allowance(key, side, position)
+    }
+
+    /// Returns the quantity that the protective stops of a position can have together. Small unassigned trades do not lower it:
+    /// one of them would cost every strategy in the symbol its whole stop.
+    pub fn protectable(&self, key: &PositionKey, side: Side) -> Total {
+        let position = self.confirmed_position(key, side);
+        let is_small = self.all_unassigned_against(key, side) <= excess_max(position);
+
+        if is_small && self.level >= level::RISK_RULES {
+            self.with_fee_allowance(key, side, position)
+        } else {
+            self.closable(key, side)
+        }
+    }
+
+    /// An unassigned trade against a position may have closed it. One that would raise it proves nothing.
+    fn all_unassigned_against(&self, key: &PositionKey, side: Side) -> Total {
+        Unassigned::ALL.into_iter().map(|holder| self.unassigned_against(key, side, holder)).sum()
     }
 
     /// Returns the quantity of the unassigned trades that are on the side which closes a position.
@@ -74,8 +87,7 @@ impl Desk<'_> {
         }
 
         let fees = closed_by(side, self.trading.base_fee(key)).max(Total::ZERO);
-        let share = Decimal::ONE.basis_points(EXIT_EXCESS_BPS_MAX).expect("a share of one does not overflow");
-        position.plus(fees.min(position.times(share)))
+        position.plus(fees.min(excess_max(position)))
     }
 
     /// Returns the open quantity that competes for a position. A restored order may be one of the strategy's own.
@@ -86,6 +98,10 @@ impl Desk<'_> {
         }
         own.plus(self.exposures.own(&key.held_by(Holder::Restored)).on(side))
     }
+}
+
+fn excess_max(position: Total) -> Total {
+    position.times(Decimal::ONE.basis_points(EXIT_EXCESS_BPS_MAX).expect("a share of one does not overflow"))
 }
 
 /// Returns a position as seen from the side that would close it: a long one is above zero for a sale.

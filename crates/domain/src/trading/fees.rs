@@ -69,7 +69,7 @@ impl Trading {
 
     /// Returns the worth of one unit of an asset in another; `None` if a symbol or its price is missing.
     fn rate(&self, account: &AccountId, from: &Asset, to: &Asset, wall_ms: i64) -> Option<Decimal> {
-        let venue = self.configuration.venue(&self.configuration.account(account)?.venue)?;
+        let venue = self.configuration.venue_of(account)?;
 
         let mut rate = Decimal::ONE;
         for conversion in conversions(venue, from, to)? {

@@ -79,6 +79,23 @@ impl Valuation {
 }
 
 impl Venue {
+    /// Returns the new name of each asset that an earlier version of the venue has, and this one names differently in every symbol.
+    pub(crate) fn renamed_assets<'a>(&'a self, earlier: &'a Self) -> Vec<(&'a Asset, &'a Asset)> {
+        let mut successors: BTreeMap<&Asset, BTreeSet<&Asset>> = BTreeMap::new();
+        for (symbol, old) in &earlier.symbols {
+            // A removed symbol keeps its names.
+            let new = self.symbols.get(symbol).unwrap_or(old);
+            successors.entry(&old.base).or_default().insert(&new.base);
+            successors.entry(&old.quote).or_default().insert(&new.quote);
+        }
+
+        let unambiguous = successors.into_iter().filter(|(_, names)| names.len() == 1);
+        unambiguous
+            .filter_map(|(old, names)| Some((old, *names.first()?)))
+            .filter(|(old, new)| old != new)
+            .collect()
+    }
+
     pub(crate) fn feed(&self, feed: &mut Feed) {
         let Self { id, kind, symbols } = self;
         feed.bytes(id.as_str().as_bytes()).bytes(kind.as_str().as_bytes()).u64(symbols.len() as u64);

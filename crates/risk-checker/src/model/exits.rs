@@ -23,10 +23,11 @@ impl Model {
         let stops =
             self.orders.open().filter(|order| order.place == place && order.side == side && order.is_stop);
 
+        let protectable = self.protectable(place, side);
         let mut chosen: Vec<&Order> = Vec::new();
         for stop in stops.filter(stays) {
             let together = worst_case(chosen.iter().copied().chain([stop]), Order::remaining);
-            if self.is_exit(place, side, together) {
+            if protectable > 0 && together <= protectable {
                 chosen.push(stop);
             }
         }
@@ -69,6 +70,16 @@ impl Model {
 
     fn closable(&self, place: Place, side: Side) -> Amount {
         self.with_fees(place, side, self.certain(place, side) - self.unassigned(place, side))
+    }
+
+    /// Trades by hand of at most a tenth of a position leave its stops alone.
+    fn protectable(&self, place: Place, side: Side) -> Amount {
+        let position = self.certain(place, side);
+        if self.unassigned(place, side) * 10 <= position {
+            self.with_fees(place, side, position)
+        } else {
+            self.closable(place, side)
+        }
     }
 
     fn certain(&self, place: Place, side: Side) -> Amount {

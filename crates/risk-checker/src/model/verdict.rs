@@ -53,7 +53,9 @@ impl Model {
             let has_fills = old.booked > 0 || old.announced > 0;
             old.place.account == Account::Main && old.side == request.side && !has_fills
         });
-        if can_be_conditional && !verdict.refusing.is_empty() {
+        let moves_stop =
+            || request.replaces.is_some_and(|old| self.protective_stops(request.place).contains(&old));
+        if can_be_conditional && (!verdict.refusing.is_empty() || moves_stop()) {
             self.verdict_as(request, true)
         } else {
             verdict

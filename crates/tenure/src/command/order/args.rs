@@ -51,7 +51,7 @@ pub enum Order {
         #[command(flatten)]
         authority: Authority,
     },
-    /// Cancel an order and submit its replacement, both or neither.
+    /// Cancel an order and submit its replacement. Both are authorised or neither, but the exchange can reject the new order after the cancel.
     Replace(Replace),
     /// Show one order.
     Get {
