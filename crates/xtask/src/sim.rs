@@ -14,7 +14,7 @@ use serde_json::Value;
 use crate::profile::{self, Profile};
 use crate::run::{on_every_processor, root, succeeds};
 
-/// Number of fresh seeds in a test run and in a whole one; each takes about four seconds of CPU time.
+/// Number of fresh seeds in a test run and in a whole one; each takes about three seconds of CPU time.
 pub(crate) const SEEDS: u64 = 40;
 pub(crate) const SEEDS_WHOLE: u64 = 300;
 
