@@ -2,17 +2,23 @@
 
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 
-use tokio::net::{TcpStream, lookup_host};
+use tokio::net::TcpStream;
 use tokio_rustls::rustls::crypto::ring;
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 use venue::Endpoint;
 use venue::connect::first_to_connect;
 use venue::limits::NEXT_ADDRESS_DELAY;
 
+/// Time for which a connection waits for the name server, if the name was resolved before. Exchanges change their addresses often,
+/// so a fresh one is worth a quarter of the timeout for a connection.
+const LOOK_UP_WAIT: Duration = Duration::from_millis(500);
+
 /// Connects to the first IP address of the host that answers.
 pub(crate) async fn dial(to: &Endpoint) -> io::Result<TcpStream> {
-    let attempts = lookup_host(to.to_string()).await?.map(TcpStream::connect).collect();
+    let addresses = tls::resolve(&to.to_string(), LOOK_UP_WAIT).await?;
+    let attempts = addresses.into_iter().map(TcpStream::connect).collect();
     let socket = first_to_connect(attempts, NEXT_ADDRESS_DELAY).await?;
     socket.set_nodelay(true)?;
     Ok(socket)

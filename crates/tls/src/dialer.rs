@@ -18,9 +18,9 @@ use tokio_util::either::Either;
 use crate::credentials::{Credentials, Error, Files, read_authorities};
 use crate::failures::{Failures, reason};
 use crate::keyring::client_config;
-use crate::limits::HANDSHAKE_TIMEOUT;
+use crate::limits::{HANDSHAKE_TIMEOUT, LOOK_UP_WAIT};
 use crate::owner::node_name;
-use crate::{Keyring, Mode, Protocol, Stream};
+use crate::{Keyring, Mode, Protocol, Stream, resolve};
 
 /// First bytes of a client of HTTP/2. The server answers with its settings.
 const HTTP2_PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
@@ -118,7 +118,7 @@ impl Client {
 }
 
 async fn open(address: &str) -> io::Result<TcpStream> {
-    let socket = TcpStream::connect(address).await?;
+    let socket = TcpStream::connect(&resolve(address, LOOK_UP_WAIT).await?[..]).await?;
     socket.set_nodelay(true)?;
     Ok(socket)
 }

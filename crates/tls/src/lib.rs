@@ -4,10 +4,11 @@
 //! * [`Files`], [`Credentials`]: certificate, key and authorities, as read from their files.
 //! * [`Keyring`]: the credentials in use; it loads changed files that are fit for their [`Purpose`].
 //! * [`Acceptor`], [`Dialer`], [`Client`]: handshakes of listeners, between nodes, and of the operator's commands.
+//! * [`resolve`]: the addresses of a host, also while the name server is slow or down.
 //! * [`authority`]: issues certificates for clusters that have no authority of their own.
 //!
 //! `tenure` uses it for every listener, for the connections between nodes and for the operator's commands. A failed handshake ends
-//! one connection and is logged with its reason. This crate opens no sockets and reads no clock.
+//! one connection and is logged with its reason.
 
 mod acceptor;
 pub mod authority;
@@ -17,6 +18,7 @@ mod failures;
 mod handshakes;
 mod keyring;
 pub mod limits;
+mod names;
 mod owner;
 mod purpose;
 #[cfg(test)]
@@ -26,6 +28,7 @@ pub use acceptor::{Accepted, Acceptor, Mode, Protocol};
 pub use credentials::{CertificateInfo, Credentials, Error, Files};
 pub use dialer::{Client, Dialer};
 pub use keyring::Keyring;
+pub use names::resolve;
 pub use owner::{Owner, node_name};
 pub use purpose::Purpose;
 

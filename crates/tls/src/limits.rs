@@ -20,3 +20,10 @@ pub const FAILURES_MAX: usize = 64;
 
 /// Size of a file with certificates. Larger files are refused, because they cannot be what the setting asks for.
 pub const FILE_BYTES_MAX: u64 = 1 << 20;
+
+/// Time for which a connection to a node waits for the name server, if the name was resolved before. A tenth of the shortest
+/// election timeout, and enough for a name server in the same network.
+pub const LOOK_UP_WAIT: Duration = Duration::from_millis(20);
+
+/// Host names whose last addresses are kept: far more than a node has peers and exchanges.
+pub const NAMES_MAX: usize = 256;
