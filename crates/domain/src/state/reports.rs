@@ -16,7 +16,7 @@ use crate::orders::order::{Order, Origin, Sender};
 use crate::orders::reason::{Fault, Field, Reason};
 use crate::orders::report::{OrderName, Report, ReportSource, Weight};
 use crate::orders::table::Row;
-use crate::{Answer, Asset, Lease, Refusal, VenueOrderId, level};
+use crate::{Answer, Asset, Decimal, Lease, Refusal, VenueOrderId, level};
 
 impl State {
     /// Applies a report. A report about an unknown order is rejected unless it creates an external one: only a venue knows orders
@@ -57,7 +57,19 @@ impl State {
 
         let position = order.position_key();
         let base = self.trading.base_of(&position)?;
-        let fault = report.trades().iter().find_map(|(_, fill)| implausible_fee(fill, base))?;
+        let instrument = self.trading.configuration.instrument_of(&position.account, &position.symbol);
+        let quote = instrument.map(|instrument| &instrument.quote);
+
+        // A false price must not raise the bound of a rebate.
+        let market = self.trading.market_price(
+            &position.account,
+            &position.symbol,
+            self.wall_ms().unwrap_or_default(),
+        );
+        let fault = report.trades().iter().find_map(|(_, fill)| {
+            let price = market.map_or(fill.price, |market| market.min(fill.price));
+            implausible_fee(fill, price, base, quote)
+        })?;
         Some(Reason::Invalid(Field::Commission, fault))
     }
 
@@ -159,11 +171,12 @@ impl State {
 
 /// Returns the fault of a fee that would loosen a limit by more than any exchange's fee can.
 ///
-/// A fee in the base asset moves the position like a fill, but no authorisation bounds it. A rebate lowers the loss of the day.
-fn implausible_fee(fill: &Fill, base: &Asset) -> Option<Fault> {
-    let fee = fill.commission.as_ref()?;
+/// A fee in the base asset moves the position like a fill, but no authorisation bounds it. A rebate in the base or the quote
+/// asset lowers the loss of the day.
+fn implausible_fee(fill: &Fill, price: Decimal, base: &Asset, quote: Option<&Asset>) -> Option<Fault> {
+    let fee = fill.commission.as_ref().filter(|fee| fee.asset == *base || Some(&fee.asset) == quote)?;
     let is_in_base = fee.asset == *base;
-    let traded = if is_in_base { fill.quantity } else { fill.quantity.times(fill.price)? };
+    let traded = if is_in_base { fill.quantity } else { fill.quantity.times(price)? };
     let maximum = traded.basis_points(REPORTED_FEE_BPS_MAX)?;
 
     if fee.amount < maximum.negated() {
