@@ -16,6 +16,7 @@ use super::operator::{compare, switched};
 use super::{Desk, convert, exchange, mass_cancel, settling};
 use crate::judge::orders::record::{Listing, Positions};
 use crate::plan::LastingFault;
+use crate::world::Place;
 
 /// Maximum number of reports in a call: each has at most three facts, and a call 32.
 const REPORTS_AT_ONCE: usize = 10;
@@ -25,6 +26,9 @@ const TELLERS: usize = 8;
 
 /// Facts that the log already shows are reported again with a probability of one in this number.
 const TOLD_AGAIN_ONE_IN: u32 = 5;
+
+/// Maximum number of rounds in which all nodes are read. The last one is judged even if orders changed during it.
+const ROUNDS_MAX: usize = 5;
 
 pub(super) async fn look(desk: &Arc<Desk>, mut random: StdRng) {
     let mut caller = desk.caller(StdRng::seed_from_u64(random.random()));
@@ -62,12 +66,7 @@ pub(super) async fn look(desk: &Arc<Desk>, mut random: StdRng) {
     });
     join_all(tellers.collect::<Vec<_>>()).await;
 
-    let hosts = desk.shared.hosts.lock().clone();
-    let mut ends = Vec::new();
-    for (node, host) in hosts {
-        let page = async |before| caller.call_at(&host, async |channel| list(channel, before).await).await;
-        ends.push((node, desk.resolvable(listing(page).await)));
-    }
+    let ends = listings_of_each_node(desk, &mut caller).await;
     let breaker_turned = breaker_turned(&mut caller).await;
     let positions = positions(desk, &mut caller).await;
     if desk.plan.has_gateway {
@@ -77,6 +76,30 @@ pub(super) async fn look(desk: &Arc<Desk>, mut random: StdRng) {
     (record.breaker_turned, record.positions) = (breaker_turned, positions);
     (record.kept, record.ends) = (kept, ends);
     (record.ledger, record.switched) = (ledger, Some(switches));
+}
+
+/// Returns the orders as each node shows them.
+///
+/// The nodes are read in turn, and an order can change in between, as when its lease expires. So a round is repeated unless its
+/// first node still shows the same after it.
+async fn listings_of_each_node(desk: &Desk, caller: &mut Caller) -> Vec<(Place, Listing)> {
+    let hosts = desk.shared.hosts.lock().clone();
+    let mut listing_at = async |host: &String| {
+        let page = async |before| caller.call_at(host, async |channel| list(channel, before).await).await;
+        desk.resolvable(listing(page).await)
+    };
+
+    let mut ends = Vec::new();
+    for _ in 0..ROUNDS_MAX {
+        ends.clear();
+        for (node, host) in &hosts {
+            ends.push((*node, listing_at(host).await));
+        }
+        if listing_at(&hosts[0].1).await == ends[0].1 {
+            break;
+        }
+    }
+    ends
 }
 
 /// Returns the positions of the gateway account, except in a symbol with a lasting fault.
