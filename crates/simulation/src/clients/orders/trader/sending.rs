@@ -87,12 +87,16 @@ impl Trader {
     pub(super) async fn send_cancel(&mut self, alive: &Alive, signing: Signing) {
         let Alive { strategy, symbol, client_order_id: id } = alive;
         let params = [("symbol", symbol.as_str()), ("origClientOrderId", id.as_str())];
-        let cancel = match ask("DELETE", "/api/v3/order", &params, signing).await {
-            ExchangeReply::Answer(_) => v1::CancelOutcome::Done,
-            ExchangeReply::Refused(..) => v1::CancelOutcome::Refused,
-            ExchangeReply::Lost => v1::CancelOutcome::Unknown,
+        let (cancel, report) = match ask("DELETE", "/api/v3/order", &params, signing).await {
+            // Without the filled quantity, the report would free a part of the order that the exchange has filled.
+            ExchangeReply::Answer(order) if has_fills(&order) => {
+                (v1::CancelOutcome::Done, report_of_shown(id, &order, &[]))
+            }
+            ExchangeReply::Answer(_) => (v1::CancelOutcome::Done, report_of(id)),
+            ExchangeReply::Refused(..) => (v1::CancelOutcome::Refused, report_of(id)),
+            ExchangeReply::Lost => (v1::CancelOutcome::Unknown, report_of(id)),
         };
-        self.tell(v1::OrderReport { cancel: cancel.into(), ..report_of(id) }).await;
+        self.tell(v1::OrderReport { cancel: cancel.into(), ..report }).await;
         if let ExchangeReply::Answer(order) = self.query(symbol, id).await {
             self.learn_all(strategy, symbol, id, &order).await;
         }
@@ -202,4 +206,8 @@ impl Trader {
             self.desk.record.lock().told.push(told);
         }
     }
+}
+
+fn has_fills(order: &Value) -> bool {
+    order["executedQty"].as_str().is_some_and(|quantity| !convert::number(quantity).is_zero())
 }
