@@ -6,6 +6,7 @@ use std::sync::Arc;
 use futures_util::future::join_all;
 use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
+use tokio::time::sleep;
 use wire::v1;
 use wire::v1::account_service_client::AccountServiceClient;
 use wire::v1::config_service_client::ConfigServiceClient;
@@ -14,7 +15,8 @@ use wire::v1::order_service_client::OrderServiceClient;
 use super::caller::Caller;
 use super::operator::{compare, switched};
 use super::{Desk, convert, exchange, mass_cancel, settling};
-use crate::judge::orders::record::{Listing, Positions};
+use crate::judge::orders::is_settled;
+use crate::judge::orders::record::{Ledger, Listing, Positions};
 use crate::plan::LastingFault;
 use crate::world::Place;
 
@@ -45,7 +47,7 @@ pub(super) async fn look(desk: &Arc<Desk>, mut random: StdRng) {
     if desk.plan.has_gateway {
         settling::settle(desk, &mut caller).await;
     }
-    let (ledger, truth) = convert::ledger(&exchange::ledger().await);
+    let (_, truth) = convert::ledger(&exchange::ledger().await);
     let mut reports = std::mem::take(&mut *desk.outbox.lock());
     let shown: Vec<_> = kept.values().map(|shown| (shown.client_order_id.as_str(), shown)).collect();
     reports.extend(truth.into_iter().filter(|report| {
@@ -66,7 +68,7 @@ pub(super) async fn look(desk: &Arc<Desk>, mut random: StdRng) {
     });
     join_all(tellers.collect::<Vec<_>>()).await;
 
-    let ends = listings_of_each_node(desk, &mut caller).await;
+    let (ledger, ends) = ledger_and_listings(desk, &mut caller).await;
     let breaker_turned = breaker_turned(&mut caller).await;
     let positions = positions(desk, &mut caller).await;
     if desk.plan.has_gateway {
@@ -78,28 +80,32 @@ pub(super) async fn look(desk: &Arc<Desk>, mut random: StdRng) {
     (record.ledger, record.switched) = (ledger, Some(switches));
 }
 
-/// Returns the orders as each node shows them.
+/// Returns the exchange's ledger, and the orders as each node shows them.
 ///
-/// The nodes are read in turn, and an order can change in between, as when its lease expires. So a round is repeated unless its
-/// first node still shows the same after it.
-async fn listings_of_each_node(desk: &Desk, caller: &mut Caller) -> Vec<(Place, Listing)> {
+/// They are read in turn, and an order can change in between: its lease expires, or the leader repeats its cancel. So a round is
+/// repeated unless its first node still shows the same after it, and no cancel is on its way back from the exchange.
+async fn ledger_and_listings(desk: &Desk, caller: &mut Caller) -> (Ledger, Vec<(Place, Listing)>) {
     let hosts = desk.shared.hosts.lock().clone();
     let mut listing_at = async |host: &String| {
         let page = async |before| caller.call_at(host, async |channel| list(channel, before).await).await;
         desk.resolvable(listing(page).await)
     };
 
-    let mut ends = Vec::new();
-    for _ in 0..ROUNDS_MAX {
-        ends.clear();
+    let mut rounds = 0;
+    loop {
+        let mut ends = Vec::new();
         for (node, host) in &hosts {
             ends.push((*node, listing_at(host).await));
         }
-        if listing_at(&hosts[0].1).await == ends[0].1 {
-            break;
+        let (ledger, _) = convert::ledger(&exchange::ledger().await);
+
+        rounds += 1;
+        let first = listing_at(&hosts[0].1).await;
+        if rounds == ROUNDS_MAX || first == ends[0].1 && is_settled(&ledger, &first, &desk.terms()) {
+            return (ledger, ends);
         }
+        sleep(settling::PAUSE).await;
     }
-    ends
 }
 
 /// Returns the positions of the gateway account, except in a symbol with a lasting fault.

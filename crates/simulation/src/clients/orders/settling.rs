@@ -16,7 +16,7 @@ use crate::judge::orders::is_settled;
 pub(crate) const RESOLVED_WITHIN: Duration = Duration::from_secs(60);
 
 /// Interval between two comparisons of the log and the exchange.
-const PAUSE: Duration = Duration::from_secs(1);
+pub(super) const PAUSE: Duration = Duration::from_secs(1);
 
 /// Ends the failures of the exchange and waits until the log shows every order as the exchange has it, or until the
 /// timeout.
