@@ -43,7 +43,7 @@ pub fn permission(method: Method) -> Permission {
         | Method::BackupRestore => Administer,
 
         Method::LeaseGet | Method::LeaseList | Method::LeaseWatch => Read,
-        Method::LeaseAcquire | Method::LeaseRenew | Method::LeaseRelease => Trade,
+        Method::LeaseAcquire | Method::LeaseRenew | Method::LeaseRelease | Method::LeaseStandBy => Trade,
 
         Method::OrderGet | Method::OrderList | Method::OrderWatch => Read,
         Method::OrderSubmit
@@ -82,6 +82,7 @@ pub fn permission(method: Method) -> Permission {
         | Method::ClusterAddMember
         | Method::ClusterPromoteMember
         | Method::ClusterRemoveMember
+        | Method::ClusterAcceptFewerVoters
         | Method::ClusterUpdateMember
         | Method::ClusterFinishUpgrade => Administer,
     }

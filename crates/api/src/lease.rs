@@ -18,6 +18,7 @@ use crate::call::{header, propose, read_state, reused_request_id};
 use crate::limits::{LISTINGS_MAX, WATCH_BUFFER, WATCH_SILENCE_MAX};
 use crate::page::page;
 use crate::refusal::{Reason, from_read, from_refusal, status_of_repeated};
+use crate::standby;
 
 /// Leases are the keys of database 0.
 pub(crate) const DATABASE: u8 = 0;
@@ -87,6 +88,7 @@ pub(crate) fn to_wire(name: &str, lease: Option<domain::Lease>) -> v1::Lease {
             token: Some(lease.token.as_u64()),
             ttl_ms: lease.ttl_ms,
             remaining_ms: lease.remaining_ms,
+            standbys: Vec::new(),
         },
     }
 }
@@ -190,16 +192,34 @@ impl LeaseService for Leases {
         let name = request.into_inner().name;
         key(&name)?;
         let reading = self.replica.read().await.map_err(from_read)?;
-        let (header, lease) = self.look(&reading, &name)?;
+        let (header, mut lease) = self.look(&reading, &name)?;
+        standby::add_to(&mut lease, self.replica.standbys());
         Ok(Response::new(v1::GetResponse { header: Some(header), lease: Some(lease) }))
+    }
+
+    async fn stand_by(
+        &self,
+        request: Request<v1::StandByRequest>,
+    ) -> Result<Response<v1::StandByResponse>, Status> {
+        let v1::StandByRequest { name, holder: who } = request.into_inner();
+        holder(&who)?;
+
+        // The read comes first: it rejects a wrong name, and a node that is cut off could tell no other of the standby.
+        let got = self.get(Request::new(v1::GetRequest { name: name.clone() })).await?;
+        let v1::GetResponse { header, mut lease } = got.into_inner();
+        self.replica.standbys().announce(&name, &who);
+
+        lease.iter_mut().for_each(|lease| standby::add_to(lease, self.replica.standbys()));
+        Ok(Response::new(v1::StandByResponse { header, lease }))
     }
 
     async fn list(&self, request: Request<v1::ListRequest>) -> Result<Response<v1::ListResponse>, Status> {
         let reading = self.replica.read().await.map_err(from_read)?;
         let request = request.into_inner();
         let _turn = self.listings.acquire().await.expect("the semaphore is never closed");
-        let (header, (leases, next_after)) =
+        let (header, (mut leases, next_after)) =
             read_state(&self.replica, &reading, |state, now| page(state, now, &request));
+        leases.iter_mut().for_each(|lease| standby::add_to(lease, self.replica.standbys()));
         Ok(Response::new(v1::ListResponse { header: Some(header), leases, next_after }))
     }
 

@@ -22,6 +22,7 @@ pub mod refusal;
 pub mod risk;
 pub mod server;
 mod services;
+pub mod standby;
 pub mod venue;
 
 pub use self::access::{AccessControl, Guarded};

@@ -10,7 +10,7 @@
 //! Modules in reading order: [`environment`] (clocks, connections, tasks), [`options`] and [`limits`], `replica` (the
 //! interface), `watch` and `journal` (reports of applied entries), `write`, `read`, `storage`, [`archive`] (closed orders in
 //! the history), `peer` (network), `leader` (log time and tenure), `failover`, `admin` (changes of the group), `health`,
-//! `offline`, `activity` (log lines and traces).
+//! `standbys`, `offline`, `activity` (log lines and traces).
 
 mod activity;
 mod admin;
@@ -29,6 +29,7 @@ mod peer;
 mod read;
 mod replica;
 mod shared;
+mod standbys;
 mod status;
 mod storage;
 mod types;
@@ -55,9 +56,10 @@ pub use replica::backup::{ArchivedEntry, BackupError};
 pub use replica::peer_status::PeerStatus;
 pub use replica::start::Start;
 pub use shared::{StatusSource, SubscriberCounter};
+pub use standbys::Standbys;
 pub use status::{Role, Status};
 pub use storage::backup_point::BackupPoint;
 pub use types::{Contact, Member};
 pub use watch::{StandingWatch, Watch};
-pub use write::authorized::{Authorized, ExchangeTime};
+pub use write::authorized::{Authorized, ExchangeTime, Unanswered};
 pub use write::trading_stop::TradingStop;

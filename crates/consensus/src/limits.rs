@@ -49,7 +49,8 @@ pub const CONFIRMS_UNANSWERED_MAX: usize = 2;
 /// Reads waiting for a quorum round.
 pub const READS_WAITING_MAX: usize = 16_384;
 
-/// How long a request that was certainly not executed waits for a leader: about two slow elections.
+/// How long a request that was certainly not executed waits for a leader: about two slow elections. A node that has reached no leader
+/// for this time refuses new requests at once.
 pub const LEADER_WAIT: Duration = Duration::from_secs(3);
 
 /// How long the log may take for an operator's act that restricts trading before all trading at this node stops: longer than
@@ -238,6 +239,55 @@ pub const CLOCK_DIFFERENCE_MAX_MS: u64 = 250;
 
 /// Time for a new leader to take over in a planned hand-over before the next follower is tried.
 pub const TRANSFER_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// How long a leader that hands over waits for the exchange's answers to the orders that it has sent.
+pub const HAND_OVER_ANSWER_WAIT: Duration = Duration::from_secs(1);
+
+/// How long its successor holds back orders whose account or symbol it has not opened yet. Both waits end within [`LEADER_WAIT`], so
+/// that such an order is refused for its closure, and not for lack of a leader.
+pub const HAND_OVER_OPENING_WAIT: Duration = Duration::from_millis(1800);
+
+const _: () =
+    assert!(HAND_OVER_ANSWER_WAIT.as_millis() + HAND_OVER_OPENING_WAIT.as_millis() < LEADER_WAIT.as_millis());
+
+/// Time for which a node that was handed leadership keeps it, however slow it is: each hand-over delays all clients.
+pub const HAND_OVER_COOLDOWN: Duration = Duration::from_secs(60);
+
+/// Commit time from which a leader is slow, in heartbeat intervals. These grow with the distance between the nodes.
+pub const SLOW_COMMIT_HEARTBEATS: u32 = 2;
+
+/// How long a leader must be slow before it hands over, or is named in the status. Each follower has measured its own times by then.
+pub const SLOW_FOR: Duration = Duration::from_secs(6);
+
+/// Factor by which a follower must be faster than a slow leader to get leadership.
+pub const SLOW_FACTOR: u32 = 4;
+
+/// Pause between two measurements of a slow leader.
+pub const SLOW_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Pause between two checks that the log writer and apply make progress.
+pub const PROGRESS_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Time without a finished write after which the disk counts as hung: the node does not lead any more.
+pub const DISK_STALL_MAX: Duration = Duration::from_secs(2);
+
+/// Time without a finished write after which the node ends its process, so that its supervisor and its clients notice.
+pub const DISK_STALL_FATAL: Duration = Duration::from_secs(60);
+
+/// Time without a newly applied entry after which a node serves no requests. An idle leader commits one each [`TICK_IDLE`].
+pub const COMMIT_PAUSE_MAX: Duration = Duration::from_secs(3);
+
+/// Interval at which a node tells the others of its standbys, while it has any.
+pub const STANDBY_GOSSIP_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Time after its last sign of life for which a standby is listed. Our clients give one every 2 s.
+pub const STANDBY_TIMEOUT: Duration = Duration::from_secs(6);
+
+/// Standbys of all leases that a node lists.
+pub const STANDBYS_MAX: usize = 4096;
+
+/// Length of the name under which a standby is listed. A longer holder is cut.
+pub const STANDBY_NAME_BYTES_MAX: usize = 256;
 
 /// How long there may be entries to apply without progress, while the process runs and installs no snapshot. After
 /// that, apply is stuck and the node ends itself.

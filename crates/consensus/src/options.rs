@@ -77,7 +77,8 @@ impl Options {
             // A restarted leader has lost its stopwatch and its promises in flight: it must be elected again.
             enable_leader_restore: Some(false),
             allow_log_reversion: None,
-            quorum_loss_probe_interval: Some(2 * ms(election_max)),
+            // `leader/heartbeats.rs` has this rule.
+            quorum_loss_probe_interval: None,
             broadcast_submitted_on_append: Some(true),
             heartbeat_min_interval: Some(0),
             max_payload_entries: REPLICATION_ENTRIES_MAX,

@@ -19,6 +19,8 @@ use wire::{peer, v1};
 use crate::activity::Traces;
 use crate::environment::{BoxFuture, Environment};
 use crate::failover::signs::Signs;
+use crate::health::commit_time::CommitTime;
+use crate::health::outcomes::Outcomes;
 use crate::health::space::VoterSpace;
 use crate::health::withdrawal::Fault;
 use crate::journal::Journal;
@@ -27,6 +29,7 @@ use crate::metrics::Metrics;
 use crate::offline::address_overrides::AddressOverrides;
 use crate::options::Options;
 use crate::peer::{Channels, Refusals};
+use crate::standbys::Standbys;
 use crate::types::{Contact, StoredMembership, is_majority};
 use crate::write::trading_stop::TradingStops;
 
@@ -51,6 +54,15 @@ pub(crate) struct Leadership {
 pub(crate) struct Withdrawal {
     pub(crate) draining: bool,
     pub(crate) fault: Option<Fault>,
+    /// The node has reached no leader for some seconds.
+    pub(crate) is_cut_off: bool,
+}
+
+/// The last answer of an exchange to a probe of this node.
+#[derive(Clone, Copy)]
+pub(crate) struct ExchangeAnswer {
+    pub(crate) at: Instant,
+    pub(crate) round_trip: Duration,
 }
 
 /// Counts this node's subscribers for each name. The number selects the family of names, whose meaning only the calling
@@ -91,8 +103,11 @@ pub(crate) struct Shared {
     /// belongs to it.
     pub(crate) majority_ahead_ms: AtomicI64,
     pub(crate) space: VoterSpace,
-    /// The exchanges that answered the last probe of this node, with the time of the answer.
-    pub(crate) exchanges: Mutex<BTreeMap<VenueId, Instant>>,
+    /// The exchanges that answered the last probe of this node.
+    pub(crate) exchanges: Mutex<BTreeMap<VenueId, ExchangeAnswer>>,
+    pub(crate) outcomes: Outcomes,
+    pub(crate) commit_time: CommitTime,
+    pub(crate) standbys: Standbys,
     /// Log time at which the next key expires or the next held order must be denied.
     pub(crate) next_end: watch::Sender<Option<LogTime>>,
     /// The latest checkpoint applied here, and the digest of the state just before it.
@@ -161,6 +176,9 @@ impl Shared {
             majority_ahead_ms: AtomicI64::default(),
             space: VoterSpace::default(),
             exchanges: Mutex::default(),
+            outcomes: Outcomes::default(),
+            commit_time: CommitTime::default(),
+            standbys: Standbys::default(),
             next_end: watch::Sender::default(),
             checkpoint: watch::Sender::default(),
             channels: Channels::new(environment.connect.clone()),
@@ -218,6 +236,17 @@ impl Shared {
 
     pub(crate) fn is_draining(&self) -> bool {
         self.withdrawal.borrow().draining
+    }
+
+    /// Returns whether a request would wait for a leader in vain: this node belongs to no cluster, or has reached none for 3 s.
+    pub(crate) fn is_cut_off(&self) -> bool {
+        self.cluster_id.get().is_none() || self.withdrawal.borrow().is_cut_off
+    }
+
+    /// Returns the time since this node's last successful quorum round; `None` before the first.
+    pub(crate) fn quorum_age(&self) -> Option<Duration> {
+        let proven_ns = Some(self.metrics.quorum_proven_ns.get()).filter(|ns| *ns > 0)?;
+        Some(Duration::from_nanos(self.environment.clock.monotonic_ns().saturating_sub(proven_ns)))
     }
 
     pub(crate) fn set_draining(&self, draining: bool) {

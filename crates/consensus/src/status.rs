@@ -4,6 +4,7 @@
 //! node does not know is `None` or empty.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use domain::{Digest, NodeId};
 
@@ -66,6 +67,14 @@ pub struct Status {
     /// The data directory is empty, although a running cluster lists this node as a member.
     pub data_lost: bool,
     pub disk_low: bool,
+    /// Set while the disk hangs: the time for which the log writer has finished no write.
+    pub disk_stall: Option<Duration>,
+    /// Set while no entries are applied here: the time since the last one.
+    pub commit_pause: Option<Duration>,
+    /// Set while this node leads and is slow: the time that a commit takes.
+    pub slow_commit: Option<Duration>,
+    /// The node reaches no leader, and refuses requests at once.
+    pub cut_off: bool,
     pub log_bytes: u64,
     pub commands_waiting: usize,
     pub version: String,

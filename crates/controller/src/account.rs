@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::time::Duration;
 
 use domain::AccountId;
 use domain::orders::id::OrderId;
@@ -15,7 +16,7 @@ use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
 use venue::{Exchange, Signal};
 
-use crate::limits::ROUND_PAUSE;
+use crate::limits::{LATE_ORDERS_MAX, LATE_ORDERS_PAUSE, ROUND_PAUSE};
 use crate::site::SharedExchange;
 
 pub(crate) struct AccountHandle {
@@ -40,7 +41,9 @@ pub(crate) struct AccountHandle {
 pub(crate) struct Faults {
     pub(crate) key: Option<Closure>,
     /// A pause that is not in the log yet.
-    order_count: Option<Closure>,
+    pause: Option<Closure>,
+    /// Number of consecutive orders that the exchange has rejected for their timestamps.
+    late_orders: u32,
     /// Error of the last subscription to events.
     pub(crate) events: Option<String>,
     /// Error of the last comparison.
@@ -119,18 +122,36 @@ impl AccountHandle {
             Signal::Unauthorized => {
                 _ = self.faults.lock().key.get_or_insert(Closure::new(ClosureCause::Key, cause))
             }
-            Signal::OrderCount(pause) => {
-                let until_ms = self
-                    .exchange
-                    .now_ms()
-                    .map(|now_ms| now_ms.saturating_add_unsigned(pause.as_millis() as u64));
-                let detail = format!("paused for {} s", pause.as_millis().div_ceil(1_000));
-                self.faults.lock().order_count =
-                    Some(Closure::new(ClosureCause::OrderCount, &detail).until(until_ms));
-            }
+            Signal::OrderCount(pause) => self.pause(ClosureCause::OrderCount, pause),
             _ => return,
         }
         self.wake();
+    }
+
+    /// Counts the answer to an order, and pauses the account if one order after the other comes too late. A single one is normal after
+    /// a pause of this process. Without the closure nothing would show that the account cannot trade.
+    pub(crate) fn count_late_order(&self, signal: Signal) {
+        let late_orders = {
+            let mut faults = self.faults.lock();
+            match signal {
+                Signal::ClockWrong => faults.late_orders = faults.late_orders.saturating_add(1),
+                Signal::Healthy => faults.late_orders = 0,
+                _ => return,
+            }
+            faults.late_orders
+        };
+
+        if late_orders >= LATE_ORDERS_MAX {
+            self.pause(ClosureCause::TooLate, LATE_ORDERS_PAUSE);
+            self.wake();
+        }
+    }
+
+    fn pause(&self, cause: ClosureCause, pause: Duration) {
+        let until_ms =
+            self.exchange.now_ms().map(|now_ms| now_ms.saturating_add_unsigned(pause.as_millis() as u64));
+        let detail = format!("paused for {} s", pause.as_millis().div_ceil(1_000));
+        self.faults.lock().pause = Some(Closure::new(cause, &detail).until(until_ms));
     }
 
     /// Returns the fault that closes the account, given its `logged` closure. Once the log has a pause, only the log keeps it,
@@ -140,9 +161,9 @@ impl AccountHandle {
             return Some(missing_key());
         }
         let mut faults = self.faults.lock();
-        let logged = logged.filter(|it| it.cause == ClosureCause::OrderCount);
-        faults.order_count.take_if(|it| Some(&*it) == logged);
-        let pause = faults.order_count.as_ref().or(logged).filter(|it| it.until_ms > self.exchange.now_ms());
+        let logged = logged.filter(|it| it.cause.is_pause());
+        faults.pause.take_if(|it| Some(&*it) == logged);
+        let pause = faults.pause.as_ref().or(logged).filter(|it| it.until_ms > self.exchange.now_ms());
         faults.key.as_ref().or(pause).cloned()
     }
 }

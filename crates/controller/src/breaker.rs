@@ -64,9 +64,14 @@ impl Controller {
     /// Counts the result of a call for the health of its account and its exchange.
     pub(crate) fn record_health(&self, desk: &AccountHandle, call: Call, signal: Signal) {
         let site = &desk.site;
-        let closes_alone = self.0.replica.local().level() >= level::CLOSURES;
+        let feature_level = self.0.replica.local().level();
+        let closes_alone = feature_level >= level::CLOSURES;
         let cause = site.breaker.seen.lock().cause.clone();
         desk.observe(signal, &cause);
+        if call == Call::Order && feature_level >= level::TRADING_STOPS {
+            desk.count_late_order(signal);
+        }
+
         let is_refused = |id| self.0.accounts[id].faults.lock().key.is_some();
         let has_no_key_left = !closes_alone && site.accounts.iter().all(is_refused);
         let seen = match signal {

@@ -151,8 +151,8 @@ impl Controller {
 
     /// Starts a task for every authorised order, so that none waits for the answer to another.
     async fn send_all(self, mut authorized: mpsc::Receiver<Authorized>) {
-        while let Some(Authorized { term, answer }) = authorized.recv().await {
-            self.start_request(term, answer);
+        while let Some(request) = authorized.recv().await {
+            self.start_request(request);
         }
     }
 

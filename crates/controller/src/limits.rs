@@ -76,7 +76,7 @@ pub const SWEEP_AGE_MIN: Duration = Duration::from_secs(50);
 pub const RULES_DELAY: Duration = Duration::from_secs(2);
 pub const RULES_INTERVAL: Duration = Duration::from_secs(30);
 
-/// The interval while the exchange refuses cancels of resting orders: a halt may have begun or ended.
+/// The interval while the exchange refuses orders or cancels: a halt may have begun or ended.
 pub const RULES_INTERVAL_IN_DOUBT: Duration = Duration::from_secs(5);
 
 /// Symbols of a venue whose differing rules `tenure status` lists. It counts the others.
@@ -108,11 +108,20 @@ pub const PROBE_FAILURES_MAX: u32 = 3;
 /// connections that Binance allows an address.
 pub const STANDBY_ACCOUNTS_MAX: usize = 16;
 
-/// Time without the exchange after which a leader looks for a successor. Each follower has probed its way by then.
-pub const HAND_OVER_DELAY: Duration = Duration::from_secs(6);
+/// Time without the exchange, or with slow answers, after which a leader looks for a successor. Each follower has probed its way by then.
+pub const HAND_OVER_DELAY: Duration = consensus::limits::SLOW_FOR;
 
-/// Minimum time between two hand-overs for a lost way: each one interrupts all clients.
-pub const HAND_OVER_COOLDOWN: Duration = Duration::from_secs(60);
+/// Number of consecutive orders that the exchange rejects for their timestamps, after which the account pauses. Each further one pauses
+/// it again.
+pub const LATE_ORDERS_MAX: u32 = 5;
+pub const LATE_ORDERS_PAUSE: Duration = Duration::from_secs(5);
+
+/// Round trip to an exchange from which a leader looks for a much faster node. Below it the gain is not worth a hand-over.
+pub const SLOW_ROUND_TRIP: Duration = Duration::from_millis(200);
+
+/// Round trip from which `tenure status` names the leader even if no node is faster: it misses the objective for orders. A desk on
+/// another continent stays below.
+pub const ROUND_TRIP_MAX: Duration = Duration::from_secs(1);
 
 /// Interval between two requests for market prices. They use 48 of weight in a minute at Binance, of 6,000.
 pub const PRICE_INTERVAL: Duration = Duration::from_secs(5);

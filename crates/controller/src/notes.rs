@@ -17,6 +17,8 @@ pub struct Note {
     pub kind: NoteKind,
     pub what: String,
     pub next: String,
+    /// The account, if it is about one.
+    pub account: Option<AccountId>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -66,7 +68,7 @@ impl NoteKind {
     }
 
     pub(crate) fn note(self, what: String, next: impl Into<String>) -> Note {
-        Note { kind: self, what, next: next.into() }
+        Note { kind: self, what, next: next.into(), account: None }
     }
 }
 
@@ -160,6 +162,8 @@ impl Controller {
             (NoteKind::NoComparison, comparison),
             (NoteKind::NotSent, not_sent),
         ];
-        warnings.into_iter().filter_map(|(kind, what)| Some(kind.note(what?, "tenure venue check"))).collect()
+        let notes =
+            warnings.into_iter().filter_map(|(kind, what)| Some(kind.note(what?, "tenure venue check")));
+        notes.map(|note| Note { account: Some(account.clone()), ..note }).collect()
     }
 }

@@ -28,6 +28,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use domain::orders::id::OrderId;
+use domain::orders::order::Order;
 use domain::orders::report::Report;
 use domain::trading::breaker::venue_failures::Call;
 use domain::trading::command::TradingAction;
@@ -68,6 +69,8 @@ struct Progress {
     symbols: Symbols,
     /// Orders that rest in the log, and that the last list of open orders did not have.
     unlisted: BTreeSet<OrderId>,
+    /// Orders from before the take-over about which the exchange was asked, whatever the answer.
+    asked: BTreeSet<OrderId>,
 }
 
 /// State of the account's event stream.
@@ -182,6 +185,10 @@ impl Reconciler<'_> {
         let action = TradingAction::RecordLedger { account: self.handle.account.clone(), entry };
         let is_logged = self.controller.propose_trading(vec![action]).await;
         is_logged.then_some(()).ok_or_else(|| own_error("the log did not take the account's ledger"))
+    }
+
+    fn is_from_before(&self, order: &Order) -> bool {
+        order.authorization.is_none_or(|it| it.serial <= self.begun)
     }
 
     /// Returns whether every query must show by now what happened at this time of the exchange.

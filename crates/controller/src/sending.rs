@@ -4,6 +4,10 @@
 //! A new order is sent at most once. If its outcome is unknown, that is recorded, and the reconciler asks the exchange.
 //! A cancel with an unknown outcome is authorised again while the order is open.
 
+use std::pin::pin;
+use std::sync::atomic::Ordering;
+
+use consensus::Authorized;
 use domain::orders::command::OrderAnswer;
 use domain::orders::id::OrderId;
 use domain::orders::order::{Order, Sender};
@@ -13,16 +17,17 @@ use domain::trading::breaker::venue_failures::Call;
 use domain::{Serial, State, level};
 use futures_util::FutureExt;
 use observe::{Span, SpanKind, Trace};
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 use venue::{Answer, OrderRef, Outcome, Placement, Signal};
 
 use crate::account::{AccountHandle, missing_key};
 use crate::controller::{Controller, Step};
 use crate::in_flight::InFlightGuard;
+use crate::limits::ROUND_TRIP_MAX;
 
 impl Controller {
     /// Starts the request that an answer of the log authorises.
-    pub(crate) fn start_request(&self, term: u64, answer: OrderAnswer) {
+    pub(crate) fn start_request(&self, Authorized { term, answer, unanswered }: Authorized) {
         let controller = self.clone();
         (self.0.observer)(Step::Authorized);
         // Registered here, in the order of the log, because a cancel waits for the answer to its order.
@@ -30,7 +35,8 @@ impl Controller {
             OrderAnswer::Authorized { order, .. } => {
                 let ticket = self.0.placing.enter(order);
                 self.spawn_traced("place order", order, async move {
-                    controller.place(term, order, ticket).await
+                    controller.place(term, order, ticket).await;
+                    drop(unanswered);
                 });
             }
             OrderAnswer::Canceling { order, attempt, .. } => {
@@ -40,7 +46,10 @@ impl Controller {
             }
             OrderAnswer::Replacing { canceled, order, .. } => {
                 let tickets = (self.0.canceling.enter(canceled), self.0.placing.enter(order));
-                let replace = async move { controller.replace(term, canceled, order, tickets).await };
+                let replace = async move {
+                    controller.replace(term, canceled, order, tickets).await;
+                    drop(unanswered);
+                };
                 self.spawn_traced("replace order", order, replace);
             }
             _ => {}
@@ -82,10 +91,13 @@ impl Controller {
             Ok(())
         };
         let began = Instant::now();
-        let Answer { outcome, signal } = desk.exchange.place(&placement, &gate).await;
+        let Answer { outcome, signal } = doubt_if_slow(desk, desk.exchange.place(&placement, &gate)).await;
         desk.time_order(began, &outcome);
         (self.0.observer)(Step::Answered);
         self.record_health(desk, Call::Order, signal);
+        if matches!(outcome, Outcome::Refused(_)) {
+            desk.site.are_rules_doubted.store(true, Ordering::Relaxed);
+        }
         self.record_placement(&order, outcome).await;
         (self.0.observer)(Step::Recorded);
         desk.wake_reconciler_on_failure(signal);
@@ -263,4 +275,16 @@ fn names(state: &State, order: &Order, trusts_id: bool) -> OrderRef {
         client_order_id.is_none() || (claims == 1 && trusts_id)
     });
     OrderRef { symbol, client_order_id, venue_order_id }
+}
+
+/// Awaits the answer to an order. If it is slow, the exchange is probed at once: an order times out too late to report a silent one.
+async fn doubt_if_slow<T>(account: &AccountHandle, answer: impl Future<Output = T>) -> T {
+    let mut answer = pin!(answer);
+    if let Ok(answer) = timeout(ROUND_TRIP_MAX, &mut answer).await {
+        return answer;
+    }
+
+    account.site.way.doubt();
+    account.site.wake();
+    answer.await
 }

@@ -32,7 +32,7 @@ pub(crate) struct SharedExchange {
     /// Times from the authorisation of an order to the answer of the exchange.
     pub(crate) order_durations: Histogram,
     pub(crate) rules: watch::Sender<Rules>,
-    /// Whether refused cancels suggest a halt, or wait for its end.
+    /// Whether refused orders or cancels suggest a halt, or cancels wait for its end.
     pub(crate) are_rules_doubted: AtomicBool,
     /// The term in which the clock was last measured.
     timed: AtomicU64,

@@ -6,14 +6,15 @@
 //! ```
 //!
 //! `tenure status` names a node whose way is lost. A leader also opens the circuit breaker, and hands leadership to a node
-//! that the exchange has answered since. `controller.rs` starts one task for each exchange with the node.
+//! that the exchange has answered since. A leader whose way is slow hands over to a much faster node, or is named.
+//! `controller.rs` starts one task for each exchange with the node.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use consensus::Change;
+use consensus::limits::{HAND_OVER_COOLDOWN, SLOW_FACTOR, SLOW_INTERVAL};
 use domain::trading::breaker::venue_failures::VenueFailures;
-use domain::{Cause, VenueId};
+use domain::{NodeId, VenueId};
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep, timeout};
@@ -22,8 +23,8 @@ use venue::{Endpoint, ReadError, Signal, WeightBudget};
 use crate::breaker::Purpose;
 use crate::controller::Controller;
 use crate::limits::{
-    HAND_OVER_COOLDOWN, HAND_OVER_DELAY, PROBE_FAILURES_MAX, PROBE_INTERVAL, PROBE_INTERVAL_BLOCKED,
-    PROBE_INTERVAL_LOST, ROUND_PAUSE, STANDBY_ACCOUNTS_MAX,
+    HAND_OVER_DELAY, PROBE_FAILURES_MAX, PROBE_INTERVAL, PROBE_INTERVAL_BLOCKED, PROBE_INTERVAL_LOST,
+    ROUND_PAUSE, ROUND_TRIP_MAX, SLOW_ROUND_TRIP, STANDBY_ACCOUNTS_MAX,
 };
 use crate::site::SharedExchange;
 
@@ -35,6 +36,8 @@ pub struct WayStatus {
     /// The cause, if the way is lost.
     pub fault: Option<String>,
     pub weight: WeightBudget,
+    /// The round trip, if this node leads although its way is slow.
+    pub slow_round_trip: Option<Duration>,
 }
 
 #[derive(Default)]
@@ -47,6 +50,17 @@ struct WayState {
     /// Whether another request has failed since.
     is_doubted: bool,
     outage: Option<Outage>,
+    slowness: Option<Slowness>,
+}
+
+/// Consecutive probes of a leader that took at least [`SLOW_ROUND_TRIP`].
+#[derive(Clone, Copy)]
+struct Slowness {
+    since: Instant,
+    /// That of the last one.
+    round_trip: Duration,
+    /// Whether another node was much faster when they were last compared.
+    has_rival: bool,
 }
 
 /// Consecutive probes that failed.
@@ -67,6 +81,11 @@ impl Controller {
             endpoint: site.exchange.endpoint(),
             fault: site.way.loss().map(|outage| outage.error.message),
             weight: site.exchange.allowance(),
+            slow_round_trip: site
+                .way
+                .lasting_slowness()
+                .filter(|it| it.is_problem() && self.needs_way(site))
+                .map(|it| it.round_trip),
         };
         let is_known =
             |site: &&Arc<SharedExchange>| self.trades_at(&site.venue) && site.way.0.lock().probed.is_some();
@@ -90,17 +109,22 @@ impl Controller {
     }
 
     async fn keep_probing(&self, site: &SharedExchange) {
+        let mut next_search = Instant::now();
         let mut next_hand_over = Instant::now();
         loop {
             if self.is_probe_due(site) && self.knows_breaker(site).await {
                 self.probe(site).await;
             }
-            if Instant::now() >= next_hand_over
-                && let Some(outage) = site.way.loss().filter(|it| self.should_hand_over(site, it))
-            {
-                let has_offered = self.hand_over(site, &outage).await;
-                next_hand_over =
-                    Instant::now() + if has_offered { HAND_OVER_COOLDOWN } else { HAND_OVER_DELAY };
+
+            if Instant::now() >= next_search && site.way.is_bad() && self.needs_way(site) {
+                next_search = Instant::now() + HAND_OVER_DELAY;
+                if let Some((successor, reason)) = self.find_successor(site).await
+                    && Instant::now() >= next_hand_over
+                    && self.0.replica.may_resign()
+                {
+                    self.0.replica.resign(successor, &reason).await;
+                    next_hand_over = Instant::now() + HAND_OVER_COOLDOWN;
+                }
             }
             let _ = timeout(ROUND_PAUSE, site.woken()).await;
         }
@@ -108,7 +132,7 @@ impl Controller {
 
     fn is_probe_due(&self, site: &SharedExchange) -> bool {
         if !self.trades_at(&site.venue) {
-            self.0.replica.set_exchange_reached(&site.venue, false);
+            self.0.replica.set_exchange_reached(&site.venue, None);
             return false;
         }
         if self.admit(site, Purpose::Probe).is_err() {
@@ -136,11 +160,12 @@ impl Controller {
 
     async fn probe(&self, site: &SharedExchange) {
         let term = self.0.replica.stamp().map(|stamp| stamp.term);
-        let answer = site.exchange.measure_clock().await;
-        let is_answered = answer.is_ok();
+        let began = Instant::now();
+        let answer = site.exchange.measure_clock().await.map(|()| began.elapsed());
+        let (round_trip, is_answered) = (answer.as_ref().ok().copied(), answer.is_ok());
         site.way.record(&site.venue, term, answer);
         let has_key = site.accounts.iter().any(|id| self.0.accounts[id].exchange.has_key());
-        self.0.replica.set_exchange_reached(&site.venue, is_answered && has_key);
+        self.0.replica.set_exchange_reached(&site.venue, round_trip.filter(|_| has_key));
         if is_answered && term.is_some_and(|term| self.leads_in(term)) {
             let is_awaited = term.is_some_and(|term| !site.is_timed(term));
             site.set_timed(term);
@@ -173,45 +198,31 @@ impl Controller {
         site.accounts.iter().any(|account| self.sends_for(account, &site.venue))
     }
 
-    /// A node that was handed leadership keeps it for the cooldown, so that ways that come and go do not pass it around.
-    fn should_hand_over(&self, site: &SharedExchange, outage: &Outage) -> bool {
-        let replica = &self.0.replica;
-        let tenure = replica.local().tenure().cloned();
-        let may_leave = tenure.is_some_and(|it| {
-            let led = Duration::from_millis(replica.wall_ms().abs_diff(it.wall_ms));
-            self.leads_in(it.term) && (it.cause != Cause::Transfer || led >= HAND_OVER_COOLDOWN)
-        });
-        may_leave && outage.since.elapsed() >= HAND_OVER_DELAY && self.needs_way(site)
-    }
+    /// Returns a node with a better way than this leader's, and the reason for the audit history.
+    async fn find_successor(&self, site: &SharedExchange) -> Option<(NodeId, String)> {
+        let (replica, venue) = (&self.0.replica, &site.venue);
+        replica.stamp()?;
 
-    /// Offers leadership to a node that reaches the exchange. Returns whether there was one.
-    async fn hand_over(&self, site: &SharedExchange, outage: &Outage) -> bool {
-        let replica = &self.0.replica;
-        let Some(successor) = replica.voter_reaching(&site.venue, outage.since).await else { return false };
-        // The exchange may be back for all nodes, and the other one only saw it first.
+        if let Some(outage) = site.way.loss() {
+            let successor = replica.voter_reaching(venue, outage.since, None).await?;
+            // The exchange may be back for all nodes, and the other one only saw it first.
+            self.probe(site).await;
+            return site.way.loss().map(|_| (successor, format!("the leader has no way to {venue}")));
+        }
+
+        let Slowness { since, round_trip, .. } = site.way.lasting_slowness()?;
+        let successor = replica.voter_reaching(venue, since, Some(round_trip / SLOW_FACTOR)).await;
+        site.way.0.lock().slowness.as_mut()?.has_rival = successor.is_some();
+
+        let successor = successor?;
         self.probe(site).await;
-        if site.way.loss().is_none() || replica.stamp().is_none() {
-            return false;
-        }
-        let audit = self.audit(
-            "transfer",
-            successor.to_string(),
-            &format!("the leader has no way to {}", site.venue),
-        );
-        match replica.change(Change::Transfer(Some(successor)), audit).await {
-            Ok(_) => {
-                tracing::warn!(venue = %site.venue, %successor, "handed leadership to a node that reaches the exchange")
-            }
-            Err(error) => {
-                tracing::warn!(venue = %site.venue, %successor, %error, "cannot hand leadership over")
-            }
-        }
-        true
+        let round_trip_ms = site.way.lasting_slowness()?.round_trip.as_millis();
+        Some((successor, format!("a round trip from the leader to {venue} takes {round_trip_ms} ms")))
     }
 }
 
 impl Way {
-    /// Makes a probe due, because another request has failed. Returns whether the way was in doubt already.
+    /// Makes a probe due, because another request has failed or is slow. Returns whether the way was in doubt already.
     pub(crate) fn doubt(&self) -> bool {
         let mut state = self.0.lock();
         std::mem::replace(&mut state.is_doubted, true) || state.outage.is_some()
@@ -221,12 +232,24 @@ impl Way {
         self.0.lock().outage.clone().filter(Outage::is_loss)
     }
 
+    fn lasting_slowness(&self) -> Option<Slowness> {
+        self.0.lock().slowness.filter(|it| it.since.elapsed() >= HAND_OVER_DELAY)
+    }
+
+    /// Returns whether the way has been lost or slow for so long that a leader should look for a successor.
+    fn is_bad(&self) -> bool {
+        self.loss().is_some_and(|it| it.since.elapsed() >= HAND_OVER_DELAY)
+            || self.lasting_slowness().is_some()
+    }
+
     /// Returns whether a probe is due. `term` is the one in which this node leads.
     fn is_due(&self, term: Option<u64>, is_wanted: bool) -> bool {
         let state = self.0.lock();
         let Some((probed, _)) = state.probed.filter(|(_, led)| *led == term) else { return true };
         let interval = match &state.outage {
-            None => return is_wanted || state.is_doubted,
+            None if is_wanted || state.is_doubted => return true,
+            None if state.slowness.is_some_and(Slowness::is_watched) => SLOW_INTERVAL,
+            None => return false,
             Some(outage) if !outage.is_loss() => return true,
             Some(outage) if outage.is_blocked() => PROBE_INTERVAL_BLOCKED,
             Some(_) if term.is_some() => PROBE_INTERVAL_LOST,
@@ -236,12 +259,18 @@ impl Way {
     }
 
     /// Records the result of a probe. Only the loss of the way and its return are logged.
-    fn record(&self, venue: &VenueId, term: Option<u64>, answer: Result<(), ReadError>) {
+    fn record(&self, venue: &VenueId, term: Option<u64>, answer: Result<Duration, ReadError>) {
         let mut state = self.0.lock();
+        let slow_round_trip = answer.as_ref().ok().filter(|it| term.is_some() && **it >= SLOW_ROUND_TRIP);
+        let slowness = slow_round_trip.map(|&round_trip| {
+            let first = Slowness { since: Instant::now(), round_trip, has_rival: false };
+            Slowness { round_trip, ..state.slowness.unwrap_or(first) }
+        });
+
         let before = state.outage.take();
         let was_lost = before.as_ref().is_some_and(Outage::is_loss);
         let outage = match answer {
-            Ok(()) | Err(ReadError { signal: Signal::Throttled(_) | Signal::Banned(_), .. }) => None,
+            Ok(_) | Err(ReadError { signal: Signal::Throttled(_) | Signal::Banned(_), .. }) => None,
             Err(ReadError { signal: Signal::None, .. }) => before,
             Err(error) => {
                 let (since, probes) = before.map_or((Instant::now(), 0), |it| (it.since, it.probes));
@@ -255,7 +284,18 @@ impl Way {
             None if was_lost => tracing::info!(%venue, "this node reaches the exchange again"),
             _ => {}
         }
-        *state = WayState { probed: Some((Instant::now(), term)), is_doubted: false, outage };
+        *state = WayState { probed: Some((Instant::now(), term)), is_doubted: false, outage, slowness };
+    }
+}
+
+impl Slowness {
+    fn is_problem(&self) -> bool {
+        self.has_rival || self.round_trip >= ROUND_TRIP_MAX
+    }
+
+    /// Returns whether its end must be noticed soon. A desk that is far from its exchange is probed no more often than others.
+    fn is_watched(self) -> bool {
+        self.since.elapsed() < HAND_OVER_DELAY || self.is_problem()
     }
 }
 

@@ -3,12 +3,14 @@
 use std::collections::BTreeSet;
 
 use consensus::limits::CLOCK_DIFFERENCE_MAX_MS;
+use domain::limits::TOLERANT_VOTERS_MIN;
 use wire::v1::{self, Problem};
 
 use crate::limits::LAG_MAX;
-use crate::problem::Code;
+use crate::name;
+use crate::problem::{Code, caused_by};
 use crate::survey::{Survey, cluster_id, sender};
-use crate::view::is_voter;
+use crate::view::{is_voter, leader};
 
 /// Returns the problem of nodes that belong to no cluster. A member that lost its data must not found one.
 pub(crate) fn without_id(survey: &Survey, view: &v1::Diagnosis) -> Problem {
@@ -19,43 +21,136 @@ pub(crate) fn without_id(survey: &Survey, view: &v1::Diagnosis) -> Problem {
 }
 
 pub(crate) fn problems(view: &v1::Diagnosis) -> Vec<Problem> {
-    let mut problems = Vec::new();
+    let outage = outage(view);
+    let is_serving = outage.is_none();
+    let mut problems = Vec::from_iter(outage);
+    if view.leader.is_some() && view.active.is_none() {
+        problems.push(Code::LeaderNotActive.warning("the new leader is not active yet", "tenure history"));
+    }
+    problems.extend(slow_leader(view));
+
+    let of_nodes: Vec<Problem> = view.nodes.iter().flat_map(|node| node_problems(node, is_serving)).collect();
+    let of_voters = tolerance(view, &of_nodes);
+    problems.into_iter().chain(of_nodes).chain(of_voters).collect()
+}
+
+/// Returns the problem of a cluster that commits nothing, whatever the reason.
+fn outage(view: &v1::Diagnosis) -> Option<Problem> {
     if view.leader.is_none() {
-        problems.push(Code::NoQuorum.critical(
+        return Some(Code::NoQuorum.critical(
             "no quorum: no node could prove that it leads, so nothing can be committed",
             "start the nodes that are down; if a majority is lost for good, run tenure recover on one that is left",
         ));
-    } else if view.active.is_none() {
-        problems.push(Code::LeaderNotActive.warning("the new leader is not active yet", "tenure history"));
     }
-    problems.extend(view.nodes.iter().flat_map(node_problems));
-    let voters = view.nodes.iter().filter(|node| is_voter(node)).count();
-    if view.leader.is_some() && view.failure_tolerance == 0 && voters > 2 {
-        let what = "the next node failure stops the cluster";
-        problems.push(
-            Code::NoFailureTolerance
-                .warning(what, "start the nodes that are down, or repair their connections"),
-        );
-    }
-    problems
+
+    let leader = leader(view)?;
+    let seconds = leader.status.as_ref()?.commit_pause_ms? / 1000;
+    Some(Code::NoCommits.critical(
+        format!("{} leads, but has committed nothing for {seconds} s", name(leader)),
+        "start the nodes that are down, and check the disks of the others",
+    ))
 }
 
-fn node_problems(node: &v1::DiagnosedNode) -> Vec<Problem> {
-    let v1::Member { id, name, api, peer, voter, .. } = node.member.clone().unwrap_or_default();
-    let status = node.status.clone().unwrap_or_default();
-    let mut problems = Vec::new();
+fn slow_leader(view: &v1::Diagnosis) -> Vec<Problem> {
+    let Some(leader) = leader(view) else { return Vec::new() };
+    let commit_ms = leader.status.as_ref().and_then(|status| status.slow_commit_ms);
+    let commit = commit_ms.map(|ms| format!("a commit takes {ms} ms"));
+    let ways = leader.ways.iter().filter_map(|way| {
+        Some(format!("a round trip to {} takes {} ms", way.venue, way.slow_round_trip_ms?))
+    });
+
+    let next = "check its network and the disks, or move leadership: tenure leader transfer";
+    let problem = |how| Code::LeaderSlow.warning(format!("{} leads and is slow: {how}", name(leader)), next);
+    commit.into_iter().chain(ways).map(problem).collect()
+}
+
+/// Returns the problem of a cluster that the loss of one more voter would stop.
+fn tolerance(view: &v1::Diagnosis, of_nodes: &[Problem]) -> Option<Problem> {
+    let voters = view.nodes.iter().filter(|node| is_voter(node)).count();
+    if voters < TOLERANT_VOTERS_MIN {
+        return too_few_voters(view, voters);
+    }
+    if view.leader.is_none() || view.failure_tolerance > 0 {
+        return None;
+    }
+
+    let causes = [Code::NodeUnreachable, Code::DiskHangs, Code::NodeNotReplicating];
+    let cause = causes.into_iter().find(|code| of_nodes.iter().any(|problem| problem.code == code.as_str()));
+    let problem = Code::NoFailureTolerance.warning(
+        "the next node failure stops the cluster",
+        "start the nodes that are down, or repair their connections",
+    );
+    Some(caused_by(cause, problem))
+}
+
+fn too_few_voters(view: &v1::Diagnosis, voters: usize) -> Option<Problem> {
+    if !leader(view)?.status.as_ref()?.lacks_voters {
+        return None;
+    }
+
+    let mut members = view.nodes.iter().filter(|node| !node.removed).filter_map(|node| node.member.as_ref());
+    let next = match members.find(|member| !member.voter) {
+        Some(learner) => {
+            format!("start {} if it is down, then: tenure member promote {}", learner.name, learner.id)
+        }
+        None => "tenure member add; or, to stay so: tenure member accept-fewer --reason WHY".into(),
+    };
+    let what =
+        format!("the cluster has only {voters} of {TOLERANT_VOTERS_MIN} voters: the loss of one stops it");
+    Some(Code::TooFewVoters.warning(what, next))
+}
+
+/// Returns the problems of a node that does not do its part. `is_serving` says whether the cluster as a whole commits.
+fn node_faults(node: &v1::DiagnosedNode, is_serving: bool) -> Vec<Problem> {
+    let v1::Member { name, api, peer, voter, .. } = node.member.clone().unwrap_or_default();
     if node.version.is_none() {
         let what = format!("{name} does not answer at {api}");
-        problems.push(Code::NodeUnreachable.warning(what, "start it, or see its log"));
-    } else if node.removed {
-        problems
-            .push(Code::NodeRemoved.warning(format!("{name} was removed and is still running"), "stop it"));
-    } else if voter && node.up == Some(false) {
-        problems.push(Code::NodeNotReplicating.warning(
+        return vec![Code::NodeUnreachable.warning(what, "start it, or see its log")];
+    }
+    if node.removed {
+        return vec![
+            Code::NodeRemoved.warning(format!("{name} was removed and is still running"), "stop it"),
+        ];
+    }
+
+    let status = node.status.clone().unwrap_or_default();
+    let disk = status.disk_stall_ms.map(|ms| {
+        Code::DiskHangs.warning(
+            format!("the disk of {name} hangs: its log has finished no write for {} s", ms / 1000),
+            "check that disk; the node ends its process after 60 s",
+        )
+    });
+    let replication = (voter && node.up == Some(false)).then(|| {
+        Code::NodeNotReplicating.warning(
             format!("{name} acknowledges no log entries: its disk hangs, or the other nodes cannot reach it at {peer}"),
             "check its log, its disk and the firewall for that port",
-        ));
-    }
+        )
+    });
+    let is_stuck = status.cut_off || status.commit_pause_ms.is_some();
+    let service = (is_serving && is_stuck && !status.out_of_service).then(|| {
+        let how = if status.cut_off {
+            "it cannot confirm a read with the leader"
+        } else {
+            "it applies no log entries"
+        };
+        Code::NodeNotServing.warning(
+            format!("{name} serves no requests: {how}"),
+            "check its log, and its connections to the other nodes",
+        )
+    });
+
+    // Each of these brings about those after it.
+    let faults: Vec<Problem> = [disk, replication, service].into_iter().flatten().collect();
+    let cause = faults.first().and_then(|first| Code::from_name(&first.code));
+    faults.into_iter().enumerate().map(|(at, fault)| caused_by(cause.filter(|_| at > 0), fault)).collect()
+}
+
+fn node_problems(node: &v1::DiagnosedNode, is_serving: bool) -> Vec<Problem> {
+    let v1::Member { id, name, .. } = node.member.clone().unwrap_or_default();
+    let status = node.status.clone().unwrap_or_default();
+    let mut problems = node_faults(node, is_serving);
+    let fault = problems.first().and_then(|first| Code::from_name(&first.code));
+
     if let Some(difference_ms) = node.clock_ahead_ms.map(i64::unsigned_abs)
         && difference_ms > CLOCK_DIFFERENCE_MAX_MS
     {
@@ -77,7 +172,10 @@ fn node_problems(node: &v1::DiagnosedNode) -> Vec<Problem> {
     }
     if let Some(lag) = node.lag.filter(|lag| *lag > LAG_MAX) {
         let what = format!("{name} is {lag} log entries behind");
-        problems.push(Code::NodeLagging.warning(what, "check its log, its disk and its network"));
+        problems.push(caused_by(
+            fault,
+            Code::NodeLagging.warning(what, "check its log, its disk and its network"),
+        ));
     }
     problems
 }

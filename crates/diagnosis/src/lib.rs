@@ -4,7 +4,8 @@
 //! over gRPC and HTTP. The command line collects them from its endpoints, so it also works with nodes of older versions.
 //!
 //! In reading order: `survey` (the answers), `view` (the nodes and the quorum), `problem` (the codes), and the problems of the
-//! `cluster`, of `trading`, of [`security`] and of `latent` faults; [`limits`] has the thresholds.
+//! `cluster`, of `trading`, of [`security`] and of `latent` faults. [`verdict`] says whether an account can trade, and
+//! [`limits`] has the thresholds.
 
 mod cluster;
 mod latent;
@@ -13,9 +14,10 @@ mod problem;
 pub mod security;
 mod survey;
 mod trading;
+pub mod verdict;
 mod view;
 
-pub use problem::CODES;
+pub use problem::Code;
 pub use survey::Survey;
 use wire::v1;
 
@@ -31,10 +33,11 @@ pub fn diagnose(mut survey: Survey, now_ms: i64) -> v1::Diagnosis {
         }
     };
     let strangers = strangers.iter().map(|answer| cluster::stranger(answer, &view)).collect();
-    v1::Diagnosis {
-        problems: [problems, security::problems(&view), latent::problems(&view), strangers].concat(),
-        ..view
-    }
+    let problems = [problems, security::problems(&view), latent::problems(&view), strangers].concat();
+
+    let mut diagnosis = v1::Diagnosis { problems, ..view };
+    verdict::add_cluster_obstacle(&mut diagnosis);
+    diagnosis
 }
 
 /// Returns the name of a node.

@@ -14,6 +14,9 @@ pub const EXCHANGE_CLOCK_DIFFERENCE_MAX_MS: u64 = 500;
 /// Maximum number of symbols that one problem names. `tenure reconcile status` lists all.
 pub const SYMBOLS_NAMED_MAX: usize = 10;
 
+/// Maximum number of obstacles in the verdict of one account. A desk can have thousands of switches.
+pub const OBSTACLES_MAX: usize = 32;
+
 /// A certificate with fewer days left is a warning: a renewal by another team can take weeks.
 pub const CERTIFICATE_WARNING_DAYS: u64 = 30;
 

@@ -31,8 +31,9 @@ impl Survey {
         let mut clusters = BTreeSet::new();
         for answer in self.answers.iter_mut().filter(|answer| !clusters.insert(cluster_id(answer).to_owned()))
         {
-            let v1::StatusResponse { accounts, findings, breakers, kill_switches, modes, .. } = answer;
-            (*accounts, *findings, *breakers, *kill_switches, *modes) = Default::default();
+            let v1::StatusResponse { accounts, findings, breakers, kill_switches, modes, verdicts, .. } =
+                answer;
+            (*accounts, *findings, *breakers, *kill_switches, *modes, *verdicts) = Default::default();
         }
     }
 
@@ -76,6 +77,15 @@ impl Survey {
                     + it.modes.len(),
             )
         })
+    }
+
+    /// Returns the verdicts of the newest answer that has any. A node before 0.4.0 has none.
+    pub(crate) fn verdicts(&self) -> Vec<v1::Verdict> {
+        let with_verdicts = self.answers.iter().filter(|answer| !answer.verdicts.is_empty());
+        with_verdicts
+            .max_by_key(|answer| applied(answer))
+            .map(|answer| answer.verdicts.clone())
+            .unwrap_or_default()
     }
 
     /// Returns the members as the leader lists them. Without its answer, as the newest node lists them.

@@ -33,18 +33,27 @@ pub(crate) fn of(survey: &Survey, now_ms: i64) -> v1::Diagnosis {
         breakers: newest.breakers,
         kill_switches: newest.kill_switches,
         modes: newest.modes,
-        notes: survey
-            .answers
-            .iter()
-            .flat_map(|answer| answer.notes.clone())
-            .chain(newest.risk_notes)
-            .collect(),
+        notes: leader_notes(survey).into_iter().chain(newest.risk_notes).collect(),
         at_unix_ms: now_ms,
+        verdicts: survey.verdicts(),
+    }
+}
+
+/// A deposed leader that is cut off still has notes, which nobody updates.
+fn leader_notes(survey: &Survey) -> Vec<v1::TradingNote> {
+    match survey.leader() {
+        Some(leader) => leader.notes.clone(),
+        None => survey.answers.iter().flat_map(|answer| answer.notes.clone()).collect(),
     }
 }
 
 pub(crate) fn is_voter(node: &v1::DiagnosedNode) -> bool {
     node.member.as_ref().is_some_and(|member| member.voter)
+}
+
+/// Returns the node that a quorum round has confirmed as the leader.
+pub(crate) fn leader(view: &v1::Diagnosis) -> Option<&v1::DiagnosedNode> {
+    view.nodes.iter().find(|node| node.member.as_ref().is_some_and(|member| Some(member.id) == view.leader))
 }
 
 /// Returns the members, then the other nodes that have answered.

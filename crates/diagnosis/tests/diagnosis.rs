@@ -211,3 +211,77 @@ fn failed_connection_counts_once_peer_runs() {
     assert_eq!(codes(&failed(101)), ["no_failure_tolerance", "peer_connection_failed"]);
     assert_eq!(failed(100).problems, [], "node 3 was not running yet");
 }
+
+/// Returns the codes of the problems that a table shows.
+fn rows(diagnosis: &v1::Diagnosis) -> Vec<&str> {
+    diagnosis
+        .problems
+        .iter()
+        .filter(|problem| problem.caused_by.is_none())
+        .map(|problem| &*problem.code)
+        .collect()
+}
+
+fn trading_account(answer: &mut v1::StatusResponse) {
+    let state = v1::TradingState::Trading.into();
+    answer.verdicts =
+        vec![v1::Verdict { account: "main".into(), venue: "sim".into(), state, obstacles: vec![] }];
+}
+
+#[test]
+fn cluster_without_commits_stops_accounts() {
+    let hung = changed(|answers| {
+        answers.iter_mut().for_each(trading_account);
+        answers.iter_mut().for_each(|answer| node(answer).commit_pause_ms = Some(4000));
+        node(&mut answers[1]).disk_stall_ms = Some(4000);
+        answers[0].up = vec![1, 3];
+    });
+    assert_eq!(rows(&hung), ["no_commits", "disk_hangs"]);
+    assert_eq!(hung.problems[0].severity(), Severity::Critical);
+
+    let verdict = &hung.verdicts[0];
+    assert_eq!((verdict.state(), &*verdict.obstacles[0].code), (v1::TradingState::Stopped, "no_commits"));
+}
+
+#[test]
+fn stuck_node_is_named() {
+    let diagnosis = changed(|answers| node(&mut answers[2]).cut_off = true);
+    assert_eq!(codes(&diagnosis), ["node_not_serving"]);
+    assert!(diagnosis.problems[0].what.starts_with("node3 "));
+}
+
+#[test]
+fn exchange_outage_is_one_row() {
+    let with_faults = |nodes: usize| {
+        changed(|answers| {
+            for (at, answer) in answers.iter_mut().enumerate() {
+                trading_account(answer);
+                let (venue, state) = (String::from("sim"), v1::BreakerState::Open.into());
+                let fault = (at < nodes).then(|| "refused".into());
+                answer.ways.push(v1::Way { venue: venue.clone(), fault, ..Default::default() });
+                answer.breakers.push(v1::StandingBreaker { venue, state, reason: String::new() });
+                answer.accounts.push(v1::GatewayAccount {
+                    account: "main".into(),
+                    unresolved: 2,
+                    ..Default::default()
+                });
+            }
+        })
+    };
+
+    let outage = with_faults(3);
+    assert_eq!((rows(&outage), outage.problems.len()), (vec!["exchange_down"], 7));
+    assert_eq!(rows(&with_faults(1)), ["breaker_open", "exchange_unreachable"]);
+}
+
+#[test]
+fn lost_voter_names_its_promotion() {
+    let diagnosis = changed(|answers| {
+        for answer in answers {
+            answer.members[2].voter = false;
+            node(answer).lacks_voters = true;
+        }
+    });
+    assert_eq!(codes(&diagnosis), ["too_few_voters"]);
+    assert!(diagnosis.problems[0].next.ends_with("tenure member promote 3"), "{:?}", diagnosis.problems);
+}

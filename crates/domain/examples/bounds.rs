@@ -365,6 +365,7 @@ fn draft() -> Draft {
         reconciliation: false,
         watch: false,
         on_difference: Default::default(),
+        close_on_unknown: false,
         limits: Limits::default(),
         symbol_limits: Default::default(),
     };
@@ -377,6 +378,7 @@ fn draft() -> Draft {
         limits: Limits::default(),
         symbol_limits: Default::default(),
         keep_stops: false,
+        standbys_min: 0,
     };
     let symbols = [(name("BTCUSDT"), instrument)].into();
     let venue = Venue { id: name("sim"), kind: name("simulated"), symbols };

@@ -90,7 +90,7 @@ impl Changes {
         let single = usize::from(self.configured.is_some())
             + usize::from(self.trading.is_some())
             + usize::from(self.access.is_some())
-            + usize::from(self.reliability.is_some());
+            + self.reliability.as_ref().map_or(0, |it| 1 + usize::from(!it.stops.is_empty()));
         let of_trading = orders.len() + tombstones.len() + self.watermarks.len() + single;
         keys.len() + outcomes.len() + tenures.len() + sealed.len() + audits.len() + scripts.len() + of_trading
     }

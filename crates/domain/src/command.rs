@@ -115,6 +115,10 @@ pub enum Action {
     ReserveNode { audit: Box<Audit> },
     /// Records the tenure of a term: the elected node is ready to act.
     RecordTenure(Box<Tenure>),
+    /// Accepts that the cluster has fewer voters than it needs to tolerate a failure.
+    AcceptFewerVoters { audit: Box<Audit> },
+    /// Records whether no majority of the voters has disk space, so that new orders are refused before they reach the log.
+    RecordDiskLow(bool),
     /// Records the leader's wall clock, by which outages are dated.
     RecordClock(Box<ClockReading>),
     /// Records a finished backup or drill.
@@ -199,11 +203,13 @@ impl Action {
             | Self::ReserveNode { .. }
             | Self::RecordTenure(_)
             | Self::RecordClock(_)
+            | Self::RecordDiskLow(_)
             | Self::Checkpoint
             | Self::ReportDigest { .. }
             | Self::Audit(_)
             | Self::RaiseLevel { .. }
             | Self::RecordJob { .. }
+            | Self::AcceptFewerVoters { .. }
             | Self::BeginEpoch { .. } => false,
         }
     }
@@ -319,7 +325,8 @@ impl Action {
                 | Self::Touch { .. }
                 | Self::Members { .. }
                 | Self::RecordTenure(_)
-| Self::RecordClock(_)
+                | Self::RecordClock(_)
+                | Self::RecordDiskLow(_)
                 | Self::Checkpoint
                 | Self::ReportDigest { .. }
         )
@@ -370,6 +377,7 @@ impl Action {
             }
             Self::Flush { audit, .. }
             | Self::ReserveNode { audit }
+            | Self::AcceptFewerVoters { audit }
             | Self::Audit(audit)
             | Self::RaiseLevel { audit, .. }
             | Self::BeginEpoch { audit, .. } => audit.bytes(),
@@ -384,6 +392,7 @@ impl Action {
             | Self::Members { .. }
             | Self::RecordTenure(_)
             | Self::RecordClock(_)
+            | Self::RecordDiskLow(_)
             | Self::Checkpoint
             | Self::ReportDigest { .. } => 0,
         }

@@ -125,6 +125,12 @@ pub const BOUNDED_HISTORY: FeatureLevel = FeatureLevel(5);
 /// match the coins, and cancels can keep protective stops.
 pub const RISK_RULES: FeatureLevel = FeatureLevel(6);
 
+/// From this level on, an order that is unknown after a failover closes its symbol only until the exchange was asked once.
+pub const UNKNOWN_ORDERS_CLOSE_NOTHING: FeatureLevel = FeatureLevel(6);
+
+/// From this level on, stops of trading and the loss of the third voter are recorded.
+pub const TRADING_STOPS: FeatureLevel = FeatureLevel(6);
+
 impl Default for FeatureLevel {
     fn default() -> Self {
         Self::UNRECORDED

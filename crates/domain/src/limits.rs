@@ -90,6 +90,32 @@ pub const TENURES_MAX: usize = 1000;
 /// Number of outages that are kept. The time before the oldest one is unknown. They fit into one row of the state store.
 pub const OUTAGES_MAX: usize = 1000;
 
+/// Number of past stops of trading that are kept for one account, and for all accounts together. The records of an account begin
+/// after its last dropped stop.
+pub const STOPS_PER_ACCOUNT_MAX: usize = 1000;
+pub const STOPS_MAX: usize = 16_384;
+
+/// Number of symbols of an account whose stops are recorded at the same time. Others are recorded when these have opened.
+pub const STOPPED_SYMBOLS_MAX: usize = 16;
+
+/// Precision of the start and the end of a stop: the accounts are examined at most once in this time.
+pub const STOP_PRECISION_MS: u64 = 100;
+
+/// Time after a hand-over for which a closed account counts as a planned stop. Orders wait for about that long; later ones are refused.
+pub const PLANNED_HAND_OVER_MS_MAX: u64 = 2000;
+
+/// Time for which the records of a removed account are kept, while there is room.
+pub const REMOVED_ACCOUNT_STOPS_MS: u64 = 90 * 86_400_000;
+
+/// Longest time by which a stop begins before the leader has noticed it. An order waits 11 s for its answer.
+pub const STOP_BACKDATED_MS_MAX: u64 = 15_000;
+
+/// Number of standbys that are listed for one lease.
+pub const STANDBYS_PER_LEASE_MAX: u32 = 16;
+
+/// Number of voters from which a cluster tolerates the failure of one.
+pub const TOLERANT_VOTERS_MIN: usize = 3;
+
 /// Longest pause between two log entries that is no outage: while a key has an expiry, and otherwise. Each is 800 ms more than
 /// the leader's interval between ticks, so that a slow commit does not count.
 pub const PAUSE_MS_MAX: u64 = 1000;

@@ -12,6 +12,7 @@ mod incidents;
 mod key_store;
 mod lease_loss;
 mod mass_cancel;
+mod obstacles;
 mod orders;
 mod prices;
 mod problems;
@@ -145,6 +146,7 @@ impl State {
     /// Moves the clock and handles everything that is due: expires keys in the order of (expiry, database, name), then denies
     /// held orders in the order of (deadline, id), then archives settled orders.
     fn advance(&mut self, at: Position, time: LogTime) {
+        self.check_for_stops(time);
         self.check_for_gap(at.term, time);
         self.now = self.now.max(time);
         self.term_clock = self.term_clock.filter(|clock| clock.term == at.term);
@@ -241,7 +243,7 @@ impl State {
             Action::Access(action) => self.access_action(at, *action)?,
 
             Action::Members { voters, learners } => {
-                self.members.set(voters, learners);
+                self.set_members(voters, learners);
                 Answer::Done
             }
             Action::ReserveNode { audit } => {
@@ -249,14 +251,15 @@ impl State {
                 Answer::Node(self.members.reserve(self.serial))
             }
             Action::RecordTenure(tenure) => {
-                self.end_outage(at, &tenure);
                 let (term, wall_ms) = (tenure.term, tenure.wall_ms);
-                let is_new = self.tenures.record(*tenure);
+                let is_new = self.record_tenure(at, *tenure);
                 if is_new && term == at.term {
                     self.learn_wall_time(at, wall_ms);
                 }
                 Answer::Changed(is_new)
             }
+            Action::AcceptFewerVoters { audit } => self.accept_fewer_voters(at, *audit)?,
+            Action::RecordDiskLow(is_low) => self.record_disk_low(is_low),
             Action::RecordClock(reading) => self.record_clock(at, *reading),
             Action::RecordJob { job, audit } => self.record_job(at, *job, audit.map(|audit| *audit))?,
             Action::Checkpoint => {

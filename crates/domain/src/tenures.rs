@@ -48,6 +48,13 @@ pub enum Cause {
     Drain,
 }
 
+impl Cause {
+    /// Returns whether the old leader gave leadership up by itself.
+    pub fn is_hand_over(self) -> bool {
+        matches!(self, Self::Transfer | Self::Drain)
+    }
+}
+
 /// Last [`TENURES_MAX`] tenures, oldest first. Terms only grow: a record of a recorded or earlier term is ignored, so that a
 /// repeated command is harmless.
 #[derive(Clone, Debug, Default)]

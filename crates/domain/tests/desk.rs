@@ -252,6 +252,7 @@ pub(crate) fn account(id: &str, venue: &str) -> Account {
         reconciliation: true,
         watch: false,
         on_difference: Default::default(),
+        close_on_unknown: false,
         limits: Limits::default(),
         symbol_limits: BTreeMap::new(),
     }
@@ -267,6 +268,7 @@ pub(crate) fn strategy(id: &str, account: &str, lease: &str) -> Strategy {
         limits: Limits::default(),
         symbol_limits: BTreeMap::new(),
         keep_stops: false,
+        standbys_min: 0,
     }
 }
 

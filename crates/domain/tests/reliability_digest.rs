@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use domain::reliability::jobs::LastJob;
+use domain::reliability::stops::{AccountStops, Stop, StopKey};
 use domain::reliability::uptime::Interruption;
+use domain::trading::StopCause;
 use domain::{
     Image, Job, JobKind, NodeId, Outage, OutageCause, Reliability, TermClock, Uptime, WallClockOffset,
 };
@@ -19,7 +21,11 @@ pub(crate) fn example() -> Reliability {
         interruption: Some(Interruption { last_ms: 8, pause_ms_max: 9, cause: None }),
         outages: [Outage { start_ms: 10, end_ms: 11, cause: OutageCause::Crash, term: 12 }].into(),
     };
-    Reliability { uptime: Some(uptime), jobs: [LastJob { job, passed_ms: None }].into_iter().collect() }
+    Reliability {
+        uptime: Some(uptime),
+        jobs: [LastJob { job, passed_ms: None }].into_iter().collect(),
+        ..Reliability::default()
+    }
 }
 
 pub(crate) const CHANGES: &[Change] = &[
@@ -37,6 +43,19 @@ pub(crate) const CHANGES: &[Change] = &[
     ("outage.end_ms", |image| uptime(image).outages[0].end_ms += 1),
     ("outage.cause", |image| uptime(image).outages[0].cause = OutageCause::Clock),
     ("outage.term", |image| uptime(image).outages[0].term += 1),
+    ("lacks_voters", |image| Arc::make_mut(&mut image.reliability).lacks_voters = true),
+    ("is_disk_low", |image| Arc::make_mut(&mut image.reliability).is_disk_low = true),
+    ("stops.account", |image| _ = stops(image)),
+    ("stops.since_ms", |image| stops(image).since_ms = 1),
+    ("stops.ongoing", |image| stops(image).ongoing = [(stop_key(None, StopCause::Key), 0)].into()),
+    ("stops.ongoing, start", |image| stops(image).ongoing = [(stop_key(None, StopCause::Key), 1)].into()),
+    ("stops.ongoing, cause", |image| stops(image).ongoing = [(stop_key(None, StopCause::Mode), 0)].into()),
+    ("stops.ongoing, symbol", |image| {
+        stops(image).ongoing = [(stop_key(Some("X"), StopCause::Key), 0)].into()
+    }),
+    ("stops.ended", |image| end_stop(image, 0, 0)),
+    ("stops.ended, start", |image| end_stop(image, 1, 0)),
+    ("stops.ended, end", |image| end_stop(image, 0, 1)),
     ("job.kind", |image| change_job(image, |last| last.job.kind = JobKind::RestoreDrill)),
     ("job.passed", |image| change_job(image, |last| last.job.passed = true)),
     ("job.duration_ms", |image| change_job(image, |last| last.job.duration_ms += 1)),
@@ -44,6 +63,18 @@ pub(crate) const CHANGES: &[Change] = &[
     ("job.wall_ms", |image| change_job(image, |last| last.job.wall_ms += 1)),
     ("job.passed_ms", |image| change_job(image, |last| last.passed_ms = Some(0))),
 ];
+
+fn stops(image: &mut Image) -> &mut AccountStops {
+    Arc::make_mut(&mut image.reliability).stops.0.entry("main".parse().expect("a name")).or_default()
+}
+
+fn stop_key(symbol: Option<&str>, cause: StopCause) -> StopKey {
+    StopKey { symbol: symbol.map(|symbol| symbol.parse().expect("a name")), cause }
+}
+
+fn end_stop(image: &mut Image, start_ms: i64, end_ms: i64) {
+    stops(image).ended.push_back(Stop { key: stop_key(None, StopCause::Key), start_ms, end_ms });
+}
 
 fn uptime(image: &mut Image) -> &mut Uptime {
     Arc::make_mut(&mut image.reliability).uptime.as_mut().expect("the example has it")

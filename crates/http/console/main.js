@@ -1,7 +1,7 @@
 // The console: chooses the view by the address, and renders it after every answer and every second.
 //
 // In reading order: `api` (reads and changes; `reader` and `worker` share the reads of all tabs), `frame`, `views/` (one module each),
-// `verdict` (can an account trade?), `actions` and `dialog` (changes), `parts`, `dom` and `format`.
+// `actions` and `dialog` (changes), `parts`, `dom` and `format`.
 
 /** @import {Child} from "./dom.js" */
 

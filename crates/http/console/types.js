@@ -4,7 +4,9 @@
 /** @typedef {{name: string, role: string, accounts: string[], all_accounts: boolean}} User */
 /** @typedef {{enforced: boolean, user: User | null}} Login */
 
-/** @typedef {{code: string, severity: string, what: string, next: string}} Problem */
+/** @typedef {{code: string, severity: string, what: string, next: string, caused_by: string | null}} Problem */
+/** @typedef {{what: string, next: string}} Obstacle */
+/** @typedef {{account: string, state: string, obstacles: Obstacle[]}} Verdict */
 /** @typedef {{code: string, cause: string, next: string}} Closure */
 /** @typedef {{account: string, unresolved: number, closed: Closure | null, closed_symbols: (Closure & {symbol: string})[]}} GatewayAccount */
 /** @typedef {{scope: string, actor: string, reason: string, at: string | null}} Switch */
@@ -37,6 +39,7 @@
  * @property {boolean} quorum
  * @property {number} failure_tolerance
  * @property {Problem[]} problems
+ * @property {Verdict[]} verdicts
  * @property {GatewayAccount[]} accounts
  * @property {Finding[]} findings
  * @property {{venue: string, state: string, reason: string}[]} breakers
@@ -53,7 +56,7 @@
  * @property {Record<string, {accounts: string[], symbols: string[]}>} strategies
  */
 
-/** @typedef {{name: string, holder: string, token: number, ttl_ms: number | null, remaining_ms: number | null}} Lease */
+/** @typedef {{name: string, holder: string, token: number, ttl_ms: number | null, remaining_ms: number | null, standbys: {holder: string}[]}} Lease */
 
 /**
  * @typedef {object} Fill

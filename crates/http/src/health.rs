@@ -36,11 +36,19 @@ enum Check {
     /// The state of this node agrees with the majority.
     InService,
     Disk,
+    /// The cluster commits entries, and this node applies them.
+    Commit,
 }
 
 const LIVE: &[Check] = &[Check::LocalRead];
-const READY: &[Check] =
-    &[Check::Member, Check::LinearizableRead, Check::NotDraining, Check::InService, Check::Disk];
+const READY: &[Check] = &[
+    Check::Member,
+    Check::LinearizableRead,
+    Check::NotDraining,
+    Check::InService,
+    Check::Disk,
+    Check::Commit,
+];
 
 impl Check {
     fn name(self) -> &'static str {
@@ -51,6 +59,7 @@ impl Check {
             Self::NotDraining => "not_draining",
             Self::InService => "in_service",
             Self::Disk => "disk",
+            Self::Commit => "commit",
         }
     }
 
@@ -73,7 +82,13 @@ impl Check {
             Self::Disk if replica.log_metrics().waits_for_space.load(Ordering::Relaxed) > 0 => {
                 Err("the disk is full: nothing can be written".into())
             }
-            Self::NotDraining | Self::InService | Self::Disk => Ok(()),
+            Self::Disk => status.disk_stall.map_or(Ok(()), |stall| {
+                Err(format!("the disk hangs: the log has finished no write for {} s", stall.as_secs()))
+            }),
+            Self::Commit => status.commit_pause.map_or(Ok(()), |pause| {
+                Err(format!("this node has applied no log entry for {} s", pause.as_secs()))
+            }),
+            Self::NotDraining | Self::InService => Ok(()),
         }
     }
 }

@@ -35,23 +35,37 @@ pub(crate) struct View {
     ttl_ms: Option<u64>,
     /// Time until the lease expires.
     remaining_ms: Option<u64>,
+    /// The clients that wait for the lease. Only where a lease is read or listed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(nullable = false)]
+    standbys: Option<Vec<Standby>>,
     /// Only in the reply to an acquire: whether the caller got the lease.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[schema(nullable = false)]
     acquired: Option<bool>,
 }
 
+/// A client that waits for a lease.
+#[derive(Deserialize, Serialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Standby {
+    /// The name under which it would hold the lease.
+    #[schema(min_length = 1, examples("bot-2"))]
+    holder: String,
+}
+
 impl View {
-    /// Creates the view. A missing lease counts as free, although the service always returns one.
+    /// Creates the view without standbys. A missing lease counts as free, although the service always returns one.
     fn new(name: String, lease: Option<v1::Lease>) -> Self {
         let v1::Lease { holder, token, ttl_ms, remaining_ms, .. } = lease.unwrap_or_default();
-        Self { name, holder, token, ttl_ms, remaining_ms, acquired: None }
+        Self { name, holder, token, ttl_ms, remaining_ms, standbys: None, acquired: None }
     }
 }
 
 impl From<v1::Lease> for View {
     fn from(lease: v1::Lease) -> Self {
-        Self::new(lease.name.clone(), Some(lease))
+        let standbys = lease.standbys.iter().map(|it| Standby { holder: it.holder.clone() }).collect();
+        Self { standbys: Some(standbys), ..Self::new(lease.name.clone(), Some(lease)) }
     }
 }
 
@@ -133,9 +147,18 @@ pub(crate) struct Release {
 
 /// Returns a lease. The status is 200 for a free one, too.
 pub(crate) async fn show(State(leases): State<Leases>, Name(name): Name) -> Result<Reply<View>, Refusal> {
-    let request = v1::GetRequest { name: name.clone() };
-    let v1::GetResponse { header, lease } = leases.get(Request::new(request)).await?.into_inner();
-    Ok(Reply::new(header, View::new(name, lease)))
+    let v1::GetResponse { header, lease } =
+        leases.get(Request::new(v1::GetRequest { name })).await?.into_inner();
+    Ok(Reply::new(header, lease.unwrap_or_default().into()))
+}
+
+pub(crate) async fn stand_by(
+    State(leases): State<Leases>,
+    Name(name): Name,
+    Body(Standby { holder }): Body<Standby>,
+) -> Result<Reply<View>, Refusal> {
+    let answer = leases.stand_by(Request::new(v1::StandByRequest { name, holder })).await?.into_inner();
+    Ok(Reply::new(answer.header, answer.lease.unwrap_or_default().into()))
 }
 
 /// Returns one page of leases, sorted by name. The `Link` header leads to the next page, if there is one.

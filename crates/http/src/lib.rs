@@ -46,6 +46,7 @@ pub mod upgrade;
 pub mod user;
 mod venue;
 
+pub use cluster::availability::{AccountAvailability, TradingStop};
 pub use cluster::diagnosis::{Diagnosis, Node, Problem};
 pub use cluster::trading::GatewayAccount;
 pub use config::{Applied, Desk, Shown, switch};

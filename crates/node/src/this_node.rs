@@ -51,11 +51,12 @@ impl LocalNode for ThisNode {
     }
 }
 
-fn note_to_wire(Note { kind, what, next }: Note) -> v1::TradingNote {
-    v1::TradingNote { is_warning: kind.is_warning(), code: kind.code().into(), what, next }
+fn note_to_wire(Note { kind, what, next, account }: Note) -> v1::TradingNote {
+    let account = account.map(|account| account.to_string());
+    v1::TradingNote { is_warning: kind.is_warning(), code: kind.code().into(), what, next, account }
 }
 
-fn way_to_wire(WayStatus { venue, endpoint, fault, weight }: WayStatus) -> v1::Way {
+fn way_to_wire(WayStatus { venue, endpoint, fault, weight, slow_round_trip }: WayStatus) -> v1::Way {
     let (venue, address, tls) = (venue.to_string(), endpoint.to_string(), endpoint.is_encrypted);
     v1::Way {
         venue,
@@ -64,6 +65,7 @@ fn way_to_wire(WayStatus { venue, endpoint, fault, weight }: WayStatus) -> v1::W
         weight_used: weight.used,
         weight_per_minute: weight.weight_per_minute,
         tls,
+        slow_round_trip_ms: slow_round_trip.map(|time| time.as_millis() as u64),
     }
 }
 

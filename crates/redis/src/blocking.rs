@@ -4,7 +4,7 @@
 //! action of the log, so that no element is popped twice. If all lists are empty, it reads its own state again whenever an
 //! entry was applied, without a quorum round and without holding anything. Clients that wait for the same key get elements
 //! in no guaranteed order. The wait ends at the timeout, by `CLIENT UNBLOCK`, or when the client disconnects or the node
-//! drains. If the group fails, the client gets the error; after `TIMEOUT` an element may have been popped.
+//! drains or is cut off. If the group fails, the client gets the error; after `TIMEOUT` an element may have been popped.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -68,6 +68,11 @@ impl BlockingPop {
             }
             match future::select(&mut ended, applied.next()).await {
                 Either::Left((Either::Left((reply, _)) | Either::Right((reply, _)), _)) => return reply,
+                Either::Right((Some(()), _)) if group.is_cut_off() => {
+                    // Only a closed connection makes a client try another node.
+                    self.client.killed.notify_one();
+                    return Err(Error::NoLeader);
+                }
                 Either::Right((Some(()), _)) => {}
                 Either::Right((None, _)) => return Err(Error::Overloaded("the node is stopping")),
             }

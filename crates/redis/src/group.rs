@@ -47,7 +47,10 @@ pub trait Group: Clone + Send + Sync + 'static {
     /// Yields whenever that view may have changed.
     fn changes(&self) -> BoxStream<'static, ()>;
 
-    /// Yields whenever an entry has been applied on this node.
+    /// Returns whether this node has reached no leader for some seconds.
+    fn is_cut_off(&self) -> bool;
+
+    /// Yields whenever an entry has been applied on this node, and when it is cut off.
     fn applied(&self) -> BoxStream<'static, ()>;
 }
 

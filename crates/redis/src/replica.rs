@@ -63,6 +63,10 @@ impl Group for Replica {
         }
     }
 
+    fn is_cut_off(&self) -> bool {
+        Self::is_cut_off(self)
+    }
+
     fn applied(&self) -> BoxStream<'static, ()> {
         let applied = stream::unfold(self.watch(), |mut watch| async {
             watch.changed().await;

@@ -212,6 +212,10 @@ impl Group for Model {
         }
     }
 
+    fn is_cut_off(&self) -> bool {
+        false
+    }
+
     fn applied(&self) -> BoxStream<'static, ()> {
         let applied = stream::unfold(self.0.lock().applied.subscribe(), |mut applied| async {
             applied.changed().await.ok()?;

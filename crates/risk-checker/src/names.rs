@@ -171,6 +171,7 @@ fn account_record(file: &DeskFile, account: Account) -> account::Account {
         reconciliation: account == Account::Main,
         watch: account == Account::Untrusted,
         on_difference: OnDifference::Warn,
+        close_on_unknown: false,
         limits,
         symbol_limits,
     }
@@ -187,6 +188,7 @@ fn strategy_record(file: &DeskFile, strategy: Strategy) -> strategy::Strategy {
         symbols: [].into(),
         cancel_after_lease_loss_ms: mandate.cancel_after_ms.map(i64::cast_unsigned),
         keep_stops: mandate.keep_stops,
+        standbys_min: 0,
         limits,
         symbol_limits,
     }

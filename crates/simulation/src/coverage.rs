@@ -113,8 +113,8 @@ names! {
     ACTIONS, action_name, Action, "",
     [
         Tick, Set, SetMany, Remove, Take, Expire, Touch, Increment, Copy, Alter, Flush, Acquire, Renew, Release, Publish,
-        LoadScript, FlushScripts, Transaction, Access, Members, ReserveNode, RecordTenure, RecordClock, RecordJob, Checkpoint,
-        ReportDigest, Audit, RaiseLevel, BeginEpoch
+        LoadScript, FlushScripts, Transaction, Access, Members, ReserveNode, RecordTenure, RecordClock, RecordJob,
+        RecordDiskLow, AcceptFewerVoters, Checkpoint, ReportDigest, Audit, RaiseLevel, BeginEpoch
     ],
     Action::Order(action) => order_action_name(action),
     Action::Trading(action) => trading_action_name(action)

@@ -8,16 +8,18 @@ use std::collections::BTreeMap;
 use consensus::{Replica, Role};
 use domain::Symbol;
 use domain::orders::order::{Order, TermAndTime};
+use domain::orders::status::is_unresolved;
 use domain::state::GatewayAccount;
 use domain::trading::closure::ClosureCause;
 use rust_decimal::Decimal;
 
 use crate::judge::orders::record::Opening;
-use crate::plan::{Exchange, LastingFault};
+use crate::plan::{LastingFault, Trading};
 
 pub(crate) struct Openings {
     symbols: Vec<Symbol>,
     lasting: Option<LastingFault>,
+    closes_on_unknown: bool,
     /// For each term, the last time at which no node led in it yet.
     before_term_ms: BTreeMap<u64, i64>,
     opened: BTreeMap<(u64, Symbol), Opening>,
@@ -26,11 +28,12 @@ pub(crate) struct Openings {
 }
 
 impl Openings {
-    pub(crate) fn new(plan: Exchange) -> Self {
-        let symbols = venue_sim::engine::Symbol::many(plan.symbols);
+    pub(crate) fn new(plan: &Trading) -> Self {
+        let symbols = venue_sim::engine::Symbol::many(plan.exchange.symbols);
         Self {
             symbols: symbols.iter().map(|symbol| symbol.name.parse().expect("the name is valid")).collect(),
-            lasting: plan.lasting,
+            lasting: plan.exchange.lasting,
+            closes_on_unknown: plan.closes_on_unknown,
             before_term_ms: BTreeMap::new(),
             opened: BTreeMap::new(),
             latest: None,
@@ -55,7 +58,9 @@ impl Openings {
                     let is_earlier = order.authorization.is_some_and(|it| it.term < term);
                     is_earlier && *order.account() == account.id && order.symbol() == symbol
                 });
-                let traded = earlier.map(|order| (order.id.0.0, traded(order, present))).collect();
+                // An order that the log has not closed counts at its worst, so only `close_on_unknown` waits for it.
+                let awaited = earlier.filter(|order| self.closes_on_unknown || is_complete(order, present));
+                let traded = awaited.map(|order| (order.id.0.0, traded(order, present))).collect();
                 Opening { term, symbol: symbol.to_string(), before_term_ms, traded }
             });
         }
@@ -67,7 +72,9 @@ impl Openings {
             return Some(format!("the gateway account is closed: {:?}", self.latest));
         };
         let is_explained = |symbol: &Symbol, cause| {
-            symbol.as_str() == LastingFault::SYMBOL && self.lasting.map(cause_of) == Some(cause)
+            symbol.as_str() == LastingFault::SYMBOL
+                && self.lasting.map(cause_of) == Some(cause)
+                && (self.closes_on_unknown || cause != ClosureCause::UnresolvedOrder)
         };
         let (symbol, closure) =
             account.closures.symbols.iter().find(|(symbol, it)| !is_explained(symbol, it.cause))?;
@@ -83,6 +90,11 @@ impl Openings {
 fn traded(order: &Order, present: TermAndTime) -> Option<Decimal> {
     let is_known = order.venue.is_alive() || order.status(present).is_terminal();
     is_known.then(|| order.venue.fills.traded().to_string().parse().expect("a quantity is a decimal"))
+}
+
+/// Returns whether the log claims to have the end of an order and all of its fills.
+fn is_complete(order: &Order, present: TermAndTime) -> bool {
+    order.status(present).is_terminal() && !is_unresolved(order, &order.venue, present)
 }
 
 fn cause_of(fault: LastingFault) -> ClosureCause {

@@ -140,6 +140,8 @@ pub struct Trading {
     pub cancels_after_lease_loss: bool,
     /// Whether the run ends with a leap of a day, after which a small key store evicts the keys of its orders.
     pub evicts_keys: bool,
+    /// Whether an order that is unknown after a failover closes its symbol until it is resolved.
+    pub closes_on_unknown: bool,
 }
 
 /// Size, distance and failures of the exchange.
@@ -258,6 +260,9 @@ impl Plan {
         };
         plan.faults.extend(Fault::MISLEADING.into_iter().filter(|_| random.random()));
         plan.faults.extend(Fault::OCCASIONAL.into_iter().filter(|_| random.random_ratio(1, 3)));
+        if let Some(trading) = &mut plan.trading {
+            trading.closes_on_unknown = random.random();
+        }
         plan
     }
 }
@@ -275,6 +280,7 @@ impl Trading {
             exchange: Exchange::draw(random),
             cancels_after_lease_loss: random.random(),
             evicts_keys: random.random_ratio(1, 3),
+            closes_on_unknown: false,
         };
         trading.cancels_after_lease_loss &= trading.has_gateway;
         is_there.then_some(trading)

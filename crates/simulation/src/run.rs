@@ -101,7 +101,7 @@ pub fn run(plan: Plan) -> Result<Report> {
     if let Some(trading) = plan.trading {
         exchange::install(&mut sim, plan.seed, trading.exchange);
     }
-    let openings = plan.trading.filter(|it| it.has_gateway).map(|it| Openings::new(it.exchange));
+    let openings = plan.trading.filter(|it| it.has_gateway).map(|it| Openings::new(&it));
     let invariants = Invariants::default();
     Run {
         plan,

@@ -37,5 +37,8 @@ pub const TTL_MIN: Duration = Duration::from_secs(1);
 pub(crate) const ACQUIRE_PAUSE_MAX: Duration = Duration::from_secs(2);
 pub(crate) const ACQUIRE_PAUSE_MIN: Duration = Duration::from_millis(20);
 
+/// Time after which a standby announces itself at the next node too. A frozen node delays its take-over by this much.
+pub(crate) const STAND_BY_RETRY_AFTER: Duration = Duration::from_millis(100);
+
 /// Longest wait for a deadline before the clock is read again. The timers of the runtime stand still in suspend.
 pub(crate) const CLOCK_CHECK_INTERVAL: Duration = Duration::from_millis(100);

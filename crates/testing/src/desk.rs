@@ -44,6 +44,7 @@ pub fn draft(lease: &str) -> Draft {
         reconciliation: mode.reconciliation_default(),
         watch: false,
         on_difference: Default::default(),
+        close_on_unknown: false,
         limits: Limits::default(),
         symbol_limits: Default::default(),
     };
@@ -56,6 +57,7 @@ pub fn draft(lease: &str) -> Draft {
         limits: Limits::default(),
         symbol_limits: Default::default(),
         keep_stops: false,
+        standbys_min: 0,
     };
     Draft {
         venues: vec![Venue { id: name("sim"), kind: name("simulated"), symbols }],

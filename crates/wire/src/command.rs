@@ -144,6 +144,8 @@ impl From<&Action> for kind::Action {
                 Self::ReserveNode(log::ReserveNode { audit: Some((&**audit).into()) })
             }
             Action::RecordTenure(tenure) => Self::RecordTenure((&**tenure).into()),
+            Action::AcceptFewerVoters { audit } => Self::AcceptFewerVoters((&**audit).into()),
+            Action::RecordDiskLow(is_low) => Self::RecordDiskLow(*is_low),
             Action::RecordClock(reading) => Self::RecordClock((&**reading).into()),
             Action::RecordJob { job, audit } => Self::RecordJob(log::RecordJob {
                 job: Some((&**job).into()),
@@ -315,6 +317,10 @@ impl TryFrom<kind::Action> for Action {
                 Self::ReserveNode { audit: audit_of("ReserveNode.audit", audit)? }
             }
             kind::Action::RecordTenure(tenure) => Self::RecordTenure(Box::new(tenure.try_into()?)),
+            kind::Action::AcceptFewerVoters(audit) => {
+                Self::AcceptFewerVoters { audit: Box::new(audit.into()) }
+            }
+            kind::Action::RecordDiskLow(is_low) => Self::RecordDiskLow(is_low),
             kind::Action::RecordClock(reading) => Self::RecordClock(Box::new(reading.try_into()?)),
             kind::Action::RecordJob(log::RecordJob { job, audit }) => Self::RecordJob {
                 job: Box::new(required_field("RecordJob.job", job)?.try_into()?),

@@ -15,7 +15,7 @@ use domain::orders::Order;
 use domain::orders::tombstone::StrategyKey;
 use domain::{
     Access, Checkpoint, Digest, Entry, Epoch, FeatureLevel, Image, Key, LogTime, Members, NodeId, Outcome,
-    RequestId, RowCounts, Script, Serial, TermClock, WallClockOffset,
+    Reliability, RequestId, RowCounts, Script, Serial, TermClock, WallClockOffset,
 };
 use prost::Message;
 
@@ -24,7 +24,7 @@ use crate::key::{bytes_of, key_of, token_of, value_of};
 use crate::level::recorded;
 use crate::log::row::Row;
 use crate::long_rows::{
-    CompleteRow, LongDecoder, access_parts, configuration_parts, order_parts, trading_parts,
+    CompleteRow, LongDecoder, access_parts, configuration_parts, order_parts, stops_parts, trading_parts,
 };
 use crate::order::row::{tombstone_of, tombstone_row, watermark_of, watermark_row};
 use crate::outcome::outcome_parts;
@@ -57,7 +57,9 @@ pub fn encode_state(image: &Image, digest: Digest) -> impl Iterator<Item = Bytes
     let tombstones = image.tombstones.iter().map(|(key, row)| Row::Tombstone(tombstone_row(key, row)));
     let access = Some(&*image.access).filter(|access| **access != Access::default());
     let access = access.into_iter().flat_map(access_parts);
-    let long = configured.chain(trading).chain(orders).chain(access).map(Row::Long);
+    let stops = Some(&image.reliability.stops).filter(|stops| !stops.is_empty());
+    let stops = stops.into_iter().flat_map(stops_parts);
+    let long = configured.chain(trading).chain(orders).chain(access).chain(stops).map(Row::Long);
     let reliability = (!image.reliability.is_empty()).then(|| Row::Reliability((&*image.reliability).into()));
     let watermarks = image.watermarks.iter().map(|(id, row)| Row::Watermark(watermark_row(id, row)));
     pack(of_leases.chain(long).chain(tombstones).chain(reliability).chain(watermarks))
@@ -232,10 +234,14 @@ impl StateDecoder {
                 ascending("TombstoneRow.key", self.image.tombstones.last().map(|(key, _)| key), &key)?;
                 self.image.tombstones.push((key, tombstone));
             }
-            Row::Reliability(_) if !self.image.reliability.is_empty() => {
-                return Err(DecodeError::new("ReliabilityRow", "repeated"));
+            Row::Reliability(row) => {
+                // The row of the stops comes before this one.
+                let stops = std::mem::take(&mut Arc::make_mut(&mut self.image.reliability).stops);
+                if !self.image.reliability.is_empty() {
+                    return Err(DecodeError::new("ReliabilityRow", "repeated"));
+                }
+                self.image.reliability = Arc::new(Reliability { stops, ..row.try_into()? });
             }
-            Row::Reliability(row) => self.image.reliability = Arc::new(row.try_into()?),
             Row::Watermark(row) => {
                 let (strategy, watermark) = watermark_of(row)?;
                 ascending("WatermarkRow.strategy", self.image.watermarks.keys().next_back(), &strategy)?;
@@ -250,6 +256,7 @@ impl StateDecoder {
             CompleteRow::Configuration(row) => self.image.configured = Some(configured_of(row)?),
             CompleteRow::Trading(row) => self.image.trading = trading_of(*row)?,
             CompleteRow::Access(row) => self.image.access = Arc::new(row.try_into()?),
+            CompleteRow::Stops(row) => Arc::make_mut(&mut self.image.reliability).stops = row.try_into()?,
             CompleteRow::Order(row) => {
                 let order = Order::try_from(*row)?;
                 let last = self.image.orders.last().map(|order| order.id);

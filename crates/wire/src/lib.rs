@@ -26,6 +26,7 @@ mod reliability;
 pub mod request_id;
 pub mod rows;
 mod sorted_rows;
+mod stops;
 mod streaming;
 pub mod switch;
 pub mod trading;

@@ -1,4 +1,5 @@
-//! Long rows, split into parts of 60 KiB: the configuration, the trading records, the users, and orders with many fills.
+//! Long rows, split into parts of 60 KiB: the configuration, the trading records, the users, the stops of trading, and orders
+//! with many fills.
 //!
 //! A state store limits the length of a value, and a snapshot that of a block. `rows.rs` and `image.rs` split the rows, and
 //! `image.rs` joins them. The decoder rejects parts that are missing, repeated or out of order; `error.rs` says what follows.
@@ -7,6 +8,7 @@ use bytes::{Bytes, BytesMut};
 use domain::Access;
 use domain::image::{Configured, TradingRecords};
 use domain::orders::Order;
+use domain::reliability::stops::Stops;
 use prost::Message;
 
 use crate::error::{decode_message, enum_of};
@@ -44,6 +46,10 @@ pub(crate) fn access_parts(access: &Access) -> impl Iterator<Item = LongRow> + u
     parts(LongRowKind::Access, 0, log::AccessRow::from(access).encode_to_vec())
 }
 
+pub(crate) fn stops_parts(stops: &Stops) -> impl Iterator<Item = LongRow> + use<> {
+    parts(LongRowKind::Stops, 0, log::StopsRow::from(stops).encode_to_vec())
+}
+
 fn parts(kind: LongRowKind, id: u64, whole: Vec<u8>) -> impl Iterator<Item = LongRow> + use<> {
     let whole = Bytes::from(whole);
     let count = whole.len().div_ceil(PART_BYTES).max(1);
@@ -61,6 +67,7 @@ pub(crate) enum CompleteRow {
     Trading(Box<log::TradingRow>),
     Order(Box<log::OrderRow>),
     Access(log::AccessRow),
+    Stops(log::StopsRow),
 }
 
 /// Decoder that joins the parts of long rows.
@@ -97,6 +104,7 @@ impl LongDecoder {
             }
             LongRowKind::Trading => CompleteRow::Trading(Box::new(decode_message("TradingRow", &whole)?)),
             LongRowKind::Access => CompleteRow::Access(decode_message("AccessRow", &whole)?),
+            LongRowKind::Stops => CompleteRow::Stops(decode_message("StopsRow", &whole)?),
             LongRowKind::Order => {
                 let row: log::OrderRow = decode_message("OrderRow", &whole)?;
                 if row.id != id {

@@ -6,6 +6,7 @@
 use bytes::Bytes;
 use domain::orders::Fact;
 use domain::orders::command::{Authority, Cancel, OrderAction};
+use domain::trading::ClosureCause;
 use domain::trading::Draft;
 use domain::trading::account::OnDifference;
 use domain::trading::command::TradingAction;
@@ -117,9 +118,11 @@ fn is_of_level_6(action: &TradingAction) -> bool {
     match action {
         TradingAction::Configure { draft, .. } => {
             all_limits(draft).any(|limits| limits.limit_exits.is_some() || limits.long_only)
-                || draft.strategies.iter().any(|strategy| strategy.keep_stops)
+                || draft.accounts.iter().any(|account| account.close_on_unknown)
+                || draft.strategies.iter().any(|strategy| strategy.keep_stops || strategy.standbys_min > 0)
         }
         TradingAction::KillAndCancel { keep_stops, .. } => *keep_stops,
+        TradingAction::SetClosure { closure: Some(closure), .. } => closure.cause == ClosureCause::TooLate,
         _ => matches!(action, TradingAction::SetDay { .. }),
     }
 }
@@ -135,7 +138,9 @@ pub(crate) fn format_of(action: &Action) -> u32 {
     match action {
         // A build that cannot read the new level must stop at this entry, and not at a later one.
         Action::RaiseLevel { level, .. } => level.0.max(4),
-        Action::Release { is_failure: true, .. } => 6,
+        Action::Release { is_failure: true, .. }
+        | Action::AcceptFewerVoters { .. }
+        | Action::RecordDiskLow(_) => 6,
         Action::Trading(trading) if is_of_level_6(trading) => 6,
         Action::Transaction { actions, .. } => actions.iter().map(format_of).fold(2, u32::max),
         _ if has_unicode_name(action) => 5,

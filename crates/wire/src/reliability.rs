@@ -34,12 +34,18 @@ same_variants!(JobKind: Backup, FailoverDrill, RestoreDrill);
 same_variants!(OutageCause: Crash, Timeout, Transfer, Drain, Quorum, Stall, Restart, Recovery, Restore, Clock);
 
 impl From<&Reliability> for log::ReliabilityRow {
-    fn from(Reliability { uptime, jobs }: &Reliability) -> Self {
+    /// The stops are a row of their own.
+    fn from(Reliability { uptime, jobs, lacks_voters, is_disk_low, stops: _ }: &Reliability) -> Self {
         let last = |LastJob { job, passed_ms }: &LastJob| log::LastJob {
             job: Some(job.into()),
             passed_ms: *passed_ms,
         };
-        Self { uptime: uptime.as_ref().map(Into::into), jobs: jobs.iter().map(last).collect() }
+        Self {
+            uptime: uptime.as_ref().map(Into::into),
+            jobs: jobs.iter().map(last).collect(),
+            lacks_voters: *lacks_voters,
+            disk_low: *is_disk_low,
+        }
     }
 }
 
@@ -53,7 +59,13 @@ impl TryFrom<log::ReliabilityRow> for Reliability {
             ascending("ReliabilityRow.jobs", jobs.last().map(|last| &last.job.kind), &job.kind)?;
             jobs.push(LastJob { job, passed_ms });
         }
-        Ok(Self { uptime: row.uptime.map(TryInto::try_into).transpose()?, jobs: jobs.into_iter().collect() })
+        Ok(Self {
+            uptime: row.uptime.map(TryInto::try_into).transpose()?,
+            jobs: jobs.into_iter().collect(),
+            lacks_voters: row.lacks_voters,
+            is_disk_low: row.disk_low,
+            ..Self::default()
+        })
     }
 }
 

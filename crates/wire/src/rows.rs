@@ -12,7 +12,7 @@ use crate::image::{head, key_row, outcome_row, script_row};
 use crate::log;
 use crate::log::row::Row;
 use crate::long_rows::{
-    PARTS_MAX, access_parts, configuration_parts, order_parts, order_parts_max, trading_parts,
+    PARTS_MAX, access_parts, configuration_parts, order_parts, order_parts_max, stops_parts, trading_parts,
 };
 use crate::order::row::{tombstone_row, watermark_row};
 
@@ -27,12 +27,13 @@ const CONFIGURATION: &str = "configuration";
 const TRADING: &str = "trading";
 const ORDERS: &str = "orders";
 const ACCESS: &str = "access";
+const STOPS: &str = "stops";
 const TOMBSTONES: &str = "tombstones";
 const RELIABILITY: &str = "reliability";
 const WATERMARKS: &str = "watermarks";
 
 /// Names of the tables, in the order of the rows of a snapshot.
-pub const TABLES: [&str; 14] = [
+pub const TABLES: [&str; 15] = [
     HEAD,
     KEYS,
     OUTCOMES,
@@ -44,6 +45,7 @@ pub const TABLES: [&str; 14] = [
     TRADING,
     ORDERS,
     ACCESS,
+    STOPS,
     TOMBSTONES,
     RELIABILITY,
     WATERMARKS,
@@ -91,6 +93,10 @@ pub fn encode_changes(changes: &Changes, digest: Digest) -> impl Iterator<Item =
         None => long(ORDERS, id.0.0, std::iter::empty(), order_parts_max(changes.removed_order_bytes_max)),
     });
     let access = changes.access.iter().flat_map(move |it| long(ACCESS, 0, access_parts(it), old_parts));
+    let stops = changes.reliability.iter().flat_map(move |it| {
+        let parts = Some(&it.stops).filter(|stops| !stops.is_empty()).into_iter().flat_map(stops_parts);
+        long(STOPS, 0, parts, old_parts)
+    });
     let tombstones = changes.tombstones.iter().map(|(key, row)| {
         let row = row.as_ref().map(|row| Row::Tombstone(tombstone_row(key, row)));
         stored(TOMBSTONES, strategy_key_bytes(key), row)
@@ -113,6 +119,7 @@ pub fn encode_changes(changes: &Changes, digest: Digest) -> impl Iterator<Item =
         .chain(trading)
         .chain(orders)
         .chain(access)
+        .chain(stops)
         .chain(tombstones)
         .chain(reliability)
         .chain(watermarks)

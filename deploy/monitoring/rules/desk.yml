@@ -5,6 +5,13 @@ groups:
     rules:
       - record: cluster_account:tenure_account_open
         expr: max by (cluster, account) (tenure_account_reconciled unless on (cluster, instance) instance:tenure_cut_off)
+      - record: cluster_account:tenure_account_trading
+        expr: max by (cluster, account) (tenure_account_trading unless on (cluster, instance) instance:tenure_cut_off)
+      # Nodes before 0.4.0 report only whether an account is reconciled.
+      - record: cluster_account:tenure_account_available
+        expr: |
+          max by (cluster, account) (tenure_account_available unless on (cluster, instance) instance:tenure_cut_off)
+          or cluster_account:tenure_account_open
       - record: cluster_strategy:tenure_strategy_held
         expr: max by (cluster, strategy) (tenure_strategy_held unless on (cluster, instance) instance:tenure_cut_off)
 
@@ -34,7 +41,10 @@ groups:
           runbook: docs/runbooks.md#tenureratelimitnear
 
       - alert: TenureAccountClosed
-        expr: cluster_account:tenure_account_open == 0
+        expr: |
+          cluster_account:tenure_account_open == 0
+          or cluster_account:tenure_account_trading == 0 and cluster_account:tenure_account_available == 0
+            unless on (cluster) ALERTS{alertname="TenureBreakerOpen"}
         for: 1m
         labels: { severity: critical, team: desk }
         annotations:
@@ -123,7 +133,7 @@ groups:
         expr: |
           max by (cluster, code) (
             tenure_problems{
-              code=~"exit_refused|price_ignored|stop_canceled|trades_unassigned|coins_missing|position_stranded|day_ahead|mode_restricted|symbols_closed|loss_limit_reached|orders_restored|orders_abandoned|orders_not_sent|events_interrupted|comparison_failed|venue_kind_unknown|assets_differ"
+              code=~"order_store_full|standbys_missing|exit_refused|price_ignored|stop_canceled|trades_unassigned|coins_missing|position_stranded|day_ahead|mode_restricted|symbols_closed|loss_limit_reached|orders_restored|orders_abandoned|orders_not_sent|events_interrupted|comparison_failed|venue_kind_unknown|assets_differ"
             } unless on (cluster, instance) instance:tenure_cut_off
           ) > 0
         for: 2m

@@ -11,11 +11,11 @@ groups:
           min by (cluster) (rate(tenure_quorum_lost_seconds_total[30s]) and on (cluster, instance) up{job="tenure"} == 1)
           or 1 - cluster:tenure_quorum and cluster:tenure_quorum offset 15s
         labels: { objective: leases }
-      # Share of the gateway accounts that are closed. Without a quorum all are, if the cluster had any.
+      # Share of the accounts with a stop that no operator ordered. Without a quorum all are, if the cluster had any.
       - record: cluster_objective:tenure_bad:rate
         expr: |
           1 - (cluster:tenure_quorum == 0) and on (cluster) last_over_time(cluster_objective:tenure_bad:rate{objective="accounts"}[5m])
-          or 1 - avg by (cluster) (cluster_account:tenure_account_open)
+          or 1 - avg by (cluster) (cluster_account:tenure_account_available)
         labels: { objective: accounts }
       # Orders in a second that take longer than 1 s.
       - record: cluster_objective:tenure_bad:rate

@@ -55,6 +55,20 @@ tests:
           - exp_labels: { cluster: a, account: main, severity: critical, team: desk }
             exp_annotations: { summary: "Account main takes no orders.", runbook: "docs/runbooks.md#tenureaccountclosed" }
 
+  - name: a full order store stops an account, and a kill switch another
+    interval: 1m
+    input_series:
+      - { series: 'tenure_account_trading{cluster="a", instance="a1", account="main"}', values: 0x3 }
+      - { series: 'tenure_account_available{cluster="a", instance="a1", account="main"}', values: 0x3 }
+      - { series: 'tenure_account_trading{cluster="a", instance="a1", account="killed"}', values: 0x3 }
+      - { series: 'tenure_account_available{cluster="a", instance="a1", account="killed"}', values: 1x3 }
+    alert_rule_test:
+      - alertname: TenureAccountClosed
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: { cluster: a, account: main, severity: critical, team: desk }
+            exp_annotations: { summary: "Account main takes no orders.", runbook: "docs/runbooks.md#tenureaccountclosed" }
+
   - name: a node that is cut off has an old state
     interval: 1m
     input_series:

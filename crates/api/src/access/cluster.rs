@@ -15,7 +15,6 @@ guarded! {
         init(InitRequest) -> InitResponse = |_, _| Ok(());
         members(MembersRequest) -> MembersResponse = |_, _| Ok(());
         history(HistoryRequest) -> HistoryResponse = |_, _| Ok(());
-        availability(AvailabilityRequest) -> AvailabilityResponse = |_, _| Ok(());
         upgrade_status(UpgradeStatusRequest) -> UpgradeStatusResponse = |_, _| Ok(());
         reload_certificates(ReloadCertificatesRequest) -> ReloadCertificatesResponse = |_, _| Ok(());
         add_member(AddMemberRequest) -> AddMemberResponse = |guard, request| {
@@ -27,6 +26,10 @@ guarded! {
             Ok(())
         };
         remove_member(RemoveMemberRequest) -> RemoveMemberResponse = |guard, request| {
+            guard.sign(&mut request.reason);
+            Ok(())
+        };
+        accept_fewer_voters(AcceptFewerVotersRequest) -> AcceptFewerVotersResponse = |guard, request| {
             guard.sign(&mut request.reason);
             Ok(())
         };
@@ -53,6 +56,17 @@ guarded! {
     }
 
     type WatchStream = BoxStream<'static, Result<v1::ClusterServiceWatchResponse, Status>>;
+
+    async fn availability(
+        &self,
+        request: Request<v1::AvailabilityRequest>,
+    ) -> Result<Response<v1::AvailabilityResponse>, Status> {
+        // Only a caller in this process can have set the sight: the status page, which names no account.
+        let sight = request.extensions().get().cloned().unwrap_or_else(|| self.gate.sight(&Caller::current()));
+        let mut period = self.service.availability(request).await?;
+        period.get_mut().trading.retain(|it| it.account.parse().is_ok_and(|account| sight.has_account(&account)));
+        Ok(period)
+    }
 
     async fn status(&self, request: Request<v1::StatusRequest>) -> Result<Response<v1::StatusResponse>, Status> {
         let mut status = self.service.status(request).await?;
@@ -84,7 +98,7 @@ guarded! {
 }
 
 pub(crate) fn hide_accounts(sight: &Sight, replica: &Replica, status: &mut v1::StatusResponse) {
-    let v1::StatusResponse { accounts, kill_switches, modes, key_faults, findings, notes, .. } = status;
+    let v1::StatusResponse { accounts, kill_switches, modes, key_faults, findings, verdicts, .. } = status;
     if sight.has_all_accounts() {
         return;
     }
@@ -92,7 +106,43 @@ pub(crate) fn hide_accounts(sight: &Sight, replica: &Replica, status: &mut v1::S
     accounts.retain(|account| is_own(&account.account));
     key_faults.retain(|fault| is_own(&fault.account));
     findings.retain(|finding| is_own(&finding.account));
-    // Their texts can name any account.
-    notes.clear();
     retain_visible(sight, replica, [kill_switches, modes]);
+
+    verdicts.retain(|verdict| is_own(&verdict.account));
+    for verdict in verdicts {
+        verdict.obstacles.retain(|obstacle| obstacle.trader.is_none());
+        diagnosis::verdict::decide(verdict);
+    }
+
+    // Their texts can name any account.
+    (status.notes, status.risk_notes, status.upgrade_effects) = Default::default();
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use domain::FeatureLevel;
+    use store::{FaultyDisk, MemoryIndex};
+    use testing::node::{self, NoPeers, TestClock};
+
+    use super::*;
+
+    #[tokio::test]
+    async fn status_names_no_foreign_account() {
+        let (disk, index) = (FaultyDisk::new(1), Box::<MemoryIndex>::default());
+        let replica =
+            node::start(1, &disk, TestClock::default(), Arc::new(NoPeers), index, FeatureLevel::NEWEST).await;
+        let note = v1::TradingNote { what: "account main has no coins".into(), ..Default::default() };
+        let mut status = v1::StatusResponse {
+            notes: vec![note.clone()],
+            risk_notes: vec![note],
+            upgrade_effects: vec!["account main gets a position".into()],
+            verdicts: vec![v1::Verdict { account: "main".into(), ..Default::default() }],
+            ..Default::default()
+        };
+
+        hide_accounts(&Sight::Nothing, &replica, &mut status);
+        assert_eq!(status, v1::StatusResponse::default());
+    }
 }

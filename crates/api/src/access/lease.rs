@@ -14,6 +14,7 @@ guarded! {
         acquire(AcquireRequest) -> AcquireResponse = |guard, request| guard.lease(&request.name);
         renew(RenewRequest) -> RenewResponse = |guard, request| guard.lease(&request.name);
         release(ReleaseRequest) -> ReleaseResponse = |guard, request| guard.lease(&request.name);
+        stand_by(StandByRequest) -> StandByResponse = |guard, request| guard.lease(&request.name);
         get(GetRequest) -> GetResponse = |guard, request| guard.lease(&request.name);
     }
 

@@ -9,7 +9,7 @@ use tokio::time::timeout;
 use tonic::Status;
 use wire::v1;
 
-use super::{Cluster, job};
+use super::{Cluster, job, trading_availability};
 use crate::call::local_header;
 use crate::limits::{AVAILABILITY_PERIOD_MS, AVAILABILITY_QUORUM_WAIT};
 use crate::refusal::Reason;
@@ -41,7 +41,12 @@ impl Cluster {
             (uptime, if is_current { now_ms } else { last_ms })
         });
         let jobs = state.jobs().iter().map(job::last_to_wire).collect();
-        Ok(v1::AvailabilityResponse { header, quorum, jobs, ..of_period(records, from_ms, to_ms) })
+        let (leases, stops) = (of_period(records, from_ms, to_ms), state.stops());
+        drop(state);
+
+        let trading =
+            stops.0.iter().map(|(id, records)| trading_availability::of(id, records, &leases)).collect();
+        Ok(v1::AvailabilityResponse { header, quorum, jobs, trading, ..leases })
     }
 }
 

@@ -27,6 +27,8 @@ mod gateway;
 mod job;
 mod status;
 mod survey;
+mod trading_availability;
+mod voters;
 
 /// Returns the wall-clock time in milliseconds since 1970, for audit records.
 pub type WallClock = Arc<dyn Fn() -> i64 + Send + Sync>;
@@ -198,6 +200,13 @@ impl ClusterService for Cluster {
         let v1::RemoveMemberRequest { id, reason } = request.into_inner();
         self.change(Change::Remove(NodeId(id)), "member remove", id.to_string(), reason).await?;
         Ok(Response::new(v1::RemoveMemberResponse { header: Some(local_header(&self.replica)) }))
+    }
+
+    async fn accept_fewer_voters(
+        &self,
+        request: Request<v1::AcceptFewerVotersRequest>,
+    ) -> Result<Response<v1::AcceptFewerVotersResponse>, Status> {
+        self.accept_voters(request.into_inner().reason).await.map(Response::new)
     }
 
     async fn update_member(

@@ -16,7 +16,7 @@ use crate::account::balance::findings;
 use crate::call::local_header;
 use crate::config::switch::{breaker_state, standing_switches};
 use crate::limits::QUORUM_WAIT_MAX;
-use crate::risk;
+use crate::{risk, standby};
 
 impl Cluster {
     /// Waits for the turn of a request that copies the state of trading. With thousands of switches that takes milliseconds, and
@@ -44,9 +44,14 @@ impl Cluster {
                 findings(state.trading()),
                 standing_breakers(&state),
                 standing_switches(switches),
-                risk::notes(&state, (self.wall_ms)()),
+                [risk::notes(&state, (self.wall_ms)()), standby::notes(&state, self.replica.standbys())]
+                    .concat(),
                 risk::upgrade_effects(&state, (self.wall_ms)()),
             )
+        };
+        let (verdicts, lacks_voters) = {
+            let state = self.replica.local();
+            (diagnosis::verdict::of_state(&state, status.term), state.lacks_voters())
         };
         let LocalFacts {
             exchange_clocks,
@@ -78,6 +83,7 @@ impl Cluster {
             notes,
             risk_notes,
             upgrade_effects,
+            verdicts,
             findings,
             certificates,
             latent_faults,
@@ -108,6 +114,11 @@ impl Cluster {
                 log_bytes: status.log_bytes,
                 disk_low: status.disk_low,
                 data_lost: status.data_lost,
+                disk_stall_ms: status.disk_stall.map(millis),
+                commit_pause_ms: status.commit_pause.map(millis),
+                slow_commit_ms: status.slow_commit.map(millis),
+                cut_off: status.cut_off,
+                lacks_voters,
                 uptime_ms,
                 level: self.replica.local().level().0,
                 newest_level: self.replica.newest_level().0,
@@ -129,6 +140,10 @@ fn standing_breakers(state: &State) -> Vec<v1::StandingBreaker> {
         reason: note.reason.clone(),
     };
     state.trading().standing_breakers().map(breaker).collect()
+}
+
+fn millis(time: Duration) -> u64 {
+    time.as_millis() as u64
 }
 
 fn role_to_wire(role: Role) -> v1::Role {

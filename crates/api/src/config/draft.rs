@@ -126,6 +126,7 @@ fn account(account: &v1::Account, faults: &mut RequestErrors) -> Option<Account>
         bot_reports: if account.trust_bot_reports && !is_gateway { Weight::Evidence } else { Weight::Hint },
         reconciliation: is_gateway || account.reconciliation.unwrap_or(mode.reconciliation_default()),
         watch: account.watch,
+        close_on_unknown: account.close_on_unknown,
         on_difference: match account.on_difference() {
             v1::OnDifference::Unspecified => OnDifference::Warn,
             v1::OnDifference::ReduceOnly => OnDifference::ReduceOnly,
@@ -154,6 +155,7 @@ fn strategy(strategy: &v1::Strategy, faults: &mut RequestErrors) -> Option<Strat
         symbols: symbols?,
         cancel_after_lease_loss_ms: strategy.cancel_after_lease_loss_ms,
         keep_stops: strategy.keep_stops,
+        standbys_min: strategy.standbys_min,
         limits: limits_of_all,
         symbol_limits,
     })
@@ -268,6 +270,7 @@ fn account_to_wire(account: &Account) -> v1::Account {
         trust_bot_reports: account.bot_reports == Weight::Evidence,
         reconciliation: Some(account.reconciliation),
         watch: account.watch,
+        close_on_unknown: account.close_on_unknown,
         on_difference: on_difference.into(),
         limits: Some(limits_to_wire(&account.limits)),
         symbol_limits: symbol_limits_to_wire(&account.symbol_limits),
@@ -282,6 +285,7 @@ fn strategy_to_wire(strategy: &Strategy) -> v1::Strategy {
         symbols: strategy.symbols.iter().map(ToString::to_string).collect(),
         cancel_after_lease_loss_ms: strategy.cancel_after_lease_loss_ms,
         keep_stops: strategy.keep_stops,
+        standbys_min: strategy.standbys_min,
         limits: Some(limits_to_wire(&strategy.limits)),
         symbol_limits: symbol_limits_to_wire(&strategy.symbol_limits),
     }

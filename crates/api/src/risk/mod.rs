@@ -95,7 +95,7 @@ fn note(state: &State, problem: &RiskProblem) -> v1::TradingNote {
     };
 
     let is_warning = RiskCode::PROBLEMS.contains(&code);
-    v1::TradingNote { is_warning, what, next, code: code.as_str().into() }
+    v1::TradingNote { is_warning, what, next, code: code.as_str().into(), account: None }
 }
 
 /// Returns the warnings about a new configuration: limits that would trap a trader, positions that it would strand, and losses
@@ -142,6 +142,7 @@ pub(crate) fn upgrade_effects(state: &State, wall_ms: i64) -> Vec<String> {
             "reports of bots on gateway accounts are refused, and a reported price counts only for its own account",
             "fees in a third asset count towards daily_loss_max, and a sale by hand that the holdings cover makes nobody short",
             "a bot that keeps crashing no longer restarts cancel_after_lease_loss_ms",
+            "an order that is unknown after a failover counts at its worst, and closes its symbol only with close_on_unknown",
         ]
         .map(String::from),
     );

@@ -9,7 +9,7 @@ use testing::node::WALL_MS;
 use crate::world::World;
 
 impl World {
-    fn config(&self) -> Config {
+    pub(crate) fn config(&self) -> Config {
         Config::new(self.replica.clone(), Arc::new(|| WALL_MS))
     }
 

@@ -12,5 +12,6 @@ mod refusals;
 mod reports;
 mod resolve;
 mod server;
+mod verdicts;
 mod watches;
 mod world;

@@ -24,7 +24,7 @@ use wire::v1::order_service_client::OrderServiceClient;
 
 use testing::node::WALL_MS;
 
-use crate::world::{World, unfounded};
+use crate::world::{World, stuck};
 
 const PATIENCE: Duration = Duration::from_secs(20);
 
@@ -133,8 +133,8 @@ async fn status_after_deadline(served: &Served, path: &str, message: &[u8]) -> i
 
 #[tokio::test(flavor = "multi_thread")]
 async fn expired_call_returns_deadline_exceeded() {
-    // There is no leader, so every call waits for one.
-    let served = Served::new(unfounded().await);
+    let (replica, its_runtime) = stuck();
+    let served = Served::new(replica);
     // The encoded request: the name `desk`, the holder `bot` and 1,000 ms.
     let acquire = b"\x0a\x04desk\x12\x03bot\x18\xe8\x07";
     let name = b"\x0a\x04desk";
@@ -149,4 +149,5 @@ async fn expired_call_returns_deadline_exceeded() {
         let status = status_after_deadline(&served, path, message).await;
         assert_eq!(Code::from_i32(status), Code::DeadlineExceeded, "{path}");
     }
+    its_runtime.shutdown_background();
 }

@@ -15,6 +15,7 @@ use domain::{Action, Answer, FeatureLevel, Key, Serial};
 use store::{FaultyDisk, HistoryIndex, MemoryIndex};
 use testing::desk::{audit, draft, name};
 use testing::node::{self, NoPeers, TestClock, WALL_MS, member, wait_for_active};
+use tokio::runtime::{Builder, Runtime};
 use tonic::{Request, Response, Status};
 use wire::v1::{self, order_service_server::OrderService};
 
@@ -170,9 +171,10 @@ impl World {
     }
 }
 
-/// Starts a node that does not belong to a cluster yet.
-pub(crate) async fn unfounded() -> Replica {
-    start(TestClock::default(), Box::<MemoryIndex>::default(), FeatureLevel::NEWEST).await
+/// Starts a node whose tasks then stand still, because nothing polls their runtime. Every request waits.
+pub(crate) fn stuck() -> (Replica, Runtime) {
+    let runtime = Builder::new_current_thread().enable_all().build().unwrap();
+    std::thread::spawn(|| (runtime.block_on(World::new()).replica, runtime)).join().unwrap()
 }
 
 async fn start(clock: TestClock, index: Box<dyn HistoryIndex>, level: FeatureLevel) -> Replica {

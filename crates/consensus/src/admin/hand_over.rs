@@ -1,20 +1,21 @@
 //! Hands leadership to another node: because an operator requests it, or to drain this node. `admin/mod.rs` calls it for
-//! `tenure leader transfer` and `tenure drain`, `replica/mod.rs` before a planned stop, and `storage/housekeeping.rs` when the disk
-//! of the leader is low or its state is wrong.
+//! `tenure leader transfer` and `tenure drain`, `replica/mod.rs` before a planned stop, and the checks of a leader when it is slow,
+//! its disk is low or hangs, or its state is wrong.
 //!
 //! A hand-over that is refused changes nothing, and the operator gets the reason of each follower. openraft cannot
 //! withdraw an offer: a leader that has offered leadership proposes no more entries, whether anybody takes it or not.
 //! So a follower is first asked whether it would lead. If it fails after that, this node steps down and the group
 //! elects anew.
 
-use domain::Audit;
-use domain::{Action, NodeId};
+use std::time::Duration;
+
+use domain::{Action, Audit, Cause, NodeId};
 use openraft::raft::VoteRequest;
 use tokio::time::{sleep, timeout};
 
 use super::{Admin, PROMOTE_LAG_MAX};
 use crate::AdminError;
-use crate::limits::{LEADER_WAIT, RETRY_PAUSE, TRANSFER_TIMEOUT};
+use crate::limits::{HAND_OVER_ANSWER_WAIT, HAND_OVER_COOLDOWN, LEADER_WAIT, RETRY_PAUSE, TRANSFER_TIMEOUT};
 use crate::types::{Member, Vote};
 use crate::write::trading_stop::TradingStop;
 use crate::write::until_logged::propose_until_logged;
@@ -129,13 +130,39 @@ impl Admin {
         Err(AdminError::Refused(why))
     }
 
+    /// Hands leadership over without an operator, and logs the result. `reason` goes into the audit history.
+    pub(crate) async fn resign(&self, to: Option<NodeId>, reason: &str) {
+        let audit = Audit {
+            wall_ms: self.shared.environment.clock.wall_ms(),
+            actor: format!("node {}", self.shared.node),
+            action: "transfer".into(),
+            subject: to.map(|to| to.to_string()).unwrap_or_default(),
+            reason: reason.into(),
+        };
+        match self.hand_over(to, Some(&audit)).await {
+            Ok(successor) => tracing::warn!(%successor, reason, "handed leadership over"),
+            Err(error) => tracing::warn!(%error, reason, "cannot hand leadership over"),
+        }
+    }
+
+    /// Returns whether this node leads, and may resign for a faster one. A node that was handed leadership keeps it for the
+    /// cooldown, so that faults that come and go do not pass it around.
+    pub(crate) fn may_resign(&self) -> bool {
+        let Some(tenure) = self.shared.state.read().tenure().cloned() else { return false };
+        let leads = self.shared.as_leader.clock.stamp().is_some_and(|stamp| stamp.term == tenure.term);
+
+        let led = Duration::from_millis(self.shared.environment.clock.wall_ms().abs_diff(tenure.wall_ms));
+        leads && (tenure.cause != Cause::Transfer || led >= HAND_OVER_COOLDOWN)
+    }
+
     /// Hands leadership over from a node that is about to stop. If nobody takes over, this node is not made able to
     /// lead on.
     pub(crate) async fn hand_over_for_stop(&self, audit: &Audit) -> Result<NodeId, AdminError> {
         self.offer(None, Some(audit)).await?.map_err(|unaccepted| AdminError::Refused(unaccepted.why))
     }
 
-    /// Offers leadership to one follower after the other. The audit is recorded before the first offer.
+    /// Offers leadership to one follower after the other. Before the first offer the audit is recorded, and the orders in flight
+    /// get their answers.
     async fn offer(
         &self,
         to: Option<NodeId>,
@@ -147,6 +174,7 @@ impl Admin {
         }
         let mut refusals = Vec::new();
         let mut offered = None;
+        let mut hold = None;
         for member in self.successors(to)? {
             let Member { id: target, name, .. } = &member;
             if let Some(unfit) = self.unfit_to_succeed(&member).await {
@@ -154,7 +182,10 @@ impl Admin {
                 continue;
             }
             if let Some(audit) = audit.take() {
+                hold.get_or_insert_with(|| self.shared.as_leader.order_hold.hold_all());
+                // Once this entry is committed, the controller has every order that was proposed before the hold.
                 self.record(Action::Audit(Box::new(audit.clone()))).await?;
+                let _ = timeout(HAND_OVER_ANSWER_WAIT, self.shared.as_leader.orders.all_answered()).await;
             }
             offered = Some(*target);
             match self.hand_over_to(*target).await {

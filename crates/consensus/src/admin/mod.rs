@@ -12,6 +12,7 @@ mod hand_over;
 mod moving;
 mod readiness;
 pub(crate) mod restoring;
+mod slow_leader;
 mod trading_day;
 pub(crate) mod upgrade;
 

@@ -8,6 +8,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 use domain::{NodeId, VenueId};
 use futures_util::future::join_all;
@@ -18,12 +19,13 @@ use wire::peer;
 
 use super::Admin;
 use crate::AdminError;
-use crate::limits::{CLOCK_DIFFERENCE_MAX_MS, DESCRIBE_WAIT, SURVEY_INTERVAL};
+use crate::limits::{CLOCK_DIFFERENCE_MAX_MS, DESCRIBE_WAIT, SLOW_INTERVAL, SURVEY_INTERVAL};
 use crate::peer::ConnectionPurpose;
+use crate::shared::ExchangeAnswer;
 use crate::types::Member;
 
 /// Answer of a member about itself. A member that cannot be reached has none.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Readiness {
     /// Reason why it would not lead, as in "is draining".
     pub(super) unfit: Option<String>,
@@ -34,6 +36,17 @@ pub(super) struct Readiness {
     /// Whether its disk is below its reserve; `None`: it does not say.
     pub(super) is_disk_low: Option<bool>,
     exchanges: Vec<peer::ReachedExchange>,
+    /// The time that this answer took.
+    pub(super) round_trip: Duration,
+    pub(super) sync_time: Duration,
+    /// The time that a commit takes if it leads; `None`: it does not say.
+    pub(super) commit_time: Option<Duration>,
+}
+
+impl Readiness {
+    pub(super) fn would_lead(&self) -> bool {
+        self.unfit.is_none() && self.is_disk_low != Some(true)
+    }
 }
 
 impl Admin {
@@ -43,6 +56,8 @@ impl Admin {
             Some("is out of service")
         } else if self.shared.is_draining() {
             Some("is draining")
+        } else if self.shared.outcomes.disk_stall().is_some() {
+            Some("has a disk that hangs")
         } else {
             None
         }
@@ -68,22 +83,31 @@ impl Admin {
     }
 
     pub(crate) fn reached_exchanges(&self) -> Vec<peer::ReachedExchange> {
-        let reached = |(venue, at): (&VenueId, &Instant)| peer::ReachedExchange {
+        let reached = |(venue, answer): (&VenueId, &ExchangeAnswer)| peer::ReachedExchange {
             venue: venue.to_string(),
-            age_ms: at.elapsed().as_millis() as u64,
+            age_ms: answer.at.elapsed().as_millis() as u64,
+            round_trip_ms: Some(answer.round_trip.as_millis() as u64),
         };
         self.shared.exchanges.lock().iter().map(reached).collect()
     }
 
     /// See [`Replica::voter_reaching`](crate::Replica::voter_reaching).
-    pub(crate) async fn voter_reaching(&self, venue: &VenueId, since: Instant) -> Option<NodeId> {
-        let (own, lost_ms) = (self.reached_exchanges(), since.elapsed().as_millis() as u64);
+    pub(crate) async fn voter_reaching(
+        &self,
+        venue: &VenueId,
+        since: Instant,
+        round_trip_max: Option<Duration>,
+    ) -> Option<NodeId> {
+        let (own, since_ms) = (self.reached_exchanges(), since.elapsed().as_millis() as u64);
         let ask = async |member: Member| {
-            let Readiness { unfit, is_disk_low, exchanges, .. } = self.ask_readiness(&member).await?;
-            let age_ms = |venue: &str| exchanges.iter().find(|it| it.venue == venue).map(|it| it.age_ms);
-            let reaches_more =
-                age_ms(venue.as_str())? < lost_ms && own.iter().all(|it| age_ms(&it.venue).is_some());
-            (reaches_more && unfit.is_none() && is_disk_low != Some(true)).then_some(member.id)
+            let readiness = self.ask_readiness(&member).await?;
+            let answer_of = |venue: &str| readiness.exchanges.iter().find(|it| it.venue == venue);
+            let answer = answer_of(venue.as_str()).filter(|answer| answer.age_ms < since_ms)?;
+
+            let round_trip = answer.round_trip_ms.map_or(Duration::MAX, Duration::from_millis);
+            let is_fast = round_trip_max.is_none_or(|max| round_trip <= max);
+            let reaches_others = own.iter().all(|it| answer_of(&it.venue).is_some());
+            (is_fast && reaches_others && readiness.would_lead()).then_some(member.id)
         };
         let others = self.members().into_iter().filter(|it| it.voter && it.id != self.shared.node);
         join_all(others.map(ask)).await.into_iter().flatten().next()
@@ -94,23 +118,23 @@ impl Admin {
             self.shared.channels.client(member.id, &member.peer, ConnectionPurpose::Commands).ok()?;
         let request = peer::DescribeReadinessRequest { route: Some(self.shared.route(member.id.0)) };
         let clock = &self.shared.environment.clock;
-        let asked_ms = clock.wall_ms();
+        let (asked, asked_ms) = (Instant::now(), clock.wall_ms());
         match timeout(DESCRIBE_WAIT, client.describe_readiness(request)).await.ok()? {
             Ok(response) => {
-                let peer::DescribeReadinessResponse { unfit, wall_ms, disk_low, exchanges, .. } =
-                    response.into_inner();
-                let ahead_ms = clock_ahead_ms(asked_ms, wall_ms, clock.wall_ms());
-                let unfit = Some(unfit).filter(|it| !it.is_empty());
-                Some(Readiness { unfit, ahead_ms, wall_ms: Some(wall_ms), is_disk_low: disk_low, exchanges })
+                let answer = response.into_inner();
+                Some(Readiness {
+                    unfit: Some(answer.unfit).filter(|it| !it.is_empty()),
+                    ahead_ms: clock_ahead_ms(asked_ms, answer.wall_ms, clock.wall_ms()),
+                    wall_ms: Some(answer.wall_ms),
+                    is_disk_low: answer.disk_low,
+                    exchanges: answer.exchanges,
+                    round_trip: asked.elapsed(),
+                    sync_time: Duration::from_micros(answer.sync_us),
+                    commit_time: answer.commit_us.map(Duration::from_micros),
+                })
             }
             // The member runs an earlier build, and refuses leadership itself if it has to.
-            Err(status) if status.code() == Code::Unimplemented => Some(Readiness {
-                unfit: None,
-                ahead_ms: None,
-                wall_ms: None,
-                is_disk_low: None,
-                exchanges: Vec::new(),
-            }),
+            Err(status) if status.code() == Code::Unimplemented => Some(Readiness::default()),
             Err(status) => {
                 tracing::debug!(node = %member.id, %status, "a member did not report whether it is ready");
                 None
@@ -118,7 +142,7 @@ impl Admin {
         }
     }
 
-    /// Asks the other members about their disks, and about their wall clocks. A follower does so too, because it may lead next.
+    /// Asks the other members about their disks, their wall clocks and their speed. A follower does so too, because it may lead next.
     pub(crate) async fn survey(self) {
         loop {
             let others = self.members().into_iter().filter(|it| it.id != self.shared.node);
@@ -135,7 +159,14 @@ impl Admin {
                 self.shared.majority_ahead_ms.store(ahead_ms, Ordering::Relaxed);
             }
             self.compare_clocks(if self.leads() { clocks } else { BTreeMap::new() });
-            sleep(SURVEY_INTERVAL).await;
+
+            let voters = self.voters();
+            let of_voters = answers.iter().filter(|(node, _)| voters.contains(node));
+            let of_voters: Vec<_> =
+                of_voters.filter_map(|(node, answer)| Some((*node, answer.as_ref()?))).collect();
+            self.judge_commit_time(&of_voters).await;
+
+            sleep(if self.shared.commit_time.is_suspect() { SLOW_INTERVAL } else { SURVEY_INTERVAL }).await;
         }
     }
 

@@ -37,7 +37,7 @@ impl Detector {
         loop {
             let Leadership { term, leader, .. } = *leadership.borrow_and_update();
             let leads = leader == Some(self.admin.shared.node);
-            self.run_raft_timer(!leads);
+            self.run_raft_timer(leader.is_none());
             let duty = async {
                 if let Some(leader) = leader.filter(|_| !leads) {
                     self.watch(leader, term).await;
@@ -105,7 +105,8 @@ impl Detector {
             let is_heard = std::mem::replace(&mut heard_ns, latest_ns) != latest_ns;
             let age = Duration::from_nanos(shared.environment.clock.monotonic_ns().saturating_sub(heard_ns));
             silence = if is_heard { age.min(step) } else { silence + step };
-            self.run_raft_timer(!is_heard);
+            // openraft's timer would count a pause of this process as silence, so it runs only during a suspicion.
+            self.run_raft_timer(false);
         }
     }
 

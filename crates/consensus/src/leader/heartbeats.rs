@@ -2,6 +2,9 @@
 //! one interval.
 //!
 //! `replica/start.rs` starts it with the node. It replaces openraft's timer, which `failover/detector.rs` stops on a leader.
+//!
+//! A leader that no majority answers falls silent for a while, so that followers who still hear it can elect another. openraft has
+//! that rule too, but counts a pause of this process as lack of answers, which would end every pause of all nodes in an election.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,9 +20,27 @@ use crate::storage::raft::Raft;
 pub(crate) async fn send(shared: Arc<Shared>, raft: Raft) {
     let interval = shared.options.timeouts.heartbeat;
     let mut leadership = shared.leadership.subscribe();
-    while leadership.wait_for(|seen| seen.leader == Some(shared.node)).await.is_ok()
-        && raft.trigger().heartbeat().await.is_ok()
+    let mut last_answer = None;
+    let mut unanswered = Duration::ZERO;
+
+    while let Ok(term) =
+        leadership.wait_for(|seen| seen.leader == Some(shared.node)).await.map(|seen| seen.term)
     {
+        let (answer, has_other_voters) = {
+            let metrics = raft.metrics();
+            let seen = metrics.borrow_watched();
+            let mut voters = seen.membership_config.voter_ids();
+            (Some((term, seen.last_quorum_acked)), voters.any(|id| id != shared.node.0))
+        };
+        let is_answered = std::mem::replace(&mut last_answer, answer) != answer || !has_other_voters;
+        unanswered = if is_answered { Duration::ZERO } else { unanswered + interval };
+
+        if !must_be_silent(unanswered, shared.options.timeouts.election_max)
+            && raft.trigger().heartbeat().await.is_err()
+        {
+            return;
+        }
+
         let mut silence = Duration::ZERO;
         // A heartbeat that is almost due is sent now: that saves a timer.
         while silence < interval * 3 / 4 {
@@ -27,6 +48,12 @@ pub(crate) async fn send(shared: Arc<Shared>, raft: Raft) {
             silence = longest_silence(&shared, &raft);
         }
     }
+}
+
+/// After one election timeout without a majority, the leader is silent for two, then tries for two, and so on. The followers need
+/// the first of the two to give it up, and the second to elect another.
+fn must_be_silent(unanswered: Duration, election_timeout: Duration) -> bool {
+    matches!(unanswered.as_nanos() / election_timeout.as_nanos() % 4, 1 | 2)
 }
 
 /// Returns the age of the last acknowledged message, for the follower where it is oldest.

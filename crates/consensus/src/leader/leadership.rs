@@ -107,6 +107,9 @@ fn keep_clock(shared: &Arc<Shared>, sequencer: &Sequencer, term: u64, attempt: A
     };
     shared.as_leader.clock.start(term, base);
     let tenure = attempt.tenure(shared, term, last);
+    if tenure.cause.is_hand_over() {
+        shared.as_leader.order_hold.hold_until_open(term);
+    }
     tracing::info!(term, total_ms = tenure.active_ms, cause = ?tenure.cause, "took over");
     shared.environment.task("record of tenure", record(shared.clone(), sequencer.clone(), tenure));
     true

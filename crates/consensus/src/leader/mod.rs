@@ -2,6 +2,7 @@
 //! proposes ticks and checkpoints.
 
 pub(crate) mod clock;
+pub(crate) mod disk_space;
 pub(crate) mod heartbeats;
 pub(crate) mod leadership;
 pub(crate) mod state;

@@ -10,11 +10,13 @@ use crate::environment::Environment;
 use crate::leader::clock::LogClock;
 use crate::types::LogId;
 use crate::write::authorized::OrderSink;
+use crate::write::order_hold::OrderHold;
 
 pub(crate) struct LeaderState {
     pub(crate) clock: LogClock,
     /// The controller, which sends the orders that this node authorises as the leader.
     pub(crate) orders: OrderSink,
+    pub(crate) order_hold: OrderHold,
     /// The highest index that this node, as the leader, sent to a follower that waits until it has applied it.
     pub(crate) awaited: watch::Sender<u64>,
     /// The last entry that each follower has acknowledged. It decides only how soon the follower gets the next.
@@ -32,6 +34,7 @@ impl LeaderState {
         Self {
             clock: LogClock::new(environment.clock.clone()),
             orders: OrderSink::default(),
+            order_hold: OrderHold::default(),
             awaited: watch::Sender::default(),
             acknowledged: Mutex::default(),
             voters_up: watch::Sender::default(),

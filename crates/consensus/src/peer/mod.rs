@@ -5,6 +5,7 @@ mod appends;
 pub(crate) mod channels;
 mod client;
 mod convert;
+pub(crate) mod gossip;
 pub(crate) mod incoming;
 mod pacing;
 mod refusals;

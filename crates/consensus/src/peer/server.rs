@@ -282,6 +282,8 @@ impl PeerService for Peer {
             removed,
             disk_low,
             exchanges,
+            sync_us: self.shared.outcomes.sync_time().as_micros() as u64,
+            commit_us: self.shared.commit_time.get().map(|time| time.as_micros() as u64),
         };
         Ok(Response::new(told))
     }
@@ -314,6 +316,15 @@ impl PeerService for Peer {
         let names: Vec<Arc<[u8]>> = names.iter().map(|name| name[..].into()).collect();
         let counts = self.shared.counter.get().map(|count| count(family, &names)).unwrap_or_default();
         Ok(Response::new(peer::CountSubscribersResponse { counts }))
+    }
+
+    async fn share_standbys(
+        &self,
+        request: Request<peer::ShareStandbysRequest>,
+    ) -> Result<Response<peer::ShareStandbysResponse>, Status> {
+        self.shared.check(&remote(&request), request.get_ref().route.as_ref())?;
+        self.shared.standbys.merge(request.into_inner().standbys);
+        Ok(Response::new(peer::ShareStandbysResponse {}))
     }
 
     async fn fetch_history(

@@ -3,6 +3,8 @@
 //! `controller.rs` in `controller` registers itself once, at the start of the node; a second registration panics. The
 //! controller asks for the term before each request to an exchange, and gets none while this node does not lead.
 
+use std::time::Duration;
+
 use domain::orders::OrderId;
 use domain::{NodeId, Stamp, VenueId};
 use observe::Trace;
@@ -10,6 +12,7 @@ use tokio::sync::mpsc;
 use tokio::time::Instant;
 
 use super::Replica;
+use crate::shared::ExchangeAnswer;
 use crate::write::authorized::{Authorized, ExchangeTime};
 
 impl Replica {
@@ -35,18 +38,35 @@ impl Replica {
         self.shared.environment.clock.wall_ms()
     }
 
-    /// Notes whether an exchange has just answered this node, for [`Self::voter_reaching`] at the leader.
-    pub fn set_exchange_reached(&self, venue: &VenueId, is_reached: bool) {
+    /// Notes the round trip of an exchange's answer to this node, or that there was none, for [`Self::voter_reaching`] at the leader.
+    pub fn set_exchange_reached(&self, venue: &VenueId, round_trip: Option<Duration>) {
         let mut exchanges = self.shared.exchanges.lock();
-        match is_reached {
-            true => exchanges.insert(venue.clone(), Instant::now()),
-            false => exchanges.remove(venue),
+        match round_trip {
+            Some(round_trip) => {
+                exchanges.insert(venue.clone(), ExchangeAnswer { at: Instant::now(), round_trip })
+            }
+            None => exchanges.remove(venue),
         };
     }
 
-    /// Returns another voter that would lead, that `venue` has answered after `since`, and that also reaches every
-    /// exchange that this node reaches.
-    pub async fn voter_reaching(&self, venue: &VenueId, since: Instant) -> Option<NodeId> {
-        self.admin.voter_reaching(venue, since).await
+    /// Returns another voter that would lead, that `venue` has answered after `since` and within `round_trip_max`, and that also
+    /// reaches every exchange that this node reaches.
+    pub async fn voter_reaching(
+        &self,
+        venue: &VenueId,
+        since: Instant,
+        round_trip_max: Option<Duration>,
+    ) -> Option<NodeId> {
+        self.admin.voter_reaching(venue, since, round_trip_max).await
+    }
+
+    /// Returns whether this node leads, and was not handed leadership within the cooldown.
+    pub fn may_resign(&self) -> bool {
+        self.admin.may_resign()
+    }
+
+    /// Hands leadership to another voter, and logs the result. `reason` goes into the audit history.
+    pub async fn resign(&self, successor: NodeId, reason: &str) {
+        self.admin.resign(Some(successor), reason).await;
     }
 }

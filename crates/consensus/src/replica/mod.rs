@@ -40,7 +40,7 @@ use crate::watch::{StandingWatch, Watch};
 use crate::write::request_id::{RequestIds, named};
 use crate::write::router::Router;
 use crate::write::sequencer::Sequencer;
-use crate::{Archive, ProposeError, ReadError};
+use crate::{Archive, ProposeError, ReadError, Standbys};
 
 /// A node of the group. Cheap to clone; may be used from any runtime.
 #[derive(Clone)]
@@ -102,7 +102,13 @@ impl Replica {
             // The log will have the kill switch as soon as there is a quorum.
             return Err(ProposeError::NoQuorum);
         }
-        self.check_level(actions)
+        self.check_level(actions)?;
+        // A command that stops trading is worth the wait.
+        if self.is_cut_off() && !actions.iter().all(Action::stops_trading) {
+            self.shared.metrics.proposals_refused.add(actions.len() as u64);
+            return Err(ProposeError::NoQuorum);
+        }
+        Ok(())
     }
 
     /// Returns a linearizable read of the state. It waits for a quorum round that began after this call, and until this
@@ -110,6 +116,10 @@ impl Replica {
     pub async fn read(&self) -> Result<Reading, ReadError> {
         if self.shared.out_of_service() {
             return Err(ReadError::OutOfService);
+        }
+        if self.is_cut_off() {
+            self.shared.metrics.reads_failed.add(1);
+            return Err(ReadError::NoQuorum);
         }
         let round = self.reads.round(false).await?;
         let index = if planted::is_active(Bug::ReadBeforeApplied) { 0 } else { round.index };
@@ -183,14 +193,23 @@ impl Replica {
         Serial(self.shared.scripts_flushed.load(Ordering::Acquire))
     }
 
-    /// Returns a watch that wakes when the leader changed, when this node began or stopped draining, and when it went
-    /// out of service.
+    /// Returns a watch that wakes when the leader changed, when this node began or stopped draining or being cut off,
+    /// and when it went out of service.
     pub fn watch_standing(&self) -> StandingWatch {
         StandingWatch::new(&self.shared)
     }
 
     pub fn is_draining(&self) -> bool {
         self.shared.is_draining()
+    }
+
+    /// Returns whether this node refuses requests at once, because it belongs to no cluster or has reached no leader for 3 s.
+    pub fn is_cut_off(&self) -> bool {
+        self.shared.is_cut_off()
+    }
+
+    pub fn standbys(&self) -> &Standbys {
+        &self.shared.standbys
     }
 
     pub fn metrics(&self) -> Arc<Metrics> {

@@ -59,6 +59,10 @@ impl Replica {
             fault,
             data_lost: self.admin.is_claimed(),
             disk_low: self.shared.space.is_low(self.shared.node),
+            disk_stall: self.shared.outcomes.disk_stall(),
+            commit_pause: self.shared.outcomes.commit_pause(self.shared.applied.borrow().index),
+            slow_commit: self.shared.commit_time.if_slow().filter(|_| self.admin.leads()),
+            cut_off: self.shared.is_cut_off(),
             log_bytes: self.wal.retained_bytes(),
             commands_waiting: self.router.waiting(),
             version: self.shared.options.version.clone(),
@@ -68,8 +72,7 @@ impl Replica {
 
     /// Returns the time since this node's last successful quorum round; `None` before the first.
     pub fn quorum_age(&self) -> Option<Duration> {
-        let proven_ns = Some(self.shared.metrics.quorum_proven_ns.get()).filter(|ns| *ns > 0)?;
-        Some(Duration::from_nanos(self.shared.environment.clock.monotonic_ns().saturating_sub(proven_ns)))
+        self.shared.quorum_age()
     }
 
     /// Returns whether this node leads a majority that is up, or hears from its leader. This is a belief: the node may

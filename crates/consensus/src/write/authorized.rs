@@ -12,16 +12,23 @@ use std::sync::{Arc, OnceLock};
 use domain::orders::command::OrderAnswer;
 use domain::{AccountId, Answer, Outcome};
 use planted::Bug;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 
 use crate::limits::AUTHORIZED_WAITING_MAX;
 
 /// The first answer to an order, a cancel or a replacement.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Debug)]
 pub struct Authorized {
     /// The term in which it was authorised. It may be sent only while this node leads in that term.
     pub term: u64,
     pub answer: OrderAnswer,
+    pub unanswered: Unanswered,
+}
+
+/// Delays a planned hand-over for as long as it exists. The controller keeps it until the log has the exchange's answer.
+#[derive(Debug)]
+pub struct Unanswered {
+    _receiver: watch::Receiver<()>,
 }
 
 /// Returns the exchange's time for an account, in milliseconds since 1970; `None` until it was measured.
@@ -29,7 +36,11 @@ pub type ExchangeTime = Arc<dyn Fn(&AccountId) -> Option<i64> + Send + Sync>;
 
 /// The controller that receives authorised orders, if one is registered.
 #[derive(Default)]
-pub(crate) struct OrderSink(OnceLock<(mpsc::Sender<Authorized>, ExchangeTime)>);
+pub(crate) struct OrderSink {
+    controller: OnceLock<(mpsc::Sender<Authorized>, ExchangeTime)>,
+    /// Has a receiver for each [`Unanswered`].
+    unanswered: watch::Sender<()>,
+}
 
 impl OrderSink {
     /// Registers the controller and returns its channel of authorised orders.
@@ -39,19 +50,24 @@ impl OrderSink {
     /// If a controller is registered already: every order would be sent twice.
     pub(crate) fn register(&self, time: ExchangeTime) -> mpsc::Receiver<Authorized> {
         let (sender, receiver) = mpsc::channel(AUTHORIZED_WAITING_MAX);
-        let is_first = self.0.set((sender, time)).is_ok();
+        let is_first = self.controller.set((sender, time)).is_ok();
         assert!(is_first, "two controllers of one node would send every order twice");
         receiver
     }
 
     pub(crate) fn exchange_ms(&self, account: &AccountId) -> Option<i64> {
-        self.0.get().and_then(|(_, time)| time(account))
+        self.controller.get().and_then(|(_, time)| time(account))
+    }
+
+    /// Waits until no order that was passed to the controller lacks its answer.
+    pub(crate) async fn all_answered(&self) {
+        self.unanswered.closed().await;
     }
 
     /// Passes authorised orders to the controller, in the order of the log. `term` is the one in which this process
     /// proposed the entry.
     pub(crate) async fn tell(&self, term: u64, outcomes: &[Outcome]) {
-        let Some((sender, _)) = self.0.get() else { return };
+        let Some((sender, _)) = self.controller.get() else { return };
         for Outcome { made, repeated, answer } in outcomes {
             let is_repeated = *repeated && !planted::is_active(Bug::RepeatedAnswerSent);
             if is_repeated || made.term != term {
@@ -63,8 +79,9 @@ impl OrderSink {
                 if let Answer::Order(answer) = answer
                     && is_to_be_sent(answer)
                 {
+                    let unanswered = Unanswered { _receiver: self.unanswered.subscribe() };
                     // Without a receiver the node is stopping: the next leader finds the order.
-                    let _ = sender.send(Authorized { term, answer: (**answer).clone() }).await;
+                    let _ = sender.send(Authorized { term, answer: (**answer).clone(), unanswered }).await;
                 }
             }
         }

@@ -7,6 +7,7 @@
 pub(crate) mod authorized;
 pub(crate) mod backlog;
 pub(crate) mod link;
+pub(crate) mod order_hold;
 pub(crate) mod request_id;
 pub(crate) mod router;
 pub(crate) mod sequencer;

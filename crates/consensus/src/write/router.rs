@@ -28,6 +28,7 @@ use crate::limits::{
 use crate::shared::{Leadership, Shared};
 use crate::write::backlog::{acquire, size};
 use crate::write::link::Links;
+use crate::write::order_hold::has_new_order;
 use crate::write::sequencer::Sequencer;
 use crate::write::verdict::{OverloadReason, Verdict};
 
@@ -295,6 +296,7 @@ impl RouterTask {
                 if latest {
                     pending.sent = None;
                 }
+                self.separate_orders(id);
             }
             Verdict::Overloaded(_) | Verdict::OutOfService => {
                 pending.open -= 1;
@@ -315,6 +317,23 @@ impl RouterTask {
                     pending.sent = None;
                 }
             }
+        }
+    }
+
+    /// Gives the orders of a refused batch one of their own. A leader may be holding them back, and the renewal of a lease must not
+    /// wait with them.
+    fn separate_orders(&mut self, id: BatchId) {
+        let Some(pending) = self.pending.get_mut(&id).filter(|it| it.open == 0 && it.parts.len() > 1) else {
+            return;
+        };
+        let mut orders = pending.take_out(has_new_order);
+        if pending.parts.is_empty() {
+            std::mem::swap(pending, &mut orders);
+        }
+
+        if !orders.parts.is_empty() {
+            self.pending.insert(BatchId { number: self.next, cut: 0 }, orders);
+            self.next += 1;
         }
     }
 

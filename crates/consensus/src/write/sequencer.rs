@@ -158,16 +158,24 @@ impl SequencerTask {
         }
     }
 
+    /// Takes out the submissions with orders that must not be proposed now: trading was stopped at this node, also after they were
+    /// queued, or leadership is being handed over.
+    fn take_held(&self, submissions: &mut Vec<Submission>, term: u64) -> Vec<Submission> {
+        let Shared { trading_stops, as_leader, state, .. } = &*self.shared;
+        let state = state.read();
+        let is_held = |it: &mut Submission| {
+            trading_stops.forbid(it.commands.iter().map(|command| &command.action))
+                || as_leader.order_hold.holds(&it.commands, &state, term)
+        };
+        submissions.extract_if(.., is_held).collect()
+    }
+
     /// Proposes `submissions` as one entry, which adds `outcomes` deduplication entries.
     async fn propose(&mut self, mut submissions: Vec<Submission>, outcomes: usize) {
         let Some(stamp) = self.shared.as_leader.clock.stamp() else {
             return refuse(submissions, None);
         };
-        // Orders of this node and of the others, also those that were queued before trading was stopped here.
-        let stops = &self.shared.trading_stops;
-        let is_forbidden =
-            |it: &mut Submission| stops.forbid(it.commands.iter().map(|command| &command.action));
-        refuse(submissions.extract_if(.., is_forbidden).collect(), None);
+        refuse(self.take_held(&mut submissions, stamp.term), None);
         if submissions.is_empty() {
             return;
         }

@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use domain::Action;
-use domain::orders::command::OrderAction;
 use tokio::time::timeout;
 
 use crate::limits::ACT_WAIT;
 use crate::shared::Shared;
+use crate::write::order_hold::any_new_order;
 
 /// Number of reasons why this node alone trades no more.
 #[derive(Default)]
@@ -21,15 +21,7 @@ impl TradingStops {
 
     /// Whether one of these actions would authorise an order that this node must not let through.
     pub(crate) fn forbid<'a>(&self, actions: impl IntoIterator<Item = &'a Action>) -> bool {
-        self.is_any() && actions.into_iter().any(authorizes)
-    }
-}
-
-fn authorizes(action: &Action) -> bool {
-    match action {
-        Action::Order(order) => matches!(**order, OrderAction::Submit(_) | OrderAction::Replace(_)),
-        Action::Transaction { actions, .. } => actions.iter().any(authorizes),
-        _ => false,
+        self.is_any() && actions.into_iter().any(|action| any_new_order(action, &|_| true))
     }
 }
 

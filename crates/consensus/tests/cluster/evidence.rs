@@ -133,7 +133,10 @@ async fn timeouts_elect_when_evidence_comes_late() {
     world.kill(leader).await;
     sleep(WHILE).await;
     world.heal();
-    assert_eq!(world.increment(followers[0], "n").await, 2);
+    let began = Instant::now();
+    let successor = world.leader().await;
+    assert!(began.elapsed() < consensus::limits::LEADER_WAIT);
+    assert_eq!(world.increment(successor, "n").await, 2);
 }
 
 /// Asserts that the leader keeps its term through a fault.

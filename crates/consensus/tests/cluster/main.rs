@@ -8,6 +8,7 @@ mod evidence;
 mod expiry;
 mod failover;
 mod guards;
+mod health;
 mod local_acts;
 mod long_history;
 mod membership;

@@ -37,6 +37,7 @@ fn account(id: &str, mode: AccountMode) -> Account {
         reconciliation: mode.reconciliation_default(),
         watch: false,
         on_difference: Default::default(),
+        close_on_unknown: false,
         limits: Limits { open_orders_max: Some(3), ..Limits::default() },
         symbol_limits: BTreeMap::new(),
     }
@@ -69,6 +70,7 @@ pub fn draft(day_offset_minutes: i32) -> Draft {
             limits: Limits::default(),
             symbol_limits: BTreeMap::new(),
             keep_stops: false,
+            standbys_min: 0,
         }],
         day_offset_minutes,
     }

@@ -77,6 +77,7 @@ async fn new_data_needs_a_majority_with_space() {
     for id in 1..=3 {
         world.until(async || world.rejects_new_data(id).await).await;
     }
+    world.until(async || world.replica(spacious).local().is_disk_low()).await;
     // Existing data can be deleted through every node.
     let remove = Action::Remove { keys: vec![key("new")], holder: None };
     assert_eq!(world.propose(spacious, remove).await.answer, Answer::Count(1));
@@ -84,6 +85,7 @@ async fn new_data_needs_a_majority_with_space() {
     for id in 1..=3 {
         world.until(async || !world.rejects_new_data(id).await).await;
     }
+    world.until(async || !world.replica(spacious).local().is_disk_low()).await;
 }
 
 #[tokio::test(start_paused = true)]

@@ -130,6 +130,9 @@ impl Reconciler<'_> {
         if is_found {
             self.progress.lock().unlisted.remove(&order.id);
         }
+        if self.is_from_before(order) {
+            self.progress.lock().asked.insert(order.id);
+        }
         self.handle.wake();
         let pause = if needs_person(order) { ASK_INTERVAL_MAX } else { pause };
         Inquiry { is_in_flight: false, ask_at: Some(Instant::now() + pause), pause, not_found_ms }

@@ -65,7 +65,8 @@ impl Reconciler<'_> {
         }
     }
 
-    /// Returns, for each symbol, an order from before the take-over whose outcome or fills the log may lack.
+    /// Returns, for each symbol, an order from before the take-over whose outcome or fills the log may lack, and for which
+    /// the symbol waits.
     fn blocking_orders(&self) -> BTreeMap<Symbol, OrderId> {
         let present = self.controller.present(self.term);
         // Unlisted orders first: one that leaves them without an outcome is pending from then on.
@@ -75,11 +76,19 @@ impl Reconciler<'_> {
             let is_unknown = !it.venue.is_alive() || is_unresolved(it, &it.venue, present);
             is_unknown && !flags(it, &it.venue).quarantined
         });
-        let earlier = unlisted
-            .iter()
-            .chain(&pending)
-            .filter(|it| it.authorization.is_none_or(|it| it.serial <= self.begun));
-        earlier.map(|order| (order.symbol().clone(), order.id)).collect()
+        let earlier = unlisted.iter().chain(&pending).filter(|order| self.is_from_before(order));
+
+        // An order that one query has not resolved counts at its worst in every limit, as a lost answer does within a term.
+        let waits_for_outcome = self.closes_on_unknown();
+        let progress = self.progress.lock();
+        let blocking = earlier.filter(|order| waits_for_outcome || !progress.asked.contains(&order.id));
+        blocking.map(|order| (order.symbol().clone(), order.id)).collect()
+    }
+
+    fn closes_on_unknown(&self) -> bool {
+        let is_configured =
+            self.configuration().account(&self.handle.account).is_some_and(|it| it.close_on_unknown);
+        is_configured || !self.has_level(level::UNKNOWN_ORDERS_CLOSE_NOTHING)
     }
 
     /// Returns whether the log has exactly these closed symbols now.

@@ -1,7 +1,7 @@
 //! The symbols of an account in one take-over: which must be read, in which order, and why one is closed.
 //!
 //! ```text
-//!              differs            trades read               no earlier order unresolved
+//!              differs            trades read               earlier orders asked for
 //! compared ─────────────▶ Unread ─────────────▶ Read ──────────────────────────────────▶ Open
 //!     └─────────────────── as logged ────────────▲
 //! ```
@@ -151,7 +151,7 @@ impl SymbolState {
         self.refusal.as_ref().is_some_and(|it| it.cause == ClosureCause::UnknownSymbol)
     }
 
-    /// Opens the symbol if it was read and has no `unresolved` order from before the take-over. Returns its closure.
+    /// Opens the symbol if it was read and waits for no `unresolved` order from before the take-over. Returns its closure.
     pub(super) fn try_open(&mut self, unresolved: Option<OrderId>) -> Option<Closure> {
         let closure = match (self.stage, unresolved) {
             (Stage::Unread, _) => Some(Closure::new(ClosureCause::Unread, &self.obstacle)),

@@ -53,6 +53,7 @@ async fn failing_symbol_leaves_breaker_closed() {
 #[tokio::test(start_paused = true)]
 async fn forgotten_orders_are_listed_as_unresolved() {
     let mut desk = Desk::with_symbols(5).await;
+    desk.configure(|draft| draft.accounts[0].close_on_unknown = true).await;
     for _ in 0..10 {
         desk.rest_in(&symbol(3)).await;
     }
@@ -83,6 +84,7 @@ async fn amended_order_is_found_after_relisting() {
 #[tokio::test(start_paused = true)]
 async fn reused_id_resolves_no_forgotten_order() {
     let mut desk = Desk::with_symbols(5).await;
+    desk.configure(|draft| draft.accounts[0].close_on_unknown = true).await;
     let wiped = symbol(3);
     desk.rest_in(&wiped).await;
     let newest_id = async |desk: &Desk| {

@@ -426,6 +426,7 @@ fn draft(symbols: usize) -> Draft {
         reconciliation: true,
         watch: false,
         on_difference: Default::default(),
+        close_on_unknown: false,
         limits: Limits::default(),
         symbol_limits: BTreeMap::new(),
     };
@@ -438,6 +439,7 @@ fn draft(symbols: usize) -> Draft {
         limits: Limits::default(),
         symbol_limits: BTreeMap::new(),
         keep_stops: false,
+        standbys_min: 0,
     };
     let listed = Symbol::many(symbols.max(2)).into_iter().take(symbols);
     let symbols = listed

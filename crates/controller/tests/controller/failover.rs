@@ -94,6 +94,5 @@ async fn leader_resolves_200_unknown_orders() {
     }
     assert_eq!(desk.unresolved().await, 200);
     desk.kill_leader().await;
-    within(30, "the symbol opens", async || desk.is_all_open().await).await;
-    assert_eq!(desk.unresolved().await, 0);
+    within(30, "the symbol opens", async || desk.is_all_open().await && desk.unresolved().await == 0).await;
 }

@@ -20,6 +20,7 @@ mod prices;
 mod replace;
 mod rules;
 mod standby;
+mod stops;
 mod symbols;
 mod take_over;
 mod ways;

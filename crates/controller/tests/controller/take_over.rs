@@ -2,13 +2,16 @@
 
 use std::time::Duration;
 
+use consensus::Change;
 use domain::orders::{Side, Status};
 use domain::trading::ClosureCause;
+use futures_util::future::join_all;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use crate::desk::{Desk, authorized, name};
+use crate::desk::{Desk, authorized, name, refused};
 use crate::symbols::{symbol, within};
+use crate::world::audit;
 
 #[tokio::test(start_paused = true)]
 async fn unchanged_symbols_open_without_queries() {
@@ -139,8 +142,56 @@ async fn take_over_uses_last_request_weight() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn unknown_order_closes_only_its_symbol() {
+async fn unknown_order_counts_at_its_worst() {
     let mut desk = Desk::with_symbols(5).await;
+    desk.configure(|draft| draft.accounts[0].limits.position_max = Some(name("3"))).await;
+    desk.fault("POST", &json!("drop_request")).await;
+    let lost = authorized(&desk.submit(&symbol(3), Side::Buy, "2").await);
+    desk.until(lost, &[Status::SubmitUnknown]).await;
+
+    desk.kill_leader().await;
+    within(1, "all symbols open", async || desk.is_all_open().await).await;
+    assert_eq!(desk.status(lost).await, Status::SubmitUnknown);
+    assert_eq!(refused(&desk.submit(&symbol(3), Side::Buy, "1.01").await).len(), 1);
+    desk.rest_in(&symbol(3)).await;
+
+    desk.until(lost, &[Status::NeverPlaced]).await;
+    authorized(&desk.submit(&symbol(3), Side::Buy, "2").await);
+}
+
+#[tokio::test(start_paused = true)]
+async fn hand_over_refuses_no_order() {
+    let mut desk = Desk::open_at(json!({"round_trip_ms": 80})).await;
+    let submissions: Vec<_> = (0..50).map(|_| desk.submission()).collect();
+    let leader = desk.world.leader().await;
+
+    let orders = join_all((0..).zip(submissions).map(async |(number, action)| {
+        sleep(Duration::from_millis(20 * number)).await;
+        authorized(&desk.world.propose(1 + number % 3, action).await.answer)
+    }));
+    let hand_over = async {
+        sleep(Duration::from_millis(210)).await;
+        desk.world
+            .replica(leader)
+            .change(Change::Transfer(None), audit())
+            .await
+            .expect("a follower takes over");
+    };
+    let (orders, ()) = tokio::join!(orders, hand_over);
+
+    assert_ne!(desk.world.leader().await, leader);
+    for order in orders {
+        assert!(
+            desk.until(order, &[Status::Open]).await < Duration::from_millis(200),
+            "order {order} was unknown"
+        );
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn close_on_unknown_closes_one_symbol() {
+    let mut desk = Desk::with_symbols(5).await;
+    desk.configure(|draft| draft.accounts[0].close_on_unknown = true).await;
     let (doubted, other) = (symbol(3), symbol(4));
     let bought = desk.rest_in(&doubted).await;
     desk.end("/fill", &doubted, bought).await;

@@ -2,7 +2,8 @@
 
 use std::time::Duration;
 
-use controller::limits::{HAND_OVER_COOLDOWN, PROBE_INTERVAL};
+use consensus::limits::HAND_OVER_COOLDOWN;
+use controller::limits::{PROBE_INTERVAL, ROUND_TRIP_MAX};
 use domain::trading::Phase;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
@@ -117,4 +118,22 @@ async fn second_hand_over_waits_for_cooldown() {
     desk.set_lines([second], Line::Refuses).await;
     successor(&desk, second).await;
     assert!(begun.elapsed().abs_diff(HAND_OVER_COOLDOWN) < Duration::from_secs(1), "{:?}", begun.elapsed());
+}
+
+#[tokio::test(start_paused = true)]
+async fn slow_exchange_names_the_leader() {
+    let desk = Desk::open().await;
+    let leader = desk.world.leader().await;
+    let is_named = || desk.gateways[&leader].controller.ways()[0].slow_round_trip.is_some();
+
+    desk.operate("POST", "/settings", json!({"round_trip_ms": ROUND_TRIP_MAX.as_millis() - 50})).await;
+    sleep(PROBE_INTERVAL * 4).await;
+    assert!(!is_named(), "a distant exchange is no problem");
+
+    desk.operate("POST", "/settings", json!({"round_trip_ms": ROUND_TRIP_MAX.as_millis()})).await;
+    within(20, "the leader is named", async || is_named()).await;
+    assert_eq!(desk.world.leader().await, leader, "no node is faster");
+
+    desk.operate("POST", "/settings", json!({"round_trip_ms": 0})).await;
+    within(3, "the problem ends", async || !is_named()).await;
 }

@@ -1,13 +1,25 @@
-//! The part of `apply` that records outages, backups and drills. `state.rs` calls it. Only a text that is too long is refused.
+//! The part of `apply` that records outages, stops of trading, lost voters, backups and drills. `state.rs` calls it.
+//! Only a text that is too long is refused.
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::State;
-use crate::limits::{IDLE_PAUSE_MS_MAX, PAUSE_MS_MAX, RESUMED_IDLE_PAUSE_MS_MAX, RESUMED_PAUSE_MS_MAX};
-use crate::{
-    Answer, Audit, ClockReading, EpochShare, Job, Jobs, LogTime, OutageCause, Position, Refusal, Reliability,
-    Tenure, Uptime,
+use crate::limits::{
+    CLOCK_STEP_MS, IDLE_PAUSE_MS_MAX, PAUSE_MS_MAX, PLANNED_HAND_OVER_MS_MAX, RESUMED_IDLE_PAUSE_MS_MAX,
+    RESUMED_PAUSE_MS_MAX, STOP_BACKDATED_MS_MAX, STOP_PRECISION_MS, STOPPED_SYMBOLS_MAX, TOLERANT_VOTERS_MIN,
 };
+use crate::orders::Order;
+use crate::reliability::stops::{StopKey, Stops};
+use crate::trading::account::Account;
+use crate::trading::{Obstacle, StopCause, Trading};
+use crate::{
+    AccountId, Answer, Audit, ClockReading, EpochShare, Job, Jobs, LogTime, NodeId, OutageCause, Position,
+    Refusal, Reliability, Symbol, Tenure, Uptime, level,
+};
+
+/// An account with all that stops it now, and the start that each stop has if it is new.
+type PresentStops = (AccountId, BTreeMap<StopKey, i64>);
 
 impl State {
     /// Returns the last backup and the last drills.
@@ -18,6 +30,155 @@ impl State {
     /// Returns the records of outages; `None` until they have begun.
     pub fn uptime(&self) -> Option<&Uptime> {
         self.reliability.uptime.as_ref()
+    }
+
+    /// Returns the records of stops, with those that the last entry has begun or ended.
+    pub fn stops(&self) -> Stops {
+        let mut stops = self.reliability.stops.clone();
+        if let Some((changes, at_ms)) = self.changed_stops() {
+            changes.into_iter().for_each(|(account, present)| stops.record(account, present, at_ms));
+        }
+        stops
+    }
+
+    /// Returns whether the cluster has lost its third voter, and no operator has accepted that.
+    pub fn lacks_voters(&self) -> bool {
+        self.reliability.lacks_voters
+    }
+
+    /// Returns whether the leader has recorded that no majority of the voters has disk space.
+    pub fn is_disk_low(&self) -> bool {
+        self.reliability.is_disk_low
+    }
+
+    pub(super) fn record_disk_low(&mut self, is_low: bool) -> Answer {
+        Answer::Changed(std::mem::replace(&mut self.reliability_mut().is_disk_low, is_low) != is_low)
+    }
+
+    pub(super) fn set_members(&mut self, voters: Vec<NodeId>, learners: Vec<NodeId>) {
+        let was_tolerant = self.members.voters.len() >= TOLERANT_VOTERS_MIN;
+        self.members.set(voters, learners);
+
+        let is_tolerant = self.members.voters.len() >= TOLERANT_VOTERS_MIN;
+        if self.level >= level::TRADING_STOPS && is_tolerant != was_tolerant {
+            self.reliability_mut().lacks_voters = !is_tolerant;
+        }
+    }
+
+    pub(super) fn accept_fewer_voters(&mut self, at: Position, audit: Audit) -> Result<Answer, Refusal> {
+        self.audit(at, audit)?;
+        Ok(Answer::Changed(std::mem::take(&mut self.reliability_mut().lacks_voters)))
+    }
+
+    /// Records the stops as of the last entry, if the entry at `time` is the first of a new interval.
+    pub(super) fn check_for_stops(&mut self, time: LogTime) {
+        let interval = |time: LogTime| time.as_ns() / (STOP_PRECISION_MS * 1_000_000);
+        if interval(time) > interval(self.now) {
+            self.record_stops();
+        }
+    }
+
+    fn record_stops(&mut self) {
+        let Some((changes, at_ms)) = self.changed_stops() else { return };
+        for (account, present) in changes {
+            self.reliability_mut().stops.record(account, present, at_ms);
+        }
+    }
+
+    /// Returns the present stops of the accounts whose records differ from them, and the wall time. That is unknown from the
+    /// beginning of a term until its tenure.
+    fn changed_stops(&self) -> Option<(Vec<PresentStops>, i64)> {
+        let uptime =
+            self.uptime().filter(|it| self.level >= level::TRADING_STOPS && it.interruption.is_none())?;
+        let (configuration, records) = (&self.trading.configuration, &self.reliability.stops);
+        let at_ms = uptime.last_entry_ms(self.now);
+
+        let mut changes = Vec::new();
+        for account in configuration.accounts() {
+            let present = self.present_stops(account, uptime.clock.term);
+            if records.differ(&account.id, &present) {
+                let with_start = |key: StopKey| {
+                    let start_ms = at_ms.saturating_sub_unsigned(self.unnoticed_ms(account, &key));
+                    (key, start_ms)
+                };
+                changes.push((account.id.clone(), present.into_iter().map(with_start).collect()));
+            }
+        }
+
+        // One wrong desk file must not erase the records of a month.
+        let removal = StopKey { symbol: None, cause: StopCause::Removed };
+        for (account, stops) in &records.0 {
+            if configuration.account(account).is_none() && !stops.ongoing.contains_key(&removal) {
+                changes.push((account.clone(), [(removal.clone(), at_ms)].into()));
+            }
+        }
+        Some((changes, at_ms))
+    }
+
+    /// Returns for how long a stop has lasted before the leader noticed it. Silence and halts show only after some seconds, but the stop
+    /// begins with the first of the orders that have failed since the last one that did not.
+    fn unnoticed_ms(&self, account: &Account, stop: &StopKey) -> u64 {
+        let has_failed: fn(&Order) -> bool = match stop.cause {
+            StopCause::ExchangeFailing => {
+                |order| order.venue.venue_order_ids.is_empty() && order.venue.refused.is_none()
+            }
+            StopCause::Halted | StopCause::TooLate => |order| order.venue.venue_order_ids.is_empty(),
+            _ => return 0,
+        };
+        let is_concerned = |order: &Order| match &stop.symbol {
+            // An answer to any account shows that the exchange worked.
+            None if stop.cause == StopCause::ExchangeFailing => self
+                .trading
+                .configuration
+                .account(order.account())
+                .is_some_and(|it| it.venue == account.venue),
+            None => *order.account() == account.id,
+            Some(symbol) => *order.account() == account.id && order.symbol() == symbol,
+        };
+
+        let mut unnoticed_ms = 0;
+        for order in self.orders.iter().rev() {
+            let Some(authorization) = order.authorization else { continue };
+            let age_ms = self.now.as_ns().saturating_sub(authorization.at.as_ns()) / 1_000_000;
+            if age_ms > STOP_BACKDATED_MS_MAX || (is_concerned(order) && !has_failed(order)) {
+                break;
+            }
+            if is_concerned(order) {
+                unnoticed_ms = unnoticed_ms.max(age_ms);
+            }
+        }
+        unnoticed_ms
+    }
+
+    /// Returns all that stops an account in a term, or a symbol in which it has orders.
+    pub fn present_stops(&self, account: &Account, term: u64) -> BTreeSet<StopKey> {
+        let mut stops = self.stop_keys(None, &self.account_obstacles(account, term));
+
+        let Trading { switches, reconciled, .. } = &self.trading;
+        let has_switches = !switches.kills.is_empty() || !switches.modes.is_empty();
+        if has_switches || reconciled.closures.contains_key(&account.id) {
+            let of_symbols = self
+                .orders
+                .symbols_in_use(&account.id)
+                .map(|(symbol, _)| self.stop_keys(Some(symbol), &self.symbol_obstacles(&account.id, symbol)));
+            stops.extend(of_symbols.filter(|keys| !keys.is_empty()).take(STOPPED_SYMBOLS_MAX).flatten());
+        }
+        stops
+    }
+
+    fn stop_keys(&self, symbol: Option<&Symbol>, obstacles: &[Obstacle<'_>]) -> BTreeSet<StopKey> {
+        let now_ms = self.uptime().map(|uptime| uptime.last_entry_ms(self.now));
+        let was_handed_over = self.tenure().zip(now_ms).is_some_and(|(tenure, now_ms)| {
+            tenure.cause.is_hand_over() && now_ms.abs_diff(tenure.wall_ms) <= PLANNED_HAND_OVER_MS_MAX
+        });
+
+        let key = |cause| match cause {
+            StopCause::TakeOver if was_handed_over => {
+                StopKey { symbol: symbol.cloned(), cause: StopCause::HandOver }
+            }
+            cause => StopKey { symbol: symbol.cloned(), cause },
+        };
+        obstacles.iter().filter_map(Obstacle::stop_cause).map(key).collect()
     }
 
     pub(super) fn record_job(
@@ -53,11 +214,16 @@ impl State {
         }
     }
 
-    pub(super) fn end_outage(&mut self, at: Position, tenure: &Tenure) {
+    /// Records a tenure, which ends the outage of leases and begins the stops of the accounts. Returns whether it is new.
+    pub(super) fn record_tenure(&mut self, at: Position, tenure: Tenure) -> bool {
         let now = self.now;
         if tenure.term == at.term {
-            self.change_uptime(|uptime| uptime.record_tenure(now, tenure));
+            self.change_uptime(|uptime| uptime.record_tenure(now, &tenure));
         }
+
+        let is_new = self.tenures.record(tenure);
+        self.record_stops();
+        is_new
     }
 
     /// Names the cause of the present interruption. A recovered node takes a share of the epochs, and a restore all of them.
@@ -77,18 +243,24 @@ impl State {
             return Answer::Changed(false);
         }
         let now = self.now;
-        match &mut self.reliability_mut().uptime {
-            Some(uptime) => uptime.record_clock(now, reading),
-            none => *none = Some(Uptime::begin(at.term, now, reading)),
+        if self.uptime().is_some() {
+            self.change_uptime(|uptime| uptime.record_clock(now, reading));
+        } else {
+            self.reliability_mut().uptime = Some(Uptime::begin(at.term, now, reading));
         }
         Answer::Changed(true)
     }
 
+    /// Changes the records of outages, if they have begun. The stops follow a step back of their wall clock.
     fn change_uptime(&mut self, change: impl FnOnce(&mut Uptime)) {
-        if self.uptime().is_some()
-            && let Some(uptime) = &mut self.reliability_mut().uptime
-        {
-            change(uptime);
+        let now = self.now;
+        let Some(before_ms) = self.uptime().map(|uptime| uptime.last_entry_ms(now)) else { return };
+        let Reliability { uptime: Some(uptime), stops, .. } = self.reliability_mut() else { return };
+        change(uptime);
+
+        let after_ms = uptime.last_entry_ms(now);
+        if after_ms.saturating_add_unsigned(CLOCK_STEP_MS) < before_ms {
+            stops.step_back(after_ms, before_ms.abs_diff(after_ms));
         }
     }
 

@@ -30,6 +30,8 @@ pub struct Account {
     /// Whether the leader follows a direct account at its venue, as it does every gateway account.
     pub watch: bool,
     pub on_difference: OnDifference,
+    /// Whether an order that is unknown after a failover closes its symbol until it is resolved.
+    pub close_on_unknown: bool,
     pub limits: Limits,
     pub symbol_limits: BTreeMap<Symbol, Limits>,
 }
@@ -89,6 +91,7 @@ impl Account {
             reconciliation,
             watch,
             on_difference,
+            close_on_unknown,
             limits,
             symbol_limits,
         } = self;
@@ -99,6 +102,9 @@ impl Account {
         // An account from before these fields existed keeps its digest.
         if *watch || *on_difference != OnDifference::Warn {
             feed.bytes(b"followed").u64((*watch).into()).u64(*on_difference as u64);
+        }
+        if *close_on_unknown {
+            feed.bytes(b"close on unknown");
         }
     }
 }

@@ -7,11 +7,12 @@
 //!
 //! | fault | stops | by |
 //! |---|---|---|
-//! | an order of this term is unknown, or reports contradict each other | that order | its status and flags |
+//! | an order is unknown, or reports contradict each other | that order | its status and flags |
 //! | a symbol differs from the log after a take-over | that symbol | [`ClosureCause::Unread`] |
-//! | an order of an earlier term is unresolved | that symbol, except orders that reduce | [`ClosureCause::UnresolvedOrder`] |
+//! | an unresolved order of an earlier term was not queried yet, or its account has `close_on_unknown` | that symbol, except orders that reduce | [`ClosureCause::UnresolvedOrder`] |
 //! | the exchange does not know a symbol, or has halted it | that symbol | [`ClosureCause::UnknownSymbol`], [`ClosureCause::Halted`] |
 //! | the account-wide reads of a take-over fail | that account | [`ClosureCause::TakeOver`] |
+//! | the exchange rejects order after order for its timestamp | that account, for 5 s | [`ClosureCause::TooLate`] |
 //! | the order count is used up | that account | [`ClosureCause::OrderCount`] |
 //! | a key is missing, refused, read-only, or of another account | that account | [`ClosureCause::Key`] |
 //! | the venue's kind names futures | its gateway accounts | [`ClosureCause::Futures`] |
@@ -58,6 +59,7 @@ pub enum ClosureCause {
     Key,
     Futures,
     Difference,
+    TooLate,
 }
 
 words! {
@@ -71,6 +73,7 @@ words! {
         Key => "key",
         Futures => "futures",
         Difference => "difference",
+        TooLate => "too_late",
     }
 }
 
@@ -78,6 +81,11 @@ impl ClosureCause {
     /// Returns whether an order passes that reduces the position even if every unknown order was filled.
     pub fn allows_reducing(self) -> bool {
         self == Self::UnresolvedOrder
+    }
+
+    /// Returns whether it is a pause, which ends at its time or by a reset of the venue's breaker.
+    pub fn is_pause(self) -> bool {
+        matches!(self, Self::OrderCount | Self::TooLate)
     }
 
     pub fn meaning(self) -> &'static str {
@@ -91,6 +99,7 @@ impl ClosureCause {
             Self::Key => "the leader has no API key that can trade on the account",
             Self::Futures => "the venue's kind names futures, and the only adapter trades on Spot",
             Self::Difference => "a balance of the account differs from the exchange's",
+            Self::TooLate => "the exchange rejects the account's orders for their timestamps",
         }
     }
 
@@ -107,6 +116,7 @@ impl ClosureCause {
             Self::Key => "store a key that may trade, and send SIGHUP to each node",
             Self::Futures => "set the account's mode to direct, or correct the kind in the desk file",
             Self::Difference => "see `tenure reconcile findings`, then `tenure reconcile accept`",
+            Self::TooLate => "raise the account's window_ms above the round trip; see `tenure venue check`",
         }
     }
 }

@@ -147,6 +147,7 @@ impl Account {
             ("reconciliation", reconciliation.to_string()),
             ("watch", or_none(self.watch.then_some(true))),
             ("on_difference", or_none(Some(self.on_difference).filter(|it| *it != OnDifference::Warn))),
+            ("close_on_unknown", or_none(self.close_on_unknown.then_some(true))),
         ]
     }
 }
@@ -160,6 +161,7 @@ impl Strategy {
             symbols,
             cancel_after_lease_loss_ms,
             keep_stops,
+            standbys_min,
             limits: _,
             symbol_limits: _,
         } = self;
@@ -170,6 +172,7 @@ impl Strategy {
             ("symbols", symbols),
             ("cancel_after_lease_loss_ms", or_none(*cancel_after_lease_loss_ms)),
             ("keep_stops", or_none(keep_stops.then_some(true))),
+            ("standbys_min", or_none(Some(standbys_min).filter(|count| **count > 0))),
         ]
     }
 }

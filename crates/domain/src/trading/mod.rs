@@ -4,7 +4,7 @@
 //! * Configuration: [`venue`], [`account`], [`strategy`] and [`limits`] are its records, [`configuration`] validates them as a
 //!   whole, [`diff`] compares two configurations.
 //! * Stops: [`switch`] has kill switches, trading modes and breakers that people force open; [`breaker`] opens by itself;
-//!   [`mass_cancel`] follows the cancels of a kill switch.
+//!   [`mass_cancel`] follows the cancels of a kill switch; [`obstacle`] names all that stops an account.
 //! * State at the venue: [`ledger`] has account numbers and complete trade lists, [`reconciled`] the accounts that were compared
 //!   with their venue, [`closure`] the causes for which an account or a symbol takes no orders.
 //! * Counters: [`total`] sums exactly, [`scope`] says what counts together, [`rate`] limits messages, [`counters`] has trades,
@@ -43,6 +43,7 @@ pub mod ledger;
 pub mod limits;
 pub mod market;
 pub mod mass_cancel;
+pub mod obstacle;
 pub mod position;
 pub mod profit;
 pub mod rate;
@@ -66,6 +67,7 @@ pub use execution::Execution;
 pub use exposure::{Exposures, OrderExposure};
 pub use ledger::{Ledger, LedgerEntry, Ledgers};
 pub use market::{MarketPrice, MarketPrices};
+pub use obstacle::{Obstacle, StopCause};
 pub use records::Trading;
 pub use scope::{Holder, LimitKey, Owner, PositionKey, Subject, Unassigned};
 pub use switch::{SwitchNote, SwitchResult, Switches};

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use crate::digest::Feed;
 use crate::trading::account::AccountMode;
-use crate::trading::closure::{Closure, ClosureCause, Closures};
+use crate::trading::closure::{Closure, Closures};
 use crate::trading::configuration::Configuration;
 use crate::{AccountId, Symbol, VenueId};
 
@@ -54,13 +54,12 @@ impl Reconciled {
         Some(is_changed)
     }
 
-    /// Ends the pauses for the order count of all accounts at a venue. Returns whether there was one.
+    /// Ends the pauses of all accounts at a venue. Returns whether there was one.
     pub(crate) fn end_order_pauses(&mut self, configuration: &Configuration, venue: &VenueId) -> bool {
         let mut has_ended = false;
         self.closures.retain(|id, closures| {
             let is_there = gateway_venue(configuration, id) == Some(venue);
-            has_ended |=
-                closures.account.take_if(|it| is_there && it.cause == ClosureCause::OrderCount).is_some();
+            has_ended |= closures.account.take_if(|it| is_there && it.cause.is_pause()).is_some();
             !closures.is_empty()
         });
         has_ended

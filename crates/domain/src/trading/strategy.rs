@@ -24,6 +24,8 @@ pub struct Strategy {
     pub cancel_after_lease_loss_ms: Option<u64>,
     /// Whether those cancels leave protective stops.
     pub keep_stops: bool,
+    /// Number of processes that must wait for the lease. Fewer are a problem in `tenure status`.
+    pub standbys_min: u32,
     pub limits: Limits,
     pub symbol_limits: BTreeMap<Symbol, Limits>,
 }
@@ -41,6 +43,7 @@ impl Strategy {
             symbols,
             cancel_after_lease_loss_ms,
             keep_stops,
+            standbys_min,
             limits,
             symbol_limits,
         } = self;
@@ -59,6 +62,9 @@ impl Strategy {
         }
         if *keep_stops {
             feed.bytes(b"keep stops");
+        }
+        if *standbys_min > 0 {
+            feed.bytes(b"standbys").u64((*standbys_min).into());
         }
     }
 }

@@ -8,7 +8,6 @@ import { MEDIUM_POLL_MS, cluster, desk, get, isStale } from "../api.js";
 import { h } from "../dom.js";
 import { NONE, counted, decimal, printable, words } from "../format.js";
 import { ROWS_MAX, action, address, badge, facts, moment, panel, table, usage } from "../parts.js";
-import { obstacles } from "../verdict.js";
 import { latestOrders } from "./orders.js";
 import { runbookOf } from "./runbook.js";
 
@@ -25,7 +24,7 @@ export function overview() {
   const configuration = shown?.configuration;
   const isKnown = !isStale(state);
   const hasSwitches = Boolean(state.body?.kill_switches.length || state.body?.modes.length);
-  // Without the desk, a switch of its venue or strategy would be overlooked.
+  // Without the desk, the direct accounts would be missing.
   const withDesk = configuration || state.body?.quorum === false ? state : { ...state, body: undefined, failure: state.failure ?? failure };
   return [
     panel("Accounts", withDesk, (body) => [accounts(body, configuration, isKnown), !configuration && h("p.faint", {}, ONLY_GATEWAY)], action("Set mode", "of a scope", () => setMode())),
@@ -47,12 +46,12 @@ function accounts(state, configuration, isKnown) {
   /** @type {Answer<Order[]>} The state of the cluster counts only those of gateway accounts. */
   const listed = get("api/v1/orders", { limit: ROWS_MAX, unresolved: "true" }, MEDIUM_POLL_MS);
   const rows = names.map((name) => {
-    const found = obstacles(state, configuration, name);
+    const { state: standing = "stopped", obstacles: found = [] } = state.verdicts.find(({ account }) => account === name) ?? {};
     const isDirect = configuration?.accounts[name].mode === "direct";
     const count = isDirect ? listed.body?.filter(({ account }) => account === name).length : state.accounts.find(({ account }) => account === name)?.unresolved;
     const text = isDirect && listed.next ? `at least ${count}` : decimal(count);
     const unresolved = count ? h("a", { href: address("orders", { account: name }) }, badge("warn", text)) : text;
-    return { name, found, unresolved, rank: found.length === 0 ? 2 : Number(!found[0].isTotal), ...configuration?.accounts[name] };
+    return { name, found, unresolved, rank: ["stopped", "limited", "trading"].indexOf(standing), ...configuration?.accounts[name] };
   });
   const verdicts = /** @type {const} */ ([["bad", "stopped"], ["warn", "limited"], ["good", "can trade"]]);
   const verdict = (/** @type {number} */ rank) => badge(verdicts[rank][0], verdicts[rank][1]);
@@ -72,21 +71,25 @@ function accounts(state, configuration, isKnown) {
   );
 }
 
-/** @param {import("../verdict.js").Obstacle[]} found */
+/** @param {import("../types.js").Obstacle[]} found */
 function explained(found) {
-  const listed = found.slice(0, OBSTACLES_LISTED_MAX).map(({ why, next }) => h("div", {}, why, h("span.faint", {}, ` → ${next}`)));
+  const listed = found.slice(0, OBSTACLES_LISTED_MAX).map(({ what, next }) => h("div", {}, printable(what), h("span.faint", {}, ` → ${next}`)));
   return found.length === 0 ? NONE : [listed, found.length > listed.length && h("div.faint", {}, `and ${found.length - listed.length} more`)];
 }
 
 /** @param {Cluster} state */
 function problems(state) {
   const isCritical = (/** @type {{severity: string}} */ { severity }) => severity === "critical";
+  const consequences = (/** @type {string} */ cause) => {
+    const codes = new Set(state.problems.filter(({ caused_by }) => caused_by === cause).map(({ code }) => code));
+    return codes.size > 0 && h("div.faint", {}, `It causes: ${[...codes].join(", ")}`);
+  };
   return table(
-    [...state.problems].sort((one, other) => Number(isCritical(other)) - Number(isCritical(one))),
+    state.problems.filter(({ caused_by }) => !caused_by).sort((one, other) => Number(isCritical(other)) - Number(isCritical(one))),
     ({ code }) => code,
     [
       ["Severity", (problem) => badge(isCritical(problem) ? "bad" : "warn", problem.severity)],
-      ["Problem", ({ what }) => printable(what), "prose"],
+      ["Problem", ({ code, what }) => [printable(what), consequences(code)], "prose"],
       ["Next step", ({ next }) => printable(next), "prose"],
       ["Runbook", ({ code }) => h("a", { href: address("runbook", { name: runbookOf(code) }) }, code), "code"],
     ],

@@ -9,15 +9,15 @@ import { panel, table } from "../parts.js";
 
 /** The runbooks with the codes of their problems. Other codes have the general one. */
 const RUNBOOKS = Object.entries({
-  "TenureQuorumLost": ["no_quorum"],
+  "TenureQuorumLost": ["no_quorum", "no_commits"],
   "TenureNoActiveLeader": ["leader_not_active"],
   "TenureNodeDown": ["node_unreachable"],
-  "TenureNodeCutOff": ["node_not_replicating"],
+  "TenureNodeCutOff": ["node_not_replicating", "node_not_serving"],
   "TenureNodeOutOfService": ["node_out_of_service", "node_data_lost"],
-  "TenureNoFailureTolerance": ["no_failure_tolerance"],
+  "TenureNoFailureTolerance": ["no_failure_tolerance", "too_few_voters"],
   "TenureDiskFull": ["disk_low"],
   "TenureCertificateExpiring": ["certificate_expiring"],
-  "TenureExchangeUnreachable": ["exchange_unreachable"],
+  "TenureExchangeUnreachable": ["exchange_down", "exchange_unreachable"],
   "TenureBreakerOpen": ["breaker_open"],
   "TenureAccountClosed": ["account_closed"],
   "TenureOrdersUnresolved": ["orders_unresolved"],

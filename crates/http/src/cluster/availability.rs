@@ -1,4 +1,4 @@
-//! `/api/v1/availability` and `jobs`: the availability of leases with each outage, and the records of backups and drills.
+//! `/api/v1/availability` and `jobs`: the availability of leases and of trading, and the records of backups and drills.
 //!
 //! `router.rs` calls it for these paths. The availability needs no quorum.
 
@@ -44,6 +44,36 @@ pub(crate) struct Availability {
     quorum: bool,
     /// The last backup and the last drills, whatever the period.
     jobs: Vec<LastJob>,
+    trading: Vec<AccountAvailability>,
+}
+
+/// The availability of trading on an account in a period.
+#[derive(Serialize, ToSchema)]
+pub struct AccountAvailability {
+    pub account: String,
+    /// The share of the time with records that is no downtime, 0 to 1. Null without records.
+    pub availability: Option<f64>,
+    /// The time in which at least one stop lasted that was not planned.
+    pub downtime_ms: u64,
+    /// The part of it with a stop that the exchange caused.
+    pub exchange_downtime_ms: u64,
+    /// The oldest first. They can overlap.
+    pub stops: Vec<TradingStop>,
+}
+
+/// A period in which an account, or a symbol that it uses, took no orders.
+#[derive(Serialize, ToSchema)]
+pub struct TradingStop {
+    pub at: Option<String>,
+    pub duration_ms: u64,
+    /// docs/service-levels.md lists the causes.
+    pub cause: String,
+    /// Null for the whole account.
+    pub symbol: Option<String>,
+    /// An operator has ordered it.
+    pub planned: bool,
+    /// It has not ended yet.
+    pub ongoing: bool,
 }
 
 /// A period in which leases were down, or in which nothing is known of them.
@@ -119,6 +149,7 @@ pub(crate) async fn show(
         unknown: it.unknown.into_iter().map(Into::into).collect(),
         quorum: it.quorum,
         jobs: it.jobs.into_iter().map(Into::into).collect(),
+        trading: it.trading.into_iter().map(Into::into).collect(),
     };
     Ok(Reply::new(it.header, availability))
 }
@@ -145,6 +176,19 @@ pub(crate) async fn record_job(
 impl From<v1::Outage> for Outage {
     fn from(it: v1::Outage) -> Self {
         Self { at: rfc3339(it.at_unix_ms), duration_ms: it.duration_ms, cause: it.cause }
+    }
+}
+
+impl From<v1::AccountAvailability> for AccountAvailability {
+    fn from(it: v1::AccountAvailability) -> Self {
+        let stop = |v1::TradingStop { at_unix_ms, duration_ms, cause, symbol, planned, ongoing }| {
+            TradingStop { at: rfc3339(at_unix_ms), duration_ms, cause, symbol, planned, ongoing }
+        };
+        let v1::AccountAvailability {
+            account, availability, downtime_ms, exchange_downtime_ms, stops, ..
+        } = it;
+        let stops = stops.into_iter().map(stop).collect();
+        Self { account, availability, downtime_ms, exchange_downtime_ms, stops }
     }
 }
 

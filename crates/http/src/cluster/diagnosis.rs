@@ -9,7 +9,7 @@ use tonic::Request;
 use utoipa::ToSchema;
 use wire::v1;
 
-use super::trading::{GatewayAccount, OpenBreaker, TradingNote};
+use super::trading::{GatewayAccount, OpenBreaker, TradingNote, Verdict};
 use super::view::each;
 use crate::account::Finding;
 use crate::config::switch::{KillSwitch, TradingMode};
@@ -33,6 +33,8 @@ pub struct Diagnosis {
     /// The number of further voters that can fail without loss of the quorum.
     pub failure_tolerance: u32,
     pub problems: Vec<Problem>,
+    /// Whether each account of the desk can trade, and if not, why.
+    pub verdicts: Vec<Verdict>,
     pub accounts: Vec<GatewayAccount>,
     /// Balances that differ from the log.
     pub findings: Vec<Finding>,
@@ -61,6 +63,8 @@ pub struct Problem {
     pub since: Option<String>,
     /// The operator's next step.
     pub next: String,
+    /// The code of the problem from which this one follows.
+    pub caused_by: Option<String>,
 }
 
 /// A member, or a removed node that is still running. The facts that it reports itself are null if it does not answer.
@@ -153,7 +157,7 @@ impl From<v1::Diagnosis> for Diagnosis {
     fn from(it: v1::Diagnosis) -> Self {
         let clock = |node, v1::ExchangeClock { venue, ahead_ms }| NodeClock { venue, node, ahead_ms };
         let key_fault = |node, v1::KeyFault { account, fault }| NodeKeyFault { node, account, fault };
-        let way = |node, v1::Way { venue, address, fault, weight_used, weight_per_minute, tls: _ }| NodeWay {
+        let way = |node, v1::Way { venue, address, fault, weight_used, weight_per_minute, .. }| NodeWay {
             node,
             venue,
             address,
@@ -174,6 +178,7 @@ impl From<v1::Diagnosis> for Diagnosis {
             level: it.level,
             failure_tolerance: it.failure_tolerance,
             problems: each(it.problems, Into::into),
+            verdicts: each(it.verdicts, Into::into),
             accounts: each(it.accounts, Into::into),
             findings: each(it.findings, Into::into),
             breakers: each(it.breakers, Into::into),
@@ -212,6 +217,7 @@ impl From<v1::Problem> for Problem {
             what: it.what,
             since: it.since_unix_ms.and_then(rfc3339),
             next: it.next,
+            caused_by: it.caused_by,
         }
     }
 }

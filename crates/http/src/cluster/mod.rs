@@ -97,6 +97,13 @@ pub(crate) struct MemberChanged {
 }
 
 #[derive(Serialize, ToSchema)]
+pub(crate) struct VotersAccepted {
+    voters: u32,
+    /// False if there was nothing to accept.
+    changed: bool,
+}
+
+#[derive(Serialize, ToSchema)]
 pub(crate) struct Founded {
     cluster_id: String,
 }
@@ -183,6 +190,15 @@ pub(crate) async fn remove(
     let (id, reason) = (node_id(id)?, why.into_wire());
     let removed = cluster.remove_member(Request::new(v1::RemoveMemberRequest { id, reason })).await;
     changed(removed.map_err(refusal)?.into_inner().header, id, "removed")
+}
+
+pub(crate) async fn accept_fewer(
+    State(cluster): State<Cluster>,
+    Body(why): Body<ClusterChange>,
+) -> Result<Reply<VotersAccepted>, Refusal> {
+    let request = v1::AcceptFewerVotersRequest { reason: why.into_wire() };
+    let accepted = cluster.accept_fewer_voters(Request::new(request)).await?.into_inner();
+    Ok(Reply::new(accepted.header, VotersAccepted { voters: accepted.voters, changed: accepted.changed }))
 }
 
 pub(crate) async fn drain(

@@ -5,6 +5,34 @@ use utoipa::ToSchema;
 use wire::switch::breaker_word;
 use wire::v1;
 
+use crate::reply::lower_case;
+
+/// The answer to the question whether an account can trade. The limits of single orders are no part of it.
+#[derive(Serialize, ToSchema)]
+pub struct Verdict {
+    pub account: String,
+    /// `trading`, `limited` or `stopped`.
+    pub state: String,
+    /// At most 32. Those that stop the whole account come first.
+    pub obstacles: Vec<Obstacle>,
+}
+
+/// A reason why valid orders are refused. Without `symbols`, `strategy` and `trader` it concerns the whole account.
+#[derive(Serialize, ToSchema)]
+pub struct Obstacle {
+    /// The code of its problem.
+    code: String,
+    symbols: Vec<String>,
+    strategy: Option<String>,
+    trader: Option<String>,
+    /// It refuses every order that it concerns. Otherwise some pass, such as exits.
+    stops: bool,
+    /// An operator has ordered it.
+    planned: bool,
+    pub what: String,
+    next: String,
+}
+
 /// An account whose orders the cluster sends, or a direct one while it waits for a reconciliation.
 #[derive(Serialize, ToSchema)]
 pub struct GatewayAccount {
@@ -51,6 +79,16 @@ pub struct TradingNote {
     pub next: String,
 }
 
+impl From<v1::Verdict> for Verdict {
+    fn from(it: v1::Verdict) -> Self {
+        let obstacle = |v1::Obstacle { code, symbols, strategy, trader, stops, planned, what, next }| {
+            Obstacle { code, symbols, strategy, trader, stops, planned, what, next }
+        };
+        let state = lower_case(it.state().as_str_name(), "TRADING_STATE_");
+        Self { account: it.account, state, obstacles: it.obstacles.into_iter().map(obstacle).collect() }
+    }
+}
+
 impl From<v1::GatewayAccount> for GatewayAccount {
     fn from(it: v1::GatewayAccount) -> Self {
         let v1::GatewayAccount { account, reconciled, unresolved, closure, closed_symbols } = it;
@@ -76,7 +114,7 @@ impl From<v1::StandingBreaker> for OpenBreaker {
 }
 
 impl From<v1::TradingNote> for TradingNote {
-    fn from(v1::TradingNote { code, is_warning, what, next }: v1::TradingNote) -> Self {
+    fn from(v1::TradingNote { code, is_warning, what, next, account: _ }: v1::TradingNote) -> Self {
         Self { code, is_warning, what, next }
     }
 }

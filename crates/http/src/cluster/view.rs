@@ -156,6 +156,7 @@ impl From<v1::StatusResponse> for NodeView {
             latent_faults,
             risk_notes,
             upgrade_effects: _,
+            verdicts: _,
         } = status;
         Self {
             node: node.unwrap_or_default().into(),
@@ -216,7 +217,7 @@ impl From<v1::NodeStatus> for NodeState {
 }
 
 impl From<v1::Way> for Way {
-    fn from(v1::Way { venue, address, fault, weight_used, weight_per_minute, tls: _ }: v1::Way) -> Self {
+    fn from(v1::Way { venue, address, fault, weight_used, weight_per_minute, .. }: v1::Way) -> Self {
         Self { venue, address, fault, weight_used, weight_per_minute }
     }
 }

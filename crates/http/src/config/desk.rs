@@ -94,6 +94,8 @@ struct Account {
     watch: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     on_difference: Option<OnDifference>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    close_on_unknown: bool,
     #[serde(default, skip_serializing_if = "Limits::are_none")]
     limits: Limits,
     #[serde(default, skip_serializing_if = "RecordsByName::is_empty")]
@@ -131,6 +133,8 @@ struct Strategy {
     cancel_after_lease_loss_ms: Option<u64>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     keep_stops: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    standbys_min: Option<u32>,
     #[serde(default, skip_serializing_if = "Limits::are_none")]
     limits: Limits,
     #[serde(default, skip_serializing_if = "RecordsByName::is_empty")]
@@ -267,6 +271,7 @@ impl Account {
             trust_bot_reports: it.trust_bot_reports,
             reconciliation: it.reconciliation,
             watch: it.watch,
+            close_on_unknown: it.close_on_unknown,
             on_difference: on_difference.into(),
             limits: Some(it.limits.into()),
             symbol_limits: symbol_limits(it.symbol_limits),
@@ -292,6 +297,7 @@ impl Account {
             trust_bot_reports: it.trust_bot_reports,
             reconciliation: it.reconciliation,
             watch: it.watch,
+            close_on_unknown: it.close_on_unknown,
             on_difference,
             limits: it.limits.unwrap_or_default().into(),
             symbol_limits: symbol_limits_from_wire(it.symbol_limits),
@@ -308,6 +314,7 @@ impl Strategy {
             symbols,
             cancel_after_lease_loss_ms,
             keep_stops,
+            standbys_min,
             limits,
             symbol_limits: by_symbol,
         } = it;
@@ -319,6 +326,7 @@ impl Strategy {
             symbols,
             cancel_after_lease_loss_ms,
             keep_stops,
+            standbys_min: standbys_min.unwrap_or(0),
             limits,
             symbol_limits,
         }
@@ -332,12 +340,26 @@ impl Strategy {
             symbols,
             cancel_after_lease_loss_ms,
             keep_stops,
+            standbys_min,
             limits,
             symbol_limits,
         } = it;
         let limits = limits.unwrap_or_default().into();
         let symbol_limits = symbol_limits_from_wire(symbol_limits);
-        (id, Self { accounts, lease, symbols, cancel_after_lease_loss_ms, keep_stops, limits, symbol_limits })
+        let standbys_min = Some(standbys_min).filter(|count| *count > 0);
+        (
+            id,
+            Self {
+                accounts,
+                lease,
+                symbols,
+                cancel_after_lease_loss_ms,
+                keep_stops,
+                standbys_min,
+                limits,
+                symbol_limits,
+            },
+        )
     }
 }
 

@@ -13,7 +13,7 @@ macro_rules! embed {
 
 const FILES: &[(&str, &str)] = embed![
     "style.css" "icon.svg"
-    "main.js" "api.js" "reader.js" "worker.js" "frame.js" "dialog.js" "actions.js" "verdict.js" "parts.js" "dom.js" "format.js"
+    "main.js" "api.js" "reader.js" "worker.js" "frame.js" "dialog.js" "actions.js" "parts.js" "dom.js" "format.js"
     "views/overview.js" "views/orders.js" "views/order.js" "views/positions.js" "views/leases.js" "views/history.js"
     "views/runbook.js" "views/login.js"
 ];

@@ -1,20 +1,6 @@
 //! [`Standing`]: whether leases, trading and an exchange are up, in the four words of the status page. Pure functions of a diagnosis.
 
-use std::collections::BTreeSet;
-
-use domain::trading::Configuration;
-use wire::switch::scope_of;
-use wire::v1::{self, BreakerState, TradingMode};
-
-/// The problems that stop a part of the trading.
-const LIMITING: [&str; 6] = [
-    "account_closed",
-    "symbols_closed",
-    "breaker_open",
-    "kill_switch_engaged",
-    "mode_restricted",
-    "loss_limit_reached",
-];
+use wire::v1::{self, BreakerState, TradingState};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Standing {
@@ -29,13 +15,14 @@ pub(super) fn leases(diagnosis: &v1::Diagnosis) -> Standing {
 }
 
 /// Trading is down if no account takes orders.
-pub(super) fn trading(diagnosis: &v1::Diagnosis, desk: &Configuration) -> Standing {
-    if diagnosis.active.is_none() || !can_trade(desk, &stopped_scopes(diagnosis)) {
+pub(super) fn trading(diagnosis: &v1::Diagnosis) -> Standing {
+    let are_all = |state| diagnosis.verdicts.iter().all(|verdict| verdict.state() == state);
+    if are_all(TradingState::Stopped) {
         Standing::Down
-    } else if diagnosis.problems.iter().any(|problem| LIMITING.contains(&problem.code.as_str())) {
-        Standing::Limited
-    } else {
+    } else if are_all(TradingState::Trading) {
         Standing::Up
+    } else {
+        Standing::Limited
     }
 }
 
@@ -52,38 +39,8 @@ pub(super) fn exchange(diagnosis: &v1::Diagnosis, venue: &str) -> Standing {
     }
 }
 
-/// Returns the scopes in which every new order is refused.
-fn stopped_scopes(diagnosis: &v1::Diagnosis) -> BTreeSet<String> {
-    let modes = diagnosis.modes.iter().filter(|it| it.mode() != TradingMode::ReduceOnly);
-    let breakers = diagnosis.breakers.iter().filter(|it| it.state() != BreakerState::HalfOpen);
-    let closed = diagnosis.accounts.iter().filter(|it| !it.reconciled);
-    let switched = diagnosis.kill_switches.iter().chain(modes).map(scope_of);
-    switched
-        .chain(breakers.map(|it| format!("venue:{}", it.venue)))
-        .chain(closed.map(|it| format!("account:{}", it.account)))
-        .collect()
-}
-
-/// Whether a strategy has an account and a symbol that are outside these scopes.
-fn can_trade(desk: &Configuration, stopped: &BTreeSet<String>) -> bool {
-    let is_open = |kind: &str, name: &dyn std::fmt::Display| !stopped.contains(&format!("{kind}:{name}"));
-    let mut strategies =
-        desk.strategies().filter(|it| !stopped.contains("all") && is_open("strategy", &it.id));
-    strategies.any(|strategy| {
-        let accounts = strategy.accounts.iter().filter(|id| is_open("account", id));
-        let venues: BTreeSet<_> = accounts.filter_map(|id| Some(&desk.account(id)?.venue)).collect();
-        let venues = venues.into_iter().filter(|id| is_open("venue", id)).filter_map(|id| desk.venue(id));
-        venues
-            .flat_map(|venue| venue.symbols.keys())
-            .filter(|symbol| strategy.symbols.is_empty() || strategy.symbols.contains(symbol))
-            .any(|symbol| is_open("symbol", symbol))
-    })
-}
-
 #[cfg(test)]
 mod tests {
-    use wire::switch::Scope;
-
     use super::Standing::{Down, Limited, Unknown, Up};
     use super::*;
 
@@ -94,36 +51,21 @@ mod tests {
         v1::Diagnosis { leader: Some(1), active: Some(1), nodes, ..Default::default() }
     }
 
-    /// Returns the standing of trading, and that of the exchange.
-    fn after(code: &str, change: impl FnOnce(&mut v1::Diagnosis)) -> (Standing, Standing) {
+    fn exchange_after(change: impl FnOnce(&mut v1::Diagnosis)) -> Standing {
         let mut diagnosis = healthy();
-        diagnosis.problems.push(v1::Problem { code: code.into(), ..Default::default() });
         change(&mut diagnosis);
-        let desk = testing::desk::draft("desk").try_into().unwrap();
-        (trading(&diagnosis, &desk), exchange(&diagnosis, "sim"))
-    }
-
-    fn switches(scopes: &[&str], mode: TradingMode) -> Vec<v1::Switch> {
-        let subject = |scope: &str| Some(scope.parse::<Scope>().unwrap().0);
-        let switch = |it: &&str| v1::Switch { subject: subject(it), mode: mode.into(), ..Default::default() };
-        scopes.iter().map(switch).collect()
+        exchange(&diagnosis, "sim")
     }
 
     #[test]
     fn trading_is_down_without_open_account() {
-        let engaged = |scopes: &[&str]| {
-            after("kill_switch_engaged", |it| it.kill_switches = switches(scopes, TradingMode::Unspecified)).0
+        use TradingState::{Stopped, Trading};
+        let of = |states: &[TradingState]| {
+            let verdict = |state: &TradingState| v1::Verdict { state: (*state).into(), ..Default::default() };
+            trading(&v1::Diagnosis { verdicts: states.iter().map(verdict).collect(), ..healthy() })
         };
-        assert_eq!(engaged(&["account:bots"]), Limited);
-        for scopes in
-            [&["account:bots", "account:desk"][..], &["venue:sim"], &["strategy:mm"], &["symbol:BTCUSDT"]]
-        {
-            assert_eq!(engaged(scopes), Down, "{scopes:?}");
-        }
-        let mode = |mode| after("mode_restricted", |it| it.modes = switches(&["all"], mode)).0;
-        assert_eq!([TradingMode::ReduceOnly, TradingMode::CancelOnly].map(mode), [Limited, Down]);
-        assert_eq!(after("node_lagging", |_| ()), (Up, Up));
-        assert_eq!(after("no_quorum", |it| (it.leader, it.active) = (None, None)), (Down, Unknown));
+        assert_eq!([of(&[Trading, Trading]), of(&[Trading, Stopped])], [Up, Limited]);
+        assert_eq!([of(&[TradingState::Limited]), of(&[Stopped, Stopped]), of(&[])], [Limited, Down, Down]);
     }
 
     #[test]
@@ -131,10 +73,10 @@ mod tests {
         let breaker = |state: BreakerState| {
             let open =
                 v1::StandingBreaker { venue: "sim".into(), state: state.into(), reason: String::new() };
-            after("breaker_open", |it| it.breakers.push(open)).1
+            exchange_after(|it| it.breakers.push(open))
         };
         assert_eq!([BreakerState::Open, BreakerState::HalfOpen].map(breaker), [Down, Limited]);
-        assert_eq!(after("", |it| it.nodes[0].ways[0].fault = Some("refused".into())).1, Down);
-        assert_eq!(exchange(&healthy(), "y"), Unknown);
+        assert_eq!(exchange_after(|it| it.nodes[0].ways[0].fault = Some("refused".into())), Down);
+        assert_eq!([exchange_after(|it| it.leader = None), exchange(&healthy(), "y")], [Unknown, Unknown]);
     }
 }

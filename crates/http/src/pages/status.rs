@@ -24,14 +24,15 @@ pub(crate) async fn show(
 ) -> Result<Page<String>, Refusal> {
     let mut whole_desk = Request::new(v1::DiagnoseRequest {});
     whole_desk.extensions_mut().insert(Sight::Everything);
-    let period = Request::new(v1::AvailabilityRequest::default());
+    let mut period = Request::new(v1::AvailabilityRequest::default());
+    period.extensions_mut().insert(Sight::Everything);
     let (diagnosed, availability) =
         tokio::try_join!(cluster.diagnose(whole_desk), cluster.availability(period))?;
     let diagnosis = diagnosed.into_inner().diagnosis.unwrap_or_default();
 
     let desk = replica.local().trading().configuration.clone();
     let mut rows = row("Leases", standing::leases(&diagnosis));
-    rows += &row("Trading", standing::trading(&diagnosis, &desk));
+    rows += &row("Trading", standing::trading(&diagnosis));
     for venue in desk.venues().map(|venue| venue.id.to_string()) {
         // The name of a venue has no character that HTML treats specially.
         rows += &row(&format!("Exchange {venue}"), standing::exchange(&diagnosis, &venue));
@@ -41,6 +42,7 @@ pub(crate) async fn show(
         include_str!("../../console/status.html"),
         rows = rows,
         summary = summary(&availability),
+        accounts = accounts(&availability),
         days = days(&availability),
         at = rfc3339(diagnosis.at_unix_ms / 1000 * 1000)
             .unwrap_or_default()
@@ -63,13 +65,29 @@ fn row(name: &str, standing: Standing) -> String {
 fn summary(period: &v1::AvailabilityResponse) -> String {
     let Some(share) = period.availability else { return "There are no records of this period.".into() };
     let lasting = if period.quorum { "" } else { " The present outage is counted when it ends." };
-    // Rounded down, so that a missed objective never looks met.
-    let percent = (share * 1e6).floor() / 1e4;
     format!(
-        "Leases were available <strong>{percent:.4}&nbsp;%</strong> of the recorded time, and down for {}. The objective is {:.2}&nbsp;%.{lasting}",
+        "Leases were available {} of the recorded time, and down for {}. The objective is {:.2}&nbsp;%.{lasting}",
+        percent(share),
         seconds(period.downtime_ms),
         period.objective * 100.0
     )
+}
+
+/// Returns a paragraph for each account with records. It has a number in place of its name.
+fn accounts(period: &v1::AvailabilityResponse) -> String {
+    let paragraph = |(account, number): (&v1::AccountAvailability, usize)| {
+        let share = percent(account.availability?);
+        let (down, by_exchange) = (seconds(account.downtime_ms), seconds(account.exchange_downtime_ms));
+        Some(format!(
+            "<p>Account {number} could trade {share} of the recorded time. It was stopped for {down}, {by_exchange} of them by its exchange.</p>\n"
+        ))
+    };
+    period.trading.iter().zip(1..).filter_map(paragraph).collect()
+}
+
+/// Rounds down, so that a missed objective never looks met.
+fn percent(share: f64) -> String {
+    format!("<strong>{:.4}&nbsp;%</strong>", (share * 1e6).floor() / 1e4)
 }
 
 /// Returns a list item for each day in UTC, the oldest first. A day is marked if it has missed the objective.

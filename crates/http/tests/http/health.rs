@@ -16,7 +16,7 @@ async fn member_with_quorum_is_ready() {
     }
     let verbose = node.get("/readyz?verbose").await;
     let report = "[+]member ok\n[+]linearizable_read ok\n[+]not_draining ok\n[+]in_service ok\n[+]disk ok\n\
-                  /readyz check passed\n";
+                  [+]commit ok\n/readyz check passed\n";
     assert_eq!((verbose.status, verbose.body.as_str()), (200, report));
     assert_eq!(node.get("/livez?verbose").await.body, "[+]local_read ok\n/livez check passed\n");
     assert_eq!(verbose.header("content-type"), Some("text/plain; charset=utf-8"));
@@ -31,14 +31,14 @@ async fn node_without_cluster_is_not_ready() {
     let report = "[-]member failed: this node does not belong to a cluster: run tenure init to create one, \
                   or tenure member add to join one\n\
                   [-]linearizable_read failed: no leader could confirm its leadership with a majority in time\n\
-                  [+]not_draining ok\n[+]in_service ok\n[+]disk ok\n/readyz check failed\n";
+                  [+]not_draining ok\n[+]in_service ok\n[+]disk ok\n[+]commit ok\n/readyz check failed\n";
     assert_eq!((answer.status, answer.body.as_str()), (503, report));
     assert_eq!(node.get("/readyz/member").await.status, 503);
     assert_eq!(node.get("/readyz/disk").await.status, 200);
 
     let excluded = node.get("/readyz?verbose&exclude=member&exclude=linearizable_read&exclude=luck").await;
     let report = "[+]member excluded: ok\n[+]linearizable_read excluded: ok\n[+]not_draining ok\n[+]in_service ok\n\
-                  [+]disk ok\nwarn: unknown check \"luck\" cannot be excluded\n/readyz check passed\n";
+                  [+]disk ok\n[+]commit ok\nwarn: unknown check \"luck\" cannot be excluded\n/readyz check passed\n";
     assert_eq!((excluded.status, excluded.body.as_str()), (200, report));
 }
 

@@ -16,7 +16,11 @@ async fn lease_is_acquired_renewed_and_released() {
     let node = single().await;
     let free = node.get("/api/v1/leases/desk").await;
     let nobody = json!({"name": "desk", "holder": null, "token": null, "ttl_ms": null, "remaining_ms": null});
-    assert_eq!((free.status, free.json()), (200, nobody.clone()));
+    let with_standbys = |mut lease: Value, standbys| {
+        lease["standbys"] = standbys;
+        lease
+    };
+    assert_eq!((free.status, free.json()), (200, with_standbys(nobody.clone(), json!([]))));
 
     let acquired = node.post("/api/v1/leases/desk/acquire", r#"{"holder": "bot-a", "ttl_ms": 60000}"#).await;
     assert_eq!(acquired.status, 200);
@@ -33,8 +37,12 @@ async fn lease_is_acquired_renewed_and_released() {
     assert!(index(&acquired) > 0);
 
     let shown = node.get("/api/v1/leases/desk").await;
-    assert_eq!(without_remaining(shown.json()), held);
+    assert_eq!(without_remaining(shown.json()), with_standbys(held.clone(), json!([])));
     assert!(index(&shown) >= index(&acquired));
+
+    let waiting = node.post("/api/v1/leases/desk/stand-by", r#"{"holder": "bot-b"}"#).await;
+    let standbys = json!([{"holder": "bot-b"}]);
+    assert_eq!(without_remaining(waiting.json()), with_standbys(held.clone(), standbys.clone()));
 
     let conflict = node.post("/api/v1/leases/desk/acquire", r#"{"holder": "bot-b", "ttl_ms": 5000}"#).await;
     let mut not_acquired = held.clone();
@@ -51,7 +59,7 @@ async fn lease_is_acquired_renewed_and_released() {
     let release = json!({"holder": "bot-a", "token": token}).to_string();
     let released = node.post("/api/v1/leases/desk/release", &release).await;
     assert_eq!((released.status, released.json()), (200, nobody.clone()));
-    assert_eq!(node.get("/api/v1/leases/desk").await.json(), nobody);
+    assert_eq!(node.get("/api/v1/leases/desk").await.json(), with_standbys(nobody, standbys));
     node.post("/api/v1/leases/desk/release", &release).await.assert_refused(409, "EXPIRED", "free");
     node.post("/api/v1/leases/desk/renew", &renew).await.assert_refused(409, "EXPIRED", "free");
 }

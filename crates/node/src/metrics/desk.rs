@@ -7,6 +7,7 @@ use consensus::{AccountCounts, ActivityCounts, Replica, Role, Status};
 use domain::orders::{self, Reason, TermAndTime};
 use domain::state::GatewayAccount;
 use domain::{AccountId, StrategyId, VenueId};
+use wire::v1::{TradingState, Verdict};
 
 use super::ScrapeData;
 use super::instrument::{Instrument, Samples, by, counter, gauge, histogram, labelled, nested, one};
@@ -24,6 +25,11 @@ pub(super) struct DeskData {
     breakers: Vec<(VenueId, u64)>,
     /// For each strategy, 1 if its lease has a holder.
     held: Vec<(StrategyId, u64)>,
+    standbys: Vec<(StrategyId, u64)>,
+    /// For each account, 1 unless its verdict is *stopped*.
+    trading: Vec<(String, u64)>,
+    /// For each account, 1 unless it has a stop that counts against the objective.
+    available: Vec<(AccountId, u64)>,
     /// Only on the leader, and only the accounts in sight.
     figures: BTreeMap<AccountId, AccountFigures>,
 }
@@ -41,8 +47,18 @@ impl DeskData {
         let findings = |id| trading.balances.get(id).map_or(0, |it| it.findings.len() as u64);
         let standing: BTreeSet<_> = trading.standing_breakers().map(|it| it.0).collect();
         let is_held = |lease: &domain::LeaseName| matches!(state.lease(&lease.key(), now), Ok(Some(_)));
+        let standbys = |strategy| api::standby::count(&state, replica.standbys(), strategy) as u64;
+        // A node that reaches no leader takes no orders, whatever its last state says.
+        let serves = !status.cut_off && status.commit_pause.is_none();
+        let trades = |verdict: &Verdict| serves && verdict.state() != TradingState::Stopped;
+        let is_available =
+            |it| serves && state.present_stops(it, status.term).iter().all(|stop| stop.cause.is_planned());
+        let verdicts = diagnosis::verdict::of_state(&state, status.term);
         Self {
             counts,
+            standbys: configuration.strategies().map(|it| (it.id.clone(), standbys(it))).collect(),
+            trading: verdicts.iter().map(|it| (it.account.clone(), trades(it).into())).collect(),
+            available: configuration.accounts().map(|it| (it.id.clone(), is_available(it).into())).collect(),
             gateways: state.gateway_accounts(TermAndTime { term: status.term, now }),
             findings: configuration
                 .accounts()
@@ -119,6 +135,19 @@ pub(super) const ORDERS: &[Instrument] = &[
 ];
 
 pub(super) const ACCOUNTS: &[Instrument] = &[
+    gauge(
+        "tenure_account_trading",
+        "0 if the verdict of this account is stopped, by an operator or by a fault.",
+        |seen| labelled("account", seen.desk.trading.clone()),
+    ),
+    gauge(
+        "tenure_account_available",
+        "0 if this account, or a symbol that it uses, has a stop that no operator ordered.",
+        |seen| labelled("account", seen.desk.available.clone()),
+    ),
+    gauge("tenure_strategy_standbys", "Processes that wait for the lease of this strategy.", |seen| {
+        labelled("strategy", seen.desk.standbys.clone())
+    }),
     gauge(
         "tenure_account_reconciled",
         "1 if this gateway account is reconciled in the current term and takes orders.",

@@ -8,8 +8,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 
 use api::cluster::Cluster;
-use api::risk::RiskCode;
 use controller::NoteKind;
+use diagnosis::Code;
 use tokio::runtime::Handle;
 use wire::v1::DiagnoseRequest;
 use wire::v1::cluster_service_server::ClusterService;
@@ -55,8 +55,7 @@ impl Problems {
         let Ok(answer) = self.cluster.diagnose(tonic::Request::new(DiagnoseRequest::default())).await else {
             return;
         };
-        let codes = diagnosis::CODES.iter().copied().chain(NoteKind::ALL.map(NoteKind::code));
-        let codes = codes.chain(RiskCode::PROBLEMS.map(RiskCode::as_str));
+        let codes = Code::ALL.iter().map(|code| code.as_str()).chain([NoteKind::RulesDiffer.code()]);
         let mut counts: BTreeMap<String, u64> = codes.map(|code| (code.to_owned(), 0)).collect();
         for problem in answer.into_inner().diagnosis.unwrap_or_default().problems {
             *counts.entry(problem.code).or_default() += 1;
@@ -66,5 +65,20 @@ impl Problems {
 
     fn last(&self) -> MutexGuard<'_, Last> {
         self.last.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use api::risk::RiskCode;
+
+    use super::*;
+
+    #[test]
+    fn every_warning_has_a_code() {
+        let of_leader = NoteKind::ALL.into_iter().filter(|kind| kind.is_warning()).map(NoteKind::code);
+        for name in of_leader.chain(RiskCode::PROBLEMS.map(RiskCode::as_str)) {
+            assert!(Code::from_name(name).is_some(), "{name}");
+        }
     }
 }

@@ -19,7 +19,7 @@ pub use options::LeaseOptions;
 use tokio::time::{sleep, timeout};
 use tonic::Status;
 
-use crate::limits::{ACQUIRE_PAUSE_MAX, ACQUIRE_PAUSE_MIN, ROUND_PAUSE};
+use crate::limits::{ACQUIRE_PAUSE_MAX, ACQUIRE_PAUSE_MIN, ROUND_PAUSE, STAND_BY_RETRY_AFTER};
 use crate::{BootTime, Client, Error, LeaseWatch, request_id, v1};
 
 /// The answer to [`Client::try_acquire`].
@@ -41,7 +41,7 @@ impl Client {
         loop {
             match self.try_acquire(options).await {
                 Ok(Acquisition::Granted(guard)) => return Ok(guard),
-                Ok(Acquisition::Held(lease)) => self.wait_to_acquire(&lease).await,
+                Ok(Acquisition::Held(lease)) => self.stand_by(&lease, &options.holder).await,
                 Err(error) if error.is_permanent() => return Err(error),
                 Err(error) => {
                     tracing::warn!(lease = options.name, %error, "the lease was not acquired; retrying");
@@ -78,8 +78,32 @@ impl Client {
         })
     }
 
+    /// Waits for a held lease as its standby: the nodes list `holder` for as long as this runs. It writes nothing to the log, and
+    /// returns when the next attempt to acquire the lease is due: it is free, or no node can say.
+    pub async fn stand_by(&self, held: &v1::Lease, holder: &str) {
+        let request = &v1::StandByRequest { name: held.name.clone(), holder: holder.into() };
+        loop {
+            let call = |node| async move { Self::leases(node).stand_by(request.clone()).await };
+            let asking = self.lease_nodes.hedged(call, STAND_BY_RETRY_AFTER, is_final);
+            let lease = match timeout(ACQUIRE_PAUSE_MAX, asking).await {
+                Ok(Ok(answer)) => answer.lease.unwrap_or_default(),
+                // A node before 0.4.0 lists no standbys.
+                Ok(Err(_)) => return self.wait_to_acquire(held).await,
+                Err(_) => return,
+            };
+            if lease.holder.is_none() || self.wait_until_free(&lease).await {
+                return;
+            }
+        }
+    }
+
     /// Waits until the next attempt to acquire a held lease is due: until it is released or expires, and at most 2 s.
     pub async fn wait_to_acquire(&self, held: &v1::Lease) {
+        self.wait_until_free(held).await;
+    }
+
+    /// Returns whether a watch has seen the lease free before the wait ended.
+    async fn wait_until_free(&self, held: &v1::Lease) -> bool {
         let freed = async {
             let mut watch = LeaseWatch::open(self.lease_nodes.clone(), &held.name).await?;
             while watch.message().await?.holder.is_some() {}
@@ -87,8 +111,8 @@ impl Client {
         };
         let pause = held.remaining_ms.map_or(ACQUIRE_PAUSE_MAX, Duration::from_millis);
         tokio::select! {
-            Ok(()) = freed => {}
-            () = sleep(pause.clamp(ACQUIRE_PAUSE_MIN, ACQUIRE_PAUSE_MAX)) => {}
+            Ok(()) = freed => true,
+            () = sleep(pause.clamp(ACQUIRE_PAUSE_MIN, ACQUIRE_PAUSE_MAX)) => false,
         }
     }
 

@@ -48,6 +48,11 @@ impl LeaseOptions {
         Self { take_over: true, ..self }
     }
 
+    /// Returns the name under which the lease is held.
+    pub fn holder(&self) -> &str {
+        &self.holder
+    }
+
     /// Returns how long a grant or renewal is valid after its request was sent: the TTL, less 0.2 % for clock drift and the margin.
     pub fn validity(&self) -> Duration {
         (self.ttl() - self.ttl() / DRIFT_PER).saturating_sub(self.margin)

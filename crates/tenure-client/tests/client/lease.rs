@@ -100,6 +100,8 @@ async fn held_lease_is_acquired_when_free() {
     let (client, [mut node]) = cluster();
     let guard = acquire(&client, options());
     node.expect("Acquire").await.send(answer(false));
+    let lease = Some(v1::Lease { name: "desk".into(), holder: Some("other".into()), ..Default::default() });
+    node.expect("StandBy").await.send(v1::StandByResponse { header: None, lease });
     let watch = node.expect("Watch").await;
     watch.send(v1::WatchResponse::default());
     node.expect("Acquire").await.send(answer(true));

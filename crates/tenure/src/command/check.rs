@@ -101,11 +101,11 @@ async fn health(client: &Client) -> Answer {
     }
 }
 
-/// Returns the answer of `check health` for these problems: the critical ones first.
+/// Returns the answer of `check health` for these problems: the critical ones first, and causes before their consequences.
 fn summary(mut problems: Vec<Problem>) -> Answer {
     let level =
         |problem: &Problem| if problem.severity == "critical" { Level::Critical } else { Level::Warning };
-    problems.sort_by_key(|problem| Reverse(level(problem)));
+    problems.sort_by_key(|problem| (Reverse(level(problem)), problem.caused_by.is_some()));
     let status = problems.first().map_or(Level::Ok, level);
     let more = problems.len().saturating_sub(PROBLEMS_NAMED_MAX);
     let named = problems.into_iter().take(PROBLEMS_NAMED_MAX).map(|problem| problem.what);

@@ -77,6 +77,15 @@ pub enum Member {
         #[command(flatten)]
         why: Why,
     },
+    /// Accept that the cluster has fewer than three voters, so that it tolerates no failure. Ends the problem too_few_voters.
+    AcceptFewer {
+        /// Reason, kept in the audit history.
+        #[arg(long)]
+        reason: String,
+        /// Accepted for scripts; nothing is asked.
+        #[arg(long, hide = true)]
+        yes: bool,
+    },
     /// Remove a member. Its id can never be used again.
     Remove {
         /// Id of the member.
@@ -129,6 +138,16 @@ fn print_as(format: Format, done: &Done, line: String) -> Result<()> {
         table.row([line]);
         table
     })?)
+}
+
+async fn accept_fewer(client: &Client, why: Why, format: Format) -> Result<()> {
+    let request = v1::AcceptFewerVotersRequest { reason: Some(reason(why)) };
+    let v1::AcceptFewerVotersResponse { voters, changed, .. } =
+        client.call(|c| async { Client::cluster(c).accept_fewer_voters(request.clone()).await }).await?;
+
+    let done = if changed { "accepted" } else { "nothing to accept" };
+    let json = serde_json::json!({ "voters": voters, "changed": changed });
+    Ok(format.one(&json, |_| format!("{done}: voters: {voters}\n"))?)
 }
 
 /// Creates the cluster from all nodes at the endpoints. Every one must answer.
@@ -202,6 +221,9 @@ pub async fn member(client: &Client, member: Member, format: Format) -> Result<(
             let request = v1::PromoteMemberRequest { id, reason: Some(reason(why)) };
             client.call(|c| async { Client::cluster(c).promote_member(request.clone()).await }).await?;
             print(format, "promoted", id)
+        }
+        Member::AcceptFewer { reason: text, yes } => {
+            accept_fewer(client, Why { reason: text, yes }, format).await
         }
         Member::Remove { id, why } => {
             let reason = confirmed(why, &format!("Remove node {id}? Its id can never be used again."))?;

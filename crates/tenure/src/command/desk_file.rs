@@ -212,6 +212,8 @@ mod tests {
             "on_difference",
             "cancel_after_lease_loss_ms",
             "keep_stops",
+            "close_on_unknown",
+            "standbys_min",
             "daily_loss_max",
             "limit_exits",
             "long_only",

@@ -8,12 +8,15 @@ use std::time::{Duration, Instant};
 use anyhow::Result;
 use clap::Subcommand;
 use serde::Serialize;
-use tenure_client::{Client, request_id};
+use tenure_client::{Client, Error, request_id};
 use wire::v1;
 
 use crate::exec::Exec;
 use crate::failure::{Exit, Failure};
 use crate::output::{Format, Table, or_dash};
+
+/// Pause of `acquire --wait` after an attempt that reached no leader.
+const ACQUIRE_RETRY_PAUSE: Duration = Duration::from_millis(250);
 
 #[derive(Subcommand, Debug)]
 pub enum Lease {
@@ -83,27 +86,49 @@ struct View {
     token: Option<u64>,
     ttl_ms: Option<u64>,
     remaining_ms: Option<u64>,
+    /// Only where a lease is read or listed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    standbys: Option<Vec<Standby>>,
     #[serde(skip_serializing_if = "Option::is_none")]
     acquired: Option<bool>,
 }
 
+#[derive(Serialize)]
+struct Standby {
+    holder: String,
+}
+
+impl View {
+    fn with_standbys(lease: v1::Lease) -> Self {
+        let standbys = lease.standbys.iter().map(|it| Standby { holder: it.holder.clone() }).collect();
+        Self { standbys: Some(standbys), ..lease.into() }
+    }
+}
+
 impl From<v1::Lease> for View {
     fn from(lease: v1::Lease) -> Self {
-        let v1::Lease { name, holder, token, ttl_ms, remaining_ms } = lease;
-        Self { name, holder, token, ttl_ms, remaining_ms, acquired: None }
+        let v1::Lease { name, holder, token, ttl_ms, remaining_ms, standbys: _ } = lease;
+        Self { name, holder, token, ttl_ms, remaining_ms, standbys: None, acquired: None }
     }
 }
 
 fn table(leases: &[View]) -> Table {
-    let mut table = Table::with_head(&["name", "holder", "token", "ttl_ms", "remaining_ms"]);
+    let standbys = |lease: &View| Vec::from_iter(lease.standbys.iter().flatten().map(|it| it.holder.clone()));
+    let head = ["name", "holder", "token", "ttl_ms", "remaining_ms", "standbys"];
+    let has_standbys = leases.iter().any(|lease| !standbys(lease).is_empty());
+    let columns = if has_standbys { head.len() } else { head.len() - 1 };
+
+    let mut table = Table::with_head(&head[..columns]);
     for lease in leases {
-        table.row([
+        let cells = [
             lease.name.clone(),
             lease.holder.clone().unwrap_or_else(|| "(free)".into()),
             or_dash(lease.token),
             or_dash(lease.ttl_ms),
             or_dash(lease.remaining_ms),
-        ]);
+            standbys(lease).join(", "),
+        ];
+        table.row(cells.into_iter().take(columns));
     }
     table
 }
@@ -138,7 +163,7 @@ pub async fn run(client: &Client, lease: Lease, format: Format) -> Result<()> {
             Ok(print(format, &free.into())?)
         }
         Lease::Get { name } => {
-            let view: View = client.get_lease(&name).await?.into();
+            let view = View::with_standbys(client.get_lease(&name).await?);
             print(format, &view)?;
             if view.holder.is_none() {
                 return Err(free(&view.name).into());
@@ -170,14 +195,21 @@ async fn acquire(
             take_over,
             request_id: request_id(),
         };
-        let response =
-            client.call_repeatable(|c| async { Client::leases(c).acquire(request.clone()).await }).await?;
+        let answer =
+            client.call_repeatable(|c| async { Client::leases(c).acquire(request.clone()).await }).await;
+        let response = match answer {
+            // A standby outlasts a loss of the quorum. After an unknown outcome it may hold the lease, and must report that.
+            Err(Error::NotExecuted { .. }) if Instant::now() + ACQUIRE_RETRY_PAUSE < deadline => {
+                tokio::time::sleep(ACQUIRE_RETRY_PAUSE).await;
+                continue;
+            }
+            answer => answer?,
+        };
+
         let lease = response.lease.unwrap_or_default();
         let left = deadline.saturating_duration_since(Instant::now());
         if !response.acquired && !left.is_zero() {
-            // Retry when the lease expires, and at least every 100 ms in case it is released.
-            let remaining = Duration::from_millis(lease.remaining_ms.unwrap_or(100).min(100));
-            tokio::time::sleep(remaining.min(left)).await;
+            let _ = tokio::time::timeout(left, client.stand_by(&lease, &holder)).await;
             continue;
         }
         let mut view: View = lease.into();
@@ -200,7 +232,7 @@ async fn list(client: &Client, format: Format) -> Result<()> {
         let request = v1::ListRequest { prefix: String::new(), after: after.clone(), limit: 0 };
         let page =
             client.call_repeatable(|c| async { Client::leases(c).list(request.clone()).await }).await?;
-        leases.extend(page.leases.into_iter().map(View::from));
+        leases.extend(page.leases.into_iter().map(View::with_standbys));
         if page.next_after.is_empty() {
             return Ok(format.many(&leases, table)?);
         }
@@ -227,7 +259,7 @@ async fn watch(client: &Client, name: String, format: Format) -> Result<()> {
 }
 
 /// Reports that no node accepts a watch.
-pub(super) fn report_outage(error: &tenure_client::Error) {
+pub(super) fn report_outage(error: &Error) {
     eprintln!("tenure: {}; retrying", Failure::from(error.clone()).message);
 }
 

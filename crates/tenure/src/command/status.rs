@@ -1,12 +1,13 @@
 //! `tenure status`: the state of the cluster and its problems, each with the next command. `check`, `leader show` and `reconcile`
 //! read it here, too. Works while one node answers. Without an answer or a quorum the exit code is 5.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use anyhow::Result;
 use diagnosis::Survey;
 use diagnosis::limits::QUORUM_WAIT;
-use http::Diagnosis;
+use http::{Diagnosis, Problem};
 use node::world;
 use tenure_client::Client;
 use wire::v1;
@@ -95,13 +96,25 @@ fn table(cluster: &Diagnosis) -> String {
         text += "no problems\n";
     } else {
         let mut problems = Table::with_head(&["severity", "problem", "next"]);
-        for problem in &cluster.problems {
-            problems.row([problem.severity.clone(), problem.what.clone(), problem.next.clone()]);
+        for problem in cluster.problems.iter().filter(|problem| problem.caused_by.is_none()) {
+            let what = problem.what.clone() + &consequences(cluster, problem);
+            problems.row([problem.severity.clone(), what, problem.next.clone()]);
         }
         text += &problems.to_string();
+    }
+    for verdict in cluster.verdicts.iter().filter(|verdict| verdict.state == "stopped") {
+        let why = verdict.obstacles.first().map_or("", |obstacle| &obstacle.what);
+        text += &format!("stopped: account {}: {}\n", verdict.account, text::printable(why));
     }
     for note in &cluster.notes {
         text += &format!("note: {}; see `{}`\n", text::printable(&note.what), note.next);
     }
     text
+}
+
+/// Returns the codes of the problems that follow from one, as an addition to its text. Only the JSON lists these problems.
+fn consequences(cluster: &Diagnosis, cause: &Problem) -> String {
+    let following = cluster.problems.iter().filter(|problem| problem.caused_by.as_ref() == Some(&cause.code));
+    let codes = Vec::from_iter(BTreeSet::from_iter(following.map(|problem| problem.code.as_str())));
+    if codes.is_empty() { String::new() } else { format!(" (it causes {})", codes.join(", ")) }
 }

@@ -162,7 +162,7 @@ async fn acquire(
         }
         let pause = async {
             match &held {
-                Some(held) => client.wait_to_acquire(held).await,
+                Some(held) => client.stand_by(held, wanted.holder()).await,
                 None => sleep(PAUSE_AFTER_ERROR).await,
             }
         };

@@ -15,7 +15,9 @@ use crate::sorted_rows::ascending_map;
 use crate::{DecodeError, log};
 
 alike! {
-    ClosureCause as ClosureCause { Unread, UnresolvedOrder, UnknownSymbol, Halted, TakeOver, OrderCount, Key, Futures, Difference }
+    ClosureCause as ClosureCause {
+        Unread, UnresolvedOrder, UnknownSymbol, Halted, TakeOver, OrderCount, Key, Futures, Difference, TooLate
+    }
 }
 
 impl From<&Closure> for log::Closure {

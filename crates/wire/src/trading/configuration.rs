@@ -130,6 +130,7 @@ impl From<&Account> for log::Account {
             bot_reports: log::BotReports::from(*bot_reports).into(),
             reconciliation: *reconciliation,
             watch: account.watch,
+            close_on_unknown: account.close_on_unknown,
             on_difference: match account.on_difference {
                 OnDifference::Warn => log::OnDifference::Unspecified,
                 OnDifference::ReduceOnly => log::OnDifference::ReduceOnly,
@@ -157,6 +158,7 @@ impl TryFrom<log::Account> for Account {
                 .try_into()?,
             reconciliation: account.reconciliation,
             watch: account.watch,
+            close_on_unknown: account.close_on_unknown,
             on_difference: match enum_of("Account.on_difference", account.on_difference)? {
                 log::OnDifference::Unspecified => OnDifference::Warn,
                 log::OnDifference::ReduceOnly => OnDifference::ReduceOnly,
@@ -177,6 +179,7 @@ impl From<&Strategy> for log::Strategy {
             symbols,
             cancel_after_lease_loss_ms,
             keep_stops,
+            standbys_min,
             limits,
             symbol_limits,
         } = strategy;
@@ -187,6 +190,7 @@ impl From<&Strategy> for log::Strategy {
             symbols: symbols.iter().map(ToString::to_string).collect(),
             cancel_after_lease_loss_ms: *cancel_after_lease_loss_ms,
             keep_stops: *keep_stops,
+            standbys_min: *standbys_min,
             limits: Some(limits.into()),
             symbol_limits: all_limits(symbol_limits),
         }
@@ -204,6 +208,7 @@ impl TryFrom<log::Strategy> for Strategy {
             symbols,
             cancel_after_lease_loss_ms,
             keep_stops,
+            standbys_min,
             limits,
             symbol_limits,
         } = strategy;
@@ -216,6 +221,7 @@ impl TryFrom<log::Strategy> for Strategy {
             symbols: ascending_set("Strategy.symbols", symbols)?,
             cancel_after_lease_loss_ms,
             keep_stops,
+            standbys_min,
             limits: required_field("Strategy.limits", limits)?.try_into()?,
             symbol_limits: all_limits_of(symbol_limits)?,
         })

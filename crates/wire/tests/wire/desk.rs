@@ -218,6 +218,7 @@ pub(crate) fn draft() -> Draft {
             reconciliation: true,
             watch: false,
             on_difference: Default::default(),
+            close_on_unknown: false,
             limits: limits(),
             symbol_limits: symbol_limits(),
         }],
@@ -230,6 +231,7 @@ pub(crate) fn draft() -> Draft {
             limits: limits(),
             symbol_limits: symbol_limits(),
             keep_stops: false,
+            standbys_min: 0,
         }],
         day_offset_minutes: -60,
     }

@@ -28,7 +28,11 @@ fn image(outages: impl IntoIterator<Item = Outage>, summary: &str) -> Image {
         outages: outages.into_iter().collect(),
     };
     let jobs = JobKind::ALL.map(|kind| LastJob { job: job(kind, summary), passed_ms: Some(2) });
-    let reliability = Arc::new(Reliability { uptime: Some(uptime), jobs: jobs.into_iter().collect() });
+    let reliability = Arc::new(Reliability {
+        uptime: Some(uptime),
+        jobs: jobs.into_iter().collect(),
+        ..Reliability::default()
+    });
     Image { level: FeatureLevel(5), reliability, ..Image::default() }
 }
 

@@ -14,7 +14,8 @@ use super::{Draft, Problem};
 use crate::limits::{
     ACCOUNTS_MAX, DAY_OFFSET_MINUTES_MAX, DUPLICATE_WINDOW_MS_MAX, INSTRUMENTS_MAX, LEASE_LOSS_MS_MAX,
     LEASE_LOSS_MS_MIN, MESSAGE_RATE_COUNT_MAX, MESSAGE_RATE_COUNT_MIN, MESSAGE_RATE_MS_MAX, PERMISSIONS_MAX,
-    PRICE_COLLAR_BPS_MAX, PROBLEMS_MAX, STRATEGIES_MAX, SYMBOL_LIMITS_MAX, VENUES_MAX, WINDOW_MS_MAX,
+    PRICE_COLLAR_BPS_MAX, PROBLEMS_MAX, STANDBYS_PER_LEASE_MAX, STRATEGIES_MAX, SYMBOL_LIMITS_MAX,
+    VENUES_MAX, WINDOW_MS_MAX,
 };
 use crate::trading::account::{Account, AccountMode, OnDifference};
 use crate::trading::limits::{Limits, MessageRate};
@@ -115,6 +116,11 @@ impl DraftIndex<'_> {
             &format!("{at}.on_difference"),
             "needs watch = true on a direct account",
         );
+        problems.unless(
+            !account.close_on_unknown || account.mode == AccountMode::Gateway,
+            &format!("{at}.close_on_unknown"),
+            "needs mode = \"gateway\": the symbols of a direct account are never closed",
+        );
         account.limits.check(&format!("{at}.limits"), problems);
         for (symbol, limits) in &account.symbol_limits {
             let at = format!("{at}.symbol_limits.{symbol}");
@@ -175,6 +181,11 @@ impl DraftIndex<'_> {
             !strategy.keep_stops || strategy.cancel_after_lease_loss_ms.is_some(),
             &format!("{at}.keep_stops"),
             "needs cancel_after_lease_loss_ms: without it a lost lease cancels nothing",
+        );
+        problems.unless(
+            strategy.standbys_min <= STANDBYS_PER_LEASE_MAX,
+            &format!("{at}.standbys_min"),
+            format_args!("must be at most {STANDBYS_PER_LEASE_MAX}"),
         );
         strategy.limits.check(&format!("{at}.limits"), problems);
         for (symbol, limits) in &strategy.symbol_limits {

@@ -49,6 +49,7 @@ pub(super) fn configuration(plan: &Trading) -> v1::Configuration {
         window_ms: Some(2000),
         trust_bot_reports: plan.trusts_traders && mode == v1::AccountMode::Direct,
         reconciliation: Some(mode == v1::AccountMode::Gateway),
+        close_on_unknown: plan.closes_on_unknown && mode == v1::AccountMode::Gateway,
         limits: Some(limits.unwrap_or_default()),
         ..v1::Account::default()
     };

@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use diagnosis::Code;
 use domain::trading::ClosureCause;
 use http::{Diagnosis, Node, Problem};
 use tenure_client::Client;
@@ -31,33 +32,40 @@ pub fn effect(cluster: &Diagnosis, problem: &Problem) -> Effect {
     let is_about = |node: &Node| problem.what.starts_with(&format!("{} ", node.name));
     let is_of_voter = || cluster.nodes.iter().any(|node| node.voter && is_about(node));
     let is_of_learner = || cluster.nodes.iter().any(is_about) && !is_of_voter();
-    match problem.code.as_str() {
+    let Some(code) = Code::from_name(&problem.code) else { return Effect::Cluster };
+    match code {
         _ if problem.severity == "critical" => Effect::Cluster,
-        "upgrade_unfinished"
-        | "certificate_expiring"
-        | "tls_optional"
-        | "restart_unsafe"
-        | "kill_switch_engaged"
-        | "mode_restricted"
-        | "symbols_closed"
-        | "balance_differs"
-        | "exchange_clock_skew"
-        | "loss_limit_reached"
-        | "orders_restored"
-        | "orders_abandoned"
-        | "exit_refused"
-        | "price_ignored"
-        | "stop_canceled"
-        | "trades_unassigned"
-        | "coins_missing"
-        | "position_stranded"
-        | "day_ahead"
-        | "events_interrupted"
-        | "assets_differ"
-        | "venue_kind_unknown" => Effect::Harmless,
-        "api_key_unusable" | "exchange_unreachable" if is_of_learner() => Effect::Harmless,
-        "api_key_unusable" | "exchange_unreachable" => Effect::UnfitNode,
-        "account_closed" | "orders_unresolved" | "breaker_open" | "orders_not_sent" | "comparison_failed" => {
+        Code::UpgradeUnfinished
+        | Code::CertificateExpiring
+        | Code::TlsOptional
+        | Code::RestartUnsafe
+        | Code::KillSwitchEngaged
+        | Code::ModeRestricted
+        | Code::SymbolsClosed
+        | Code::BalanceDiffers
+        | Code::ExchangeClockSkew
+        | Code::LossLimitReached
+        | Code::OrdersRestored
+        | Code::OrdersAbandoned
+        | Code::ExitRefused
+        | Code::PriceIgnored
+        | Code::StopCanceled
+        | Code::TradesUnassigned
+        | Code::CoinsMissing
+        | Code::PositionStranded
+        | Code::DayAhead
+        | Code::EventsInterrupted
+        | Code::AssetsDiffer
+        | Code::LeaderSlow
+        | Code::TooFewVoters
+        | Code::OrderStoreFull
+        | Code::StandbysMissing
+        // It comes with one of the next for each node.
+        | Code::ExchangeDown
+        | Code::VenueKindUnknown => Effect::Harmless,
+        Code::ApiKeyUnusable | Code::ExchangeUnreachable if is_of_learner() => Effect::Harmless,
+        Code::ApiKeyUnusable | Code::ExchangeUnreachable => Effect::UnfitNode,
+        Code::AccountClosed | Code::OrdersUnresolved | Code::BreakerOpen | Code::OrdersNotSent | Code::ComparisonFailed => {
             Effect::Trading
         }
         _ => Effect::Cluster,

@@ -2,6 +2,7 @@
 //!
 //! It is blameless: the timeline names roles and no persons. Each audit record has its serial, for `tenure audit export`.
 
+use domain::trading::StopCause;
 use serde::Serialize;
 use tenure_client::Client;
 use wire::v1;
@@ -47,28 +48,43 @@ pub(super) struct Incident {
 #[derive(Serialize)]
 pub(super) struct Event {
     at: String,
-    /// `leases`, `leader`, `cluster` or `operator`.
+    /// `leases`, `trading`, `leader`, `cluster` or `operator`.
     pub(super) source: &'static str,
     pub(super) what: String,
     /// The serial of its audit record.
     serial: Option<u64>,
 }
 
-/// Returns the period around the latest outage before `until_ms`. A planned hand-over counts only if there is no other outage.
+/// Returns the period around the latest outage, restore or stop of trading before `until_ms`. A planned one counts only if there is
+/// no other.
 pub(super) async fn latest_period(
     client: &Client,
     until_ms: Option<i64>,
 ) -> Result<(i64, Option<i64>), Failure> {
-    let (_, leases) = records::availability(client, 0, until_ms).await?;
-    // Without a quorum, the outage that matters has no record yet.
-    let ongoing = leases.unknown.last().filter(|it| !leases.quorum && it.cause == "unconfirmed");
-    let latest = ongoing.or(leases.outages.iter().rfind(|it| !is_planned(it))).or(leases.outages.last());
-    let Some(outage) = latest else {
+    let (_, period) = records::availability(client, 0, until_ms).await?;
+    let Some((start_ms, duration_ms)) = latest_incident(&period) else {
         let next = "name a period: tenure report incident --since 2h";
         return Err(Failure::new(Exit::NotFound, "NOT_FOUND", "no outage is recorded", next));
     };
-    let end_ms = outage.at_unix_ms.saturating_add_unsigned(outage.duration_ms).saturating_add(MARGIN_MS);
-    Ok((outage.at_unix_ms.saturating_sub(MARGIN_MS), Some(end_ms.min(until_ms.unwrap_or(i64::MAX)))))
+
+    let end_ms = start_ms.saturating_add_unsigned(duration_ms).saturating_add(MARGIN_MS);
+    Ok((start_ms.saturating_sub(MARGIN_MS), Some(end_ms.min(until_ms.unwrap_or(i64::MAX)))))
+}
+
+/// Returns the start and the duration of the incident that ended last.
+fn latest_incident(period: &v1::AvailabilityResponse) -> Option<(i64, u64)> {
+    // Without a quorum, the outage that matters has no record yet.
+    let is_incident =
+        |it: &&v1::Outage| it.cause == "restore" || (it.cause == "unconfirmed" && !period.quorum);
+    let outages = period.outages.iter().chain(period.unknown.iter().filter(is_incident));
+    let outages = outages.map(|it| (is_planned(it), it.at_unix_ms, it.duration_ms));
+    let stops =
+        period.trading.iter().flat_map(|it| &it.stops).map(|it| (it.planned, it.at_unix_ms, it.duration_ms));
+
+    let rank = |(is_planned, at_ms, duration_ms): &(bool, i64, u64)| {
+        (!is_planned, at_ms.saturating_add_unsigned(*duration_ms))
+    };
+    outages.chain(stops).max_by_key(rank).map(|(_, at_ms, duration_ms)| (at_ms, duration_ms))
 }
 
 impl Incident {
@@ -87,6 +103,7 @@ impl Incident {
         sections::availability(&mut document, &self.impact);
         document.plot(plot::states(&records.leases));
         sections::outages(&mut document, &self.impact);
+        sections::trading(&mut document, &self.impact);
         sections::breakers(&mut document, &self.impact);
         sections::findings(&mut document, &self.impact);
         document.heading("Timeline");
@@ -135,10 +152,21 @@ fn summary(impact: &Reliability) -> String {
         let (length, cause) = (duration(unknown.duration_ms), sections::explanation(&unknown.cause));
         sentences.push(format!("Nothing is known of {length} from {}: {cause}.", unknown.at));
     }
+    let own_stops = sections::stops(impact).filter(|(_, stop)| !stop.planned && is_own_cause(&stop.cause));
+    if let Some((account, stop)) = own_stops.max_by_key(|(_, stop)| stop.duration_ms) {
+        let (scope, length) = (sections::scope(account, stop.symbol.as_deref()), duration(stop.duration_ms));
+        let (at, cause) = (stop.at.as_deref().unwrap_or_default(), sections::explanation(&stop.cause));
+        sentences.push(format!("The longest stop of trading was {length} from {at}, for {scope}: {cause}."));
+    }
     if let Some(first) = impact.breaker_openings.iter().flatten().next() {
         sentences.push(format!("The circuit breaker of {} opened at {}.", first.venue, first.at));
     }
     sentences.join(" ")
+}
+
+/// Returns whether a stop has a cause of its own, and is not an outage of leases that the draft names already.
+fn is_own_cause(cause: &str) -> bool {
+    StopCause::from_name(cause).is_some()
 }
 
 fn timeline(records: &Records) -> Vec<Event> {
@@ -165,6 +193,19 @@ fn timeline(records: &Records) -> Vec<Event> {
             let end_ms = at_unix_ms.saturating_add_unsigned(*duration_ms);
             if end_ms < records.leases.to_unix_ms {
                 events.push((end_ms, "leases", format!("{ends} {}", duration(*duration_ms)), None));
+            }
+        }
+    }
+    for v1::AccountAvailability { account, stops, .. } in &records.leases.trading {
+        for stop in stops.iter().filter(|stop| is_own_cause(&stop.cause)) {
+            let scope = sections::scope(account, stop.symbol.as_deref());
+            let what = format!("{scope} stopped: {}", sections::explanation(&stop.cause));
+            events.push((stop.at_unix_ms, "trading", what, None));
+
+            let end_ms = stop.at_unix_ms.saturating_add_unsigned(stop.duration_ms);
+            if end_ms < records.leases.to_unix_ms {
+                let what = format!("the stop of {scope} ended after {}", duration(stop.duration_ms));
+                events.push((end_ms, "trading", what, None));
             }
         }
     }

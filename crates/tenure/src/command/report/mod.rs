@@ -32,7 +32,7 @@ use crate::output::{Format, warn};
 
 #[derive(Subcommand, Debug)]
 pub enum ReportCommand {
-    /// Show the objectives, the availability of leases, the error budget, and each outage, breaker opening, finding and drill.
+    /// Show the objectives, the availability of leases and trading, and each outage, stop, breaker opening, finding and drill.
     Reliability {
         /// Start of the period: an age such as 7d, or a time such as 2026-12-01T08:00:00+02:00.
         #[arg(long, value_parser = instant, value_name = "TIME", default_value = "30d")]
@@ -42,7 +42,7 @@ pub enum ReportCommand {
     },
     /// Draft a blameless post-mortem with impact and timeline. Exit code 3 if there is neither a period nor an outage.
     Incident {
-        /// Start of the period: an age such as 2h, or a time. Default: 15 minutes around the latest outage.
+        /// Start of the period: an age such as 2h, or a time. Default: 15 minutes around the latest outage or stop.
         #[arg(long, value_parser = instant, value_name = "TIME")]
         since: Option<i64>,
         #[command(flatten)]

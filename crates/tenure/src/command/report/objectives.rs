@@ -38,9 +38,13 @@ type Verdict = (Option<bool>, String);
 
 pub(super) fn judge(records: &Records, outages: &[Outage]) -> Vec<Objective> {
     let latency = (None, "not in the history; the metrics have it".to_owned());
+    let leases = restore(records).unwrap_or_else(|| leases(&records.leases));
+    let accounts = restore(records)
+        .or_else(|| worst_account(&records.leases))
+        .unwrap_or_else(|| closures_by_outages(records, outages));
     let rows = [
-        ("lease_availability", "leases available 99.99 % of the time", leases(&records.leases)),
-        ("accounts_open", "gateway accounts open 99.9 % of the time", accounts_open(records, outages)),
+        ("lease_availability", "leases available 99.99 % of the time", leases),
+        ("accounts_open", "gateway accounts open 99.9 % of the time", accounts),
         ("order_latency", "99 % of orders answered by the exchange within 1 s", latency),
         ("failover_time", "trading again within 30 s of a failure", failover_time(records, outages)),
         ("restore_time", "a restore within 15 minutes", restore_time(records)),
@@ -49,14 +53,34 @@ pub(super) fn judge(records: &Records, outages: &[Outage]) -> Vec<Objective> {
     rows.map(|(name, objective, (met, measured))| Objective { name, objective, measured, met }).into()
 }
 
+/// Nobody restores a cluster that works, so a period with a restore meets no objective of availability.
+fn restore(records: &Records) -> Option<Verdict> {
+    let restore = records.leases.unknown.iter().find(|it| it.cause == "restore")?;
+    Some((
+        Some(false),
+        format!("the cluster was restored, and nothing is known of {}", duration(restore.duration_ms)),
+    ))
+}
+
+/// Returns `None` if no account has records of its stops.
+fn worst_account(period: &v1::AvailabilityResponse) -> Option<Verdict> {
+    let recorded = period.trading.iter().filter_map(|it| Some((it.availability?, it)));
+    let (availability, worst) = recorded.min_by(|(one, _), (other, _)| one.total_cmp(other))?;
+
+    let (share, down) = (percent(availability), duration(worst.downtime_ms));
+    let measured = format!("{share} for account {}, which was stopped for {down}", worst.account);
+    Some((Some(availability >= ACCOUNTS_OPEN_MIN), measured))
+}
+
 fn leases(leases: &v1::AvailabilityResponse) -> Verdict {
     let Some(availability) = leases.availability else { return (None, "no records".into()) };
     let recorded = duration(leases.up_ms + leases.downtime_ms);
     (Some(availability >= leases.objective), format!("{} of {recorded} with records", percent(availability)))
 }
 
-/// The history shows closures by outages and failovers, but not those by faults of an account. So it can only disprove this.
-fn accounts_open(records: &Records, outages: &[Outage]) -> Verdict {
+/// Below feature level 6 the history shows closures by outages and failovers, but not those by faults of an account. So it can only
+/// disprove the objective.
+fn closures_by_outages(records: &Records, outages: &[Outage]) -> Verdict {
     let v1::AvailabilityResponse { to_unix_ms, up_ms, downtime_ms, .. } = records.leases;
     // For each account: the time that it was closed, and the end of its last closure. Closures can overlap.
     let mut closed: BTreeMap<&str, (u64, i64)> = BTreeMap::new();

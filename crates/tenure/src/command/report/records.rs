@@ -5,6 +5,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use domain::{FeatureLevel, level};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use tenure_client::{Channel, Client};
@@ -83,8 +84,11 @@ pub(super) async fn read(
             "No quorum: the time since the last log entry at {address} is unknown, and may be an outage."
         ));
     }
-    if node.is_some_and(|node| node.level < domain::level::RELIABILITY.0) {
+    let level = FeatureLevel(node.map_or(u32::MAX, |node| node.level));
+    if level < level::RELIABILITY {
         gaps.push("Outages are recorded from feature level 5 on: see tenure upgrade status.".into());
+    } else if level < level::TRADING_STOPS {
+        gaps.push("Stops of trading are recorded from feature level 6 on: see tenure upgrade status.".into());
     }
     let mut records = Records { leases, tenures: history.tenures, audits: None, accounts, findings, gaps };
     if records.cuts_outage() {

@@ -1,5 +1,6 @@
 //! `tenure report reliability`: the report of one period. Its fields are the JSON that scripts read.
 
+use http::AccountAvailability;
 use http::account::Finding;
 use serde::Serialize;
 use wire::v1;
@@ -33,6 +34,7 @@ pub(super) struct Reliability {
     pub(super) error_budget_left_ms: i64,
     pub(super) outages: Vec<Outage>,
     pub(super) unknown: Vec<Unknown>,
+    pub(super) trading: Vec<AccountAvailability>,
     /// Counts only the outages that were not planned.
     pub(super) time_to_recover: TimeToRecover,
     pub(super) breaker_openings: Option<Vec<BreakerOpening>>,
@@ -55,7 +57,7 @@ pub(super) struct Outage {
     pub(super) planned: bool,
     /// The term in which it ended.
     pub(super) term: u64,
-    /// Time until leases and all accounts were back; `None` while an account is closed.
+    /// Time until leases, all accounts and their symbols in use were back; `None` while one is closed.
     pub(super) recovered_ms: Option<u64>,
     pub(super) trading: Vec<Recovery>,
 }
@@ -137,6 +139,7 @@ impl Reliability {
             error_budget_ms: leases.error_budget_ms,
             error_budget_left_ms: leases.error_budget_left_ms,
             unknown: leases.unknown.iter().map(unknown).collect(),
+            trading: leases.trading.iter().cloned().map(Into::into).collect(),
             time_to_recover: TimeToRecover::new(&outages),
             breaker_openings: has_audits.then(|| trading::breaker_openings(records)),
             findings: findings.cloned().map(Finding::from).collect(),
@@ -162,6 +165,7 @@ impl Reliability {
         });
         document.plot(plot::states(&records.leases));
         document.plot(plot::error_budget(&records.leases));
+        sections::trading(&mut document, self);
         document.heading("Outages");
         sections::outages(&mut document, self);
         sections::time_to_recover(&mut document, self);

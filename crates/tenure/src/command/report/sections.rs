@@ -1,12 +1,15 @@
 //! The sections of the reports for people. `reliability.rs` and `incident.rs` choose among them.
 
+use domain::trading::StopCause;
+use http::{AccountAvailability, TradingStop};
+
 use super::document::{Document, duration, percent};
 use super::plot;
 use super::reliability::{Durations, Outage, Reliability};
 
 const WITHOUT_AUDITS: &str = "Unknown: the audit history cannot be read.";
 
-/// Returns the meaning of the cause of an outage or of unknown time.
+/// Returns the meaning of the cause of an outage, of a stop or of unknown time.
 pub(super) fn explanation(cause: &str) -> &str {
     match cause {
         "crash" => "the connection to the leader broke",
@@ -21,8 +24,8 @@ pub(super) fn explanation(cause: &str) -> &str {
         "restore" => "the cluster was restored from a backup",
         "clock" => "the leader's wall clock skipped this time",
         "unconfirmed" => "the node has no later log entry",
-        // A cause of a newer version.
-        cause => cause,
+        // Without a meaning, it is a cause of a newer version.
+        cause => StopCause::from_name(cause).map_or(cause, |cause| cause.meaning()),
     }
 }
 
@@ -46,6 +49,44 @@ pub(super) fn availability(document: &mut Document, report: &Reliability) {
     let share = report.availability.map_or_else(|| "unknown".into(), percent);
     let row = [share, duration(report.up_ms), duration(report.downtime_ms), duration(report.unknown_ms)];
     document.table(["availability", "up", "down", "unknown"], [row]);
+}
+
+pub(super) fn trading(document: &mut Document, report: &Reliability) {
+    document.heading("Availability of trading");
+    let row = |it: &AccountAvailability| {
+        let share = it.availability.map_or_else(|| "unknown".into(), percent);
+        [it.account.clone(), share, duration(it.downtime_ms), duration(it.exchange_downtime_ms)]
+    };
+    document.table(
+        ["account", "availability", "down", "of that by the exchange"],
+        report.trading.iter().map(row),
+    );
+
+    document.heading("Stops of trading");
+    let row = |(account, stop): (&str, &TradingStop)| {
+        let length = format!("{}{}", if stop.ongoing { "so far " } else { "" }, duration(stop.duration_ms));
+        let cause = format!("{}: {}", stop.cause, explanation(&stop.cause));
+        let planned = if stop.planned { "planned" } else { "" };
+        [
+            stop.at.clone().unwrap_or_default(),
+            scope(account, stop.symbol.as_deref()),
+            length,
+            cause,
+            planned.into(),
+        ]
+    };
+    let mut stops = Vec::from_iter(stops(report));
+    stops.sort_by_key(|(_, stop)| &stop.at);
+    document.table(["start", "scope", "duration", "cause", "planned"], stops.into_iter().map(row));
+}
+
+/// Returns the stops of all accounts, each with the name of its account.
+pub(super) fn stops(report: &Reliability) -> impl Iterator<Item = (&str, &TradingStop)> {
+    report.trading.iter().flat_map(|it| it.stops.iter().map(|stop| (it.account.as_str(), stop)))
+}
+
+pub(super) fn scope(account: &str, symbol: Option<&str>) -> String {
+    symbol.map_or_else(|| format!("account {account}"), |symbol| format!("{symbol} on account {account}"))
 }
 
 pub(super) fn outages(document: &mut Document, report: &Reliability) {

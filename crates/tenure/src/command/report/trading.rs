@@ -2,6 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use domain::limits::STOP_PRECISION_MS;
+use domain::trading::StopCause;
 use serde::Serialize;
 use wire::v1;
 
@@ -15,7 +17,8 @@ pub(super) const RECONCILED: &str = "account reconciled";
 #[derive(Serialize)]
 pub(super) struct Recovery {
     pub(super) account: String,
-    /// Time from the start of the outage until the account took orders again; `None` if it still takes none.
+    /// Time from the start of the outage until the account took orders again in each symbol that it uses; `None` if it still
+    /// does not.
     pub(super) recovered_ms: Option<u64>,
 }
 
@@ -48,9 +51,30 @@ pub(super) fn recoveries(records: &Records, outage: &v1::Outage) -> Vec<Recovery
             // The account was removed, or its record was lost.
             (None, _) => return None,
         };
+        let recovered_ms =
+            recovered_ms.and_then(|ms| until_last_symbol(records, account, outage.at_unix_ms, ms));
         Some(Recovery { account: account.to_owned(), recovered_ms })
     };
     accounts.into_iter().filter_map(recovery).collect()
+}
+
+/// Extends the time in which an account recovered by that in which a symbol still waited for the same failover.
+fn until_last_symbol(records: &Records, account: &str, from_ms: i64, mut recovered_ms: u64) -> Option<u64> {
+    let stops = records.leases.trading.iter().filter(|it| it.account == account).flat_map(|it| &it.stops);
+    let is_of_failover =
+        |stop: &&v1::TradingStop| StopCause::from_name(&stop.cause).is_some_and(StopCause::is_of_failover);
+
+    for stop in stops.filter(is_of_failover).filter(|stop| stop.at_unix_ms >= from_ms) {
+        let after_ms = stop.at_unix_ms.abs_diff(from_ms);
+        if after_ms > recovered_ms + STOP_PRECISION_MS {
+            break;
+        }
+        if stop.ongoing {
+            return None;
+        }
+        recovered_ms = recovered_ms.max(after_ms + stop.duration_ms);
+    }
+    Some(recovered_ms)
 }
 
 /// One period in which the circuit breaker of an exchange was not closed.

@@ -3,7 +3,9 @@
 use std::collections::BTreeMap;
 
 use domain::reliability::jobs::LastJob;
+use domain::reliability::stops::{AccountStops, Stop, StopKey, Stops};
 use domain::reliability::uptime::Interruption;
+use domain::trading::StopCause;
 use domain::{
     Action, ClockReading, Job, JobKind, NodeId, Outage, OutageCause, Reliability, TermClock, Uptime,
     WallClockOffset,
@@ -13,8 +15,12 @@ use proptest::option;
 use proptest::prelude::*;
 use proptest::sample::select;
 
+use super::orders::name;
+
 pub(super) fn action() -> BoxedStrategy<Action> {
     prop_oneof![
+        any::<bool>().prop_map(Action::RecordDiskLow),
+        super::audit().prop_map(|audit| Action::AcceptFewerVoters { audit: Box::new(audit) }),
         (job(), option::of(super::audit().prop_map(Box::new)))
             .prop_map(|(job, audit)| Action::RecordJob { job: Box::new(job), audit }),
         (any::<i64>(), offsets(), any::<u64>()).prop_map(|(wall_ms, ahead_ms, paused_ms)| {
@@ -40,8 +46,14 @@ pub(super) fn reliability() -> BoxedStrategy<Reliability> {
             Uptime { since_ms, clock, ahead_ms, interruption, outages }
         });
     let last = (job(), any::<Option<i64>>()).prop_map(|(job, passed_ms)| LastJob { job, passed_ms });
-    (option::of(uptime), vec(last, 0..4))
-        .prop_map(|(uptime, jobs)| Reliability { uptime, jobs: jobs.into_iter().collect() })
+    (option::of(uptime), vec(last, 0..4), stops(), any::<(bool, bool)>())
+        .prop_map(|(uptime, jobs, stops, (lacks_voters, is_disk_low))| Reliability {
+            uptime,
+            jobs: jobs.into_iter().collect(),
+            stops,
+            lacks_voters,
+            is_disk_low,
+        })
         .boxed()
 }
 
@@ -53,4 +65,16 @@ fn job() -> impl Strategy<Value = Job> {
 
 fn offsets() -> impl Strategy<Value = BTreeMap<NodeId, i64>> {
     btree_map(any::<u64>().prop_map(NodeId), any::<i64>(), 0..3)
+}
+
+fn stops() -> BoxedStrategy<Stops> {
+    let key = || {
+        (option::of(name()), select(StopCause::ALL.to_vec()))
+            .prop_map(|(symbol, cause)| StopKey { symbol, cause })
+    };
+    let stop =
+        (key(), any::<(i64, i64)>()).prop_map(|(key, (start_ms, end_ms))| Stop { key, start_ms, end_ms });
+    let records = (any::<i64>(), btree_map(key(), any::<i64>(), 0..3), vec_deque(stop, 0..3))
+        .prop_map(|(since_ms, ongoing, ended)| AccountStops { since_ms, ongoing, ended });
+    btree_map(name(), records, 0..3).prop_map(Stops).boxed()
 }

@@ -97,13 +97,13 @@ fn account() -> BoxedStrategy<Account> {
     let kind = (
         select(AccountMode::ALL.to_vec()),
         select(Weight::ALL.to_vec()),
-        any::<(bool, bool)>(),
+        any::<(bool, bool, bool)>(),
         select(&OnDifference::ALL),
     );
     let all_limits = (limits(), btree_map(name(), limits(), 0..2));
     (name(), name(), option::of(lease_name()), any::<u64>(), kind, all_limits)
         .prop_map(|(id, venue, lease, window_ms, kind, (limits, symbol_limits))| {
-            let (mode, bot_reports, (reconciliation, watch), on_difference) = kind;
+            let (mode, bot_reports, (reconciliation, watch, close_on_unknown), on_difference) = kind;
             Account {
                 id,
                 venue,
@@ -114,6 +114,7 @@ fn account() -> BoxedStrategy<Account> {
                 reconciliation,
                 watch,
                 on_difference,
+                close_on_unknown,
                 limits,
                 symbol_limits,
             }
@@ -124,18 +125,19 @@ fn account() -> BoxedStrategy<Account> {
 fn trader() -> BoxedStrategy<Trader> {
     let on = (btree_set(name(), 0..3), btree_set(name(), 0..3));
     let all_limits = (limits(), btree_map(name(), limits(), 0..2));
-    (name(), lease_name(), on, all_limits, any::<(Option<u64>, bool)>())
+    (name(), lease_name(), on, all_limits, any::<(Option<u64>, bool, u32)>())
         .prop_map(
             |(
                 id,
                 lease,
                 (accounts, symbols),
                 (limits, symbol_limits),
-                (cancel_after_lease_loss_ms, keep_stops),
+                (cancel_after_lease_loss_ms, keep_stops, standbys_min),
             )| {
                 Trader {
                     cancel_after_lease_loss_ms,
                     keep_stops,
+                    standbys_min,
                     id,
                     accounts,
                     lease,
@@ -176,6 +178,7 @@ fn configuration() -> BoxedStrategy<Configuration> {
                 venue: venue.id.clone(),
                 lease: None,
                 watch: true,
+                close_on_unknown: account.close_on_unknown && account.mode == AccountMode::Gateway,
                 window_ms: 1 + account.window_ms % 60_000,
                 limits: mended(account.limits),
                 symbol_limits: symbols
@@ -190,6 +193,7 @@ fn configuration() -> BoxedStrategy<Configuration> {
                 accounts: ids.clone(),
                 cancel_after_lease_loss_ms: None,
                 keep_stops: false,
+                standbys_min: 0,
                 symbols: if trader.symbols.is_empty() { BTreeSet::new() } else { symbols.clone() },
                 limits: mended(trader.limits),
                 symbol_limits: symbols

@@ -83,7 +83,7 @@ fn keys(object: &Value) -> Vec<&String> {
 }
 
 fn as_json(problem: &v1::Problem) -> Value {
-    let v1::Problem { code, what, since_unix_ms, next, .. } = problem;
+    let v1::Problem { code, what, since_unix_ms, next, caused_by, .. } = problem;
     let severity = if problem.severity() == v1::Severity::Critical { "critical" } else { "warning" };
-    json!({"code": code, "severity": severity, "what": what, "since": since_unix_ms, "next": next})
+    json!({"code": code, "severity": severity, "what": what, "since": since_unix_ms, "next": next, "caused_by": caused_by})
 }

@@ -3,8 +3,9 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
+use rustix::process::Signal;
 use serde_json::Value;
-use tests::cluster::Cluster;
+use tests::cluster::{Cluster, Options};
 use tests::node::NodeFile;
 use tests::{grpc, suite, wait};
 use tokio::time::timeout;
@@ -61,6 +62,26 @@ fn fourth_node_joins_votes_and_leaves() {
         let again = cli.json(&["member", "add", "--peer", &peer, "--api", &api]).await?;
         ensure!(again["node"].as_u64().is_some_and(|again| again.to_string() != id), "{again} after {id}");
         Ok(())
+    });
+}
+
+#[test]
+fn two_voters_warn_until_accepted() {
+    suite::parallel("members_fewer", async {
+        let mut cluster = Cluster::start_with(Options { no_restart: true, ..Options::default() }).await?;
+        let (cli, follower) = (cluster.cli(), cluster.followers().await?[0]);
+        cluster.signal(follower, Signal::KILL).await?;
+        cli.json(&["member", "remove", &follower.to_string(), "--yes"]).await?;
+
+        wait::until(Duration::from_secs(20), "the warning", || async {
+            let problems = cli.status().await?.problems;
+            Ok(problems.iter().any(|problem| problem["code"] == "too_few_voters").then_some(()))
+        })
+        .await?;
+        cli.run_json(&["member", "accept-fewer", "--reason", " "]).await?.expect(2, "INVALID")?;
+        let accepted = cli.json(&["member", "accept-fewer", "--reason", "one machine is away"]).await?;
+        ensure!(accepted["voters"] == 2 && accepted["changed"] == true, "{accepted}");
+        cluster.wait_no_problems().await
     });
 }
 

@@ -18,7 +18,9 @@ fn lease_commands_return_documented_output() {
         let free = cli.run_json(&["lease", "get", "desk"]).await?.expect(3, "EXPIRED")?;
         let nothing =
             json!({"name": "desk", "holder": null, "token": null, "ttl_ms": null, "remaining_ms": null});
-        ensure!(free.json()? == nothing, "a free lease: {}", free.stdout);
+        let mut shown = nothing.clone();
+        shown["standbys"] = json!([]);
+        ensure!(free.json()? == shown, "a free lease: {}", free.stdout);
 
         let granted = acquire(&cli, "alice").await?;
         ensure!(

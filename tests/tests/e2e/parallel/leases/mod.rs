@@ -4,3 +4,4 @@ mod clocks;
 mod commands;
 mod exec;
 mod exec_faults;
+mod standbys;

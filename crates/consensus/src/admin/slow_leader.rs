@@ -1,0 +1,67 @@
+//! Hands leadership over when this leader commits much more slowly than a follower would.
+//!
+//! In each survey a node measures the round trip to every voter, and learns how long their syncs take. From these it computes the
+//! time that a commit takes under it, and tells that to the others. A slow leader that stays is named in the status.
+
+use std::time::Duration;
+
+use domain::NodeId;
+
+use super::Admin;
+use super::readiness::Readiness;
+use crate::limits::{SLOW_COMMIT_HEARTBEATS, SLOW_FACTOR};
+
+impl Admin {
+    /// Computes this node's commit time from the answers of the other voters, and resigns if one of them is much faster.
+    pub(super) async fn judge_commit_time(&self, answers: &[(NodeId, &Readiness)]) {
+        let durable_after = answers.iter().map(|(_, answer)| answer.round_trip + answer.sync_time);
+        let time = majority_time(
+            durable_after.chain([self.shared.outcomes.sync_time()]).collect(),
+            self.voters().len(),
+        );
+        let is_slow =
+            self.leads() && time >= Some(self.shared.options.timeouts.heartbeat * SLOW_COMMIT_HEARTBEATS);
+
+        let commit_time = &self.shared.commit_time;
+        commit_time.record(time, is_slow);
+
+        let has_cooled_down = self.may_resign() && !commit_time.has_resigned_lately();
+        if let Some(own) = commit_time.if_slow().filter(|_| has_cooled_down)
+            && let Some((time, successor)) = fastest(answers).filter(|(time, _)| *time * SLOW_FACTOR <= own)
+        {
+            commit_time.record_resignation();
+            let (own_ms, its_ms) = (own.as_millis(), time.as_millis());
+            let reason =
+                format!("a commit takes {own_ms} ms at the leader, and {its_ms} ms at node {successor}");
+            self.resign(Some(successor), &reason).await;
+        }
+    }
+}
+
+/// Returns the time after which a majority of the voters has an entry, given the time for each one that answers.
+fn majority_time(mut times: Vec<Duration>, voters: usize) -> Option<Duration> {
+    times.sort();
+    times.get(voters / 2).copied()
+}
+
+fn fastest(answers: &[(NodeId, &Readiness)]) -> Option<(Duration, NodeId)> {
+    let fit = answers.iter().filter(|(_, answer)| answer.would_lead());
+    fit.filter_map(|(node, answer)| Some((answer.commit_time?, *node))).min()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn slowest_of_the_majority_counts() {
+        let time_ms = |all_ms: &[u64], voters| {
+            let times = all_ms.iter().copied().map(Duration::from_millis).collect();
+            majority_time(times, voters).map(|time| time.as_millis())
+        };
+        assert_eq!(time_ms(&[240, 1, 3], 3), Some(3));
+        assert_eq!(time_ms(&[240, 1, 250], 3), Some(240));
+        assert_eq!(time_ms(&[1], 3), None);
+        assert_eq!(time_ms(&[1], 1), Some(1));
+    }
+}

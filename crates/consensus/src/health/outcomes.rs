@@ -1,0 +1,60 @@
+//! For how long the log writer and apply of this node have stood still. `progress.rs` observes them at a fixed interval.
+
+use std::time::Duration;
+
+use parking_lot::Mutex;
+
+use crate::limits::{COMMIT_PAUSE_MAX, DISK_STALL_MAX, PROGRESS_INTERVAL};
+
+#[derive(Default)]
+pub(crate) struct Outcomes {
+    /// Counts the finished writes.
+    writes: Mutex<Standstill>,
+    /// Counts the applied entries.
+    applied: Mutex<Standstill>,
+    /// Mean duration of the last syncs.
+    sync_time: Mutex<Duration>,
+}
+
+/// Time for which a counter has not moved.
+#[derive(Clone, Copy, Default)]
+struct Standstill {
+    count: u64,
+    time: Duration,
+}
+
+impl Outcomes {
+    pub(crate) fn observe_writes(&self, count: u64, has_work: bool) {
+        self.writes.lock().observe(count, has_work);
+    }
+
+    pub(crate) fn observe_applied(&self, index: u64, is_member: bool) {
+        self.applied.lock().observe(index, is_member);
+    }
+
+    pub(crate) fn set_sync_time(&self, time: Duration) {
+        *self.sync_time.lock() = time;
+    }
+
+    /// Returns for how long the log writer has finished no write, if its disk counts as hung.
+    pub(crate) fn disk_stall(&self) -> Option<Duration> {
+        Some(self.writes.lock().time).filter(|time| *time >= DISK_STALL_MAX)
+    }
+
+    /// Returns for how long the entry `applied` has been the last one, if that is longer than a working cluster pauses.
+    pub(crate) fn commit_pause(&self, applied: u64) -> Option<Duration> {
+        let Standstill { count, time } = *self.applied.lock();
+        (time >= COMMIT_PAUSE_MAX && count == applied).then_some(time)
+    }
+
+    pub(crate) fn sync_time(&self) -> Duration {
+        *self.sync_time.lock()
+    }
+}
+
+impl Standstill {
+    fn observe(&mut self, count: u64, should_move: bool) {
+        let is_still = should_move && count == self.count;
+        *self = Self { count, time: if is_still { self.time + PROGRESS_INTERVAL } else { Duration::ZERO } };
+    }
+}

@@ -1,0 +1,80 @@
+//! Notices that this node reaches no leader: none of its quorum rounds has succeeded for [`LEADER_WAIT`].
+//!
+//! Such a node is cut off. It refuses new requests at once, so that clients move on to another node, and it disconnects its
+//! subscribers, who would wait for messages in vain. Any read is a proof, so a busy node makes no extra round.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use crate::ReadError;
+use crate::limits::{LEADER_WAIT, PROGRESS_INTERVAL};
+use crate::read::reads::Reads;
+use crate::shared::Shared;
+
+/// Age of the last proof at which this node makes a round of its own, and the time that this round gets.
+const PROBE_AGE: Duration = LEADER_WAIT.checked_div(2).unwrap();
+
+/// Runs for the life of the node.
+pub(crate) async fn watch_reach(shared: Arc<Shared>, reads: Reads) {
+    loop {
+        let is_member = shared.cluster_id.get().is_some() && !shared.out_of_service();
+        let age = shared.quorum_age().unwrap_or(PROBE_AGE);
+        if !is_member || age < PROBE_AGE {
+            sleep(PROBE_AGE.saturating_sub(age).max(PROGRESS_INTERVAL)).await;
+            continue;
+        }
+
+        tokio::select! {
+            biased;
+            () = until_proven(&shared, &reads) => set_cut_off(&shared, false),
+            () = declare_cut_off(&shared) => {}
+        }
+    }
+}
+
+async fn until_proven(shared: &Shared, reads: &Reads) {
+    loop {
+        match reads.round(false).await {
+            Ok(_) => return,
+            // A node that is out of service refuses requests for that reason.
+            Err(_) if shared.out_of_service() => return,
+            // A node with too many reads is slow, but its rounds succeed.
+            Err(ReadError::Overloaded) => return sleep(PROGRESS_INTERVAL).await,
+            Err(_) => {}
+        }
+    }
+}
+
+/// Declares this node cut off when the probe has had its time. Each new leader gets that time anew. Never returns.
+async fn declare_cut_off(shared: &Shared) {
+    let mut leadership = shared.leadership.subscribe();
+    loop {
+        let known = *leadership.borrow_and_update();
+        let declare = async {
+            // In steps, so that a pause of this process counts for one of them at most.
+            for _ in 0..PROBE_AGE.as_millis() / PROGRESS_INTERVAL.as_millis() {
+                sleep(PROGRESS_INTERVAL).await;
+            }
+            set_cut_off(shared, true);
+            std::future::pending().await
+        };
+
+        tokio::select! {
+            biased;
+            _ = leadership.wait_for(|seen| seen.leader.is_some() && *seen != known) => {}
+            () = declare => {}
+        }
+        set_cut_off(shared, false);
+    }
+}
+
+fn set_cut_off(shared: &Shared, is_cut_off: bool) {
+    let has_changed = shared
+        .withdrawal
+        .send_if_modified(|seen| std::mem::replace(&mut seen.is_cut_off, is_cut_off) != is_cut_off);
+    if has_changed && is_cut_off {
+        shared.journal.lose();
+    }
+}

@@ -1,0 +1,28 @@
+//! Keeps in the log whether a majority of the voters lacks disk space. Orders are then refused before they reach the log, so nothing
+//! else would record that stop of trading.
+
+use std::sync::Arc;
+
+use domain::{Action, Command, level};
+use tokio::time::sleep;
+
+use crate::limits::PROGRESS_INTERVAL;
+use crate::shared::Shared;
+use crate::write::sequencer::Sequencer;
+
+/// Runs for the life of the node. A record that fails is made again.
+pub(crate) async fn record(shared: Arc<Shared>, sequencer: Sequencer) {
+    let mut leadership = shared.leadership.subscribe();
+    while leadership.wait_for(|seen| seen.stamping).await.is_ok() {
+        let is_low = shared.space.is_short();
+        let is_due = {
+            let state = shared.state.read();
+            state.level() >= level::TRADING_STOPS && state.is_disk_low() != is_low
+        };
+
+        if is_due {
+            let _ = sequencer.submit(vec![Command::harmless(Action::RecordDiskLow(is_low))]).await;
+        }
+        sleep(PROGRESS_INTERVAL).await;
+    }
+}

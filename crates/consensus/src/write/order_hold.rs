@@ -1,0 +1,71 @@
+//! Holds new orders back during a planned change of leader, so that none is refused and none is left with an unknown outcome.
+//!
+//! The old leader holds all of them while it waits for the answers to those that it has sent. The new leader holds those whose account
+//! or symbol it has not opened yet. A held order is not proposed: the sequencer returns it to the node that received it, whose router
+//! offers it again every 20 ms, for at most [`LEADER_WAIT`](crate::limits::LEADER_WAIT).
+
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use domain::orders::command::{OrderAction, Replace, Submit};
+use domain::orders::intent::Intent;
+use domain::{Action, Command, State};
+use parking_lot::Mutex;
+use tokio::time::Instant;
+
+use crate::limits::HAND_OVER_OPENING_WAIT;
+
+#[derive(Default)]
+pub(crate) struct OrderHold {
+    /// Number of hand-overs from this node that are in progress.
+    hand_overs: AtomicUsize,
+    /// The last term that was handed to this node, and the time until which orders wait for their accounts in it.
+    opening: Mutex<Option<(u64, Instant)>>,
+}
+
+/// While it exists, this leader proposes no new orders.
+pub(crate) struct HoldGuard<'a>(&'a OrderHold);
+
+impl OrderHold {
+    pub(crate) fn hold_all(&self) -> HoldGuard<'_> {
+        self.hand_overs.fetch_add(1, Ordering::AcqRel);
+        HoldGuard(self)
+    }
+
+    pub(crate) fn hold_until_open(&self, term: u64) {
+        *self.opening.lock() = Some((term, Instant::now() + HAND_OVER_OPENING_WAIT));
+    }
+
+    /// Returns whether the leader of `term` must not propose these commands now.
+    pub(crate) fn holds(&self, commands: &[Command], state: &State, term: u64) -> bool {
+        if self.hand_overs.load(Ordering::Acquire) > 0 {
+            return has_new_order(commands);
+        }
+
+        let is_opening = self.opening.lock().is_some_and(|(of, until)| of == term && Instant::now() < until);
+        let must_wait = |intent: &Intent| state.awaits_take_over(intent, term);
+        is_opening && commands.iter().any(|command| any_new_order(&command.action, &must_wait))
+    }
+}
+
+impl Drop for HoldGuard<'_> {
+    fn drop(&mut self) {
+        self.0.hand_overs.fetch_sub(1, Ordering::AcqRel);
+    }
+}
+
+pub(crate) fn has_new_order(commands: &[Command]) -> bool {
+    commands.iter().any(|command| any_new_order(&command.action, &|_| true))
+}
+
+/// Returns whether an action submits an order or a replacement that matches.
+pub(crate) fn any_new_order(action: &Action, matches: &impl Fn(&Intent) -> bool) -> bool {
+    match action {
+        Action::Order(order) => match &**order {
+            OrderAction::Submit(Submit { intent, .. })
+            | OrderAction::Replace(Replace { submit: Submit { intent, .. }, .. }) => matches(intent),
+            _ => false,
+        },
+        Action::Transaction { actions, .. } => actions.iter().any(|action| any_new_order(action, matches)),
+        _ => false,
+    }
+}

@@ -1,0 +1,256 @@
+//! The verdict: whether an account can trade, and if not, why. The console, the status page and the metrics all show this one.
+//!
+//! Each node makes it from the obstacles in its state with [`of_state`]. A diagnosis takes the newest, and adds what only the answers
+//! of all nodes show: that the cluster commits nothing. Nothing can fail here.
+
+use std::collections::BTreeSet;
+
+use domain::State;
+use domain::trading::account::Account;
+use domain::trading::strategy::Strategy;
+use domain::trading::{Closure, ClosureCause, LimitKey, Obstacle, Owner, Phase, Subject};
+use wire::v1::{self, TradingState};
+
+use crate::limits::OBSTACLES_MAX;
+use crate::problem::Code;
+use crate::trading::{because, named_symbols};
+
+/// Returns the verdict of each account of the desk in a term.
+pub fn of_state(state: &State, term: u64) -> Vec<v1::Verdict> {
+    let switches = &state.trading().switches;
+    let switched: BTreeSet<&Subject> = switches.kills.keys().chain(switches.modes.keys()).collect();
+    let loss_limits: BTreeSet<&LimitKey> = state.exceeded_loss_limits().collect();
+
+    let verdict = |account: &Account| {
+        let desk = AccountDesk::new(state, account);
+        let mut obstacles = desk.whole_account(term);
+        obstacles.extend(desk.closed_symbols());
+
+        let of_switches =
+            switched.iter().filter(|it| desk.has_part(it)).flat_map(|it| state.switch_obstacles(it));
+        let of_limits =
+            loss_limits.iter().filter(|key| desk.has_limit(key)).map(|key| Obstacle::LossLimit(key));
+        obstacles.extend(of_switches.chain(of_limits).take(OBSTACLES_MAX).map(|it| desk.describe(&it)));
+
+        let (account, venue) = (account.id.to_string(), account.venue.to_string());
+        let mut verdict = v1::Verdict { account, venue, obstacles, ..v1::Verdict::default() };
+        decide(&mut verdict);
+        verdict
+    };
+    state.trading().configuration.accounts().map(verdict).collect()
+}
+
+/// Stops every account if the cluster as a whole takes no orders.
+pub(crate) fn add_cluster_obstacle(diagnosis: &mut v1::Diagnosis) {
+    let Some(obstacle) = cluster_obstacle(diagnosis) else { return };
+    for verdict in &mut diagnosis.verdicts {
+        verdict.obstacles.insert(0, obstacle.clone());
+        decide(verdict);
+    }
+}
+
+fn cluster_obstacle(diagnosis: &v1::Diagnosis) -> Option<v1::Obstacle> {
+    let has = |code: Code| diagnosis.problems.iter().any(|problem| problem.code == code.as_str());
+    if has(Code::NoQuorum) {
+        Some(stop(Code::NoQuorum, "the cluster has no quorum", "start the nodes that are down"))
+    } else if has(Code::NoCommits) {
+        Some(stop(Code::NoCommits, "the cluster commits nothing", "see the problems of the nodes"))
+    } else {
+        None
+    }
+}
+
+/// Sets the state of a verdict from its obstacles, and puts the worst ones first.
+pub fn decide(verdict: &mut v1::Verdict) {
+    let stops_account =
+        |it: &v1::Obstacle| it.stops && it.symbols.is_empty() && it.strategy.is_none() && it.trader.is_none();
+    verdict.obstacles.sort_by_key(|obstacle| !stops_account(obstacle));
+    verdict.obstacles.truncate(OBSTACLES_MAX);
+
+    verdict.set_state(match verdict.obstacles.first() {
+        None => TradingState::Trading,
+        Some(worst) if stops_account(worst) => TradingState::Stopped,
+        Some(_) => TradingState::Limited,
+    });
+}
+
+/// An account with the strategies that may trade on it.
+struct AccountDesk<'a> {
+    state: &'a State,
+    account: &'a Account,
+    strategies: Vec<&'a Strategy>,
+}
+
+impl<'a> AccountDesk<'a> {
+    fn new(state: &'a State, account: &'a Account) -> Self {
+        let strategies = state.trading().configuration.strategies();
+        Self {
+            state,
+            account,
+            strategies: strategies.filter(|it| it.accounts.contains(&account.id)).collect(),
+        }
+    }
+
+    fn whole_account(&self, term: u64) -> Vec<v1::Obstacle> {
+        let obstacles = self.state.account_obstacles(self.account, term);
+        obstacles.iter().map(|obstacle| self.describe(obstacle)).chain(self.nothing_left()).collect()
+    }
+
+    /// Returns the obstacle of an account on which no strategy has an open symbol, because each one is stopped by itself.
+    fn nothing_left(&self) -> Option<v1::Obstacle> {
+        if self.strategies.is_empty() {
+            return Some(stop(
+                Code::AccountClosed,
+                "no strategy has this account",
+                "add one to the desk file",
+            ));
+        }
+
+        let venue = self.state.trading().configuration.venue(&self.account.venue)?;
+        let stops = |obstacle: &Obstacle<'_>| obstacle.stop_cause().is_some();
+        let mut is_planned = true;
+        for strategy in &self.strategies {
+            if self.state.switch_obstacles(&Subject::Strategy(strategy.id.clone())).any(|it| stops(&it)) {
+                continue;
+            }
+            for symbol in venue.symbols.keys().filter(|symbol| strategy.may_trade(symbol)) {
+                let obstacles = self.state.symbol_obstacles(&self.account.id, symbol);
+                is_planned &= obstacles.into_iter().find(stops)?.is_planned();
+            }
+        }
+
+        let obstacle = stop(
+            Code::SymbolsClosed,
+            "each strategy is stopped, or has no open symbol",
+            "end one of these stops",
+        );
+        Some(v1::Obstacle { planned: is_planned, ..obstacle })
+    }
+
+    /// Returns one obstacle for all symbols that are closed for the same cause: there can be thousands.
+    fn closed_symbols(&self) -> Vec<v1::Obstacle> {
+        let Some(closures) = self.state.trading().reconciled.closures.get(&self.account.id) else {
+            return Vec::new();
+        };
+
+        let of_cause = |cause: ClosureCause| {
+            let mut closed = closures.symbols.iter().filter(|(_, closure)| closure.cause == cause).peekable();
+            let first: &Closure = closed.peek()?.1;
+            let symbols: Vec<String> = closed.map(|(symbol, _)| symbol.to_string()).collect();
+
+            let what = format!("no orders in {}: {first}", named_symbols(symbols.iter()));
+            Some(v1::Obstacle { symbols, ..stop(Code::SymbolsClosed, what, cause.remedy()) })
+        };
+        ClosureCause::ALL.into_iter().filter_map(of_cause).collect()
+    }
+
+    /// Returns whether a switch of this subject covers a part of the account's orders, and not all of them.
+    fn has_part(&self, subject: &Subject) -> bool {
+        match subject {
+            Subject::All | Subject::Venue(_) | Subject::Account(_) => false,
+            Subject::Trader(_) => true,
+            Subject::Strategy(id) => self.strategies.iter().any(|strategy| strategy.id == *id),
+            Subject::Symbol(symbol) => {
+                self.state.trading().configuration.instrument(&self.account.venue, symbol).is_some()
+                    && self.strategies.iter().any(|strategy| strategy.may_trade(symbol))
+            }
+        }
+    }
+
+    fn has_limit(&self, key: &LimitKey) -> bool {
+        match &key.owner {
+            Owner::Account(id) => *id == self.account.id,
+            Owner::Strategy(id) => self.strategies.iter().any(|strategy| strategy.id == *id),
+        }
+    }
+
+    fn describe(&self, obstacle: &Obstacle<'_>) -> v1::Obstacle {
+        let (code, what, next) = self.words(obstacle);
+        let mut described = v1::Obstacle {
+            stops: obstacle.stop_cause().is_some(),
+            planned: obstacle.is_planned(),
+            ..stop(code, what, next)
+        };
+
+        match obstacle {
+            Obstacle::KillSwitch(subject, _) | Obstacle::Mode(subject, ..) => match subject {
+                Subject::Symbol(symbol) => described.symbols.push(symbol.to_string()),
+                Subject::Strategy(id) => described.strategy = Some(id.to_string()),
+                Subject::Trader(id) => described.trader = Some(id.to_string()),
+                Subject::All | Subject::Venue(_) | Subject::Account(_) => {}
+            },
+            Obstacle::LossLimit(LimitKey { owner, symbol }) => {
+                described.symbols.extend(symbol.iter().map(ToString::to_string));
+                if let Owner::Strategy(id) = owner {
+                    described.strategy = Some(id.to_string());
+                }
+            }
+            _ => {}
+        }
+        described
+    }
+
+    /// Returns the code of an obstacle's problem, its cause, and the operator's next step.
+    fn words(&self, obstacle: &Obstacle<'_>) -> (Code, String, &'static str) {
+        let scope = |subject: &Subject| subject.to_string().replacen(' ', ":", 1);
+        let breaker = |venue, state: &str, reason| {
+            format!("the circuit breaker of {venue} is {}{}", state.replace('_', " "), because(reason))
+        };
+
+        match obstacle {
+            Obstacle::KillSwitch(subject, note) => {
+                let what =
+                    format!("the kill switch of {} is engaged{}", scope(subject), because(&note.reason));
+                (Code::KillSwitchEngaged, what, "release the kill switch")
+            }
+            Obstacle::Mode(subject, mode, note) => {
+                let what = format!("the mode of {} is {mode}{}", scope(subject), because(&note.reason));
+                (Code::ModeRestricted, what, "set the mode to normal")
+            }
+            Obstacle::TrippedBreaker(venue, note) => {
+                (Code::BreakerOpen, breaker(venue, "forced_open", &note.reason), "reset the breaker")
+            }
+            Obstacle::Breaker(venue, phase, note) => {
+                let next = if *phase == Phase::Unauthorized {
+                    "reset the breaker"
+                } else {
+                    "wait: it closes by itself"
+                };
+                (Code::BreakerOpen, breaker(venue, phase.as_str(), &note.reason), next)
+            }
+            Obstacle::Closure(_) if !self.account.is_followed() => (
+                Code::AccountClosed,
+                "it needs reconciliation, and the leader does not watch it".into(),
+                "set watch = true or reconciliation = false in the desk file",
+            ),
+            Obstacle::Closure(closure) => (Code::AccountClosed, closure.to_string(), closure.cause.remedy()),
+            Obstacle::Difference(_, closure) => {
+                (Code::BalanceDiffers, closure.to_string(), closure.cause.remedy())
+            }
+            Obstacle::DiskLow => {
+                (Code::DiskLow, "no majority of the nodes has free disk space".into(), "free disk space")
+            }
+            Obstacle::OrderStoreFull => (
+                Code::OrderStoreFull,
+                "the order store is full: only the reserves of the strategies are left".into(),
+                "cancel open orders, and resolve those of tenure order unresolved",
+            ),
+            Obstacle::KeyStoreFull => (
+                Code::OrderStoreFull,
+                "the key store is full: new orders need keys that begin with a timestamp".into(),
+                "let the bots use keys that begin with a timestamp",
+            ),
+            Obstacle::LossLimit(key) => (
+                Code::LossLimitReached,
+                format!("{key} is beyond its daily_loss_max: only reducing orders pass"),
+                "wait for the next trading day, or raise the limit in the desk file",
+            ),
+        }
+    }
+}
+
+/// Returns an obstacle that stops a whole account, and that no operator has ordered.
+fn stop(code: Code, what: impl Into<String>, next: &str) -> v1::Obstacle {
+    let (code, what, next) = (code.as_str().into(), what.into(), next.into());
+    v1::Obstacle { code, what, next, stops: true, ..v1::Obstacle::default() }
+}

@@ -1,0 +1,95 @@
+//! Finds the [`Obstacle`]s to trading of an account, a symbol or a strategy. Nothing here changes the state, and nothing can fail.
+
+use super::State;
+use crate::limits::ORDERS_MAX;
+use crate::orders::intent::Intent;
+use crate::trading::account::Account;
+use crate::trading::{Closure, ClosureCause, LimitKey, Obstacle, Phase, StopCause, Subject};
+use crate::{AccountId, Symbol, VenueId};
+
+impl State {
+    /// Returns the obstacles to all orders of an account in a term, without those of its limits.
+    pub fn account_obstacles(&self, account: &Account, term: u64) -> Vec<Obstacle<'_>> {
+        let covering =
+            [Subject::All, Subject::Venue(account.venue.clone()), Subject::Account(account.id.clone())];
+        let mut obstacles: Vec<_> =
+            covering.iter().flat_map(|subject| self.switch_obstacles(subject)).collect();
+
+        obstacles.extend(self.breaker_obstacles(&account.venue));
+        obstacles.extend(self.account_closure(account, term).map(Obstacle::Closure));
+
+        let difference = self.trading.difference_stop(&account.id);
+        obstacles.extend(difference.map(|(mode, closure)| Obstacle::Difference(mode, closure)));
+        obstacles.extend(self.store_obstacle());
+        obstacles.extend(self.is_disk_low().then_some(Obstacle::DiskLow));
+        obstacles
+    }
+
+    /// Returns the obstacles to one symbol, without those of its whole account.
+    pub fn symbol_obstacles(&self, account: &AccountId, symbol: &Symbol) -> Vec<Obstacle<'_>> {
+        let closure = self.symbol_closure(account, symbol).cloned().map(Obstacle::Closure);
+        self.switch_obstacles(&Subject::Symbol(symbol.clone())).chain(closure).collect()
+    }
+
+    /// Returns the kill switch and the mode that are set for exactly this subject.
+    pub fn switch_obstacles(&self, subject: &Subject) -> impl Iterator<Item = Obstacle<'_>> + use<'_> {
+        let switches = &self.trading.switches;
+        let kill = switches.kills.get_key_value(subject);
+        let mode = switches.modes.get_key_value(subject);
+
+        let kill = kill.map(|(subject, note)| Obstacle::KillSwitch(subject, note));
+        let mode = mode.map(|(subject, (mode, note))| Obstacle::Mode(subject, *mode, note));
+        kill.into_iter().chain(mode)
+    }
+
+    /// Returns the limits whose `daily_loss_max` is exceeded today.
+    pub fn exceeded_loss_limits(&self) -> impl Iterator<Item = &LimitKey> {
+        self.trading.profits.today.iter().filter_map(|(key, day)| {
+            let allowed = self.trading.configuration.limits(&key.limit)?.daily_loss_max?;
+            (day.loss() > allowed.into()).then_some(&key.limit)
+        })
+    }
+
+    /// Returns whether the leader of `term` has yet to open the account or the symbol of an order.
+    pub fn awaits_take_over(&self, intent: &Intent, term: u64) -> bool {
+        let Some(account) = self.trading.configuration.account(&intent.account) else { return false };
+        if !account.is_followed() {
+            return false;
+        }
+
+        let of_symbol = || self.symbol_closure(&account.id, &intent.symbol).cloned();
+        let closure = self.account_closure(account, term).or_else(of_symbol);
+        closure.is_some_and(|closure| StopCause::from(closure.cause).is_of_failover())
+    }
+
+    fn breaker_obstacles(&self, venue: &VenueId) -> impl Iterator<Item = Obstacle<'_>> + use<'_> {
+        let tripped = self.trading.switches.breakers.get_key_value(venue);
+        let turned = self.trading.breakers.get_key_value(venue);
+        let turned = turned
+            .filter(|(_, breaker)| breaker.phase == Phase::HalfOpen || breaker.stops_authorized(self.now));
+
+        let tripped = tripped.map(|(venue, note)| Obstacle::TrippedBreaker(venue, note));
+        let turned = turned.map(|(venue, breaker)| Obstacle::Breaker(venue, breaker.phase, &breaker.note));
+        tripped.into_iter().chain(turned)
+    }
+
+    fn account_closure(&self, account: &Account, term: u64) -> Option<Closure> {
+        let is_unreconciled = account.reconciliation && !self.trading.reconciled.is_in(&account.id, term);
+        let take_over = is_unreconciled.then(|| Closure::new(ClosureCause::TakeOver, ""));
+        self.trading.account_closure(&account.id).or(take_over)
+    }
+
+    fn symbol_closure(&self, account: &AccountId, symbol: &Symbol) -> Option<&Closure> {
+        self.trading.reconciled.closures.get(account)?.symbols.get(symbol)
+    }
+
+    fn store_obstacle(&self) -> Option<Obstacle<'static>> {
+        if self.orders.len() >= ORDERS_MAX {
+            return Some(Obstacle::OrderStoreFull);
+        }
+
+        let tombstones = &self.orders.tombstones;
+        let has_room_for_any_key = self.orders.len() + tombstones.permanent_count() < tombstones.capacity();
+        (!has_room_for_any_key).then_some(Obstacle::KeyStoreFull)
+    }
+}

@@ -1,0 +1,169 @@
+//! Obstacles: everything in the state that keeps valid orders within their limits from being authorised.
+//!
+//! The pre-trade check judges one order. These types answer the wider question whether an account, a symbol or a strategy can trade.
+//! `state/obstacles.rs` finds them, `diagnosis` makes the verdict from them, and `reliability/stops.rs` records how long they last.
+
+use crate::VenueId;
+use crate::orders::reason::Mode;
+use crate::trading::{Closure, ClosureCause, LimitKey, Phase, Subject, SwitchNote};
+use crate::words::words;
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Obstacle<'a> {
+    KillSwitch(&'a Subject, &'a SwitchNote),
+    Mode(&'a Subject, Mode, &'a SwitchNote),
+    /// An operator has forced a circuit breaker open.
+    TrippedBreaker(&'a VenueId, &'a SwitchNote),
+    Breaker(&'a VenueId, Phase, &'a SwitchNote),
+    Closure(Closure),
+    /// A finding restricts the account to this mode.
+    Difference(Mode, Closure),
+    /// No majority of the voters has disk space.
+    DiskLow,
+    OrderStoreFull,
+    /// Only keys that begin with a timestamp are accepted.
+    KeyStoreFull,
+    LossLimit(&'a LimitKey),
+}
+
+/// Cause of a stop of trading. The names are stored, and programs match on them.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum StopCause {
+    KillSwitch,
+    Mode,
+    BreakerTripped,
+    /// The reconciliation after a planned change of leader, for as long as orders wait for it.
+    HandOver,
+    TakeOver,
+    UnresolvedOrder,
+    ExchangeFailing,
+    Throttled,
+    Banned,
+    Halted,
+    UnknownSymbol,
+    OrderCount,
+    Key,
+    Futures,
+    Difference,
+    OrderStoreFull,
+    DiskLow,
+    TooLate,
+    /// The desk does not have the account any more.
+    Removed,
+}
+
+words! {
+    StopCause {
+        KillSwitch => "kill_switch",
+        Mode => "mode",
+        BreakerTripped => "breaker_tripped",
+        HandOver => "hand_over",
+        TakeOver => "take_over",
+        UnresolvedOrder => "unresolved_order",
+        ExchangeFailing => "exchange_failing",
+        Throttled => "throttled",
+        Banned => "banned",
+        Halted => "halted",
+        UnknownSymbol => "unknown_symbol",
+        OrderCount => "order_count",
+        Key => "key",
+        Futures => "futures",
+        Difference => "difference",
+        OrderStoreFull => "order_store_full",
+        DiskLow => "disk_low",
+        TooLate => "too_late",
+        Removed => "removed",
+    }
+}
+
+impl Obstacle<'_> {
+    /// Returns the cause of the stop; `None` if the obstacle only limits trading, as the mode `reduce-only` does.
+    pub fn stop_cause(&self) -> Option<StopCause> {
+        match self {
+            Self::KillSwitch(..) => Some(StopCause::KillSwitch),
+            Self::Mode(_, mode, _) => (*mode > Mode::ReduceOnly).then_some(StopCause::Mode),
+            Self::TrippedBreaker(..) => Some(StopCause::BreakerTripped),
+            Self::Breaker(_, phase, _) => StopCause::of_phase(*phase),
+            Self::Closure(closure) => Some(closure.cause.into()),
+            Self::Difference(mode, _) => (*mode > Mode::ReduceOnly).then_some(StopCause::Difference),
+            Self::OrderStoreFull => Some(StopCause::OrderStoreFull),
+            Self::DiskLow => Some(StopCause::DiskLow),
+            Self::KeyStoreFull | Self::LossLimit(_) => None,
+        }
+    }
+
+    /// Returns whether an operator has ordered it.
+    pub fn is_planned(&self) -> bool {
+        matches!(self, Self::KillSwitch(..) | Self::Mode(..) | Self::TrippedBreaker(..))
+    }
+}
+
+impl StopCause {
+    pub fn from_name(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|cause| cause.as_str() == name)
+    }
+
+    /// Returns whether an operator has ordered the stop. Every other stop counts against the objective.
+    pub fn is_planned(self) -> bool {
+        matches!(self, Self::KillSwitch | Self::Mode | Self::BreakerTripped | Self::HandOver | Self::Removed)
+    }
+
+    pub fn is_of_exchange(self) -> bool {
+        matches!(self, Self::ExchangeFailing | Self::Throttled | Self::Banned | Self::Halted)
+    }
+
+    /// Returns whether the stop is a part of a change of leader.
+    pub fn is_of_failover(self) -> bool {
+        matches!(self, Self::HandOver | Self::TakeOver | Self::UnresolvedOrder)
+    }
+
+    pub fn meaning(self) -> &'static str {
+        match self {
+            Self::KillSwitch => "a kill switch was engaged",
+            Self::Mode => "the mode was cancel-only or halted",
+            Self::BreakerTripped => "an operator had opened the circuit breaker",
+            Self::HandOver => "a new leader reconciled the account after a hand-over",
+            Self::TakeOver => "the account was not reconciled yet",
+            Self::UnresolvedOrder => "an order from before the failover was unresolved",
+            Self::ExchangeFailing => "the exchange failed or could not be reached",
+            Self::Throttled => "the exchange throttled the cluster",
+            Self::Banned => "the exchange had banned the cluster",
+            Self::Halted => "the exchange had halted the symbol",
+            Self::UnknownSymbol => "the exchange did not know the symbol",
+            Self::OrderCount => "the account had reached its order count at the exchange",
+            Self::Key => "the API key was missing or refused",
+            Self::Futures => "the venue's kind named futures",
+            Self::Difference => "a balance differed from the exchange's",
+            Self::OrderStoreFull => "the order store was full",
+            Self::DiskLow => "no majority of the nodes had free disk space",
+            Self::TooLate => "the exchange rejected the orders for their timestamps",
+            Self::Removed => "the account was removed from the desk",
+        }
+    }
+
+    fn of_phase(phase: Phase) -> Option<Self> {
+        match phase {
+            Phase::Closed | Phase::HalfOpen => None,
+            Phase::Open => Some(Self::ExchangeFailing),
+            Phase::Throttled => Some(Self::Throttled),
+            Phase::Banned => Some(Self::Banned),
+            Phase::Unauthorized => Some(Self::Key),
+        }
+    }
+}
+
+impl From<ClosureCause> for StopCause {
+    fn from(cause: ClosureCause) -> Self {
+        match cause {
+            ClosureCause::Unread | ClosureCause::TakeOver => Self::TakeOver,
+            ClosureCause::UnresolvedOrder => Self::UnresolvedOrder,
+            ClosureCause::UnknownSymbol => Self::UnknownSymbol,
+            ClosureCause::Halted => Self::Halted,
+            ClosureCause::OrderCount => Self::OrderCount,
+            ClosureCause::Key => Self::Key,
+            ClosureCause::Futures => Self::Futures,
+            ClosureCause::Difference => Self::Difference,
+            ClosureCause::TooLate => Self::TooLate,
+        }
+    }
+}

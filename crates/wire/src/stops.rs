@@ -1,0 +1,58 @@
+//! Conversions of the records of stops of trading. `long_rows.rs` and `image.rs` use them; `error.rs` says what follows an error.
+
+use std::collections::BTreeMap;
+
+use domain::reliability::stops::{AccountStops, Stop, StopKey, Stops};
+use domain::trading::StopCause;
+
+use crate::order::parse_stored;
+use crate::sorted_rows::ascending;
+use crate::{DecodeError, log};
+
+impl From<&Stops> for log::StopsRow {
+    fn from(stops: &Stops) -> Self {
+        let mut accounts = Vec::new();
+        for (account, AccountStops { since_ms, ongoing, ended }) in &stops.0 {
+            accounts.push(log::AccountStops {
+                account: account.to_string(),
+                since_ms: *since_ms,
+                ongoing: ongoing.iter().map(|(key, start_ms)| stop_row(key, *start_ms, 0)).collect(),
+                ended: ended.iter().map(|stop| stop_row(&stop.key, stop.start_ms, stop.end_ms)).collect(),
+            });
+        }
+        Self { accounts }
+    }
+}
+
+impl TryFrom<log::StopsRow> for Stops {
+    type Error = DecodeError;
+
+    fn try_from(row: log::StopsRow) -> Result<Self, DecodeError> {
+        let mut accounts = BTreeMap::new();
+        for log::AccountStops { account, since_ms, ongoing: ongoing_rows, ended } in row.accounts {
+            let account = parse_stored("AccountStops.account", &account)?;
+            ascending("StopsRow.accounts", accounts.keys().next_back(), &account)?;
+
+            let mut ongoing = BTreeMap::new();
+            for row in ongoing_rows {
+                let Stop { key, start_ms, .. } = stop_of(row)?;
+                ascending("AccountStops.ongoing", ongoing.keys().next_back(), &key)?;
+                ongoing.insert(key, start_ms);
+            }
+
+            let ended = ended.into_iter().map(stop_of).collect::<Result<_, _>>()?;
+            accounts.insert(account, AccountStops { since_ms, ongoing, ended });
+        }
+        Ok(Self(accounts))
+    }
+}
+
+fn stop_row(StopKey { symbol, cause }: &StopKey, start_ms: i64, end_ms: i64) -> log::Stop {
+    log::Stop { symbol: symbol.as_ref().map(ToString::to_string), cause: cause.to_string(), start_ms, end_ms }
+}
+
+fn stop_of(log::Stop { symbol, cause, start_ms, end_ms }: log::Stop) -> Result<Stop, DecodeError> {
+    let symbol = symbol.map(|symbol| parse_stored("Stop.symbol", &symbol)).transpose()?;
+    let cause = StopCause::from_name(&cause).ok_or_else(|| DecodeError::new("Stop.cause", "unknown"))?;
+    Ok(Stop { key: StopKey { symbol, cause }, start_ms, end_ms })
+}

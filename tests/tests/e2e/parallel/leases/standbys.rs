@@ -1,0 +1,101 @@
+//! A process that waits for a lease is visible, and its absence is a problem where the desk demands one.
+
+use std::process::Stdio;
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use serde_json::json;
+use tests::cluster::{Cluster, Options};
+use tests::{gateway, http, process, suite, wait};
+use tokio::process::Command;
+
+const WITHIN: Duration = Duration::from_secs(20);
+
+#[test]
+fn dead_standby_becomes_a_problem() {
+    suite::parallel("standbys", async {
+        let cluster = Cluster::start_with(Options { with_desk: true, ..Options::default() }).await?;
+        let (cli, file) = (cluster.cli(), cluster.data().join("demanding.toml"));
+        gateway::acquire(&cluster).await?;
+
+        let desk = cli.run(&["desk", "show"]).await?.stdout;
+        std::fs::write(
+            &file,
+            desk.replace("[strategies.manual]\n", "[strategies.manual]\nstandbys_min = 1\n"),
+        )?;
+        cli.json(&["desk", "apply", &file.to_string_lossy(), "--reason", "a test", "--yes"]).await?;
+        wait_for_problem(&cluster).await?;
+
+        let mut exec = Command::new(suite::binary());
+        exec.args(["lease", "exec", "manual", "--holder", "passive", "--", "true"]).stderr(Stdio::null());
+        let mut standby =
+            exec.env("TENURE_ENDPOINTS", cluster.endpoints().join(",")).kill_on_drop(true).spawn()?;
+        cluster.wait_no_problems().await?;
+        for node in 1..=3 {
+            wait::until(WITHIN, "the standby at every node", || async {
+                let lease = cluster.cli_at(node).json(&["lease", "get", "manual"]).await?;
+                ensure!(lease["standbys"] == json!([{"holder": "passive"}]), "{lease}");
+                Ok(Some(()))
+            })
+            .await?;
+        }
+        let metrics = http::get(cluster.http(1), "/metrics").await?.body;
+        ensure!(http::metric(&metrics, "tenure_strategy_standbys{strategy=\"manual\"}")? == 1);
+
+        standby.kill().await?;
+        wait_for_problem(&cluster).await
+    });
+}
+
+async fn wait_for_problem(cluster: &Cluster) -> Result<()> {
+    wait::until(WITHIN, "the problem standbys_missing", || async {
+        Ok(cluster
+            .status()
+            .await?
+            .problems
+            .iter()
+            .any(|problem| problem["code"] == "standbys_missing")
+            .then_some(()))
+    })
+    .await
+}
+
+#[test]
+fn standby_outlasts_a_lost_quorum() {
+    suite::parallel("standby_without_quorum", async {
+        let cluster = Cluster::start_with(Options { with_desk: true, ..Options::default() }).await?;
+        let (cli, pids) = (cluster.cli(), cluster.pids().await?);
+        let token = gateway::acquire(&cluster).await?.to_string();
+
+        let acquire = ["lease", "acquire", "manual", "--holder", "passive", "--ttl", "10s", "--wait", "35s"];
+        // A follower could forward a request to a frozen leader, whose outcome is then unknown.
+        let (leader, followers) = (cluster.leader().await?, cluster.followers().await?);
+        let at_leader = cluster.cli_at(leader);
+        let outage = async {
+            wait::until(WITHIN, "the standby", || async {
+                Ok(cli.json(&["lease", "get", "manual"]).await?["standbys"].get(0).map(drop))
+            })
+            .await?;
+
+            let frozen = [process::freeze(pids[&followers[0]])?, process::freeze(pids[&followers[1]])?];
+            wait::until(WITHIN, "a node that knows that it takes no orders", || async {
+                let metrics = http::get(cluster.http(leader), "/metrics").await?.body;
+                Ok((http::metric(&metrics, "tenure_account_trading{account=\"main\"}")? == 0).then_some(()))
+            })
+            .await?;
+            // The standby asks every 2 s, so it meets the outage while this waits for its own refusal.
+            at_leader
+                .run_json(&["lease", "acquire", "other", "--holder", "h", "--ttl", "1s", "--wait", "3s"])
+                .await?
+                .expect(5, "NO_QUORUM")?;
+            drop(frozen);
+
+            cluster.wait_ready().await?;
+            cli.json(&["lease", "release", "manual", "--holder", "test", "--token", &token]).await
+        };
+
+        let (lease, _) = tokio::try_join!(at_leader.json(&acquire), outage)?;
+        ensure!(lease["holder"] == "passive", "{lease}");
+        Ok(())
+    });
+}
