@@ -1,7 +1,7 @@
 //! Harness of the end-to-end tests: the real binary in processes, clients, faults, judges and figures.
 //!
 //! Read [`suite`] first: it decides when a test runs and what it may assume. The other modules by purpose:
-//! - processes: [`cluster`], [`node`], [`exchange`], [`redis_server`], [`monitoring`], [`process`] (signals), [`ports`];
+//! - processes: [`cluster`], [`desk`], [`node`], [`exchange`], [`redis_server`], [`monitoring`], [`process`] (signals), [`ports`];
 //! - clients: [`cli`], [`resp`], [`grpc`], [`http`], and [`authority`] for their certificates;
 //! - load: [`load`] with the checks of [`ledger`], [`idle_clients`] (idle clients), [`differential`] (comparison with
 //!   redis-server);
@@ -9,7 +9,7 @@
 //!   (the bots of the README, and whether one traded without the lease), [`self_checked`] (client programs that judge themselves);
 //! - orders: [`order_desk`], [`operator`], [`trader`], [`trading`] (many orders), [`gateway`] (whether log and exchange agree),
 //!   [`relay`] (when an order reaches the exchange);
-//! - faults: [`stall`] (a slow disk), [`power`] (power cuts), [`processors`] (scarce processors);
+//! - faults: [`stall`] (a slow disk), [`links`] (a bad network), [`power`] (power cuts), [`processors`] (scarce processors);
 //! - recordings of released builds: [`replay`] (sends their requests), [`recorded`] (compares the replies);
 //! - measurements: [`figures`], [`machine_stalls`] (stalls of the machine itself);
 //! - tools: [`manual`] (runs the commands of a document), [`rng`] (seeded random numbers), [`wait`].
@@ -21,6 +21,7 @@ pub mod bots;
 pub mod cli;
 pub mod cluster;
 pub mod contest;
+pub mod desk;
 pub mod differential;
 pub mod exchange;
 pub mod exclusive_bots;
@@ -30,6 +31,7 @@ pub mod grpc;
 pub mod http;
 pub mod idle_clients;
 pub mod ledger;
+pub mod links;
 pub mod load;
 pub mod machine_stalls;
 pub mod manual;

@@ -1,6 +1,6 @@
-//! Slow disk: delays the next durable write of a node's log, in the unmodified binary.
+//! Slow disk: delays durable writes of a node's log, in the unmodified binary.
 //!
-//! strace attaches to the one thread that writes the log, delays one system call and detaches. Between two stalls the node
+//! strace attaches to the one thread that writes the log, delays its system calls and detaches. Between two stalls the node
 //! runs undisturbed.
 
 use std::path::Path;
@@ -46,6 +46,20 @@ pub async fn next_durable_write(pid: u32, stall: Duration) -> Result<Duration> {
     timeout(LETS_GO_WITHIN, strace.wait()).await.context("strace does not detach")??;
     ensure!(took >= stall.mul_f64(STALLED_MIN), "the write should take {stall:?}, but took {took:?}");
     Ok(took)
+}
+
+/// Delays every durable write of the process's log until the returned process is dropped. The write in progress then goes on.
+pub async fn all_durable_writes(pid: u32, stall: Duration) -> Result<Child> {
+    let inject = format!("inject={CALL}:delay_enter={}", stall.as_micros());
+    let mut command = Command::new("strace");
+    command.args(["-p", &log_writer(pid)?, "-o", "/dev/null", "-e", &format!("trace={CALL}"), "-e", &inject]);
+    command.stdin(Stdio::null()).stdout(Stdio::null()).stderr(Stdio::piped());
+    let mut strace = command.kill_on_drop(true).spawn().context("strace cannot be started")?;
+
+    let stderr = strace.stderr.as_mut().context("standard error is not piped")?;
+    let said = BufReader::new(stderr).lines().next_line().await?.unwrap_or_default();
+    ensure!(said.ends_with("attached"), "strace says {said:?}");
+    Ok(strace)
 }
 
 /// Returns the kernel's id of the thread that writes the log.

@@ -14,7 +14,7 @@ use tokio::time::sleep;
 use wire::v1;
 
 use crate::cpu::micros;
-use crate::take_over::desk::{Desk, Size};
+use tests::desk::{Desk, Setup, Size};
 
 const SIZE: Size = Size { accounts: 1, symbols: 10, pairs: 10, round_trip_ms: 0 };
 
@@ -45,7 +45,8 @@ pub(crate) async fn run(settings: Settings) -> Result<()> {
 
 async fn compare(Settings { other, rounds, data }: Settings) -> Result<()> {
     std::fs::create_dir_all(&data)?;
-    let desks = [Desk::start(&data, SIZE).await?, Desk::start_with(&other, &data, SIZE).await?];
+    let other = Setup { program: other, ..Setup::default() };
+    let desks = [Desk::start(&data, SIZE).await?, Desk::start_with(&data, SIZE, other).await?];
     for desk in &desks {
         desk.wait_open().await?;
         let unlimited = json!({"orders_per_10_seconds": u32::MAX, "weight_per_minute": 1_000_000});

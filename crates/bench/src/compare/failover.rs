@@ -18,8 +18,8 @@ use super::results::Samples;
 use super::scenario::{Metric, Operation, ROUND_TRIP_MS};
 use super::system::{Client, Cluster};
 use super::tenure::LeaseClient;
-use crate::take_over::desk::{Desk, Size};
-use crate::take_over::orders::Kind;
+use tests::desk::orders::Kind;
+use tests::desk::{Desk, Setup, Size};
 
 const ATTEMPT_INTERVAL: Duration = Duration::from_millis(2);
 
@@ -59,7 +59,8 @@ pub(super) async fn writes(mut cluster: Cluster, fault: Fault, count: u32) -> Re
 
 /// Kills the leader of a desk `count` times, and returns the times to each next write and order.
 pub(super) async fn orders(program: &Path, data: &Path, count: u32) -> Result<Samples> {
-    let mut desk = Desk::start_with(program, data, DESK).await?;
+    let setup = Setup { program: program.into(), ..Setup::default() };
+    let mut desk = Desk::start_with(data, DESK, setup).await?;
     desk.rest(RESTING_ORDERS).await?;
     let (mut failovers, token) = (Vec::new(), desk.orders.token);
     for number in 0..count {

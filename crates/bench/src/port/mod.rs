@@ -17,8 +17,8 @@ use tokio::net::TcpListener;
 use wire::v1::{self, OrderStatus};
 
 use crate::machine::Machine;
-use crate::take_over::desk::{Desk, Size};
 use bot::{Bot, Connection};
+use tests::desk::{Desk, Size};
 
 const SIZE: Size = Size { accounts: 1, symbols: 8, pairs: 8, round_trip_ms: 0 };
 

@@ -1,12 +1,10 @@
 //! `cargo xtask bench take-over`: how soon a desk of real size trades again after a failover, and what it costs while idle.
 //!
-//! Each scenario of `scenarios` and `volume` has a `desk` of its own: three nodes and a simulated exchange in real processes. It
-//! ends with the `audit` of the log against the exchange's ledger. A failed scenario does not stop the others.
+//! Each scenario of `busy`, `scenarios` and `volume` has a desk of its own: three nodes and a simulated exchange in real processes.
+//! It ends with an audit of the log against the exchange's ledger. A failed scenario does not stop the others.
 
-mod audit;
-pub(crate) mod desk;
+mod busy;
 mod figure;
-pub(crate) mod orders;
 mod scenarios;
 mod volume;
 
@@ -21,8 +19,12 @@ use crate::page;
 use figure::Figure;
 
 /// Scenarios of one stage run at the same time. One of each pair mostly waits.
-const STAGES: [&[Scenario]; 3] =
-    [&[Scenario::Kills], &[Scenario::Outage, Scenario::Empty], &[Scenario::Idle, Scenario::Volume]];
+const STAGES: [&[Scenario]; 4] = [
+    &[Scenario::Busy],
+    &[Scenario::Kills],
+    &[Scenario::Outage, Scenario::Empty],
+    &[Scenario::Idle, Scenario::Volume],
+];
 
 /// Measure failovers of a desk of real size, and compare the figures with their goals.
 #[derive(Debug, Parser)]
@@ -30,7 +32,7 @@ const STAGES: [&[Scenario]; 3] =
 pub(crate) struct Settings {
     /// Scenarios to run. Default: all.
     scenarios: Vec<Scenario>,
-    /// Number of times that the scenario `kills` kills each leader.
+    /// Number of failures of each kind in the scenarios `busy` and `kills`.
     #[arg(long, default_value_t = 20, value_parser = value_parser!(u32).range(1..=200))]
     kills: u32,
     /// Use a tenth of the orders and trades, to test the benchmark itself.
@@ -46,6 +48,8 @@ pub(crate) struct Settings {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 enum Scenario {
+    /// Time from a failure to the next accepted order in the slowest symbol, at 50 orders a second.
+    Busy,
     /// Time from a kill to the next accepted order, with 200 and with 2,000 symbols.
     Kills,
     /// Time to open all symbols after foreign trades and expiries during an outage.
@@ -90,6 +94,7 @@ impl Scenario {
     /// Runs the scenario and prints its rows. Returns them, or `None` if it has failed.
     async fn report(self, settings: &Settings) -> Option<Vec<Figure>> {
         let figures = match self {
+            Self::Busy => busy::run(settings).await,
             Self::Kills => scenarios::kills(settings).await,
             Self::Outage => scenarios::outage(settings).await,
             Self::Empty => scenarios::empty(settings).await,

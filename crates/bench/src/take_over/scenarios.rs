@@ -9,9 +9,9 @@ use tests::wait;
 use tokio::time::sleep;
 
 use super::Settings;
-use super::desk::{Desk, Size, TIMEOUT};
 use super::figure::Figure;
-use super::orders::wall_ms;
+use tests::desk::orders::wall_ms;
+use tests::desk::{Desk, Size, TIMEOUT};
 
 const DESK: Size = Size { accounts: 3, symbols: 200, pairs: 50, round_trip_ms: 80 };
 const RESTING_ORDERS: usize = 2000;
@@ -55,7 +55,7 @@ pub(super) async fn kills(settings: &Settings) -> Result<Vec<Figure>> {
 
 /// Returns the time from each kill to the next accepted order. `offset` shifts the kills.
 async fn failovers(mut desk: Desk, count: u32, offset: Duration) -> Result<Vec<Duration>> {
-    let load = desk.orders.clone().load(desk.nodes.iter().map(|node| node.file.http_port()).collect());
+    let load = desk.orders.clone().load(desk.http_ports());
     let mut kills = Vec::new();
     let kill = async {
         sleep(DOWN_TIME).await;

@@ -11,9 +11,9 @@ use tonic_health::pb::HealthCheckRequest;
 use tonic_health::pb::health_client::HealthClient;
 
 use super::Settings;
-use super::desk::{Desk, Size};
 use super::figure::Figure;
 use crate::cpu;
+use tests::desk::{Desk, Size};
 
 /// Binance allows 200 open orders in a symbol. The list of all 20,000 has about 9 MiB.
 const DESK: Size = Size { accounts: 1, symbols: 200, pairs: 125, round_trip_ms: 80 };

@@ -13,8 +13,8 @@ use tonic::{Code, Status};
 use wire::v1::order_service_client::OrderServiceClient;
 use wire::v1::{self, OrderStatus, get_order_request::Which};
 
-use crate::take_over::desk::{Desk, TIMEOUT};
-use crate::take_over::orders::Orders;
+use tests::desk::orders::Orders;
+use tests::desk::{Desk, TIMEOUT};
 
 const BOTS: usize = 8;
 const BATCH_ORDERS: usize = 20;

@@ -22,10 +22,10 @@ use wire::v1::{self, access_service_client::AccessServiceClient};
 
 use crate::cpu;
 use crate::machine::Machine;
-use crate::take_over::desk::{Desk, Size};
 use follower::Costs;
 use load::Load;
 use report::{Disk, Stage};
+use tests::desk::{Desk, Size};
 
 /// Orders after which the key store is full.
 const FILLED_AT: u64 = (TOMBSTONES_MAX + SETTLED_ORDERS_MAX) as u64;

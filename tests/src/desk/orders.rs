@@ -5,12 +5,12 @@ use std::convert::Infallible;
 use std::rc::Rc;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use crate::http;
 use serde_json::{Value, json};
-use tests::http;
 use tokio::time::interval;
 use wire::v1;
 
-use super::desk::Size;
+use super::Size;
 
 /// Ten orders a second.
 const LOAD_INTERVAL: Duration = Duration::from_millis(100);
@@ -22,53 +22,56 @@ const FILLED_ONE_IN: usize = 7;
 const FIRST_NUMBER: usize = 3;
 
 #[derive(Clone, Copy)]
-pub(crate) enum Kind {
+pub enum Kind {
     Resting,
     Expiring,
     Filled,
+    /// A sale that is filled at once. The others buy.
+    Sold,
 }
 
 /// A source of orders. Its clones share one counter, so no key is used twice.
 #[derive(Clone)]
-pub(crate) struct Orders {
+pub struct Orders {
     size: Size,
-    pub(crate) token: u64,
+    pub token: u64,
     count: Rc<Cell<usize>>,
 }
 
 impl Orders {
-    pub(crate) fn new(size: Size, token: u64) -> Self {
+    pub fn new(size: Size, token: u64) -> Self {
         Self { size, token, count: Rc::default() }
     }
 
-    pub(crate) fn accounts(size: Size) -> Vec<String> {
+    pub fn accounts(size: Size) -> Vec<String> {
         (0..size.accounts).map(account).collect()
     }
 
     /// Returns the account and the symbol whose turn it is. The pairs are spread evenly over all symbols.
-    pub(crate) fn next_pair(&self) -> (String, String) {
+    pub fn next_pair(&self) -> (String, String) {
         let Size { accounts, symbols, pairs, .. } = self.size;
         let pair = self.count.replace(self.count.get() + 1) % pairs;
         (account(pair % accounts), format!("{}USDT", asset(pair * symbols / pairs)))
     }
 
     /// Returns the body of `POST /api/v1/orders`.
-    pub(crate) fn next(&self, kind: Kind) -> Value {
+    pub fn next(&self, kind: Kind) -> Value {
         let (account, symbol) = self.next_pair();
-        let (time_in_force, price) = match kind {
-            Kind::Resting => ("GTC", "95"),
-            Kind::Expiring => ("IOC", "95"),
-            Kind::Filled => ("IOC", "105"),
+        let (side, time_in_force, price) = match kind {
+            Kind::Resting => ("BUY", "GTC", "95"),
+            Kind::Expiring => ("BUY", "IOC", "95"),
+            Kind::Filled => ("BUY", "IOC", "105"),
+            Kind::Sold => ("SELL", "IOC", "95"),
         };
         json!({
             "key": format!("{}-{}", wall_ms(SystemTime::now()), self.count.get()), "lease": "bench", "token": self.token,
             "strategy": "bench", "algorithm": "bench", "trader": "bench", "account": account, "symbol": symbol,
-            "side": "BUY", "type": "LIMIT", "time_in_force": time_in_force, "quantity": "1", "price": price,
+            "side": side, "type": "LIMIT", "time_in_force": time_in_force, "quantity": "1", "price": price,
         })
     }
 
     /// Returns an order for gRPC that is filled at once.
-    pub(crate) fn next_filled(&self, buys: bool) -> v1::NewOrder {
+    pub fn next_filled(&self, buys: bool) -> v1::NewOrder {
         let (account, symbol) = self.next_pair();
         let [lease, strategy, algorithm, trader] = ["bench"; 4].map(str::to_owned);
         v1::NewOrder {
@@ -90,7 +93,7 @@ impl Orders {
     }
 
     /// Submits ten orders a second, without waiting for answers. An order goes to the next node if one does not answer.
-    pub(crate) async fn load(self, mut ports: Vec<u16>) -> Infallible {
+    pub async fn load(self, mut ports: Vec<u16>) -> Infallible {
         let mut ticks = interval(LOAD_INTERVAL);
         loop {
             ticks.tick().await;
@@ -110,15 +113,15 @@ impl Orders {
 }
 
 /// Returns the time at which the order with this key was first submitted.
-pub(crate) fn submitted_ms(key: &str) -> Option<u64> {
+pub fn submitted_ms(key: &str) -> Option<u64> {
     key.split_once('-')?.0.parse().ok()
 }
 
-pub(crate) fn wall_ms(time: SystemTime) -> u64 {
+pub fn wall_ms(time: SystemTime) -> u64 {
     time.duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as u64
 }
 
-pub(crate) fn asset(index: usize) -> String {
+pub fn asset(index: usize) -> String {
     format!("A{:04}", FIRST_NUMBER + index)
 }
 

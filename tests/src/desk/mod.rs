@@ -3,25 +3,29 @@
 //! All nodes have one address, so a new leader inherits the request weight that the old one has used. The processes end when the
 //! desk is dropped; their directory is removed only by [`Desk::finish`].
 
+pub mod audit;
+pub mod orders;
+
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, SystemTime};
 
+use crate::cli::Cli;
+use crate::exchange::Exchange;
+use crate::node::{Node, NodeFile};
+use crate::ports::Ports;
+use crate::{grpc, http, suite, trading, wait};
 use anyhow::{Context, Result, ensure};
 use futures_util::future::try_join_all;
 use serde_json::{Value, json};
-use tests::cli::Cli;
-use tests::exchange::Exchange;
-use tests::node::{Node, NodeFile};
-use tests::ports::Ports;
-use tests::{grpc, http, suite, trading, wait};
 use tokio::time::sleep;
 
-use super::audit::Audit;
-use super::orders::{Kind, Orders, asset};
+use self::audit::Audit;
+use self::orders::{Kind, Orders, asset};
+use crate::links::Links;
 
 /// Timeout of every wait: twice the longest goal.
-pub(crate) const TIMEOUT: Duration = Duration::from_secs(120);
+pub const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Pause between two checks that start a process or place an order.
 const POLL_PAUSE: Duration = Duration::from_millis(100);
@@ -38,17 +42,33 @@ const BATCH_TIMEOUT: Duration = Duration::from_secs(3);
 const ORDERS_PER_10_SECONDS: u32 = 100;
 
 #[derive(Clone, Copy)]
-pub(crate) struct Size {
-    pub(crate) accounts: usize,
-    pub(crate) symbols: usize,
+pub struct Size {
+    pub accounts: usize,
+    pub symbols: usize,
     /// Pairs of account and symbol that get orders.
-    pub(crate) pairs: usize,
-    pub(crate) round_trip_ms: u32,
+    pub pairs: usize,
+    pub round_trip_ms: u32,
 }
 
-pub(crate) struct Desk {
-    pub(crate) nodes: Vec<Node>,
-    pub(crate) orders: Orders,
+pub struct Setup {
+    /// Program of the nodes.
+    pub program: PathBuf,
+    /// Limit of the position in each symbol.
+    pub position_max: u32,
+    /// Whether the connections of the nodes pass [`Links`], which can fail.
+    pub has_links: bool,
+}
+
+impl Default for Setup {
+    fn default() -> Self {
+        Self { program: suite::binary(), position_max: 1_000_000, has_links: false }
+    }
+}
+
+pub struct Desk {
+    pub nodes: Vec<Node>,
+    links: Option<Links>,
+    pub orders: Orders,
     size: Size,
     exchange: Exchange,
     directory: PathBuf,
@@ -57,33 +77,54 @@ pub(crate) struct Desk {
 
 impl Desk {
     /// Starts the processes and applies the desk file. The accounts may not be open yet.
-    pub(crate) async fn start(data: &Path, size: Size) -> Result<Self> {
-        Self::start_with(&suite::binary(), data, size).await
+    pub async fn start(data: &Path, size: Size) -> Result<Self> {
+        Self::start_with(data, size, Setup::default()).await
     }
 
-    /// Does the same with nodes of another program.
-    pub(crate) async fn start_with(program: &Path, data: &Path, size: Size) -> Result<Self> {
-        let directory = tempfile::Builder::new().prefix("take-over-").tempdir_in(data)?.keep();
+    pub async fn start_with(data: &Path, size: Size, setup: Setup) -> Result<Self> {
+        let directory = tempfile::Builder::new().prefix("desk-").tempdir_in(data)?.keep();
         // The desk leaves out the two symbols and the two accounts that every simulated exchange has.
         let exchange = Exchange::start_sized(size.symbols + 2, size.accounts + 2, size.round_trip_ms).await?;
         let (ports, accounts) = (Ports::claim()?, Orders::accounts(size));
-        let start = |id: u16| {
-            let file = NodeFile::new(id.into(), directory.join(id.to_string()), ports.base + 100 * id + 1);
-            with_keys(NodeFile { binary: program.into(), ..file }, &exchange, &accounts).start()
+
+        let files = [1, 2, 3].map(|id: u16| NodeFile {
+            binary: setup.program.clone(),
+            ..NodeFile::new(id.into(), directory.join(id.to_string()), ports.base + 100 * id + 1)
+        });
+        let links = match setup.has_links {
+            true => Some(Links::start(&directory, &files, &exchange.address()).await?),
+            false => None,
         };
-        let nodes = try_join_all((1..=3).map(start)).await?;
+        let start = |mut file: NodeFile| {
+            let exchange = links.as_ref().map_or_else(|| exchange.address(), |links| links.attach(&mut file));
+            with_keys(file, &exchange, &accounts).start()
+        };
+        let nodes = try_join_all(files.map(start)).await?;
+
         let cli = cli(&nodes);
         cli.json(&["init"]).await?;
         let file = directory.join("desk.toml");
-        std::fs::write(&file, desk_file(&accounts, size.symbols)?)?;
+        std::fs::write(&file, desk_file(&accounts, size.symbols, setup.position_max)?)?;
         cli.json(&["desk", "apply", &file.to_string_lossy(), "--reason", "benchmark", "--yes"]).await?;
         let lease = grpc::acquire("bench", "bench", 7_200_000);
         let token = grpc::token(grpc::leases(nodes[0].file.first_port)?.acquire(lease).await?.get_ref())?;
-        Ok(Self { nodes, orders: Orders::new(size, token), size, exchange, directory, _ports: ports })
+        Ok(Self { nodes, links, orders: Orders::new(size, token), size, exchange, directory, _ports: ports })
+    }
+
+    pub fn links(&self) -> &Links {
+        self.links.as_ref().expect("the desk was started with links")
+    }
+
+    pub fn cli(&self) -> Cli {
+        cli(&self.nodes)
+    }
+
+    pub fn http_ports(&self) -> Vec<u16> {
+        self.nodes.iter().map(|node| node.file.http_port()).collect()
     }
 
     /// Places `count` more resting orders, with the exchange close by and without its order limit.
-    pub(crate) async fn rest(&self, count: usize) -> Result<()> {
+    pub async fn rest(&self, count: usize) -> Result<()> {
         self.wait_open().await?;
         self.control("/settings", json!({"round_trip_ms": 0, "orders_per_10_seconds": u32::MAX})).await?;
         let (port, begun) = (self.nodes[self.leader().await?].file.http_port(), Instant::now());
@@ -118,7 +159,7 @@ impl Desk {
     }
 
     /// Submits orders until one reaches the exchange.
-    pub(crate) async fn wait_trading(&self) -> Result<()> {
+    pub async fn wait_trading(&self) -> Result<()> {
         let before = self.orders_arrived().await?;
         wait::until(TIMEOUT, "an order at the exchange", || async {
             let order = self.orders.next(Kind::Expiring);
@@ -131,7 +172,7 @@ impl Desk {
     }
 
     /// Waits until every symbol of every account takes orders.
-    pub(crate) async fn wait_open(&self) -> Result<()> {
+    pub async fn wait_open(&self) -> Result<()> {
         wait::until(TIMEOUT, "all symbols to open", || async {
             sleep(POLL_PAUSE).await;
             let status = cli(&self.nodes).json(&["reconcile", "status"]).await?;
@@ -145,7 +186,7 @@ impl Desk {
     }
 
     /// Waits for an active leader among the running nodes, and returns its index.
-    pub(crate) async fn leader(&self) -> Result<usize> {
+    pub async fn leader(&self) -> Result<usize> {
         wait::until(TIMEOUT, "an active leader", || async {
             let active = cli(&self.nodes).status().await?.active;
             Ok(self.nodes.iter().position(|node| Some(node.file.id) == active))
@@ -154,25 +195,39 @@ impl Desk {
     }
 
     /// Kills the leader. Returns its configuration and the time of the kill.
-    pub(crate) async fn kill_leader(&mut self) -> Result<(NodeFile, SystemTime)> {
+    pub async fn kill_leader(&mut self) -> Result<(NodeFile, SystemTime)> {
         let leader = self.leader().await?;
         let killed = SystemTime::now();
         Ok((self.nodes.remove(leader).kill().await?, killed))
     }
 
+    /// Freezes all nodes for a fixed time, as a pause of their host does.
+    pub async fn pause_all(&self, length: Duration) -> Result<()> {
+        let _frozen = self.nodes.iter().map(Node::freeze).collect::<Result<Vec<_>>>()?;
+        sleep(length).await;
+        Ok(())
+    }
+
     /// Sends a request to the exchange's control API.
-    pub(crate) async fn control(&self, path: &str, body: Value) -> Result<()> {
+    pub async fn control(&self, path: &str, body: Value) -> Result<()> {
         let answer = http::post(self.exchange.control_port(), path, &body).await?;
         ensure!(answer.code == 200, "{path} {body}: {}", answer.body);
         Ok(())
     }
 
+    /// Ends the faults that were armed at the exchange.
+    pub async fn disarm(&self) -> Result<()> {
+        let answer = http::request(self.exchange.control_port(), "DELETE", "/faults").await?;
+        ensure!(answer.code == 200, "the faults stay armed: {}", answer.body);
+        Ok(())
+    }
+
     /// Returns the request weight that the nodes have used so far.
-    pub(crate) async fn weight(&self) -> Result<u64> {
+    pub async fn weight(&self) -> Result<u64> {
         self.usage().await?["weight"].as_u64().context("the exchange reports no weight")
     }
 
-    pub(crate) async fn orders_arrived(&self) -> Result<usize> {
+    pub async fn orders_arrived(&self) -> Result<usize> {
         Ok(self.usage().await?["requests"]["POST /api/v3/order"].as_u64().unwrap_or(0).try_into()?)
     }
 
@@ -181,7 +236,7 @@ impl Desk {
     }
 
     /// Waits until the log equals the exchange's ledger, and returns both.
-    pub(crate) async fn audit(&self) -> Result<Audit> {
+    pub async fn audit(&self) -> Result<Audit> {
         wait::until(TIMEOUT, "the log to equal the ledger", || async {
             sleep(AUDIT_PAUSE).await;
             let ledger =
@@ -193,7 +248,7 @@ impl Desk {
     }
 
     /// Audits the desk, stops it and removes its data.
-    pub(crate) async fn finish(self) -> Result<Audit> {
+    pub async fn finish(self) -> Result<Audit> {
         let audit = self.audit().await?;
         self.wait_open().await?;
         self.discard().await?;
@@ -201,7 +256,7 @@ impl Desk {
     }
 
     /// Stops the desk and removes its data.
-    pub(crate) async fn discard(self) -> Result<()> {
+    pub async fn discard(self) -> Result<()> {
         try_join_all(self.nodes.into_iter().map(Node::kill)).await?;
         Ok(std::fs::remove_dir_all(self.directory)?)
     }
@@ -211,8 +266,8 @@ fn cli(nodes: &[Node]) -> Cli {
     Cli::new(&nodes.iter().map(|node| node.file.api()).collect::<Vec<_>>())
 }
 
-fn with_keys(mut file: NodeFile, exchange: &Exchange, accounts: &[String]) -> NodeFile {
-    file.settings += &format!("[venues.sim]\nurl = 'http://{}'\n", exchange.address());
+fn with_keys(mut file: NodeFile, exchange: &str, accounts: &[String]) -> NodeFile {
+    file.settings += &format!("[venues.sim]\nurl = 'http://{exchange}'\n");
     for account in accounts {
         let (key, secret) = (format!("{account}HmacKey"), format!("{account}HmacSecret"));
         file.settings +=
@@ -222,16 +277,18 @@ fn with_keys(mut file: NodeFile, exchange: &Exchange, accounts: &[String]) -> No
     file
 }
 
-fn desk_file(accounts: &[String], symbols: usize) -> Result<String> {
+fn desk_file(accounts: &[String], symbols: usize, position_max: u32) -> Result<String> {
     const RULES: &str = "quote = 'USDT'\ntick = '0.01'\nstep = '0.001'\nquantity_min = '0.001'\nquantity_max = '9000'\n\
         notional_min = '5'\norder_types = ['LIMIT']\nreference_price = '100'";
-    const LIMITS: &str = "price_collar_bps = 1000, open_orders_max = 100000, position_max = '1000000', daily_notional_max = '1000000000'";
+    const LIMITS: &str =
+        "price_collar_bps = 1000, open_orders_max = 100000, daily_notional_max = '1000000000'";
     let mut text = "day_offset_minutes = 0\n[venues.sim]\nkind = 'binance-spot'\n".to_owned();
     for base in (0..symbols).map(asset) {
         writeln!(text, "[venues.sim.symbols.{base}USDT]\nbase = '{base}'\n{RULES}")?;
     }
     for account in accounts {
-        writeln!(text, "[accounts.{account}]\nvenue = 'sim'\nmode = 'gateway'\nlimits = {{ {LIMITS} }}")?;
+        writeln!(text, "[accounts.{account}]\nvenue = 'sim'\nmode = 'gateway'")?;
+        writeln!(text, "limits = {{ {LIMITS}, position_max = '{position_max}' }}")?;
     }
     writeln!(text, "[strategies.bench]\naccounts = {accounts:?}\nlease = 'bench'")?;
     Ok(text)

@@ -1,0 +1,179 @@
+//! The scenario of a busy desk: orders are in flight at every failure, and the exchange's queries lag behind its engine.
+//!
+//! The bot buys until its position limit refuses an order, and then sells once, so it presses against that limit all the time. An order
+//! with an unknown outcome that a new leader left out of the limit would show in the ledger.
+
+use std::convert::Infallible;
+use std::time::{Duration, SystemTime};
+
+use anyhow::{Result, ensure};
+use futures_util::StreamExt;
+use futures_util::stream::FuturesUnordered;
+use serde_json::{Value, json};
+use tests::desk::orders::{Kind, Orders};
+use tests::desk::{Desk, Setup, Size};
+use tests::figures::median_and_worst;
+use tests::http;
+use tests::links::Flow;
+use tokio::time::{interval, sleep};
+
+use super::Settings;
+use super::figure::Figure;
+
+const DESK: Size = Size { accounts: 1, symbols: 5, pairs: 5, round_trip_ms: 80 };
+const QUERY_LAG_MS: u32 = 2000;
+
+/// Ten orders a second in each symbol.
+const ORDER_INTERVAL: Duration = Duration::from_millis(20);
+
+/// The bot reaches it within two seconds.
+const POSITION_MAX: u32 = 20;
+
+/// Duration of a failure, and the time from its end to the next one.
+const FAILURE_TIME: Duration = Duration::from_secs(3);
+const RECOVERY_TIME: Duration = Duration::from_secs(3);
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Failure {
+    Killed,
+    Frozen,
+    CutOff,
+    Drained,
+}
+
+struct Measured {
+    /// For each failure, the time until the slowest symbol traded again.
+    times: Vec<Duration>,
+    /// Orders within the limits that did not reach the exchange.
+    refused: usize,
+}
+
+pub(super) async fn run(settings: &Settings) -> Result<Vec<Figure>> {
+    let goals = [
+        (Failure::Killed, "killed", 0.7, 2.0),
+        (Failure::Frozen, "frozen", 1.0, 2.5),
+        (Failure::CutOff, "cut off", 1.0, 2.5),
+    ];
+
+    let (mut figures, count) = (Vec::new(), settings.kills);
+    for (failure, name, median_goal, worst_goal) in goals {
+        let (median, worst) = median_and_worst(&measure(settings, failure).await?.times);
+        let what = format!("busy desk, leader {name}: until the slowest symbol trades");
+        figures.push(Figure::seconds(format!("{what}, median of {count}"), median, median_goal));
+        figures.push(Figure::seconds(format!("{what}, worst"), worst, worst_goal));
+    }
+
+    let refused = measure(settings, Failure::Drained).await?.refused as f64;
+    figures.push(Figure::new(
+        format!("busy desk, leader drained {count} times: refused"),
+        refused,
+        0.0,
+        "orders",
+    ));
+    Ok(figures)
+}
+
+async fn measure(settings: &Settings, failure: Failure) -> Result<Measured> {
+    let setup =
+        Setup { position_max: POSITION_MAX, has_links: failure == Failure::CutOff, ..Setup::default() };
+    let mut desk = Desk::start_with(&settings.data, DESK, setup).await?;
+    desk.wait_open().await?;
+    let exchange = json!({"orders_per_10_seconds": u32::MAX, "memory_lag_ms": QUERY_LAG_MS, "database_lag_ms": QUERY_LAG_MS});
+    desk.control("/settings", exchange).await?;
+
+    let (mut failures, mut refusals) = (Vec::new(), Vec::new());
+    let load = trade(desk.orders.clone(), desk.http_ports(), &mut refusals);
+    let fail = async {
+        sleep(RECOVERY_TIME).await;
+        for _ in 0..settings.kills {
+            failures.push(failure.inflict(&mut desk).await?);
+            sleep(RECOVERY_TIME).await;
+        }
+        anyhow::Ok(())
+    };
+    tokio::select! {
+        never = load => match never {},
+        done = fail => done?,
+    }
+
+    let audit = desk.finish().await?;
+    let (position, limit) = (audit.greatest_position, f64::from(POSITION_MAX));
+    ensure!(position <= limit, "a position of {position} exceeds the limit of {limit}");
+    ensure!(position > limit - 1.0, "inconclusive: the greatest position, {position}, is not at the limit");
+    if let Some(refusal) = refusals.first().filter(|_| failure == Failure::Drained) {
+        eprintln!("the first refusal during a drain: {refusal}");
+    }
+
+    let times = failures.into_iter().map(|at| audit.next_accepted_in_slowest_symbol(at));
+    Ok(Measured { times: times.collect::<Result<_>>()?, refused: refusals.len() + audit.unplaced })
+}
+
+impl Failure {
+    /// Lets the leader fail for [`FAILURE_TIME`]. Returns when that began.
+    async fn inflict(self, desk: &mut Desk) -> Result<SystemTime> {
+        let leader = desk.leader().await?;
+        let (id, began) = (desk.nodes[leader].file.id, SystemTime::now());
+
+        match self {
+            Self::Killed => {
+                let file = desk.nodes.remove(leader).kill().await?;
+                sleep(FAILURE_TIME).await;
+                desk.nodes.push(file.start().await?);
+            }
+            Self::Frozen => {
+                let _frozen = desk.nodes[leader].freeze()?;
+                sleep(FAILURE_TIME).await;
+            }
+            Self::CutOff => {
+                desk.links().set_around(id, Flow::Held, Flow::Held);
+                sleep(FAILURE_TIME).await;
+                desk.links().heal()?;
+            }
+            Self::Drained => {
+                desk.cli().json(&["drain", &id.to_string(), "--yes"]).await?;
+                sleep(FAILURE_TIME).await;
+                desk.cli().json(&["drain", &id.to_string(), "--undo", "--yes"]).await?;
+            }
+        }
+        Ok(began)
+    }
+}
+
+/// Submits orders through all nodes in turn, without waiting for answers. Collects the refusals that are not those of the limit.
+async fn trade(orders: Orders, mut ports: Vec<u16>, refusals: &mut Vec<String>) -> Infallible {
+    let (mut ticks, mut in_flight) = (interval(ORDER_INTERVAL), FuturesUnordered::new());
+    loop {
+        tokio::select! {
+            _ = ticks.tick() => {
+                ports.rotate_left(1);
+                in_flight.push(buy_or_sell(orders.next(Kind::Filled), ports.clone()));
+            }
+            Some(result) = in_flight.next() => refusals.extend(result.err()),
+        }
+    }
+}
+
+async fn buy_or_sell(mut order: Value, ports: Vec<u16>) -> Result<(), String> {
+    match submit(&order, &ports).await {
+        Err(refusal) if refusal.contains("position_max") => {
+            order["key"] = json!(format!("{}-sale", order["key"].as_str().unwrap_or_default()));
+            (order["side"], order["price"]) = (json!("SELL"), json!("95"));
+            submit(&order, &ports).await
+        }
+        result => result,
+    }
+}
+
+/// As our clients do, it tries the next node if one is down or unavailable. The error is the last refusal.
+async fn submit(order: &Value, ports: &[u16]) -> Result<(), String> {
+    let mut refusal = String::new();
+    for port in ports {
+        match http::post(*port, "/api/v1/orders", order).await {
+            Ok(answer) if answer.code == 200 => return Ok(()),
+            Ok(answer) if answer.code != 503 => return Err(answer.body),
+            Ok(answer) => refusal = answer.body,
+            Err(error) => refusal = error.to_string(),
+        }
+    }
+    Err(refusal)
+}
