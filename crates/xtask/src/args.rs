@@ -119,6 +119,18 @@ pub(crate) enum Task {
         #[arg(long, default_value_t = 1)]
         seed: u64,
     },
+    /// Inject faults while a bot trades: a problem must name each stop, and the report must have its length (an hour)
+    Faults {
+        /// Number of faults
+        #[arg(default_value_t = 100)]
+        count: u64,
+        /// Seed of the faults
+        #[arg(long, default_value_t = 1)]
+        seed: u64,
+        /// Duration of the trading without faults that follows. It must have no problem and no change of leader
+        #[arg(long, default_value_t = 30, value_parser = value_parser!(u64).range(0..=MINUTES_MAX))]
+        quiet_minutes: u64,
+    },
     /// Run Prometheus and Alertmanager beside real nodes: each fault must deliver its alert, and normal trading none (25 minutes)
     Alerts {
         /// Duration of the normal trading

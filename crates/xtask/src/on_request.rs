@@ -1,6 +1,6 @@
 //! Long tests that run only on request, because they take long, need root or write into the repository: `cargo xtask
-//! soak …`, `differential`, `power`, `orders`, `gateway`, `mistakes`, `alerts`, `upgrade`, `installed`, `clients`, `fixture N`
-//! and `replies VERSION`. Each but `installed` runs one of the end-to-end tests, and passes its parameters as
+//! soak …`, `differential`, `power`, `orders`, `gateway`, `mistakes`, `faults`, `alerts`, `upgrade`, `installed`, `clients`,
+//! `fixture N` and `replies VERSION`. Each but `installed` runs end-to-end tests, and passes its parameters as
 //! environment variables.
 
 use std::path::{Path, PathBuf};
@@ -33,7 +33,7 @@ pub(crate) fn soak(minutes: u64, seed: Option<u64>) -> Result<bool> {
 
 /// Runs full load while the leader's disk stalls again and again.
 pub(crate) fn soak_stalls(minutes: u64) -> Result<bool> {
-    check_strace()?;
+    tools::strace()?;
     let environment = vec![("TENURE_STALLS_MINUTES", minutes.to_string().into())];
     run("stalls::leases_survive_disk_stalls", environment)
 }
@@ -69,6 +69,20 @@ pub(crate) fn mistakes(count: u64, seed: u64) -> Result<bool> {
         ("TENURE_MISTAKES_SEED", seed.to_string().into()),
     ];
     run_test(&Profile::Ci.program()?, "parallel::cluster::mistakes::green_checks_mean_survival", environment)
+}
+
+/// Injects faults of disks, links and the exchange while a bot trades, and then none. The first test is one of every run, with more
+/// faults.
+pub(crate) fn faults(count: u64, seed: u64, quiet_minutes: u64) -> Result<bool> {
+    let environment = vec![
+        (tools::STRACE, tools::strace()?.into()),
+        ("TENURE_FAULTS", count.to_string().into()),
+        ("TENURE_FAULTS_SEED", seed.to_string().into()),
+        ("TENURE_QUIET_MINUTES", quiet_minutes.to_string().into()),
+    ];
+    let program = Profile::Ci.program()?;
+    Ok(run_test(&program, "parallel::cluster::faults::stops_are_named_and_recorded", environment.clone())?
+        && run_on(&program, "quiet::desk_without_faults_stays_green", environment)?)
 }
 
 /// Makes faults that must each deliver an alert, and then trades normally, which must deliver none.
@@ -173,21 +187,6 @@ pub(crate) fn check_disks() -> Result<()> {
         if quietly(Command::new(program).arg(version)).is_err() {
             bail!("{program} is missing; install it (Debian: apt-get install e2fsprogs mount python3)");
         }
-    }
-    Ok(())
-}
-
-/// Checks that strace, which stalls the disk, is installed and may attach to a process.
-fn check_strace() -> Result<()> {
-    if quietly(Command::new("strace").arg("--version")).is_err() {
-        bail!("strace is missing; install it (Debian: apt-get install strace)");
-    }
-    let scope = Path::new("/proc/sys/kernel/yama/ptrace_scope");
-    let scope = std::fs::read_to_string(scope).unwrap_or_default();
-    if !matches!(scope.trim(), "" | "0") && !tools::is_root() {
-        bail!(
-            "strace is not allowed to attach to processes; run this as root, or `sysctl kernel.yama.ptrace_scope=0`"
-        );
     }
     Ok(())
 }

@@ -27,6 +27,7 @@ const RUBY: &str = "TENURE_RUBY";
 const HIREDIS: &str = "TENURE_HIREDIS";
 const PROMETHEUS: &str = "TENURE_PROMETHEUS";
 const ALERTMANAGER: &str = "TENURE_ALERTMANAGER";
+pub(crate) const STRACE: &str = "TENURE_STRACE";
 const ETCD: &str = "TENURE_ETCD";
 const ETCD_CURRENT: &str = "TENURE_ETCD_CURRENT";
 
@@ -50,6 +51,7 @@ pub(crate) fn install() -> Result<Environment> {
         (HIREDIS, libraries::hiredis(&tools)),
         (PROMETHEUS, prometheus(&tools)),
         (ALERTMANAGER, alertmanager(&tools)),
+        (STRACE, strace()),
     ];
     let mut environment = unpacked_libraries(&tools)?;
     for (variable, path) in installed {
@@ -92,6 +94,16 @@ fn chromium() -> Result<PathBuf> {
     let installed =
         || libraries::debian("/usr/bin/chromium", &["--version"], &["chromium", "fonts-dejavu-core"]);
     std::env::var_os(CHROMIUM).map_or_else(installed, |path| Ok(path.into()))
+}
+
+/// Returns strace, which stalls disks, if it may attach to a process.
+pub(crate) fn strace() -> Result<PathBuf> {
+    let scope = std::fs::read_to_string("/proc/sys/kernel/yama/ptrace_scope").unwrap_or_default();
+    ensure!(
+        matches!(scope.trim(), "" | "0") || is_root(),
+        "strace is not allowed to attach to processes; run this as root, or `sysctl kernel.yama.ptrace_scope=0`"
+    );
+    libraries::debian("strace", &["--version"], &["strace"])
 }
 
 pub(crate) fn shellcheck(tools: &Path) -> Result<PathBuf> {

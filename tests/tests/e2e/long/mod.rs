@@ -1,5 +1,5 @@
 //! Tests that run only for `cargo xtask clients`, `differential`, `soak`, `power`, `orders`, `gateway`, `upgrade`,
-//! `alerts`, `fixture`, `replies` or `bench goals`.
+//! `alerts`, `faults`, `fixture`, `replies` or `bench goals`.
 
 mod alerts;
 mod clients;
@@ -13,6 +13,7 @@ mod gateway;
 mod holders;
 mod orders;
 mod power;
+mod quiet;
 mod replies;
 mod soak;
 mod stalls;

@@ -4,6 +4,7 @@ mod backup;
 mod checks;
 mod diagnosis;
 mod drills;
+pub(crate) mod faults;
 mod leadership;
 mod members;
 mod mistakes;
