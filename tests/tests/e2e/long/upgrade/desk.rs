@@ -8,6 +8,9 @@ use tests::gateway::{self, ACCOUNT, Verdict};
 use tests::http::{self, Response};
 use tests::node::NodeFile;
 use tests::trader::Trader;
+use tests::wait;
+
+use super::SETTLED_WITHIN;
 
 pub(super) const VENUE: &str = "spot";
 
@@ -62,6 +65,30 @@ impl Desk {
 
     pub(super) async fn post(&self, path: &str, body: &Value) -> Result<Value> {
         accepted(&http::post(self.port, &format!("/api/v1/{path}"), body).await?)
+    }
+
+    /// Runs the commands that the remaining problems name, until there are none. Each round has left a position in a removed symbol,
+    /// and has deposited 1 USDT right after an outage, when the event of it can be missed.
+    pub(super) async fn settle_problems(&self, rounds: usize) -> Result<()> {
+        wait::until(SETTLED_WITHIN, "a status without problems", || async {
+            let status = self.trader.run("status").await?;
+            let Some(problem) = status["problems"].get(0) else { return Ok(Some(())) };
+
+            let is_deposit = |finding: &Value| {
+                let amount = |field: &str| finding[field].as_str()?.parse::<f64>().ok();
+                let Some((actual, expected)) = amount("actual").zip(amount("expected")) else { return false };
+                (1..=rounds).any(|count| (actual - expected - count as f64).abs() < 1e-6)
+            };
+            let is_expected = problem["code"] == "position_stranded"
+                || problem["code"] == "balance_differs" && is_deposit(&status["findings"][0]);
+            ensure!(is_expected, "{problem}");
+
+            let (_, command) =
+                problem["next"].as_str().and_then(|next| next.split_once("tenure ")).context("a command")?;
+            self.trader.run(&format!("{command} --yes")).await?;
+            Ok(None)
+        })
+        .await
     }
 
     /// Fails unless the log equals the ledger of the exchange, and no order was sent twice.

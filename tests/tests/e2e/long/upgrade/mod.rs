@@ -146,7 +146,7 @@ fn nodes_upgrade_one_by_one_under_load() {
         let finished = group.cli.json(&["upgrade", "finish", "--reason", "all is well", "--yes"]).await?;
         ensure!(finished == json!({ "level": wire::FORMAT_VERSION }), "{finished}");
         group.meet_changes(1).await?;
-        group.desk.trader.wait_for("status", |status| status["problems"] == json!([])).await?;
+        group.desk.settle_problems(group.rounds).await?;
         group.run_released_commands().await?;
         let gateway = group.desk.judge().await?;
 

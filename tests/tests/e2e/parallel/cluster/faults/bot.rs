@@ -63,7 +63,8 @@ impl Bot {
         times_ms.sort_unstable();
 
         let gaps = times_ms.windows(2).map(|pair| Duration::from_millis(pair[1] - pair[0]));
-        gaps.filter(|gap| *gap > time_min).collect()
+        // The bot does not try between two orders, so that time is no stop.
+        gaps.map(|gap| gap.saturating_sub(ORDER_INTERVAL)).filter(|gap| *gap > time_min).collect()
     }
 
     async fn order(&self, node: usize, kind: Kind) -> Result<()> {
