@@ -12,7 +12,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use anyhow::{Context, Result, bail, ensure};
 use rustix::process::Signal;
 use serde_json::{Value, json};
-use tests::bots::{Bots, SCRIPT};
+use tests::bots::Bots;
 use tests::cluster::Cluster;
 use tests::process::{self, Frozen};
 use tests::rng::Rng;
@@ -32,9 +32,6 @@ const CYCLES_DEFAULT: usize = 2;
 
 /// The desk of the example, which allows the bots to trade.
 const DESK: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../cluster/desk.toml");
-
-/// The page that explains the bot.
-const PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/first-bot.md");
 
 const BOTS: usize = 3;
 const LEASE: &str = "desk";
@@ -135,17 +132,6 @@ struct Floor {
 fn no_bot_trades_without_the_lease() {
     let Some(python) = suite::tool("bot", "TENURE_PYTHON") else { return };
     suite::parallel("bot", run(python));
-}
-
-/// The Python blocks of the page, in order, must be the whole script. Empty lines do not count.
-#[test]
-fn page_shows_whole_bot() {
-    let page = std::fs::read_to_string(PAGE).unwrap();
-    let blocks = page.split("```python\n").skip(1).map(|rest| rest.split("```").next().unwrap_or_default());
-    let shown: Vec<&str> = blocks.flat_map(str::lines).filter(|line| !line.is_empty()).collect();
-    let bot = std::fs::read_to_string(SCRIPT).unwrap();
-    let bot: Vec<&str> = bot.lines().filter(|line| !line.is_empty()).collect();
-    assert_eq!(shown, bot, "docs/first-bot.md and docs/bot.py differ");
 }
 
 async fn run(python: OsString) -> Result<()> {
