@@ -156,7 +156,7 @@ async fn update_health(replica: Replica, health: tonic_health::server::HealthRep
         <BackupServiceServer<Backups> as NamedService>::NAME,
         <VenueServiceServer<Venues> as NamedService>::NAME,
     ];
-    let mut standing = replica.watch_standing();
+    let mut role_watch = replica.watch_role();
     let mut told = None;
     loop {
         let status = replica.status();
@@ -170,6 +170,6 @@ async fn update_health(replica: Replica, health: tonic_health::server::HealthRep
             }
         }
         // No event arrives when other nodes stop answering, so check at intervals as well.
-        let _ = timeout(HEALTH_INTERVAL, standing.changed()).await;
+        let _ = timeout(HEALTH_INTERVAL, role_watch.changed()).await;
     }
 }

@@ -104,11 +104,11 @@ impl VenueService for Venues {
         self.guard().account(account.as_str())?;
         let events =
             self.leader()?.balance_events(&account)?.map(|event| Ok(v1::WatchBalancesResponse { event }));
-        let (replica, mut standing) = (self.replica.clone(), self.replica.watch_standing());
+        let (replica, mut role_watch) = (self.replica.clone(), self.replica.watch_role());
         // A node that stops waits for its open calls.
         let draining = async move {
             while !replica.is_draining() {
-                standing.changed().await;
+                role_watch.changed().await;
             }
         };
         let is_allowed = move |gate: &Gate, caller: &Caller| gate.sight(caller).has_account(&account);

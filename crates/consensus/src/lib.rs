@@ -60,6 +60,6 @@ pub use standbys::Standbys;
 pub use status::{Role, Status};
 pub use storage::backup_point::BackupPoint;
 pub use types::{Contact, Member};
-pub use watch::{StandingWatch, Watch};
+pub use watch::{RoleWatch, Watch};
 pub use write::authorized::{Authorized, ExchangeTime, Unanswered};
 pub use write::trading_stop::TradingStop;

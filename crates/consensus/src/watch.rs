@@ -8,33 +8,33 @@ use tokio::sync::watch;
 
 use crate::shared::{Applied, Leadership, Shared, Withdrawal};
 
-/// Wakes the caller when the state or the standing of this node changes.
+/// Wakes the caller when the state or the role of this node changes.
 pub struct Watch {
     applied: watch::Receiver<Applied>,
-    standing: StandingWatch,
+    role: RoleWatch,
 }
 
 impl Watch {
     pub(crate) fn new(shared: &Shared) -> Self {
-        Self { applied: shared.applied.subscribe(), standing: StandingWatch::new(shared) }
+        Self { applied: shared.applied.subscribe(), role: RoleWatch::new(shared) }
     }
 
-    /// Waits until an entry was applied, or the standing of this node changed, since the last call.
+    /// Waits until an entry was applied, or the role of this node changed, since the last call.
     pub async fn changed(&mut self) {
         tokio::select! {
             _ = self.applied.changed() => {}
-            () = self.standing.changed() => {}
+            () = self.role.changed() => {}
         }
     }
 }
 
 /// Wakes the caller when the leader changes, and when this node begins or stops serving.
-pub struct StandingWatch {
+pub struct RoleWatch {
     leadership: watch::Receiver<Leadership>,
     withdrawal: watch::Receiver<Withdrawal>,
 }
 
-impl StandingWatch {
+impl RoleWatch {
     pub(crate) fn new(Shared { leadership, withdrawal, .. }: &Shared) -> Self {
         Self { leadership: leadership.subscribe(), withdrawal: withdrawal.subscribe() }
     }

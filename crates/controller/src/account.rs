@@ -10,14 +10,14 @@ use std::time::Duration;
 
 use domain::AccountId;
 use domain::orders::id::OrderId;
-use domain::trading::{Closure, ClosureCause};
+use domain::trading::{BlockCause, TradingBlock};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
 use venue::{Exchange, Signal};
 
 use crate::limits::{LATE_ORDERS_MAX, LATE_ORDERS_PAUSE, ROUND_PAUSE};
-use crate::site::SharedExchange;
+use crate::shared_exchange::SharedExchange;
 
 pub(crate) struct AccountHandle {
     pub(crate) account: AccountId,
@@ -39,9 +39,9 @@ pub(crate) struct AccountHandle {
 /// Present faults of an account, as the leader sees them.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Faults {
-    pub(crate) key: Option<Closure>,
+    pub(crate) key: Option<TradingBlock>,
     /// A pause that is not in the log yet.
-    pause: Option<Closure>,
+    pause: Option<TradingBlock>,
     /// Number of consecutive orders that the exchange has rejected for their timestamps.
     late_orders: u32,
     /// Error of the last subscription to events.
@@ -120,16 +120,16 @@ impl AccountHandle {
     pub(crate) fn observe(&self, signal: Signal, cause: &str) {
         match signal {
             Signal::Unauthorized => {
-                _ = self.faults.lock().key.get_or_insert(Closure::new(ClosureCause::Key, cause))
+                _ = self.faults.lock().key.get_or_insert(TradingBlock::new(BlockCause::Key, cause))
             }
-            Signal::OrderCount(pause) => self.pause(ClosureCause::OrderCount, pause),
+            Signal::OrderCount(pause) => self.pause(BlockCause::OrderCount, pause),
             _ => return,
         }
         self.wake();
     }
 
     /// Counts the answer to an order, and pauses the account if one order after the other comes too late. A single one is normal after
-    /// a pause of this process. Without the closure nothing would show that the account cannot trade.
+    /// a pause of this process. Without the block nothing would show that the account cannot trade.
     pub(crate) fn count_late_order(&self, signal: Signal) {
         let late_orders = {
             let mut faults = self.faults.lock();
@@ -142,21 +142,21 @@ impl AccountHandle {
         };
 
         if late_orders >= LATE_ORDERS_MAX {
-            self.pause(ClosureCause::TooLate, LATE_ORDERS_PAUSE);
+            self.pause(BlockCause::TooLate, LATE_ORDERS_PAUSE);
             self.wake();
         }
     }
 
-    fn pause(&self, cause: ClosureCause, pause: Duration) {
+    fn pause(&self, cause: BlockCause, pause: Duration) {
         let until_ms =
             self.exchange.now_ms().map(|now_ms| now_ms.saturating_add_unsigned(pause.as_millis() as u64));
         let detail = format!("paused for {} s", pause.as_millis().div_ceil(1_000));
-        self.faults.lock().pause = Some(Closure::new(cause, &detail).until(until_ms));
+        self.faults.lock().pause = Some(TradingBlock::new(cause, &detail).until(until_ms));
     }
 
-    /// Returns the fault that closes the account, given its `logged` closure. Once the log has a pause, only the log keeps it,
+    /// Returns the fault that closes the account, given its `logged` block. Once the log has a pause, only the log keeps it,
     /// so that an operator can end it there.
-    pub(crate) fn closure_after(&self, logged: Option<&Closure>) -> Option<Closure> {
+    pub(crate) fn block_after(&self, logged: Option<&TradingBlock>) -> Option<TradingBlock> {
         if !self.exchange.has_key() {
             return Some(missing_key());
         }
@@ -168,6 +168,6 @@ impl AccountHandle {
     }
 }
 
-pub(crate) fn missing_key() -> Closure {
-    Closure::new(ClosureCause::Key, "its file names no key that can be read")
+pub(crate) fn missing_key() -> TradingBlock {
+    TradingBlock::new(BlockCause::Key, "its file names no key that can be read")
 }

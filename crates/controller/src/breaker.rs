@@ -26,7 +26,7 @@ use crate::account::AccountHandle;
 use crate::cancel_probe::CancelProbe;
 use crate::controller::Controller;
 use crate::limits::{PROPOSE_PAUSE, ROUND_PAUSE};
-use crate::site::SharedExchange;
+use crate::shared_exchange::SharedExchange;
 
 pub(crate) struct CircuitBreaker {
     replica: Replica,
@@ -65,7 +65,7 @@ impl Controller {
     pub(crate) fn record_health(&self, desk: &AccountHandle, call: Call, signal: Signal) {
         let site = &desk.site;
         let feature_level = self.0.replica.local().level();
-        let closes_alone = feature_level >= level::CLOSURES;
+        let closes_alone = feature_level >= level::BLOCKS;
         let cause = site.breaker.seen.lock().cause.clone();
         desk.observe(signal, &cause);
         if call == Call::Order && feature_level >= level::TRADING_STOPS {
@@ -117,7 +117,7 @@ impl venue::Breaker for CircuitBreaker {
         };
         match signal {
             Signal::Banned(time) => pause(Phase::Banned, time),
-            // The firewall may be this node's own. `way.rs` then reports the node, and the others go on.
+            // The firewall may be this node's own. `reachability.rs` then reports the node, and the others go on.
             Signal::Blocked(_) if purpose == Purpose::Probe || !self.leads() => {}
             Signal::Throttled(time) | Signal::Blocked(time) => pause(Phase::Throttled, time),
             Signal::Failing | Signal::Unauthorized => cause.clone_into(&mut self.seen.lock().cause),

@@ -1,4 +1,4 @@
-//! Rate limit for this node's queries to one exchange. `site.rs` asks it before each query. A query for which there is no room
+//! Rate limit for this node's queries to one exchange. `shared_exchange.rs` asks it before each query. A query for which there is no room
 //! is not sent, and a later round tries again.
 //!
 //! Exchanges count the requests of an address, whatever account they are about, and block an address that asks too much. Orders

@@ -13,7 +13,7 @@ use std::time::Duration;
 use domain::orders::command::{Authority, Cancel, OrderAction};
 use domain::orders::id::OrderId;
 use domain::orders::order::{Order, Sender};
-use domain::trading::ClosureCause;
+use domain::trading::BlockCause;
 use domain::{Action, State, Symbol};
 use tokio::time::Instant;
 use venue::Purpose;
@@ -138,13 +138,13 @@ impl Controller {
             return BTreeMap::new();
         }
         let state = self.0.replica.local();
-        let closures = state.trading().reconciled.closures.get(&handle.account);
+        let blocks = state.trading().reconciled.blocks.get(&handle.account);
         let attempts = |order: &Order| {
             let last = order.cancels.last().and_then(|serial| order.venue.cancels.get(serial));
             let is_refused = order.cancels.len() > 1 && last.is_some_and(|it| it.refused.is_some());
-            match (is_refused, closures.and_then(|it| it.symbols.get(order.symbol())).map(|it| it.cause)) {
+            match (is_refused, blocks.and_then(|it| it.symbols.get(order.symbol())).map(|it| it.cause)) {
                 (false, _) => Attempts::Unconfirmed,
-                (true, Some(ClosureCause::Halted)) => Attempts::RefusedInHalt,
+                (true, Some(BlockCause::Halted)) => Attempts::RefusedInHalt,
                 (true, _) => Attempts::Refused,
             }
         };

@@ -24,7 +24,7 @@ use crate::account::{AccountHandle, missing_key};
 use crate::in_flight::InFlight;
 use crate::limits::{ANSWER_TIMEOUT, ROUND_PAUSE};
 use crate::rules::Rules;
-use crate::site::SharedExchange;
+use crate::shared_exchange::SharedExchange;
 
 /// An account for which this node has an API key.
 #[derive(Clone)]
@@ -182,23 +182,15 @@ impl Controller {
         loop {
             let closing = {
                 let state = self.0.replica.local();
-                let (trading, closure) = (state.trading(), Some(missing_key()));
+                let (trading, block) = (state.trading(), Some(missing_key()));
                 let unserved = trading.configuration.accounts().filter(|it| {
-                    state.level() >= level::CLOSURES
+                    state.level() >= level::BLOCKS
                         && it.mode == AccountMode::Gateway
                         && self.0.accounts.get(&it.id).is_none_or(|handle| handle.site.venue != it.venue)
-                        && trading
-                            .reconciled
-                            .closures
-                            .get(&it.id)
-                            .is_none_or(|logged| logged.account != closure)
+                        && trading.reconciled.blocks.get(&it.id).is_none_or(|logged| logged.account != block)
                 });
-                let close = |account| TradingAction::SetClosure {
-                    account,
-                    symbol: None,
-                    closure: closure.clone(),
-                    term,
-                };
+                let close =
+                    |account| TradingAction::SetBlock { account, symbol: None, block: block.clone(), term };
                 unserved.map(|it| close(it.id.clone())).collect()
             };
             self.propose_trading(closing).await;
@@ -208,20 +200,20 @@ impl Controller {
 
     /// Waits until this node leads, and returns the term.
     pub(crate) async fn wait_for_leadership(&self) -> u64 {
-        let mut standing = self.0.replica.watch_standing();
+        let mut role = self.0.replica.watch_role();
         loop {
             if let Some(stamp) = self.0.replica.stamp() {
                 return stamp.term;
             }
-            standing.changed().await;
+            role.changed().await;
         }
     }
 
     /// Waits until this node no longer leads in `term`.
     pub(crate) async fn wait_until_deposed(&self, term: u64) {
-        let mut standing = self.0.replica.watch_standing();
+        let mut role = self.0.replica.watch_role();
         while self.leads_in(term) {
-            standing.changed().await;
+            role.changed().await;
         }
     }
 

@@ -30,11 +30,11 @@ impl Controller {
             let state = self.0.replica.local();
             (
                 state.trading().reconciled.is_in(&desk.account, term),
-                state.trading().account_closure(&desk.account),
+                state.trading().account_block(&desk.account),
             )
         };
-        if let Some(closure) = logged.or_else(|| desk.closure_after(None)) {
-            return refuse(closure.to_string());
+        if let Some(block) = logged.or_else(|| desk.block_after(None)) {
+            return refuse(block.to_string());
         }
         if !is_reconciled || !desk.is_taken_over(term) {
             return refuse("the account is not reconciled".into());

@@ -11,12 +11,12 @@
 //!
 //! | modules, in reading order | subject |
 //! |---|---|
-//! | [`controller`], [`account`], [`site`] | standby and take-over; one account; one exchange with its clock |
+//! | [`controller`], [`account`], [`shared_exchange`] | standby and take-over; one account; one exchange with its clock |
 //! | [`sending`], [`gate`], [`in_flight`] | orders and cancels, and the last check before the first byte |
 //! | [`cancels`], [`cancel_probe`] | cancels that are repeated, and those in a pause |
 //! | [`mass_cancel`], [`cancel_queue`] | cancels for a kill switch, and after the loss of a lease; their order |
 //! | [`reconciler`], [`recorder`], [`budget`] | one account in one term; reports to the log; the rate limit of queries |
-//! | [`breaker`], [`way`], [`keys`] | the circuit breaker; whether this node reaches the exchange, and could trade |
+//! | [`breaker`], [`reachability`], [`keys`] | the circuit breaker; whether this node reaches the exchange, and could trade |
 //! | [`prices`], [`rules`], [`rule_differences`], [`notes`] | market prices; rules of symbols, and where the desk differs; observations for `tenure status` |
 //! | [`relay`] | reads and balance events for the exchange ports of bots |
 //! | [`limits`] | every limit, with its reason |
@@ -36,17 +36,17 @@ mod lost_leases;
 mod mass_cancel;
 mod notes;
 mod prices;
+mod reachability;
 mod reconciler;
 mod recorder;
 mod relay;
 mod rule_differences;
 mod rules;
 mod sending;
-mod site;
-mod way;
+mod shared_exchange;
 
 pub use controller::{Account, Accounts, Controller, Observer, Step};
 pub use keys::{Keys, NewKey};
 pub use notes::{Note, NoteKind};
+pub use reachability::ReachabilityStatus;
 pub use relay::RelayError;
-pub use way::WayStatus;

@@ -147,16 +147,16 @@ impl Controller {
 
     fn account_warnings(&self, handle: &AccountHandle) -> Vec<Note> {
         let (account, faults) = (&handle.account, handle.faults.lock().clone());
-        let is_logged = self.0.replica.local().level() >= level::CLOSURES;
+        let is_logged = self.0.replica.local().level() >= level::BLOCKS;
         let events = faults
             .events
             .map(|error| format!("account {account} gets no events, and is polled instead: {error}"));
         let comparison = faults
             .comparison
             .map(|error| format!("account {account} cannot be compared with its exchange: {error}"));
-        let closure =
-            handle.closure_after(None).filter(|_| !is_logged && self.sends_for(account, &handle.site.venue));
-        let not_sent = closure.map(|it| format!("orders of account {account} are not sent: {it}"));
+        let block =
+            handle.block_after(None).filter(|_| !is_logged && self.sends_for(account, &handle.site.venue));
+        let not_sent = block.map(|it| format!("orders of account {account} are not sent: {it}"));
         let warnings = [
             (NoteKind::NoEvents, events),
             (NoteKind::NoComparison, comparison),

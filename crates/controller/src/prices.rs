@@ -18,7 +18,7 @@ use crate::breaker::Purpose;
 use crate::budget::Priority;
 use crate::controller::Controller;
 use crate::limits::{PRICE_INTERVAL, ROUND_PAUSE};
-use crate::site::SharedExchange;
+use crate::shared_exchange::SharedExchange;
 
 impl Controller {
     /// Keeps the recorded prices of an exchange near the market, for the life of the node.

@@ -32,7 +32,7 @@ use domain::orders::order::Order;
 use domain::orders::report::Report;
 use domain::trading::breaker::venue_failures::Call;
 use domain::trading::command::TradingAction;
-use domain::trading::{Closure, Configuration, LedgerEntry};
+use domain::trading::{Configuration, LedgerEntry, TradingBlock};
 use domain::{FeatureLevel, Serial, State};
 use parking_lot::{Mutex, RwLockReadGuard};
 use tokio::time::{Instant, sleep, timeout};
@@ -65,7 +65,7 @@ struct Progress {
     /// End of the first comparison. Nothing else is read or recorded before, because it also confirms whose the key is.
     compared_at: Option<Instant>,
     /// Reason why the first comparison has failed so far.
-    obstacle: Option<Closure>,
+    obstacle: Option<TradingBlock>,
     symbols: Symbols,
     /// Orders that rest in the log, and that the last list of open orders did not have.
     unlisted: BTreeSet<OrderId>,

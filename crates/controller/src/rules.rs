@@ -13,7 +13,7 @@ use venue::{Purpose, ReadKind, SymbolRules};
 use crate::budget::Priority;
 use crate::controller::Controller;
 use crate::limits::{RULES_DELAY, RULES_INTERVAL, RULES_INTERVAL_IN_DOUBT};
-use crate::site::SharedExchange;
+use crate::shared_exchange::SharedExchange;
 
 /// The rules for each symbol of the desk; `None` if the exchange does not list it.
 pub(crate) type Rules = BTreeMap<Symbol, Option<SymbolRules>>;

@@ -4,14 +4,14 @@
 //! over gRPC and HTTP. The command line collects them from its endpoints, so it also works with nodes of older versions.
 //!
 //! In reading order: `survey` (the answers), `view` (the nodes and the quorum), `problem` (the codes), and the problems of the
-//! `cluster`, of `trading`, of [`security`] and of `latent` faults. [`verdict`] says whether an account can trade, and
+//! `cluster`, of `trading`, of [`security`] and of `self_checks` faults. [`verdict`] says whether an account can trade, and
 //! [`limits`] has the thresholds.
 
 mod cluster;
-mod latent;
 pub mod limits;
 mod problem;
 pub mod security;
+mod self_checks;
 mod survey;
 mod trading;
 pub mod verdict;
@@ -33,7 +33,7 @@ pub fn diagnose(mut survey: Survey, now_ms: i64) -> v1::Diagnosis {
         }
     };
     let strangers = strangers.iter().map(|answer| cluster::stranger(answer, &view)).collect();
-    let problems = [problems, security::problems(&view), latent::problems(&view), strangers].concat();
+    let problems = [problems, security::problems(&view), self_checks::problems(&view), strangers].concat();
 
     let mut diagnosis = v1::Diagnosis { problems, ..view };
     verdict::add_cluster_obstacle(&mut diagnosis);

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use domain::trading::ClosureCause;
+use domain::trading::BlockCause;
 use wire::switch::{Mode, breaker_word, scope_of};
 use wire::v1::{self, BreakerState, Problem};
 
@@ -64,7 +64,7 @@ impl<'a> Causes<'a> {
 
     fn refused_key(&self, account: &str) -> Option<Code> {
         let closure = self.view.accounts.iter().find(|it| it.account == account)?.closure.as_ref()?;
-        (closure.code == ClosureCause::Key.as_str()).then_some(Code::AccountClosed)
+        (closure.code == BlockCause::Key.as_str()).then_some(Code::AccountClosed)
     }
 
     fn of_account(&self, account: &str) -> Option<Code> {
@@ -86,12 +86,9 @@ fn full_store(view: &v1::Diagnosis) -> Option<Problem> {
 
 fn account(state: &v1::GatewayAccount, causes: &Causes<'_>) -> Vec<Problem> {
     let v1::GatewayAccount { account, unresolved, closure, closed_symbols, reconciled: _ } = state;
-    let cause_of = |closure_code: &str| {
-        let waits_for_exchange =
-            [ClosureCause::TakeOver, ClosureCause::Unread, ClosureCause::UnresolvedOrder];
-        causes
-            .of_exchange(account)
-            .filter(|_| waits_for_exchange.iter().any(|it| it.as_str() == closure_code))
+    let cause_of = |block_code: &str| {
+        let waits_for_exchange = [BlockCause::TakeOver, BlockCause::Unread, BlockCause::UnresolvedOrder];
+        causes.of_exchange(account).filter(|_| waits_for_exchange.iter().any(|it| it.as_str() == block_code))
     };
 
     let mut problems = Vec::new();

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use domain::State;
 use domain::trading::account::Account;
 use domain::trading::strategy::Strategy;
-use domain::trading::{Closure, ClosureCause, LimitKey, Obstacle, Owner, Phase, Subject};
+use domain::trading::{BlockCause, LimitKey, Obstacle, Owner, Phase, Subject, TradingBlock};
 use wire::v1::{self, TradingState};
 
 use crate::limits::OBSTACLES_MAX;
@@ -129,19 +129,19 @@ impl<'a> AccountDesk<'a> {
 
     /// Returns one obstacle for all symbols that are closed for the same cause: there can be thousands.
     fn closed_symbols(&self) -> Vec<v1::Obstacle> {
-        let Some(closures) = self.state.trading().reconciled.closures.get(&self.account.id) else {
+        let Some(blocks) = self.state.trading().reconciled.blocks.get(&self.account.id) else {
             return Vec::new();
         };
 
-        let of_cause = |cause: ClosureCause| {
-            let mut closed = closures.symbols.iter().filter(|(_, closure)| closure.cause == cause).peekable();
-            let first: &Closure = closed.peek()?.1;
+        let of_cause = |cause: BlockCause| {
+            let mut closed = blocks.symbols.iter().filter(|(_, closure)| closure.cause == cause).peekable();
+            let first: &TradingBlock = closed.peek()?.1;
             let symbols: Vec<String> = closed.map(|(symbol, _)| symbol.to_string()).collect();
 
             let what = format!("no orders in {}: {first}", named_symbols(symbols.iter()));
             Some(v1::Obstacle { symbols, ..stop(Code::SymbolsClosed, what, cause.remedy()) })
         };
-        ClosureCause::ALL.into_iter().filter_map(of_cause).collect()
+        BlockCause::ALL.into_iter().filter_map(of_cause).collect()
     }
 
     /// Returns whether a switch of this subject covers a part of the account's orders, and not all of them.
@@ -218,12 +218,14 @@ impl<'a> AccountDesk<'a> {
                 };
                 (Code::BreakerOpen, breaker(venue, phase.as_str(), &note.reason), next)
             }
-            Obstacle::Closure(_) if !self.account.is_followed() => (
+            Obstacle::TradingBlock(_) if !self.account.is_followed() => (
                 Code::AccountClosed,
                 "it needs reconciliation, and the leader does not watch it".into(),
                 "set watch = true or reconciliation = false in the desk file",
             ),
-            Obstacle::Closure(closure) => (Code::AccountClosed, closure.to_string(), closure.cause.remedy()),
+            Obstacle::TradingBlock(closure) => {
+                (Code::AccountClosed, closure.to_string(), closure.cause.remedy())
+            }
             Obstacle::Difference(_, closure) => {
                 (Code::BalanceDiffers, closure.to_string(), closure.cause.remedy())
             }

@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 
 use domain::FeatureLevel;
-use domain::trading::ClosureCause;
+use domain::trading::BlockCause;
 use wire::v1;
 
-use crate::latent;
+use crate::self_checks;
 use crate::survey::{Survey, cluster_id, sender};
 
 /// Returns the diagnosis without its problems.
@@ -16,7 +16,7 @@ pub(crate) fn of(survey: &Survey, now_ms: i64) -> v1::Diagnosis {
     let voters = || nodes.iter().filter(|node| is_voter(node));
     // A node that has just failed still counts as up for some seconds.
     let alive: Vec<_> = voters().filter(|node| node.version.is_some() && node.up != Some(false)).collect();
-    let connected = alive.len() - latent::unconnected(&alive).len();
+    let connected = alive.len() - self_checks::unconnected(&alive).len();
     let failure_tolerance = connected.saturating_sub(voters().count() / 2 + 1);
     let newest = survey.newest().cloned().unwrap_or_default();
     v1::Diagnosis {
@@ -28,7 +28,7 @@ pub(crate) fn of(survey: &Survey, now_ms: i64) -> v1::Diagnosis {
         failure_tolerance: u32::try_from(failure_tolerance).unwrap_or(u32::MAX),
         problems: Vec::new(),
         nodes,
-        accounts: newest.accounts.into_iter().map(with_closure).collect(),
+        accounts: newest.accounts.into_iter().map(with_block).collect(),
         findings: newest.findings,
         breakers: newest.breakers,
         kill_switches: newest.kill_switches,
@@ -98,7 +98,7 @@ fn node(survey: &Survey, member: v1::Member) -> v1::DiagnosedNode {
         ways: answer.ways.clone(),
         certificates: answer.certificates.clone(),
         optional_tls: answer.optional_tls.clone(),
-        latent_faults: latent::confirmed(survey, answer),
+        latent_faults: self_checks::confirmed(survey, answer),
     }
 }
 
@@ -108,11 +108,11 @@ fn known_level(level: u32) -> u32 {
 }
 
 /// Gives a cause to an account that takes no orders, although the log has no obstacle.
-fn with_closure(account: v1::GatewayAccount) -> v1::GatewayAccount {
+fn with_block(account: v1::GatewayAccount) -> v1::GatewayAccount {
     let take_over = || v1::Closure {
-        code: ClosureCause::TakeOver.to_string(),
+        code: BlockCause::TakeOver.to_string(),
         cause: "it is not reconciled with its exchange".into(),
-        next: ClosureCause::TakeOver.remedy().into(),
+        next: BlockCause::TakeOver.remedy().into(),
     };
     let closure = (!account.reconciled).then(|| account.closure.unwrap_or_else(take_over));
     v1::GatewayAccount { closure, ..account }

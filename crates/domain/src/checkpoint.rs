@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::digest::Feed;
+use crate::digest::Hasher;
 use crate::{Members, NodeId};
 
 /// Latest checkpoint and the digests reported for it. A digest is that of the state just before the checkpoint was applied.
@@ -68,10 +68,10 @@ impl Checkpoint {
         }
     }
 
-    pub(crate) fn feed(&self, feed: &mut Feed) {
-        feed.u64(self.index).u64(self.reports.len() as u64);
+    pub(crate) fn feed(&self, hasher: &mut Hasher) {
+        hasher.u64(self.index).u64(self.reports.len() as u64);
         for (node, digest) in &self.reports {
-            feed.u64(node.0).u128(*digest);
+            hasher.u64(node.0).u128(*digest);
         }
     }
 }

@@ -10,7 +10,7 @@
 use std::fmt;
 use std::str::FromStr;
 
-use crate::digest::Feed;
+use crate::digest::Hasher;
 use crate::limits::{DECIMAL_DIGITS_MAX, DECIMAL_SCALE_MAX};
 
 /// Exact decimal number. Parsed numbers have at most [`DECIMAL_DIGITS_MAX`] digits; sums and products have up to 28.
@@ -171,15 +171,15 @@ impl Decimal {
         Self(self.0.normalize())
     }
 
-    pub(crate) fn feed_option(number: Option<Self>, feed: &mut Feed) {
-        feed.u64(number.is_some().into());
-        number.unwrap_or_default().feed(feed);
+    pub(crate) fn feed_option(number: Option<Self>, hasher: &mut Hasher) {
+        hasher.u64(number.is_some().into());
+        number.unwrap_or_default().feed(hasher);
     }
 
-    pub(crate) fn feed(self, feed: &mut Feed) {
+    pub(crate) fn feed(self, hasher: &mut Hasher) {
         // Equal numbers must give equal bytes, and zero has no sign.
         let number = self.shortest().0;
-        feed.u128(number.mantissa().cast_unsigned()).u64(number.scale().into());
+        hasher.u128(number.mantissa().cast_unsigned()).u64(number.scale().into());
     }
 }
 
@@ -236,9 +236,9 @@ mod tests {
     }
 
     fn fed(number: Decimal) -> u128 {
-        let mut feed = Feed::new("decimal");
-        number.feed(&mut feed);
-        feed.finish()
+        let mut hasher = Hasher::new("decimal");
+        number.feed(&mut hasher);
+        hasher.finish()
     }
 
     #[test]

@@ -15,7 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use planted::Bug;
 
 use crate::change_tracker::ChangeTracker;
-use crate::digest::{Feed, Sum};
+use crate::digest::{Hasher, Sum};
 use crate::limits::{
     CLIENT_OUTCOME_MS, ELEMENT_BYTES, INNER_ANSWER_BYTES, OUTCOME_BYTES, OUTCOMES_BYTES_MAX, OUTCOMES_MAX,
     OUTCOMES_RESERVED,
@@ -122,15 +122,15 @@ impl DeduplicationTable {
 }
 
 fn row(id: RequestId, remembered: &StoredOutcome) -> u128 {
-    let mut feed = Feed::new("outcome");
+    let mut hasher = Hasher::new("outcome");
     match id {
-        RequestId::Client(id) => feed.u64(0).u128(u128::from_be_bytes(id)),
-        RequestId::Node { incarnation, sequence } => feed.u64(1).u64(incarnation).u64(sequence),
+        RequestId::Client(id) => hasher.u64(0).u128(u128::from_be_bytes(id)),
+        RequestId::Node { incarnation, sequence } => hasher.u64(1).u64(incarnation).u64(sequence),
     };
     let StoredOutcome { made, answer, until } = remembered;
-    feed.u64(made.serial.0).u64(made.index).u64(made.term).u64(until.as_ns());
-    answer.feed(&mut feed);
-    feed.finish()
+    hasher.u64(made.serial.0).u64(made.index).u64(made.term).u64(until.as_ns());
+    answer.feed(&mut hasher);
+    hasher.finish()
 }
 
 impl Answer {
@@ -150,28 +150,28 @@ impl Answer {
         }
     }
 
-    fn feed(&self, feed: &mut Feed) {
+    fn feed(&self, hasher: &mut Hasher) {
         match self {
-            Self::Done => feed.u64(0),
-            Self::Refused(refusal) => feed.u64(1).u64(*refusal as u64),
+            Self::Done => hasher.u64(0),
+            Self::Refused(refusal) => hasher.u64(1).u64(*refusal as u64),
             Self::Set { written, previous } => {
-                feed.u64(2).u64(u64::from(*written));
+                hasher.u64(2).u64(u64::from(*written));
                 match previous {
-                    None => feed.u64(0),
-                    Some(None) => feed.u64(1),
-                    Some(Some(value)) => feed.u64(2).bytes(value),
+                    None => hasher.u64(0),
+                    Some(None) => hasher.u64(1),
+                    Some(Some(value)) => hasher.u64(2).bytes(value),
                 }
             }
-            Self::Count(count) => feed.u64(3).u64(*count),
-            Self::Changed(changed) => feed.u64(4).u64(u64::from(*changed)),
-            Self::Value(None) => feed.u64(5),
-            Self::Value(Some(value)) => feed.u64(6).bytes(value),
-            Self::Integer(integer) => feed.u64(7).i64(*integer),
+            Self::Count(count) => hasher.u64(3).u64(*count),
+            Self::Changed(changed) => hasher.u64(4).u64(u64::from(*changed)),
+            Self::Value(None) => hasher.u64(5),
+            Self::Value(Some(value)) => hasher.u64(6).bytes(value),
+            Self::Integer(integer) => hasher.u64(7).i64(*integer),
             Self::Lease { granted, lease } => {
-                feed.u64(8).u64(u64::from(*granted));
+                hasher.u64(8).u64(u64::from(*granted));
                 match lease {
-                    None => feed.u64(0),
-                    Some(lease) => feed
+                    None => hasher.u64(0),
+                    Some(lease) => hasher
                         .u64(1)
                         .bytes(&lease.holder)
                         .u64(lease.token.as_u64())
@@ -179,34 +179,34 @@ impl Answer {
                         .option(lease.remaining_ms),
                 }
             }
-            Self::Node(node) => feed.u64(9).u64(node.0),
+            Self::Node(node) => hasher.u64(9).u64(node.0),
             Self::All(answers) => {
-                feed.u64(10).u64(answers.len() as u64);
-                answers.iter().for_each(|answer| answer.feed(feed));
-                feed
+                hasher.u64(10).u64(answers.len() as u64);
+                answers.iter().for_each(|answer| answer.feed(hasher));
+                hasher
             }
-            Self::Conflict => feed.u64(11),
+            Self::Conflict => hasher.u64(11),
             Self::Order(answer) => {
-                answer.feed(feed.u64(17));
-                feed
+                answer.feed(hasher.u64(17));
+                hasher
             }
             Self::Trading(answer) => {
-                answer.feed(feed.u64(18));
-                feed
+                answer.feed(hasher.u64(18));
+                hasher
             }
             Self::Access(answer) => {
-                answer.feed(feed.u64(19));
-                feed
+                answer.feed(hasher.u64(19));
+                hasher
             }
-            Self::Values(None) => feed.u64(12),
-            Self::Values(Some(values)) => {
-                values.iter().fold(feed.u64(13).u64(values.len() as u64), |feed, value| feed.bytes(value))
-            }
-            Self::Score(None) => feed.u64(14),
-            Self::Score(Some(score)) => feed.u64(15).u64(score.get().to_bits()),
+            Self::Values(None) => hasher.u64(12),
+            Self::Values(Some(values)) => values
+                .iter()
+                .fold(hasher.u64(13).u64(values.len() as u64), |hasher, value| hasher.bytes(value)),
+            Self::Score(None) => hasher.u64(14),
+            Self::Score(Some(score)) => hasher.u64(15).u64(score.get().to_bits()),
             Self::Scored(members) => {
-                members.iter().fold(feed.u64(16).u64(members.len() as u64), |feed, (score, member)| {
-                    feed.u64(score.get().to_bits()).bytes(member)
+                members.iter().fold(hasher.u64(16).u64(members.len() as u64), |hasher, (score, member)| {
+                    hasher.u64(score.get().to_bits()).bytes(member)
                 })
             }
         };

@@ -27,19 +27,19 @@ impl fmt::Display for Digest {
 
 /// Input of a hash. Every part of variable length is preceded by its length, so that no two different states feed the same
 /// bytes.
-pub(crate) struct Feed {
+pub(crate) struct Hasher {
     gathered: [u8; GATHERED_BYTES_MAX],
     gathered_bytes: usize,
     /// Hash of the bytes before the buffered ones, if the buffer was ever full.
     hash: Option<Xxh3>,
 }
 
-impl Feed {
+impl Hasher {
     /// Begins a hash. `domain` separates the hashes of different kinds of row.
     pub(crate) fn new(domain: &str) -> Self {
-        let mut feed = Self { gathered: [0; GATHERED_BYTES_MAX], gathered_bytes: 0, hash: None };
-        feed.bytes(domain.as_bytes());
-        feed
+        let mut hasher = Self { gathered: [0; GATHERED_BYTES_MAX], gathered_bytes: 0, hash: None };
+        hasher.bytes(domain.as_bytes());
+        hasher
     }
 
     pub(crate) fn u64(&mut self, value: u64) -> &mut Self {
@@ -119,19 +119,19 @@ mod tests {
     fn buffering_does_not_change_the_hash() {
         for length in [0, 1, 8, GATHERED_BYTES_MAX - 24, GATHERED_BYTES_MAX, GATHERED_BYTES_MAX + 1, 5000] {
             let row = vec![7; length];
-            let (mut feed, mut hash) = (Feed::new("row"), Xxh3::new());
+            let (mut hasher, mut hash) = (Hasher::new("row"), Xxh3::new());
             hash.update(&3_u64.to_le_bytes());
             hash.update(b"row");
             for number in 0..3_u64 {
-                feed.u64(number).bytes(&row);
+                hasher.u64(number).bytes(&row);
                 hash.update(&number.to_le_bytes());
                 hash.update(&(length as u64).to_le_bytes());
                 hash.update(&row);
             }
-            assert_eq!(feed.finish(), hash.digest128(), "{length} bytes");
-            feed.u64(9);
+            assert_eq!(hasher.finish(), hash.digest128(), "{length} bytes");
+            hasher.u64(9);
             hash.update(&9_u64.to_le_bytes());
-            assert_eq!(feed.finish(), hash.digest128(), "{length} bytes and one more number");
+            assert_eq!(hasher.finish(), hash.digest128(), "{length} bytes and one more number");
         }
     }
 }

@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use crate::Audit;
 use crate::change_tracker::ChangeTracker;
-use crate::digest::{Feed, Sum};
+use crate::digest::{Hasher, Sum};
 use crate::limits::{
     HISTORY_BYTES_PER_FILE, HISTORY_BYTES_PER_FILE_BEFORE, HISTORY_FILES_LISTED_MAX,
     HISTORY_RECORDS_PER_FILE, HISTORY_TAIL_RECORD_BYTES_MAX,
@@ -52,9 +52,9 @@ pub struct SealedHistory {
 /// another node is verified with it.
 pub fn chain<'a>(previous: u128, records: impl IntoIterator<Item = &'a HistoryRecord>) -> u128 {
     records.into_iter().fold(previous, |chain, record| {
-        let mut feed = Feed::new(record.event.kind());
-        record.feed(&mut feed);
-        feed.u128(chain).finish()
+        let mut hasher = Hasher::new(record.event.kind());
+        record.feed(&mut hasher);
+        hasher.u128(chain).finish()
     })
 }
 
@@ -137,16 +137,16 @@ impl History {
         self.sealed.last().map_or(0, |last| last.number)
     }
 
-    pub(crate) fn feed(&self, feed: &mut Feed, level: FeatureLevel) {
-        feed.u128(self.chain).u64(self.sealed.len() as u64).u64(self.tail.len() as u64);
+    pub(crate) fn feed(&self, hasher: &mut Hasher, level: FeatureLevel) {
+        hasher.u128(self.chain).u64(self.sealed.len() as u64).u64(self.tail.len() as u64);
         for sealed in &self.sealed {
-            feed.u64(sealed.number).u64(sealed.first.0).u64(sealed.last.0);
-            feed.u64(sealed.records).u128(sealed.chain);
+            hasher.u64(sealed.number).u64(sealed.first.0).u64(sealed.last.0);
+            hasher.u64(sealed.records).u128(sealed.chain);
         }
         if level >= level::BOUNDED_HISTORY && !self.tail.is_empty() {
-            feed.u128(self.tail_sum.get());
+            hasher.u128(self.tail_sum.get());
         } else {
-            self.tail.iter().for_each(|record| record.feed(feed));
+            self.tail.iter().for_each(|record| record.feed(hasher));
         }
     }
 }
@@ -161,16 +161,16 @@ impl HistoryRecord {
         }
     }
 
-    fn feed(&self, feed: &mut Feed) {
-        feed.u64(self.serial.0).u64(self.term).u64(self.time.as_ns());
+    fn feed(&self, hasher: &mut Hasher) {
+        hasher.u64(self.serial.0).u64(self.term).u64(self.time.as_ns());
         match &self.event {
             HistoryEvent::Audit(Audit { wall_ms, actor, action, subject, reason }) => {
-                feed.i64(*wall_ms);
+                hasher.i64(*wall_ms);
                 for text in [actor, action, subject, reason] {
-                    feed.bytes(text.as_bytes());
+                    hasher.bytes(text.as_bytes());
                 }
             }
-            HistoryEvent::Order(order) => _ = feed.u128(order.digest().0),
+            HistoryEvent::Order(order) => _ = hasher.u128(order.digest().0),
         }
     }
 }

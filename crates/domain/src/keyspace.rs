@@ -37,7 +37,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use planted::Bug;
 
 use crate::change_tracker::ChangeTracker;
-use crate::digest::{Feed, Sum};
+use crate::digest::{Hasher, Sum};
 use crate::events::{Events, KeyEvent};
 use crate::keyspace::scan::ScanOrder;
 use crate::keyspace::value::Kind;
@@ -428,10 +428,10 @@ fn resolve_expiry(
 
 fn row(key: &Key, entry: &Entry) -> u128 {
     // Strings keep the digest from before other types existed.
-    let mut feed = Feed::new(if entry.value.kind() == Kind::String { "key" } else { "collection" });
-    feed.u64(key.database.into()).bytes(&key.name);
-    entry.value.feed(&mut feed);
-    feed.u64(entry.token.as_u64()).u64(entry.revision.0);
-    feed.option(entry.expires_at.map(LogTime::as_ns)).option(entry.ttl_ms);
-    feed.finish()
+    let mut hasher = Hasher::new(if entry.value.kind() == Kind::String { "key" } else { "collection" });
+    hasher.u64(key.database.into()).bytes(&key.name);
+    entry.value.feed(&mut hasher);
+    hasher.u64(entry.token.as_u64()).u64(entry.revision.0);
+    hasher.option(entry.expires_at.map(LogTime::as_ns)).option(entry.ttl_ms);
+    hasher.finish()
 }

@@ -7,7 +7,7 @@
 //! To add a feature to the newest level:
 //! * A change of what a command does: name it here as a constant, for example `pub const TRADE_FEES: FeatureLevel =
 //!   FeatureLevel(4);`, and ask `self.level() >= level::TRADE_FEES` in [`State::apply`](crate::State::apply).
-//! * A new part of the state: it is empty below its level. Feed it into the digest, and write it to images and rows, only if
+//! * A new part of the state: it is empty below its level. Hasher it into the digest, and write it to images and rows, only if
 //!   it is not empty.
 //! * A new kind of command, or a new field of an old one: give it its format in `format_of` of `wire::payload`. Nodes refuse to
 //!   propose it below that level.
@@ -77,7 +77,7 @@ pub const CHANGES_HAVE_WALL_TIME: FeatureLevel = FeatureLevel(4);
 pub const LONG_TRANSACTIONS: FeatureLevel = FeatureLevel(4);
 
 /// From this level on, single symbols and accounts are closed with a cause, and a take-over compares balances with the log.
-pub const CLOSURES: FeatureLevel = FeatureLevel(5);
+pub const BLOCKS: FeatureLevel = FeatureLevel(5);
 
 /// From this level on, a symbol outside the desk has a cursor of trades too, so that no trade counts twice once it is added.
 pub const CURSORS_OF_ALL_SYMBOLS: FeatureLevel = FeatureLevel(5);

@@ -296,8 +296,8 @@ pub const HOLDS_ENDED_PER_COMMAND_MAX: usize = 256;
 /// Maximum time for which an order can be held.
 pub const HOLD_MS_MAX: u64 = 60 * 60 * 1000;
 
-/// Maximum length of the details of a closure: an exchange's error message and its context.
-pub const CLOSURE_DETAIL_BYTES_MAX: usize = 256;
+/// Maximum length of the details of a block: an exchange's error message and its context.
+pub const BLOCK_DETAIL_BYTES_MAX: usize = 256;
 
 /// Maximum number of assets whose balance an account keeps: twice the symbols of the largest desk. A symbol whose base asset has
 /// no room is read at each take-over.

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::digest::Feed;
+use crate::digest::Hasher;
 use crate::{NodeId, Serial};
 
 /// Members of the latest applied membership entry, and all assigned ids.
@@ -47,18 +47,18 @@ impl Members {
         node
     }
 
-    pub(crate) fn feed(&self, feed: &mut Feed) {
+    pub(crate) fn feed(&self, hasher: &mut Hasher) {
         for set in [&self.voters, &self.learners, &self.known] {
-            feed.u64(set.len() as u64);
+            hasher.u64(set.len() as u64);
             for node in set {
-                feed.u64(node.0);
+                hasher.u64(node.0);
             }
         }
         // States from before this field existed keep their digest.
         if !self.durable.is_empty() {
-            feed.u64(self.durable.len() as u64);
+            hasher.u64(self.durable.len() as u64);
             for (node, index) in &self.durable {
-                feed.u64(node.0).u64(*index);
+                hasher.u64(node.0).u64(*index);
             }
         }
     }

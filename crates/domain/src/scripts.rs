@@ -16,7 +16,7 @@ use std::sync::Arc;
 use sha1::Digest as _;
 
 use crate::change_tracker::ChangeTracker;
-use crate::digest::{Feed, Sum};
+use crate::digest::{Hasher, Sum};
 use crate::limits::{SCRIPT_BYTES_MAX, SCRIPTS_BYTES_MAX, SCRIPTS_MAX};
 use crate::{Refusal, Serial};
 
@@ -166,19 +166,19 @@ impl Scripts {
         }
     }
 
-    pub(crate) fn feed(&self, feed: &mut Feed) {
+    pub(crate) fn feed(&self, hasher: &mut Hasher) {
         // States from before scripts existed keep their digest.
         if self.is_empty() && self.flushed == Serial::default() {
             return;
         }
-        feed.bytes(b"scripts").u64(self.flushed.0).u64(self.len() as u64).u128(self.sum.get());
+        hasher.bytes(b"scripts").u64(self.flushed.0).u64(self.len() as u64).u128(self.sum.get());
     }
 }
 
 fn hash(source: &[u8]) -> u128 {
-    let mut feed = Feed::new("script");
-    feed.bytes(source);
-    feed.finish()
+    let mut hasher = Hasher::new("script");
+    hasher.bytes(source);
+    hasher.finish()
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use std::collections::VecDeque;
 
 use crate::NodeId;
 use crate::change_tracker::ChangeTracker;
-use crate::digest::Feed;
+use crate::digest::Hasher;
 use crate::limits::TENURES_MAX;
 
 /// One change of the leader, recorded by the new leader once it can act. The offsets count from the last message of the old
@@ -100,13 +100,13 @@ impl Tenures {
         true
     }
 
-    pub(crate) fn feed(&self, feed: &mut Feed) {
-        feed.u64(self.rows.len() as u64);
+    pub(crate) fn feed(&self, hasher: &mut Hasher) {
+        hasher.u64(self.rows.len() as u64);
         for tenure in &self.rows {
             let Tenure { term, node, from, cause, wall_ms, .. } = tenure;
-            feed.u64(*term).u64(node.0).option(from.map(|node| node.0)).u64(*cause as u64);
-            feed.u64(tenure.detected_ms).u64(tenure.elected_ms).u64(tenure.applied_ms);
-            feed.u64(tenure.reconciled_ms).u64(tenure.active_ms).i64(*wall_ms);
+            hasher.u64(*term).u64(node.0).option(from.map(|node| node.0)).u64(*cause as u64);
+            hasher.u64(tenure.detected_ms).u64(tenure.elected_ms).u64(tenure.applied_ms);
+            hasher.u64(tenure.reconciled_ms).u64(tenure.active_ms).i64(*wall_ms);
         }
     }
 }

@@ -12,7 +12,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::digest::Feed;
+use crate::digest::Hasher;
 use crate::limits::TRACE_BUCKETS;
 use crate::{Key, Serial};
 
@@ -79,21 +79,22 @@ impl Traces {
         as_of >= self.since && self.databases.get(&database).is_none_or(|change| *change <= as_of)
     }
 
-    pub(crate) fn feed(&self, feed: &mut Feed) {
+    pub(crate) fn feed(&self, hasher: &mut Hasher) {
         let Self { since, removals, databases } = self;
-        feed.u64(since.0).u64(removals.len() as u64);
+        hasher.u64(since.0).u64(removals.len() as u64);
         for (bucket, serial) in removals {
-            feed.u64((*bucket).into()).u64(serial.0);
+            hasher.u64((*bucket).into()).u64(serial.0);
         }
-        feed.u64(databases.len() as u64);
+        hasher.u64(databases.len() as u64);
         for (database, serial) in databases {
-            feed.u64((*database).into()).u64(serial.0);
+            hasher.u64((*database).into()).u64(serial.0);
         }
     }
 }
 
 fn bucket(key: &Key) -> u16 {
-    let mut feed = Feed::new("trace");
-    feed.u64(key.database.into()).bytes(&key.name);
-    u16::try_from(feed.finish() % u128::from(TRACE_BUCKETS)).expect("the number of buckets fits into 16 bits")
+    let mut hasher = Hasher::new("trace");
+    hasher.u64(key.database.into()).bytes(&key.name);
+    u16::try_from(hasher.finish() % u128::from(TRACE_BUCKETS))
+        .expect("the number of buckets fits into 16 bits")
 }

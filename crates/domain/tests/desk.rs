@@ -13,7 +13,7 @@ use domain::trading::limits::Limits;
 use domain::trading::strategy::Strategy;
 use domain::trading::venue::{Instrument, Venue};
 use domain::trading::{
-    CheckContext, CheckedCancel, Desk, Draft, Execution, Exposures, Holder, OrderExposure, Overlap,
+    CheckContext, CheckedCancel, DeskView, Draft, Execution, Exposures, Holder, OrderExposure, Overlap,
     PositionKey, SwitchNote, Trading, Valuation,
 };
 use domain::{Decimal, FeatureLevel, Lease, LeaseName, LogTime, Serial, Symbol, Token};
@@ -193,8 +193,8 @@ impl TestDesk {
         order.working().iter().for_each(|working| self.exposures.add(working));
     }
 
-    fn desk(&self) -> Desk<'_> {
-        Desk { trading: &self.trading, exposures: &self.exposures, level: FeatureLevel::UNRECORDED }
+    fn desk(&self) -> DeskView<'_> {
+        DeskView { trading: &self.trading, exposures: &self.exposures, level: FeatureLevel::UNRECORDED }
     }
 
     fn request(&self, lease: &LeaseName, mode: AccountMode) -> CheckContext<'_> {

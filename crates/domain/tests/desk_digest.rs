@@ -14,7 +14,7 @@ use domain::orders::tombstone::Tombstone;
 use domain::orders::{Intent, Order, OrderId, Report};
 use domain::trading::Total;
 use domain::trading::balance::{Balance, Balances, Difference, Finding, Transfer};
-use domain::trading::closure::{Closure, ClosureCause};
+use domain::trading::block::{BlockCause, TradingBlock};
 use domain::trading::command::TradingAnswer;
 use domain::trading::counters::{LastTrade, NotionalKey};
 use domain::trading::incident::{IgnoredPrice, Incidents};
@@ -179,8 +179,8 @@ fn finding(image: &mut Image) -> &mut Finding {
     first(&mut first(&mut image.trading.balances).findings)
 }
 
-fn close(image: &mut Image, symbol: Option<&str>, closure: Closure) {
-    image.trading.reconciled.closures.entry(name("main")).or_default().set(symbol.map(name), Some(closure));
+fn close(image: &mut Image, symbol: Option<&str>, block: TradingBlock) {
+    image.trading.reconciled.blocks.entry(name("main")).or_default().set(symbol.map(name), Some(block));
 }
 
 fn limit_key() -> LimitKey {
@@ -352,11 +352,11 @@ pub(crate) const CHANGES: &[Change] = &[
         let key = position_key().held_by(Holder::Restored);
         image.trading.counters.positions = [(key, decimal("107").into())].into();
     }),
-    ("closure", |image| close(image, None, Closure::new(ClosureCause::Key, ""))),
-    ("closure, symbol", |image| close(image, Some("BTCUSDT"), Closure::new(ClosureCause::Key, ""))),
-    ("closure, cause", |image| close(image, None, Closure::new(ClosureCause::Halted, ""))),
-    ("closure, detail", |image| close(image, None, Closure::new(ClosureCause::Key, "revoked"))),
-    ("closure, end", |image| close(image, None, Closure::new(ClosureCause::Key, "").until(Some(1)))),
+    ("closure", |image| close(image, None, TradingBlock::new(BlockCause::Key, ""))),
+    ("closure, symbol", |image| close(image, Some("BTCUSDT"), TradingBlock::new(BlockCause::Key, ""))),
+    ("closure, cause", |image| close(image, None, TradingBlock::new(BlockCause::Halted, ""))),
+    ("closure, detail", |image| close(image, None, TradingBlock::new(BlockCause::Key, "revoked"))),
+    ("closure, end", |image| close(image, None, TradingBlock::new(BlockCause::Key, "").until(Some(1)))),
     ("ledger, number", |image| ledger(image).number = None),
     ("ledger, read to", |image| ledger(image).read_to.clear()),
     ("ledger, read to another", |image| ledger(image).read_to = [(name("BTCUSDT"), name("t3"))].into()),
@@ -638,7 +638,7 @@ pub(crate) fn no_field_is_forgotten(image: Image) {
     ) in mass_cancels
     {}
     for (_, SwitchNote { actor: _, reason: _, serial: _, wall_ms: _ }) in kills {}
-    let Reconciled { terms: _, closures: _ } = reconciled;
+    let Reconciled { terms: _, blocks: _ } = reconciled;
     let Counters { positions, clocks, day: Day(_), notionals, last_trades, reported_trades: _ } = counters;
     for (PositionKey { account: _, symbol: _, holder: _ }, _) in positions {}
     for (LimitKey { owner: _, symbol: _ }, _) in clocks {}

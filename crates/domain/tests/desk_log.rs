@@ -19,7 +19,7 @@
 //! | `kill SCOPE [NAME]`, `unkill …`, `mode SCOPE [NAME] MODE`, `breaker VENUE open\|closed`, each with `reason=TEXT` | changes a switch |
 //! | `learn ACCOUNT number N`, `learn ACCOUNT read SYMBOL TRADE` | records the account's number at its venue, or the last trade read |
 //! | `adjust …`, `balance …`, `accept ID`, `empty SCOPE [NAME]`, `stage SCOPE [NAME] STAGE` | see `desk_accounting.rs` |
-//! | `closure ACCOUNT CAUSE\|none [symbol=S] [term=N]` | closes or opens an account, or a symbol of it |
+//! | `block ACCOUNT CAUSE\|none [symbol=S] [term=N]` | closes or opens an account, or a symbol of it |
 //! | `price VENUE SYMBOL PRICE [ms=TIME]` | records the market price of a venue, with the venue's time |
 //! | `tenure clock=MS` | records the wall clock of the present leader |
 //! | `reconcile ACCOUNT [term=N]`, `roll DAY`, `tick` | records a reconciliation, begins a day, advances log time |
@@ -45,8 +45,8 @@ use domain::orders::{Fact, Order, OrderId, Report};
 use domain::trading::account::AccountMode;
 use domain::trading::command::{TradingAction, TradingAnswer};
 use domain::trading::{
-    Breaker, BreakerTransition, Closure, ClosureCause, Day, Holder, Ledger, LedgerEntry, LimitKey,
-    MarketPrice, Owner, Phase, PositionKey, Revision,
+    BlockCause, Breaker, BreakerTransition, Day, Holder, Ledger, LedgerEntry, LimitKey, MarketPrice, Owner,
+    Phase, PositionKey, Revision, TradingBlock,
 };
 use domain::{
     Action, Answer, Cause, Command, Epoch, EpochShare, FeatureLevel, HistoryEvent, Lease, LogTime, NodeId,
@@ -67,7 +67,7 @@ scripts! { Script, "tests/desk_log",
     breaker
     cancels
     change_of_leader
-    closures
+    blocks
     coins_missing
     configure
     crashing_bot
@@ -484,15 +484,10 @@ impl Script {
             }
             "closure" => {
                 let (account, word) = (name(next(args)?), next(args)?);
-                let cause = ClosureCause::ALL.into_iter().find(|cause| cause.as_str() == word);
-                let closure = cause.map(|cause| Closure::new(cause, "detail"));
+                let cause = BlockCause::ALL.into_iter().find(|cause| cause.as_str() == word);
+                let block = cause.map(|cause| TradingBlock::new(cause, "detail"));
                 let term = args.take_key("term").map(number).transpose()?.unwrap_or(self.at.term);
-                TradingAction::SetClosure {
-                    account,
-                    symbol: args.take_key("symbol").map(name),
-                    closure,
-                    term,
-                }
+                TradingAction::SetBlock { account, symbol: args.take_key("symbol").map(name), block, term }
             }
             "roll" => TradingAction::RollDay(Day(next(args)?.parse()?)),
             other => desk_accounting::action(other, args, audit)?,
@@ -589,7 +584,7 @@ impl Script {
             OrderAnswer::Refused { reasons } => with("refused".to_owned(), reasons),
             OrderAnswer::Reported { order } => self.state.orders().get(*order).map_or_else(
                 || format!("order {order}, archived"),
-                |row| format!("order {order}: {}", self.standing(row)),
+                |row| format!("order {order}: {}", self.summary(row)),
             ),
         }
     }
@@ -609,7 +604,7 @@ impl Script {
             .fold(String::new(), |all, advice| format!("{all}\n    ({advice})"))
     }
 
-    fn standing(&self, order: &Order) -> String {
+    fn summary(&self, order: &Order) -> String {
         let evidence = order.evidence();
         let quantity = order.quantity(&evidence).map_or("?".to_owned(), |quantity| quantity.to_string());
         let status = order.status(self.state.present(self.at));
@@ -627,7 +622,7 @@ impl Script {
             None => {
                 for order in self.state.orders().iter() {
                     let key = order.intent().map_or("external", |intent| intent.key.as_str());
-                    lines.push(format!("order {} {key}: {}", order.id, self.standing(order)));
+                    lines.push(format!("order {} {key}: {}", order.id, self.summary(order)));
                 }
             }
             Some("changes") => {
@@ -733,7 +728,7 @@ impl Script {
                     Some(Denial::Expired) => ", hold expired".to_owned(),
                     None => String::new(),
                 };
-                format!("order {}: {}{why}", order.id, self.standing(order))
+                format!("order {}: {}{why}", order.id, self.summary(order))
             }
         }
     }

@@ -343,7 +343,7 @@ proptest! {
                 let meets = |row: &&Row| filter.meets(row, log.state.present(log.at));
                 let all = log.state.orders().iter().rev().filter(meets);
                 let newest = OrderId(Serial(u64::MAX));
-                let found = log.state.orders().before(newest, |standing| filter.may_stand(standing));
+                let found = log.state.orders().before(newest, |stage| filter.may_match(stage));
                 prop_assert!(found.filter(meets).eq(all), "some that are {status} are not found");
             }
             if number % 4 == 3 {

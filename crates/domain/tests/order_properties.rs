@@ -202,9 +202,9 @@ fn after(reports: &[Report]) -> Order {
 /// Returns everything that is derived from an order.
 fn shown(order: &Order) -> impl PartialEq + std::fmt::Debug + use<> {
     let evidence = (order.venue.digest(), order.hints.digest(), order.evidence().digest());
-    let standing = (order.status(PRESENT), order.flags(), order.contradictions(), order.is_settled());
+    let summary = (order.status(PRESENT), order.flags(), order.contradictions(), order.is_settled());
     let numbers = (order.open_quantity(), order.net_filled(), order.average_price());
-    (evidence, standing, numbers)
+    (evidence, summary, numbers)
 }
 
 proptest! {

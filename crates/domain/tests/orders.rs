@@ -90,11 +90,11 @@ impl Runner for Script {
             "show" => self.show()?,
             "term" => {
                 self.present.term = number(args.next_pos().ok_or("which term?")?)?;
-                format!("{command} → {}", self.standing())
+                format!("{command} → {}", self.summary())
             }
             "time" => {
                 self.present.now = time(args.next_pos().ok_or("what time?")?)?;
-                format!("{command} → {}", self.standing())
+                format!("{command} → {}", self.summary())
             }
             name => {
                 self.serial.0 += 1;
@@ -104,7 +104,7 @@ impl Runner for Script {
                     "bot" => self.report(ReportSource::Bot, &mut args)?,
                     name => self.request(name, &mut args)?,
                 };
-                format!("{command} → {answer}{} (serial {})", self.standing(), self.serial)
+                format!("{command} → {answer}{} (serial {})", self.summary(), self.serial)
             }
         };
         args.reject_next()?;
@@ -201,7 +201,7 @@ impl Script {
         Ok(if is_new { "" } else { "nothing new; " }.to_owned())
     }
 
-    fn standing(&self) -> String {
+    fn summary(&self) -> String {
         let Some(order) = &self.order else { return "no order".to_owned() };
         let evidence = order.evidence();
         let quantity = order.quantity(&evidence).map_or("?".to_owned(), |quantity| quantity.to_string());
@@ -224,7 +224,7 @@ impl Script {
             Origin::Intent(intent) => format!("{} {}", intent.side.as_str(), intent.quantity),
             Origin::External { account, .. } => format!("external on {account}"),
         };
-        writeln!(text, "order {}: {origin} {}, {}", order.id, order.symbol(), self.standing())?;
+        writeln!(text, "order {}: {origin} {}, {}", order.id, order.symbol(), self.summary())?;
         writeln!(text, "changed by {} at {}", order.revision, seconds(order.updated_at))?;
         if let Some(at) = order.settled_at {
             writeln!(text, "settled at {}", seconds(at))?;

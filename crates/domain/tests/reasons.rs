@@ -26,7 +26,7 @@ fn kind(reason: &Reason) -> String {
         Reason::Killed(scope) => format!("killed {scope}"),
         Reason::Mode(scope, mode) => format!("mode {scope} {mode}"),
         Reason::BreakerOpen => "breaker open".into(),
-        Reason::Closed(closure) => format!("closed: {}", closure.cause),
+        Reason::Closed(block) => format!("closed: {}", block.cause),
         Reason::Unreconciled => "unreconciled".into(),
         Reason::Limit { limit, scope, .. } => format!("limit {limit} {scope}"),
         // Needs feature level 4; the desk of this test is below it.

@@ -105,7 +105,7 @@ impl Port {
         let (which, lease) = (Some(v1::cancel_request::Which::OrderId(id)), self.settings.lease.clone());
         let request = &v1::CancelRequest { which, lease, token: self.token, request_id: request_id() };
         let cancel = |node| async move { Client::orders(node).cancel(request.clone()).await };
-        match self.client.call_until(deadline.patience, deadline.limit, cancel).await {
+        match self.client.call_until(deadline.retry_deadline, deadline.limit, cancel).await {
             Err(error) if !matches!(error.reason(), Some(Reason::OrderState | Reason::UnknownOrder)) => {
                 Err(error)
             }

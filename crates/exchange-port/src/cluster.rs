@@ -9,7 +9,7 @@ use tenure_client::{Client, Error, OrderWatch, Reason};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::Port;
-use crate::limits::{ANSWER_TIMEOUT, BACKGROUND_PAUSE, ORDER_POLL_INTERVAL, PATIENCE_MAX, ROWS_MAX};
+use crate::limits::{ANSWER_TIMEOUT, BACKGROUND_PAUSE, ORDER_POLL_INTERVAL, RETRY_TIME_MAX, ROWS_MAX};
 use crate::order::Order;
 
 const OPEN: [OrderStatus; 5] = [
@@ -24,7 +24,7 @@ const OPEN: [OrderStatus; 5] = [
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Deadline {
     /// Until then it waits for a leader, and for reconciliation.
-    pub(crate) patience: Instant,
+    pub(crate) retry_deadline: Instant,
     /// Then it is answered with what is known.
     pub(crate) limit: Instant,
 }
@@ -33,21 +33,21 @@ impl Deadline {
     /// Returns the deadline of a request that arrives now, with so much left of its `recvWindow`.
     pub(crate) fn within(window: Duration) -> Self {
         let now = Instant::now();
-        Self { patience: now + window.min(PATIENCE_MAX), limit: now + ANSWER_TIMEOUT }
+        Self { retry_deadline: now + window.min(RETRY_TIME_MAX), limit: now + ANSWER_TIMEOUT }
     }
 
     pub(crate) fn from_now() -> Self {
-        Self::within(PATIENCE_MAX)
+        Self::within(RETRY_TIME_MAX)
     }
 }
 
 /// Returns the configuration of the desk.
 pub(crate) async fn desk(
     client: &Client,
-    Deadline { patience, limit }: Deadline,
+    Deadline { retry_deadline, limit }: Deadline,
 ) -> Result<v1::Configuration, Error> {
     let show = async |node| Client::config(node).show(v1::ShowRequest {}).await;
-    Ok(client.call_until(patience, limit, show).await?.configuration.unwrap_or_default())
+    Ok(client.call_until(retry_deadline, limit, show).await?.configuration.unwrap_or_default())
 }
 
 impl Port {
@@ -121,7 +121,7 @@ impl Port {
         let get = |node| async move { Client::orders(node).get(request.clone()).await };
         let order = self
             .client
-            .call_until(deadline.patience, deadline.limit, get)
+            .call_until(deadline.retry_deadline, deadline.limit, get)
             .await
             .ok()
             .and_then(|reply| reply.order);
@@ -132,7 +132,7 @@ impl Port {
     pub(crate) async fn read(self: &Arc<Self>, which: Which, deadline: Deadline) -> Result<(), Error> {
         let request = &v1::GetOrderRequest { which: Some(which) };
         let get = |node| async move { Client::orders(node).get(request.clone()).await };
-        match self.client.call_until(deadline.patience, deadline.limit, get).await {
+        match self.client.call_until(deadline.retry_deadline, deadline.limit, get).await {
             Ok(reply) => self.learn(reply.order.unwrap_or_default()),
             Err(error) if error.reason() == Some(Reason::UnknownOrder) => {}
             Err(error) => return Err(error),
@@ -152,7 +152,7 @@ impl Port {
         deadline: Deadline,
     ) -> Result<v1::ListOrdersResponse, Error> {
         let list = |node| async move { Client::orders(node).list(request.clone()).await };
-        self.client.call_until(deadline.patience, deadline.limit, list).await
+        self.client.call_until(deadline.retry_deadline, deadline.limit, list).await
     }
 
     /// Waits until an order meets a condition, or until `limit`. Returns its newest version.

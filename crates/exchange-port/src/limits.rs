@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 /// Longest time for which a request waits for a leader or for reconciliation. A failover takes about a second.
-pub(crate) const PATIENCE_MAX: Duration = Duration::from_secs(5);
+pub(crate) const RETRY_TIME_MAX: Duration = Duration::from_secs(5);
 
 /// Time after which every request is answered, or given up. ccxt waits for 10 s.
 pub(crate) const ANSWER_TIMEOUT: Duration = Duration::from_secs(8);

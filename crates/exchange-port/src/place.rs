@@ -3,7 +3,7 @@
 //! ```text
 //! its turn in the symbol ─▶ Submit ─┬─ authorised ─▶ the exchange's answer; `NEW` after 8 s without one
 //!                             ▲     ├─ unreconciled ─┐
-//!                             └─────┼────────────────┘ until the end of the patience
+//!                             └─────┼────────────────┘ until the end of the retry_deadline
 //!                                   ├─ refused ─▶ an error; a held order is withdrawn
 //!                                   └─ unknown after 8 s ─▶ no answer; canceled if it exists
 //! ```
@@ -158,7 +158,7 @@ impl Port {
     ) -> Outcome {
         let Placement { client_id, terms, deadline, .. } = placement;
         let turn = self.placements.turn(&terms.symbol);
-        let Ok(turn) = timeout_at(deadline.patience, turn.lock()).await else {
+        let Ok(turn) = timeout_at(deadline.retry_deadline, turn.lock()).await else {
             let text = "an earlier order in this symbol still waits for the cluster";
             return Outcome::Refused(Refusal::temporary("NOT_SENT", text));
         };
@@ -180,7 +180,8 @@ impl Port {
             Err(refusal) => {
                 if let Some(id) = attempts.held {
                     // A hold also expires by itself.
-                    let _ = self.send_cancel(id, Deadline { patience: Instant::now(), ..*deadline }).await;
+                    let _ =
+                        self.send_cancel(id, Deadline { retry_deadline: Instant::now(), ..*deadline }).await;
                 } else if attempts.is_doubtful {
                     self.disowned.insert(&key);
                 }
@@ -225,7 +226,8 @@ impl Port {
                 Err(error) => return Err(error.into()),
             };
             let is_worth_waiting = reasons.iter().all(|(code, _)| code == Reason::Unreconciled.name());
-            if !is_worth_waiting || Instant::now() + RECONCILIATION_PAUSE >= placement.deadline.patience {
+            if !is_worth_waiting || Instant::now() + RECONCILIATION_PAUSE >= placement.deadline.retry_deadline
+            {
                 return Err(Refusal::of_reasons(&reasons));
             }
             sleep(RECONCILIATION_PAUSE).await;
@@ -261,7 +263,7 @@ impl Port {
                 Ok(reply.map(|reply| (reply.order.unwrap_or_default(), Vec::new())))
             }
         };
-        let answer = self.client.call_until(deadline.patience, deadline.limit, send).await;
+        let answer = self.client.call_until(deadline.retry_deadline, deadline.limit, send).await;
         attempts.is_doubtful |= sent.into_inner() > 1;
         answer
     }

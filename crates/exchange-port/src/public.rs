@@ -18,7 +18,7 @@ use rust_decimal::Decimal;
 use tenure_client::Client;
 use tenure_client::v1::{self, BreakerState, Side};
 use tokio::time::{Instant, sleep, timeout};
-use venue::binance::Site;
+use venue::binance::Transport;
 use venue::{Connect, Endpoint, RawAnswer, ReadError};
 
 use crate::cluster::Deadline;
@@ -51,8 +51,8 @@ const HOSTS: [(&str, [&str; 3]); 3] = [
 pub(crate) struct Exchange {
     /// Its name in the desk.
     pub(crate) venue: String,
-    /// The sites by the beginning of their paths.
-    sites: [(&'static str, Site); 3],
+    /// The transports by the beginning of their paths.
+    transports: [(&'static str, Transport); 3],
     streams: Endpoint,
     connect: Arc<dyn Connect>,
     /// The end of a pause, and the HTTP status that has begun it.
@@ -63,11 +63,11 @@ impl Exchange {
     pub(crate) fn new(venue: String, spot: Endpoint, connect: Arc<dyn Connect>) -> Self {
         let [streams, usd, coin] = other_hosts(&spot);
         let began = Instant::now();
-        let site = |at: Endpoint| {
-            Site::new(at, connect.clone(), Arc::new(move || began.elapsed().as_millis() as u64))
+        let transport = |at: Endpoint| {
+            Transport::new(at, connect.clone(), Arc::new(move || began.elapsed().as_millis() as u64))
         };
-        let sites = [("/fapi/", site(usd)), ("/dapi/", site(coin)), ("/", site(spot))];
-        Self { venue, sites, streams, connect, pause: Mutex::default() }
+        let transports = [("/fapi/", transport(usd)), ("/dapi/", transport(coin)), ("/", transport(spot))];
+        Self { venue, transports, streams, connect, pause: Mutex::default() }
     }
 
     /// Sends a GET request, and returns the exchange's answer. Without compression the rules of all symbols take many megabytes.
@@ -81,9 +81,12 @@ impl Exchange {
         let encode = |text| utf8_percent_encode(text, RESERVED);
         let query =
             Vec::from_iter(parameters.map(|(name, value)| format!("{}={}", encode(name), encode(value))));
-        let (_, site) =
-            self.sites.iter().find(|(prefix, _)| path.starts_with(prefix)).expect("a path begins with /");
-        let answer = site.read_public(path, &query.join("&"), accepts_gzip).await;
+        let (_, transport) = self
+            .transports
+            .iter()
+            .find(|(prefix, _)| path.starts_with(prefix))
+            .expect("a path begins with /");
+        let answer = transport.read_public(path, &query.join("&"), accepts_gzip).await;
         let answer = answer.map_err(|ReadError { message, .. }| unreachable(&message))?;
         self.observe(answer.status, answer.retry_after);
         if answer.used_weight >= Some(PUBLIC_WEIGHT_MAX) {
@@ -169,10 +172,10 @@ impl Port {
 
     /// Reads the circuit breaker of the venue from the log, and obeys a ban.
     pub(crate) async fn read_ban(&self) {
-        let Deadline { patience, limit } = Deadline::from_now();
+        let Deadline { retry_deadline, limit } = Deadline::from_now();
         let switches = async |node| Client::config(node).switches(v1::SwitchesRequest {}).await;
         let breakers =
-            self.client.call_until(patience, limit, switches).await.unwrap_or_default().turned_breakers;
+            self.client.call_until(retry_deadline, limit, switches).await.unwrap_or_default().turned_breakers;
         for breaker in breakers.iter().filter(|breaker| breaker.state() == BreakerState::Banned) {
             let venue = breaker.turn.as_ref().and_then(|turn| turn.subject.as_ref());
             if venue.is_some_and(|venue| venue.name == self.exchange.venue) {

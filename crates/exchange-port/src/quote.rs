@@ -23,7 +23,7 @@ impl Port {
         let instrument = venue.and_then(|venue| venue.symbols.iter().find(|it| it.symbol == *symbol));
         let step = decimal(&instrument.ok_or_else(Refusal::bad_symbol)?.step);
         let price =
-            timeout_at(deadline.patience, self.exchange.best_price(symbol, *side)).await.ok().flatten();
+            timeout_at(deadline.retry_deadline, self.exchange.best_price(symbol, *side)).await.ok().flatten();
         let no_price =
             || Refusal::temporary("NO_PRICE", "quoteOrderQty needs the book's price, and there is none");
         let steps = amount.checked_div(price.ok_or_else(no_price)?.saturating_mul(step));

@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep};
 use venue::RawAnswer;
 
 use crate::cluster::Deadline;
-use crate::limits::{BACKGROUND_PAUSE, PATIENCE_MAX};
+use crate::limits::{BACKGROUND_PAUSE, RETRY_TIME_MAX};
 use crate::refusal::Refusal;
 use crate::{Port, json};
 
@@ -21,13 +21,13 @@ impl Port {
         &self,
         path: &str,
         parameters: HashMap<String, String>,
-        Deadline { patience, limit }: Deadline,
+        Deadline { retry_deadline, limit }: Deadline,
     ) -> Result<RawAnswer, Refusal> {
         let (account, strategy) = (self.settings.account.clone(), self.settings.strategy.clone());
         let request = &v1::RelayRequest { account, strategy, path: path.to_owned(), parameters };
         let read = |node| async move { Client::venues(node).relay(request.clone()).await };
         loop {
-            let error = match self.client.call_until(patience, limit, read).await {
+            let error = match self.client.call_until(retry_deadline, limit, read).await {
                 Ok(v1::RelayResponse { header: _, status, body, retry_after_ms }) => {
                     let retry_after = retry_after_ms.map(Duration::from_millis);
                     return Ok(RawAnswer {
@@ -41,12 +41,12 @@ impl Port {
             };
             let text = error.status().map(|status| status.message().to_owned()).unwrap_or_default();
             return Err(match error.reason() {
-                Some(Reason::Limit) if Instant::now() + BACKGROUND_PAUSE < patience => {
+                Some(Reason::Limit) if Instant::now() + BACKGROUND_PAUSE < retry_deadline => {
                     sleep(BACKGROUND_PAUSE).await;
                     continue;
                 }
                 Some(reason @ (Reason::Limit | Reason::BreakerOpen)) => {
-                    Refusal::throttled(429, reason.name(), text, PATIENCE_MAX)
+                    Refusal::throttled(429, reason.name(), text, RETRY_TIME_MAX)
                 }
                 _ => error.into(),
             });
@@ -69,8 +69,8 @@ impl Port {
     async fn relay_events(&self, client: &Client) -> Result<(), Error> {
         let request = &v1::WatchBalancesRequest { account: self.settings.account.clone() };
         let watch = |node| async move { Client::venues(node).watch_balances(request.clone()).await };
-        let Deadline { patience, limit } = Deadline::from_now();
-        let mut events = client.call_until(patience, limit, watch).await?;
+        let Deadline { retry_deadline, limit } = Deadline::from_now();
+        let mut events = client.call_until(retry_deadline, limit, watch).await?;
         while let Some(v1::WatchBalancesResponse { event }) = events.message().await? {
             match event {
                 Some(event) => self.view.events.publish(|| event),
@@ -88,7 +88,7 @@ impl Port {
             if let Some(event) = account.as_ref().and_then(json::balances) {
                 return self.view.events.publish(|| event);
             }
-            sleep(PATIENCE_MAX).await;
+            sleep(RETRY_TIME_MAX).await;
         }
     }
 }

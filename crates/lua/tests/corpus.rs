@@ -7,7 +7,7 @@ use bytes::Bytes;
 use lua::{Commands, Error, Inputs, Limits, Script, Value};
 
 use crate::notation::Reader;
-use crate::{PATIENCE, engine};
+use crate::{WAIT_TIMEOUT, engine};
 
 #[derive(Default)]
 struct Case {
@@ -104,7 +104,7 @@ fn double(number: f64) -> String {
 
 fn hold(text: &str) {
     // On a busy machine even the simplest script can exceed the default time limit.
-    let mut engine = engine(Limits { time: PATIENCE, ..Limits::default() });
+    let mut engine = engine(Limits { time: WAIT_TIMEOUT, ..Limits::default() });
     let mut wrong = Vec::new();
     for mut case in cases(text) {
         let expected = case.result.take().unwrap_or_else(|| panic!("line {} has no result", case.line));

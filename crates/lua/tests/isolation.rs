@@ -3,10 +3,10 @@
 use bytes::Bytes;
 use lua::{Inputs, Limits, Script, Value};
 
-use crate::{Echo, PATIENCE, engine, run};
+use crate::{Echo, WAIT_TIMEOUT, engine, run};
 
 fn patient() -> Limits {
-    Limits { time: PATIENCE, ..Limits::default() }
+    Limits { time: WAIT_TIMEOUT, ..Limits::default() }
 }
 
 #[test]

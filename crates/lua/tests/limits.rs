@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use lua::{Engine, Error, Limit, Limits, Value};
 
-use crate::{PATIENCE, engine, run};
+use crate::{WAIT_TIMEOUT, engine, run};
 
 fn ends(source: &str, expected: &[Limit]) {
     let mut engine = engine(Limits::default());
@@ -17,9 +17,10 @@ fn ends(source: &str, expected: &[Limit]) {
         panic!("{source}\n  said {ended:?} after {took:?}")
     };
     assert!(expected.contains(&limit) || limit == Limit::Time, "{source}\n  ended by {limit:?}");
-    assert!(took < PATIENCE, "{source}\n  took {took:?}");
+    assert!(took < WAIT_TIMEOUT, "{source}\n  took {took:?}");
     let mut next = run(&mut engine, "return 1");
-    while matches!(next, Err(Error::LimitExceeded { limit: Limit::Time, .. })) && started.elapsed() < PATIENCE
+    while matches!(next, Err(Error::LimitExceeded { limit: Limit::Time, .. }))
+        && started.elapsed() < WAIT_TIMEOUT
     {
         // A busy machine can exceed the time limit again. Retry: the test only needs one successful run.
         next = run(&mut engine, "return 1");
@@ -128,9 +129,9 @@ fn plain_search_takes_linear_time() {
     let started = Instant::now();
     let source = "local s = string.rep('a', 4e6) return { string.find(s, string.rep('a', 1e6) .. 'b', 1, true), \
                   string.find(s .. 'b', string.rep('a', 1e6) .. 'b') }";
-    let mut engine = engine(Limits { time: PATIENCE, ..Limits::default() });
+    let mut engine = engine(Limits { time: WAIT_TIMEOUT, ..Limits::default() });
     let Value::Array(found) = run(&mut engine, source).unwrap() else { panic!() };
-    assert!(found.is_empty() && started.elapsed() < PATIENCE);
+    assert!(found.is_empty() && started.elapsed() < WAIT_TIMEOUT);
     let source = "local s = string.rep('a', 2e6) local n = string.rep('a', 10) .. 'b' \
                   return { string.find(s .. 'b' .. s, n, 1, true) }";
     assert_eq!(
@@ -148,7 +149,7 @@ fn sorting_long_strings_is_stopped() {
 
 #[test]
 fn deep_recursion_returns_an_error() {
-    let mut engine = engine(Limits { time: PATIENCE, ..Limits::default() });
+    let mut engine = engine(Limits { time: WAIT_TIMEOUT, ..Limits::default() });
     for source in [
         "local function f(n) return 1 + f(n + 1) end return f(1)",
         "local t = setmetatable({}, {}) getmetatable(t).__index = function(t, k) return t[k] end return t.x",
@@ -185,12 +186,12 @@ fn oversized_results_are_rejected() {
 
 #[test]
 fn command_count_and_size_are_limited() {
-    let limits = Limits { time: PATIENCE, requests: 1000, ..Limits::default() };
+    let limits = Limits { time: WAIT_TIMEOUT, requests: 1000, ..Limits::default() };
     let ended = run(&mut engine(limits), "while true do pcall(redis.call, 'ping') end");
     assert!(matches!(ended, Err(Error::LimitExceeded { limit: Limit::Requests, .. })), "{ended:?}");
     let source =
         "local s = string.rep('x', 1e6) for i = 1, 17 do redis.pcall('set', 'k', s) end return 'went on'";
-    let ended = run(&mut engine(Limits { time: PATIENCE, ..Limits::default() }), source);
+    let ended = run(&mut engine(Limits { time: WAIT_TIMEOUT, ..Limits::default() }), source);
     assert!(
         matches!(ended, Err(Error::LimitExceeded { limit: Limit::Requests | Limit::Memory, .. })),
         "{ended:?}"
@@ -206,7 +207,7 @@ fn step_limit_works_with_stopped_clock() {
 
 #[test]
 fn scripts_within_the_limits_succeed() {
-    let mut engine = engine(Limits { time: PATIENCE, ..Limits::default() });
+    let mut engine = engine(Limits { time: WAIT_TIMEOUT, ..Limits::default() });
     let source =
         "local t = {} for i = 1, 20000 do t[i] = tostring(i) end table.sort(t) return #table.concat(t, ',')";
     assert_eq!(run(&mut engine, source).unwrap(), Value::Integer(108_893));

@@ -14,7 +14,7 @@ use bytes::Bytes;
 use lua::{Clock, Commands, Engine, Error, Inputs, Limits, Script, Value};
 
 /// Timeout for a test. Far above the time limit of a run, because the machine may be busy.
-const PATIENCE: Duration = Duration::from_secs(20);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(20);
 
 fn clock() -> Clock {
     let started = Instant::now();

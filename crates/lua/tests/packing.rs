@@ -4,7 +4,7 @@ use lua::{Error, Limits, Value};
 use proptest::collection::vec;
 use proptest::prelude::*;
 
-use crate::{PATIENCE, engine, run};
+use crate::{WAIT_TIMEOUT, engine, run};
 
 /// Compares two values, tables by their fields.
 const SAME: &str = "local function same(a, b)
@@ -15,7 +15,7 @@ const SAME: &str = "local function same(a, b)
 end ";
 
 fn answer(source: &str) -> Result<Value, Error> {
-    run(&mut engine(Limits { time: PATIENCE, ..Limits::default() }), source)
+    run(&mut engine(Limits { time: WAIT_TIMEOUT, ..Limits::default() }), source)
 }
 
 /// Returns the source of a string with these bytes.

@@ -16,7 +16,7 @@ use rustix::time::{ClockId, clock_gettime};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::rustls::pki_types::ServerName;
-use venue::binance::{self, ApiKey, KeySlot, Site};
+use venue::binance::{self, ApiKey, KeySlot, Transport};
 use venue::proxy::tunnel;
 use venue::{Breaker, Connect, Endpoint, Endpoints, Socket};
 
@@ -28,28 +28,28 @@ pub struct Exchanges(BTreeMap<AccountId, OpenAccount>);
 
 struct OpenAccount {
     venue: VenueId,
-    site: Arc<Site>,
+    transport: Arc<Transport>,
     key: KeySlot,
 }
 
 impl Exchanges {
     pub fn open(config: &Config) -> Result<Self> {
-        let mut sites = BTreeMap::new();
+        let mut transports = BTreeMap::new();
         for (id, venue) in &config.venues {
-            sites.insert(id, site(venue, venue.endpoints().map_err(Error::msg)?)?);
+            transports.insert(id, transport(venue, venue.endpoints().map_err(Error::msg)?)?);
         }
         let mut accounts = BTreeMap::new();
         for (id, account) in &config.accounts {
-            let site = sites.get(&account.venue).context("the file was checked")?.clone();
+            let transport = transports.get(&account.venue).context("the file was checked")?.clone();
             let key = key_or_log(id, account).map(KeySlot::from).unwrap_or_default();
-            accounts.insert(id.parse()?, OpenAccount { venue: account.venue.parse()?, site, key });
+            accounts.insert(id.parse()?, OpenAccount { venue: account.venue.parse()?, transport, key });
         }
         Ok(Self(accounts))
     }
 
     pub fn accounts(&self) -> Accounts {
         let account = |(id, open): (&AccountId, &OpenAccount)| {
-            let adapter = binance::Account::new(id.clone(), open.key.clone(), open.site.clone());
+            let adapter = binance::Account::new(id.clone(), open.key.clone(), open.transport.clone());
             (id.clone(), Account { venue: open.venue.clone(), exchange: Arc::new(adapter) })
         };
         self.0.iter().map(account).collect()
@@ -60,13 +60,13 @@ impl Exchanges {
     }
 
     /// Returns each exchange at which this node has an account.
-    pub(crate) fn sites(&self) -> BTreeMap<&VenueId, &Site> {
-        self.0.values().map(|open| (&open.venue, &*open.site)).collect()
+    pub(crate) fn transports(&self) -> BTreeMap<&VenueId, &Transport> {
+        self.0.values().map(|open| (&open.venue, &*open.transport)).collect()
     }
 
     /// Returns the circuit breaker that the accounts of a venue obey.
     pub fn breaker(&self, venue: &VenueId) -> Option<Arc<dyn Breaker>> {
-        self.0.values().find(|open| open.venue == *venue)?.site.breaker()
+        self.0.values().find(|open| open.venue == *venue)?.transport.breaker()
     }
 
     /// Reads the keys that `config` names, and returns those that differ from the ones in use.
@@ -81,7 +81,7 @@ impl Exchanges {
                 return None;
             };
             let key = key_or_log(name, account).filter(|key| !open.key.holds(key))?;
-            let exchange = Arc::new(binance::Account::new(id.clone(), key.clone(), open.site.clone()));
+            let exchange = Arc::new(binance::Account::new(id.clone(), key.clone(), open.transport.clone()));
             let slot = open.key.clone();
             Some((id, NewKey { exchange, adopt: Box::new(move || slot.set(key)) }))
         };
@@ -90,10 +90,10 @@ impl Exchanges {
 }
 
 /// Returns the exchange at these addresses, behind the venue's proxy if it has one.
-pub fn site(venue: &exchange::Venue, endpoints: Endpoints) -> Result<Arc<Site>> {
+pub fn transport(venue: &exchange::Venue, endpoints: Endpoints) -> Result<Arc<Transport>> {
     let proxy = venue.proxy().map_err(Error::msg)?;
     let proxy = proxy.map(|endpoint| Proxy { endpoint, login: venue.proxy_login.clone() });
-    Ok(Arc::new(Site::new(endpoints, Arc::new(Network::new(proxy)), Arc::new(steady_ms))))
+    Ok(Arc::new(Transport::new(endpoints, Arc::new(Network::new(proxy)), Arc::new(steady_ms))))
 }
 
 /// Returns the connections of a program that asks an exchange by itself, without a proxy.

@@ -15,7 +15,6 @@ mod descriptors;
 pub mod exchanges;
 mod incoming;
 pub mod inspector;
-mod latent;
 mod listeners;
 mod local_socket;
 pub mod logging;
@@ -26,6 +25,7 @@ mod outbox;
 pub mod preflight;
 mod relay;
 pub mod security;
+mod self_checks;
 mod servers;
 mod systemd;
 mod this_node;
@@ -41,10 +41,10 @@ use tokio::signal::unix::{SignalKind, signal};
 use self::config::{Config, ConfigError};
 pub use self::data::log_options;
 use self::descriptors::ConnectionLimits;
-use self::latent::LatentFaults;
 use self::listeners::Sockets;
 pub use self::local_socket::NAME as LOCAL_SOCKET;
 use self::security::Security;
+use self::self_checks::SelfChecks;
 use self::servers::{Passwords, Servers};
 use self::systemd::Recovering;
 
@@ -100,13 +100,14 @@ async fn serve(config: Config, file: &Path) -> Result<()> {
 
     // Listen only now: clients connect once they can be answered.
     let listeners = sockets.listen(&config)?;
-    let latent = LatentFaults::watch(file.to_owned(), &config, &security, &replica);
-    let servers = Servers::start(&config, replica.clone(), listeners, passwords, limits, &security, &latent)?;
+    let self_checks = SelfChecks::watch(file.to_owned(), &config, &security, &replica);
+    let servers =
+        Servers::start(&config, replica.clone(), listeners, passwords, limits, &security, &self_checks)?;
     systemd::ready(&replica);
 
     tokio::select! {
         stopped = world::wait_for_signal() => stopped?,
-        reloading = reload(file, &latent, &servers) => reloading?,
+        reloading = reload(file, &self_checks, &servers) => reloading?,
         () = systemd::report_role(&replica) => unreachable!("the report never ends"),
     }
     tracing::info!("draining");
@@ -116,10 +117,10 @@ async fn serve(config: Config, file: &Path) -> Result<()> {
 }
 
 /// Reloads the log filter, the certificates and the API keys on each SIGHUP. All other settings need a restart.
-async fn reload(file: &Path, latent: &LatentFaults, servers: &Servers) -> std::io::Result<()> {
+async fn reload(file: &Path, self_checks: &SelfChecks, servers: &Servers) -> std::io::Result<()> {
     let mut hangup = signal(SignalKind::hangup())?;
     while hangup.recv().await.is_some() {
-        latent.check_now();
+        self_checks.check_now();
         match Config::load(file) {
             Ok(config) => {
                 logging::set(config.node.log.as_deref());

@@ -1,6 +1,6 @@
 //! Finds the causes for which a node would not start, without starting it and without changing anything.
 //!
-//! `tenure node check` calls it before a start, and `latent.rs` while the node runs. It does not read the log or the snapshots. An
+//! `tenure node check` calls it before a start, and `self_checks.rs` while the node runs. It does not read the log or the snapshots. An
 //! error names the setting and the correction.
 
 use std::io::ErrorKind;

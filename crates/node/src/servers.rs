@@ -27,10 +27,10 @@ use crate::descriptors::ConnectionLimits;
 use crate::exchanges::Exchanges;
 use crate::incoming::Incoming;
 use crate::inspector::Inspector;
-use crate::latent::LatentFaults;
 use crate::metrics::{Metrics, OrderSteps, Problems, QuorumWatch, RespMetrics};
 use crate::otlp::Exporters;
 use crate::security::Security;
+use crate::self_checks::SelfChecks;
 use crate::world;
 
 /// Time for clients to close their connections after a drain, before they are closed here. All requests that were read have been
@@ -77,7 +77,7 @@ impl Servers {
         passwords: Passwords,
         limits: ConnectionLimits,
         security: &Security,
-        latent: &Arc<LatentFaults>,
+        self_checks: &Arc<SelfChecks>,
     ) -> Result<Self> {
         let spawn = world::spawn(Handle::current());
         let steps = Arc::new(OrderSteps::default());
@@ -112,7 +112,7 @@ impl Servers {
             keys: api_keys.clone(),
             inspector: Inspector::new(config, exchanges.clone(), Some(replica.clone())),
             security: security.clone(),
-            latent: latent.clone(),
+            self_checks: self_checks.clone(),
         });
         let environment = world::environment(Handle::current(), Dialer::plain());
         let gate = Gate::new(&replica, &environment, config.access.without_login.clone());

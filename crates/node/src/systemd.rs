@@ -124,7 +124,7 @@ pub(crate) async fn report_role(replica: &Replica) {
     if !is_supervised() {
         return std::future::pending().await;
     }
-    let mut standing = replica.watch_standing();
+    let mut role_watch = replica.watch_role();
     let mut reported = String::new();
     loop {
         let role = describe(&replica.status());
@@ -133,7 +133,7 @@ pub(crate) async fn report_role(replica: &Replica) {
             reported = role;
         }
         // The result does not matter: either way the role is compared again.
-        let _ = tokio::time::timeout(ROLE_INTERVAL, standing.changed()).await;
+        let _ = tokio::time::timeout(ROLE_INTERVAL, role_watch.changed()).await;
     }
 }
 

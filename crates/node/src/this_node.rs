@@ -5,13 +5,13 @@ use std::time::UNIX_EPOCH;
 
 use api::cluster::{LocalFacts, LocalNode};
 use api::venue::{LeaderRelay, LocalVenues};
-use controller::{Controller, Keys, Note, WayStatus};
+use controller::{Controller, Keys, Note, ReachabilityStatus};
 use tls::CertificateInfo;
 use wire::v1;
 
 use crate::inspector::Inspector;
-use crate::latent::LatentFaults;
 use crate::security::Security;
+use crate::self_checks::SelfChecks;
 use crate::world;
 
 pub(crate) struct ThisNode {
@@ -19,7 +19,7 @@ pub(crate) struct ThisNode {
     pub keys: Keys,
     pub inspector: Inspector,
     pub security: Security,
-    pub latent: Arc<LatentFaults>,
+    pub self_checks: Arc<SelfChecks>,
 }
 
 impl LocalNode for ThisNode {
@@ -31,7 +31,7 @@ impl LocalNode for ThisNode {
             notes: self.controller.notes().into_iter().map(note_to_wire).collect(),
             certificates: self.security.certificates().into_iter().map(to_wire).collect(),
             optional_tls: self.security.half_open().collect(),
-            latent_faults: self.latent.list(),
+            latent_faults: self.self_checks.list(),
         }
     }
 
@@ -47,7 +47,7 @@ impl LocalNode for ThisNode {
         if self.security.certificates().is_empty() {
             return Err("this node has no certificates: its file names none in [tls]".into());
         }
-        self.latent.reload_certificates()
+        self.self_checks.reload_certificates()
     }
 }
 
@@ -56,7 +56,9 @@ fn note_to_wire(Note { kind, what, next, account }: Note) -> v1::TradingNote {
     v1::TradingNote { is_warning: kind.is_warning(), code: kind.code().into(), what, next, account }
 }
 
-fn way_to_wire(WayStatus { venue, endpoint, fault, weight, slow_round_trip }: WayStatus) -> v1::Way {
+fn way_to_wire(
+    ReachabilityStatus { venue, endpoint, fault, weight, slow_round_trip }: ReachabilityStatus,
+) -> v1::Way {
     let (venue, address, tls) = (venue.to_string(), endpoint.to_string(), endpoint.is_encrypted);
     v1::Way {
         venue,

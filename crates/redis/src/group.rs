@@ -42,7 +42,7 @@ pub trait Group: Clone + Send + Sync + 'static {
     fn answer_counts(&self, counter: SubscriberCounter);
 
     /// Returns this node's local view of the group, without a quorum round.
-    fn standing(&self) -> GroupStatus;
+    fn group_status(&self) -> GroupStatus;
 
     /// Yields whenever that view may have changed.
     fn changes(&self) -> BoxStream<'static, ()>;

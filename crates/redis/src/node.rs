@@ -47,20 +47,20 @@ pub(crate) struct Node {
     pub(crate) sleep: Sleep,
     pub(crate) spawn: Spawn,
     pub(crate) redlock: Redlock,
-    standing: Box<dyn Fn() -> GroupStatus + Send + Sync>,
+    group_status: Box<dyn Fn() -> GroupStatus + Send + Sync>,
     scripts_flushed: Box<dyn Fn() -> Serial + Send + Sync>,
 }
 
 /// Queries to the Raft group that answer without waiting.
 pub(crate) struct GroupQueries {
-    pub(crate) standing: Box<dyn Fn() -> GroupStatus + Send + Sync>,
+    pub(crate) group_status: Box<dyn Fn() -> GroupStatus + Send + Sync>,
     pub(crate) listen: Listen,
     pub(crate) scripts_flushed: Box<dyn Fn() -> Serial + Send + Sync>,
 }
 
 impl Node {
     pub(crate) fn new(options: Options, environment: &Environment, seams: GroupQueries) -> Self {
-        let GroupQueries { standing, listen, scripts_flushed } = seams;
+        let GroupQueries { group_status, listen, scripts_flushed } = seams;
         let commands = match options.purpose {
             Purpose::Keys => command::COMMANDS,
             Purpose::Sentinel { .. } => sentinel::COMMANDS,
@@ -87,14 +87,14 @@ impl Node {
             sleep: sleep.clone(),
             spawn: spawn.clone(),
             redlock: Redlock::default(),
-            standing,
+            group_status,
             scripts_flushed,
         }
     }
 
     /// Returns this node's local view of the group, without a quorum round.
-    pub(crate) fn standing(&self) -> GroupStatus {
-        (self.standing)()
+    pub(crate) fn group_status(&self) -> GroupStatus {
+        (self.group_status)()
     }
 
     /// Returns the script cache, cleared of everything older than the last flush that was applied on this node.

@@ -45,7 +45,7 @@ impl Group for Replica {
         Self::answer_counts(self, counter);
     }
 
-    fn standing(&self) -> GroupStatus {
+    fn group_status(&self) -> GroupStatus {
         let status = self.status();
         GroupStatus {
             node: status.node,
@@ -76,7 +76,7 @@ impl Group for Replica {
     }
 
     fn changes(&self) -> BoxStream<'static, ()> {
-        let changes = stream::unfold(self.watch_standing(), |mut watch| async {
+        let changes = stream::unfold(self.watch_role(), |mut watch| async {
             watch.changed().await;
             Some(((), watch))
         });

@@ -78,7 +78,7 @@ pub struct Server<G> {
 
 impl<G: Group> Server<G> {
     pub fn new(group: G, environment: Environment, options: Options) -> Self {
-        let standing = group.clone();
+        let group_status = group.clone();
         let listening = group.clone();
         let listen: Listen = match options.purpose {
             Purpose::Keys => Box::new(move |interest| listening.listen(interest)),
@@ -86,7 +86,7 @@ impl<G: Group> Server<G> {
         };
         let flushing = group.clone();
         let seams = GroupQueries {
-            standing: Box::new(move || standing.standing()),
+            group_status: Box::new(move || group_status.group_status()),
             listen,
             scripts_flushed: Box::new(move || flushing.scripts_flushed()),
         };

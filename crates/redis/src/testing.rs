@@ -194,7 +194,7 @@ impl Group for Model {
 
     fn answer_counts(&self, _: SubscriberCounter) {}
 
-    fn standing(&self) -> GroupStatus {
+    fn group_status(&self) -> GroupStatus {
         let inner = self.0.lock();
         let at = |id: u64| {
             let sentinel = if inner.without_sentinels { String::new() } else { format!("10.0.0.{id}:26379") };
@@ -280,7 +280,7 @@ impl Bench {
 
     pub(crate) fn with_clock(options: Options, clock: lua::Clock) -> Self {
         let model = Model::default();
-        let standing = model.clone();
+        let group_status = model.clone();
         let wall = model.clone();
         let monotonic = model.clone();
         let environment = Environment {
@@ -294,7 +294,7 @@ impl Bench {
         let listening = model.clone();
         let flushing = model.clone();
         let seams = GroupQueries {
-            standing: Box::new(move || standing.standing()),
+            group_status: Box::new(move || group_status.group_status()),
             listen: Box::new(move |interest| listening.listen(interest)),
             scripts_flushed: Box::new(move || flushing.scripts_flushed()),
         };

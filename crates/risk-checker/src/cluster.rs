@@ -12,7 +12,7 @@ use domain::orders::{self, Fill, FillKey, Intent, OrderId, OrderType, Reason, Ta
 use domain::trading::account::AccountMode;
 use domain::trading::balance::{BalanceEntry, Transfer};
 use domain::trading::command::{Adjustment, TradingAction};
-use domain::trading::{CheckContext, Closure, Day, MarketPrice, Unassigned};
+use domain::trading::{CheckContext, Day, MarketPrice, TradingBlock, Unassigned};
 use domain::{
     Action, Answer, Audit, Cause, Command, FeatureLevel, LogTime, NodeId, Position, Stamp, State, Tenure,
     Token,
@@ -241,14 +241,9 @@ fn trading_action(event: &Event, model: &Model) -> TradingAction {
             TradingAction::RollDay(Day(model.day_at(wall_ms + clock_ahead_days * DAY_MS)))
         }
         Event::SetDay => TradingAction::SetDay { day: Day(model.day_at(wall_ms)), audit: audit() },
-        Event::Closure(symbol, cause) => {
-            let closure = cause.map(|cause| Closure::new(cause, "detail"));
-            TradingAction::SetClosure {
-                account: main,
-                symbol: Some(NAMES.symbol(symbol)),
-                closure,
-                term: TERM,
-            }
+        Event::TradingBlock(symbol, cause) => {
+            let block = cause.map(|cause| TradingBlock::new(cause, "detail"));
+            TradingAction::SetBlock { account: main, symbol: Some(NAMES.symbol(symbol)), block, term: TERM }
         }
         Event::Opening(coins) => {
             let assets = [(parsed(Symbol::Btc.base()), total(coins))].into();

@@ -163,8 +163,8 @@ impl Run {
             _ if !matches!(answer, TradingAnswer::Switched(_)) => {}
             Event::SetDay => model.set_day(),
             Event::Reconcile => model.switches.is_reconciled = true,
-            Event::Closure(symbol, Some(cause)) => _ = model.switches.closures.insert(symbol, cause),
-            Event::Closure(symbol, None) => _ = model.switches.closures.remove(&symbol),
+            Event::TradingBlock(symbol, Some(cause)) => _ = model.switches.blocks.insert(symbol, cause),
+            Event::TradingBlock(symbol, None) => _ = model.switches.blocks.remove(&symbol),
             Event::Opening(coins) => {
                 model.books.balances =
                     Some(Symbol::ALL.map(|symbol| if symbol == Symbol::Btc { coins } else { 0 }));

@@ -60,7 +60,7 @@ impl Script {
                 format!("roll {}", self.calendar.day_at(wall_ms + clock_ahead_days * DAY_MS))
             }
             Event::SetDay => format!("day {}", self.calendar.day_at(wall_ms)),
-            Event::Closure(symbol, cause) => {
+            Event::TradingBlock(symbol, cause) => {
                 format!(
                     "closure main {} symbol={}",
                     cause.map_or("none", |cause| cause.as_str()),

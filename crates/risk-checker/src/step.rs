@@ -3,7 +3,7 @@
 //! A step names orders by label and carries its own time, so any selection of the steps of a run is a run too.
 
 use domain::orders::reason::Mode;
-use domain::trading::ClosureCause;
+use domain::trading::BlockCause;
 
 use crate::desk_file::Edit;
 use crate::terms::{Amount, Label, Lease, Place, Price, Scope, Side, Symbol};
@@ -25,7 +25,7 @@ pub(crate) enum Event {
     RollDay {
         clock_ahead_days: i64,
     },
-    Closure(Symbol, Option<ClosureCause>),
+    TradingBlock(Symbol, Option<BlockCause>),
     /// Opening balance of the gateway account in BTC.
     Opening(Amount),
     Transfer(Symbol, Amount),

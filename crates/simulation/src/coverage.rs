@@ -126,6 +126,6 @@ names! {
     TRADING_ACTIONS, trading_action_name, TradingAction, "Trading::",
     [
         Configure, SetKillSwitch, KillAndCancel, AdvanceMassCancel, SetMode, SetBreaker, TurnBreaker, RecordLedger, RecordPrice,
-        RecordReconciled, SetClosure, RecordBalance, AcceptFinding, AdjustPosition, RollDay, SetDay
+        RecordReconciled, SetBlock, RecordBalance, AcceptFinding, AdjustPosition, RollDay, SetDay
     ]
 }

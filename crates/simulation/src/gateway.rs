@@ -15,7 +15,7 @@ use controller::{Account, Accounts, Controller};
 use parking_lot::Mutex;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use turmoil::net::TcpStream;
-use venue::binance::{self, ApiKey, Site};
+use venue::binance::{self, ApiKey, Transport};
 use venue::{Connect, Endpoint, Endpoints, Socket};
 use venue_sim::identity::{ACCOUNTS, Identity};
 
@@ -42,10 +42,10 @@ pub(crate) fn control(node: &Arc<Node>, replica: &Replica, spawn: Arc<dyn Spawn>
     let endpoints = Endpoints { primary: at(PORT), fallbacks, events: None };
     let steady = node.clone();
     let steady_ms = Arc::new(move || steady.clock.monotonic_ns() / 1_000_000);
-    let site = Site::new(endpoints, Arc::new(Network(node.trap.clone())), steady_ms);
+    let transport = Transport::new(endpoints, Arc::new(Network(node.trap.clone())), steady_ms);
     let key = ApiKey::new(IDENTITY.api_key, IDENTITY.secret).expect("the exchange's own key is valid");
     let id: domain::AccountId = IDENTITY.account.parse().expect("the name is valid");
-    let adapter = binance::Account::new(id.clone(), key, Arc::new(site));
+    let adapter = binance::Account::new(id.clone(), key, Arc::new(transport));
     let account = Account { venue: VENUE.parse().expect("the name is valid"), exchange: Arc::new(adapter) };
     Controller::start(
         replica.clone(),

@@ -10,7 +10,7 @@ use domain::Symbol;
 use domain::orders::order::{Order, TermAndTime};
 use domain::orders::status::is_unresolved;
 use domain::state::GatewayAccount;
-use domain::trading::closure::ClosureCause;
+use domain::trading::block::BlockCause;
 use rust_decimal::Decimal;
 
 use crate::judge::orders::record::Opening;
@@ -52,7 +52,7 @@ impl Openings {
         let present = TermAndTime { term, now: state.now() };
         self.latest = state.gateway_accounts(present).pop();
         let Some(account) = self.latest.as_ref().filter(|account| account.is_reconciled) else { return };
-        for symbol in self.symbols.iter().filter(|symbol| !account.closures.symbols.contains_key(*symbol)) {
+        for symbol in self.symbols.iter().filter(|symbol| !account.blocks.symbols.contains_key(*symbol)) {
             self.opened.entry((term, symbol.clone())).or_insert_with(|| {
                 let earlier = state.orders().iter().filter(|order| {
                     let is_earlier = order.authorization.is_some_and(|it| it.term < term);
@@ -66,19 +66,19 @@ impl Openings {
         }
     }
 
-    /// Returns a closure that no lasting fault explains.
-    pub(crate) fn unexplained_closure(&self) -> Option<String> {
+    /// Returns a block that no lasting fault explains.
+    pub(crate) fn unexplained_block(&self) -> Option<String> {
         let Some(account) = self.latest.as_ref().filter(|account| account.is_reconciled) else {
             return Some(format!("the gateway account is closed: {:?}", self.latest));
         };
         let is_explained = |symbol: &Symbol, cause| {
             symbol.as_str() == LastingFault::SYMBOL
                 && self.lasting.map(cause_of) == Some(cause)
-                && (self.closes_on_unknown || cause != ClosureCause::UnresolvedOrder)
+                && (self.closes_on_unknown || cause != BlockCause::UnresolvedOrder)
         };
-        let (symbol, closure) =
-            account.closures.symbols.iter().find(|(symbol, it)| !is_explained(symbol, it.cause))?;
-        Some(format!("{symbol} is closed: {closure}; the lasting fault is {:?}", self.lasting))
+        let (symbol, block) =
+            account.blocks.symbols.iter().find(|(symbol, it)| !is_explained(symbol, it.cause))?;
+        Some(format!("{symbol} is closed: {block}; the lasting fault is {:?}", self.lasting))
     }
 
     pub(crate) fn all(&self) -> impl Iterator<Item = Opening> {
@@ -97,10 +97,10 @@ fn is_complete(order: &Order, present: TermAndTime) -> bool {
     order.status(present).is_terminal() && !is_unresolved(order, &order.venue, present)
 }
 
-fn cause_of(fault: LastingFault) -> ClosureCause {
+fn cause_of(fault: LastingFault) -> BlockCause {
     match fault {
-        LastingFault::Halted => ClosureCause::Halted,
-        LastingFault::Delisted => ClosureCause::UnknownSymbol,
-        LastingFault::Wiped => ClosureCause::UnresolvedOrder,
+        LastingFault::Halted => BlockCause::Halted,
+        LastingFault::Delisted => BlockCause::UnknownSymbol,
+        LastingFault::Wiped => BlockCause::UnresolvedOrder,
     }
 }

@@ -129,11 +129,7 @@ impl Run {
         self.nemesis.heal(&mut self.sim);
         self.clients.mark();
         if !self.steps_until(self.plan.liveness, |run| run.is_whole() && run.clients.is_flowing())? {
-            trouble.push(format!(
-                "not converged {:?} after healing: {}",
-                self.plan.liveness,
-                self.standing()
-            ));
+            trouble.push(format!("not converged {:?} after healing: {}", self.plan.liveness, self.summary()));
         }
         trouble.extend(self.wait_for_symbols("healing")?);
         // Every node must have kept the data on its own disk.
@@ -143,7 +139,7 @@ impl Run {
             trouble.push(format!(
                 "not converged {:?} after a power cut: {}",
                 self.plan.liveness,
-                self.standing()
+                self.summary()
             ));
         }
         self.clients.enter(Phase::LastLook);
@@ -178,7 +174,7 @@ impl Run {
 
         self.nemesis.cut_all_power(&mut self.sim);
         if !self.steps_until(liveness, Self::is_whole)? {
-            return Ok(Some(format!("not converged {liveness:?} after a leap: {}", self.standing())));
+            return Ok(Some(format!("not converged {liveness:?} after a leap: {}", self.summary())));
         }
 
         self.clients.announce_next_day();
@@ -189,23 +185,20 @@ impl Run {
     fn found(&mut self) -> Result<()> {
         let is_up = |run: &Self| run.members().all(|node| node.replica().is_some());
         if !self.steps_until(FOUNDED_WITHIN, is_up)? {
-            return Err(anyhow!("the nodes did not start within {FOUNDED_WITHIN:?}: {}", self.standing()));
+            return Err(anyhow!("the nodes did not start within {FOUNDED_WITHIN:?}: {}", self.summary()));
         }
         self.nodes[&1].order(NodeRequest::Found((1..=self.plan.nodes).map(founder).collect()));
         if !self.steps_until(FOUNDED_WITHIN, Self::is_whole)? {
-            return Err(anyhow!(
-                "the cluster was not founded within {FOUNDED_WITHIN:?}: {}",
-                self.standing()
-            ));
+            return Err(anyhow!("the cluster was not founded within {FOUNDED_WITHIN:?}: {}", self.summary()));
         }
         Ok(())
     }
 
     /// Waits until every symbol is open, or is listed with the cause of its lasting fault. Returns the violation otherwise.
     fn wait_for_symbols(&mut self, after: &str) -> Result<Option<String>> {
-        let closure = |run: &Self| run.openings.as_ref()?.unexplained_closure();
-        self.steps_until(OPEN_WITHIN, |run| closure(run).is_none())?;
-        Ok(closure(self).map(|closure| format!("{OPEN_WITHIN:?} after {after} {closure}")))
+        let block = |run: &Self| run.openings.as_ref()?.unexplained_block();
+        self.steps_until(OPEN_WITHIN, |run| block(run).is_none())?;
+        Ok(block(self).map(|block| format!("{OPEN_WITHIN:?} after {after} {block}")))
     }
 
     fn steps(&mut self, time: Duration) -> Result<()> {
@@ -294,7 +287,7 @@ impl Run {
             })
     }
 
-    fn standing(&self) -> String {
+    fn summary(&self) -> String {
         let one = |node: &Arc<Node>| match node.replica() {
             Some(replica) => {
                 let status = replica.status();

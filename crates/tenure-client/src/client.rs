@@ -110,14 +110,21 @@ impl Client {
     /// Like [`Client::call_any`], for a call that must outlast a failover: it is repeated until a node answers or refuses it. The call
     /// must read, or run only once because of its [`request_id`].
     ///
-    /// After `patience` the call ends as soon as every node has certainly not executed it. After `limit` its outcome is unknown.
+    /// After `retry_deadline` the call ends as soon as every node has certainly not executed it. After `limit` its outcome is unknown.
     /// If a node hung, it can still execute a write once the request id is forgotten.
-    pub async fn call_until<T, F, Fut>(&self, patience: Instant, limit: Instant, call: F) -> Result<T, Error>
+    pub async fn call_until<T, F, Fut>(
+        &self,
+        retry_deadline: Instant,
+        limit: Instant,
+        call: F,
+    ) -> Result<T, Error>
     where
         F: Fn(Channel) -> Fut,
         Fut: Future<Output = Result<Response<T>, Status>>,
     {
-        timeout_at(limit, self.nodes.repeated(call, patience)).await.unwrap_or_else(|_| Err(Error::timeout()))
+        timeout_at(limit, self.nodes.repeated(call, retry_deadline))
+            .await
+            .unwrap_or_else(|_| Err(Error::timeout()))
     }
 
     /// Returns every endpoint with its channel, for calls to a certain node.

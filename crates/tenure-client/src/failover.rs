@@ -153,7 +153,7 @@ impl Nodes {
     }
 
     /// Sends a call to the nodes as [`Self::hedged`] does, and again to those that fail it. The caller needs a timeout.
-    pub(crate) async fn repeated<T, F, Fut>(&self, call: F, patience: Instant) -> Result<T, Error>
+    pub(crate) async fn repeated<T, F, Fut>(&self, call: F, retry_deadline: Instant) -> Result<T, Error>
     where
         F: Fn(Channel) -> Fut,
         Fut: Future<Output = Result<Response<T>, Status>>,
@@ -181,7 +181,7 @@ impl Nodes {
                     }
                     answer => return answer,
                 },
-                () = sleep_until(next_at), if !idle.is_empty() && (is_unknown || is_first_round || next_at < patience) => {
+                () = sleep_until(next_at), if !idle.is_empty() && (is_unknown || is_first_round || next_at < retry_deadline) => {
                     pending.extend(idle.pop_front().map(ask));
                     next_at = Instant::now() + HEDGE_AFTER;
                 }

@@ -16,7 +16,7 @@ use store::{FaultyDisk, HistoryIndex, WalOptions, Writer};
 pub const WALL_MS: i64 = 1_790_000_000_000;
 
 /// Timeout for a node to reach a state.
-const PATIENCE: Duration = Duration::from_secs(20);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Clock of a node. The test can skip time.
 #[derive(Clone, Debug)]
@@ -140,7 +140,7 @@ pub async fn start(
 
 /// Waits until a node is the active leader, and returns its id.
 pub async fn wait_for_active(replica: &Replica) -> NodeId {
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + WAIT_TIMEOUT;
     loop {
         if let Ok(reading) = replica.read().await
             && let Some(active) = reading.active()

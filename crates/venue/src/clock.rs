@@ -1,6 +1,6 @@
 //! The exchange's clock, estimated: this node's steady clock plus a measured offset.
 //!
-//! The controller has it measured every 5 s (`binance/site.rs`). Orders, cancels and queries carry this time as their timestamp.
+//! The controller has it measured every 5 s (`binance/transport.rs`). Orders, cancels and queries carry this time as their timestamp.
 //! Without a recent measurement no signed request is sent, except cancels. The wall clock of this machine is never used.
 //!
 //! Example: `GET /time` leaves at 1,000 ms, and the answer "5,000,000 ms" arrives at 1,040 ms. The exchange read its clock

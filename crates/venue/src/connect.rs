@@ -1,7 +1,7 @@
 //! Connections to an exchange. This crate opens no sockets: the binary passes in a [`Connect`], and tests pass in one that leads
 //! to the simulated exchange.
 //!
-//! `ways.rs` calls it for each new connection. If none opens, the request was certainly not sent.
+//! `routes.rs` calls it for each new connection. If none opens, the request was certainly not sent.
 //! [`Endpoint`] parses the configured address of an exchange. It rejects any with a user, a path or a query, and the node does
 //! not start.
 

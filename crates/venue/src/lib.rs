@@ -6,7 +6,7 @@
 //!
 //! Read in this order: [`exchange`] (the trait and its results), [`queries`] (reads for reconciliation), [`relay`] (reads
 //! for bots), [`connect`] and [`clock`] (connections, which the caller passes in, and the exchange's time), [`breaker`] (which requests
-//! may leave), [`ways`] and [`proxy`] (fallback URLs, tunnels), `pool` (connections that never resend), [`binance`] (Binance Spot),
+//! may leave), [`routes`] and [`proxy`] (fallback URLs, tunnels), `pool` (connections that never resend), [`binance`] (Binance Spot),
 //! [`limits`].
 //!
 //! # How other exchanges fit the trait
@@ -31,7 +31,7 @@ mod pool;
 pub mod proxy;
 pub mod queries;
 pub mod relay;
-pub mod ways;
+pub mod routes;
 
 pub use breaker::{Breaker, Purpose};
 pub use clock::ExchangeClock;
@@ -45,4 +45,4 @@ pub use queries::{
     Trades, TradesFrom,
 };
 pub use relay::{BalanceEvent, RawAnswer, RawRead, Relay, UnlistedRead};
-pub use ways::Endpoints;
+pub use routes::Endpoints;

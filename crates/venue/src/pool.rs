@@ -27,7 +27,7 @@ use tokio::time::{Instant, timeout};
 use crate::connect::Socket;
 use crate::exchange::{NotSentReason, Outcome, Signal};
 use crate::limits::{CONNECT_TIMEOUT, IDLE_MAX, KEEP_ALIVE_AFTER};
-use crate::ways::{Way, Ways};
+use crate::routes::{Route, Routes};
 
 pub(crate) type Body = Empty<Bytes>;
 
@@ -86,7 +86,7 @@ pub(crate) struct ReplyLimits {
 
 /// A fixed number of connections to one exchange. They open on demand and stay open.
 pub(crate) struct ConnectionPool {
-    ways: Arc<Ways>,
+    routes: Arc<Routes>,
     count: usize,
     permits: Semaphore,
     /// Limits the connections that [`Self::open_ahead`] opens at once.
@@ -95,16 +95,16 @@ pub(crate) struct ConnectionPool {
 }
 
 struct PooledConnection {
-    way: Way,
+    way: Route,
     sender: SendRequest<Body>,
     connection: Pin<Box<Connection>>,
     idle_since: Instant,
 }
 
 impl ConnectionPool {
-    pub(crate) fn new(ways: Arc<Ways>, count: usize) -> Self {
+    pub(crate) fn new(routes: Arc<Routes>, count: usize) -> Self {
         Self {
-            ways,
+            routes,
             count,
             permits: Semaphore::new(count),
             opening: Semaphore::new(count),
@@ -118,7 +118,7 @@ impl ConnectionPool {
         &self,
         make: impl FnOnce() -> Result<Request<Body>, NotSentReason>,
         limits: ReplyLimits,
-    ) -> (Option<Way>, Result<Reply, Failure>) {
+    ) -> (Option<Route>, Result<Reply, Failure>) {
         let Ok(Ok(_permit)) = timeout(CONNECT_TIMEOUT, self.permits.acquire()).await else {
             let why = format!(
                 "connection limit reached: all {} connections wait for answers of the exchange",
@@ -159,7 +159,7 @@ impl ConnectionPool {
         limits: ReplyLimits,
     ) -> Result<Reply, Failure> {
         let PooledConnection { way, sender, connection, .. } = &mut lane;
-        let host = self.ways.endpoint(*way).to_string().parse().expect("the host of a URL fits a header");
+        let host = self.routes.endpoint(*way).to_string().parse().expect("the host of a URL fits a header");
         let mut request = make().map_err(Failure::NotSent)?;
         request.headers_mut().insert(HOST, host);
         let (reply, is_open) =
@@ -183,14 +183,14 @@ impl ConnectionPool {
         loop {
             let mut lane = self.idle.lock().pop()?;
             let is_open = !poll_once(lane.connection.as_mut()).await && lane.sender.is_ready();
-            if is_open && lane.way == self.ways.in_use() && lane.idle_since.elapsed() < IDLE_MAX {
+            if is_open && lane.way == self.routes.in_use() && lane.idle_since.elapsed() < IDLE_MAX {
                 return Some(lane);
             }
         }
     }
 
     async fn open_connection(&self) -> std::io::Result<PooledConnection> {
-        let (way, socket) = self.ways.open().await?;
+        let (way, socket) = self.routes.open().await?;
         let (sender, connection) =
             http1::handshake(TokioIo::new(socket)).await.map_err(std::io::Error::other)?;
         Ok(PooledConnection { way, sender, connection: Box::pin(connection), idle_since: Instant::now() })

@@ -17,7 +17,7 @@ use crate::order::{parse_stored, tag_of};
 use crate::record::{audit_of, report_digest};
 use crate::trading::action::trading_kind;
 use crate::trading::records::{mode_of, subject_of};
-use crate::trading::{balance, breaker, closure, ledger, market, mass_cancel, position};
+use crate::trading::{balance, block, breaker, ledger, market, mass_cancel, position};
 use crate::{DecodeError, access, log};
 
 impl From<&domain::Command> for log::Command {
@@ -290,7 +290,7 @@ impl TryFrom<kind::Action> for Action {
             }
             kind::Action::TurnBreaker(turn) => trading(breaker::action_of(turn)?),
             kind::Action::RecordLedger(record) => trading(ledger::action_of(record)?),
-            kind::Action::SetClosure(set) => trading(closure::action_of(set)?),
+            kind::Action::SetBlock(set) => trading(block::action_of(set)?),
             kind::Action::KillAndCancel(kill) => trading(mass_cancel::beginning_of(kill)?),
             kind::Action::AdvanceMassCancel(advance) => trading(mass_cancel::advance_of(advance)?),
             kind::Action::AdjustPosition(adjust) => trading(position::action_of(adjust)?),

@@ -6,7 +6,7 @@
 use bytes::Bytes;
 use domain::orders::Fact;
 use domain::orders::command::{Authority, Cancel, OrderAction};
-use domain::trading::ClosureCause;
+use domain::trading::BlockCause;
 use domain::trading::Draft;
 use domain::trading::account::OnDifference;
 use domain::trading::command::TradingAction;
@@ -91,13 +91,13 @@ fn is_of_level_4(action: &TradingAction) -> bool {
 
 fn is_of_level_5(action: &TradingAction) -> bool {
     use TradingAction::{
-        AcceptFinding, AdjustPosition, AdvanceMassCancel, Configure, KillAndCancel, RecordBalance, SetClosure,
+        AcceptFinding, AdjustPosition, AdvanceMassCancel, Configure, KillAndCancel, RecordBalance, SetBlock,
     };
     match action {
         Configure { draft, .. } => is_draft_of_level_5(draft),
         _ => matches!(
             action,
-            SetClosure { .. }
+            SetBlock { .. }
                 | KillAndCancel { .. }
                 | AdvanceMassCancel { .. }
                 | AdjustPosition { .. }
@@ -122,7 +122,7 @@ fn is_of_level_6(action: &TradingAction) -> bool {
                 || draft.strategies.iter().any(|strategy| strategy.keep_stops || strategy.standbys_min > 0)
         }
         TradingAction::KillAndCancel { keep_stops, .. } => *keep_stops,
-        TradingAction::SetClosure { closure: Some(closure), .. } => closure.cause == ClosureCause::TooLate,
+        TradingAction::SetBlock { block: Some(block), .. } => block.cause == BlockCause::TooLate,
         _ => matches!(action, TradingAction::SetDay { .. }),
     }
 }

@@ -6,7 +6,7 @@ use anyhow::Result;
 
 use crate::profile::cargo_ci;
 use crate::run::{cargo, succeeds};
-use crate::{circles, compatibility, documents, fuzz, linters, rules, tidy};
+use crate::{compatibility, cycles, documents, fuzz, linters, rules, tidy};
 
 /// `cargo fmt --all` does not reach the fuzz targets.
 const FORMAT_FUZZ: [&str; 3] = ["fmt", "--manifest-path", fuzz::MANIFEST];
@@ -31,7 +31,7 @@ pub(crate) fn check() -> Result<bool> {
     step("JavaScript", linters::javascript()?);
     step("shell", linters::shell()?);
     step("dependency rules", print_findings(rules::broken()?));
-    step("circles of imports", print_findings(circles::too_large()?));
+    step("cycles of imports", print_findings(cycles::too_large()?));
     step("tidiness", print_findings(tidy::untidy()?));
     step("completeness of the documents", print_findings(documents::incomplete()?));
     step("compatibility page", compatibility::is_current()?);

@@ -7,7 +7,7 @@ use std::fmt::Display;
 use domain::orders::order::TermAndTime;
 use domain::state::GatewayAccount;
 use domain::trading::balance::{Balances, Difference};
-use domain::trading::{ClosureCause, Holder};
+use domain::trading::{BlockCause, Holder};
 use domain::{AccountId, State};
 use wire::v1;
 
@@ -17,7 +17,7 @@ pub(super) fn of(state: &State, term: u64, accounts: &[&AccountId]) -> Vec<v1::A
     let present = TermAndTime { term, now: state.now() };
     let gateways = state.gateway_accounts(present);
     let report = |account: &&AccountId| {
-        let mut found = gateways.iter().find(|it| it.id == **account).map(closures).unwrap_or_default();
+        let mut found = gateways.iter().find(|it| it.id == **account).map(blocks).unwrap_or_default();
         let unresolved = state.orders().pending(account).filter(|it| it.is_unresolved(present));
         found.extend(named(unresolved.map(|it| it.id)).map(|orders| {
             line("unresolved", format!("orders with an unknown outcome: {orders}"), "tenure order unresolved")
@@ -29,10 +29,10 @@ pub(super) fn of(state: &State, term: u64, accounts: &[&AccountId]) -> Vec<v1::A
     accounts.iter().map(report).collect()
 }
 
-fn closures(account: &GatewayAccount) -> Vec<v1::Discrepancy> {
-    let cause = account.closures.account.as_ref().map_or(ClosureCause::TakeOver, |it| it.cause);
+fn blocks(account: &GatewayAccount) -> Vec<v1::Discrepancy> {
+    let cause = account.blocks.account.as_ref().map_or(BlockCause::TakeOver, |it| it.cause);
     let whole = (!account.is_reconciled).then(|| line("closed", cause.meaning().into(), cause.remedy()));
-    let symbols = named(account.closures.symbols.keys());
+    let symbols = named(account.blocks.symbols.keys());
     let symbols = symbols
         .map(|symbols| line("closed", format!("closed symbols: {symbols}"), "tenure reconcile status"));
     whole.into_iter().chain(symbols).collect()

@@ -1,4 +1,4 @@
-//! The accounts in a node's status, with their closures: all gateway accounts, and the direct ones that wait for a reconciliation.
+//! The accounts in a node's status, with their blocks: all gateway accounts, and the direct ones that wait for a reconciliation.
 //!
 //! `status.rs` calls it. Nothing can fail here.
 
@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use domain::orders::order::TermAndTime;
 use domain::state::GatewayAccount;
 use domain::trading::account::{Account, AccountMode};
-use domain::trading::{Closure, ClosureCause};
+use domain::trading::{BlockCause, TradingBlock};
 use domain::{State, Symbol};
 use wire::v1;
 
@@ -16,8 +16,8 @@ pub(crate) fn gateway_accounts(state: &State, term: u64) -> Vec<v1::GatewayAccou
         account: it.id.to_string(),
         reconciled: it.is_reconciled,
         unresolved: u32::try_from(it.unresolved).unwrap_or(u32::MAX),
-        closure: it.closures.account.as_ref().map(closure_to_wire),
-        closed_symbols: grouped(&it.closures.symbols),
+        closure: it.blocks.account.as_ref().map(block_to_wire),
+        closed_symbols: grouped(&it.blocks.symbols),
     };
     let gateways = state.gateway_accounts(TermAndTime { term, now: state.now() }).into_iter().map(account);
     let trading = state.trading();
@@ -29,31 +29,23 @@ pub(crate) fn gateway_accounts(state: &State, term: u64) -> Vec<v1::GatewayAccou
 
 fn unreconciled(direct: &Account) -> v1::GatewayAccount {
     let closure = (!direct.watch).then(|| v1::Closure {
-        code: ClosureCause::TakeOver.to_string(),
+        code: BlockCause::TakeOver.to_string(),
         cause: "it needs reconciliation, and the leader does not watch it".into(),
         next: "set watch = true or reconciliation = false in the desk file".into(),
     });
     v1::GatewayAccount { account: direct.id.to_string(), closure, ..Default::default() }
 }
 
-/// Groups symbols by their closure: thousands can wait for the same thing.
-fn grouped(closed: &BTreeMap<Symbol, Closure>) -> Vec<v1::ClosedSymbols> {
+/// Groups symbols by their block: thousands can wait for the same thing.
+fn grouped(closed: &BTreeMap<Symbol, TradingBlock>) -> Vec<v1::ClosedSymbols> {
     let mut groups = BTreeMap::new();
-    for (symbol, closure) in closed {
-        let empty = || v1::ClosedSymbols { closure: Some(closure_to_wire(closure)), symbols: Vec::new() };
-        groups
-            .entry((closure.cause, closure.detail()))
-            .or_insert_with(empty)
-            .symbols
-            .push(symbol.to_string());
+    for (symbol, block) in closed {
+        let empty = || v1::ClosedSymbols { closure: Some(block_to_wire(block)), symbols: Vec::new() };
+        groups.entry((block.cause, block.detail())).or_insert_with(empty).symbols.push(symbol.to_string());
     }
     groups.into_values().collect()
 }
 
-fn closure_to_wire(closure: &Closure) -> v1::Closure {
-    v1::Closure {
-        code: closure.cause.to_string(),
-        cause: closure.to_string(),
-        next: closure.cause.remedy().into(),
-    }
+fn block_to_wire(block: &TradingBlock) -> v1::Closure {
+    v1::Closure { code: block.cause.to_string(), cause: block.to_string(), next: block.cause.remedy().into() }
 }

@@ -14,7 +14,7 @@ use super::gateway::gateway_accounts;
 use super::{Cluster, LocalFacts, contact_to_wire, member_to_wire};
 use crate::account::balance::findings;
 use crate::call::local_header;
-use crate::config::switch::{breaker_state, standing_switches};
+use crate::config::switch::{breaker_state, engaged_switches};
 use crate::limits::QUORUM_WAIT_MAX;
 use crate::{risk, standby};
 
@@ -42,8 +42,8 @@ impl Cluster {
             (
                 gateway_accounts(&state, status.term),
                 findings(state.trading()),
-                standing_breakers(&state),
-                standing_switches(switches),
+                unclosed_breakers(&state),
+                engaged_switches(switches),
                 [risk::notes(&state, (self.wall_ms)()), standby::notes(&state, self.replica.standbys())]
                     .concat(),
                 risk::upgrade_effects(&state, (self.wall_ms)()),
@@ -133,13 +133,13 @@ impl StatusSource for Cluster {
     }
 }
 
-fn standing_breakers(state: &State) -> Vec<v1::StandingBreaker> {
+fn unclosed_breakers(state: &State) -> Vec<v1::StandingBreaker> {
     let breaker = |(venue, phase, note): (&VenueId, Option<Phase>, &SwitchNote)| v1::StandingBreaker {
         venue: venue.to_string(),
         state: breaker_state(phase).into(),
         reason: note.reason.clone(),
     };
-    state.trading().standing_breakers().map(breaker).collect()
+    state.trading().unclosed_breakers().map(breaker).collect()
 }
 
 fn millis(time: Duration) -> u64 {

@@ -76,7 +76,7 @@ pub(super) fn mode(mode: i32) -> Result<Mode, Status> {
 /// Converts all switches. `now` is the log time.
 pub(super) fn to_wire(state: &State, now: LogTime) -> v1::SwitchesResponse {
     let trading = state.trading();
-    let (mut kill_switches, modes) = standing_switches(&trading.switches);
+    let (mut kill_switches, modes) = engaged_switches(&trading.switches);
     for (switch, subject) in kill_switches.iter_mut().zip(trading.switches.kills.keys()) {
         switch.mass_cancel = mass_cancel::progress(state, subject);
     }
@@ -92,7 +92,7 @@ pub(super) fn to_wire(state: &State, now: LogTime) -> v1::SwitchesResponse {
 }
 
 /// Returns the engaged kill switches, and the modes other than normal.
-pub(crate) fn standing_switches(switches: &Switches) -> (Vec<v1::Switch>, Vec<v1::Switch>) {
+pub(crate) fn engaged_switches(switches: &Switches) -> (Vec<v1::Switch>, Vec<v1::Switch>) {
     let (kills, modes) = (switches.kills.clone(), switches.modes.clone());
     let kills = kills.into_iter().map(|(subject, note)| switch(subject, Mode::Normal, note));
     let modes = modes.into_iter().map(|(subject, (mode, note))| switch(subject, mode, note));
@@ -119,8 +119,8 @@ pub(super) async fn state_after_reset(
         return v1::BreakerState::Unspecified;
     }
     let state = replica.local();
-    let standing = state.trading().standing_breakers().find(|(id, ..)| *id == venue);
-    standing.map_or(v1::BreakerState::Closed, |(_, phase, _)| breaker_state(phase))
+    let unclosed = state.trading().unclosed_breakers().find(|(id, ..)| *id == venue);
+    unclosed.map_or(v1::BreakerState::Closed, |(_, phase, _)| breaker_state(phase))
 }
 
 /// Converts the state of a circuit breaker. `None` means that a person has forced it open.

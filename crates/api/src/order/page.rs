@@ -11,7 +11,7 @@ use consensus::archive::{HistoryExtent, Query};
 use domain::orders::OrderId;
 use domain::orders::filter::Filter;
 use domain::orders::order::{Order, TermAndTime};
-use domain::orders::table::Standing;
+use domain::orders::table::Stage;
 use domain::{Serial, WallClockOffset};
 use tonic::Status;
 use wire::v1;
@@ -95,8 +95,7 @@ impl Listing {
     fn look(&self, view: View<'_>, before: OrderId, room: usize) -> PageStep {
         let (mut orders, mut bytes, mut decided_from) = (Vec::new(), 0, before);
         // A settled order is never unresolved, so it can be skipped without reading it.
-        let wanted =
-            |standing: Standing| self.filter.may_stand(standing) && !(self.unresolved && standing.is_settled);
+        let wanted = |stage: Stage| self.filter.may_match(stage) && !(self.unresolved && stage.is_settled);
         let mut rows = view.state.orders().before(before, wanted).enumerate();
         let decided_from = loop {
             let Some((looks, order)) = rows.next() else { break OrderId(Serial(0)) };

@@ -9,7 +9,7 @@ use domain::Outcome;
 use domain::orders::id::OrderId;
 use domain::orders::intent::Intent;
 use domain::orders::reason::{Fault, Field, Limit, Mode, Reason};
-use domain::trading::{ClosureCause, Total};
+use domain::trading::{BlockCause, Total};
 use tonic::Status;
 
 use crate::order::Orders;
@@ -96,7 +96,7 @@ fn passing(reason: &Reason, intent: &Intent, reducible: Total) -> Option<Total> 
         Reason::Invalid(Field::ReduceOnly, Fault::WouldNotReduce)
         | Reason::Mode(_, Mode::ReduceOnly)
         | Reason::Limit { limit: Limit::DailyLoss, .. } => Some(reducible),
-        Reason::Closed(closure) if closure.cause == ClosureCause::Difference => Some(reducible),
+        Reason::Closed(block) if block.cause == BlockCause::Difference => Some(reducible),
         _ => None,
     }
 }

@@ -70,14 +70,14 @@ fn facts(report: &v1::OrderReport, of: Option<&VenueOrderId>, faults: &mut Reque
     let trades: Option<Vec<_>> = report.fills.iter().map(|fill| trade(fill, of, faults)).collect();
     let trades = trades.filter(|trades| !trades.is_empty());
     let cumulative = faults.optional("cumulative_quantity", report.cumulative_quantity.as_ref());
-    let stands = standing(report, cumulative, faults);
+    let stands = reported_status(report, cumulative, faults);
     let unknown = unknown_cause(report.unknown()).map(Fact::Unknown);
     let said = [report.acknowledged.then_some(Fact::Acknowledged), trades.map(Fact::Trades), stands];
     said.into_iter().flatten().chain(unknown).chain(report.not_sent.then_some(Fact::NotSent)).collect()
 }
 
 /// Returns the status that the report names: open, or a final one.
-fn standing(
+fn reported_status(
     report: &v1::OrderReport,
     cumulative: Option<Decimal>,
     faults: &mut RequestErrors,

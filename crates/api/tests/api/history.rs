@@ -21,7 +21,7 @@ use crate::world::World;
 
 const DAY: Duration = Duration::from_secs(25 * 60 * 60);
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Number of fills with which an order fills a sealed file of its own.
 const FILLS_OF_A_LONG_ORDER: usize = 160;
@@ -109,7 +109,7 @@ impl World {
     /// Advances the clock by a day, and waits until only `left` orders are in memory.
     async fn archive(&self, left: usize) {
         self.pass(DAY);
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + WAIT_TIMEOUT;
         while self.replica.local().orders().len() > left {
             assert!(Instant::now() < deadline, "{} orders in memory", self.replica.local().orders().len());
             self.tick().await;
@@ -117,7 +117,7 @@ impl World {
     }
 
     async fn indexed(&self) {
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + WAIT_TIMEOUT;
         while self.replica.local().sealed_count() != self.replica.archive().indexed() {
             assert!(Instant::now() < deadline, "{} files", self.replica.archive().indexed());
             tokio::time::sleep(Duration::from_millis(5)).await;
@@ -358,7 +358,7 @@ impl World {
 async fn told(stream: &mut Stream, count: usize) -> Vec<(v1::Order, u64)> {
     let mut told = Vec::new();
     while told.len() < count {
-        let next = tokio::time::timeout(PATIENCE, stream.next()).await.unwrap().unwrap().unwrap();
+        let next = tokio::time::timeout(WAIT_TIMEOUT, stream.next()).await.unwrap().unwrap().unwrap();
         told.push((next.order.unwrap(), next.resume_after));
     }
     told

@@ -26,7 +26,7 @@ use testing::node::WALL_MS;
 
 use crate::world::{World, stuck};
 
-const PATIENCE: Duration = Duration::from_secs(20);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Serves a replica until the end of the test.
 struct Served(mpsc::UnboundedSender<std::io::Result<Accepted>>);
@@ -66,23 +66,26 @@ async fn renewal_passes_while_all_watches_are_open() {
     let watch = || v1::WatchRequest { name: "desk".into() };
     let mut watches = Vec::new();
     for _ in 0..STREAMING_CALLS_PER_CONNECTION_MAX {
-        watches.push(timeout(PATIENCE, leases.watch(watch())).await.unwrap().unwrap());
+        watches.push(timeout(WAIT_TIMEOUT, leases.watch(watch())).await.unwrap().unwrap());
     }
 
     let refused = [
-        timeout(PATIENCE, leases.watch(watch())).await.unwrap().err(),
-        timeout(PATIENCE, OrderServiceClient::new(channel.clone()).watch(v1::WatchOrdersRequest::default()))
-            .await
-            .unwrap()
-            .err(),
+        timeout(WAIT_TIMEOUT, leases.watch(watch())).await.unwrap().err(),
         timeout(
-            PATIENCE,
+            WAIT_TIMEOUT,
+            OrderServiceClient::new(channel.clone()).watch(v1::WatchOrdersRequest::default()),
+        )
+        .await
+        .unwrap()
+        .err(),
+        timeout(
+            WAIT_TIMEOUT,
             ClusterServiceClient::new(channel.clone()).watch(v1::ClusterServiceWatchRequest::default()),
         )
         .await
         .unwrap()
         .err(),
-        timeout(PATIENCE, HealthClient::new(channel.clone()).watch(HealthCheckRequest::default()))
+        timeout(WAIT_TIMEOUT, HealthClient::new(channel.clone()).watch(HealthCheckRequest::default()))
             .await
             .unwrap()
             .err(),
@@ -99,7 +102,7 @@ async fn renewal_passes_while_all_watches_are_open() {
         token: world.token,
         ..Default::default()
     };
-    timeout(PATIENCE, leases.renew(renew)).await.unwrap().unwrap();
+    timeout(WAIT_TIMEOUT, leases.renew(renew)).await.unwrap().unwrap();
 
     watches.pop();
     let reopened = async {
@@ -107,9 +110,12 @@ async fn renewal_passes_while_all_watches_are_open() {
             tokio::time::sleep(Duration::from_millis(5)).await;
         }
     };
-    timeout(PATIENCE, reopened).await.expect("a watch that was closed leaves its place");
+    timeout(WAIT_TIMEOUT, reopened).await.expect("a watch that was closed leaves its place");
     let mut other = LeaseServiceClient::new(served.channel().await);
-    timeout(PATIENCE, other.watch(watch())).await.unwrap().expect("another connection has places of its own");
+    timeout(WAIT_TIMEOUT, other.watch(watch()))
+        .await
+        .unwrap()
+        .expect("another connection has places of its own");
 }
 
 /// Returns the status of a call whose deadline only the server enforces. gRPC clients have their own timers, so this one uses
@@ -127,7 +133,7 @@ async fn status_after_deadline(served: &Served, path: &str, message: &[u8]) -> i
         .header("grpc-timeout", "50m")
         .body(Full::new(bytes::Bytes::from(body)))
         .unwrap();
-    let response = timeout(PATIENCE, client.send_request(request)).await.unwrap().unwrap();
+    let response = timeout(WAIT_TIMEOUT, client.send_request(request)).await.unwrap().unwrap();
     response.headers()["grpc-status"].to_str().unwrap().parse().unwrap()
 }
 

@@ -36,7 +36,7 @@ use crate::storage::raft::Raft;
 use crate::storage::sealed::HistoryFiles;
 use crate::storage::state_writer::StateWriter;
 use crate::types::Member;
-use crate::watch::{StandingWatch, Watch};
+use crate::watch::{RoleWatch, Watch};
 use crate::write::request_id::{RequestIds, named};
 use crate::write::router::Router;
 use crate::write::sequencer::Sequencer;
@@ -163,7 +163,7 @@ impl Replica {
         self.shared.state.read().tenures().cloned().collect()
     }
 
-    /// Returns a watch that wakes when an entry was applied here, and whenever [`Replica::watch_standing`] does.
+    /// Returns a watch that wakes when an entry was applied here, and whenever [`Replica::watch_role`] does.
     pub fn watch(&self) -> Watch {
         Watch::new(&self.shared)
     }
@@ -195,8 +195,8 @@ impl Replica {
 
     /// Returns a watch that wakes when the leader changed, when this node began or stopped draining or being cut off,
     /// and when it went out of service.
-    pub fn watch_standing(&self) -> StandingWatch {
-        StandingWatch::new(&self.shared)
+    pub fn watch_role(&self) -> RoleWatch {
+        RoleWatch::new(&self.shared)
     }
 
     pub fn is_draining(&self) -> bool {

@@ -10,7 +10,7 @@ use std::time::Duration;
 use domain::orders::id::OrderId;
 use domain::orders::report::Report;
 use domain::trading::venue::{Instrument, Venue};
-use domain::trading::{Closure, ClosureCause, LedgerEntry};
+use domain::trading::{BlockCause, LedgerEntry, TradingBlock};
 use domain::{AccountNumber, Symbol, level};
 use futures_util::future::join;
 use planted::Bug;
@@ -140,9 +140,8 @@ impl Reconciler<'_> {
     }
 
     fn note_obstacle(&self, error: &ReadError) {
-        let cause =
-            if error.signal == Signal::Unauthorized { ClosureCause::Key } else { ClosureCause::TakeOver };
-        self.progress.lock().obstacle = Some(Closure::new(cause, &error.message));
+        let cause = if error.signal == Signal::Unauthorized { BlockCause::Key } else { BlockCause::TakeOver };
+        self.progress.lock().obstacle = Some(TradingBlock::new(cause, &error.message));
     }
 
     async fn compare(&self, occasion: Occasion, suspects: &mut Suspects) -> Result<(), ReadError> {
@@ -230,7 +229,7 @@ impl Reconciler<'_> {
         differing: &BTreeSet<Symbol>,
         verdicts: &Verdicts,
     ) {
-        let logged = self.logged_closures();
+        let logged = self.logged_blocks();
         let in_use: BTreeMap<Symbol, _> = {
             let state = self.state();
             let in_use = state.orders().symbols_in_use(&self.handle.account);

@@ -1,7 +1,7 @@
 //! Logs which symbols of an account are closed and why, and opens the account.
 //!
-//! Each round derives the closures from the reconciler's progress, and proposes those that differ from the log. The account opens
-//! only after the log has the closures of its symbols. Below feature level 5 there are none: it opens with its last symbol.
+//! Each round derives the blocks from the reconciler's progress, and proposes those that differ from the log. The account opens
+//! only after the log has the blocks of its symbols. Below feature level 5 there are none: it opens with its last symbol.
 
 use std::collections::BTreeMap;
 
@@ -9,7 +9,7 @@ use domain::orders::id::OrderId;
 use domain::orders::status::{flags, is_unresolved};
 use domain::orders::table::Row;
 use domain::trading::command::TradingAction;
-use domain::trading::{Closure, ClosureCause, Closures};
+use domain::trading::{BlockCause, TradingBlock, TradingBlocks};
 use domain::{Action, Symbol, level};
 
 use super::Reconciler;
@@ -46,19 +46,19 @@ impl Reconciler<'_> {
     }
 
     /// Returns the closed symbols of the desk; `None` while the whole account must stay closed.
-    fn closed_symbols(&self) -> Option<BTreeMap<Symbol, Closure>> {
+    fn closed_symbols(&self) -> Option<BTreeMap<Symbol, TradingBlock>> {
         let compared_at = self.progress.lock().compared_at?;
         let (blocking, configuration) = (self.blocking_orders(), self.configuration());
         let (mut closed, mut has_unread, mut are_all_open) = (BTreeMap::new(), false, true);
         for (symbol, state) in &mut self.progress.lock().symbols {
-            let Some(closure) = state.try_open(blocking.get(symbol).copied()) else { continue };
+            let Some(block) = state.try_open(blocking.get(symbol).copied()) else { continue };
             if configuration.instrument(&self.handle.site.venue, symbol).is_some() {
-                closed.insert(symbol.clone(), closure);
+                closed.insert(symbol.clone(), block);
                 has_unread |= state.is_unread();
                 are_all_open &= state.is_open();
             }
         }
-        if self.has_level(level::CLOSURES) {
+        if self.has_level(level::BLOCKS) {
             (!has_unread || compared_at.elapsed() >= OPENING_GRACE).then_some(closed)
         } else {
             are_all_open.then(BTreeMap::new)
@@ -92,43 +92,43 @@ impl Reconciler<'_> {
     }
 
     /// Returns whether the log has exactly these closed symbols now.
-    async fn log_symbols(&self, mut closed: BTreeMap<Symbol, Closure>) -> bool {
-        let logged = self.logged_closures().symbols;
+    async fn log_symbols(&self, mut closed: BTreeMap<Symbol, TradingBlock>) -> bool {
+        let logged = self.logged_blocks().symbols;
         let opened = logged.keys().filter(|symbol| !closed.contains_key(*symbol));
-        let mut changes: Vec<_> = opened.map(|symbol| self.set_closure(Some(symbol.clone()), None)).collect();
-        closed.retain(|symbol, closure| logged.get(symbol) != Some(closure));
-        for (symbol, closure) in closed {
-            if closure.cause != ClosureCause::Unread
-                && logged.get(&symbol).is_none_or(|it| it.cause != closure.cause)
+        let mut changes: Vec<_> = opened.map(|symbol| self.set_block(Some(symbol.clone()), None)).collect();
+        closed.retain(|symbol, block| logged.get(symbol) != Some(block));
+        for (symbol, block) in closed {
+            if block.cause != BlockCause::Unread
+                && logged.get(&symbol).is_none_or(|it| it.cause != block.cause)
             {
-                tracing::warn!(account = %self.handle.account, %symbol, cause = %closure, "the symbol takes no new orders");
+                tracing::warn!(account = %self.handle.account, %symbol, cause = %block, "the symbol takes no new orders");
             }
-            changes.push(self.set_closure(Some(symbol), Some(closure)));
+            changes.push(self.set_block(Some(symbol), Some(block)));
         }
         self.controller.propose_trading(changes).await
     }
 
-    /// Logs the closure of the whole account, or its end. Returns whether the log has it now.
+    /// Logs the block of the whole account, or its end. Returns whether the log has it now.
     async fn log_account(&self, is_taken_over: bool) -> bool {
-        if !self.has_level(level::CLOSURES) {
+        if !self.has_level(level::BLOCKS) {
             return true;
         }
-        let logged = self.logged_closures().account;
-        let take_over = || self.take_over_closure().filter(|_| !is_taken_over);
-        let closure = self.handle.closure_after(logged.as_ref()).or_else(take_over);
-        if closure == logged {
+        let logged = self.logged_blocks().account;
+        let take_over = || self.take_over_block().filter(|_| !is_taken_over);
+        let block = self.handle.block_after(logged.as_ref()).or_else(take_over);
+        if block == logged {
             return true;
         }
-        if let Some(closure) = closure.as_ref().filter(|it| it.cause != ClosureCause::TakeOver) {
-            tracing::warn!(account = %self.handle.account, cause = %closure, "the account takes no new orders");
+        if let Some(block) = block.as_ref().filter(|it| it.cause != BlockCause::TakeOver) {
+            tracing::warn!(account = %self.handle.account, cause = %block, "the account takes no new orders");
         }
-        self.controller.propose_trading(vec![self.set_closure(None, closure)]).await
+        self.controller.propose_trading(vec![self.set_block(None, block)]).await
     }
 
-    /// Returns the closure of an unfinished take-over. One without an obstacle needs none if a new term has closed the account.
-    fn take_over_closure(&self) -> Option<Closure> {
+    /// Returns the block of an unfinished take-over. One without an obstacle needs none if a new term has closed the account.
+    fn take_over_block(&self) -> Option<TradingBlock> {
         let obstacle = self.progress.lock().obstacle.clone();
-        obstacle.or_else(|| self.is_reconciled().then(|| Closure::new(ClosureCause::TakeOver, "")))
+        obstacle.or_else(|| self.is_reconciled().then(|| TradingBlock::new(BlockCause::TakeOver, "")))
     }
 
     /// Returns whether the account is open now.
@@ -141,7 +141,7 @@ impl Reconciler<'_> {
             return false;
         }
         tracing::info!(%account, term, "the account is reconciled");
-        let reason = match self.logged_closures().symbols.len() {
+        let reason = match self.logged_blocks().symbols.len() {
             0 => "the log agrees with the exchange".to_owned(),
             count => format!("the log agrees with the exchange; symbols still closed: {count}"),
         };
@@ -151,12 +151,12 @@ impl Reconciler<'_> {
         true
     }
 
-    fn set_closure(&self, symbol: Option<Symbol>, closure: Option<Closure>) -> TradingAction {
-        TradingAction::SetClosure { account: self.handle.account.clone(), symbol, closure, term: self.term }
+    fn set_block(&self, symbol: Option<Symbol>, block: Option<TradingBlock>) -> TradingAction {
+        TradingAction::SetBlock { account: self.handle.account.clone(), symbol, block, term: self.term }
     }
 
-    pub(super) fn logged_closures(&self) -> Closures {
-        self.state().trading().reconciled.closures.get(&self.handle.account).cloned().unwrap_or_default()
+    pub(super) fn logged_blocks(&self) -> TradingBlocks {
+        self.state().trading().reconciled.blocks.get(&self.handle.account).cloned().unwrap_or_default()
     }
 
     fn is_reconciled(&self) -> bool {

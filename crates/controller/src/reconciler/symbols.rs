@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use domain::orders::id::OrderId;
-use domain::trading::{Closure, ClosureCause};
+use domain::trading::{BlockCause, TradingBlock};
 use domain::{Serial, Symbol};
 use tokio::time::Instant;
 use venue::{ReadError, SymbolRules};
@@ -30,7 +30,7 @@ pub(super) type Symbols = BTreeMap<Symbol, SymbolState>;
 pub(super) struct SymbolState {
     stage: Stage,
     /// The exchange has halted the symbol, or does not know it.
-    refusal: Option<Closure>,
+    refusal: Option<TradingBlock>,
     /// Whether the exchange's last list of symbols lacked it.
     lacks_rules: bool,
     wanted: Option<Priority>,
@@ -85,10 +85,10 @@ pub(super) fn sweep(symbols: &mut Symbols, turn: usize) {
 }
 
 impl SymbolState {
-    /// Creates the state of a symbol at its first comparison. `logged` is the closure that the last leader left.
-    pub(super) fn new(is_as_logged: bool, logged: Option<&Closure>) -> Self {
+    /// Creates the state of a symbol at its first comparison. `logged` is the block that the last leader left.
+    pub(super) fn new(is_as_logged: bool, logged: Option<&TradingBlock>) -> Self {
         let is_refusal =
-            |it: &&Closure| matches!(it.cause, ClosureCause::Halted | ClosureCause::UnknownSymbol);
+            |it: &&TradingBlock| matches!(it.cause, BlockCause::Halted | BlockCause::UnknownSymbol);
         let stage = if is_as_logged { Stage::Read } else { Stage::Unread };
         Self { stage, refusal: logged.filter(is_refusal).cloned(), ..Self::default() }
     }
@@ -120,7 +120,7 @@ impl SymbolState {
             Ok(listing) => {
                 (self.stage, self.read_at, self.retry) = (self.stage.max(Stage::Read), Some(begun), None);
                 if listing == Listing::Unknown {
-                    self.refusal = Some(Closure::new(ClosureCause::UnknownSymbol, ""));
+                    self.refusal = Some(TradingBlock::new(BlockCause::UnknownSymbol, ""));
                 } else if self.is_unknown() {
                     self.refusal = None;
                 }
@@ -138,7 +138,8 @@ impl SymbolState {
     pub(super) fn apply_rules(&mut self, rules: Option<&SymbolRules>) {
         match (rules, self.is_unknown()) {
             (Some(rules), false) => {
-                self.refusal = rules.halted.as_ref().map(|status| Closure::new(ClosureCause::Halted, status));
+                self.refusal =
+                    rules.halted.as_ref().map(|status| TradingBlock::new(BlockCause::Halted, status));
             }
             (Some(_), true) => self.want(Priority::Routine),
             (None, false) if !self.lacks_rules => self.want(Priority::Routine),
@@ -148,21 +149,21 @@ impl SymbolState {
     }
 
     fn is_unknown(&self) -> bool {
-        self.refusal.as_ref().is_some_and(|it| it.cause == ClosureCause::UnknownSymbol)
+        self.refusal.as_ref().is_some_and(|it| it.cause == BlockCause::UnknownSymbol)
     }
 
-    /// Opens the symbol if it was read and waits for no `unresolved` order from before the take-over. Returns its closure.
-    pub(super) fn try_open(&mut self, unresolved: Option<OrderId>) -> Option<Closure> {
-        let closure = match (self.stage, unresolved) {
-            (Stage::Unread, _) => Some(Closure::new(ClosureCause::Unread, &self.obstacle)),
+    /// Opens the symbol if it was read and waits for no `unresolved` order from before the take-over. Returns its block.
+    pub(super) fn try_open(&mut self, unresolved: Option<OrderId>) -> Option<TradingBlock> {
+        let block = match (self.stage, unresolved) {
+            (Stage::Unread, _) => Some(TradingBlock::new(BlockCause::Unread, &self.obstacle)),
             (Stage::Read, Some(id)) => {
-                Some(Closure::new(ClosureCause::UnresolvedOrder, &format!("order {id}")))
+                Some(TradingBlock::new(BlockCause::UnresolvedOrder, &format!("order {id}")))
             }
             (Stage::Read, None) | (Stage::Open, _) => {
                 self.stage = Stage::Open;
                 None
             }
         };
-        self.refusal.clone().or(closure)
+        self.refusal.clone().or(block)
     }
 }

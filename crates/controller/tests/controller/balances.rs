@@ -7,7 +7,7 @@ use domain::orders::Side;
 use domain::trading::account::{AccountMode, OnDifference};
 use domain::trading::balance::Balances;
 use domain::trading::command::TradingAction;
-use domain::trading::{ClosureCause, Total};
+use domain::trading::{BlockCause, Total};
 use domain::{Action, Asset};
 use serde_json::json;
 use tokio::time::sleep;
@@ -73,7 +73,7 @@ async fn finding_stops_account_until_accepted() {
     within(90, "the finding", async || desk.findings().await == [(name("USDT"), name("-900"))].into()).await;
     desk.kill_leader().await;
     desk.reconciled().await;
-    assert_eq!(desk.refusal(&symbol(3), Side::Buy, "1").await, ClosureCause::Difference);
+    assert_eq!(desk.refusal(&symbol(3), Side::Buy, "1").await, BlockCause::Difference);
 
     desk.accept_findings().await;
     desk.rest_in(&symbol(3)).await;

@@ -23,7 +23,7 @@ use serde_json::{Value, json};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{Instant, sleep, timeout};
 use venue::Endpoint;
-use venue::binance::{self, ApiKey, KeySlot, Site};
+use venue::binance::{self, ApiKey, KeySlot, Transport};
 use venue_sim::Options;
 use venue_sim::engine::Symbol;
 use venue_sim::identity::{ACCOUNTS, Identity};
@@ -56,7 +56,7 @@ pub(crate) struct Desk {
 /// The controller of a node, with the parts of its adapter.
 pub(crate) struct Gateway {
     pub(crate) controller: Controller,
-    pub(crate) site: Arc<Site>,
+    pub(crate) transport: Arc<Transport>,
     pub(crate) key: KeySlot,
 }
 
@@ -146,14 +146,14 @@ impl Desk {
         let steady_ms =
             Arc::new(move || steady.elapsed().as_millis() as u64 + suspended_ms.load(Ordering::Relaxed));
         let endpoint: Endpoint = name(&format!("http://from{node}"));
-        let site = Arc::new(Site::new(endpoint, self.lines.clone(), steady_ms));
+        let transport = Arc::new(Transport::new(endpoint, self.lines.clone(), steady_ms));
         let key =
             ApiKey::new(self.identity.api_key, self.identity.secret).map(KeySlot::from).unwrap_or_default();
-        let exchange = Arc::new(binance::Account::new(name("main"), key.clone(), site.clone()));
+        let exchange = Arc::new(binance::Account::new(name("main"), key.clone(), transport.clone()));
         let accounts = Accounts::from([(name("main"), Account { venue: name("sim"), exchange })]);
         let (replica, spawn) = (self.world.replica(node).clone(), self.world.spawner(node));
         let controller = Controller::start(replica, spawn.clone(), &*spawn, accounts, Arc::new(|_| ()));
-        self.gateways.insert(node, Gateway { controller, site, key });
+        self.gateways.insert(node, Gateway { controller, transport, key });
     }
 
     /// Changes the lines between these nodes and the exchange.
@@ -267,7 +267,7 @@ impl Desk {
         let replica = self.leading().await;
         let state = replica.local();
         let present = TermAndTime { term: replica.stamp().map_or(0, |stamp| stamp.term), now: state.now() };
-        let rows = state.orders().before(OrderId(Serial(u64::MAX)), |standing| !standing.is_settled);
+        let rows = state.orders().before(OrderId(Serial(u64::MAX)), |stage| !stage.is_settled);
         rows.filter(|row| row.status(present) == Status::SubmitUnknown).count()
     }
 

@@ -30,7 +30,7 @@ async fn follower_with(desk: &mut Desk, identity: Identity) -> (u64, Keys) {
 /// Offers the key of `identity`, and returns whether it is in use then.
 async fn offer(keys: &Keys, gateway: &Gateway, identity: Identity) -> bool {
     let key = ApiKey::new(identity.api_key, identity.secret).expect("a key");
-    let exchange = Arc::new(Account::new(name("main"), key.clone(), gateway.site.clone()));
+    let exchange = Arc::new(Account::new(name("main"), key.clone(), gateway.transport.clone()));
     let (slot, new) = (gateway.key.clone(), key.clone());
     keys.offer([(name("main"), NewKey { exchange, adopt: Box::new(move || slot.set(new)) })].into());
     sleep(Duration::from_secs(1)).await;

@@ -3,9 +3,9 @@
 mod answers;
 mod asset_names;
 mod balances;
+mod blocks;
 mod breaker;
 mod ccxt;
-mod closures;
 mod desk;
 mod divergences;
 mod events;

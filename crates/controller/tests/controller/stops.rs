@@ -5,7 +5,7 @@ use std::time::Duration;
 use consensus::Change;
 use controller::limits::{LATE_ORDERS_MAX, LATE_ORDERS_PAUSE};
 use domain::orders::{Side, Status};
-use domain::trading::{ClosureCause, Phase, StopCause};
+use domain::trading::{BlockCause, Phase, StopCause};
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
@@ -96,7 +96,7 @@ async fn late_orders_pause_the_account() {
         desk.until(order, &[Status::Rejected]).await;
         sleep(Duration::from_secs(1)).await;
     }
-    assert_eq!(desk.refusal("BTCUSDT", Side::Buy, "1").await, ClosureCause::TooLate);
+    assert_eq!(desk.refusal("BTCUSDT", Side::Buy, "1").await, BlockCause::TooLate);
 
     sleep(LATE_ORDERS_PAUSE).await;
     desk.rest().await;

@@ -1,4 +1,4 @@
-//! Additions to the test desk for many symbols: orders in any of them, closures, and the requests that the exchange has counted.
+//! Additions to the test desk for many symbols: orders in any of them, blocks, and the requests that the exchange has counted.
 
 use std::time::Duration;
 
@@ -7,7 +7,7 @@ use domain::orders::order::TermAndTime;
 use domain::orders::reason::Reason;
 use domain::orders::{OrderId, Side, Status};
 use domain::state::GatewayAccount;
-use domain::trading::{ClosureCause, Owner, Total};
+use domain::trading::{BlockCause, Owner, Total};
 use domain::{Action, Answer};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
@@ -47,9 +47,9 @@ impl Desk {
     }
 
     /// Returns the cause for which an order is refused.
-    pub(crate) async fn refusal(&mut self, symbol: &str, side: Side, quantity: &str) -> ClosureCause {
+    pub(crate) async fn refusal(&mut self, symbol: &str, side: Side, quantity: &str) -> BlockCause {
         match &refused(&self.submit(symbol, side, quantity).await)[..] {
-            [Reason::Closed(closure)] => closure.cause,
+            [Reason::Closed(block)] => block.cause,
             reasons => panic!("{reasons:?}"),
         }
     }
@@ -84,13 +84,13 @@ impl Desk {
         state.gateway_accounts(TermAndTime { term, now: state.now() }).remove(0)
     }
 
-    pub(crate) async fn closed(&self, symbol: &str) -> Option<ClosureCause> {
-        self.account().await.closures.symbols.get(&name(symbol)).map(|closure| closure.cause)
+    pub(crate) async fn closed(&self, symbol: &str) -> Option<BlockCause> {
+        self.account().await.blocks.symbols.get(&name(symbol)).map(|block| block.cause)
     }
 
     pub(crate) async fn is_all_open(&self) -> bool {
         let account = self.account().await;
-        account.is_reconciled && account.closures.is_empty()
+        account.is_reconciled && account.blocks.is_empty()
     }
 
     pub(crate) async fn position(&self, symbol: &str) -> Total {

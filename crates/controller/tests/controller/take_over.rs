@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use consensus::Change;
 use domain::orders::{Side, Status};
-use domain::trading::ClosureCause;
+use domain::trading::BlockCause;
 use futures_util::future::join_all;
 use serde_json::{Value, json};
 use tokio::time::sleep;
@@ -204,8 +204,8 @@ async fn close_on_unknown_closes_one_symbol() {
     desk.kill_leader().await;
     assert!(desk.reconciled().await < Duration::from_secs(3));
     desk.rest_in(&other).await;
-    assert_eq!(desk.refusal(&doubted, Side::Buy, "1").await, ClosureCause::UnresolvedOrder);
-    assert_eq!(desk.refusal(&doubted, Side::Sell, "0.6").await, ClosureCause::UnresolvedOrder);
+    assert_eq!(desk.refusal(&doubted, Side::Buy, "1").await, BlockCause::UnresolvedOrder);
+    assert_eq!(desk.refusal(&doubted, Side::Sell, "0.6").await, BlockCause::UnresolvedOrder);
     let exit = authorized(&desk.submit(&doubted, Side::Sell, "0.5").await);
     desk.until(exit, &[Status::Open]).await;
     within(30, "all symbols open", async || desk.is_all_open().await).await;

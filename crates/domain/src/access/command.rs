@@ -3,7 +3,7 @@
 //! `api/src/access` proposes them; `state/access.rs` applies them. Each has an audit record, to which `apply` adds the rights before
 //! and after. A rejected command changes nothing.
 
-use crate::digest::Feed;
+use crate::digest::Hasher;
 use crate::limits::NAME_BYTES_MAX;
 use crate::{Audit, PasswordHash, Rights, RightsChange, Serial, TokenHash, UserName};
 
@@ -105,14 +105,14 @@ impl AccessAction {
 }
 
 impl AccessAnswer {
-    pub(crate) fn feed(self, feed: &mut Feed) {
+    pub(crate) fn feed(self, hasher: &mut Hasher) {
         match self {
-            Self::Changed(changed) => feed.u64(0).u64(changed.into()),
-            Self::Issued(id) => feed.u64(1).u64(id.0),
-            Self::Exists => feed.u64(2),
-            Self::Unknown => feed.u64(3),
-            Self::NoAdmin => feed.u64(4),
-            Self::Full => feed.u64(5),
+            Self::Changed(changed) => hasher.u64(0).u64(changed.into()),
+            Self::Issued(id) => hasher.u64(1).u64(id.0),
+            Self::Exists => hasher.u64(2),
+            Self::Unknown => hasher.u64(3),
+            Self::NoAdmin => hasher.u64(4),
+            Self::Full => hasher.u64(5),
         };
     }
 }

@@ -9,7 +9,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::digest::Feed;
+use crate::digest::Hasher;
 use crate::limits::{ACCESS_BYTES_MAX, ELEMENT_BYTES};
 use crate::{AccessToken, Role, Serial, TokenHash, User, UserName};
 
@@ -39,20 +39,20 @@ impl Access {
         users + tokens.sum::<usize>() <= ACCESS_BYTES_MAX
     }
 
-    pub(crate) fn feed(&self, feed: &mut Feed) {
+    pub(crate) fn feed(&self, hasher: &mut Hasher) {
         // States from before users existed keep their digest.
         if *self == Self::default() {
             return;
         }
-        feed.bytes(b"access").u64(self.enforced.into()).u64(self.users.len() as u64);
+        hasher.bytes(b"access").u64(self.enforced.into()).u64(self.users.len() as u64);
         for (name, user) in &self.users {
-            feed.bytes(name.as_str().as_bytes());
-            user.feed(feed);
+            hasher.bytes(name.as_str().as_bytes());
+            user.feed(hasher);
         }
-        feed.u64(self.tokens.len() as u64);
+        hasher.u64(self.tokens.len() as u64);
         for (hash, token) in &self.tokens {
-            feed.bytes(&hash.0);
-            token.feed(feed);
+            hasher.bytes(&hash.0);
+            token.feed(hasher);
         }
     }
 }

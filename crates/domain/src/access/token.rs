@@ -6,7 +6,7 @@
 
 use std::fmt;
 
-use crate::digest::Feed;
+use crate::digest::Hasher;
 use crate::{Serial, UserName};
 
 /// SHA-256 of an access token.
@@ -34,9 +34,9 @@ impl AccessToken {
         self.expires_ms.is_some_and(|end| end <= wall_ms)
     }
 
-    pub(crate) fn feed(&self, feed: &mut Feed) {
+    pub(crate) fn feed(&self, hasher: &mut Hasher) {
         let Self { id, user, issued_ms, expires_ms } = self;
-        feed.u64(id.0).bytes(user.as_str().as_bytes()).i64(*issued_ms);
-        feed.option(expires_ms.map(i64::cast_unsigned));
+        hasher.u64(id.0).bytes(user.as_str().as_bytes()).i64(*issued_ms);
+        hasher.option(expires_ms.map(i64::cast_unsigned));
     }
 }

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
-use crate::digest::Feed;
+use crate::digest::Hasher;
 use crate::limits::{
     ELEMENT_BYTES, LEASE_PREFIX_BYTES_MAX, PASSWORD_HASH_BYTES_MAX, USER_ACCOUNTS_MAX,
     USER_LEASE_PREFIXES_MAX,
@@ -163,17 +163,17 @@ impl Rights {
         bytes_of(&self.leases, &self.accounts)
     }
 
-    fn feed(&self, feed: &mut Feed) {
-        feed.u64(self.role as u64).u64(self.leases.len() as u64);
+    fn feed(&self, hasher: &mut Hasher) {
+        hasher.u64(self.role as u64).u64(self.leases.len() as u64);
         for prefix in &self.leases {
-            feed.bytes(prefix.as_str().as_bytes());
+            hasher.bytes(prefix.as_str().as_bytes());
         }
         match &self.accounts {
-            Accounts::All => _ = feed.option(None),
+            Accounts::All => _ = hasher.option(None),
             Accounts::Named(accounts) => {
-                feed.option(Some(accounts.len() as u64));
+                hasher.option(Some(accounts.len() as u64));
                 for account in accounts {
-                    feed.bytes(account.as_str().as_bytes());
+                    hasher.bytes(account.as_str().as_bytes());
                 }
             }
         }
@@ -223,10 +223,10 @@ impl User {
         4 * ELEMENT_BYTES + self.rights.bytes() + self.password.as_ref().map_or(0, |hash| hash.as_str().len())
     }
 
-    pub(crate) fn feed(&self, feed: &mut Feed) {
+    pub(crate) fn feed(&self, hasher: &mut Hasher) {
         let Self { rights, password, added } = self;
-        rights.feed(feed);
-        feed.bytes(password.as_ref().map_or("", |hash| hash.as_str()).as_bytes()).u64(added.0);
+        rights.feed(hasher);
+        hasher.bytes(password.as_ref().map_or("", |hash| hash.as_str()).as_bytes()).u64(added.0);
     }
 }
 

@@ -33,8 +33,8 @@ impl Elements for Hash {
     }
 
     fn digest(&self) -> u128 {
-        digest_of("hash", self.iter(), |feed, (field, value)| {
-            feed.bytes(field).bytes(value);
+        digest_of("hash", self.iter(), |hasher, (field, value)| {
+            hasher.bytes(field).bytes(value);
         })
     }
 }

@@ -45,8 +45,8 @@ impl Elements for List {
     }
 
     fn digest(&self) -> u128 {
-        digest_of("list", self.0.iter(), |feed, element| {
-            feed.bytes(element);
+        digest_of("list", self.0.iter(), |hasher, element| {
+            hasher.bytes(element);
         })
     }
 }

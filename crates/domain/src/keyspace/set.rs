@@ -27,8 +27,8 @@ impl Elements for Set {
     }
 
     fn digest(&self) -> u128 {
-        digest_of("set", self.iter(), |feed, (member, ())| {
-            feed.bytes(member);
+        digest_of("set", self.iter(), |hasher, (member, ())| {
+            hasher.bytes(member);
         })
     }
 }

@@ -80,8 +80,8 @@ impl Elements for SortedSet {
     }
 
     fn digest(&self) -> u128 {
-        digest_of("sorted set", self.ranked.iter(), |feed, (score, member)| {
-            feed.u64(score.get().to_bits()).bytes(member);
+        digest_of("sorted set", self.ranked.iter(), |hasher, (score, member)| {
+            hasher.u64(score.get().to_bits()).bytes(member);
         })
     }
 }

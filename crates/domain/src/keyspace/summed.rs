@@ -5,7 +5,7 @@
 
 use std::ops::Deref;
 
-use crate::digest::Feed;
+use crate::digest::Hasher;
 
 /// Common interface of hashes, lists, sets and sorted sets.
 pub trait Elements {
@@ -61,12 +61,12 @@ impl<E> Deref for Summed<E> {
 pub(super) fn digest_of<T>(
     kind: &str,
     elements: impl ExactSizeIterator<Item = T>,
-    each: impl Fn(&mut Feed, T),
+    each: impl Fn(&mut Hasher, T),
 ) -> u128 {
-    let mut feed = Feed::new(kind);
-    feed.u64(elements.len() as u64);
+    let mut hasher = Hasher::new(kind);
+    hasher.u64(elements.len() as u64);
     for element in elements {
-        each(&mut feed, element);
+        each(&mut hasher, element);
     }
-    feed.finish()
+    hasher.finish()
 }

@@ -14,7 +14,7 @@ use super::set::Set;
 use super::sorted_set::SortedSet;
 use super::summed::Summed;
 use crate::Refusal;
-use crate::digest::Feed;
+use crate::digest::Hasher;
 use crate::limits::ELEMENT_BYTES;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -86,22 +86,22 @@ impl Value {
         }
     }
 
-    pub(crate) fn feed(&self, feed: &mut Feed) {
+    pub(crate) fn feed(&self, hasher: &mut Hasher) {
         match self {
             Self::String(value) => {
-                feed.bytes(value);
+                hasher.bytes(value);
             }
             Self::Hash(hash) => {
-                feed.u128(hash.digest());
+                hasher.u128(hash.digest());
             }
             Self::List(list) => {
-                feed.u128(list.digest());
+                hasher.u128(list.digest());
             }
             Self::Set(set) => {
-                feed.u128(set.digest());
+                hasher.u128(set.digest());
             }
             Self::SortedSet(set) => {
-                feed.u128(set.digest());
+                hasher.u128(set.digest());
             }
         }
     }

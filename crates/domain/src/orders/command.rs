@@ -5,7 +5,7 @@
 //! answer, and the API returns them as one error.
 
 use crate::Audit;
-use crate::digest::Feed;
+use crate::digest::Hasher;
 use crate::limits::{ORDER_ANSWER_BYTES_MAX, REASON_BYTES, REPORT_ANSWER_BYTES_MAX};
 use crate::orders::id::{ClientOrderId, OrderId};
 use crate::orders::intent::Intent;
@@ -171,50 +171,50 @@ impl OrderAnswer {
         match self {
             Self::Held { reasons, .. } | Self::Denied { reasons, .. } | Self::Refused { reasons } => {
                 let text =
-                    |it: &Reason| if let Reason::Closed(closure) = it { closure.detail().len() } else { 0 };
+                    |it: &Reason| if let Reason::Closed(block) = it { block.detail().len() } else { 0 };
                 reasons.iter().map(|reason| REASON_BYTES + text(reason)).sum()
             }
             _ => 0,
         }
     }
 
-    pub(crate) fn feed(&self, feed: &mut Feed) {
+    pub(crate) fn feed(&self, hasher: &mut Hasher) {
         match self {
             Self::Authorized { order, signing } => {
-                feed.u64(0).u64(order.0.0);
-                signing.feed(feed);
+                hasher.u64(0).u64(order.0.0);
+                signing.feed(hasher);
             }
             Self::Held { order, reasons } => {
-                feed.u64(1).u64(order.0.0);
-                feed_reasons(reasons, feed);
+                hasher.u64(1).u64(order.0.0);
+                feed_reasons(reasons, hasher);
             }
-            Self::Existing { order } => _ = feed.u64(2).u64(order.0.0),
+            Self::Existing { order } => _ = hasher.u64(2).u64(order.0.0),
             Self::Canceling { order, attempt, signing } => {
-                feed.u64(3).u64(order.0.0).u64(attempt.0);
-                signing.feed(feed);
+                hasher.u64(3).u64(order.0.0).u64(attempt.0);
+                signing.feed(hasher);
             }
-            Self::Withdrawn { order } => _ = feed.u64(4).u64(order.0.0),
+            Self::Withdrawn { order } => _ = hasher.u64(4).u64(order.0.0),
             Self::Replacing { canceled, order, signing } => {
-                feed.u64(5).u64(canceled.0.0).u64(order.0.0);
-                signing.feed(feed);
+                hasher.u64(5).u64(canceled.0.0).u64(order.0.0);
+                signing.feed(hasher);
             }
             Self::Denied { order, reasons } => {
-                feed.u64(6).u64(order.0.0);
-                feed_reasons(reasons, feed);
+                hasher.u64(6).u64(order.0.0);
+                feed_reasons(reasons, hasher);
             }
             Self::Refused { reasons } => {
-                feed.u64(7);
-                feed_reasons(reasons, feed);
+                hasher.u64(7);
+                feed_reasons(reasons, hasher);
             }
-            Self::Reported { order } => _ = feed.u64(8).u64(order.0.0),
+            Self::Reported { order } => _ = hasher.u64(8).u64(order.0.0),
         }
     }
 }
 
 impl Signing {
-    fn feed(&self, feed: &mut Feed) {
+    fn feed(&self, hasher: &mut Hasher) {
         let Self { client_order_id, wall_ms, window_ms } = self;
         let client_order_id = client_order_id.map_or_else(String::new, |client| client.to_string());
-        feed.bytes(client_order_id.as_bytes()).i64(*wall_ms).u64(*window_ms);
+        hasher.bytes(client_order_id.as_bytes()).i64(*wall_ms).u64(*window_ms);
     }
 }

@@ -9,7 +9,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::digest::Feed;
+use crate::digest::Hasher;
 use crate::limits::{CANCELS_PER_ORDER_MAX, VENUE_ORDER_IDS_MAX};
 use crate::orders::fills::{Fills, Layout};
 use crate::orders::join::{either, greatest, least, union};
@@ -201,45 +201,45 @@ impl Evidence {
 
     /// Returns the digest of every field.
     pub fn digest(&self) -> Digest {
-        let mut feed = Feed::new("evidence");
-        self.feed(&mut feed);
-        Digest(feed.finish())
+        let mut hasher = Hasher::new("evidence");
+        self.feed(&mut hasher);
+        Digest(hasher.finish())
     }
 
-    fn feed(&self, feed: &mut Feed) {
+    fn feed(&self, hasher: &mut Hasher) {
         for said in [self.acknowledged, self.absent, self.not_sent, self.ends.filled, self.ends.canceled] {
-            feed.u64(said.into());
+            hasher.u64(said.into());
         }
-        feed.u64(self.venue_order_ids.len() as u64);
+        hasher.u64(self.venue_order_ids.len() as u64);
         for id in &self.venue_order_ids {
-            feed.bytes(id.as_str().as_bytes());
+            hasher.bytes(id.as_str().as_bytes());
         }
-        feed.u64(self.unknown.len() as u64);
+        hasher.u64(self.unknown.len() as u64);
         for cause in &self.unknown {
-            feed.u64(*cause as u64);
+            hasher.u64(*cause as u64);
         }
-        feed_rejection(feed, &self.refused);
-        feed_rejection(feed, &self.ends.rejected);
-        feed.u64(self.ends.expired.is_some().into());
-        feed.bytes(self.ends.expired.as_ref().map_or("", Text::as_str).as_bytes());
+        feed_rejection(hasher, &self.refused);
+        feed_rejection(hasher, &self.ends.rejected);
+        hasher.u64(self.ends.expired.is_some().into());
+        hasher.bytes(self.ends.expired.as_ref().map_or("", Text::as_str).as_bytes());
         for number in [self.cumulative, self.final_quantity] {
-            Decimal::feed_option(number, feed);
+            Decimal::feed_option(number, hasher);
         }
-        feed.u64(self.terms.is_some().into());
+        hasher.u64(self.terms.is_some().into());
         if let Some((venue_ms, terms)) = &self.terms {
-            feed.option(venue_ms.map(i64::cast_unsigned));
-            terms.feed(feed);
+            hasher.option(venue_ms.map(i64::cast_unsigned));
+            terms.feed(hasher);
         }
-        feed.option(self.venue_ms.map(i64::cast_unsigned));
-        self.fills.feed(feed);
-        feed.u64(self.cancels.len() as u64);
+        hasher.option(self.venue_ms.map(i64::cast_unsigned));
+        self.fills.feed(hasher);
+        hasher.u64(self.cancels.len() as u64);
         for (serial, CancelEvidence { unknown, refused, done }) in &self.cancels {
-            feed.u64(serial.0).u64((*unknown).into()).u64((*done).into());
-            feed_rejection(feed, refused);
+            hasher.u64(serial.0).u64((*unknown).into()).u64((*done).into());
+            feed_rejection(hasher, refused);
         }
         // Evidence from before this field existed keeps its digest.
         if let Some(cause) = &self.withheld {
-            feed.bytes(b"withheld").bytes(cause.as_str().as_bytes());
+            hasher.bytes(b"withheld").bytes(cause.as_str().as_bytes());
         }
     }
 
@@ -292,20 +292,20 @@ impl CancelEvidence {
 }
 
 impl Terms {
-    fn feed(&self, feed: &mut Feed) {
+    fn feed(&self, hasher: &mut Hasher) {
         let Self { side, order_type, time_in_force, quantity, price } = self;
-        feed.u64(*side as u64).option(order_type.map(|it| it as u64));
-        feed.option(time_in_force.map(|it| it as u64));
+        hasher.u64(*side as u64).option(order_type.map(|it| it as u64));
+        hasher.option(time_in_force.map(|it| it as u64));
         for number in [*quantity, *price] {
-            Decimal::feed_option(number, feed);
+            Decimal::feed_option(number, hasher);
         }
     }
 }
 
-fn feed_rejection(feed: &mut Feed, rejection: &Option<Rejection>) {
-    feed.u64(rejection.is_some().into());
+fn feed_rejection(hasher: &mut Hasher, rejection: &Option<Rejection>) {
+    hasher.u64(rejection.is_some().into());
     if let Some(Rejection { code, message }) = rejection {
-        feed.bytes(code.as_str().as_bytes()).bytes(message.as_str().as_bytes());
+        hasher.bytes(code.as_str().as_bytes()).bytes(message.as_str().as_bytes());
     }
 }
 

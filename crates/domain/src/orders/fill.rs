@@ -2,7 +2,7 @@
 //!
 //! `fills.rs` collects them, and joins two reports of the same fill. Nothing can fail here.
 
-use crate::digest::Feed;
+use crate::digest::Hasher;
 use crate::limits::FILL_BYTES;
 use crate::orders::join::least;
 use crate::{Asset, Decimal, TradeId, VenueOrderId};
@@ -39,8 +39,8 @@ pub struct Commission {
 }
 
 impl FillKey {
-    pub(super) fn feed(&self, feed: &mut Feed) {
-        feed.bytes(self.trade.as_str().as_bytes()).bytes(self.venue_order_id.as_str().as_bytes());
+    pub(super) fn feed(&self, hasher: &mut Hasher) {
+        hasher.bytes(self.trade.as_str().as_bytes()).bytes(self.venue_order_id.as_str().as_bytes());
     }
 }
 
@@ -77,15 +77,15 @@ impl Fill {
         key.trade.as_str().len() + key.venue_order_id.as_str().len() + asset
     }
 
-    pub(super) fn feed(&self, feed: &mut Feed) {
-        self.quantity.feed(feed);
-        self.price.feed(feed);
-        feed.u64(self.is_bust.into()).u64(self.commission.is_some().into());
+    pub(super) fn feed(&self, hasher: &mut Hasher) {
+        self.quantity.feed(hasher);
+        self.price.feed(hasher);
+        hasher.u64(self.is_bust.into()).u64(self.commission.is_some().into());
         if let Some(Commission { amount, asset }) = &self.commission {
-            amount.feed(feed);
-            feed.bytes(asset.as_str().as_bytes());
+            amount.feed(hasher);
+            hasher.bytes(asset.as_str().as_bytes());
         }
-        feed.option(self.maker.map(u64::from)).option(self.venue_ms.map(i64::cast_unsigned));
+        hasher.option(self.maker.map(u64::from)).option(self.venue_ms.map(i64::cast_unsigned));
     }
 }
 

@@ -6,7 +6,7 @@
 use rpds::RedBlackTreeMapSync;
 
 use crate::Decimal;
-use crate::digest::{Feed, Sum};
+use crate::digest::{Hasher, Sum};
 use crate::orders::fill::{Fill, FillKey};
 
 /// Fill as an order keeps it.
@@ -121,10 +121,10 @@ impl Eq for FillMap {}
 
 impl KeptFill {
     fn hash(&self, key: &FillKey) -> u128 {
-        let mut feed = Feed::new("fill");
-        key.feed(&mut feed);
-        self.fill.feed(&mut feed);
-        feed.u64(self.is_disputed.into()).finish()
+        let mut hasher = Hasher::new("fill");
+        key.feed(&mut hasher);
+        self.fill.feed(&mut hasher);
+        hasher.u64(self.is_disputed.into()).finish()
     }
 }
 

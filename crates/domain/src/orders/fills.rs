@@ -5,7 +5,7 @@
 
 use std::sync::{Arc, OnceLock};
 
-use crate::digest::Feed;
+use crate::digest::Hasher;
 use crate::limits::{FILLS_PER_ORDER_MAX, FILLS_PER_ORDER_MAX_BEFORE};
 use crate::orders::fill::{Fill, FillKey};
 use crate::orders::fill_map::FillMap;
@@ -126,24 +126,24 @@ impl Fills {
 
     /// Returns the digest of all fills. A tombstone keeps it when the fills are gone.
     pub fn digest(&self) -> Digest {
-        let mut feed = Feed::new("fills");
-        self.feed(&mut feed);
-        Digest(feed.finish())
+        let mut hasher = Hasher::new("fills");
+        self.feed(&mut hasher);
+        Digest(hasher.finish())
     }
 
-    pub(super) fn feed(&self, feed: &mut Feed) {
-        feed.u64(self.conflict.into()).u64(self.len() as u64);
+    pub(super) fn feed(&self, hasher: &mut Hasher) {
+        hasher.u64(self.conflict.into()).u64(self.len() as u64);
         match self.layout {
             Layout::Listed => self.iter().for_each(|(key, fill)| {
-                key.feed(feed);
-                fill.feed(feed);
+                key.feed(hasher);
+                fill.feed(hasher);
             }),
-            Layout::Summed => _ = feed.bytes(b"summed fills").u128(self.kept.hash()),
+            Layout::Summed => _ = hasher.bytes(b"summed fills").u128(self.kept.hash()),
         }
         if let Some(Overflow { last, traded, busted }) = self.overflow.as_deref() {
-            feed.bytes(b"overflow").bytes(last.as_str().as_bytes());
-            traded.feed(feed);
-            busted.feed(feed);
+            hasher.bytes(b"overflow").bytes(last.as_str().as_bytes());
+            traded.feed(hasher);
+            busted.feed(hasher);
         }
     }
 

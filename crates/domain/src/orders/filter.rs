@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use crate::orders::order::{Order, TermAndTime};
 use crate::orders::status::Status;
-use crate::orders::table::Standing;
+use crate::orders::table::Stage;
 use crate::{AccountId, StrategyId, Symbol};
 
 /// Conditions, all of which an order must meet. `None`, or an empty set: any value.
@@ -40,9 +40,9 @@ impl Filter {
         self.statuses.is_empty() || self.statuses.iter().any(|status| status.is_terminal())
     }
 
-    /// Returns whether an order with this standing may meet the filter.
-    pub fn may_stand(&self, standing: Standing) -> bool {
-        let is_wanted = |status: &Status| match standing.end {
+    /// Returns whether an order with this stage may meet the filter.
+    pub fn may_match(&self, stage: Stage) -> bool {
+        let is_wanted = |status: &Status| match stage.end {
             Some(end) => *status == end,
             None => !status.is_terminal(),
         };
@@ -143,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn orders_of_other_standings_are_skipped() {
+    fn orders_of_other_stages_are_skipped() {
         let deny = |order: &mut Order| order.deny(Denial::Withdrawn, Serial(20), LogTime::ZERO);
         let mut orders = Orders::default();
         for id in 1..=9 {
@@ -155,7 +155,7 @@ mod tests {
         }
         let found = |orders: &Orders, statuses: &[Status]| -> Vec<u64> {
             let filter = Filter { statuses: statuses.iter().copied().collect(), ..Filter::default() };
-            let rows = orders.before(OrderId(Serial(9)), |standing| filter.may_stand(standing));
+            let rows = orders.before(OrderId(Serial(9)), |stage| filter.may_match(stage));
             rows.map(|row| row.id.0.0).collect()
         };
         assert_eq!(found(&orders, &[]), [8, 7, 6, 5, 4, 3, 2, 1]);
@@ -164,7 +164,7 @@ mod tests {
         assert_eq!(found(&orders, &[Status::Filled, Status::Rejected]), [] as [u64; 0]);
         assert!(
             orders
-                .before(OrderId(Serial(9)), |standing| standing.is_settled)
+                .before(OrderId(Serial(9)), |stage| stage.is_settled)
                 .eq([6, 3].map(|id| { orders.get(OrderId(Serial(id))).expect("it is there") }))
         );
 

@@ -6,7 +6,7 @@
 
 use planted::Bug;
 
-use crate::digest::Feed;
+use crate::digest::Hasher;
 use crate::orders::reason::{Fault, Field, Reason};
 use crate::orders::tombstone::StrategyKey;
 use crate::{AccountId, AlgorithmId, Decimal, LeaseName, OrderKey, StrategyId, Symbol, Token, TraderId};
@@ -93,14 +93,14 @@ impl Intent {
             stop_price: _,
             reduce_only: _,
         } = self;
-        let mut feed = Feed::new("intent");
+        let mut hasher = Hasher::new("intent");
         for name in [key.as_str(), algorithm.as_str(), trader.as_str()] {
-            feed.bytes(name.as_bytes());
+            hasher.bytes(name.as_bytes());
         }
         if planted::is_active(Bug::PayloadHoldsToken) {
-            feed.u64(token.as_u64());
+            hasher.u64(token.as_u64());
         }
-        feed.u128(self.terms()).finish()
+        hasher.u128(self.terms()).finish()
     }
 
     /// Returns the hash of what would be traded, without key, algorithm and trader: two intents with the same terms are
@@ -123,17 +123,17 @@ impl Intent {
             stop_price,
             reduce_only,
         } = self;
-        let mut feed = Feed::new("terms");
+        let mut hasher = Hasher::new("terms");
         for name in [account.as_str(), strategy.as_str(), symbol.as_str()] {
-            feed.bytes(name.as_bytes());
+            hasher.bytes(name.as_bytes());
         }
-        feed.u64(*side as u64).u64(*order_type as u64);
-        feed.option(time_in_force.map(|it| it as u64)).u64((*reduce_only).into());
-        quantity.feed(&mut feed);
+        hasher.u64(*side as u64).u64(*order_type as u64);
+        hasher.option(time_in_force.map(|it| it as u64)).u64((*reduce_only).into());
+        quantity.feed(&mut hasher);
         for number in [price, stop_price] {
-            Decimal::feed_option(*number, &mut feed);
+            Decimal::feed_option(*number, &mut hasher);
         }
-        feed.finish()
+        hasher.finish()
     }
 
     /// Returns the idempotency key: strategy and order key.

@@ -5,7 +5,7 @@
 //!
 //! `table.rs` computes it whenever an order changes, and `history.rs` when an order is archived. Nothing can fail here.
 
-use crate::digest::{Digest, Feed};
+use crate::digest::{Digest, Hasher};
 use crate::orders::order::{Authorization, Chain, Denial, Order, Origin};
 use crate::orders::reason_digest::feed_reasons;
 use crate::orders::resolution::Presence;
@@ -36,63 +36,63 @@ impl Order {
             recorded_ms,
             updated_ms,
         } = self;
-        let mut feed = Feed::new("order");
-        feed.u64(id.0.0).u64(revision.0).u64(updated_at.as_ns());
-        feed.option(settled_at.map(LogTime::as_ns));
+        let mut hasher = Hasher::new("order");
+        hasher.u64(id.0.0).u64(revision.0).u64(updated_at.as_ns());
+        hasher.option(settled_at.map(LogTime::as_ns));
         match origin {
             Origin::Intent(intent) => {
-                feed.u64(0).u128(intent.payload());
-                feed.bytes(intent.key.as_str().as_bytes());
-                feed.bytes(intent.lease.as_str().as_bytes()).u64(intent.token.as_u64());
+                hasher.u64(0).u128(intent.payload());
+                hasher.bytes(intent.key.as_str().as_bytes());
+                hasher.bytes(intent.lease.as_str().as_bytes()).u64(intent.token.as_u64());
             }
             Origin::External { account, symbol, restored, list } => {
-                feed.u64(1).bytes(account.as_str().as_bytes()).bytes(symbol.as_str().as_bytes());
+                hasher.u64(1).bytes(account.as_str().as_bytes()).bytes(symbol.as_str().as_bytes());
                 if let Some(id) = restored {
-                    feed.bytes(b"restored").bytes(id.to_string().as_bytes());
+                    hasher.bytes(b"restored").bytes(id.to_string().as_bytes());
                 }
                 if let Some(id) = list {
-                    feed.bytes(b"list").bytes(id.as_str().as_bytes());
+                    hasher.bytes(b"list").bytes(id.as_str().as_bytes());
                 }
             }
         }
-        feed.u64(authorization.is_some().into());
+        hasher.u64(authorization.is_some().into());
         if let Some(Authorization { serial, term, at, sender, wall_ms, window_ms }) = *authorization {
-            feed.u64(serial.0).u64(term).u64(at.as_ns()).u64(sender as u64);
-            feed.i64(wall_ms).u64(window_ms);
+            hasher.u64(serial.0).u64(term).u64(at.as_ns()).u64(sender as u64);
+            hasher.i64(wall_ms).u64(window_ms);
         }
         match denial {
-            None => _ = feed.u64(0),
-            Some(Denial::Withdrawn) => _ = feed.u64(1),
-            Some(Denial::Expired) => _ = feed.u64(3),
+            None => _ = hasher.u64(0),
+            Some(Denial::Withdrawn) => _ = hasher.u64(1),
+            Some(Denial::Expired) => _ = hasher.u64(3),
             Some(Denial::Refused(reasons)) => {
-                feed.u64(2);
-                feed_reasons(reasons, &mut feed);
+                hasher.u64(2);
+                feed_reasons(reasons, &mut hasher);
             }
         }
-        feed.u64(cancels.len() as u64);
+        hasher.u64(cancels.len() as u64);
         for cancel in cancels {
-            feed.u64(cancel.0);
+            hasher.u64(cancel.0);
         }
-        feed.option(held_until.map(LogTime::as_ns)).u64(epoch.get().into());
-        feed.u64(valuation.is_some().into());
+        hasher.option(held_until.map(LogTime::as_ns)).u64(epoch.get().into());
+        hasher.u64(valuation.is_some().into());
         if let Some(valuation) = valuation {
-            valuation.feed(&mut feed);
+            valuation.feed(&mut hasher);
         }
         // An order from before these fields existed keeps its digest.
         let noted = [("recorded", *recorded_ms), ("updated", *updated_ms)];
         for (name, ms) in noted.into_iter().filter_map(|(name, ms)| Some((name, ms?))) {
-            feed.bytes(name.as_bytes()).i64(ms);
+            hasher.bytes(name.as_bytes()).i64(ms);
         }
         if *presence != Presence::AsReported {
-            feed.bytes(b"presence").u64(*presence as u64);
+            hasher.bytes(b"presence").u64(*presence as u64);
         }
         if let Some(resolution) = resolution {
-            resolution.feed(&mut feed);
+            resolution.feed(&mut hasher);
         }
         if let Some(Chain { first, replaces }) = chain.as_deref() {
-            feed.bytes(b"chain").u64(first.0.0).option(replaces.map(|order| order.0.0));
+            hasher.bytes(b"chain").u64(first.0.0).option(replaces.map(|order| order.0.0));
         }
-        Digest(feed.u128(venue.digest().0).u128(hints.digest().0).finish())
+        Digest(hasher.u128(venue.digest().0).u128(hints.digest().0).finish())
     }
 }
 

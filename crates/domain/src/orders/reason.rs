@@ -7,7 +7,7 @@
 //! Nothing can fail here.
 
 use crate::orders::id::OrderId;
-use crate::trading::closure::{Closure, ClosureCause};
+use crate::trading::block::{BlockCause, TradingBlock};
 use crate::words::words;
 use crate::{Decimal, LeaseName, Token};
 
@@ -37,7 +37,7 @@ pub enum Reason {
     /// The account has not been reconciled in the current term.
     Unreconciled,
     /// The account, or the order's symbol on it, takes no new orders.
-    Closed(Closure),
+    Closed(TradingBlock),
     /// The states of nodes differ, and no majority decides which one is right.
     NodesDiffer,
     /// A limit would be exceeded.
@@ -272,9 +272,7 @@ impl Reason {
         match self {
             Self::Limit { .. } | Self::LongOnly { .. } => true,
             Self::Mode(_, Mode::ReduceOnly) | Self::Invalid(Field::ReduceOnly, _) => true,
-            Self::Closed(closure) => {
-                closure.cause.allows_reducing() || closure.cause == ClosureCause::Difference
-            }
+            Self::Closed(block) => block.cause.allows_reducing() || block.cause == BlockCause::Difference,
             _ => false,
         }
     }

@@ -10,16 +10,16 @@
 
 use std::fmt::{self, Write};
 
-use crate::digest::Feed;
+use crate::digest::Hasher;
 use crate::orders::reason::{Fault, Reason, ReferencePrice};
 
 /// Adds refusals to a digest: for each its code and its frozen words.
-pub(crate) fn feed_reasons(reasons: &[Reason], feed: &mut Feed) {
-    feed.u64(reasons.len() as u64);
+pub(crate) fn feed_reasons(reasons: &[Reason], hasher: &mut Hasher) {
+    hasher.u64(reasons.len() as u64);
     for reason in reasons {
         let mut words = String::new();
         write_reason(reason, &mut words).expect("a String takes every text");
-        feed.bytes(reason.code().as_bytes()).bytes(words.as_bytes());
+        hasher.bytes(reason.code().as_bytes()).bytes(words.as_bytes());
     }
 }
 
@@ -50,8 +50,8 @@ fn write_reason(reason: &Reason, f: &mut String) -> fmt::Result {
         Reason::Unreconciled => {
             f.write_str("the account has not been reconciled since the last change of leadership")
         }
-        Reason::Closed(closure) => {
-            write!(f, "closed: {}, {}, {:?}", closure.cause, closure.detail(), closure.until_ms)
+        Reason::Closed(block) => {
+            write!(f, "closed: {}, {}, {:?}", block.cause, block.detail(), block.until_ms)
         }
         Reason::Limit { limit, scope, allowed, found } => {
             write!(f, "{limit} of {scope}: {found}, and {allowed} is allowed")

@@ -28,7 +28,7 @@ impl fmt::Display for Reason {
                 f.write_str("nodes hold different states, and no majority agrees: run `tenure status`")
             }
             Self::Unreconciled => f.write_str("the account has not been reconciled since the last leader election; retry, and see `tenure status` if that lasts"),
-            Self::Closed(closure) => write!(f, "{closure}: {}", closure.cause.remedy()),
+            Self::Closed(block) => write!(f, "{block}: {}", block.cause.remedy()),
             Self::Limit { limit: Limit::PriceCollar, scope, allowed, found } => write_collar(f, *scope, *allowed, *found),
             Self::Limit { limit: Limit::DailyLoss, scope, allowed, found } => write!(
                 f,

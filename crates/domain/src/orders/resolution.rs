@@ -12,7 +12,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::digest::Feed;
+use crate::digest::Hasher;
 use crate::limits::ABSENCE_DELAY_MS;
 use crate::orders::contradiction::Contradiction;
 use crate::orders::order::{Order, Sender, TermAndTime};
@@ -160,13 +160,13 @@ impl Order {
 }
 
 impl Resolution {
-    pub(super) fn feed(&self, feed: &mut Feed) {
+    pub(super) fn feed(&self, hasher: &mut Hasher) {
         let Self { reason, missing, is_closed, accepted } = self;
-        feed.bytes(b"resolution").bytes(reason.as_str().as_bytes()).u64((*is_closed).into());
-        missing.feed(feed);
-        feed.u64(accepted.len() as u64);
+        hasher.bytes(b"resolution").bytes(reason.as_str().as_bytes()).u64((*is_closed).into());
+        missing.feed(hasher);
+        hasher.u64(accepted.len() as u64);
         for (contradiction, instances) in accepted {
-            feed.u64(*contradiction as u64).u64(*instances);
+            hasher.u64(*contradiction as u64).u64(*instances);
         }
     }
 }

@@ -12,7 +12,7 @@ use std::ops::Bound;
 use std::sync::Arc;
 
 use crate::change_tracker::ChangeTracker;
-use crate::digest::{Feed, Sum};
+use crate::digest::{Hasher, Sum};
 use crate::orders::by_account::{AccountOrders, SymbolOrders};
 use crate::orders::id::OrderId;
 use crate::orders::order::Order;
@@ -25,14 +25,14 @@ pub type Row = Arc<Order>;
 
 /// Part of an order's status that depends neither on the term nor on the time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Standing {
+pub struct Stage {
     /// Terminal status; `None` while the order is not closed.
     pub end: Option<Status>,
     /// No more reports are expected.
     pub is_settled: bool,
 }
 
-impl Standing {
+impl Stage {
     pub fn of(order: &Order) -> Self {
         Self { end: status::end(order, &order.evidence()), is_settled: order.settled_at.is_some() }
     }
@@ -49,7 +49,7 @@ pub struct Orders {
     by_venue_order_id: BTreeSet<(VenueName, OrderId)>,
     by_revision: BTreeSet<(Serial, OrderId)>,
     by_settled: BTreeSet<(LogTime, OrderId)>,
-    by_standing: BTreeMap<Standing, BTreeMap<OrderId, Row>>,
+    by_stage: BTreeMap<Stage, BTreeMap<OrderId, Row>>,
     by_hold: BTreeSet<(LogTime, OrderId)>,
     by_account: BTreeMap<AccountId, AccountOrders>,
     sum: Sum,
@@ -67,9 +67,9 @@ impl Orders {
         self.rows.values()
     }
 
-    /// Returns the orders with lower ids and a wanted standing, the newest first.
-    pub fn before(&self, id: OrderId, wanted: impl Fn(Standing) -> bool) -> impl Iterator<Item = &Row> {
-        let wanted = self.by_standing.iter().filter(|(standing, _)| wanted(**standing));
+    /// Returns the orders with lower ids and a wanted stage, the newest first.
+    pub fn before(&self, id: OrderId, wanted: impl Fn(Stage) -> bool) -> impl Iterator<Item = &Row> {
+        let wanted = self.by_stage.iter().filter(|(stage, _)| wanted(**stage));
         let mut ways: Vec<_> = wanted.map(|(_, rows)| rows.range(..id).rev().peekable()).collect();
         std::iter::from_fn(move || {
             let newest = ways.iter_mut().map(|rows| rows.peek().map(|(id, _)| **id)).enumerate();
@@ -188,7 +188,7 @@ impl Orders {
         self.sum.add(order.digest().0);
         self.by_revision.insert((order.revision, order.id));
         self.by_settled.extend(order.settled_at.map(|at| (at, order.id)));
-        self.by_standing.entry(Standing::of(order)).or_default().insert(order.id, order.clone());
+        self.by_stage.entry(Stage::of(order)).or_default().insert(order.id, order.clone());
         self.by_account.entry(order.account().clone()).or_default().add(order);
         self.by_hold.extend(order.held_until.map(|until| (until, order.id)));
         if let Some(key) = order.strategy_key() {
@@ -205,7 +205,7 @@ impl Orders {
         self.sum.remove(order.digest().0);
         self.by_revision.remove(&(order.revision, order.id));
         order.settled_at.map(|at| self.by_settled.remove(&(at, order.id)));
-        self.by_standing.get_mut(&Standing::of(order)).map(|rows| rows.remove(&order.id));
+        self.by_stage.get_mut(&Stage::of(order)).map(|rows| rows.remove(&order.id));
         self.by_account.entry(order.account().clone()).or_default().remove(order);
         order.held_until.map(|until| self.by_hold.remove(&(until, order.id)));
         if let Some(key) = order.strategy_key() {
@@ -216,13 +216,13 @@ impl Orders {
         }
     }
 
-    pub(crate) fn feed(&self, feed: &mut Feed) {
+    pub(crate) fn feed(&self, hasher: &mut Hasher) {
         // A state without orders keeps the digest that it had before orders existed.
         if self.is_empty() && self.tombstones.len() == 0 && self.tombstones.watermarks.is_empty() {
             return;
         }
-        feed.bytes(b"orders").u64(self.rows.len() as u64).u128(self.sum.get());
-        self.tombstones.feed(feed);
+        hasher.bytes(b"orders").u64(self.rows.len() as u64).u128(self.sum.get());
+        self.tombstones.feed(hasher);
     }
 }
 

@@ -19,7 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use rpds::RedBlackTreeMapSync;
 
 use crate::change_tracker::ChangeTracker;
-use crate::digest::{Feed, Sum};
+use crate::digest::{Hasher, Sum};
 use crate::limits::{TOMBSTONE_MS, TOMBSTONES_MAX};
 use crate::orders::id::OrderId;
 use crate::{Decimal, Digest, LogTime, OrderKey, StrategyId};
@@ -151,21 +151,21 @@ impl Tombstones {
         until
     }
 
-    pub(crate) fn feed(&self, feed: &mut Feed) {
-        feed.u64(self.len() as u64).u128(self.sum.get());
+    pub(crate) fn feed(&self, hasher: &mut Hasher) {
+        hasher.u64(self.len() as u64).u128(self.sum.get());
         for (strategy, Watermark { made_ms, until }) in &self.watermarks {
-            feed.bytes(b"watermark").bytes(strategy.as_str().as_bytes()).i64(*made_ms).u64(until.as_ns());
+            hasher.bytes(b"watermark").bytes(strategy.as_str().as_bytes()).i64(*made_ms).u64(until.as_ns());
         }
     }
 }
 
 fn row((strategy, key): &StrategyKey, tombstone: &Tombstone) -> u128 {
     let Tombstone { payload, order, filled, fills, until } = tombstone;
-    let mut feed = Feed::new("tombstone");
-    feed.bytes(strategy.as_str().as_bytes()).bytes(key.as_str().as_bytes());
-    feed.u128(*payload).u64(order.0.0).u128(fills.0).option(until.map(LogTime::as_ns));
-    filled.feed(&mut feed);
-    feed.finish()
+    let mut hasher = Hasher::new("tombstone");
+    hasher.bytes(strategy.as_str().as_bytes()).bytes(key.as_str().as_bytes());
+    hasher.u128(*payload).u64(order.0.0).u128(fills.0).option(until.map(LogTime::as_ns));
+    filled.feed(&mut hasher);
+    hasher.finish()
 }
 
 #[cfg(test)]

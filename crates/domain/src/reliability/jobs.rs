@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use crate::Refusal;
-use crate::digest::Feed;
+use crate::digest::Hasher;
 use crate::limits::JOB_SUMMARY_BYTES_MAX;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -68,10 +68,10 @@ impl Jobs {
         self.0.insert(job.kind, LastJob { job, passed_ms });
     }
 
-    pub(super) fn feed(&self, feed: &mut Feed) {
+    pub(super) fn feed(&self, hasher: &mut Hasher) {
         for LastJob { job: Job { kind, passed, duration_ms, summary, wall_ms }, passed_ms } in self.iter() {
-            feed.bytes(b"job").u64(*kind as u64).u64((*passed).into()).u64(*duration_ms);
-            feed.bytes(summary.as_bytes()).i64(*wall_ms).option(passed_ms.map(i64::cast_unsigned));
+            hasher.bytes(b"job").u64(*kind as u64).u64((*passed).into()).u64(*duration_ms);
+            hasher.bytes(summary.as_bytes()).i64(*wall_ms).option(passed_ms.map(i64::cast_unsigned));
         }
     }
 }

@@ -6,7 +6,7 @@ pub mod jobs;
 pub mod stops;
 pub mod uptime;
 
-use crate::digest::Feed;
+use crate::digest::Hasher;
 
 /// All records of reliability. They change seldom.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -26,17 +26,17 @@ impl Reliability {
         *self == Self::default()
     }
 
-    pub(crate) fn feed(&self, feed: &mut Feed) {
+    pub(crate) fn feed(&self, hasher: &mut Hasher) {
         if let Some(uptime) = &self.uptime {
-            uptime.feed(feed.bytes(b"uptime"));
+            uptime.feed(hasher.bytes(b"uptime"));
         }
-        self.jobs.feed(feed);
-        self.stops.feed(feed);
+        self.jobs.feed(hasher);
+        self.stops.feed(hasher);
         if self.lacks_voters {
-            feed.bytes(b"lacks voters");
+            hasher.bytes(b"lacks voters");
         }
         if self.is_disk_low {
-            feed.bytes(b"disk low");
+            hasher.bytes(b"disk low");
         }
     }
 }

@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use crate::digest::Feed;
+use crate::digest::Hasher;
 use crate::limits::{ACCOUNTS_MAX, REMOVED_ACCOUNT_STOPS_MS, STOPS_MAX, STOPS_PER_ACCOUNT_MAX};
 use crate::trading::StopCause;
 use crate::{AccountId, Symbol};
@@ -110,24 +110,24 @@ impl Stops {
         }
     }
 
-    pub(super) fn feed(&self, feed: &mut Feed) {
+    pub(super) fn feed(&self, hasher: &mut Hasher) {
         for (account, AccountStops { since_ms, ongoing, ended }) in &self.0 {
-            feed.bytes(b"stops").bytes(account.as_str().as_bytes()).i64(*since_ms);
-            feed.u64(ongoing.len() as u64).u64(ended.len() as u64);
+            hasher.bytes(b"stops").bytes(account.as_str().as_bytes()).i64(*since_ms);
+            hasher.u64(ongoing.len() as u64).u64(ended.len() as u64);
             for (key, start_ms) in ongoing {
-                key.feed(feed.i64(*start_ms));
+                key.feed(hasher.i64(*start_ms));
             }
             for Stop { key, start_ms, end_ms } in ended {
-                key.feed(feed.i64(*start_ms).i64(*end_ms));
+                key.feed(hasher.i64(*start_ms).i64(*end_ms));
             }
         }
     }
 }
 
 impl StopKey {
-    fn feed(&self, feed: &mut Feed) {
-        feed.bytes(self.symbol.as_ref().map_or("", Symbol::as_str).as_bytes());
-        feed.bytes(self.cause.as_str().as_bytes());
+    fn feed(&self, hasher: &mut Hasher) {
+        hasher.bytes(self.symbol.as_ref().map_or("", Symbol::as_str).as_bytes());
+        hasher.bytes(self.cause.as_str().as_bytes());
     }
 }
 

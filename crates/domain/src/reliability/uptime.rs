@@ -10,7 +10,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use crate::digest::Feed;
+use crate::digest::Hasher;
 use crate::limits::{CLOCK_STEP_MS, IDLE_PAUSE_MS_MAX, OUTAGES_MAX, PAUSE_MS_MAX, RESUMED_PAUSE_MS_MAX};
 use crate::{Cause, LogTime, NodeId, Tenure, TermClock, WallClockOffset};
 
@@ -234,18 +234,18 @@ impl Uptime {
         self.outages.push_back(Outage { start_ms, end_ms, cause, term });
     }
 
-    pub(super) fn feed(&self, feed: &mut Feed) {
+    pub(super) fn feed(&self, hasher: &mut Hasher) {
         let Self { since_ms, clock: TermClock { term, wall_zero }, ahead_ms, interruption, outages } = self;
-        feed.i64(*since_ms).u64(*term).i64(wall_zero.as_ns());
-        feed.u64(ahead_ms.len() as u64).u64(outages.len() as u64).u64(interruption.is_some().into());
+        hasher.i64(*since_ms).u64(*term).i64(wall_zero.as_ns());
+        hasher.u64(ahead_ms.len() as u64).u64(outages.len() as u64).u64(interruption.is_some().into());
         for (node, ahead_ms) in ahead_ms {
-            feed.u64(node.0).i64(*ahead_ms);
+            hasher.u64(node.0).i64(*ahead_ms);
         }
         for Outage { start_ms, end_ms, cause, term } in outages {
-            feed.i64(*start_ms).i64(*end_ms).u64(*cause as u64).u64(*term);
+            hasher.i64(*start_ms).i64(*end_ms).u64(*cause as u64).u64(*term);
         }
         if let Some(Interruption { last_ms, pause_ms_max, cause }) = interruption {
-            feed.i64(*last_ms).u64(*pause_ms_max).option(cause.map(|cause| cause as u64));
+            hasher.i64(*last_ms).u64(*pause_ms_max).option(cause.map(|cause| cause as u64));
         }
     }
 }

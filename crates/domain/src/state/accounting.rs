@@ -5,7 +5,7 @@
 use super::State;
 use crate::trading::balance::BalanceEntry;
 use crate::trading::command::{Adjustment, TradingAnswer};
-use crate::trading::desk::Desk;
+use crate::trading::desk::DeskView;
 use crate::trading::scope::{Holder, PositionKey};
 use crate::trading::switch::SwitchResult;
 use crate::trading::total::Total;
@@ -15,8 +15,8 @@ const CHANGED: TradingAnswer = TradingAnswer::Switched(SwitchResult::Changed);
 
 impl State {
     /// Returns the trading records with the sums of the open orders.
-    pub fn desk(&self) -> Desk<'_> {
-        Desk { trading: &self.trading, exposures: &self.exposures, level: self.level }
+    pub fn desk(&self) -> DeskView<'_> {
+        DeskView { trading: &self.trading, exposures: &self.exposures, level: self.level }
     }
 
     /// Answers [`TradingAnswer::Stale`] if the source does not hold the quantity, as after another operator has assigned it.

@@ -10,7 +10,7 @@ use crate::orders::order::TermAndTime;
 use crate::orders::reason::Mode;
 use crate::orders::status::is_unresolved;
 use crate::trading::account::AccountMode;
-use crate::trading::closure::Closures;
+use crate::trading::block::TradingBlocks;
 
 /// Status of an account of mode `gateway`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -18,7 +18,7 @@ pub struct GatewayAccount {
     pub id: AccountId,
     /// Whether the account takes orders in the current term.
     pub is_reconciled: bool,
-    pub closures: Closures,
+    pub blocks: TradingBlocks,
     /// Number of orders whose state at the exchange is unknown; [`UNRESOLVED_COUNT_MAX`] means that many or more.
     pub unresolved: usize,
 }
@@ -28,14 +28,14 @@ impl State {
         let accounts = self.trading.configuration.accounts().filter(|it| it.mode == AccountMode::Gateway);
         let reconciled = &self.trading.reconciled;
         let account = |id: &AccountId| {
-            let logged = reconciled.closures.get(id).cloned().unwrap_or_default();
+            let logged = reconciled.blocks.get(id).cloned().unwrap_or_default();
             let difference = self.trading.difference_stop(id).filter(|(mode, _)| *mode == Mode::CancelOnly);
-            let account = self.trading.account_closure(id).or(difference.map(|(_, closure)| closure));
-            let closures = Closures { account, ..logged };
+            let account = self.trading.account_block(id).or(difference.map(|(_, block)| block));
+            let blocks = TradingBlocks { account, ..logged };
             GatewayAccount {
                 id: id.clone(),
-                is_reconciled: reconciled.is_in(id, present.term) && closures.account.is_none(),
-                closures,
+                is_reconciled: reconciled.is_in(id, present.term) && blocks.account.is_none(),
+                blocks,
                 unresolved: self.count_unresolved(id, present),
             }
         };

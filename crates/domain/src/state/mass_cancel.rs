@@ -127,7 +127,7 @@ impl State {
     }
 
     fn unsettled_in(&self, subject: &Subject) -> impl Iterator<Item = &Row> {
-        let unsettled = self.orders.before(OrderId(Serial(u64::MAX)), |standing| !standing.is_settled);
+        let unsettled = self.orders.before(OrderId(Serial(u64::MAX)), |stage| !stage.is_settled);
         unsettled.filter(move |it| covers(&self.trading.configuration, subject, it))
     }
 }

@@ -4,7 +4,7 @@ use super::State;
 use crate::limits::ORDERS_MAX;
 use crate::orders::intent::Intent;
 use crate::trading::account::Account;
-use crate::trading::{Closure, ClosureCause, LimitKey, Obstacle, Phase, StopCause, Subject};
+use crate::trading::{BlockCause, LimitKey, Obstacle, Phase, StopCause, Subject, TradingBlock};
 use crate::{AccountId, Symbol, VenueId};
 
 impl State {
@@ -16,10 +16,10 @@ impl State {
             covering.iter().flat_map(|subject| self.switch_obstacles(subject)).collect();
 
         obstacles.extend(self.breaker_obstacles(&account.venue));
-        obstacles.extend(self.account_closure(account, term).map(Obstacle::Closure));
+        obstacles.extend(self.account_block(account, term).map(Obstacle::TradingBlock));
 
         let difference = self.trading.difference_stop(&account.id);
-        obstacles.extend(difference.map(|(mode, closure)| Obstacle::Difference(mode, closure)));
+        obstacles.extend(difference.map(|(mode, block)| Obstacle::Difference(mode, block)));
         obstacles.extend(self.store_obstacle());
         obstacles.extend(self.is_disk_low().then_some(Obstacle::DiskLow));
         obstacles
@@ -27,8 +27,8 @@ impl State {
 
     /// Returns the obstacles to one symbol, without those of its whole account.
     pub fn symbol_obstacles(&self, account: &AccountId, symbol: &Symbol) -> Vec<Obstacle<'_>> {
-        let closure = self.symbol_closure(account, symbol).cloned().map(Obstacle::Closure);
-        self.switch_obstacles(&Subject::Symbol(symbol.clone())).chain(closure).collect()
+        let block = self.symbol_block(account, symbol).cloned().map(Obstacle::TradingBlock);
+        self.switch_obstacles(&Subject::Symbol(symbol.clone())).chain(block).collect()
     }
 
     /// Returns the kill switch and the mode that are set for exactly this subject.
@@ -57,9 +57,9 @@ impl State {
             return false;
         }
 
-        let of_symbol = || self.symbol_closure(&account.id, &intent.symbol).cloned();
-        let closure = self.account_closure(account, term).or_else(of_symbol);
-        closure.is_some_and(|closure| StopCause::from(closure.cause).is_of_failover())
+        let of_symbol = || self.symbol_block(&account.id, &intent.symbol).cloned();
+        let block = self.account_block(account, term).or_else(of_symbol);
+        block.is_some_and(|block| StopCause::from(block.cause).is_of_failover())
     }
 
     fn breaker_obstacles(&self, venue: &VenueId) -> impl Iterator<Item = Obstacle<'_>> + use<'_> {
@@ -73,14 +73,14 @@ impl State {
         tripped.into_iter().chain(turned)
     }
 
-    fn account_closure(&self, account: &Account, term: u64) -> Option<Closure> {
+    fn account_block(&self, account: &Account, term: u64) -> Option<TradingBlock> {
         let is_unreconciled = account.reconciliation && !self.trading.reconciled.is_in(&account.id, term);
-        let take_over = is_unreconciled.then(|| Closure::new(ClosureCause::TakeOver, ""));
-        self.trading.account_closure(&account.id).or(take_over)
+        let take_over = is_unreconciled.then(|| TradingBlock::new(BlockCause::TakeOver, ""));
+        self.trading.account_block(&account.id).or(take_over)
     }
 
-    fn symbol_closure(&self, account: &AccountId, symbol: &Symbol) -> Option<&Closure> {
-        self.trading.reconciled.closures.get(account)?.symbols.get(symbol)
+    fn symbol_block(&self, account: &AccountId, symbol: &Symbol) -> Option<&TradingBlock> {
+        self.trading.reconciled.blocks.get(account)?.symbols.get(symbol)
     }
 
     fn store_obstacle(&self) -> Option<Obstacle<'static>> {

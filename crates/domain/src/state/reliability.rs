@@ -156,7 +156,7 @@ impl State {
 
         let Trading { switches, reconciled, .. } = &self.trading;
         let has_switches = !switches.kills.is_empty() || !switches.modes.is_empty();
-        if has_switches || reconciled.closures.contains_key(&account.id) {
+        if has_switches || reconciled.blocks.contains_key(&account.id) {
             let of_symbols = self
                 .orders
                 .symbols_in_use(&account.id)

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use super::{State, TradingTouched};
 use crate::changes::{Changes, RowCounts, TakenChanges};
-use crate::digest::Feed;
+use crate::digest::Hasher;
 use crate::history::History;
 use crate::image::{Configured, Image, StateSnapshot, TradingRecords, WrongDigest};
 use crate::trading::Trading;
@@ -18,37 +18,37 @@ use crate::{Digest, Scripts, TermClock};
 impl State {
     /// Returns the digest of every field that has a meaning.
     pub fn digest(&self) -> Digest {
-        let mut feed = Feed::new("state");
-        feed.u64(self.epoch.get().into()).u64(self.serial.0).u64(self.now.as_ns());
-        feed.u64(self.keys.len() as u64).u128(self.keys.sum().get());
+        let mut hasher = Hasher::new("state");
+        hasher.u64(self.epoch.get().into()).u64(self.serial.0).u64(self.now.as_ns());
+        hasher.u64(self.keys.len() as u64).u128(self.keys.sum().get());
         // A state without traces keeps the digest that it had before they existed.
         if let Some(traces) = &self.keys.traces {
-            traces.feed(&mut feed);
+            traces.feed(&mut hasher);
         }
-        self.scripts.feed(&mut feed);
-        feed.u64(self.outcomes.len() as u64).u128(self.outcomes.sum().get());
-        self.members.feed(&mut feed);
-        self.tenures.feed(&mut feed);
-        self.checkpoint.feed(&mut feed);
-        self.history.feed(&mut feed, self.level);
+        self.scripts.feed(&mut hasher);
+        hasher.u64(self.outcomes.len() as u64).u128(self.outcomes.sum().get());
+        self.members.feed(&mut hasher);
+        self.tenures.feed(&mut hasher);
+        self.checkpoint.feed(&mut hasher);
+        self.history.feed(&mut hasher, self.level);
         // A state without a configuration keeps the digest that it had before trading existed.
         if let Some(tag) = self.tag {
-            feed.bytes(tag.as_str().as_bytes());
+            hasher.bytes(tag.as_str().as_bytes());
         }
         if self.trading != Trading::default() {
-            self.trading.feed(&mut feed);
+            self.trading.feed(&mut hasher);
         }
-        self.orders.feed(&mut feed);
-        self.access.feed(&mut feed);
-        self.reliability.feed(&mut feed);
+        self.orders.feed(&mut hasher);
+        self.access.feed(&mut hasher);
+        self.reliability.feed(&mut hasher);
         // Older builds compute the same digest until the level is raised.
         if self.level.is_recorded() {
-            feed.bytes(b"level").u64(self.level.0.into());
+            hasher.bytes(b"level").u64(self.level.0.into());
         }
         if let Some(TermClock { term, wall_zero }) = self.term_clock {
-            feed.bytes(b"term clock").u64(term).i64(wall_zero.as_ns());
+            hasher.bytes(b"term clock").u64(term).i64(wall_zero.as_ns());
         }
-        Digest(feed.finish())
+        Digest(hasher.finish())
     }
 
     pub fn image(&self) -> Image {

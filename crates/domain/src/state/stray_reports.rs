@@ -17,7 +17,7 @@ impl State {
 
     /// Returns the unsettled orders that have stray reports, the newest first.
     pub fn orders_with_stray_reports(&self) -> impl Iterator<Item = &Order> {
-        let unsettled = self.orders.before(OrderId(Serial(u64::MAX)), |standing| !standing.is_settled);
+        let unsettled = self.orders.before(OrderId(Serial(u64::MAX)), |stage| !stage.is_settled);
         unsettled.map(|row| &**row).filter(|order| self.has_stray_reports(order))
     }
 

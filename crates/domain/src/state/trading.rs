@@ -72,10 +72,10 @@ impl State {
                     TradingAnswer::Switched(SwitchResult::Changed)
                 }
             }
-            TradingAction::SetClosure { term, .. } if term != at.term => TradingAnswer::Stale,
-            TradingAction::SetClosure { account, symbol, closure, .. } => {
+            TradingAction::SetBlock { term, .. } if term != at.term => TradingAnswer::Stale,
+            TradingAction::SetBlock { account, symbol, block, .. } => {
                 let Trading { reconciled, configuration, .. } = &mut self.trading;
-                match reconciled.set_closure(configuration, (account, symbol), closure) {
+                match reconciled.set_block(configuration, (account, symbol), block) {
                     Some(true) => TradingAnswer::Switched(SwitchResult::Changed),
                     Some(false) => TradingAnswer::Switched(SwitchResult::Unchanged),
                     None => TradingAnswer::Unknown,

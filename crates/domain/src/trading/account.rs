@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::digest::Feed;
+use crate::digest::Hasher;
 use crate::orders::report::Weight;
 use crate::trading::limits::{Limits, feed_limits};
 use crate::words::words;
@@ -80,7 +80,7 @@ impl Account {
         self.mode == AccountMode::Gateway || self.watch
     }
 
-    pub(crate) fn feed(&self, feed: &mut Feed) {
+    pub(crate) fn feed(&self, hasher: &mut Hasher) {
         let Self {
             id,
             venue,
@@ -95,16 +95,16 @@ impl Account {
             limits,
             symbol_limits,
         } = self;
-        feed.bytes(id.as_str().as_bytes()).bytes(venue.as_str().as_bytes());
-        feed.bytes(lease.as_ref().map_or("", LeaseName::as_str).as_bytes());
-        feed.u64(*mode as u64).u64(*window_ms).u64(*bot_reports as u64).u64((*reconciliation).into());
-        feed_limits(limits, symbol_limits, feed);
+        hasher.bytes(id.as_str().as_bytes()).bytes(venue.as_str().as_bytes());
+        hasher.bytes(lease.as_ref().map_or("", LeaseName::as_str).as_bytes());
+        hasher.u64(*mode as u64).u64(*window_ms).u64(*bot_reports as u64).u64((*reconciliation).into());
+        feed_limits(limits, symbol_limits, hasher);
         // An account from before these fields existed keeps its digest.
         if *watch || *on_difference != OnDifference::Warn {
-            feed.bytes(b"followed").u64((*watch).into()).u64(*on_difference as u64);
+            hasher.bytes(b"followed").u64((*watch).into()).u64(*on_difference as u64);
         }
         if *close_on_unknown {
-            feed.bytes(b"close on unknown");
+            hasher.bytes(b"close on unknown");
         }
     }
 }

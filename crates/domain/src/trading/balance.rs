@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::digest::Feed;
+use crate::digest::Hasher;
 use crate::limits::{BALANCE_ASSETS_MAX, TRANSFERS_KEPT};
 use crate::trading::total::Total;
 use crate::{Asset, Serial};
@@ -161,20 +161,20 @@ impl Balances {
         Some((asset, finding))
     }
 
-    pub(crate) fn feed(&self, feed: &mut Feed) {
+    pub(crate) fn feed(&self, hasher: &mut Hasher) {
         let Self { opened_ms, is_provisional, assets, findings, transfers } = self;
-        feed.i64(*opened_ms).u64((*is_provisional).into());
-        feed.u64(assets.len() as u64).u64(findings.len() as u64).u64(transfers.len() as u64);
+        hasher.i64(*opened_ms).u64((*is_provisional).into());
+        hasher.u64(assets.len() as u64).u64(findings.len() as u64).u64(transfers.len() as u64);
         for (asset, Balance { opening, fills, fees, transfers, adjustments, actual }) in assets {
-            feed.bytes(asset.as_str().as_bytes());
-            [opening, fills, fees, transfers, adjustments, actual].into_iter().for_each(|it| it.feed(feed));
+            hasher.bytes(asset.as_str().as_bytes());
+            [opening, fills, fees, transfers, adjustments, actual].into_iter().for_each(|it| it.feed(hasher));
         }
         for (asset, Finding { id, difference: Difference { expected, actual, since_ms } }) in findings {
-            expected.feed(feed.bytes(asset.as_str().as_bytes()).u64(id.0).i64(*since_ms));
-            actual.feed(feed);
+            expected.feed(hasher.bytes(asset.as_str().as_bytes()).u64(id.0).i64(*since_ms));
+            actual.feed(hasher);
         }
         for Transfer { venue_ms, asset, amount } in transfers {
-            amount.feed(feed.i64(*venue_ms).bytes(asset.as_str().as_bytes()));
+            amount.feed(hasher.i64(*venue_ms).bytes(asset.as_str().as_bytes()));
         }
     }
 }

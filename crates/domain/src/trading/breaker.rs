@@ -15,7 +15,7 @@
 //! in [`venue_failures`]. Cancels pass in every phase except a ban, during which nothing is sent.
 
 use crate::LogTime;
-use crate::digest::Feed;
+use crate::digest::Hasher;
 use crate::limits::TRIAL_ORDERS;
 use crate::trading::switch::SwitchNote;
 
@@ -114,11 +114,11 @@ impl Breaker {
         (self.phase != Phase::Unauthorized).then(|| self.until.remaining_ms(now).max(RETRY_AFTER_MS_MIN))
     }
 
-    pub(crate) fn feed(&self, feed: &mut Feed) {
+    pub(crate) fn feed(&self, hasher: &mut Hasher) {
         let Self { phase, since, until, openings, trials, note } = self;
-        feed.u64(*phase as u64).u64(since.as_ns()).u64(until.as_ns());
-        feed.u64((*openings).into()).u64((*trials).into());
-        note.feed(feed);
+        hasher.u64(*phase as u64).u64(since.as_ns()).u64(until.as_ns());
+        hasher.u64((*openings).into()).u64((*trials).into());
+        note.feed(hasher);
     }
 }
 

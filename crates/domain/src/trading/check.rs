@@ -12,7 +12,7 @@ use crate::orders::reason::{Fault, Field, Mode, Reason, Scope};
 use crate::trading::account::Account;
 use crate::trading::breaker::Breaker;
 use crate::trading::controls::Control;
-use crate::trading::desk::Desk;
+use crate::trading::desk::DeskView;
 use crate::trading::total::Total;
 use crate::trading::venue::Valuation;
 use crate::{AccountId, LeaseName, Token, level};
@@ -32,7 +32,7 @@ pub use usage::Usage;
 /// if there is no price and no limit needs one.
 pub type Checked = Result<Option<Valuation>, Vec<Reason>>;
 
-impl Desk<'_> {
+impl DeskView<'_> {
     /// Checks a new order.
     pub fn submit(&self, intent: &Intent, request: &CheckContext<'_>) -> Checked {
         self.check_order(intent, Overlap::None, request)

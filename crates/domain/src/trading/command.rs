@@ -4,13 +4,13 @@
 //! nothing.
 
 use crate::Audit;
-use crate::digest::Feed;
-use crate::limits::{CLOSURE_DETAIL_BYTES_MAX, ELEMENT_BYTES, NAME_BYTES_MAX};
+use crate::digest::Hasher;
+use crate::limits::{BLOCK_DETAIL_BYTES_MAX, ELEMENT_BYTES, NAME_BYTES_MAX};
 use crate::orders::id::Tag;
 use crate::orders::reason::Mode;
 use crate::trading::balance::BalanceEntry;
+use crate::trading::block::TradingBlock;
 use crate::trading::breaker::{BreakerTransition, Phase};
-use crate::trading::closure::Closure;
 use crate::trading::configuration::{Day, Draft, Problem, Revision};
 use crate::trading::ledger::LedgerEntry;
 use crate::trading::market::MarketPrice;
@@ -89,10 +89,10 @@ pub enum TradingAction {
         term: u64,
     },
     /// Closes or opens a symbol of a gateway account, or without `symbol` the account. Applies only in this term.
-    SetClosure {
+    SetBlock {
         account: AccountId,
         symbol: Option<Symbol>,
-        closure: Option<Closure>,
+        block: Option<TradingBlock>,
         term: u64,
     },
     /// Records a fact that the elected node has learned about the balances of an account.
@@ -166,7 +166,7 @@ impl TradingAction {
             | Self::RecordLedger { .. }
             | Self::RecordPrice { .. }
             | Self::RecordReconciled { .. }
-            | Self::SetClosure { .. }
+            | Self::SetBlock { .. }
             | Self::AdvanceMassCancel { .. }
             | Self::RecordBalance { .. }
             | Self::AcceptFinding { .. }
@@ -194,7 +194,7 @@ impl TradingAction {
                 ..
             } => 2 * NAME_BYTES_MAX + assets.keys().map(|it| it.as_str().len() + TOTAL_BYTES).sum::<usize>(),
             Self::RecordBalance { .. } => 3 * NAME_BYTES_MAX + 2 * TOTAL_BYTES,
-            Self::SetClosure { .. } => 3 * NAME_BYTES_MAX + CLOSURE_DETAIL_BYTES_MAX,
+            Self::SetBlock { .. } => 3 * NAME_BYTES_MAX + BLOCK_DETAIL_BYTES_MAX,
             Self::RecordLedger { .. } | Self::RecordPrice { .. } => 3 * NAME_BYTES_MAX,
             Self::RecordReconciled { account, .. } => account.as_str().len(),
             Self::RollDay(_) => 0,
@@ -221,19 +221,19 @@ impl TradingAnswer {
         }
     }
 
-    pub(crate) fn feed(&self, feed: &mut Feed) {
+    pub(crate) fn feed(&self, hasher: &mut Hasher) {
         match self {
-            Self::Configured { changes, revision } => _ = feed.u64(0).u64(*changes).u128(revision.0),
+            Self::Configured { changes, revision } => _ = hasher.u64(0).u64(*changes).u128(revision.0),
             Self::Misconfigured { problems } => {
-                feed.u64(1).u64(problems.len() as u64);
+                hasher.u64(1).u64(problems.len() as u64);
                 for Problem { at, what } in problems {
-                    feed.bytes(at.as_bytes()).bytes(what.as_bytes());
+                    hasher.bytes(at.as_bytes()).bytes(what.as_bytes());
                 }
             }
-            Self::Switched(switched) => _ = feed.u64(2).u64(*switched as u64),
-            Self::Unknown => _ = feed.u64(3),
-            Self::Stale => _ = feed.u64(4),
-            Self::Unexplained => _ = feed.u64(5),
+            Self::Switched(switched) => _ = hasher.u64(2).u64(*switched as u64),
+            Self::Unknown => _ = hasher.u64(3),
+            Self::Stale => _ = hasher.u64(4),
+            Self::Unexplained => _ = hasher.u64(5),
         }
     }
 }

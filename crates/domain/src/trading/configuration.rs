@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
-use crate::digest::Feed;
+use crate::digest::Hasher;
 use crate::limits::{NAME_BYTES_MAX, RECORD_BYTES};
 use crate::trading::account::Account;
 use crate::trading::limits::Limits;
@@ -261,22 +261,22 @@ impl Configuration {
         Day(wall_ms.saturating_add(offset_ms).div_euclid(24 * 60 * 60 * 1000))
     }
 
-    pub(crate) fn feed(&self, feed: &mut Feed) {
-        feed.u128(self.fingerprint);
+    pub(crate) fn feed(&self, hasher: &mut Hasher) {
+        hasher.u128(self.fingerprint);
     }
 
     /// Computes the revision. It is part of the format of the log: a command names the revision that it replaces, so two releases
     /// that computed it differently would apply the same entry differently. Changing how any record is hashed changes the format.
     fn compute_revision(&self) -> u128 {
-        let mut feed = Feed::new("configuration");
+        let mut hasher = Hasher::new("configuration");
         let Self { venues, accounts, strategies, day_offset_minutes, fingerprint: _ } = self;
-        feed.i64((*day_offset_minutes).into());
+        hasher.i64((*day_offset_minutes).into());
         for len in [venues.len(), accounts.len(), strategies.len()] {
-            feed.u64(len as u64);
+            hasher.u64(len as u64);
         }
-        venues.values().for_each(|it| it.feed(&mut feed));
-        accounts.values().for_each(|it| it.feed(&mut feed));
-        strategies.values().for_each(|it| it.feed(&mut feed));
-        feed.finish()
+        venues.values().for_each(|it| it.feed(&mut hasher));
+        accounts.values().for_each(|it| it.feed(&mut hasher));
+        strategies.values().for_each(|it| it.feed(&mut hasher));
+        hasher.finish()
     }
 }

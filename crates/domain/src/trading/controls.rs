@@ -46,7 +46,7 @@ pub enum Control {
     /// The modes `cancel-only` and `halted`, also by `on_difference`.
     StoppingMode,
     Breaker,
-    Closure,
+    TradingBlock,
     ExchangeRules,
     MessageRate,
     DuplicateWindow,
@@ -103,7 +103,7 @@ impl Control {
             | Self::KillSwitch
             | Self::StoppingMode
             | Self::Breaker
-            | Self::Closure
+            | Self::TradingBlock
             | Self::ExchangeRules
             | Self::MessageRate
             | Self::DuplicateWindow
@@ -133,7 +133,7 @@ words! {
         KillSwitch => "a kill switch",
         StoppingMode => "the modes `cancel-only` and `halted`",
         Breaker => "the circuit breaker",
-        Closure => "a closed account or symbol",
+        TradingBlock => "a closed account or symbol",
         ExchangeRules => "the exchange's rules",
         MessageRate => "`message_rate`",
         DuplicateWindow => "`duplicate_window_ms`",

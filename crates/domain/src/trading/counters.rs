@@ -7,7 +7,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::digest::Feed;
+use crate::digest::Hasher;
 use crate::orders::fill::{Fill, FillKey};
 use crate::trading::configuration::{Configuration, Day};
 use crate::trading::execution::{Execution, ExecutionChange};
@@ -38,9 +38,9 @@ impl LastTrade {
         Self { venue_ms: fill.venue_ms.unwrap_or(i64::MIN), trade: key.trade.clone(), price: fill.price }
     }
 
-    fn feed(&self, feed: &mut Feed) {
+    fn feed(&self, hasher: &mut Hasher) {
         let Self { venue_ms, trade, price } = self;
-        price.feed(feed.i64(*venue_ms).bytes(trade.as_str().as_bytes()));
+        price.feed(hasher.i64(*venue_ms).bytes(trade.as_str().as_bytes()));
     }
 }
 
@@ -208,31 +208,31 @@ impl Counters {
         update_or_remove(&mut self.positions, execution.key.clone(), |it| change(it, execution.bought()));
     }
 
-    pub(crate) fn feed(&self, feed: &mut Feed) {
+    pub(crate) fn feed(&self, hasher: &mut Hasher) {
         let Self { positions, clocks, day, notionals, last_trades, reported_trades } = self;
-        feed.i64(day.0);
+        hasher.i64(day.0);
         for len in [positions.len(), clocks.len(), notionals.len(), last_trades.len()] {
-            feed.u64(len as u64);
+            hasher.u64(len as u64);
         }
         for (key, position) in positions {
-            key.feed(feed);
-            position.feed(feed);
+            key.feed(hasher);
+            position.feed(hasher);
         }
         for (key, clock) in clocks {
-            key.feed(feed);
-            feed.u64(clock.as_ns());
+            key.feed(hasher);
+            hasher.u64(clock.as_ns());
         }
         for (NotionalKey { limit, quote }, notional) in notionals {
-            limit.feed(feed);
-            feed.bytes(quote.as_str().as_bytes());
-            notional.feed(feed);
+            limit.feed(hasher);
+            hasher.bytes(quote.as_str().as_bytes());
+            notional.feed(hasher);
         }
         for ((venue, symbol), trade) in last_trades {
-            trade.feed(feed.bytes(venue.as_str().as_bytes()).bytes(symbol.as_str().as_bytes()));
+            trade.feed(hasher.bytes(venue.as_str().as_bytes()).bytes(symbol.as_str().as_bytes()));
         }
         for ((account, symbol), trade) in reported_trades {
-            feed.bytes(b"reported trade");
-            trade.feed(feed.bytes(account.as_str().as_bytes()).bytes(symbol.as_str().as_bytes()));
+            hasher.bytes(b"reported trade");
+            trade.feed(hasher.bytes(account.as_str().as_bytes()).bytes(symbol.as_str().as_bytes()));
         }
     }
 }

@@ -6,7 +6,7 @@ use crate::trading::records::Trading;
 
 /// Records that an order is checked against.
 #[derive(Clone, Copy, Debug)]
-pub struct Desk<'a> {
+pub struct DeskView<'a> {
     pub trading: &'a Trading,
     pub exposures: &'a Exposures,
     /// Feature level of the group, which selects the rules.

@@ -6,12 +6,12 @@
 use crate::limits::EXIT_EXCESS_BPS_MAX;
 use crate::orders::intent::{Intent, Side};
 use crate::trading::controls::Class;
-use crate::trading::desk::Desk;
+use crate::trading::desk::DeskView;
 use crate::trading::scope::{Holder, PositionKey, Unassigned};
 use crate::trading::total::Total;
 use crate::{Decimal, level};
 
-impl Desk<'_> {
+impl DeskView<'_> {
     /// Returns the class of an order. `added` is the part of its quantity that the open orders do not contain yet.
     pub fn classify(&self, intent: &Intent, added: Total) -> Class {
         let key = PositionKey::of(intent);

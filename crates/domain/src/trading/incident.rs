@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::digest::Feed;
+use crate::digest::Hasher;
 use crate::orders::id::OrderId;
 use crate::orders::reason::{Limit, LimitScope};
 use crate::trading::scope::PositionKey;
@@ -29,16 +29,16 @@ pub struct IgnoredPrice {
     pub at: LogTime,
 }
 
-pub(crate) fn feed_incidents(incidents: &BTreeMap<PositionKey, Incidents>, feed: &mut Feed) {
+pub(crate) fn feed_incidents(incidents: &BTreeMap<PositionKey, Incidents>, hasher: &mut Hasher) {
     for (key, Incidents { refused_exit, ignored_price, canceled_stop }) in incidents {
-        key.feed(feed.bytes(b"incidents"));
-        feed.option(refused_exit.map(|(limit, _)| limit as u64));
-        feed.option(refused_exit.map(|(_, scope)| scope as u64));
-        feed.option(canceled_stop.map(|order| order.0.0));
+        key.feed(hasher.bytes(b"incidents"));
+        hasher.option(refused_exit.map(|(limit, _)| limit as u64));
+        hasher.option(refused_exit.map(|(_, scope)| scope as u64));
+        hasher.option(canceled_stop.map(|order| order.0.0));
 
         if let Some(IgnoredPrice { order, reported, exchange, at }) = ignored_price {
-            reported.feed(feed.bytes(b"ignored price").u64(order.0.0).u64(at.as_ns()));
-            exchange.feed(feed);
+            reported.feed(hasher.bytes(b"ignored price").u64(order.0.0).u64(at.as_ns()));
+            exchange.feed(hasher);
         }
     }
 }

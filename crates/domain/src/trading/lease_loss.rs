@@ -5,7 +5,7 @@
 
 use planted::Bug;
 
-use crate::digest::Feed;
+use crate::digest::Hasher;
 use crate::{LogTime, Token};
 
 /// Timer of one strategy.
@@ -61,9 +61,9 @@ impl LeaseLoss {
         self.grant.is_none() && self.since.plus_ms(delay_ms) <= now
     }
 
-    pub(crate) fn feed(&self, feed: &mut Feed) {
+    pub(crate) fn feed(&self, hasher: &mut Hasher) {
         let Self { since, grant } = self;
-        feed.u64(since.as_ns());
-        feed.option(grant.map(|grant| grant.token.as_u64())).option(grant.map(|grant| grant.at.as_ns()));
+        hasher.u64(since.as_ns());
+        hasher.option(grant.map(|grant| grant.token.as_u64())).option(grant.map(|grant| grant.at.as_ns()));
     }
 }

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::digest::Feed;
+use crate::digest::Hasher;
 use crate::trading::command::TradingAnswer;
 use crate::trading::configuration::Configuration;
 use crate::trading::switch::SwitchResult;
@@ -91,18 +91,18 @@ impl Ledgers {
         }
     }
 
-    pub(crate) fn feed(&self, feed: &mut Feed) {
+    pub(crate) fn feed(&self, hasher: &mut Hasher) {
         if self.0.is_empty() {
             // Builds without ledgers compute the same digest.
             return;
         }
-        feed.bytes(b"ledgers").u64(self.0.len() as u64);
+        hasher.bytes(b"ledgers").u64(self.0.len() as u64);
         for (account, Ledger { number, read_to }) in &self.0 {
-            feed.bytes(account.as_str().as_bytes());
-            feed.bytes(number.as_ref().map_or("", AccountNumber::as_str).as_bytes());
-            feed.u64(read_to.len() as u64);
+            hasher.bytes(account.as_str().as_bytes());
+            hasher.bytes(number.as_ref().map_or("", AccountNumber::as_str).as_bytes());
+            hasher.u64(read_to.len() as u64);
             for (symbol, trade) in read_to {
-                feed.bytes(symbol.as_str().as_bytes()).bytes(trade.as_str().as_bytes());
+                hasher.bytes(symbol.as_str().as_bytes()).bytes(trade.as_str().as_bytes());
             }
         }
     }

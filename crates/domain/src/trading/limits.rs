@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::digest::Feed;
+use crate::digest::Hasher;
 use crate::{Decimal, Symbol};
 
 /// Set of pre-trade limits. `None`: not limited.
@@ -63,29 +63,29 @@ impl Limits {
         self.has_notional() || self.quantity_max.is_some() || self.open_orders_max.is_some()
     }
 
-    pub(crate) fn feed(&self, feed: &mut Feed) {
+    pub(crate) fn feed(&self, hasher: &mut Hasher) {
         let Self { price_collar_bps, quantity_max, notional_max, position_max, open_orders_max, .. } = self;
         for number in [quantity_max, notional_max, position_max, &self.daily_notional_max] {
-            Decimal::feed_option(*number, feed);
+            Decimal::feed_option(*number, hasher);
         }
-        feed.option(price_collar_bps.map(u64::from)).option(open_orders_max.map(u64::from));
-        feed.option(self.message_rate.map(|rate| rate.count.into()));
-        feed.option(self.message_rate.map(|rate| rate.per_ms)).option(self.duplicate_window_ms);
+        hasher.option(price_collar_bps.map(u64::from)).option(open_orders_max.map(u64::from));
+        hasher.option(self.message_rate.map(|rate| rate.count.into()));
+        hasher.option(self.message_rate.map(|rate| rate.per_ms)).option(self.duplicate_window_ms);
         // Limits from before this field existed keep their digest.
         if let Some(loss) = self.daily_loss_max {
-            loss.feed(feed.bytes(b"daily loss"));
+            loss.feed(hasher.bytes(b"daily loss"));
         }
         if self.limit_exits.is_some() || self.long_only {
-            feed.bytes(b"exits").option(self.limit_exits.map(u64::from)).u64(self.long_only.into());
+            hasher.bytes(b"exits").option(self.limit_exits.map(u64::from)).u64(self.long_only.into());
         }
     }
 }
 
-pub(crate) fn feed_limits(limits: &Limits, symbol_limits: &BTreeMap<Symbol, Limits>, feed: &mut Feed) {
-    limits.feed(feed);
-    feed.u64(symbol_limits.len() as u64);
+pub(crate) fn feed_limits(limits: &Limits, symbol_limits: &BTreeMap<Symbol, Limits>, hasher: &mut Hasher) {
+    limits.feed(hasher);
+    hasher.u64(symbol_limits.len() as u64);
     for (symbol, limits) in symbol_limits {
-        feed.bytes(symbol.as_str().as_bytes());
-        limits.feed(feed);
+        hasher.bytes(symbol.as_str().as_bytes());
+        limits.feed(hasher);
     }
 }

@@ -6,7 +6,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::digest::Feed;
+use crate::digest::Hasher;
 use crate::limits::{
     MARKET_PRICE_AGE_MS_MAX, NOTIONAL_TOLERANCE_BPS, REPORTED_PRICE_BPS_MAX, TRADE_AHEAD_MS_MAX,
 };
@@ -52,16 +52,16 @@ impl MarketPrices {
         self.0.retain(|(venue, symbol), _| new.instrument(venue, symbol).is_some());
     }
 
-    pub(crate) fn feed(&self, feed: &mut Feed) {
+    pub(crate) fn feed(&self, hasher: &mut Hasher) {
         if self.0.is_empty() {
             // Builds without market prices compute the same digest.
             return;
         }
-        feed.bytes(b"market prices").u64(self.0.len() as u64);
+        hasher.bytes(b"market prices").u64(self.0.len() as u64);
         for ((venue, symbol), MarketPrice { price, venue_ms }) in &self.0 {
-            feed.bytes(venue.as_str().as_bytes()).bytes(symbol.as_str().as_bytes());
-            price.feed(feed);
-            feed.i64(*venue_ms);
+            hasher.bytes(venue.as_str().as_bytes()).bytes(symbol.as_str().as_bytes());
+            price.feed(hasher);
+            hasher.i64(*venue_ms);
         }
     }
 }

@@ -10,7 +10,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::AccountId;
-use crate::digest::Feed;
+use crate::digest::Hasher;
 use crate::orders::id::OrderId;
 use crate::orders::status::Status;
 use crate::words::words;
@@ -91,18 +91,18 @@ impl MassCancel {
         advances
     }
 
-    pub(crate) fn feed(&self, feed: &mut Feed) {
+    pub(crate) fn feed(&self, hasher: &mut Hasher) {
         let Self { stage, open, canceled, filled, never_placed, kept_stops, canceled_stops } = self;
-        feed.u64(*stage as u64).u64(*canceled).u64(*filled).u64(*never_placed).u64(open.len() as u64);
+        hasher.u64(*stage as u64).u64(*canceled).u64(*filled).u64(*never_placed).u64(open.len() as u64);
         for (account, orders) in open {
-            feed.bytes(account.as_str().as_bytes()).u64(orders.len() as u64);
-            orders.iter().for_each(|order| _ = feed.u64(order.0.0));
+            hasher.bytes(account.as_str().as_bytes()).u64(orders.len() as u64);
+            orders.iter().for_each(|order| _ = hasher.u64(order.0.0));
         }
 
         // A mass cancel from before these fields existed keeps its digest.
         if !kept_stops.is_empty() || *canceled_stops > 0 {
-            feed.bytes(b"stops").u64(*canceled_stops).u64(kept_stops.len() as u64);
-            kept_stops.iter().for_each(|order| _ = feed.u64(order.0.0));
+            hasher.bytes(b"stops").u64(*canceled_stops).u64(kept_stops.len() as u64);
+            kept_stops.iter().for_each(|order| _ = hasher.u64(order.0.0));
         }
     }
 }

@@ -6,7 +6,7 @@
 //! * Stops: [`switch`] has kill switches, trading modes and breakers that people force open; [`breaker`] opens by itself;
 //!   [`mass_cancel`] follows the cancels of a kill switch; [`obstacle`] names all that stops an account.
 //! * State at the venue: [`ledger`] has account numbers and complete trade lists, [`reconciled`] the accounts that were compared
-//!   with their venue, [`closure`] the causes for which an account or a symbol takes no orders.
+//!   with their venue, [`block`] the causes for which an account or a symbol takes no orders.
 //! * Counters: [`total`] sums exactly, [`scope`] says what counts together, [`rate`] limits messages, [`counters`] has trades,
 //!   [`market`] the reference prices, [`exposure`] the open orders.
 //! * Accounting: [`execution`] has the fills that [`accounting`] counts into [`profit`] and [`balance`]; [`position`] lists them.
@@ -23,9 +23,9 @@ pub mod account;
 mod accounting;
 pub mod balance;
 mod before_level_6;
+pub mod block;
 pub mod breaker;
 pub mod check;
-pub mod closure;
 pub mod command;
 pub mod configuration;
 pub mod controls;
@@ -56,13 +56,13 @@ pub mod switch;
 pub mod total;
 pub mod venue;
 
+pub use block::{BlockCause, TradingBlock, TradingBlocks};
 pub use breaker::{Breaker, BreakerTransition, Phase};
 pub use check::{CheckContext, CheckedCancel, Overlap};
-pub use closure::{Closure, ClosureCause, Closures};
 pub use configuration::{Configuration, Day, Draft, Problem, Revision};
 pub use controls::Class;
 pub use counters::Counters;
-pub use desk::Desk;
+pub use desk::DeskView;
 pub use execution::Execution;
 pub use exposure::{Exposures, OrderExposure};
 pub use ledger::{Ledger, LedgerEntry, Ledgers};

@@ -5,7 +5,7 @@
 
 use crate::VenueId;
 use crate::orders::reason::Mode;
-use crate::trading::{Closure, ClosureCause, LimitKey, Phase, Subject, SwitchNote};
+use crate::trading::{BlockCause, LimitKey, Phase, Subject, SwitchNote, TradingBlock};
 use crate::words::words;
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -15,9 +15,9 @@ pub enum Obstacle<'a> {
     /// An operator has forced a circuit breaker open.
     TrippedBreaker(&'a VenueId, &'a SwitchNote),
     Breaker(&'a VenueId, Phase, &'a SwitchNote),
-    Closure(Closure),
+    TradingBlock(TradingBlock),
     /// A finding restricts the account to this mode.
-    Difference(Mode, Closure),
+    Difference(Mode, TradingBlock),
     /// No majority of the voters has disk space.
     DiskLow,
     OrderStoreFull,
@@ -84,7 +84,7 @@ impl Obstacle<'_> {
             Self::Mode(_, mode, _) => (*mode > Mode::ReduceOnly).then_some(StopCause::Mode),
             Self::TrippedBreaker(..) => Some(StopCause::BreakerTripped),
             Self::Breaker(_, phase, _) => StopCause::of_phase(*phase),
-            Self::Closure(closure) => Some(closure.cause.into()),
+            Self::TradingBlock(block) => Some(block.cause.into()),
             Self::Difference(mode, _) => (*mode > Mode::ReduceOnly).then_some(StopCause::Difference),
             Self::OrderStoreFull => Some(StopCause::OrderStoreFull),
             Self::DiskLow => Some(StopCause::DiskLow),
@@ -152,18 +152,18 @@ impl StopCause {
     }
 }
 
-impl From<ClosureCause> for StopCause {
-    fn from(cause: ClosureCause) -> Self {
+impl From<BlockCause> for StopCause {
+    fn from(cause: BlockCause) -> Self {
         match cause {
-            ClosureCause::Unread | ClosureCause::TakeOver => Self::TakeOver,
-            ClosureCause::UnresolvedOrder => Self::UnresolvedOrder,
-            ClosureCause::UnknownSymbol => Self::UnknownSymbol,
-            ClosureCause::Halted => Self::Halted,
-            ClosureCause::OrderCount => Self::OrderCount,
-            ClosureCause::Key => Self::Key,
-            ClosureCause::Futures => Self::Futures,
-            ClosureCause::Difference => Self::Difference,
-            ClosureCause::TooLate => Self::TooLate,
+            BlockCause::Unread | BlockCause::TakeOver => Self::TakeOver,
+            BlockCause::UnresolvedOrder => Self::UnresolvedOrder,
+            BlockCause::UnknownSymbol => Self::UnknownSymbol,
+            BlockCause::Halted => Self::Halted,
+            BlockCause::OrderCount => Self::OrderCount,
+            BlockCause::Key => Self::Key,
+            BlockCause::Futures => Self::Futures,
+            BlockCause::Difference => Self::Difference,
+            BlockCause::TooLate => Self::TooLate,
         }
     }
 }

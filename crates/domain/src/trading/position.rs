@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::trading::check::Usage;
-use crate::trading::desk::Desk;
+use crate::trading::desk::DeskView;
 use crate::trading::exposure::OpenTotals;
 use crate::trading::scope::{Holder, Owner, PositionKey};
 use crate::trading::total::Total;
@@ -37,8 +37,8 @@ pub struct Value {
     pub profit: Total,
 }
 
-impl Desk<'_> {
-    /// Returns the accounts and symbols that have a row in [`Desk::positions`].
+impl DeskView<'_> {
+    /// Returns the accounts and symbols that have a row in [`DeskView::positions`].
     pub fn traded_symbols(&self) -> BTreeSet<(AccountId, Symbol)> {
         self.position_keys().map(|key| (key.account.clone(), key.symbol.clone())).collect()
     }

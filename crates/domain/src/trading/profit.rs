@@ -12,7 +12,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::digest::Feed;
+use crate::digest::Hasher;
 use crate::limits::FEE_ASSETS_MAX;
 use crate::trading::counters::NotionalKey;
 use crate::trading::scope::{LimitKey, PositionKey};
@@ -114,28 +114,28 @@ impl Profits {
         }
     }
 
-    pub(crate) fn feed(&self, feed: &mut Feed) {
+    pub(crate) fn feed(&self, hasher: &mut Hasher) {
         // Builds without profits compute the same digest while there is no row.
         for (key, PositionSums { cost, fees, price }) in &self.sums {
-            key.feed(feed.bytes(b"position sums"));
-            cost.feed(feed);
-            price.feed(feed.u64(fees.len() as u64));
+            key.feed(hasher.bytes(b"position sums"));
+            cost.feed(hasher);
+            price.feed(hasher.u64(fees.len() as u64));
             for (asset, fee) in fees {
-                fee.feed(feed.bytes(asset.as_str().as_bytes()));
+                fee.feed(hasher.bytes(asset.as_str().as_bytes()));
             }
         }
         for (NotionalKey { limit, quote }, DayProfit { now, lowest }) in &self.today {
-            limit.feed(feed.bytes(b"day profit").bytes(quote.as_str().as_bytes()));
-            now.feed(feed);
-            lowest.feed(feed);
+            limit.feed(hasher.bytes(b"day profit").bytes(quote.as_str().as_bytes()));
+            now.feed(hasher);
+            lowest.feed(hasher);
         }
         for ((key, asset), fee) in &self.unpriced_fees {
-            key.feed(feed.bytes(b"unpriced fee").bytes(asset.as_str().as_bytes()));
-            fee.feed(feed);
+            key.feed(hasher.bytes(b"unpriced fee").bytes(asset.as_str().as_bytes()));
+            fee.feed(hasher);
         }
         for ((account, symbol), base) in &self.former_bases {
-            feed.bytes(b"former base").bytes(account.as_str().as_bytes());
-            feed.bytes(symbol.as_str().as_bytes()).bytes(base.as_str().as_bytes());
+            hasher.bytes(b"former base").bytes(account.as_str().as_bytes());
+            hasher.bytes(symbol.as_str().as_bytes()).bytes(base.as_str().as_bytes());
         }
     }
 }

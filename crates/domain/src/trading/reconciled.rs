@@ -6,9 +6,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::digest::Feed;
+use crate::digest::Hasher;
 use crate::trading::account::AccountMode;
-use crate::trading::closure::{Closure, Closures};
+use crate::trading::block::{TradingBlock, TradingBlocks};
 use crate::trading::configuration::Configuration;
 use crate::{AccountId, Symbol, VenueId};
 
@@ -17,8 +17,8 @@ use crate::{AccountId, Symbol, VenueId};
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Reconciled {
     pub terms: BTreeMap<AccountId, u64>,
-    /// Closures of gateway accounts; never empty ones. They outlast a term: the next leader corrects them.
-    pub closures: BTreeMap<AccountId, Closures>,
+    /// TradingBlocks of gateway accounts; never empty ones. They outlast a term: the next leader corrects them.
+    pub blocks: BTreeMap<AccountId, TradingBlocks>,
 }
 
 impl Reconciled {
@@ -38,50 +38,50 @@ impl Reconciled {
         self.terms.retain(|account, _| kept(account));
     }
 
-    /// Sets or removes a closure, and returns whether it has changed; `None` if the desk has no such gateway account or symbol.
-    pub(crate) fn set_closure(
+    /// Sets or removes a block, and returns whether it has changed; `None` if the desk has no such gateway account or symbol.
+    pub(crate) fn set_block(
         &mut self,
         configuration: &Configuration,
         (account, symbol): (AccountId, Option<Symbol>),
-        closure: Option<Closure>,
+        block: Option<TradingBlock>,
     ) -> Option<bool> {
         let venue = gateway_venue(configuration, &account)?;
         if let Some(symbol) = &symbol {
             configuration.instrument(venue, symbol)?;
         }
-        let is_changed = self.closures.entry(account).or_default().set(symbol, closure);
-        self.closures.retain(|_, closures| !closures.is_empty());
+        let is_changed = self.blocks.entry(account).or_default().set(symbol, block);
+        self.blocks.retain(|_, blocks| !blocks.is_empty());
         Some(is_changed)
     }
 
     /// Ends the pauses of all accounts at a venue. Returns whether there was one.
     pub(crate) fn end_order_pauses(&mut self, configuration: &Configuration, venue: &VenueId) -> bool {
         let mut has_ended = false;
-        self.closures.retain(|id, closures| {
+        self.blocks.retain(|id, blocks| {
             let is_there = gateway_venue(configuration, id) == Some(venue);
-            has_ended |= closures.account.take_if(|it| is_there && it.cause.is_pause()).is_some();
-            !closures.is_empty()
+            has_ended |= blocks.account.take_if(|it| is_there && it.cause.is_pause()).is_some();
+            !blocks.is_empty()
         });
         has_ended
     }
 
-    /// Drops the closures of removed symbols, and of accounts that are no longer gateway accounts of the same venue.
+    /// Drops the blocks of removed symbols, and of accounts that are no longer gateway accounts of the same venue.
     pub(crate) fn drop_unconfigured(&mut self, old: &Configuration, new: &Configuration) {
-        self.closures.retain(|id, closures| {
+        self.blocks.retain(|id, blocks| {
             let Some(venue) = gateway_venue(new, id) else { return false };
-            closures.symbols.retain(|symbol, _| new.instrument(venue, symbol).is_some());
-            gateway_venue(old, id) == Some(venue) && !closures.is_empty()
+            blocks.symbols.retain(|symbol, _| new.instrument(venue, symbol).is_some());
+            gateway_venue(old, id) == Some(venue) && !blocks.is_empty()
         });
     }
 
-    pub(crate) fn feed(&self, feed: &mut Feed) {
-        feed.u64(self.terms.len() as u64);
+    pub(crate) fn feed(&self, hasher: &mut Hasher) {
+        hasher.u64(self.terms.len() as u64);
         for (account, term) in &self.terms {
-            feed.bytes(account.as_str().as_bytes()).u64(*term);
+            hasher.bytes(account.as_str().as_bytes()).u64(*term);
         }
-        // Builds without closures compute the same digest while there is none.
-        for (account, closures) in &self.closures {
-            closures.feed(feed.bytes(b"closures").bytes(account.as_str().as_bytes()));
+        // Builds without blocks compute the same digest while there is none.
+        for (account, blocks) in &self.blocks {
+            blocks.feed(hasher.bytes(b"closures").bytes(account.as_str().as_bytes()));
         }
     }
 }

@@ -5,12 +5,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::digest::Feed;
+use crate::digest::Hasher;
 use crate::orders::reason::Mode;
 use crate::trading::account::{Account, OnDifference};
 use crate::trading::balance::Balances;
+use crate::trading::block::{BlockCause, TradingBlock};
 use crate::trading::breaker::{Breaker, Phase};
-use crate::trading::closure::{Closure, ClosureCause};
 use crate::trading::configuration::{Configuration, Day, Draft, Problem};
 use crate::trading::counters::Counters;
 use crate::trading::diff::Change;
@@ -145,8 +145,8 @@ impl Trading {
         breaker.retry_after_ms(now)
     }
 
-    /// Returns the mode to which a finding restricts an account by its `on_difference`, with the closure that names the finding.
-    pub fn difference_stop(&self, account: &AccountId) -> Option<(Mode, Closure)> {
+    /// Returns the mode to which a finding restricts an account by its `on_difference`, with the block that names the finding.
+    pub fn difference_stop(&self, account: &AccountId) -> Option<(Mode, TradingBlock)> {
         let (asset, finding) = self.balances.get(account)?.findings.first_key_value()?;
         let mode = match self.configuration.account(account)?.on_difference {
             OnDifference::Warn => return None,
@@ -154,16 +154,16 @@ impl Trading {
             OnDifference::CancelOnly => Mode::CancelOnly,
         };
         let detail = format!("finding {} in {asset}; on_difference is {mode}", finding.id);
-        Some((mode, Closure::new(ClosureCause::Difference, &detail)))
+        Some((mode, TradingBlock::new(BlockCause::Difference, &detail)))
     }
 
-    /// Returns the closure of a whole gateway account.
-    pub fn account_closure(&self, account: &AccountId) -> Option<Closure> {
+    /// Returns the block of a whole gateway account.
+    pub fn account_block(&self, account: &AccountId) -> Option<TradingBlock> {
         let kind = &self.configuration.venue(gateway_venue(&self.configuration, account)?)?.kind;
         if kind.names_futures() {
-            return Some(Closure::new(ClosureCause::Futures, kind.as_str()));
+            return Some(TradingBlock::new(BlockCause::Futures, kind.as_str()));
         }
-        self.reconciled.closures.get(account)?.account.clone()
+        self.reconciled.blocks.get(account)?.account.clone()
     }
 
     /// Returns the trading mode that holds for an account: the strictest of the modes that cover it, and at least cancel-only while
@@ -190,11 +190,11 @@ impl Trading {
 
     /// Returns the breakers that reject some or all orders, each with its phase and the note of its last change. The phase is
     /// `None` if a person has forced the breaker open; otherwise the elected node has changed it.
-    pub fn standing_breakers(&self) -> impl Iterator<Item = (&VenueId, Option<Phase>, &SwitchNote)> {
+    pub fn unclosed_breakers(&self) -> impl Iterator<Item = (&VenueId, Option<Phase>, &SwitchNote)> {
         let forced = &self.switches.breakers;
-        let is_standing =
+        let is_unclosed =
             |(venue, it): &(&VenueId, &Breaker)| it.phase != Phase::Closed && !forced.contains_key(*venue);
-        let turned = self.breakers.iter().filter(is_standing);
+        let turned = self.breakers.iter().filter(is_unclosed);
         let forced = forced.iter().map(|(venue, note)| (venue, None, note));
         forced.chain(turned.map(|(venue, it)| (venue, Some(it.phase), &it.note)))
     }
@@ -209,12 +209,12 @@ impl Trading {
 
     /// Returns the digest of the trading records alone.
     pub fn digest(&self) -> Digest {
-        let mut feed = Feed::new("trading");
-        self.feed(&mut feed);
-        Digest(feed.finish())
+        let mut hasher = Hasher::new("trading");
+        self.feed(&mut hasher);
+        Digest(hasher.finish())
     }
 
-    pub(crate) fn feed(&self, feed: &mut Feed) {
+    pub(crate) fn feed(&self, hasher: &mut Hasher) {
         let Self {
             configuration,
             switches,
@@ -229,28 +229,28 @@ impl Trading {
             reserves,
             lease_losses,
         } = self;
-        configuration.feed(feed);
-        switches.feed(feed);
-        counters.feed(feed);
-        reconciled.feed(feed);
+        configuration.feed(hasher);
+        switches.feed(hasher);
+        counters.feed(hasher);
+        reconciled.feed(hasher);
         // Older builds have no breakers. They compute the same digest until one changes its phase.
         if !breakers.is_empty() {
-            feed.bytes(b"breakers").u64(breakers.len() as u64);
+            hasher.bytes(b"breakers").u64(breakers.len() as u64);
         }
         for (venue, breaker) in breakers {
-            feed.bytes(venue.as_str().as_bytes());
-            breaker.feed(feed);
+            hasher.bytes(venue.as_str().as_bytes());
+            breaker.feed(hasher);
         }
-        ledgers.feed(feed);
-        market_prices.feed(feed);
-        profits.feed(feed);
+        ledgers.feed(hasher);
+        market_prices.feed(hasher);
+        profits.feed(hasher);
         for (account, balances) in balances {
-            balances.feed(feed.bytes(b"balances").bytes(account.as_str().as_bytes()));
+            balances.feed(hasher.bytes(b"balances").bytes(account.as_str().as_bytes()));
         }
-        feed_incidents(incidents, feed);
-        reserves.feed(feed);
+        feed_incidents(incidents, hasher);
+        reserves.feed(hasher);
         for (strategy, timer) in lease_losses {
-            timer.feed(feed.bytes(b"lease loss").bytes(strategy.as_str().as_bytes()));
+            timer.feed(hasher.bytes(b"lease loss").bytes(strategy.as_str().as_bytes()));
         }
     }
 }

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::StrategyId;
-use crate::digest::Feed;
+use crate::digest::Hasher;
 use crate::limits::{RESERVED_KEYS_MAX, RESERVED_ORDERS_MAX};
 use crate::orders::id::OrderId;
 use crate::trading::controls::Class;
@@ -40,21 +40,21 @@ impl Reserves {
         }
     }
 
-    pub(crate) fn feed(&self, feed: &mut Feed) {
+    pub(crate) fn feed(&self, hasher: &mut Hasher) {
         let Self { orders, keys } = self;
         for (owner, orders) in orders {
             let (kind, name) = match owner {
                 Owner::Account(id) => (0, id.as_str()),
                 Owner::Strategy(id) => (1, id.as_str()),
             };
-            feed.bytes(b"reserved orders").u64(kind).bytes(name.as_bytes()).u64(orders.len() as u64);
+            hasher.bytes(b"reserved orders").u64(kind).bytes(name.as_bytes()).u64(orders.len() as u64);
             for order in orders {
-                feed.u64(order.0.0);
+                hasher.u64(order.0.0);
             }
         }
 
         for (strategy, count) in keys {
-            feed.bytes(b"reserved keys").bytes(strategy.as_str().as_bytes()).u64(*count);
+            hasher.bytes(b"reserved keys").bytes(strategy.as_str().as_bytes()).u64(*count);
         }
     }
 }

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use crate::digest::Feed;
+use crate::digest::Hasher;
 use crate::orders::intent::Intent;
 use crate::orders::reason::{LimitScope, Scope};
 use crate::{AccountId, StrategyId, Symbol, TraderId, VenueId};
@@ -46,8 +46,8 @@ impl Subject {
         }
     }
 
-    pub(crate) fn feed(&self, feed: &mut Feed) {
-        feed.u64(self.scope() as u64).bytes(self.name().as_bytes());
+    pub(crate) fn feed(&self, hasher: &mut Hasher) {
+        hasher.u64(self.scope() as u64).bytes(self.name().as_bytes());
     }
 }
 
@@ -126,15 +126,15 @@ impl PositionKey {
         rows.range(first..).take_while(move |(key, _)| key.account == *account && key.symbol == *symbol)
     }
 
-    pub(crate) fn feed(&self, feed: &mut Feed) {
+    pub(crate) fn feed(&self, hasher: &mut Hasher) {
         let holder = match &self.holder {
             Holder::ByHand => "",
             // No name of a strategy has a space.
             Holder::Restored => "restored orders",
             Holder::Strategy(id) => id.as_str(),
         };
-        feed.bytes(self.account.as_str().as_bytes()).bytes(self.symbol.as_str().as_bytes());
-        feed.bytes(holder.as_bytes());
+        hasher.bytes(self.account.as_str().as_bytes()).bytes(self.symbol.as_str().as_bytes());
+        hasher.bytes(holder.as_bytes());
     }
 }
 
@@ -189,12 +189,12 @@ impl LimitKey {
         }
     }
 
-    pub(crate) fn feed(&self, feed: &mut Feed) {
+    pub(crate) fn feed(&self, hasher: &mut Hasher) {
         let owner = match &self.owner {
             Owner::Account(id) => id.as_str(),
             Owner::Strategy(id) => id.as_str(),
         };
-        feed.u64(self.scope() as u64).bytes(owner.as_bytes());
-        feed.bytes(self.symbol.as_ref().map_or("", Symbol::as_str).as_bytes());
+        hasher.u64(self.scope() as u64).bytes(owner.as_bytes());
+        hasher.bytes(self.symbol.as_ref().map_or("", Symbol::as_str).as_bytes());
     }
 }

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::digest::Feed;
+use crate::digest::Hasher;
 use crate::trading::limits::{Limits, feed_limits};
 use crate::{AccountId, LeaseName, StrategyId, Symbol};
 
@@ -35,7 +35,7 @@ impl Strategy {
         self.symbols.is_empty() || self.symbols.contains(symbol)
     }
 
-    pub(crate) fn feed(&self, feed: &mut Feed) {
+    pub(crate) fn feed(&self, hasher: &mut Hasher) {
         let Self {
             id,
             accounts,
@@ -47,24 +47,24 @@ impl Strategy {
             limits,
             symbol_limits,
         } = self;
-        feed.bytes(id.as_str().as_bytes()).bytes(lease.as_str().as_bytes()).u64(accounts.len() as u64);
+        hasher.bytes(id.as_str().as_bytes()).bytes(lease.as_str().as_bytes()).u64(accounts.len() as u64);
         for account in accounts {
-            feed.bytes(account.as_str().as_bytes());
+            hasher.bytes(account.as_str().as_bytes());
         }
-        feed.u64(symbols.len() as u64);
+        hasher.u64(symbols.len() as u64);
         for symbol in symbols {
-            feed.bytes(symbol.as_str().as_bytes());
+            hasher.bytes(symbol.as_str().as_bytes());
         }
-        feed_limits(limits, symbol_limits, feed);
+        feed_limits(limits, symbol_limits, hasher);
         // A strategy from before this field existed keeps its digest.
         if let Some(delay_ms) = cancel_after_lease_loss_ms {
-            feed.bytes(b"lease loss").u64(*delay_ms);
+            hasher.bytes(b"lease loss").u64(*delay_ms);
         }
         if *keep_stops {
-            feed.bytes(b"keep stops");
+            hasher.bytes(b"keep stops");
         }
         if *standbys_min > 0 {
-            feed.bytes(b"standbys").u64((*standbys_min).into());
+            hasher.bytes(b"standbys").u64((*standbys_min).into());
         }
     }
 }

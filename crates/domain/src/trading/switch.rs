@@ -8,7 +8,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::digest::Feed;
+use crate::digest::Hasher;
 use crate::limits::{OTHER_SWITCHES_MAX, TRADER_SWITCHES_MAX};
 use crate::orders::reason::Mode;
 use crate::trading::mass_cancel::MassCancel;
@@ -102,28 +102,28 @@ impl Switches {
         self.modes.get(subject).map_or(Mode::Normal, |(mode, _)| *mode)
     }
 
-    pub(crate) fn feed(&self, feed: &mut Feed) {
+    pub(crate) fn feed(&self, hasher: &mut Hasher) {
         let Self { kills, mass_cancels, modes, breakers } = self;
         for len in [kills.len(), modes.len(), breakers.len()] {
-            feed.u64(len as u64);
+            hasher.u64(len as u64);
         }
         for (subject, note) in kills {
-            subject.feed(feed);
-            note.feed(feed);
+            subject.feed(hasher);
+            note.feed(hasher);
         }
         for (subject, (mode, note)) in modes {
-            subject.feed(feed);
-            feed.u64(*mode as u64);
-            note.feed(feed);
+            subject.feed(hasher);
+            hasher.u64(*mode as u64);
+            note.feed(hasher);
         }
         for (venue, note) in breakers {
-            feed.bytes(venue.as_str().as_bytes());
-            note.feed(feed);
+            hasher.bytes(venue.as_str().as_bytes());
+            note.feed(hasher);
         }
         // Builds without mass cancels compute the same digest while there is none.
         for (subject, mass_cancel) in mass_cancels {
-            subject.feed(feed.bytes(b"mass cancel"));
-            mass_cancel.feed(feed);
+            subject.feed(hasher.bytes(b"mass cancel"));
+            mass_cancel.feed(hasher);
         }
     }
 }
@@ -144,9 +144,9 @@ fn changed(is_changed: bool) -> SwitchResult {
 }
 
 impl SwitchNote {
-    pub(crate) fn feed(&self, feed: &mut Feed) {
+    pub(crate) fn feed(&self, hasher: &mut Hasher) {
         let Self { actor, reason, serial, wall_ms } = self;
-        feed.bytes(actor.as_bytes()).bytes(reason.as_bytes()).u64(serial.0).i64(*wall_ms);
+        hasher.bytes(actor.as_bytes()).bytes(reason.as_bytes()).u64(serial.0).i64(*wall_ms);
     }
 }
 

@@ -8,7 +8,7 @@ use std::str::FromStr;
 
 use crate::Decimal;
 use crate::decimal::InvalidDecimal;
-use crate::digest::Feed;
+use crate::digest::Hasher;
 use crate::limits::DECIMAL_SCALE_MAX;
 
 const UNITS: u64 = 10_u64.pow(DECIMAL_SCALE_MAX as u32);
@@ -70,8 +70,8 @@ impl Total {
         Decimal::join(self.whole, self.fraction)
     }
 
-    pub(crate) fn feed(self, feed: &mut Feed) {
-        feed.u128(self.whole.cast_unsigned()).u64(self.fraction);
+    pub(crate) fn feed(self, hasher: &mut Hasher) {
+        hasher.u128(self.whole.cast_unsigned()).u64(self.fraction);
     }
 }
 

@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::digest::Feed;
+use crate::digest::Hasher;
 use crate::limits::INSTRUMENT_BYTES;
 use crate::orders::intent::{Intent, OrderType};
 use crate::orders::reason::{Fault, Field, Reason};
@@ -71,10 +71,10 @@ impl Valuation {
         notional.map_or(Total::TOO_LARGE, Total::from)
     }
 
-    pub(crate) fn feed(&self, feed: &mut Feed) {
-        self.price.feed(feed);
-        self.contract_size.feed(feed);
-        feed.bytes(self.quote.as_str().as_bytes());
+    pub(crate) fn feed(&self, hasher: &mut Hasher) {
+        self.price.feed(hasher);
+        self.contract_size.feed(hasher);
+        hasher.bytes(self.quote.as_str().as_bytes());
     }
 }
 
@@ -96,12 +96,12 @@ impl Venue {
             .collect()
     }
 
-    pub(crate) fn feed(&self, feed: &mut Feed) {
+    pub(crate) fn feed(&self, hasher: &mut Hasher) {
         let Self { id, kind, symbols } = self;
-        feed.bytes(id.as_str().as_bytes()).bytes(kind.as_str().as_bytes()).u64(symbols.len() as u64);
+        hasher.bytes(id.as_str().as_bytes()).bytes(kind.as_str().as_bytes()).u64(symbols.len() as u64);
         for (symbol, instrument) in symbols {
-            feed.bytes(symbol.as_str().as_bytes());
-            instrument.feed(feed);
+            hasher.bytes(symbol.as_str().as_bytes());
+            instrument.feed(hasher);
         }
     }
 }
@@ -155,17 +155,17 @@ impl Instrument {
         Valuation { price, contract_size: self.contract_size, quote: self.quote.clone() }
     }
 
-    pub(crate) fn feed(&self, feed: &mut Feed) {
+    pub(crate) fn feed(&self, hasher: &mut Hasher) {
         let Self { base, quote, order_types, reference_price, .. } = self;
-        feed.bytes(base.as_str().as_bytes()).bytes(quote.as_str().as_bytes());
+        hasher.bytes(base.as_str().as_bytes()).bytes(quote.as_str().as_bytes());
         let Self { tick, step, quantity_min, quantity_max, notional_min, contract_size, .. } = self;
         for number in [tick, step, quantity_min, quantity_max, notional_min, contract_size] {
-            number.feed(feed);
+            number.feed(hasher);
         }
-        feed.u64(order_types.len() as u64);
+        hasher.u64(order_types.len() as u64);
         for order_type in order_types {
-            feed.u64(*order_type as u64);
+            hasher.u64(*order_type as u64);
         }
-        Decimal::feed_option(*reference_price, feed);
+        Decimal::feed_option(*reference_price, hasher);
     }
 }

@@ -2,8 +2,8 @@
 //!
 //! Architecture invariant: a page loads nothing from another origin, has no inline script or style, and cannot be framed.
 
+mod condition;
 pub(crate) mod console;
-mod standing;
 pub(crate) mod status;
 
 use axum::http::header;

@@ -9,7 +9,7 @@ use consensus::Replica;
 use tonic::Request;
 use wire::v1;
 
-use super::standing::{self, Standing};
+use super::condition::{self, Condition};
 use super::{HTML, Page};
 use crate::order::rfc3339;
 use crate::refusal::Refusal;
@@ -31,11 +31,11 @@ pub(crate) async fn show(
     let diagnosis = diagnosed.into_inner().diagnosis.unwrap_or_default();
 
     let desk = replica.local().trading().configuration.clone();
-    let mut rows = row("Leases", standing::leases(&diagnosis));
-    rows += &row("Trading", standing::trading(&diagnosis));
+    let mut rows = row("Leases", condition::leases(&diagnosis));
+    rows += &row("Trading", condition::trading(&diagnosis));
     for venue in desk.venues().map(|venue| venue.id.to_string()) {
         // The name of a venue has no character that HTML treats specially.
-        rows += &row(&format!("Exchange {venue}"), standing::exchange(&diagnosis, &venue));
+        rows += &row(&format!("Exchange {venue}"), condition::exchange(&diagnosis, &venue));
     }
     let availability = availability.into_inner();
     let page = format!(
@@ -52,12 +52,12 @@ pub(crate) async fn show(
     Ok(Page(HTML, page))
 }
 
-fn row(name: &str, standing: Standing) -> String {
-    let (tone, word) = match standing {
-        Standing::Up => ("good", "up"),
-        Standing::Limited => ("warn", "limited"),
-        Standing::Down => ("bad", "down"),
-        Standing::Unknown => ("idle", "unknown"),
+fn row(name: &str, condition: Condition) -> String {
+    let (tone, word) = match condition {
+        Condition::Up => ("good", "up"),
+        Condition::Limited => ("warn", "limited"),
+        Condition::Down => ("bad", "down"),
+        Condition::Unknown => ("idle", "unknown"),
     };
     format!("<tr><th scope=\"row\">{name}</th><td><span class=\"badge {tone}\">{word}</span></td></tr>\n")
 }

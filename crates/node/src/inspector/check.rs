@@ -11,7 +11,7 @@ use api::venue::AccountFilter;
 use diagnosis::limits::EXCHANGE_CLOCK_DIFFERENCE_MAX_MS;
 use domain::{AccountId, AccountNumber, Symbol, VenueId};
 use tonic::Status;
-use venue::binance::{Account, Site};
+use venue::binance::{Account, Transport};
 use venue::{Endpoint, Endpoints, Exchange, Purpose, Queries, ReadError, Signal, WeightBudget};
 use wire::v1::FindingLevel::{self, Critical, Warning};
 use wire::v1::VenueFinding;
@@ -64,13 +64,13 @@ pub(super) async fn venue(
     };
     let mut check =
         Check { inspector, visit: Visit::begin(inspector, venue.clone())?, numbers: BTreeMap::new() };
-    let (ways, site) = check.ways().await?;
+    let (ways, transport) = check.ways().await?;
     let mut findings: Vec<_> = ways.into_iter().map(|way| finding("way", venue.as_str(), way)).collect();
-    let Some(site) = site else { return Ok(findings) };
-    findings.push(finding("clock", venue.as_str(), clock(&site)));
+    let Some(transport) = transport else { return Ok(findings) };
+    findings.push(finding("clock", venue.as_str(), clock(&transport)));
     for id in check.accounts().into_iter().filter(is_visible) {
         let key = inspector.exchanges.key_in_use(&venue, &id).unwrap_or_default();
-        let account = Account::new(id.clone(), key, site.clone());
+        let account = Account::new(id.clone(), key, transport.clone());
         let key = check.key(&id, &account).await;
         let works = key.is_ok();
         findings.push(finding("key", id.as_str(), key));
@@ -83,15 +83,15 @@ pub(super) async fn venue(
 
 impl Check<'_> {
     /// Tries each URL. Also returns the exchange at the first one that answers.
-    async fn ways(&self) -> Result<(Vec<Verdict>, Option<Arc<Site>>), Status> {
+    async fn ways(&self) -> Result<(Vec<Verdict>, Option<Arc<Transport>>), Status> {
         let all = &self.visit.endpoints;
         let (mut verdicts, mut working) = (Vec::new(), None);
         for endpoint in [&all.primary].into_iter().chain(&all.fallbacks) {
             let alone =
                 Endpoints { primary: endpoint.clone(), fallbacks: Vec::new(), events: all.events.clone() };
-            let site = self.visit.site(alone)?;
-            let verdict = self.way(endpoint, &site).await;
-            working = working.or(verdict.is_ok().then_some(site));
+            let transport = self.visit.transport(alone)?;
+            let verdict = self.way(endpoint, &transport).await;
+            working = working.or(verdict.is_ok().then_some(transport));
             verdicts.push(verdict);
         }
         if working.is_some() && self.visit.pause().is_none() {
@@ -100,12 +100,12 @@ impl Check<'_> {
         Ok((verdicts, working))
     }
 
-    async fn way(&self, endpoint: &Endpoint, site: &Site) -> Verdict {
+    async fn way(&self, endpoint: &Endpoint, transport: &Transport) -> Verdict {
         let failed = |error| self.failed(Critical, format!("{endpoint}: {error}"), MEND_WAY);
         // The first request also pays for DNS, TCP and TLS.
-        site.measure_clock(Purpose::Question).await.map_err(failed)?;
+        transport.measure_clock(Purpose::Question).await.map_err(failed)?;
         let started = Instant::now();
-        site.measure_clock(Purpose::Question).await.map_err(failed)?;
+        transport.measure_clock(Purpose::Question).await.map_err(failed)?;
         Ok(format!("{endpoint} answers in {} ms", started.elapsed().as_millis()))
     }
 
@@ -170,9 +170,10 @@ impl Check<'_> {
 }
 
 /// Orders carry the exchange's time, so a wrong clock does not stop them.
-fn clock(site: &Site) -> Verdict {
-    let now_ms =
-        site.now_ms().ok_or_else(|| critical("the exchange's time is unknown".into(), "run this again"))?;
+fn clock(transport: &Transport) -> Verdict {
+    let now_ms = transport
+        .now_ms()
+        .ok_or_else(|| critical("the exchange's time is unknown".into(), "run this again"))?;
     let difference_ms = now_ms.abs_diff(world::wall_ms());
     let found = format!("this machine's clock differs from the exchange's by {difference_ms} ms");
     if difference_ms > EXCHANGE_CLOCK_DIFFERENCE_MAX_MS {

@@ -123,7 +123,7 @@ impl Inspector {
 
 async fn list(visit: &Visit, names: &BTreeSet<Symbol>) -> Result<Vec<v1::ListedSymbol>, Status> {
     let venue = &visit.venue;
-    let read = visit.site(visit.endpoints.clone())?.symbol_rules(names).await;
+    let read = visit.transport(visit.endpoints.clone())?.symbol_rules(names).await;
     let mut rules = read.map_err(|error| match visit.pause() {
         Some(pause) => Reason::BreakerOpen.status(pause),
         None => Reason::Refused.status(format!("cannot read the symbols of {venue}: {error}")),

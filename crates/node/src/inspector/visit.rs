@@ -7,7 +7,7 @@ use consensus::Replica;
 use domain::VenueId;
 use domain::trading::Phase;
 use tonic::Status;
-use venue::binance::Site;
+use venue::binance::Transport;
 use venue::{Breaker, Endpoints, NotSentReason, Purpose, Signal};
 
 use super::Inspector;
@@ -46,11 +46,11 @@ impl Visit {
     }
 
     /// Returns the exchange at these of its addresses.
-    pub(super) fn site(&self, endpoints: Endpoints) -> Result<Arc<Site>, Status> {
-        let site = exchanges::site(&self.settings, endpoints)
+    pub(super) fn transport(&self, endpoints: Endpoints) -> Result<Arc<Transport>, Status> {
+        let transport = exchanges::transport(&self.settings, endpoints)
             .map_err(|error| Status::internal(error.to_string()))?;
-        site.obey(Arc::downgrade(&self.pauses));
-        Ok(site)
+        transport.obey(Arc::downgrade(&self.pauses));
+        Ok(transport)
     }
 
     /// Returns why no request may be sent now.

@@ -45,7 +45,7 @@ impl DeskData {
         let counted = |id: &AccountId| (id.clone(), counts.accounts.get(id).copied().unwrap_or_default());
         counts.accounts = configuration.accounts().map(|it| counted(&it.id)).collect();
         let findings = |id| trading.balances.get(id).map_or(0, |it| it.findings.len() as u64);
-        let standing: BTreeSet<_> = trading.standing_breakers().map(|it| it.0).collect();
+        let unclosed: BTreeSet<_> = trading.unclosed_breakers().map(|it| it.0).collect();
         let is_held = |lease: &domain::LeaseName| matches!(state.lease(&lease.key(), now), Ok(Some(_)));
         let standbys = |strategy| api::standby::count(&state, replica.standbys(), strategy) as u64;
         // A node that reaches no leader takes no orders, whatever its last state says.
@@ -67,7 +67,7 @@ impl DeskData {
                 .collect(),
             breakers: configuration
                 .venues()
-                .map(|it| (it.id.clone(), standing.contains(&it.id).into()))
+                .map(|it| (it.id.clone(), unclosed.contains(&it.id).into()))
                 .collect(),
             held: configuration.strategies().map(|it| (it.id.clone(), is_held(&it.lease).into())).collect(),
             figures,
@@ -156,7 +156,7 @@ pub(super) const ACCOUNTS: &[Instrument] = &[
     gauge(
         "tenure_account_symbols_closed",
         "Symbols of this gateway account that take no new orders.",
-        |seen| by_gateway(seen, |it| it.closures.symbols.len()),
+        |seen| by_gateway(seen, |it| it.blocks.symbols.len()),
     ),
     gauge(
         "tenure_account_orders_unresolved",
@@ -218,9 +218,9 @@ pub(super) const VENUES: &[Instrument] = &[
             "venue",
             seen.sources
                 .exchanges
-                .sites()
+                .transports()
                 .into_iter()
-                .map(|(venue, site)| (venue, by_result(&site.requests))),
+                .map(|(venue, transport)| (venue, by_result(&transport.requests))),
         )
     }),
     histogram(
@@ -231,9 +231,9 @@ pub(super) const VENUES: &[Instrument] = &[
                 "venue",
                 seen.sources
                     .exchanges
-                    .sites()
+                    .transports()
                     .into_iter()
-                    .map(|(venue, site)| (venue, site.requests.durations.read())),
+                    .map(|(venue, transport)| (venue, transport.requests.durations.read())),
             )
         },
     ),

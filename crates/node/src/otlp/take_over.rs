@@ -42,14 +42,14 @@ impl ShouldSample for AlwaysSampled {
 }
 
 pub(super) async fn trace_each(replica: Replica, tracer: SdkTracer) {
-    let (mut standing, mut traced_term) = (replica.watch_standing(), 0);
+    let (mut role_watch, mut traced_term) = (replica.watch_role(), 0);
     loop {
         match replica.stamp().map(|stamp| stamp.term).filter(|term| *term > traced_term) {
             Some(term) => {
                 traced_term = term;
                 trace(&replica, &tracer, term).await;
             }
-            None => standing.changed().await,
+            None => role_watch.changed().await,
         }
     }
 }

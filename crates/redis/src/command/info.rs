@@ -39,7 +39,7 @@ pub(crate) fn info(call: &mut Call<'_>) -> Result<Plan, Error> {
         // A Sentinel replies with plain text in both protocol versions.
         return Ok(Plan::Local(Reply::text(known.text(&sections, None))));
     }
-    if known.standing.leader.is_none() {
+    if known.group_status.leader.is_none() {
         return Ok(Plan::Local(known.tell(&sections, None)));
     }
     Ok(Plan::Read(Box::new(move |view| known.tell(&sections, view.ok()))))
@@ -47,7 +47,7 @@ pub(crate) fn info(call: &mut Call<'_>) -> Result<Plan, Error> {
 
 /// Facts that this node knows without a quorum round.
 struct Known {
-    standing: GroupStatus,
+    group_status: GroupStatus,
     mode: &'static str,
     /// The reported master; only on a Sentinel.
     monitored: Option<Monitored>,
@@ -75,7 +75,7 @@ impl Known {
         let node = call.node;
         let now_ms = node.now_ms();
         Self {
-            standing: node.standing(),
+            group_status: node.group_status(),
             mode: node.options.purpose.mode(),
             monitored: Monitored::of(node),
             port: node.options.port,
@@ -192,15 +192,15 @@ impl Known {
         let leader = view.map_or_else(|| "none".to_owned(), |view| view.leader.to_string());
         let active =
             view.and_then(|view| view.active).map_or_else(|| "none".to_owned(), |node| node.to_string());
-        let term = view.map_or(self.standing.term, |view| view.term);
+        let term = view.map_or(self.group_status.term, |view| view.term);
         lines(
             "Raft",
             &[
-                ("raft_role", self.standing.role.into()),
+                ("raft_role", self.group_status.role.into()),
                 ("raft_leader", leader),
                 ("raft_active", active),
                 ("raft_term", term.to_string()),
-                ("raft_voters", self.standing.voters.to_string()),
+                ("raft_voters", self.group_status.voters.to_string()),
             ],
         )
     }

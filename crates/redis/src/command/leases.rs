@@ -68,10 +68,10 @@ fn lease(view: &View<'_>, key: &Key) -> Result<Option<Lease>, Error> {
 
 /// `LEASE.LEADER` → node, term, active node and the leader's address for this protocol; null without a quorum.
 pub(super) fn leader(call: &mut Call<'_>) -> Result<Plan, Error> {
-    let standing = call.node.standing();
+    let group_status = call.node.group_status();
     Ok(Plan::Read(Box::new(move |view| match view {
         Ok(view) => {
-            let address = standing.address(view.leader).map(|address| Reply::text(address.to_owned()));
+            let address = group_status.address(view.leader).map(|address| Reply::text(address.to_owned()));
             Reply::Map(vec![
                 (Reply::text("node"), Reply::count(view.leader.0)),
                 (Reply::text("term"), Reply::count(view.term)),

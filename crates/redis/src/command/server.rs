@@ -26,7 +26,7 @@ pub(super) fn time(_: &mut Call<'_>) -> Result<Plan, Error> {
 pub(super) fn wait(call: &mut Call<'_>) -> Result<Plan, Error> {
     call.arguments.integer()?;
     call.arguments.integer()?;
-    let others = call.node.standing().voters as u64 / 2;
+    let others = call.node.group_status().voters as u64 / 2;
     Ok(Plan::Read(Box::new(move |view| Reply::count(view.map_or(0, |_| others)))))
 }
 

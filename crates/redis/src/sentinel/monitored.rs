@@ -12,7 +12,7 @@ use crate::options::Purpose;
 /// Snapshot of the group as a Sentinel reports it.
 pub(crate) struct Monitored {
     pub(crate) name: String,
-    standing: GroupStatus,
+    group_status: GroupStatus,
     cluster_id: [u8; 16],
     /// Port of this Sentinel's listener.
     port: u16,
@@ -32,11 +32,11 @@ impl Monitored {
     /// Returns `None` if this listener is no Sentinel, or if its node belongs to no group yet.
     pub(crate) fn of(node: &Node) -> Option<Self> {
         let Purpose::Sentinel { master } = &node.options.purpose else { return None };
-        let standing = node.standing();
-        let cluster_id = standing.cluster_id?;
+        let group_status = node.group_status();
+        let cluster_id = group_status.cluster_id?;
         let has_hope = node.vigil.is_recent((node.monotonic)());
-        let down = !has_hope || (leader(&standing).is_none() && !standing.serves);
-        Some(Self { name: master.clone(), cluster_id, standing, port: node.options.port, down })
+        let down = !has_hope || (leader(&group_status).is_none() && !group_status.serves);
+        Some(Self { name: master.clone(), cluster_id, group_status, port: node.options.port, down })
     }
 
     /// Returns the address for requests: the leader's, or without a leader this node's, which waits for the next one.
@@ -47,17 +47,17 @@ impl Monitored {
 
     /// Returns the same address even if the master is down.
     pub(crate) fn last_address(&self) -> Option<Address> {
-        let own = || address(&self.standing, self.standing.node);
-        leader(&self.standing).or_else(own)
+        let own = || address(&self.group_status, self.group_status.node);
+        leader(&self.group_status).or_else(own)
     }
 
     /// Returns the node at that address.
     pub(crate) fn node(&self) -> NodeId {
-        self.standing.leader.unwrap_or(self.standing.node)
+        self.group_status.leader.unwrap_or(self.group_status.node)
     }
 
     pub(crate) fn me(&self) -> String {
-        self.id(self.standing.node)
+        self.id(self.group_status.node)
     }
 
     /// Returns the run id of a node: forty hexadecimal digits, as in Redis. It is the same on every Sentinel and for
@@ -68,22 +68,22 @@ impl Monitored {
     }
 
     pub(crate) fn term(&self) -> u64 {
-        self.standing.term
+        self.group_status.term
     }
 
     /// Returns the number of voters in a majority.
     pub(crate) fn quorum(&self) -> usize {
-        self.standing.voters / 2 + 1
+        self.group_status.voters / 2 + 1
     }
 
     pub(crate) fn sentinels(&self) -> usize {
-        self.standing.addresses.len()
+        self.group_status.addresses.len()
     }
 
     /// Returns the other Sentinels. The log has no Sentinel address for a member that joined before Sentinels
     /// existed; then this is the member's Redis host with the port of this Sentinel.
     pub(crate) fn others(&self) -> Vec<(NodeId, Address)> {
-        let own = self.standing.node;
+        let own = self.group_status.node;
         let at = |(id, at): &(NodeId, Addresses)| {
             let beside = || {
                 let host = Address::of(&at.redis)?.host;
@@ -91,7 +91,7 @@ impl Monitored {
             };
             Some((*id, Address::of(&at.sentinel).or_else(beside)?))
         };
-        self.standing.addresses.iter().filter(|(id, _)| *id != own).filter_map(at).collect()
+        self.group_status.addresses.iter().filter(|(id, _)| *id != own).filter_map(at).collect()
     }
 
     /// Returns the line for `INFO`.
@@ -104,13 +104,13 @@ impl Monitored {
 }
 
 /// Returns the leader's address, if a leader is known.
-fn leader(standing: &GroupStatus) -> Option<Address> {
-    address(standing, standing.leader?)
+fn leader(group_status: &GroupStatus) -> Option<Address> {
+    address(group_status, group_status.leader?)
 }
 
 /// Returns the Redis address of a node, if it is known.
-pub(super) fn address(standing: &GroupStatus, node: NodeId) -> Option<Address> {
-    Address::of(standing.address(node)?)
+pub(super) fn address(group_status: &GroupStatus, node: NodeId) -> Option<Address> {
+    Address::of(group_status.address(node)?)
 }
 
 impl Address {

@@ -26,7 +26,7 @@ impl LeaderChanges {
     pub(crate) fn new(group: &impl Group, master: &str) -> Self {
         // This comes before reading the leader, so that no change is missed.
         let changes = group.changes();
-        Self { master: master.to_owned(), changes, last: group.standing().leader }
+        Self { master: master.to_owned(), changes, last: group.group_status().leader }
     }
 
     /// Waits for the next message. Cancel-safe.
@@ -36,10 +36,10 @@ impl LeaderChanges {
                 std::future::pending::<()>().await;
             }
             // Without a new leader there is no address to publish yet.
-            let standing = group.standing();
-            let Some(now) = standing.leader else { continue };
+            let group_status = group.group_status();
+            let Some(now) = group_status.leader else { continue };
             if let Some(last) = self.last.replace(now).filter(|last| *last != now)
-                && let Some(message) = self.message(&standing, last, now)
+                && let Some(message) = self.message(&group_status, last, now)
             {
                 return Published {
                     channel: SWITCH.into(),
@@ -50,8 +50,8 @@ impl LeaderChanges {
         }
     }
 
-    fn message(&self, standing: &GroupStatus, last: NodeId, now: NodeId) -> Option<String> {
-        let (last, now) = (address(standing, last)?, address(standing, now)?);
+    fn message(&self, group_status: &GroupStatus, last: NodeId, now: NodeId) -> Option<String> {
+        let (last, now) = (address(group_status, last)?, address(group_status, now)?);
         Some(format!("{} {} {} {} {}", self.master, last.host, last.port, now.host, now.port))
     }
 }

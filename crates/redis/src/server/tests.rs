@@ -27,7 +27,7 @@ use crate::options::Purpose;
 use crate::testing::{Model, WALL_MS};
 
 /// Long enough for a loaded machine; no test waits for it to pass.
-const PATIENCE: Duration = Duration::from_secs(20);
+const WAIT_TIMEOUT: Duration = Duration::from_secs(20);
 
 struct Host {
     model: Model,
@@ -79,13 +79,13 @@ impl Host {
 
 async fn expect(client: &mut DuplexStream, expected: &str) {
     let mut read = vec![0; expected.len()];
-    timeout(PATIENCE, client.read_exact(&mut read)).await.expect("in time").expect("enough");
+    timeout(WAIT_TIMEOUT, client.read_exact(&mut read)).await.expect("in time").expect("enough");
     assert_eq!(read.escape_ascii().to_string(), expected.as_bytes().escape_ascii().to_string());
 }
 
 async fn expect_end(client: &mut DuplexStream) {
     let mut rest = Vec::new();
-    timeout(PATIENCE, client.read_to_end(&mut rest)).await.expect("in time").expect("an orderly end");
+    timeout(WAIT_TIMEOUT, client.read_to_end(&mut rest)).await.expect("in time").expect("an orderly end");
     assert_eq!(rest.escape_ascii().to_string(), "");
 }
 
@@ -142,7 +142,7 @@ async fn pipeline_without_reading_gets_all_replies() {
         expected.push_str(&format!("$200\r\n{value}\r\n"));
     }
     assert!(expected.len() < limits::UNREAD_BYTES_SOFT);
-    timeout(PATIENCE, client.write_all(sent.as_bytes())).await.expect("not blocked").unwrap();
+    timeout(WAIT_TIMEOUT, client.write_all(sent.as_bytes())).await.expect("not blocked").unwrap();
     expect(&mut client, &expected).await;
 }
 
@@ -184,7 +184,7 @@ async fn pipeline_gets_all_large_replies() {
             expect(&mut client, &reply).await;
         }
     };
-    timeout(PATIENCE, client_reads).await.expect("all replies");
+    timeout(WAIT_TIMEOUT, client_reads).await.expect("all replies");
     assert_eq!(host.server.metrics().connections_stalled.load(Ordering::SeqCst), 0);
 }
 
@@ -275,10 +275,10 @@ async fn drain_answers_requests_and_closes_connections() {
         while host.server.metrics().connections_open.load(Ordering::SeqCst) < 2 {
             tokio::task::yield_now().await;
         }
-        timeout(PATIENCE, host.server.drain()).await.expect("drained");
+        timeout(WAIT_TIMEOUT, host.server.drain()).await.expect("drained");
     };
     tokio::join!(reads, drained);
-    timeout(PATIENCE, host.door.closed()).await.expect("the server accepts no more connections");
+    timeout(WAIT_TIMEOUT, host.door.closed()).await.expect("the server accepts no more connections");
 }
 
 /// The connection loop may notice the bytes or the drain first; it chooses at random.
@@ -290,7 +290,7 @@ async fn drain_answers_unread_requests() {
         client.write_all(b"PING\r\n").await.unwrap();
         expect(&mut client, "+PONG\r\n").await;
         client.write_all(b"INCR a\r\n").await.unwrap();
-        timeout(PATIENCE, host.server.drain()).await.expect("drained");
+        timeout(WAIT_TIMEOUT, host.server.drain()).await.expect("drained");
         expect(&mut client, ":1\r\n").await;
         expect_end(&mut client).await;
     }

@@ -1,7 +1,7 @@
 //! Operator: writes the desk file, throws switches, and runs the commands that problems name.
 
 use domain::orders::reason::Mode;
-use domain::trading::ClosureCause;
+use domain::trading::BlockCause;
 
 use super::Actors;
 use super::bots::{HEALTHY_TTL_MS, open_orders};
@@ -73,9 +73,9 @@ impl Actors {
             8..13 => Event::Mode(scope, Mode::ReduceOnly),
             13 => Event::Mode(scope, self.dice.pick(&[Mode::CancelOnly, Mode::Halted])),
             14 => Event::Breaker { is_open: true },
-            15..17 => Event::Closure(
+            15..17 => Event::TradingBlock(
                 place.symbol,
-                Some(self.dice.pick(&[ClosureCause::UnresolvedOrder, ClosureCause::Halted])),
+                Some(self.dice.pick(&[BlockCause::UnresolvedOrder, BlockCause::Halted])),
             ),
             17 => Event::Cancel(self.dice.among(open_orders(model))?.label, Canceler::Operator),
             _ => Event::Adjust {
@@ -93,7 +93,7 @@ impl Actors {
 
         let restricted = switches.modes.iter().filter(|(_, mode)| **mode != Mode::Normal);
         remedies.extend(restricted.map(|(scope, _)| Event::Mode(*scope, Mode::Normal)));
-        remedies.extend(switches.closures.keys().map(|symbol| Event::Closure(*symbol, None)));
+        remedies.extend(switches.blocks.keys().map(|symbol| Event::TradingBlock(*symbol, None)));
         remedies.extend(switches.is_breaker_open.then_some(Event::Breaker { is_open: false }));
 
         let favourite = self.temper.favourite;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use domain::orders::reason::Mode;
-use domain::trading::ClosureCause;
+use domain::trading::BlockCause;
 
 use super::orders::Order;
 use crate::desk_file::DeskFile;
@@ -19,7 +19,7 @@ pub(crate) struct Switches {
     /// Whether the gateway account is reconciled.
     pub(crate) is_reconciled: bool,
     /// Closed symbols of the gateway account.
-    pub(crate) closures: BTreeMap<Symbol, ClosureCause>,
+    pub(crate) blocks: BTreeMap<Symbol, BlockCause>,
 }
 
 #[derive(Clone, Debug)]
@@ -49,6 +49,6 @@ impl Switches {
     pub(super) fn follow(&mut self, desk: &DeskFile) {
         let has_gateway = desk.accounts.contains(&Account::Main);
         self.is_reconciled &= has_gateway;
-        self.closures.retain(|symbol, _| has_gateway && desk.symbols.contains(symbol));
+        self.blocks.retain(|symbol, _| has_gateway && desk.symbols.contains(symbol));
     }
 }

@@ -1,7 +1,7 @@
 //! Verdict of the model on an order: the controls that must refuse it, and those that must let it pass (rules 1 to 5, 10, 11).
 
 use domain::orders::reason::Mode;
-use domain::trading::ClosureCause;
+use domain::trading::BlockCause;
 
 use super::Model;
 use super::orders::{Order, worst_case};
@@ -108,18 +108,18 @@ impl Model {
     fn judge_switches(&self, place: Place, reduce_only: bool, verdict: &mut Verdict) {
         let switches = &self.switches;
         let is_gateway = place.account == Account::Main;
-        let closure = switches.closures.get(&place.symbol).filter(|_| is_gateway);
-        let has_unknown_order = closure == Some(&ClosureCause::UnresolvedOrder);
+        let block = switches.blocks.get(&place.symbol).filter(|_| is_gateway);
+        let has_unknown_order = block == Some(&BlockCause::UnresolvedOrder);
 
         let is_stopped = switches.kills.iter().any(|scope| scope.covers(place))
             || switches.has_mode(place, Mode::CancelOnly)
             || switches.has_mode(place, Mode::Halted)
             || switches.is_breaker_open
             || is_gateway && !switches.is_reconciled
-            || closure.is_some() && !has_unknown_order;
+            || block.is_some() && !has_unknown_order;
         verdict.refuse_if(Control::Switch, is_stopped);
 
-        // An account that is closed as a whole does not name the closures of its symbols.
+        // An account that is closed as a whole does not name the blocks of its symbols.
         let must_reduce = reduce_only
             || switches.has_mode(place, Mode::ReduceOnly)
             || has_unknown_order && switches.is_reconciled;

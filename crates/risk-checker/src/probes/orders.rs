@@ -4,7 +4,7 @@ use domain::Answer;
 use domain::orders::Reason;
 use domain::orders::reason::{Field, Limit, Mode};
 use domain::state::Advice;
-use domain::trading::ClosureCause;
+use domain::trading::BlockCause;
 
 use crate::model::orders::Order;
 use crate::model::verdict::{Control, Controls, Verdict};
@@ -254,7 +254,7 @@ fn control_of(reason: &Reason) -> Control {
     match reason {
         Reason::LeaseFree | Reason::Fenced { .. } => Control::Lease,
         Reason::Mode(_, Mode::ReduceOnly) | Reason::Invalid(Field::ReduceOnly, _) => Control::ReduceOnly,
-        Reason::Closed(closure) if closure.cause == ClosureCause::UnresolvedOrder => Control::ReduceOnly,
+        Reason::Closed(block) if block.cause == BlockCause::UnresolvedOrder => Control::ReduceOnly,
         Reason::Killed(_)
         | Reason::Mode(..)
         | Reason::BreakerOpen

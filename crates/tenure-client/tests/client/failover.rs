@@ -122,11 +122,11 @@ async fn kill_switch_release_is_sent_once() {
     assert!(second.is_unasked());
 }
 
-/// Repeats a call with this much patience.
-fn repeat(client: Client, patience: Duration) -> JoinHandle<Result<v1::SubmitResponse, Error>> {
-    let (patience, limit) = (Instant::now() + patience, Instant::now() + Duration::from_secs(3_600));
+/// Repeats a call with this much retry_time.
+fn repeat(client: Client, retry_time: Duration) -> JoinHandle<Result<v1::SubmitResponse, Error>> {
+    let (retry_time, limit) = (Instant::now() + retry_time, Instant::now() + Duration::from_secs(3_600));
     let submit = async |node| Client::orders(node).submit(v1::SubmitRequest::default()).await;
-    spawn(async move { in_time(client.call_until(patience, limit, submit)).await })
+    spawn(async move { in_time(client.call_until(retry_time, limit, submit)).await })
 }
 
 #[tokio::test]
@@ -142,7 +142,7 @@ async fn repeated_call_outlasts_an_election() {
 }
 
 #[tokio::test]
-async fn patience_ends_only_a_certain_failure() {
+async fn retry_deadline_ends_only_certain_failures() {
     let (client, [mut first, mut second]) = cluster();
     let submitted = repeat(client.clone(), Duration::ZERO);
     first.expect("Submit").await.refuse(Reason::NoQuorum);

@@ -21,7 +21,7 @@ use super::message::{InvalidMessage, OrderMessage};
 use super::order_count::OrderLimits;
 use super::refusal::Refusal;
 use super::signature::{KeySlot, query};
-use super::site::{Site, request};
+use super::transport::{Transport, request};
 use super::weight;
 use crate::breaker::{Breaker, Purpose};
 use crate::connect::Endpoint;
@@ -44,17 +44,17 @@ const WINDOW_MS: u64 = 5_000;
 pub struct Account {
     pub(super) id: AccountId,
     pub(super) key: KeySlot,
-    pub(super) site: Arc<Site>,
+    pub(super) transport: Arc<Transport>,
     order_limits: OrderLimits,
     pub(super) standby: Standby,
     pub(super) balance_events: broadcast::Sender<BalanceEvent>,
 }
 
 impl Account {
-    pub fn new(id: AccountId, key: impl Into<KeySlot>, site: Arc<Site>) -> Self {
+    pub fn new(id: AccountId, key: impl Into<KeySlot>, transport: Arc<Transport>) -> Self {
         let (order_limits, standby) = Default::default();
         let balance_events = broadcast::Sender::new(BALANCE_EVENTS_QUEUED_MAX);
-        Self { id, key: key.into(), site, order_limits, standby, balance_events }
+        Self { id, key: key.into(), transport, order_limits, standby, balance_events }
     }
 
     async fn send_order(&self, placement: &Placement, gate: &Gate<'_>) -> Answer {
@@ -68,31 +68,31 @@ impl Account {
             gate()?;
             Ok(request)
         };
-        let way = self.site.ways.in_use();
-        let mut sent = self.site.send(Purpose::Order, make).await;
+        let way = self.transport.routes.in_use();
+        let mut sent = self.transport.send(Purpose::Order, make).await;
         let repeats = planted::is_active(Bug::ResentWithoutAnswer)
-            || (planted::is_active(Bug::RepeatedAtFallback) && self.site.ways.in_use() != way);
+            || (planted::is_active(Bug::RepeatedAtFallback) && self.transport.routes.in_use() != way);
         if repeats && matches!(sent, Err(Failure::Unknown(_))) {
-            sent = self.site.send(Purpose::Order, make).await;
+            sent = self.transport.send(Purpose::Order, make).await;
         }
         self.answer(sent, |message| message.reports(&self.id))
     }
 
     async fn send_cancel(&self, order: &OrderRef, attempt: Serial, gate: &Gate<'_>) -> Answer {
         // In a pause nothing else measures the clock. A doubtful reading is better than none.
-        if self.site.clock.age().is_none()
-            && let Err(ReadError { message, signal }) = self.site.measure_clock(Purpose::Cancel).await
-            && self.site.clock.estimate_ms().is_none()
+        if self.transport.clock.age().is_none()
+            && let Err(ReadError { message, signal }) = self.transport.measure_clock(Purpose::Cancel).await
+            && self.transport.clock.estimate_ms().is_none()
         {
             return Answer { outcome: Outcome::NotSent(NotSentReason(message)), signal };
         }
         let make = || {
-            let query = with_timestamp(identify(order)?, self.site.clock.estimate_ms())?;
+            let query = with_timestamp(identify(order)?, self.transport.clock.estimate_ms())?;
             let request = request(Method::DELETE, ORDER, &query, Some(&self.key))?;
             gate()?;
             Ok(request)
         };
-        let sent = self.site.send(Purpose::Cancel, make).await;
+        let sent = self.transport.send(Purpose::Cancel, make).await;
         self.answer(sent, |message| {
             let done = Fact::Cancel { cancel: attempt, outcome: CancelOutcome::Done };
             let mut reports = message.reports(&self.id)?;
@@ -106,7 +106,7 @@ impl Account {
         let terms = [("symbol", symbol.as_str()), ("side", "BUY"), ("type", "MARKET"), ("quantity", "1")];
         let terms = terms.map(|(name, value)| (name, value.to_owned())).to_vec();
         let make = || request(Method::POST, TEST_ORDER, &self.timed(terms)?, Some(&self.key));
-        match Refusal::of(&self.site.ask_once(Purpose::Question, make).await?) {
+        match Refusal::of(&self.transport.ask_once(Purpose::Question, make).await?) {
             Some(refusal) if !matches!(refusal.signal(), Signal::Healthy | Signal::OrderCount(_)) => {
                 Err(refusal.into())
             }
@@ -124,7 +124,7 @@ impl Account {
             Ok(reply) => reply,
             Err(failure) => return Answer { outcome: failure.outcome(), signal: failure.signal() },
         };
-        let now_ms = self.site.clock.estimate_ms().unwrap_or_default();
+        let now_ms = self.transport.clock.estimate_ms().unwrap_or_default();
         if let Some(refusal) = Refusal::of(&reply) {
             self.order_limits.learn(&refusal.message(), now_ms);
             let outcome = match refusal.unknown_cause() {
@@ -148,11 +148,11 @@ impl Account {
     }
 
     pub(super) fn timed(&self, parameters: Vec<(&str, String)>) -> Result<String, NotSentReason> {
-        with_timestamp(parameters, self.site.clock.now_ms())
+        with_timestamp(parameters, self.transport.clock.now_ms())
     }
 
     pub(super) async fn ask(&self, path: &str, parameters: Vec<(&str, String)>) -> Result<Reply, ReadError> {
-        self.site.ask(path, &|| self.timed(parameters.clone()), Some(&self.key)).await
+        self.transport.ask(path, &|| self.timed(parameters.clone()), Some(&self.key)).await
     }
 }
 
@@ -223,7 +223,7 @@ impl Exchange for Account {
     }
 
     fn prices<'a>(&'a self, symbols: &'a BTreeSet<Symbol>) -> BoxFuture<'a, Result<Prices, ReadError>> {
-        Box::pin(self.site.read_prices(symbols))
+        Box::pin(self.transport.read_prices(symbols))
     }
 
     fn events(&self) -> BoxFuture<'_, Result<Events, ReadError>> {
@@ -231,11 +231,11 @@ impl Exchange for Account {
     }
 
     fn stand_by(&self) -> BoxFuture<'_, ()> {
-        Box::pin(self.standby.keep(&self.site))
+        Box::pin(self.standby.keep(&self.transport))
     }
 
     fn open_connections(&self) -> BoxFuture<'_, ()> {
-        Box::pin(self.site.open_connections())
+        Box::pin(self.transport.open_connections())
     }
 
     fn has_key(&self) -> bool {
@@ -247,19 +247,19 @@ impl Exchange for Account {
     }
 
     fn obey(&self, breaker: Weak<dyn Breaker>) {
-        self.site.obey(breaker);
+        self.transport.obey(breaker);
     }
 
     fn endpoint(&self) -> Endpoint {
-        self.site.ways.endpoint(self.site.ways.in_use()).clone()
+        self.transport.routes.endpoint(self.transport.routes.in_use()).clone()
     }
 
     fn measure_clock(&self) -> BoxFuture<'_, Result<(), ReadError>> {
-        Box::pin(self.site.measure_clock(Purpose::Probe))
+        Box::pin(self.transport.measure_clock(Purpose::Probe))
     }
 
     fn now_ms(&self) -> Option<i64> {
-        self.site.clock.now_ms()
+        self.transport.clock.now_ms()
     }
 
     fn cost(&self, ask: ReadKind<'_>) -> u32 {
@@ -267,10 +267,10 @@ impl Exchange for Account {
     }
 
     fn allowance(&self) -> WeightBudget {
-        self.site.allowance()
+        self.transport.allowance()
     }
 
     fn clock_age(&self) -> Option<Duration> {
-        self.site.clock.age()
+        self.transport.clock.age()
     }
 }

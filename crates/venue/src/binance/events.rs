@@ -23,14 +23,14 @@ use super::account::Account;
 use super::message::{BalanceUpdate, ExecutionReport, InvalidMessage};
 use super::refusal::{ApiError, Refusal};
 use super::signature::ApiKey;
-use super::site::{AGENT, Site};
+use super::transport::{AGENT, Transport};
 use crate::breaker::Purpose;
 use crate::connect::{Endpoint, Socket};
 use crate::exchange::{Event, Events, ReadError, Signal};
 use crate::limits::{EVENT_BYTES_MAX, EVENTS_SILENCE_MAX, READ_TIMEOUT, STANDBY_CONNECT_INTERVAL};
 use crate::pool::Reply;
 use crate::relay::BalanceEvent;
-use crate::ways::Way;
+use crate::routes::Route;
 
 const PATH: &str = "/ws-api/v3";
 
@@ -61,39 +61,41 @@ pub(super) struct Standby(Mutex<StandbyState>);
 #[derive(Default)]
 struct StandbyState {
     /// The connection, and the steady time at which the exchange was last heard on it.
-    open: Option<(Way, Connection, u64)>,
+    open: Option<(Route, Connection, u64)>,
     next_attempt: Option<Instant>,
 }
 
 impl Standby {
     /// Answers the pings of the connection, or opens one if the last attempt was long enough ago.
-    pub(super) async fn keep(&self, site: &Site) {
+    pub(super) async fn keep(&self, transport: &Transport) {
         {
             let mut state = self.0.lock();
-            state.answer_pings(site);
+            state.answer_pings(transport);
             let is_early = state.next_attempt.is_some_and(|at| Instant::now() < at);
-            if state.open.is_some() || is_early || site.admit(Purpose::Question).is_err() {
+            if state.open.is_some() || is_early || transport.admit(Purpose::Question).is_err() {
                 return;
             }
             state.next_attempt = Some(Instant::now() + STANDBY_CONNECT_INTERVAL);
         }
-        match connect(site).await {
-            Ok((way, connection)) => self.0.lock().open = Some((way, connection, site.clock.steady_ms())),
+        match connect(transport).await {
+            Ok((way, connection)) => {
+                self.0.lock().open = Some((way, connection, transport.clock.steady_ms()))
+            }
             Err(error) => tracing::debug!(%error, "a take-over will have to connect for events"),
         }
     }
 
-    fn take(&self, site: &Site) -> Option<(Way, Connection)> {
+    fn take(&self, transport: &Transport) -> Option<(Route, Connection)> {
         let mut state = self.0.lock();
-        state.answer_pings(site);
+        state.answer_pings(transport);
         state.open.take().map(|(way, connection, _)| (way, connection))
     }
 }
 
 impl StandbyState {
     /// Reads what has arrived. Drops the connection if that is more than pings, or if the exchange has been silent for too long.
-    fn answer_pings(&mut self, site: &Site) {
-        let now_ms = site.clock.steady_ms();
+    fn answer_pings(&mut self, transport: &Transport) {
+        let now_ms = transport.clock.steady_ms();
         self.open.take_if(|(_, connection, heard_ms)| {
             loop {
                 match connection.next().now_or_never() {
@@ -122,32 +124,36 @@ pub(super) async fn subscribe(account: &Account) -> Result<Events, ReadError> {
     Ok(try_unfold(Subscription { connection: opened?, account: account.id.clone(), relayed }, next).boxed())
 }
 
-async fn open(Account { site, key, standby, .. }: &Account) -> Result<Connection, ReadError> {
-    let key = site.admit(Purpose::Question).and_then(|()| key.get()).map_err(|why| lost(&why.0))?;
-    let (way, mut connection) = match standby.take(site) {
+async fn open(Account { transport, key, standby, .. }: &Account) -> Result<Connection, ReadError> {
+    let key = transport.admit(Purpose::Question).and_then(|()| key.get()).map_err(|why| lost(&why.0))?;
+    let (way, mut connection) = match standby.take(transport) {
         Some(open) => open,
-        None => connect(site).await?,
+        None => connect(transport).await?,
     };
-    on_way(site, way, send_subscription(site, &mut connection, &key)).await?;
+    on_way(transport, way, send_subscription(transport, &mut connection, &key)).await?;
     Ok(connection)
 }
 
-async fn connect(site: &Site) -> Result<(Way, Connection), ReadError> {
-    let (way, socket) = site.events.open().await.map_err(|error| lost(&error))?;
-    Ok((way, on_way(site, way, upgrade(site, site.events.endpoint(way), socket)).await?))
+async fn connect(transport: &Transport) -> Result<(Route, Connection), ReadError> {
+    let (way, socket) = transport.events.open().await.map_err(|error| lost(&error))?;
+    Ok((way, on_way(transport, way, upgrade(transport, transport.events.endpoint(way), socket)).await?))
 }
 
 /// Awaits an answer of the exchange. After a failure the next connection takes another way.
 async fn on_way<T>(
-    site: &Site,
-    way: Way,
+    transport: &Transport,
+    way: Route,
     answer: impl Future<Output = Result<T, ReadError>>,
 ) -> Result<T, ReadError> {
     let answer = timeout(READ_TIMEOUT, answer).await.unwrap_or_else(|elapsed| Err(lost(&elapsed)));
-    answer.inspect_err(|_| site.events.leave(way))
+    answer.inspect_err(|_| transport.events.leave(way))
 }
 
-async fn upgrade(site: &Site, to: &Endpoint, socket: Box<dyn Socket>) -> Result<Connection, ReadError> {
+async fn upgrade(
+    transport: &Transport,
+    to: &Endpoint,
+    socket: Box<dyn Socket>,
+) -> Result<Connection, ReadError> {
     let config = WebSocketConfig::default()
         .max_message_size(Some(EVENT_BYTES_MAX))
         .max_frame_size(Some(EVENT_BYTES_MAX));
@@ -162,7 +168,7 @@ async fn upgrade(site: &Site, to: &Endpoint, socket: Box<dyn Socket>) -> Result<
             let reply = Reply { status, headers: head.headers, body, took: Duration::ZERO };
             Refusal::of(&reply).map_or_else(
                 || lost(&"the endpoint did not switch to WebSocket"),
-                |refusal| refused(site, &refusal),
+                |refusal| refused(transport, &refusal),
             )
         }
         error => lost(&error),
@@ -170,8 +176,12 @@ async fn upgrade(site: &Site, to: &Endpoint, socket: Box<dyn Socket>) -> Result<
     Ok(connection)
 }
 
-async fn send_subscription(site: &Site, connection: &mut Connection, key: &ApiKey) -> Result<(), ReadError> {
-    let now_ms = site.clock.now_ms();
+async fn send_subscription(
+    transport: &Transport,
+    connection: &mut Connection,
+    key: &ApiKey,
+) -> Result<(), ReadError> {
+    let now_ms = transport.clock.now_ms();
     let now_ms =
         now_ms.ok_or_else(|| lost(&"the exchange's time is unknown: its clock was not measured lately"))?;
     // The signature covers the parameters in alphabetical order.
@@ -183,7 +193,7 @@ async fn send_subscription(site: &Site, connection: &mut Connection, key: &ApiKe
     match answer["status"].as_u64().and_then(|status| u16::try_from(status).ok()) {
         Some(200) => {
             if let Some(per_minute) = weight_per_minute(&answer["rateLimits"]) {
-                site.count.learn_limit(per_minute);
+                transport.count.learn_limit(per_minute);
             }
             Ok(())
         }
@@ -192,7 +202,10 @@ async fn send_subscription(site: &Site, connection: &mut Connection, key: &ApiKe
             let time_ms = |name: &str| error["data"][name].as_u64();
             let pause_ms = time_ms("retryAfter").zip(time_ms("serverTime"));
             let retry_after = pause_ms.map(|(until, now)| Duration::from_millis(until.saturating_sub(now)));
-            Err(refused(site, &Refusal { status, error: ApiError::deserialize(error).ok(), retry_after }))
+            Err(refused(
+                transport,
+                &Refusal { status, error: ApiError::deserialize(error).ok(), retry_after },
+            ))
         }
         None => Err(lost(&"the answer to the subscription has no status")),
     }
@@ -208,12 +221,12 @@ fn weight_per_minute(limits: &Value) -> Option<u32> {
 }
 
 /// Reports a refused subscription. Rate limits and bans hold for REST too. A firewall or a failure at this other host does not.
-fn refused(site: &Site, refusal: &Refusal) -> ReadError {
+fn refused(transport: &Transport, refusal: &Refusal) -> ReadError {
     let (signal, message) = (refusal.signal(), refusal.message());
     if matches!(signal, Signal::Blocked(_) | Signal::Failing) {
         return lost(&message);
     }
-    site.observe(Purpose::Question, signal, &message);
+    transport.observe(Purpose::Question, signal, &message);
     ReadError { message, signal }
 }
 

@@ -3,7 +3,7 @@
 //! A client order id is no idempotency key at Binance: it is free again as soon as the first order is closed. So the adapter
 //! sends a new order once and learns its outcome by queries.
 //!
-//! Read in this order: [`site`] (connections, clock and rate limits, shared by all accounts of a node), [`account`] (the
+//! Read in this order: [`transport`] (connections, clock and rate limits, shared by all accounts of a node), [`account`] (the
 //! adapter), [`queries`] (balances, orders and trades), [`resolution`] (one unknown order), [`symbols`] (their rules),
 //! [`absence`] (the proof that an order was never placed), [`events`] (order events), [`refusal`] (classification of
 //! errors), [`price`] (market prices), [`message`] (the JSON), [`signature`] (API keys), [`weight`] (request weight),
@@ -21,10 +21,10 @@ mod relay;
 mod replacement;
 mod resolution;
 mod signature;
-mod site;
 mod symbols;
+mod transport;
 mod weight;
 
 pub use account::Account;
 pub use signature::{ApiKey, InvalidKey, KeySlot};
-pub use site::Site;
+pub use transport::Transport;

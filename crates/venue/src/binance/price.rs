@@ -9,12 +9,12 @@ use std::collections::BTreeSet;
 use domain::Symbol;
 
 use super::message::PriceMessage;
-use super::site::{Site, read};
+use super::transport::{Transport, read};
 use crate::exchange::{Prices, ReadError};
 
 const PRICES: &str = "/api/v3/ticker/price";
 
-impl Site {
+impl Transport {
     pub(super) async fn read_prices(&self, symbols: &BTreeSet<Symbol>) -> Result<Prices, ReadError> {
         let reply = self.ask_about(PRICES, symbols, &[]).await?;
         let answered_ms = self.clock.now_ms().unwrap_or_default();

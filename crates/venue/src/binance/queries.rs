@@ -15,8 +15,8 @@ use super::absence::READ_LAG_MS;
 use super::account::{Account, ORDER};
 use super::message::{AccountMessage, InvalidMessage, OrderMessage, TradeMessage, misname, parse};
 use super::refusal::Refusal;
-use super::site::{invalid_answer, read};
 use super::symbols::NO_SUCH_SYMBOL;
+use super::transport::{invalid_answer, read};
 use super::weight::SINGLE_LOOKUPS_MAX;
 use crate::exchange::ReadError;
 use crate::limits::PAGE_ROWS;
@@ -61,7 +61,7 @@ impl Queries for Account {
     }
 
     fn symbol_rules<'a>(&'a self, symbols: &'a BTreeSet<Symbol>) -> Read<'a, BTreeMap<Symbol, SymbolRules>> {
-        Box::pin(self.site.symbol_rules(symbols))
+        Box::pin(self.transport.symbol_rules(symbols))
     }
 
     fn read_lag(&self) -> Duration {

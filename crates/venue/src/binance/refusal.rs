@@ -1,6 +1,6 @@
 //! Classifies every answer that is not a result: what it means for the order, and for the health of the exchange.
 //!
-//! `account.rs` and `site.rs` pass every answer in, and `events.rs` a refused subscription.
+//! `account.rs` and `transport.rs` pass every answer in, and `events.rs` a refused subscription.
 //! An order counts as refused only if the answer proves it; in every other case its outcome is unknown and the order is queried.
 //!
 //! | answer | the order | the exchange |

@@ -10,7 +10,7 @@ use hyper::{Method, Request};
 use tokio::sync::broadcast;
 
 use super::account::Account;
-use super::site::{Site, USED_WEIGHT, describe, request};
+use super::transport::{Transport, USED_WEIGHT, describe, request};
 use crate::breaker::Purpose;
 use crate::exchange::{NotSentReason, ReadError, Signal};
 use crate::pool::Body;
@@ -46,7 +46,7 @@ impl Relay for Account {
                 .map_err(|it| ReadError { message: it.to_string(), signal: Signal::None })?;
             let parameters =
                 read.parameters.iter().map(|(name, value)| (name.as_str(), value.clone())).collect();
-            self.site
+            self.transport
                 .read_raw(|| request(Method::GET, &read.path, &self.timed(parameters)?, Some(&self.key)))
                 .await
         })
@@ -57,7 +57,7 @@ impl Relay for Account {
     }
 }
 
-impl Site {
+impl Transport {
     /// Sends a GET request without a key, once. Returns the answer, whatever its status.
     pub async fn read_public(
         &self,

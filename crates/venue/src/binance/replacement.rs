@@ -13,7 +13,7 @@ use serde_json::Value;
 use super::account::{Account, new_order};
 use super::message::{InvalidMessage, OrderMessage};
 use super::signature::query;
-use super::site::request;
+use super::transport::request;
 use crate::breaker::Purpose;
 use crate::exchange::{Gate, NotSentReason, OrderRef, Outcome, Placement, ReplaceAnswer, Signal};
 use crate::pool::Reply;
@@ -85,7 +85,7 @@ impl Account {
         };
         let both =
             |outcome: Outcome, signal| ReplaceAnswer { cancel: outcome.clone(), order: outcome, signal };
-        let reply = match self.site.send(Purpose::Order, make).await {
+        let reply = match self.transport.send(Purpose::Order, make).await {
             Ok(reply) => reply,
             Err(failure) => return both(failure.outcome(), failure.signal()),
         };

@@ -13,8 +13,8 @@ use super::absence::{self, Absence};
 use super::account::{Account, ORDER};
 use super::message::{InvalidMessage, OrderMessage, TradeMessage};
 use super::queries::{ALL_ORDERS, ARCHIVED, NO_SUCH_ORDER, OPEN_ORDERS, TRADES, is_refused_with};
-use super::site::{invalid_answer, read};
 use super::symbols::NO_SUCH_SYMBOL;
+use super::transport::{invalid_answer, read};
 use crate::exchange::{OrderRef, ReadError, Signal};
 use crate::limits::{PAGE_ROWS, PAGES_MAX};
 use crate::queries::{AbsenceProof, OrderQuery, Resolution};
@@ -27,8 +27,8 @@ const WINDOW_MS_MAX: i64 = 60_000;
 impl Account {
     pub(super) async fn find(&self, question: &OrderQuery) -> Result<Resolution, ReadError> {
         let ask = || self.query_of(&question.order);
-        let reply = self.site.ask(ORDER, &ask, Some(&self.key)).await?;
-        let answered_ms = self.site.clock.now_ms().unwrap_or_default();
+        let reply = self.transport.ask(ORDER, &ask, Some(&self.key)).await?;
+        let answered_ms = self.transport.clock.now_ms().unwrap_or_default();
         let asked_ms = answered_ms.saturating_sub_unsigned(reply.took.as_millis() as u64);
         if is_refused_with(&reply, &[ARCHIVED]) || is_refused_with(&reply, &NO_SUCH_SYMBOL) {
             return Ok(Resolution::BeyondMemory);

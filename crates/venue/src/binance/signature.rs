@@ -1,6 +1,6 @@
 //! API keys and request signatures, HMAC-SHA256 or Ed25519.
 //!
-//! `site.rs` signs the requests of an account with its key, and `events.rs` the subscription. The node checks each configured key
+//! `transport.rs` signs the requests of an account with its key, and `events.rs` the subscription. The node checks each configured key
 //! at its start. A malformed one is an [`InvalidKey`], and the node then cannot trade on that account. The key and its secret
 //! must never appear in logs.
 

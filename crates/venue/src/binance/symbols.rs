@@ -12,7 +12,7 @@ use serde::Deserialize;
 
 use super::queries::is_refused_with;
 use super::signature::query;
-use super::site::{Site, read};
+use super::transport::{Transport, read};
 use crate::exchange::ReadError;
 use crate::limits::SYMBOLS_NAMED_MAX;
 use crate::pool::Reply;
@@ -53,7 +53,7 @@ struct Filter {
     min_notional: Option<String>,
 }
 
-impl Site {
+impl Transport {
     /// See [`Queries::symbol_rules`](crate::Queries::symbol_rules).
     pub async fn symbol_rules(
         &self,

@@ -7,5 +7,5 @@ mod lines;
 mod prices;
 mod relay;
 mod resolving;
-mod ways;
+mod routes;
 mod world;

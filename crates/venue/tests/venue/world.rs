@@ -7,7 +7,7 @@ use domain::orders::intent::{Intent, OrderType, Side, TimeInForce};
 use domain::{Decimal, Epoch, LeaseName, Serial, Token};
 use serde_json::{Value, json};
 use tokio::time::Instant;
-use venue::binance::{Account, ApiKey, Site};
+use venue::binance::{Account, ApiKey, Transport};
 use venue::{Endpoints, Exchange, Gate, OrderQuery, OrderRef, Placement};
 use venue_sim::Options;
 use venue_sim::engine::Symbol;
@@ -46,9 +46,9 @@ impl World {
         tokio::spawn(run);
         let steady_ms = Arc::new(move || begun.elapsed().as_millis() as u64);
         let lines = Lines::new(exchange.clone());
-        let site = Site::new(endpoints, lines.clone(), steady_ms);
+        let transport = Transport::new(endpoints, lines.clone(), steady_ms);
         let key = ApiKey::new(API_KEY, SECRET).expect("a key");
-        let account = Account::new(name("sim"), key, Arc::new(site));
+        let account = Account::new(name("sim"), key, Arc::new(transport));
         account.measure_clock().await.expect("the exchange answers");
         Self { exchange, lines, account }
     }

@@ -49,7 +49,7 @@ impl From<&Reason> for log::Reason {
             }
             Reason::BreakerOpen => Kind::BreakerOpen(PLAIN),
             Reason::Unreconciled => Kind::Unreconciled(PLAIN),
-            Reason::Closed(closure) => Kind::Closed(closure.into()),
+            Reason::Closed(block) => Kind::Closed(block.into()),
             Reason::Limit { limit, scope, allowed, found } => Kind::Limit(log::LimitReason {
                 limit: log::LimitName::from(*limit).into(),
                 scope: limit_scope(scope),
@@ -116,7 +116,7 @@ impl TryFrom<log::Reason> for Reason {
             ),
             Kind::BreakerOpen(PLAIN) => Self::BreakerOpen,
             Kind::Unreconciled(PLAIN) => Self::Unreconciled,
-            Kind::Closed(closure) => Self::Closed(closure.try_into()?),
+            Kind::Closed(block) => Self::Closed(block.try_into()?),
             Kind::Limit(log::LimitReason { limit, scope, allowed, found }) => Self::Limit {
                 limit: enum_of::<log::LimitName>("LimitReason.limit", limit)?.try_into()?,
                 scope: limit_scope_of(scope)?,

@@ -53,14 +53,12 @@ pub(crate) fn trading_kind(action: &TradingAction) -> kind::Action {
         TradingAction::RecordPrice { venue, symbol, price } => {
             kind::Action::RecordPrice(market::message(venue, symbol, price))
         }
-        TradingAction::SetClosure { account, symbol, closure, term } => {
-            kind::Action::SetClosure(log::SetClosure {
-                account: account.to_string(),
-                symbol: symbol.as_ref().map(ToString::to_string),
-                closure: closure.as_ref().map(Into::into),
-                term: *term,
-            })
-        }
+        TradingAction::SetBlock { account, symbol, block, term } => kind::Action::SetBlock(log::SetBlock {
+            account: account.to_string(),
+            symbol: symbol.as_ref().map(ToString::to_string),
+            block: block.as_ref().map(Into::into),
+            term: *term,
+        }),
         TradingAction::RecordReconciled { account, term } => {
             kind::Action::RecordReconciled(log::RecordReconciled {
                 account: account.to_string(),

@@ -17,8 +17,8 @@ use crate::error::{enum_of, required_field};
 use crate::order::{decimal_of, decimal_text, parse_stored, parse_stored_option};
 use crate::sorted_rows::ascending_map;
 use crate::trading::balance::{balances_of, balances_row};
+use crate::trading::block::{block_rows, blocks_of};
 use crate::trading::breaker::{breaker_of, breaker_row};
-use crate::trading::closure::{closure_rows, closures_of};
 use crate::trading::ledger::{ledger_rows, ledgers_of};
 use crate::trading::market::{price_rows, prices_of, reported_trade_of, reported_trade_row};
 use crate::trading::mass_cancel::{mass_cancel_of, mass_cancel_row};
@@ -167,7 +167,7 @@ pub(crate) fn trading_row(records: &TradingRecords) -> log::TradingRow {
             })
             .collect(),
         turned_breakers: turned.iter().map(breaker_row).collect(),
-        closures: closure_rows(&reconciled.closures),
+        blocks: block_rows(&reconciled.blocks),
         ledgers: ledger_rows(ledgers),
         market_prices: price_rows(market_prices),
         mass_cancels: mass_cancels.iter().map(mass_cancel_row).collect(),
@@ -207,10 +207,8 @@ pub(crate) fn trading_of(row: log::TradingRow) -> Result<TradingRecords, DecodeE
     let terms = row.reconciled.into_iter().map(|log::RecordReconciled { account, term }| {
         Ok((parse_stored("RecordReconciled.account", &account)?, term))
     });
-    let reconciled = Reconciled {
-        terms: ascending_map("TradingRow.reconciled", terms)?,
-        closures: closures_of(row.closures)?,
-    };
+    let reconciled =
+        Reconciled { terms: ascending_map("TradingRow.reconciled", terms)?, blocks: blocks_of(row.blocks)? };
     let clocks = row
         .clocks
         .into_iter()

@@ -17,7 +17,7 @@ const RELEASE: &str =
     "if redis.call('get',KEYS[1]) == ARGV[1] then return redis.call('del',KEYS[1]) else return 0 end";
 
 /// Response timeout, longer than a failover.
-const PATIENCE: Duration = Duration::from_secs(5);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Number of retries, enough for the restart of a node.
 const RETRIES: u32 = 60;
@@ -44,7 +44,7 @@ impl Library for RedisRs {
     async fn open(port: u16) -> Result<Self, Self::Error> {
         let client = redis::Client::open(("127.0.0.1", port))?;
         // The default response timeout is half a second, which is shorter than a failover.
-        let config = ConnectionManagerConfig::new().set_response_timeout(Some(PATIENCE));
+        let config = ConnectionManagerConfig::new().set_response_timeout(Some(RESPONSE_TIMEOUT));
         Ok(Self(client.get_connection_manager_with_config(config).await?))
     }
 

@@ -8,10 +8,10 @@ use crate::orders::reason::{Fault, Field, Mode, Reason, Scope};
 use crate::trading::account::Account;
 use crate::trading::breaker::Breaker;
 use crate::trading::controls::{Choices, Class, Control};
-use crate::trading::desk::Desk;
+use crate::trading::desk::DeskView;
 use crate::trading::scope::Subject;
 
-impl Desk<'_> {
+impl DeskView<'_> {
     /// Adds the reasons of everything that stops trading, and rejects a reduce-only order that is no exit.
     pub(super) fn check_stops(
         &self,
@@ -34,7 +34,7 @@ impl Desk<'_> {
                 || self.trading.breakers.get(&account.venue).is_some_and(breaker_stops);
             objections.add(Control::Breaker, is_open.then_some(Reason::BreakerOpen));
 
-            if let Some((control, reason)) = self.closure(account, intent, objections.class, request) {
+            if let Some((control, reason)) = self.block(account, intent, objections.class, request) {
                 objections.add(control, [reason]);
             }
         }
@@ -44,7 +44,7 @@ impl Desk<'_> {
     }
 
     /// Returns the reason why the account, or else the order's symbol, is not open.
-    fn closure(
+    fn block(
         &self,
         account: &Account,
         intent: &Intent,
@@ -52,25 +52,26 @@ impl Desk<'_> {
         request: &CheckContext<'_>,
     ) -> Option<(Control, Reason)> {
         let reconciled = &self.trading.reconciled;
-        if self.level >= level::CLOSURES
-            && let Some(closure) = self.trading.account_closure(&account.id)
+        if self.level >= level::BLOCKS
+            && let Some(block) = self.trading.account_block(&account.id)
         {
-            return Some((Control::Closure, Reason::Closed(closure)));
+            return Some((Control::TradingBlock, Reason::Closed(block)));
         }
         if account.reconciliation && !reconciled.is_in(&account.id, request.term) {
-            return Some((Control::Closure, Reason::Unreconciled));
+            return Some((Control::TradingBlock, Reason::Unreconciled));
         }
 
-        // An exit that passes a finding must still meet the closure of its symbol.
-        if let Some((mode, closure)) = self.trading.difference_stop(&account.id)
+        // An exit that passes a finding must still meet the block of its symbol.
+        if let Some((mode, block)) = self.trading.difference_stop(&account.id)
             && control_of(mode).applies_to(class, Choices::default())
         {
-            return Some((control_of(mode), Reason::Closed(closure)));
+            return Some((control_of(mode), Reason::Closed(block)));
         }
 
-        let closure = reconciled.closures.get(&account.id)?.symbols.get(&intent.symbol)?;
-        let control = if closure.cause.allows_reducing() { Control::UnknownOrder } else { Control::Closure };
-        Some((control, Reason::Closed(closure.clone())))
+        let block = reconciled.blocks.get(&account.id)?.symbols.get(&intent.symbol)?;
+        let control =
+            if block.cause.allows_reducing() { Control::UnknownOrder } else { Control::TradingBlock };
+        Some((control, Reason::Closed(block.clone())))
     }
 
     /// Returns the modes other than normal that cover an order.

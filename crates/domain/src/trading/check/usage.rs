@@ -5,7 +5,7 @@
 
 use crate::orders::intent::Side;
 use crate::orders::reason::{Limit, LimitScope};
-use crate::trading::desk::Desk;
+use crate::trading::desk::DeskView;
 use crate::trading::exposure::OpenTotals;
 use crate::trading::scope::{Holder, LimitKey, Owner, PositionKey};
 use crate::trading::total::Total;
@@ -20,7 +20,7 @@ pub struct Usage {
     pub allowed: Decimal,
 }
 
-impl Desk<'_> {
+impl DeskView<'_> {
     /// Returns the use of each limit of an owner that covers a symbol.
     pub fn usage(&self, owner: &Owner, symbol: &Symbol, instrument: &Instrument) -> Vec<Usage> {
         let mut usages = Vec::new();

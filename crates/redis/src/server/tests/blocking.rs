@@ -25,7 +25,7 @@ async fn unblock(by: &mut DuplexStream, words: &str) {
             assert_eq!(said, *b":0\r\n");
         }
     };
-    timeout(PATIENCE, unblocked).await.expect("it waits");
+    timeout(WAIT_TIMEOUT, unblocked).await.expect("it waits");
 }
 
 #[tokio::test]
@@ -66,7 +66,7 @@ async fn wait_ends_by_timeout_unblock_drain() {
     unblock(&mut other, " ERROR").await;
     expect(&mut waiting, "-UNBLOCKED client unblocked via CLIENT UNBLOCK\r\n").await;
     ask(&mut waiting, "PING\r\nBLPOP q 0\r\n", "+PONG\r\n").await;
-    timeout(PATIENCE, host.server.drain()).await.expect("the drain ends");
+    timeout(WAIT_TIMEOUT, host.server.drain()).await.expect("the drain ends");
     expect(&mut waiting, "*-1\r\n").await;
     expect_end(&mut waiting).await;
 }
@@ -82,6 +82,6 @@ async fn disconnected_client_pops_nothing() {
             tokio::task::yield_now().await;
         }
     };
-    timeout(PATIENCE, gone).await.expect("its connection ends");
+    timeout(WAIT_TIMEOUT, gone).await.expect("its connection ends");
     ask(&mut other, "RPUSH q x\r\nLLEN q\r\n", ":1\r\n:1\r\n").await;
 }

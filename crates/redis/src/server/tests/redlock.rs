@@ -9,7 +9,7 @@ use domain::{Action, ExpireCondition, Expiry, Key, SetCondition};
 use tokio::io::AsyncWriteExt;
 use tokio::time::timeout;
 
-use super::{Host, PATIENCE, expect};
+use super::{Host, WAIT_TIMEOUT, expect};
 use crate::options::Options;
 
 const RANDOM: &str = "f3a0c2e5b7d91846a0b2";
@@ -35,7 +35,7 @@ async fn is_seen(granted: &str, asked: &str, is_renewed: bool) -> bool {
             }
             tokio::task::yield_now().await;
         };
-        timeout(PATIENCE, looked).await.expect("a look");
+        timeout(WAIT_TIMEOUT, looked).await.expect("a look");
     }
     host.server.metrics().redlock_sightings.load(Ordering::SeqCst) == 1
 }

@@ -9,7 +9,7 @@ use domain::{Action, NodeId, Published};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::timeout;
 
-use super::{Host, PATIENCE, expect, expect_end};
+use super::{Host, WAIT_TIMEOUT, expect, expect_end};
 use crate::error::{Error, Failure};
 use crate::limits;
 use crate::options::{Options, Purpose};
@@ -55,7 +55,7 @@ async fn unsubscribed_client_gets_only_replies() {
         let mut said = Vec::new();
         let last = b"can be reached\r\n";
         while !said.ends_with(last) {
-            timeout(PATIENCE, client.read_buf(&mut said)).await.expect("in time").unwrap();
+            timeout(WAIT_TIMEOUT, client.read_buf(&mut said)).await.expect("in time").unwrap();
         }
         let said = String::from_utf8(said).unwrap();
         let in_order = "$11\r\nunsubscribe\r\n$14\r\n+switch-master\r\n:0\r\n+OK 2 usable Sentinels";
@@ -100,7 +100,7 @@ async fn slow_subscriber_alone_is_disconnected() {
         expect(&mut listener, &each).await;
     }
     let mut rest = Vec::new();
-    let _ = timeout(PATIENCE, deaf.read_to_end(&mut rest)).await.expect("disconnected");
+    let _ = timeout(WAIT_TIMEOUT, deaf.read_to_end(&mut rest)).await.expect("disconnected");
     assert!(rest.len() < count * each.len(), "it received everything");
     let metrics = host.server.metrics();
     assert_eq!(metrics.subscribers_slow.load(Ordering::SeqCst), 1);
@@ -117,7 +117,7 @@ async fn lost_messages_disconnect_subscribers() {
     expect(&mut other, "+PONG\r\n").await;
     let mut said = Vec::new();
     while !said.ends_with(b">3\r\n$10\r\nssubscribe\r\n$1\r\ns\r\n:1\r\n") {
-        assert!(timeout(PATIENCE, listener.read_buf(&mut said)).await.expect("in time").unwrap() > 0);
+        assert!(timeout(WAIT_TIMEOUT, listener.read_buf(&mut said)).await.expect("in time").unwrap() > 0);
     }
     host.model.lose();
     expect_end(&mut listener).await;
@@ -159,10 +159,10 @@ async fn subscriptions_are_limited_per_connection() {
     let last = format!("{error}>3\r\n$9\r\nsubscribe\r\n$4\r\n0000\r\n:{}\r\n", limits::SUBSCRIPTIONS_MAX);
     let mut said = Vec::new();
     while !said.ends_with(last.as_bytes()) {
-        assert!(timeout(PATIENCE, client.read_buf(&mut said)).await.expect("in time").unwrap() > 0);
+        assert!(timeout(WAIT_TIMEOUT, client.read_buf(&mut said)).await.expect("in time").unwrap() > 0);
     }
     drop(client);
-    timeout(PATIENCE, async {
+    timeout(WAIT_TIMEOUT, async {
         while host.server.metrics().subscriptions.load(Ordering::SeqCst) > 0 {
             tokio::task::yield_now().await;
         }

@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use diagnosis::Code;
-use domain::trading::ClosureCause;
+use domain::trading::BlockCause;
 use http::{Diagnosis, Node, Problem};
 use tenure_client::Client;
 use tokio::time::sleep;
@@ -118,7 +118,7 @@ pub fn trades(cluster: &Diagnosis, node: u64) -> Result<(), Failure> {
         return Err(failed(format!("node {node} is not the active leader"), "tenure history"));
     }
     // The other causes, such as a halt at the exchange, are the same under every leader.
-    let of_failover = [ClosureCause::Unread, ClosureCause::UnresolvedOrder].map(|cause| cause.to_string());
+    let of_failover = [BlockCause::Unread, BlockCause::UnresolvedOrder].map(|cause| cause.to_string());
     for account in &cluster.accounts {
         let mut symbols = account.closed_symbols.iter().map(|symbol| &symbol.closure);
         if let Some(closure) = account.closed.as_ref().or(symbols.find(|it| of_failover.contains(&it.code))) {
@@ -162,13 +162,13 @@ mod tests {
 
     #[test]
     fn unread_symbol_delays_trading() {
-        let trades_with = |cause: ClosureCause| {
+        let trades_with = |cause: BlockCause| {
             let closure = Some(v1::Closure { code: cause.to_string(), ..Default::default() });
             let closed_symbols = vec![v1::ClosedSymbols { closure, symbols: vec!["BTCUSDT".into()] }];
             let accounts =
                 vec![v1::GatewayAccount { reconciled: true, closed_symbols, ..Default::default() }];
             trades(&v1::Diagnosis { active: Some(1), accounts, ..Default::default() }.into(), 1).is_ok()
         };
-        assert_eq!([ClosureCause::Unread, ClosureCause::Halted].map(trades_with), [false, true]);
+        assert_eq!([BlockCause::Unread, BlockCause::Halted].map(trades_with), [false, true]);
     }
 }

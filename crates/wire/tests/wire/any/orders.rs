@@ -419,7 +419,7 @@ pub(crate) fn reason() -> BoxedStrategy<Reason> {
         4 => select(plain.to_vec()),
         1 => lease_name().prop_map(|expected| Reason::WrongLease { expected }),
         1 => token().prop_map(|current| Reason::Fenced { current }),
-        1 => super::trading::closure().prop_map(Reason::Closed),
+        1 => super::trading::block().prop_map(Reason::Closed),
         1 => scope().prop_map(Reason::Killed),
         1 => (scope(), select(Mode::ALL.to_vec())).prop_map(|(scope, mode)| Reason::Mode(scope, mode)),
         2 => limit.prop_map(|(limit, scope, allowed, found)| Reason::Limit { limit, scope, allowed, found }),

@@ -9,8 +9,8 @@ use domain::orders::reason::{Limit, LimitScope, Mode};
 use domain::orders::report::Weight;
 use domain::trading::account::{Account, AccountMode, OnDifference};
 use domain::trading::balance::{Balance, BalanceEntry, Balances, Difference, Finding, Transfer};
+use domain::trading::block::{BlockCause, TradingBlock, TradingBlocks};
 use domain::trading::breaker::{Breaker, BreakerTransition, Phase};
-use domain::trading::closure::{Closure, ClosureCause, Closures};
 use domain::trading::command::{Adjustment, TradingAction, TradingAnswer};
 use domain::trading::configuration::{Configuration, Day, Draft, Problem, Revision};
 use domain::trading::counters::{Counters, LastTrade, NotionalKey};
@@ -289,8 +289,8 @@ pub(super) fn trading_action() -> BoxedStrategy<TradingAction> {
                 TradingAction::TurnBreaker { venue, expected, turn, audit }
             }
         ),
-        (name(), option::of(name()), option::of(closure()), any::<u64>()).prop_map(
-            |(account, symbol, closure, term)| TradingAction::SetClosure { account, symbol, closure, term }
+        (name(), option::of(name()), option::of(block()), any::<u64>()).prop_map(
+            |(account, symbol, block, term)| TradingAction::SetBlock { account, symbol, block, term }
         ),
         (name(), ledger_entry()).prop_map(|(account, entry)| TradingAction::RecordLedger { account, entry }),
         (name(), name(), market_price())
@@ -463,9 +463,9 @@ fn accounting_action() -> BoxedStrategy<TradingAction> {
     .boxed()
 }
 
-pub(super) fn closure() -> BoxedStrategy<Closure> {
-    (select(&ClosureCause::ALL), ".{0,20}", any::<Option<i64>>())
-        .prop_map(|(cause, detail, until_ms)| Closure::new(cause, &detail).until(until_ms))
+pub(super) fn block() -> BoxedStrategy<TradingBlock> {
+    (select(&BlockCause::ALL), ".{0,20}", any::<Option<i64>>())
+        .prop_map(|(cause, detail, until_ms)| TradingBlock::new(cause, &detail).until(until_ms))
         .boxed()
 }
 
@@ -504,10 +504,10 @@ pub(super) fn trading() -> BoxedStrategy<TradingRecords> {
             breakers,
             mass_cancels,
         });
-    let closures = (option::of(closure()), btree_map(name(), closure(), 1..3))
-        .prop_map(|(account, symbols)| Closures { account, symbols });
-    let reconciled = (btree_map(name(), any::<u64>(), 0..3), btree_map(name(), closures, 0..3))
-        .prop_map(|(terms, closures)| Reconciled { terms, closures });
+    let blocks = (option::of(block()), btree_map(name(), block(), 1..3))
+        .prop_map(|(account, symbols)| TradingBlocks { account, symbols });
+    let reconciled = (btree_map(name(), any::<u64>(), 0..3), btree_map(name(), blocks, 0..3))
+        .prop_map(|(terms, blocks)| Reconciled { terms, blocks });
     let last_trade = || {
         (any::<i64>(), name(), decimal()).prop_map(|(venue_ms, trade, price)| LastTrade {
             venue_ms,

@@ -27,7 +27,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 const RECHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The results of the last checks.
-pub(crate) struct LatentFaults {
+pub(crate) struct SelfChecks {
     security: Security,
     /// For each kind: the beginning of its last check, and the faults.
     found: Mutex<BTreeMap<Kind, (Instant, Vec<Fault>)>>,
@@ -47,7 +47,7 @@ impl From<String> for Fault {
     }
 }
 
-impl LatentFaults {
+impl SelfChecks {
     /// Starts the checks of a node that was started with `config` from `file`.
     pub(crate) fn watch(file: PathBuf, config: &Config, security: &Security, replica: &Replica) -> Arc<Self> {
         let (found, check_now) = (Mutex::default(), watch::Sender::new(()));

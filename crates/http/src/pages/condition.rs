@@ -1,47 +1,47 @@
-//! [`Standing`]: whether leases, trading and an exchange are up, in the four words of the status page. Pure functions of a diagnosis.
+//! [`Condition`]: whether leases, trading and an exchange are up, in the four words of the status page. Pure functions of a diagnosis.
 
 use wire::v1::{self, BreakerState, TradingState};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Standing {
+pub(super) enum Condition {
     Up,
     Limited,
     Down,
     Unknown,
 }
 
-pub(super) fn leases(diagnosis: &v1::Diagnosis) -> Standing {
-    if diagnosis.leader.is_some() { Standing::Up } else { Standing::Down }
+pub(super) fn leases(diagnosis: &v1::Diagnosis) -> Condition {
+    if diagnosis.leader.is_some() { Condition::Up } else { Condition::Down }
 }
 
 /// Trading is down if no account takes orders.
-pub(super) fn trading(diagnosis: &v1::Diagnosis) -> Standing {
+pub(super) fn trading(diagnosis: &v1::Diagnosis) -> Condition {
     let are_all = |state| diagnosis.verdicts.iter().all(|verdict| verdict.state() == state);
     if are_all(TradingState::Stopped) {
-        Standing::Down
+        Condition::Down
     } else if are_all(TradingState::Trading) {
-        Standing::Up
+        Condition::Up
     } else {
-        Standing::Limited
+        Condition::Limited
     }
 }
 
-/// Returns the standing of an exchange by its circuit breaker and the leader's way to it. Without such a way it is unknown.
-pub(super) fn exchange(diagnosis: &v1::Diagnosis, venue: &str) -> Standing {
+/// Returns the condition of an exchange by its circuit breaker and the leader's way to it. Without such a way it is unknown.
+pub(super) fn exchange(diagnosis: &v1::Diagnosis, venue: &str) -> Condition {
     let is_leader = |node: &&v1::DiagnosedNode| node.member.as_ref().map(|it| it.id) == diagnosis.leader;
-    let Some(leader) = diagnosis.nodes.iter().find(is_leader) else { return Standing::Unknown };
+    let Some(leader) = diagnosis.nodes.iter().find(is_leader) else { return Condition::Unknown };
     let breaker = diagnosis.breakers.iter().find(|it| it.venue == venue).map(v1::StandingBreaker::state);
     match (breaker, leader.ways.iter().find(|way| way.venue == venue)) {
-        (Some(BreakerState::HalfOpen), _) => Standing::Limited,
-        (Some(_), _) | (None, Some(v1::Way { fault: Some(_), .. })) => Standing::Down,
-        (None, Some(_)) => Standing::Up,
-        (None, None) => Standing::Unknown,
+        (Some(BreakerState::HalfOpen), _) => Condition::Limited,
+        (Some(_), _) | (None, Some(v1::Way { fault: Some(_), .. })) => Condition::Down,
+        (None, Some(_)) => Condition::Up,
+        (None, None) => Condition::Unknown,
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use super::Standing::{Down, Limited, Unknown, Up};
+    use super::Condition::{Down, Limited, Unknown, Up};
     use super::*;
 
     fn healthy() -> v1::Diagnosis {
@@ -51,7 +51,7 @@ mod tests {
         v1::Diagnosis { leader: Some(1), active: Some(1), nodes, ..Default::default() }
     }
 
-    fn exchange_after(change: impl FnOnce(&mut v1::Diagnosis)) -> Standing {
+    fn exchange_after(change: impl FnOnce(&mut v1::Diagnosis)) -> Condition {
         let mut diagnosis = healthy();
         change(&mut diagnosis);
         exchange(&diagnosis, "sim")

@@ -26,11 +26,11 @@ use crate::limits::{
     HAND_OVER_DELAY, PROBE_FAILURES_MAX, PROBE_INTERVAL, PROBE_INTERVAL_BLOCKED, PROBE_INTERVAL_LOST,
     ROUND_PAUSE, ROUND_TRIP_MAX, SLOW_ROUND_TRIP, STANDBY_ACCOUNTS_MAX,
 };
-use crate::site::SharedExchange;
+use crate::shared_exchange::SharedExchange;
 
 /// A way of this node, for `tenure status` and the metrics.
 #[derive(Clone, Debug)]
-pub struct WayStatus {
+pub struct ReachabilityStatus {
     pub venue: VenueId,
     pub endpoint: Endpoint,
     /// The cause, if the way is lost.
@@ -41,10 +41,10 @@ pub struct WayStatus {
 }
 
 #[derive(Default)]
-pub(crate) struct Way(Mutex<WayState>);
+pub(crate) struct Reachability(Mutex<ReachabilityState>);
 
 #[derive(Default)]
-struct WayState {
+struct ReachabilityState {
     /// The end of the last probe, and the term if this node led then.
     probed: Option<(Instant, Option<u64>)>,
     /// Whether another request has failed since.
@@ -75,8 +75,8 @@ struct Outage {
 
 impl Controller {
     /// Returns the ways that this node has probed, to the exchanges that the desk trades at.
-    pub fn ways(&self) -> Vec<WayStatus> {
-        let status = |site: &Arc<SharedExchange>| WayStatus {
+    pub fn ways(&self) -> Vec<ReachabilityStatus> {
+        let status = |site: &Arc<SharedExchange>| ReachabilityStatus {
             venue: site.venue.clone(),
             endpoint: site.exchange.endpoint(),
             fault: site.way.loss().map(|outage| outage.error.message),
@@ -101,7 +101,7 @@ impl Controller {
     /// same pauses, but never delays one.
     pub(crate) async fn stand_by(self, site: Arc<SharedExchange>) {
         loop {
-            site.standing_by.notified().await;
+            site.standby_probed.notified().await;
             let accounts = site.accounts.iter().filter(|id| self.sends_for(id, &site.venue));
             let exchanges = accounts.map(|id| &self.0.accounts[id].exchange).filter(|it| it.has_key());
             join_all(Vec::from_iter(exchanges.take(STANDBY_ACCOUNTS_MAX).map(|it| it.stand_by()))).await;
@@ -174,7 +174,7 @@ impl Controller {
             }
             site.breaker.decide("the exchange answers again", VenueFailures::answered);
         } else if is_answered && self.0.replica.stamp().is_none() {
-            site.standing_by.notify_one();
+            site.standby_probed.notify_one();
         } else if site.way.loss().is_some() {
             site.set_timed(None);
         }
@@ -221,7 +221,7 @@ impl Controller {
     }
 }
 
-impl Way {
+impl Reachability {
     /// Makes a probe due, because another request has failed or is slow. Returns whether the way was in doubt already.
     pub(crate) fn doubt(&self) -> bool {
         let mut state = self.0.lock();
@@ -284,7 +284,8 @@ impl Way {
             None if was_lost => tracing::info!(%venue, "this node reaches the exchange again"),
             _ => {}
         }
-        *state = WayState { probed: Some((Instant::now(), term)), is_doubted: false, outage, slowness };
+        *state =
+            ReachabilityState { probed: Some((Instant::now(), term)), is_doubted: false, outage, slowness };
     }
 }
 

@@ -1,6 +1,6 @@
 //! Binance as seen from one address: connections, clock and rate limits, shared by all accounts of a node.
 //!
-//! `node/src/exchanges.rs` creates it when the node starts. Every REST request passes [`Site::send`], which asks the circuit
+//! `node/src/exchanges.rs` creates it when the node starts. Every REST request passes [`Transport::send`], which asks the circuit
 //! breaker before it and reports to the breaker after it. Queries are retried up to [`READ_RETRIES`] times. Requests that change
 //! something are never retried.
 
@@ -27,7 +27,7 @@ use crate::limits::{
     ORDER_CONNECTIONS, READ_CONNECTIONS, READ_RETRIES, READ_RETRY_PAUSE, READ_TIMEOUT, REPLY_BYTES_MAX,
 };
 use crate::pool::{Body, ConnectionPool, Failure, Reply, ReplyLimits};
-use crate::ways::{Endpoints, Ways};
+use crate::routes::{Endpoints, Routes};
 
 /// The `User-Agent` of all requests. Some firewalls refuse requests without one.
 pub(super) const AGENT: &str = concat!("tenure/", env!("CARGO_PKG_VERSION"));
@@ -39,10 +39,10 @@ pub(super) const USED_WEIGHT: &str = "x-mbx-used-weight-1m";
 pub(super) type Query<'a> = dyn Fn() -> Result<String, NotSentReason> + Send + Sync + 'a;
 
 /// One exchange as seen from one address.
-pub struct Site {
-    pub(super) ways: Arc<Ways>,
-    /// The ways to the event stream.
-    pub(super) events: Ways,
+pub struct Transport {
+    pub(super) routes: Arc<Routes>,
+    /// The routes to the event stream.
+    pub(super) events: Routes,
     orders: ConnectionPool,
     cancels: ConnectionPool,
     reads: ConnectionPool,
@@ -53,19 +53,19 @@ pub struct Site {
     pub requests: Requests,
 }
 
-impl Site {
+impl Transport {
     pub fn new(endpoints: impl Into<Endpoints>, connect: Arc<dyn Connect>, steady_ms: SteadyClock) -> Self {
         let Endpoints { primary, fallbacks, events } = endpoints.into();
         let rest = [vec![primary], fallbacks].concat();
         let mut events = events.map_or_else(|| rest.iter().map(events::endpoint).collect(), |it| vec![it]);
         events.dedup();
-        let ways = Arc::new(Ways::new(rest, connect.clone()));
+        let routes = Arc::new(Routes::new(rest, connect.clone()));
         Self {
-            events: Ways::new(events, connect),
-            orders: ConnectionPool::new(ways.clone(), ORDER_CONNECTIONS),
-            cancels: ConnectionPool::new(ways.clone(), CANCEL_CONNECTIONS),
-            reads: ConnectionPool::new(ways.clone(), READ_CONNECTIONS),
-            ways,
+            events: Routes::new(events, connect),
+            orders: ConnectionPool::new(routes.clone(), ORDER_CONNECTIONS),
+            cancels: ConnectionPool::new(routes.clone(), CANCEL_CONNECTIONS),
+            reads: ConnectionPool::new(routes.clone(), READ_CONNECTIONS),
+            routes,
             clock: ExchangeClock::new(steady_ms),
             breaker: OnceLock::new(),
             count: WeightCounter::default(),
@@ -179,7 +179,7 @@ impl Site {
         };
         let (signal, cause) = error.map_or((Signal::Healthy, String::new()), |it| (it.signal, it.message));
         if let (Some(way), Signal::Failing) = (way, signal) {
-            self.ways.leave(way);
+            self.routes.leave(way);
         }
         self.observe(purpose, signal, &cause);
         sent

@@ -1,4 +1,4 @@
-//! Tests the ways to the exchange: failed connections, fallback URLs, the events URL, and connections that stay open.
+//! Tests the routes to the exchange: failed connections, fallback URLs, the events URL, and connections that stay open.
 
 use std::time::Duration;
 

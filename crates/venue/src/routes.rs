@@ -1,4 +1,4 @@
-//! The ways to an exchange: its URL and the fallback URLs, of which one is in use.
+//! The routes to an exchange: its URL and the fallback URLs, of which one is in use.
 //!
 //! `pool.rs` and `binance/events.rs` open their connections here. A way is chosen before the first byte of a request, and never
 //! after it: a failed request only makes the *next* one take another way. A way stays in use until it fails.
@@ -28,50 +28,50 @@ impl From<Endpoint> for Endpoints {
     }
 }
 
-pub(crate) struct Ways {
+pub(crate) struct Routes {
     endpoints: Vec<Endpoint>,
     connect: Arc<dyn Connect>,
     in_use: AtomicUsize,
 }
 
-/// One of the [`Ways`].
+/// One of the [`Routes`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Way(usize);
+pub(crate) struct Route(usize);
 
-impl Ways {
+impl Routes {
     pub(crate) fn new(endpoints: Vec<Endpoint>, connect: Arc<dyn Connect>) -> Self {
         assert!(!endpoints.is_empty(), "an exchange has an address");
         Self { endpoints, connect, in_use: AtomicUsize::new(0) }
     }
 
-    pub(crate) fn in_use(&self) -> Way {
-        Way(self.in_use.load(Ordering::Relaxed))
+    pub(crate) fn in_use(&self) -> Route {
+        Route(self.in_use.load(Ordering::Relaxed))
     }
 
-    pub(crate) fn endpoint(&self, way: Way) -> &Endpoint {
+    pub(crate) fn endpoint(&self, way: Route) -> &Endpoint {
         &self.endpoints[way.0]
     }
 
     /// Opens a connection on the way in use, or else on the next that works. The error has the cause for each way.
-    pub(crate) async fn open(&self) -> io::Result<(Way, Box<dyn Socket>)> {
+    pub(crate) async fn open(&self) -> io::Result<(Route, Box<dyn Socket>)> {
         let (first, deadline) = (self.in_use(), Instant::now() + CONNECT_TIMEOUT);
         let attempts =
             (0..self.endpoints.len()).map(|steps| self.open_on(self.after(first, steps), deadline));
         let opened = first_to_connect(attempts.collect(), NEXT_URL_DELAY).await;
         match &opened {
             Ok((way, _)) => self.switch(first, *way),
-            // Silent ways may have left no time for the last ones.
+            // Silent routes may have left no time for the last ones.
             Err(_) => self.leave(first),
         }
         opened
     }
 
     /// Makes further requests take the way after one that has failed.
-    pub(crate) fn leave(&self, failed: Way) {
+    pub(crate) fn leave(&self, failed: Route) {
         self.switch(failed, self.after(failed, 1));
     }
 
-    async fn open_on(&self, way: Way, deadline: Instant) -> io::Result<(Way, Box<dyn Socket>)> {
+    async fn open_on(&self, way: Route, deadline: Instant) -> io::Result<(Route, Box<dyn Socket>)> {
         let endpoint = self.endpoint(way);
         let opened = timeout_at(deadline, self.connect.connect(endpoint.clone())).await;
         match opened.unwrap_or_else(|elapsed| Err(elapsed.into())) {
@@ -80,12 +80,12 @@ impl Ways {
         }
     }
 
-    fn after(&self, way: Way, steps: usize) -> Way {
-        Way((way.0 + steps) % self.endpoints.len())
+    fn after(&self, way: Route, steps: usize) -> Route {
+        Route((way.0 + steps) % self.endpoints.len())
     }
 
     /// Switches only while `from` is in use, so that requests that fail together skip no way.
-    fn switch(&self, from: Way, to: Way) {
+    fn switch(&self, from: Route, to: Route) {
         let _ = self.in_use.compare_exchange(from.0, to.0, Ordering::Relaxed, Ordering::Relaxed);
     }
 }

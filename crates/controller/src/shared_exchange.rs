@@ -18,8 +18,8 @@ use crate::breaker::CircuitBreaker;
 use crate::budget::{Budget, Priority, Reservation};
 use crate::controller::{Account, Accounts};
 use crate::limits::COMPARISON_LOAD_PERCENT;
+use crate::reachability::Reachability;
 use crate::rules::Rules;
-use crate::way::Way;
 
 pub(crate) struct SharedExchange {
     pub(crate) venue: VenueId,
@@ -28,7 +28,7 @@ pub(crate) struct SharedExchange {
     /// The accounts that this node has keys for.
     pub(crate) accounts: BTreeSet<AccountId>,
     pub(crate) breaker: Arc<CircuitBreaker>,
-    pub(crate) way: Way,
+    pub(crate) way: Reachability,
     /// Times from the authorisation of an order to the answer of the exchange.
     pub(crate) order_durations: Histogram,
     pub(crate) rules: watch::Sender<Rules>,
@@ -39,7 +39,7 @@ pub(crate) struct SharedExchange {
     budget: Budget,
     wake: Notify,
     /// Notified after each answered probe of a node that does not lead.
-    pub(crate) standing_by: Notify,
+    pub(crate) standby_probed: Notify,
 }
 
 impl SharedExchange {
@@ -51,14 +51,14 @@ impl SharedExchange {
                 exchange: exchange.clone(),
                 accounts: BTreeSet::new(),
                 breaker: Arc::new(CircuitBreaker::new(replica.clone(), venue.clone())),
-                way: Way::default(),
+                way: Reachability::default(),
                 order_durations: Histogram::default(),
                 rules: watch::Sender::default(),
                 are_rules_doubted: AtomicBool::default(),
                 timed: AtomicU64::default(),
                 budget: Budget::default(),
                 wake: Notify::new(),
-                standing_by: Notify::new(),
+                standby_probed: Notify::new(),
             });
             site.accounts.insert(id.clone());
             exchange.obey(Arc::<CircuitBreaker>::downgrade(&site.breaker));

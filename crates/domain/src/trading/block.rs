@@ -1,22 +1,22 @@
-//! Closures: why a gateway account, or one symbol of it, takes no new orders.
+//! TradingBlocks: why a gateway account, or one symbol of it, takes no new orders.
 //!
 //! The elected node logs them (`controller/src/reconciler/opening.rs`), the pre-trade check refuses orders with them, and `tenure
-//! status` shows them. No closure holds back a cancel.
+//! status` shows them. No block holds back a cancel.
 //!
 //! A fault stops the smallest thing that it concerns:
 //!
 //! | fault | stops | by |
 //! |---|---|---|
 //! | an order is unknown, or reports contradict each other | that order | its status and flags |
-//! | a symbol differs from the log after a take-over | that symbol | [`ClosureCause::Unread`] |
-//! | an unresolved order of an earlier term was not queried yet, or its account has `close_on_unknown` | that symbol, except orders that reduce | [`ClosureCause::UnresolvedOrder`] |
-//! | the exchange does not know a symbol, or has halted it | that symbol | [`ClosureCause::UnknownSymbol`], [`ClosureCause::Halted`] |
-//! | the account-wide reads of a take-over fail | that account | [`ClosureCause::TakeOver`] |
-//! | the exchange rejects order after order for its timestamp | that account, for 5 s | [`ClosureCause::TooLate`] |
-//! | the order count is used up | that account | [`ClosureCause::OrderCount`] |
-//! | a key is missing, refused, read-only, or of another account | that account | [`ClosureCause::Key`] |
-//! | the venue's kind names futures | its gateway accounts | [`ClosureCause::Futures`] |
-//! | a balance differs from the log | nothing, or that account by its `on_difference` | [`ClosureCause::Difference`] |
+//! | a symbol differs from the log after a take-over | that symbol | [`BlockCause::Unread`] |
+//! | an unresolved order of an earlier term was not queried yet, or its account has `close_on_unknown` | that symbol, except orders that reduce | [`BlockCause::UnresolvedOrder`] |
+//! | the exchange does not know a symbol, or has halted it | that symbol | [`BlockCause::UnknownSymbol`], [`BlockCause::Halted`] |
+//! | the account-wide reads of a take-over fail | that account | [`BlockCause::TakeOver`] |
+//! | the exchange rejects order after order for its timestamp | that account, for 5 s | [`BlockCause::TooLate`] |
+//! | the order count is used up | that account | [`BlockCause::OrderCount`] |
+//! | a key is missing, refused, read-only, or of another account | that account | [`BlockCause::Key`] |
+//! | the venue's kind names futures | its gateway accounts | [`BlockCause::Futures`] |
+//! | a balance differs from the log | nothing, or that account by its `on_difference` | [`BlockCause::Difference`] |
 //! | the event stream is refused | nothing | a warning, and polling |
 //! | a node has no way to the exchange | that node | a leadership transfer |
 //! | the exchange fails, throttles or bans | that exchange | its circuit breaker |
@@ -26,30 +26,30 @@ use std::fmt;
 use std::sync::Arc;
 
 use crate::Symbol;
-use crate::digest::Feed;
-use crate::limits::CLOSURE_DETAIL_BYTES_MAX;
+use crate::digest::Hasher;
+use crate::limits::BLOCK_DETAIL_BYTES_MAX;
 use crate::words::words;
 
-/// Closures of one account.
+/// TradingBlocks of one account.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Closures {
-    pub account: Option<Closure>,
-    pub symbols: BTreeMap<Symbol, Closure>,
+pub struct TradingBlocks {
+    pub account: Option<TradingBlock>,
+    pub symbols: BTreeMap<Symbol, TradingBlock>,
 }
 
 /// Reason why an account or a symbol takes no new orders.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Closure {
-    pub cause: ClosureCause,
-    /// Details for people, such as the exchange's answer; at most [`CLOSURE_DETAIL_BYTES_MAX`] bytes.
+pub struct TradingBlock {
+    pub cause: BlockCause,
+    /// Details for people, such as the exchange's answer; at most [`BLOCK_DETAIL_BYTES_MAX`] bytes.
     detail: Arc<str>,
     /// Exchange's time at which the elected node ends it, in milliseconds since 1970.
     pub until_ms: Option<i64>,
 }
 
-/// Kind of fault behind a closure.
+/// Kind of fault behind a block.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum ClosureCause {
+pub enum BlockCause {
     Unread,
     UnresolvedOrder,
     UnknownSymbol,
@@ -63,7 +63,7 @@ pub enum ClosureCause {
 }
 
 words! {
-    ClosureCause {
+    BlockCause {
         Unread => "unread",
         UnresolvedOrder => "unresolved_order",
         UnknownSymbol => "unknown_symbol",
@@ -77,7 +77,7 @@ words! {
     }
 }
 
-impl ClosureCause {
+impl BlockCause {
     /// Returns whether an order passes that reduces the position even if every unknown order was filled.
     pub fn allows_reducing(self) -> bool {
         self == Self::UnresolvedOrder
@@ -121,10 +121,10 @@ impl ClosureCause {
     }
 }
 
-impl Closure {
+impl TradingBlock {
     /// Keeps the beginning of a detail that is longer than the limit.
-    pub fn new(cause: ClosureCause, detail: &str) -> Self {
-        let detail = detail[..detail.floor_char_boundary(CLOSURE_DETAIL_BYTES_MAX)].into();
+    pub fn new(cause: BlockCause, detail: &str) -> Self {
+        let detail = detail[..detail.floor_char_boundary(BLOCK_DETAIL_BYTES_MAX)].into();
         Self { cause, detail, until_ms: None }
     }
 
@@ -137,39 +137,39 @@ impl Closure {
         &self.detail
     }
 
-    fn feed(&self, feed: &mut Feed) {
-        feed.bytes(self.cause.as_str().as_bytes()).bytes(self.detail.as_bytes());
-        feed.option(self.until_ms.map(i64::cast_unsigned));
+    fn feed(&self, hasher: &mut Hasher) {
+        hasher.bytes(self.cause.as_str().as_bytes()).bytes(self.detail.as_bytes());
+        hasher.option(self.until_ms.map(i64::cast_unsigned));
     }
 }
 
-impl fmt::Display for Closure {
+impl fmt::Display for TradingBlock {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.cause.meaning())?;
         if self.detail.is_empty() { Ok(()) } else { write!(f, " ({})", self.detail) }
     }
 }
 
-impl Closures {
+impl TradingBlocks {
     pub fn is_empty(&self) -> bool {
         self.account.is_none() && self.symbols.is_empty()
     }
 
-    /// Sets or removes the closure of a symbol, or without one that of the account. Returns whether it has changed.
-    pub fn set(&mut self, symbol: Option<Symbol>, closure: Option<Closure>) -> bool {
-        let before = match (symbol, closure.clone()) {
-            (None, closure) => std::mem::replace(&mut self.account, closure),
-            (Some(symbol), Some(closure)) => self.symbols.insert(symbol, closure),
+    /// Sets or removes the block of a symbol, or without one that of the account. Returns whether it has changed.
+    pub fn set(&mut self, symbol: Option<Symbol>, block: Option<TradingBlock>) -> bool {
+        let before = match (symbol, block.clone()) {
+            (None, block) => std::mem::replace(&mut self.account, block),
+            (Some(symbol), Some(block)) => self.symbols.insert(symbol, block),
             (Some(symbol), None) => self.symbols.remove(&symbol),
         };
-        before != closure
+        before != block
     }
 
-    pub(crate) fn feed(&self, feed: &mut Feed) {
-        feed.u64(self.account.is_some().into()).u64(self.symbols.len() as u64);
-        self.account.iter().for_each(|closure| closure.feed(feed));
-        for (symbol, closure) in &self.symbols {
-            closure.feed(feed.bytes(symbol.as_str().as_bytes()));
+    pub(crate) fn feed(&self, hasher: &mut Hasher) {
+        hasher.u64(self.account.is_some().into()).u64(self.symbols.len() as u64);
+        self.account.iter().for_each(|block| block.feed(hasher));
+        for (symbol, block) in &self.symbols {
+            block.feed(hasher.bytes(symbol.as_str().as_bytes()));
         }
     }
 }

@@ -1,7 +1,7 @@
-//! Circles of imports between the files of a crate. Files in a circle can only be understood together.
+//! Cycles of imports between the files of a crate. Files in a cycle can only be understood together.
 //!
-//! Example: `orders/order.rs` uses a type of `trading/exposure.rs`, which uses one of `orders/order.rs`: a circle of two files.
-//! `cargo xtask check` fails if a circle outgrows its limit. The way out is to move what both need to a file of its own.
+//! Example: `orders/order.rs` uses a type of `trading/exposure.rs`, which uses one of `orders/order.rs`: a cycle of two files.
+//! `cargo xtask check` fails if a cycle outgrows its limit. The way out is to move what both need to a file of its own.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -14,16 +14,16 @@ use syn::{Attribute, ItemMod, ItemUse, UseTree, Visibility};
 
 use crate::run::{output, root};
 
-/// Maximum number of files in one circle. It may only fall.
-const CIRCLE_FILES_MAX: [(&str, usize); 2] = [("consensus", 3), ("domain", 10)];
+/// Maximum number of files in one cycle. It may only fall.
+const CYCLE_FILES_MAX: [(&str, usize); 2] = [("consensus", 3), ("domain", 10)];
 
 /// Path of a module or an item, from the crate's root.
 type Segments = Vec<String>;
 
-/// Returns the circles that exceed their limit.
+/// Returns the cycles that exceed their limit.
 pub(crate) fn too_large() -> Result<Vec<String>> {
     let mut findings = Vec::new();
-    for (name, files_max) in CIRCLE_FILES_MAX {
+    for (name, files_max) in CYCLE_FILES_MAX {
         let source = format!("crates/{name}/src");
         let mut git = std::process::Command::new("git");
         let listed = git.current_dir(root()).args(["ls-files", "--cached", "--others", "--exclude-standard"]);
@@ -35,12 +35,12 @@ pub(crate) fn too_large() -> Result<Vec<String>> {
             let module = module_of(path.strip_prefix(root().join(&source))?);
             modules.insert(module, syn::parse_file(&text).with_context(|| file.to_owned())?);
         }
-        let circle = largest_circle(&modules);
-        if circle.len() > files_max {
-            let files = circle.join(", ");
+        let cycle = largest_cycle(&modules);
+        if cycle.len() > files_max {
+            let files = cycle.join(", ");
             findings.push(format!(
                 "{source}: {} files import each other, at most {files_max} may: {files}",
-                circle.len()
+                cycle.len()
             ));
         }
     }
@@ -55,8 +55,8 @@ fn module_of(file: &Path) -> Segments {
     module
 }
 
-/// Returns the modules of the largest circle, or nothing if there is none.
-fn largest_circle(modules: &BTreeMap<Segments, syn::File>) -> Vec<String> {
+/// Returns the modules of the largest cycle, or nothing if there is none.
+fn largest_cycle(modules: &BTreeMap<Segments, syn::File>) -> Vec<String> {
     let names: Vec<&Segments> = modules.keys().collect();
     let mut imports = Vec::new();
     let mut exports = BTreeMap::new();
@@ -82,9 +82,9 @@ fn largest_circle(modules: &BTreeMap<Segments, syn::File>) -> Vec<String> {
         }
     }
     let largest = tarjan_scc(&graph).into_iter().max_by_key(Vec::len).unwrap_or_default();
-    let mut circle: Vec<String> = largest.into_iter().map(|module| names[graph[module]].join("::")).collect();
-    circle.sort();
-    if circle.len() > 1 { circle } else { Vec::new() }
+    let mut cycle: Vec<String> = largest.into_iter().map(|module| names[graph[module]].join("::")).collect();
+    cycle.sort();
+    if cycle.len() > 1 { cycle } else { Vec::new() }
 }
 
 /// Returns the module that defines an item. Follows re-exports.
@@ -194,31 +194,31 @@ fn flatten(tree: &UseTree, prefix: &mut Segments, paths: &mut Vec<Segments>) {
 mod tests {
     use super::*;
 
-    fn circle(files: &[(&str, &str)]) -> Vec<String> {
+    fn cycle(files: &[(&str, &str)]) -> Vec<String> {
         let parse = |(name, text): &(&str, &str)| {
             (module_of(Path::new(name)), syn::parse_file(text).expect("valid Rust"))
         };
-        largest_circle(&files.iter().map(parse).collect())
+        largest_cycle(&files.iter().map(parse).collect())
     }
 
     #[test]
-    fn circle_through_reexport_is_found() {
+    fn cycle_through_reexport_is_found() {
         let files = [
             ("lib.rs", "mod a; mod b; pub use b::B;"),
             ("a.rs", "use crate::B; pub struct A(B);"),
             ("b.rs", "pub struct B(Vec<super::a::A>);"),
             ("c.rs", "use crate::a::A;"),
         ];
-        assert_eq!(circle(&files), ["a", "b"]);
+        assert_eq!(cycle(&files), ["a", "b"]);
     }
 
     #[test]
-    fn imports_of_tests_make_no_circle() {
+    fn imports_of_tests_make_no_cycle() {
         let files = [
             ("lib.rs", "mod a; mod b;"),
             ("a.rs", "use crate::b::B;"),
             ("b.rs", "pub struct B; #[cfg(test)] mod tests { use crate::a::A; }"),
         ];
-        assert_eq!(circle(&files), Vec::<String>::new());
+        assert_eq!(cycle(&files), Vec::<String>::new());
     }
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use domain::Action;
 use domain::orders::{Side, Status};
-use domain::trading::ClosureCause;
+use domain::trading::BlockCause;
 use domain::trading::command::TradingAction;
 use serde_json::{Value, json};
 use tokio::time::sleep;
@@ -15,7 +15,7 @@ use crate::world::audit;
 
 #[tokio::test(start_paused = true)]
 async fn refused_symbol_closes_alone_and_reopens() {
-    for (status, cause) in [("HALT", ClosureCause::Halted), ("DELISTED", ClosureCause::UnknownSymbol)] {
+    for (status, cause) in [("HALT", BlockCause::Halted), ("DELISTED", BlockCause::UnknownSymbol)] {
         let mut desk = Desk::with_symbols(5).await;
         let refused = symbol(3);
         desk.operate("POST", "/halt", json!({"symbol": refused, "status": status})).await;
@@ -42,8 +42,8 @@ async fn failing_symbol_leaves_breaker_closed() {
     desk.kill_leader().await;
     assert!(desk.reconciled().await < Duration::from_secs(3));
     sleep(Duration::from_secs(30)).await;
-    let closure = desk.account().await.closures.symbols[&name(&failing)].clone();
-    assert!(closure.cause == ClosureCause::Unread && closure.detail().contains("-1007"), "{closure}");
+    let block = desk.account().await.blocks.symbols[&name(&failing)].clone();
+    assert!(block.cause == BlockCause::Unread && block.detail().contains("-1007"), "{block}");
     desk.rest_in(&symbol(4)).await;
     desk.operate("DELETE", "/faults", json!(null)).await;
     within(10, "it opens", async || desk.is_all_open().await).await;
@@ -60,7 +60,7 @@ async fn forgotten_orders_are_listed_as_unresolved() {
     desk.operate("POST", "/wipe", json!({})).await;
     desk.kill_leader().await;
     within(15, "all are unresolved", async || desk.account().await.unresolved == 10).await;
-    assert_eq!(desk.closed(&symbol(3)).await, Some(ClosureCause::UnresolvedOrder));
+    assert_eq!(desk.closed(&symbol(3)).await, Some(BlockCause::UnresolvedOrder));
     desk.rest_in(&symbol(4)).await;
 }
 
@@ -100,7 +100,7 @@ async fn reused_id_resolves_no_forgotten_order() {
     desk.operate("POST", "/orders", order).await;
     assert_eq!(newest_id(&desk).await, forgotten_id);
     sleep(Duration::from_secs(65)).await;
-    assert_eq!(desk.closed(&wiped).await, Some(ClosureCause::UnresolvedOrder));
+    assert_eq!(desk.closed(&wiped).await, Some(BlockCause::UnresolvedOrder));
 }
 
 #[tokio::test(start_paused = true)]
@@ -117,8 +117,8 @@ async fn refused_key_closes_account_until_accepted() {
         let mut desk = Desk::with_symbols(5).await;
         desk.operate("POST", "/keys", json!({"permission": permission})).await;
         desk.kill_leader().await;
-        within(3, permission, async || desk.account().await.closures.account.is_some()).await;
-        assert_eq!(desk.refusal(&symbol(3), Side::Buy, "1").await, ClosureCause::Key);
+        within(3, permission, async || desk.account().await.blocks.account.is_some()).await;
+        assert_eq!(desk.refusal(&symbol(3), Side::Buy, "1").await, BlockCause::Key);
         assert_eq!(desk.phase().await, None);
         desk.lose_events().await;
         desk.trade_by_hand(&symbol(3), false).await;
@@ -139,7 +139,7 @@ async fn order_count_outlasts_failover_until_reset() {
     within(1, "it closes", async || !desk.account().await.is_reconciled).await;
     desk.kill_leader().await;
     desk.reconciled().await;
-    assert_eq!(desk.refusal(&symbol(3), Side::Buy, "1").await, ClosureCause::OrderCount);
+    assert_eq!(desk.refusal(&symbol(3), Side::Buy, "1").await, BlockCause::OrderCount);
     desk.cancel(resting).await;
     desk.until(resting, &[Status::Canceled]).await;
 
@@ -165,7 +165,7 @@ async fn futures_venue_takes_only_cancels() {
     let mut desk = Desk::with_symbols(5).await;
     let resting = desk.rest_in(&symbol(3)).await;
     desk.configure(|draft| draft.venues[0].kind = name("binance-usdm")).await;
-    assert_eq!(desk.refusal(&symbol(3), Side::Buy, "1").await, ClosureCause::Futures);
+    assert_eq!(desk.refusal(&symbol(3), Side::Buy, "1").await, BlockCause::Futures);
     desk.cancel(resting).await;
     desk.until(resting, &[Status::Canceled]).await;
 }
@@ -178,8 +178,8 @@ async fn account_without_key_names_the_cause() {
         draft.accounts[1].id = name("first");
     })
     .await;
-    let cause = async || desk.account().await.closures.account.map(|it| it.cause);
-    within(1, "it is closed", async || cause().await == Some(ClosureCause::Key)).await;
+    let cause = async || desk.account().await.blocks.account.map(|it| it.cause);
+    within(1, "it is closed", async || cause().await == Some(BlockCause::Key)).await;
 }
 
 #[tokio::test(start_paused = true)]
