@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use tokio::sync::Notify;
 
 use crate::limits::{COMMIT_PAUSE_MAX, DISK_STALL_MAX, PROGRESS_INTERVAL};
 
@@ -14,6 +15,7 @@ pub(crate) struct Outcomes {
     applied: Mutex<Standstill>,
     /// Mean duration of the last syncs.
     sync_time: Mutex<Duration>,
+    observed: Notify,
 }
 
 /// Time for which a counter has not moved.
@@ -30,6 +32,17 @@ impl Outcomes {
 
     pub(crate) fn observe_applied(&self, index: u64, is_member: bool) {
         self.applied.lock().observe(index, is_member);
+    }
+
+    /// Wakes the tasks that wait in [`Self::next_observation`].
+    pub(crate) fn end_observation(&self) {
+        self.observed.notify_waiters();
+    }
+
+    /// Waits for at most [`PROGRESS_INTERVAL`]. Periodic checks share this one timer, because wake-ups are most of what an idle node
+    /// costs.
+    pub(crate) async fn next_observation(&self) {
+        self.observed.notified().await;
     }
 
     pub(crate) fn set_sync_time(&self, time: Duration) {

@@ -22,7 +22,7 @@ pub(crate) async fn watch_reach(shared: Arc<Shared>, reads: Reads) {
         let is_member = shared.cluster_id.get().is_some() && !shared.out_of_service();
         let age = shared.quorum_age().unwrap_or(PROBE_AGE);
         if !is_member || age < PROBE_AGE {
-            sleep(PROBE_AGE.saturating_sub(age).max(PROGRESS_INTERVAL)).await;
+            shared.outcomes.next_observation().await;
             continue;
         }
 

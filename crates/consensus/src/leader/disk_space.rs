@@ -4,9 +4,7 @@
 use std::sync::Arc;
 
 use domain::{Action, Command, level};
-use tokio::time::sleep;
 
-use crate::limits::PROGRESS_INTERVAL;
 use crate::shared::Shared;
 use crate::write::sequencer::Sequencer;
 
@@ -23,6 +21,6 @@ pub(crate) async fn record(shared: Arc<Shared>, sequencer: Sequencer) {
         if is_due {
             let _ = sequencer.submit(vec![Command::harmless(Action::RecordDiskLow(is_low))]).await;
         }
-        sleep(PROGRESS_INTERVAL).await;
+        shared.outcomes.next_observation().await;
     }
 }
