@@ -1,7 +1,12 @@
-//! The share of an order in limits besides its kept fills: its exposure, and the quantity that is booked without a fill.
+//! The share of an order in positions and limits: its exposure, its booking, and the values with which its fills count.
 //!
-//! Both are functions of the order alone. `trading/exposure.rs` and `trading/execution.rs` take back the values from before each
-//! change and count those after it, so a fill that is found late replaces its booking. Nothing can fail here.
+//! * The *exposure* is the quantity that may still enter a position: it is unfilled, or its fills have not arrived.
+//! * A *booking* is executed quantity that counts in a position although the order keeps no fill for it.
+//! * `self.venue` is the evidence of the venue and of trusted bots. The *joined* evidence adds the *hints* of untrusted bots.
+//! * A *bust* is the venue's reversal of a trade.
+//!
+//! The values must never depend on the state of the books: the books subtract those from before each change of an order and
+//! add those after it. So a fill that is found late replaces its booking.
 
 use crate::orders::evidence::Evidence;
 use crate::orders::fill::{Fill, FillKey};
@@ -23,44 +28,56 @@ pub struct Booking {
 impl Order {
     /// Returns the order's exposure while it may still be filled, or while some of its fills are missing; `None` if it has none.
     pub fn exposure(&self) -> Option<OrderExposure<'_>> {
+        // A held or denied order was never sent.
         if self.authorization.is_none() && !self.is_external() {
             return None;
         }
+
+        // Once an operator has resolved a closed order, its missing fills are booked, and no longer awaited.
         let evidence = self.evidence();
         let is_open = status::end(self, &self.venue).is_none();
         if !is_open && self.is_resolved_as_closed() {
             return None;
         }
-        let missing = evidence.missing().saturating_minus(self.booked_missing(&evidence));
-        let remaining = self.open_quantity().unwrap_or_default().saturating_plus(missing.max(Decimal::ZERO));
-        let working = OrderExposure {
+
+        // The booked part is in the position already, and must not count twice.
+        let awaited = evidence.missing().saturating_minus(self.booked_missing(&evidence));
+        let remaining = self.open_quantity().unwrap_or_default().saturating_plus(awaited.max(Decimal::ZERO));
+
+        let exposure = OrderExposure {
             key: self.position_key(),
             side: self.side()?,
             remaining,
             is_open,
             valuation: self.valuation.as_ref(),
         };
-        (is_open || remaining.is_positive()).then_some(working)
+        (is_open || remaining.is_positive()).then_some(exposure)
     }
 
-    /// Returns the side and the quantity by which untrusted reports have moved the position beyond the order's authorisation:
-    /// with more fills than were authorised, or with busts of fills that never were.
+    /// Returns the side and the quantity by which hints have moved the position beyond the order's authorisation. That quantity
+    /// counts in the position, but must not make room for orders that reduce it.
     pub(crate) fn unauthorized_fills(&self) -> Option<(Side, Decimal)> {
         if self.hints.fills.is_empty() {
             return None;
         }
 
-        let net = |fills: &Fills| fills.traded().saturating_minus(fills.busted());
-        let (counted, confirmed) = (net(&self.evidence().fills), net(&self.venue.fills));
-        let authorized =
-            self.authorization.and(self.intent()).map_or(Decimal::ZERO, |intent| intent.quantity);
-
-        let excess = counted.saturating_minus(confirmed.max(authorized));
-        let shortfall = confirmed.min(Decimal::ZERO).saturating_minus(counted);
         let side = self.side()?;
-        [(side, excess), (side.opposite(), shortfall)]
-            .into_iter()
-            .find(|(_, quantity)| quantity.is_positive())
+        let counted = net_quantity(&self.evidence().fills);
+        let confirmed = net_quantity(&self.venue.fills);
+        let authorized = match self.intent() {
+            Some(intent) if self.authorization.is_some() => intent.quantity,
+            _ => Decimal::ZERO,
+        };
+
+        // More fills than were authorised, or than the venue confirms.
+        let excess = counted.saturating_minus(confirmed.max(authorized));
+        if excess.is_positive() {
+            return Some((side, excess));
+        }
+
+        // Busts of fills that never existed move the position to the other side.
+        let shortfall = confirmed.min(Decimal::ZERO).saturating_minus(counted);
+        shortfall.is_positive().then_some((side.opposite(), shortfall))
     }
 
     /// Returns a fill of the joined evidence with the values that count in the books.
@@ -69,9 +86,10 @@ impl Order {
     /// the venue's price and fee take their place.
     pub(crate) fn as_counted(&self, key: &FillKey, joined: &Fill, level: FeatureLevel) -> Fill {
         let prefers_venue = level >= level::RISK_RULES && self.is_sent_by(Sender::Bot);
-        let Some(confirmed) = self.venue.fills.get(key).filter(|_| prefers_venue) else {
+        if !prefers_venue {
             return joined.clone();
-        };
+        }
+        let Some(confirmed) = self.venue.fills.get(key) else { return joined.clone() };
 
         let commission = confirmed.commission.as_ref().or(joined.commission.as_ref()).cloned();
         Fill { price: confirmed.price, commission, ..*joined }
@@ -81,7 +99,11 @@ impl Order {
     pub fn booking(&self) -> Option<Booking> {
         let evidence = self.evidence();
         let quantity = self.booked_missing(&evidence).saturating_plus(evidence.fills.overflowed());
-        (!quantity.is_zero()).then(|| Booking { quantity, price: self.estimated_price().unwrap_or_default() })
+        if quantity.is_zero() {
+            return None;
+        }
+
+        Some(Booking { quantity, price: self.estimated_price().unwrap_or_default() })
     }
 
     /// Returns the price of its valuation, or else its price at the venue, or else that of a fill.
@@ -93,12 +115,20 @@ impl Order {
         valued.or(described).or(traded)
     }
 
-    /// Returns the part of the missing quantity that is booked.
+    /// Returns the quantity that was reported as filled, has no fills, and is booked in their place.
     fn booked_missing(&self, joined: &Evidence) -> Decimal {
+        // Missing fills are awaited until an operator gives up on them, or the order can keep no more.
         if self.resolution.is_none() && joined.fills.overflow.is_none() {
             return Decimal::ZERO;
         }
-        let witness = if self.is_sent_by(Sender::Bot) { joined } else { &self.venue };
-        witness.filled_ever().saturating_minus(joined.fills.traded()).max(Decimal::ZERO)
+
+        // A bot's report of the filled quantity counts only for an order that a bot has sent.
+        let evidence = if self.is_sent_by(Sender::Bot) { joined } else { &self.venue };
+        evidence.filled_ever().saturating_minus(joined.fills.traded()).max(Decimal::ZERO)
     }
+}
+
+/// Returns the traded quantity less the busted one. It is negative if more was busted than traded.
+fn net_quantity(fills: &Fills) -> Decimal {
+    fills.traded().saturating_minus(fills.busted())
 }

@@ -1,8 +1,10 @@
 //! Commands on orders, and their answers.
 //!
-//! Bots and operators submit, cancel and replace orders; bots and the elected node report what became of them. Commands go
-//! through the log, and `state/orders.rs` and `state/reports.rs` apply them. A refused command returns all its reasons in the
-//! answer, and the API returns them as one error.
+//! Bots and operators submit, cancel and replace orders; bots and the elected node report what became of them. Every command
+//! goes through the log. A refused command returns all its reasons in the answer.
+//!
+//! The sender signs a timestamp into each request, and the venue accepts the request only for a *window* after it. The state
+//! machine must never read a clock, so the leader writes that timestamp into the command before it is logged.
 
 use crate::Audit;
 use crate::digest::Hasher;
@@ -23,7 +25,7 @@ pub enum OrderAction {
     Replace(Replace),
     /// Adds a report to the evidence of an order. A repetition is harmless.
     Report(Report),
-    /// Resolves an order on the word of an operator.
+    /// Applies an operator's decision about an order that the reports leave unresolved.
     Resolve {
         order: OrderId,
         audit: Box<Audit>,
@@ -36,8 +38,7 @@ pub struct Submit {
     pub intent: Intent,
     /// Must match the mode of the account.
     pub sender: Sender,
-    /// Longest time to hold the order, in milliseconds of log time, while every reason against it may pass by itself. 0: not at
-    /// all.
+    /// Longest time to hold the order, in milliseconds of log time, while every reason against it is temporary. 0: not at all.
     pub hold_ms: u64,
     /// Leader's wall clock, in milliseconds since 1970, set when the command arrives. The sender signs it.
     pub wall_ms: Option<i64>,
@@ -76,7 +77,7 @@ pub struct Replace {
 /// Answer to a command on an order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum OrderAnswer {
-    /// The caller may send the order, once, until the window is over.
+    /// The caller may send the order, once, until the window expires.
     Authorized { order: OrderId, signing: Signing },
     /// The order is recorded and held.
     Held { order: OrderId, reasons: Vec<Reason> },
@@ -107,7 +108,7 @@ pub struct Signing {
 }
 
 impl OrderAction {
-    /// Sets the leader's wall clock time, which is signed.
+    /// Sets the timestamp that the sender signs to the leader's wall clock time.
     pub fn resolve_wall_clock(&mut self, now_ms: i64) {
         match self {
             Self::Submit(Submit { wall_ms, .. })
@@ -117,13 +118,15 @@ impl OrderAction {
         }
     }
 
-    /// Sets the time to sign: the exchange's in an order that the cluster sends, and else that of a majority of the nodes.
+    /// Sets the timestamp that the sender signs. A new order that the cluster sends gets the exchange's time, if `exchange_ms`
+    /// knows it. Any other request gets `majority_ms`, the time of a majority of the nodes.
     pub fn resolve_signing_clock(
         &mut self,
         majority_ms: i64,
         exchange_ms: &dyn Fn(&AccountId) -> Option<i64>,
     ) {
         self.resolve_wall_clock(majority_ms);
+
         if let Self::Submit(submit) | Self::Replace(Replace { submit, .. }) = self
             && submit.sender == Sender::Cluster
             && let Some(now_ms) = exchange_ms(&submit.intent.account)
@@ -136,6 +139,7 @@ impl OrderAction {
     pub fn bytes(&self) -> usize {
         // Three decimals, a token, a time, and their framing.
         const FIXED_BYTES: usize = 224;
+
         match self {
             Self::Submit(submit) | Self::Replace(Replace { submit, .. }) => {
                 submit.intent.text_bytes() + FIXED_BYTES
@@ -151,7 +155,7 @@ impl OrderAction {
         }
     }
 
-    /// Returns the most that the answer can count for.
+    /// Returns an upper bound of the memory that the stored answer takes.
     pub(crate) fn answer_bytes_max(&self) -> usize {
         match self {
             Self::Submit(_) | Self::Cancel(_) | Self::Replace(_) => ORDER_ANSWER_BYTES_MAX,
@@ -166,18 +170,18 @@ impl OrderAction {
 }
 
 impl OrderAnswer {
-    /// Returns the memory that its reasons count for.
+    /// Returns an estimate of the memory that its reasons take.
     pub(crate) fn bytes(&self) -> usize {
         match self {
             Self::Held { reasons, .. } | Self::Denied { reasons, .. } | Self::Refused { reasons } => {
-                let text =
-                    |it: &Reason| if let Reason::Closed(block) = it { block.detail().len() } else { 0 };
-                reasons.iter().map(|reason| REASON_BYTES + text(reason)).sum()
+                reasons.iter().map(reason_bytes).sum()
             }
             _ => 0,
         }
     }
 
+    /// Adds the answer to a digest. The first number identifies the variant, and must never change: all builds must compute the
+    /// same digest.
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
         match self {
             Self::Authorized { order, signing } => {
@@ -212,9 +216,18 @@ impl OrderAnswer {
 }
 
 impl Signing {
+    /// Adds every field to a digest. A missing client order id is hashed as the empty text.
     fn feed(&self, hasher: &mut Hasher) {
         let Self { client_order_id, wall_ms, window_ms } = self;
-        let client_order_id = client_order_id.map_or_else(String::new, |client| client.to_string());
+        let client_order_id = client_order_id.map_or_else(String::new, |id| id.to_string());
         hasher.bytes(client_order_id.as_bytes()).i64(*wall_ms).u64(*window_ms);
+    }
+}
+
+/// Returns an estimate of the memory that a reason takes, with the free text of a trading block.
+fn reason_bytes(reason: &Reason) -> usize {
+    match reason {
+        Reason::Closed(block) => REASON_BYTES + block.detail().len(),
+        _ => REASON_BYTES,
     }
 }

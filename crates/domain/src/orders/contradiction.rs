@@ -1,8 +1,9 @@
-//! Contradictions: reports about an order that cannot all be true. Each one quarantines the order: its status is the safest one,
-//! nothing is decided by it, and a person must resolve it.
+//! Contradictions: reports about an order that cannot all be true.
 //!
-//! `status.rs` searches for them whenever an order changes or is shown, and `state/reports.rs` calls `adopt` after each new
-//! report. Nothing can fail here. While an order is quarantined, it is not settled and stays in memory.
+//! Each one *quarantines* the order: it is not settled and stays in memory until an operator resolves it, which *accepts* the
+//! contradictions of that moment. They are never stored, but found in the evidence each time.
+//!
+//! An order is *alive* if the evidence shows that the venue has or had it. A *bust* is the venue's reversal of a trade.
 
 use crate::Decimal;
 use crate::orders::evidence::Evidence;
@@ -21,7 +22,7 @@ pub enum Contradiction {
     AliveAndNotSent,
     /// The venue had an order that was never authorised.
     AliveAndNotAuthorized,
-    /// The sender says that it never sent the order, but the venue refused it or the sending failed.
+    /// The sender reports that it never sent the order, but the venue refused it or the sending failed.
     SentAndNotSent,
     CanceledAndExpired,
     /// The venue reported the order as filled, and also as canceled or expired with less than its quantity.
@@ -59,6 +60,7 @@ impl Order {
     pub(crate) fn adopt(&mut self) {
         if self.venue.absent && self.venue.is_alive() {
             self.venue.absent = false;
+            // Part of the change that the report has made: this only judges again whether the order is settled.
             self.changed(self.revision, self.updated_at);
         }
     }
@@ -68,26 +70,43 @@ impl Contradiction {
     /// Returns every contradiction in this evidence, and between it and the authorisation of the order, that no operator has
     /// accepted.
     pub fn all_in(order: &Order, evidence: &Evidence) -> Vec<Self> {
-        let accepted = |it: &Self| order.resolution.as_ref()?.accepted.get(it).copied();
-        let open =
-            Self::counted_in(order, evidence).filter(|(it, instances)| accepted(it) < Some(*instances));
-        open.map(|(it, _)| it).collect()
+        let mut unaccepted = Vec::new();
+        for (contradiction, instances) in Self::counted_in(order, evidence) {
+            if !contradiction.is_accepted(order, instances) {
+                unaccepted.push(contradiction);
+            }
+        }
+        unaccepted
+    }
+
+    /// Returns whether an operator has accepted this many instances. One more quarantines the order again.
+    fn is_accepted(self, order: &Order, instances: u64) -> bool {
+        let Some(resolution) = &order.resolution else { return false };
+        resolution.accepted.get(&self).is_some_and(|accepted| *accepted >= instances)
     }
 
     /// Returns every contradiction with the number of its instances, which grows when the same kind occurs again.
     pub(super) fn counted_in(order: &Order, evidence: &Evidence) -> impl Iterator<Item = (Self, u64)> {
-        let instances = |it| match it {
+        Self::ALL
+            .into_iter()
+            .filter(|contradiction| contradiction.is_in(order, evidence))
+            .map(|contradiction| (contradiction, contradiction.instances_in(evidence) as u64))
+    }
+
+    /// Returns the number of instances of a contradiction that the evidence has. Most kinds can occur only once.
+    fn instances_in(self, evidence: &Evidence) -> usize {
+        match self {
             Self::TwoVenueOrderIds => evidence.venue_order_ids.len(),
             Self::FillsDiffer => evidence.fills.disputed(),
             Self::BustedBeyondFilled => evidence.fills.busts(),
             _ => 1,
-        };
-        Self::ALL.into_iter().filter(|it| it.is_in(order, evidence)).map(move |it| (it, instances(it) as u64))
+        }
     }
 
+    /// Returns whether the evidence has this contradiction, accepted or not.
     fn is_in(self, order: &Order, evidence: &Evidence) -> bool {
         let Evidence { ends, fills, .. } = evidence;
-        let is_short = || order.quantity(evidence).is_none_or(|quantity| evidence.filled() < quantity);
+
         match self {
             Self::AliveAndRefused => evidence.is_alive() && evidence.is_rejected(),
             Self::AliveAndAbsent => evidence.is_alive() && evidence.absent,
@@ -96,21 +115,24 @@ impl Contradiction {
                 evidence.is_alive() && !order.is_external() && order.authorization.is_none()
             }
             Self::SentAndNotSent => {
-                let began = |cause: &UnknownCause| *cause != UnknownCause::SenderLost;
-                evidence.not_sent && (evidence.is_rejected() || evidence.unknown.iter().any(began))
+                // Every cause but a lost sender counts as proof that the sending began.
+                let shows_sending = |cause: &UnknownCause| *cause != UnknownCause::SenderLost;
+                evidence.not_sent && (evidence.is_rejected() || evidence.unknown.iter().any(shows_sending))
             }
             Self::CanceledAndExpired => ends.canceled && ends.expired.is_some(),
             Self::FilledAndEndedShort => {
-                ends.filled && (ends.canceled || ends.expired.is_some()) && is_short()
+                ends.filled
+                    && (ends.canceled || ends.expired.is_some())
+                    && order.quantity(evidence).is_none_or(|quantity| evidence.filled() < quantity)
             }
             Self::TwoVenueOrderIds => evidence.venue_order_ids.len() > 1,
             Self::FillsDiffer => fills.conflict,
             Self::TooManyFills => fills.overflow.is_some(),
             Self::BustedBeyondFilled => fills.busted() > evidence.filled_ever().max(Decimal::ZERO),
-            Self::OtherSide => {
-                let said = evidence.terms.as_ref().map(|(_, terms)| terms.side);
-                order.intent().is_some_and(|intent| said.is_some_and(|side| side != intent.side))
-            }
+            Self::OtherSide => match (order.intent(), &evidence.terms) {
+                (Some(intent), Some((_, terms))) => terms.side != intent.side,
+                _ => false,
+            },
         }
     }
 }

@@ -1,11 +1,13 @@
 //! Evidence: the sum of all reports about an order from one side, the venue or the bots.
 //!
-//! Every field is a set, or a greatest or least value, and a single report is evidence, too. So adding a report is a join:
-//! commutative, associative, idempotent. Reports may come late, twice and in any order, and the evidence is the same.
-//! Contradictory facts are kept side by side; nothing here decides between them.
+//! Every field is a set, or a greatest or least value, and a single report is evidence, too. So adding a report is a *join*:
+//! commutative, associative, idempotent. Reports may come late, twice and in any order, and the evidence is the same. Where only
+//! one of several texts is kept, it is the least in sort order, because the first would depend on the order of arrival.
 //!
-//! `order.rs` adds each report here. Nothing can fail: ids and cancels beyond their limits are dropped, and too many fills
-//! quarantine the order.
+//! A *bust* is the venue's reversal of a trade. An order is *alive* if the venue has or had it, even if it is closed now.
+//!
+//! Evidence must never refuse a report, or decide between contradictory facts: it keeps them side by side. Ids and cancels
+//! beyond their limits are dropped, and too many fills quarantine the order.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -31,15 +33,15 @@ pub struct Evidence {
     pub unknown: BTreeSet<UnknownCause>,
     /// It is proven that the venue never had the order.
     pub absent: bool,
-    /// The sender says that it never began to send the order.
+    /// The sender reports that it never began to send the order.
     pub not_sent: bool,
     /// Least of the reported causes for which it was not sent.
     pub withheld: Option<Text>,
     pub ends: Ends,
     /// Greatest quantity that was reported as filled.
     pub cumulative: Option<Decimal>,
-    /// Greatest quantity that was reported as filled together with the end of the order. Without it, nobody knows whether all
-    /// fills are here.
+    /// Greatest quantity that was reported as filled together with the end of the order. Without it, it is unknown whether
+    /// all fills have arrived.
     pub final_quantity: Option<Decimal>,
     /// Terms of the order at the venue: those of the greatest venue time, then the greatest terms.
     pub terms: Option<(Option<i64>, Terms)>,
@@ -50,7 +52,7 @@ pub struct Evidence {
     pub cancels: BTreeMap<Serial, CancelEvidence>,
 }
 
-/// Ways in which the venue reported the order as closed. More than one may be a contradiction.
+/// Terminal statuses that were reported for the order. More than one may be a contradiction.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Ends {
     pub filled: bool,
@@ -83,16 +85,18 @@ impl Evidence {
         if let OrderName::Venue(id) = order {
             evidence.venue_order_ids.insert(id.clone());
         }
-        evidence.learn(fact, level);
+
+        evidence.set_fact(fact, level);
         evidence
     }
 
-    fn learn(&mut self, fact: &Fact, level: FeatureLevel) {
+    /// Writes a fact into evidence that has none yet. It overwrites fields: only [`Self::join`] combines reports.
+    fn set_fact(&mut self, fact: &Fact, level: FeatureLevel) {
         match fact {
             Fact::Acknowledged => self.acknowledged = true,
             Fact::Status { status, cumulative } => {
                 self.cumulative = Some(*cumulative);
-                self.apply_status(status, *cumulative);
+                self.set_status(status, *cumulative);
             }
             Fact::Trades(trades) => {
                 self.fills.layout = Layout::at(level);
@@ -102,14 +106,17 @@ impl Evidence {
                     union(&mut self.venue_order_ids, &ids, VENUE_ORDER_IDS_MAX);
                 }
             }
-            Fact::Refused(why) => self.refused = Some(why.clone()),
+            Fact::Refused(rejection) => self.refused = Some(rejection.clone()),
             Fact::Unknown(cause) => self.unknown = BTreeSet::from([*cause]),
             Fact::Absent => self.absent = true,
             Fact::NotSent => self.not_sent = true,
-            Fact::Withheld(cause) => (self.not_sent, self.withheld) = (true, Some(cause.clone())),
+            Fact::Withheld(cause) => {
+                self.not_sent = true;
+                self.withheld = Some(cause.clone());
+            }
             // A later report takes it back, so it is not evidence: the order keeps it as its `Presence`.
             Fact::Forgotten => {}
-            // A part of the order's origin.
+            // The order keeps its order list as a part of its origin.
             Fact::Listed(_) => {}
             Fact::Cancel { cancel, outcome } => {
                 self.ends.canceled = *outcome == CancelOutcome::Done;
@@ -118,15 +125,18 @@ impl Evidence {
         }
     }
 
-    fn apply_status(&mut self, status: &VenueStatus, cumulative: Decimal) {
+    /// Writes the status of one report, which has `cumulative` as the quantity filled so far.
+    fn set_status(&mut self, status: &VenueStatus, cumulative: Decimal) {
         match status {
             VenueStatus::Open => self.acknowledged = true,
             VenueStatus::Filled => self.ends.filled = true,
             VenueStatus::Canceled => self.ends.canceled = true,
             VenueStatus::Expired(reason) => self.ends.expired = Some(reason.clone()),
-            VenueStatus::Rejected(why) => self.ends.rejected = Some(why.clone()),
+            VenueStatus::Rejected(rejection) => self.ends.rejected = Some(rejection.clone()),
         }
-        if self.ends.is_of_a_live_order() {
+
+        // The quantity in the report that closes the order shows how many fills to expect.
+        if self.ends.is_closed_after_acceptance() {
             self.final_quantity = Some(cumulative);
         }
     }
@@ -136,7 +146,9 @@ impl Evidence {
         self.join_without_fills(other) | self.fills.join(&other.fills)
     }
 
+    /// Adds everything but the fills of `other`. Returns whether anything was new.
     pub(super) fn join_without_fills(&mut self, other: &Self) -> bool {
+        // An array and not `||`: every field must be joined, also after the first change.
         [
             either(&mut self.acknowledged, other.acknowledged),
             union(&mut self.venue_order_ids, &other.venue_order_ids, VENUE_ORDER_IDS_MAX),
@@ -155,15 +167,19 @@ impl Evidence {
         .contains(&true)
     }
 
+    /// Joins the outcomes of cancels, and keeps the newest cancels up to the limit. Returns whether anything was new.
     fn join_cancels(&mut self, other: &BTreeMap<Serial, CancelEvidence>) -> bool {
         let mut changed = false;
         for (serial, outcome) in other {
+            // A cancel that would be dropped at once must not count as a change.
             let is_full = self.cancels.len() == CANCELS_PER_ORDER_MAX;
-            if is_full && self.cancels.first_key_value().is_some_and(|(first, _)| first > serial) {
+            if is_full && self.cancels.first_key_value().is_some_and(|(oldest, _)| oldest > serial) {
                 continue;
             }
+
             changed |= !self.cancels.contains_key(serial);
             changed |= self.cancels.entry(*serial).or_default().join(outcome);
+
             if self.cancels.len() > CANCELS_PER_ORDER_MAX {
                 self.cancels.pop_first();
             }
@@ -176,7 +192,7 @@ impl Evidence {
         self.acknowledged
             || !self.fills.is_empty()
             || self.cumulative.is_some_and(Decimal::is_positive)
-            || self.ends.is_of_a_live_order()
+            || self.ends.is_closed_after_acceptance()
     }
 
     /// Returns whether the submission was rejected, in the answer to it or later.
@@ -206,37 +222,46 @@ impl Evidence {
         Digest(hasher.finish())
     }
 
+    /// Adds every field to a digest. Their order must never change: all builds must compute the same digest.
     fn feed(&self, hasher: &mut Hasher) {
-        for said in [self.acknowledged, self.absent, self.not_sent, self.ends.filled, self.ends.canceled] {
-            hasher.u64(said.into());
+        for flag in [self.acknowledged, self.absent, self.not_sent, self.ends.filled, self.ends.canceled] {
+            hasher.u64(flag.into());
         }
+
         hasher.u64(self.venue_order_ids.len() as u64);
         for id in &self.venue_order_ids {
             hasher.bytes(id.as_str().as_bytes());
         }
+
         hasher.u64(self.unknown.len() as u64);
         for cause in &self.unknown {
             hasher.u64(*cause as u64);
         }
+
         feed_rejection(hasher, &self.refused);
         feed_rejection(hasher, &self.ends.rejected);
         hasher.u64(self.ends.expired.is_some().into());
         hasher.bytes(self.ends.expired.as_ref().map_or("", Text::as_str).as_bytes());
+
         for number in [self.cumulative, self.final_quantity] {
             Decimal::feed_option(number, hasher);
         }
+
         hasher.u64(self.terms.is_some().into());
         if let Some((venue_ms, terms)) = &self.terms {
             hasher.option(venue_ms.map(i64::cast_unsigned));
             terms.feed(hasher);
         }
+
         hasher.option(self.venue_ms.map(i64::cast_unsigned));
         self.fills.feed(hasher);
+
         hasher.u64(self.cancels.len() as u64);
         for (serial, CancelEvidence { unknown, refused, done }) in &self.cancels {
             hasher.u64(serial.0).u64((*unknown).into()).u64((*done).into());
             feed_rejection(hasher, refused);
         }
+
         // Evidence from before this field existed keeps its digest.
         if let Some(cause) = &self.withheld {
             hasher.bytes(b"withheld").bytes(cause.as_str().as_bytes());
@@ -245,21 +270,31 @@ impl Evidence {
 
     /// Returns an estimate of the memory that its texts, fills and cancels take.
     pub(super) fn bytes(&self) -> usize {
-        let rejections = [&self.refused, &self.ends.rejected].into_iter();
-        let rejections = rejections.chain(self.cancels.values().map(|cancel| &cancel.refused)).flatten();
-        let texts = rejections.map(|why| why.code.as_str().len() + why.message.as_str().len());
-        let ids = self.venue_order_ids.iter().map(|id| id.as_str().len());
-        let reasons = self.ends.expired.iter().chain(&self.withheld).map(|reason| reason.as_str().len());
-        texts.chain(ids).chain(reasons).sum::<usize>() + self.fills.bytes()
+        let mut bytes = self.fills.bytes();
+
+        for rejection in self.refused.iter().chain(&self.ends.rejected) {
+            bytes += rejection.text_bytes();
+        }
+        for cancel in self.cancels.values() {
+            bytes += cancel.refused.as_ref().map_or(0, Rejection::text_bytes);
+        }
+        for id in &self.venue_order_ids {
+            bytes += id.as_str().len();
+        }
+        for reason in self.ends.expired.iter().chain(&self.withheld) {
+            bytes += reason.as_str().len();
+        }
+        bytes
     }
 }
 
 impl Ends {
-    /// Returns whether the order was closed other than by a rejection.
-    fn is_of_a_live_order(&self) -> bool {
+    /// Returns whether the order was filled, canceled or expired. Unlike a rejection, each proves that the venue had it.
+    fn is_closed_after_acceptance(&self) -> bool {
         self.filled || self.canceled || self.expired.is_some()
     }
 
+    /// Adds the statuses of `other`. Returns whether anything was new.
     fn join(&mut self, other: &Self) -> bool {
         either(&mut self.filled, other.filled)
             | either(&mut self.canceled, other.canceled)
@@ -269,16 +304,18 @@ impl Ends {
 }
 
 impl CancelEvidence {
+    /// Returns the evidence of a single reported outcome.
     fn of(outcome: &CancelOutcome) -> Self {
         let mut evidence = Self::default();
         match outcome {
             CancelOutcome::Unknown => evidence.unknown = true,
-            CancelOutcome::Refused(why) => evidence.refused = Some(why.clone()),
+            CancelOutcome::Refused(rejection) => evidence.refused = Some(rejection.clone()),
             CancelOutcome::Done => evidence.done = true,
         }
         evidence
     }
 
+    /// Adds the outcomes of `other`. Returns whether anything was new.
     fn join(&mut self, other: &Self) -> bool {
         either(&mut self.unknown, other.unknown)
             | least(&mut self.refused, &other.refused)
@@ -292,16 +329,18 @@ impl CancelEvidence {
 }
 
 impl Terms {
+    /// Adds every field to a digest.
     fn feed(&self, hasher: &mut Hasher) {
         let Self { side, order_type, time_in_force, quantity, price } = self;
-        hasher.u64(*side as u64).option(order_type.map(|it| it as u64));
-        hasher.option(time_in_force.map(|it| it as u64));
+        hasher.u64(*side as u64).option(order_type.map(|order_type| order_type as u64));
+        hasher.option(time_in_force.map(|time_in_force| time_in_force as u64));
         for number in [*quantity, *price] {
             Decimal::feed_option(number, hasher);
         }
     }
 }
 
+/// Adds to a digest whether there is a rejection, and then its texts.
 fn feed_rejection(hasher: &mut Hasher, rejection: &Option<Rejection>) {
     hasher.u64(rejection.is_some().into());
     if let Some(Rejection { code, message }) = rejection {
@@ -317,8 +356,8 @@ mod tests {
         let mut evidence = Evidence::default();
         for serial in serials {
             let outcome = CancelEvidence::of(&CancelOutcome::Done);
-            let said = BTreeMap::from([(Serial(serial), outcome)]);
-            evidence.join(&Evidence { cancels: said, ..Evidence::default() });
+            let reported = BTreeMap::from([(Serial(serial), outcome)]);
+            evidence.join(&Evidence { cancels: reported, ..Evidence::default() });
         }
         evidence
     }
@@ -326,11 +365,11 @@ mod tests {
     #[test]
     fn latest_cancels_are_kept() {
         let count = CANCELS_PER_ORDER_MAX as u64;
-        let mut forth = cancels(0..count + 3);
-        let back = cancels((0..count + 3).rev());
-        assert_eq!(forth, back);
-        assert!(!forth.join(&cancels(0..3)));
-        assert_eq!(forth.cancels.first_key_value().map(|(serial, _)| *serial), Some(Serial(3)));
-        assert_eq!(forth.cancels.len(), CANCELS_PER_ORDER_MAX);
+        let mut ascending = cancels(0..count + 3);
+        let descending = cancels((0..count + 3).rev());
+        assert_eq!(ascending, descending);
+        assert!(!ascending.join(&cancels(0..3)));
+        assert_eq!(ascending.cancels.first_key_value().map(|(serial, _)| *serial), Some(Serial(3)));
+        assert_eq!(ascending.cancels.len(), CANCELS_PER_ORDER_MAX);
     }
 }

@@ -1,6 +1,7 @@
-//! A fill: one trade of an order. A bust is a fill of its own that reverses another; no fill is ever deleted.
+//! A fill: one trade of an order.
 //!
-//! `fills.rs` collects them, and joins two reports of the same fill. Nothing can fail here.
+//! A *bust* is the venue's reversal of a trade. It is a fill of its own: no fill is ever deleted. The same fill can be reported
+//! several times and with different values, and the result must never depend on which report came first.
 
 use crate::digest::Hasher;
 use crate::limits::FILL_BYTES;
@@ -39,30 +40,35 @@ pub struct Commission {
 }
 
 impl FillKey {
+    /// Adds the key to a digest.
     pub(super) fn feed(&self, hasher: &mut Hasher) {
         hasher.bytes(self.trade.as_str().as_bytes()).bytes(self.venue_order_id.as_str().as_bytes());
     }
 }
 
 impl Fill {
-    /// Keeps the lesser value of each field. Returns true if the two fills contradict each other. Different times are no
-    /// contradiction: the answers and the event streams of a venue report different ones.
+    /// Joins another report of the same fill. Returns true if the two contradict each other.
     pub(super) fn join(&mut self, other: &Self) -> bool {
-        let conflict = (self.is_bust, self.quantity, self.price)
-            != (other.is_bust, other.quantity, other.price)
+        // Different times are no contradiction: the answers and the event streams of a venue report different ones.
+        let conflict = self.is_bust != other.is_bust
+            || self.quantity != other.quantity
+            || self.price != other.price
             || differ(&self.commission, &other.commission)
             || differ(&self.maker, &other.maker);
+
+        // The lesser value of each field is kept, because it is the same in any order of the reports.
         self.is_bust = self.is_bust.min(other.is_bust);
         self.quantity = self.quantity.min(other.quantity);
         self.price = self.price.min(other.price);
         least(&mut self.commission, &other.commission);
         least(&mut self.maker, &other.maker);
         least(&mut self.venue_ms, &other.venue_ms);
+
         conflict
     }
 
     /// Returns an upper bound of the encoded size of the fill in a report.
-    pub(super) fn told_bytes(&self, key: &FillKey) -> usize {
+    pub(super) fn encoded_bytes(&self, key: &FillKey) -> usize {
         // Three decimals, a time, and their framing.
         self.text_bytes(key) + 176
     }
@@ -72,11 +78,13 @@ impl Fill {
         FILL_BYTES + self.text_bytes(key)
     }
 
+    /// Returns the length of the ids in the key, and of the commission's asset.
     fn text_bytes(&self, key: &FillKey) -> usize {
         let asset = self.commission.as_ref().map_or(0, |commission| commission.asset.as_str().len());
         key.trade.as_str().len() + key.venue_order_id.as_str().len() + asset
     }
 
+    /// Adds every field to a digest. Their order must never change: all builds must compute the same digest.
     pub(super) fn feed(&self, hasher: &mut Hasher) {
         self.quantity.feed(hasher);
         self.price.feed(hasher);
@@ -89,6 +97,10 @@ impl Fill {
     }
 }
 
+/// Returns whether both values were reported and differ. A value that is not reported yet contradicts nothing.
 fn differ<T: PartialEq>(mine: &Option<T>, other: &Option<T>) -> bool {
-    mine.as_ref().zip(other.as_ref()).is_some_and(|(mine, other)| mine != other)
+    match (mine, other) {
+        (Some(mine), Some(other)) => mine != other,
+        _ => false,
+    }
 }

@@ -1,7 +1,9 @@
-//! Copy-on-write map of fills, with running sums.
+//! Copy-on-write map of fills, with running sums. A fill is a trade, or a *bust*: the venue's reversal of one.
 //!
 //! Each change of an order copies the order, hashes it and sums its fills, on Raft's thread. So copies share their fills, and an
-//! insertion updates the sums without reading the other fills. Only `fills.rs` uses the map. Nothing can fail here.
+//! insertion updates the sums without reading the other fills.
+//!
+//! A sum must never depend on the order of the insertions: a node that loads the fills from a snapshot must get the same one.
 
 use rpds::RedBlackTreeMapSync;
 
@@ -21,7 +23,9 @@ pub struct KeptFill {
 #[derive(Clone, Debug, Default)]
 pub(super) struct FillMap {
     rows: RedBlackTreeMapSync<FillKey, KeptFill>,
+    /// Sum of the quantities of the trades.
     traded: Decimal,
+    /// Sum of the quantities of the busts.
     busted: Decimal,
     /// Whether a sum of quantities has outgrown its digits. It depends on the order of its summands then, and is not used.
     is_rounded: bool,
@@ -47,11 +51,13 @@ impl FillMap {
     /// Inserts or replaces a fill.
     pub(super) fn insert(&mut self, key: FillKey, kept: KeptFill) {
         self.remove(&key);
+
         self.add_quantity(kept.fill.is_bust, kept.fill.quantity);
         self.busts += usize::from(kept.fill.is_bust);
         self.disputed += usize::from(kept.is_disputed);
         self.bytes += kept.fill.bytes(&key);
         self.hashes.add(kept.hash(&key));
+
         self.rows.insert_mut(key, kept);
     }
 
@@ -62,16 +68,20 @@ impl FillMap {
         Some(key)
     }
 
+    /// Removes a fill, if it is there, and subtracts it from every sum.
     fn remove(&mut self, key: &FillKey) {
         let Some(kept) = self.rows.get(key).cloned() else { return };
+
         self.add_quantity(kept.fill.is_bust, kept.fill.quantity.negated());
         self.busts -= usize::from(kept.fill.is_bust);
         self.disputed -= usize::from(kept.is_disputed);
         self.bytes -= kept.fill.bytes(key);
         self.hashes.remove(kept.hash(key));
+
         self.rows.remove_mut(key);
     }
 
+    /// Adds a quantity to the running sum of busts or of trades. If the result is not exact, both running sums are given up.
     fn add_quantity(&mut self, is_bust: bool, quantity: Decimal) {
         let sum = if is_bust { &mut self.busted } else { &mut self.traded };
         match sum.plus_unrounded(quantity) {
@@ -80,37 +90,49 @@ impl FillMap {
         }
     }
 
+    /// Returns the quantity of all trades, including busted ones.
     pub(super) fn traded(&self) -> Decimal {
         if self.is_rounded { self.sum(|fill| !fill.is_bust) } else { self.traded }
     }
 
+    /// Returns the quantity of all busts.
     pub(super) fn busted(&self) -> Decimal {
         if self.is_rounded { self.sum(|fill| fill.is_bust) } else { self.busted }
     }
 
     /// Sums quantities in the order of the keys, so that a sum too long for its digits is rounded alike on every node.
-    fn sum(&self, counts: impl Fn(&Fill) -> bool) -> Decimal {
-        let counted = self.rows.values().map(|kept| &kept.fill).filter(|fill| counts(fill));
-        counted.fold(Decimal::ZERO, |sum, fill| sum.saturating_plus(fill.quantity))
+    fn sum(&self, is_counted: impl Fn(&Fill) -> bool) -> Decimal {
+        let mut sum = Decimal::ZERO;
+        for kept in self.rows.values() {
+            if is_counted(&kept.fill) {
+                sum = sum.saturating_plus(kept.fill.quantity);
+            }
+        }
+        sum
     }
 
+    /// Returns the number of busts.
     pub(super) fn busts(&self) -> usize {
         self.busts
     }
 
+    /// Returns the number of fills that were reported with different values.
     pub(super) fn disputed(&self) -> usize {
         self.disputed
     }
 
+    /// Returns an estimate of the memory that the fills take.
     pub(super) fn bytes(&self) -> usize {
         self.bytes
     }
 
+    /// Returns the sum of the hashes of all fills.
     pub(super) fn hash(&self) -> u128 {
         self.hashes.get()
     }
 }
 
+/// Compares only the fills: the sums are derived from them.
 impl PartialEq for FillMap {
     fn eq(&self, other: &Self) -> bool {
         self.rows == other.rows
@@ -120,6 +142,7 @@ impl PartialEq for FillMap {
 impl Eq for FillMap {}
 
 impl KeptFill {
+    /// Returns the hash of this fill and its key: its summand in the hash of the map.
     fn hash(&self, key: &FillKey) -> u128 {
         let mut hasher = Hasher::new("fill");
         key.feed(&mut hasher);

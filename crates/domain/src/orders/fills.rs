@@ -1,7 +1,11 @@
 //! The fills of an order, joined from all its reports.
 //!
-//! Up to the limit of an order, the result does not depend on the order of the reports. Contradictory values and fills beyond the
-//! limit quarantine the order. `evidence.rs` adds the fills of each report. Nothing can fail here.
+//! A fill is a trade, or a *bust*: the venue's reversal of one. An order *keeps* its fills up to a limit; of further ones it has
+//! only the sums, the [`Overflow`]. It has two *sides*, each with its own [`Fills`]: the venue's reports, and the *hints* of
+//! untrusted bots. [`JoinedFills`] caches their union.
+//!
+//! A fill must never count twice, however often it is reported. Up to the limit, the result does not depend on the order of the
+//! reports. Contradictory values and fills beyond the limit quarantine the order.
 
 use std::sync::{Arc, OnceLock};
 
@@ -39,6 +43,7 @@ pub enum Layout {
 /// have overflowed: never twice. The cumulative quantity that the venue reports makes up for one that comes out of sequence.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Overflow {
+    /// Greatest trade id that has overflowed.
     pub last: TradeId,
     /// Quantity of all trades, kept or not.
     pub traded: Decimal,
@@ -51,6 +56,7 @@ pub struct Overflow {
 pub struct JoinedFills(OnceLock<Arc<Fills>>);
 
 impl Layout {
+    /// Returns the layout of fills that are reported at this feature level.
     pub fn at(level: FeatureLevel) -> Self {
         if level >= level::MANY_FILLS { Self::Summed } else { Self::Listed }
     }
@@ -72,8 +78,12 @@ impl Fills {
 
     /// Returns whether a fill is known: it is kept, or the overflow has passed its trade id.
     pub fn contains(&self, key: &FillKey) -> bool {
-        let has_passed = |overflow: &Overflow| sequence(&key.trade) <= sequence(&overflow.last);
-        self.get(key).is_some() || self.overflow.as_deref().is_some_and(has_passed)
+        if self.get(key).is_some() {
+            return true;
+        }
+
+        let Some(overflow) = &self.overflow else { return false };
+        numeric_order(&key.trade) <= numeric_order(&overflow.last)
     }
 
     /// Returns the kept fills in the order of their keys.
@@ -88,18 +98,27 @@ impl Fills {
 
     /// Returns the quantity of all trades, including busted ones.
     pub fn traded(&self) -> Decimal {
-        self.overflow.iter().map(|overflow| overflow.traded).fold(self.kept.traded(), Decimal::max)
+        match &self.overflow {
+            // The sum of an overflow includes the kept fills.
+            Some(overflow) => self.kept.traded().max(overflow.traded),
+            None => self.kept.traded(),
+        }
     }
 
     /// Returns the busted quantity.
     pub fn busted(&self) -> Decimal {
-        self.overflow.iter().map(|overflow| overflow.busted).fold(self.kept.busted(), Decimal::max)
+        match &self.overflow {
+            // The sum of an overflow includes the kept fills.
+            Some(overflow) => self.kept.busted().max(overflow.busted),
+            None => self.kept.busted(),
+        }
     }
 
     /// Returns the quantity of the trades that are not kept, less that of the busts that are not kept.
     pub(super) fn overflowed(&self) -> Decimal {
         let traded = self.traded().saturating_minus(self.kept.traded());
-        traded.saturating_minus(self.busted().saturating_minus(self.kept.busted()))
+        let busted = self.busted().saturating_minus(self.kept.busted());
+        traded.saturating_minus(busted)
     }
 
     /// Returns the number of fills that are known to have been reported with different values.
@@ -120,8 +139,9 @@ impl Fills {
             let part = fill.quantity.times(fill.price)?;
             notional = notional.plus(if fill.is_bust { part.negated() } else { part })?;
         }
+
         let quantity = self.kept.traded().minus(self.kept.busted())?;
-        quantity.is_positive().then(|| notional.divided_by(quantity))?
+        if quantity.is_positive() { notional.divided_by(quantity) } else { None }
     }
 
     /// Returns the digest of all fills. A tombstone keeps it when the fills are gone.
@@ -131,15 +151,20 @@ impl Fills {
         Digest(hasher.finish())
     }
 
+    /// Adds the fills to a digest, by the rules of their layout.
     pub(super) fn feed(&self, hasher: &mut Hasher) {
         hasher.u64(self.conflict.into()).u64(self.len() as u64);
+
         match self.layout {
-            Layout::Listed => self.iter().for_each(|(key, fill)| {
-                key.feed(hasher);
-                fill.feed(hasher);
-            }),
+            Layout::Listed => {
+                for (key, fill) in self.iter() {
+                    key.feed(hasher);
+                    fill.feed(hasher);
+                }
+            }
             Layout::Summed => _ = hasher.bytes(b"summed fills").u128(self.kept.hash()),
         }
+
         if let Some(Overflow { last, traded, busted }) = self.overflow.as_deref() {
             hasher.bytes(b"overflow").bytes(last.as_str().as_bytes());
             traded.feed(hasher);
@@ -147,6 +172,7 @@ impl Fills {
         }
     }
 
+    /// Returns an estimate of the memory that the kept fills take.
     pub(super) fn bytes(&self) -> usize {
         self.kept.bytes()
     }
@@ -158,8 +184,10 @@ impl Fills {
     pub fn join(&mut self, other: &Self) -> bool {
         self.layout = self.layout.max(other.layout);
         let mut changed = either(&mut self.conflict, other.conflict);
+
+        // Beyond the limit a fill counts only if its trade id is above the last one, so they are added in ascending order.
         let mut rows: Vec<_> = other.rows().collect();
-        rows.sort_by_key(|(key, _)| sequence(&key.trade));
+        rows.sort_by_key(|(key, _)| numeric_order(&key.trade));
         for (key, kept) in rows {
             changed |= self.add_row(key, kept);
         }
@@ -171,6 +199,7 @@ impl Fills {
         self.add_row(key, &fill.clone().into())
     }
 
+    /// Adds a fill within the limit of the layout. Returns whether anything was new.
     fn add_row(&mut self, key: &FillKey, row: &KeptFill) -> bool {
         let is_new = self.get(key).is_none();
         match self.layout {
@@ -178,6 +207,7 @@ impl Fills {
                 self.add_overflow(key, &row.fill)
             }
             Layout::Listed if is_new && self.len() >= FILLS_PER_ORDER_MAX_BEFORE => {
+                // The greatest key is dropped, which may be the new one. So the same fills stay in any order of arrival.
                 self.keep(key, row);
                 let is_kept = self.kept.pop_last().as_ref() != Some(key);
                 either(&mut self.conflict, true) || is_kept
@@ -186,26 +216,32 @@ impl Fills {
         }
     }
 
-    /// Adds a fill whatever the limit. Returns whether anything was new.
+    /// Adds a fill whatever the limit, or joins it with an earlier report of the same fill. Returns whether anything was new.
     fn keep(&mut self, key: &FillKey, row: &KeptFill) -> bool {
         let known = self.kept.get(key);
         let mut joined = known.unwrap_or(row).clone();
         let conflict = joined.fill.join(&row.fill);
-        joined.is_disputed |= row.is_disputed || conflict && self.layout == Layout::Summed;
+        // Only the summed layout marks the fill itself. The listed one has just the flag for all fills.
+        joined.is_disputed |= row.is_disputed || (conflict && self.layout == Layout::Summed);
+
         let changed = known != Some(&joined);
         if changed {
             self.kept.insert(key.clone(), joined);
         }
+
         either(&mut self.conflict, conflict) || changed
     }
 
+    /// Adds the quantity of a fill beyond the limit to the sums. Returns false if it may have been counted before.
     fn add_overflow(&mut self, key: &FillKey, fill: &Fill) -> bool {
         if self.contains(key) {
             return false;
         }
+
         let mut overflow = Overflow { last: key.trade.clone(), traded: self.traded(), busted: self.busted() };
         let sum = if fill.is_bust { &mut overflow.busted } else { &mut overflow.traded };
         *sum = sum.saturating_plus(fill.quantity);
+
         self.overflow = Some(Box::new(overflow));
         true
     }
@@ -214,6 +250,8 @@ impl Fills {
     fn unite<'a>(&mut self, venue: &Self, hints: &Self, keys: impl Iterator<Item = &'a FillKey>) {
         self.layout = Layout::Summed;
         self.conflict |= venue.conflict || hints.conflict;
+
+        // Each fill is taken afresh from one side, and joined with that of the other if both have it.
         for key in keys {
             let mut sides = [venue, hints].into_iter().filter_map(|side| side.kept.get(key));
             let Some(first) = sides.next() else { continue };
@@ -222,6 +260,7 @@ impl Fills {
                 self.keep(key, second);
             }
         }
+
         // One side may keep what has overflowed on the other, so their sums must not be added.
         let overflows = venue.overflow.iter().chain(&hints.overflow);
         self.overflow = overflows.max_by_key(|overflow| overflow.traded).cloned();
@@ -232,7 +271,9 @@ impl Fills {
 impl<F: Into<KeptFill>> FromIterator<(FillKey, F)> for Fills {
     fn from_iter<I: IntoIterator<Item = (FillKey, F)>>(rows: I) -> Self {
         let mut fills = Self::default();
-        rows.into_iter().for_each(|(key, row)| fills.kept.insert(key, row.into()));
+        for (key, row) in rows {
+            fills.kept.insert(key, row.into());
+        }
         fills
     }
 }
@@ -240,14 +281,20 @@ impl<F: Into<KeptFill>> FromIterator<(FillKey, F)> for Fills {
 impl JoinedFills {
     /// Returns the union of the two sides.
     pub(super) fn get(&self, venue: &Fills, hints: &Fills) -> Fills {
-        if venue.is_empty() || hints.is_empty() {
-            return if venue.is_empty() { hints } else { venue }.clone();
+        if venue.is_empty() {
+            return hints.clone();
         }
+        if hints.is_empty() {
+            return venue.clone();
+        }
+
+        // The listed layout is not cached: at its limit, a new fill can displace any other.
         let mut joined = venue.clone();
         if venue.layout.max(hints.layout) == Layout::Listed {
             joined.join(hints);
             return joined;
         }
+
         let cached = self.0.get_or_init(|| {
             joined.unite(venue, hints, hints.iter().map(|(key, _)| key));
             Arc::new(joined)
@@ -255,7 +302,7 @@ impl JoinedFills {
         Fills::clone(cached)
     }
 
-    /// Updates the union after `reported` was added to one of the sides.
+    /// Updates the union, if it is cached, after `reported` was added to one of the sides. Reads only the reported fills.
     pub(super) fn update(&mut self, venue: &Fills, hints: &Fills, reported: &Fills) {
         if let Some(joined) = self.0.get_mut() {
             Arc::make_mut(joined).unite(venue, hints, reported.iter().map(|(key, _)| key));
@@ -263,6 +310,7 @@ impl JoinedFills {
     }
 }
 
+/// All caches are equal, so that two orders do not differ by whether their union was computed.
 impl PartialEq for JoinedFills {
     fn eq(&self, _: &Self) -> bool {
         true
@@ -271,8 +319,8 @@ impl PartialEq for JoinedFills {
 
 impl Eq for JoinedFills {}
 
-/// Returns a key that sorts trade ids as numbers.
-fn sequence(trade: &TradeId) -> (usize, &TradeId) {
+/// Returns a key that sorts trade ids as numbers: the shorter first, so that `9` comes before `10`.
+fn numeric_order(trade: &TradeId) -> (usize, &TradeId) {
     (trade.as_str().len(), trade)
 }
 
@@ -300,11 +348,11 @@ mod tests {
         let mut fills = Fills::default();
         assert!(fills.add(&key(1), &fill("1.0", "100")));
         assert!(!fills.add(&key(1), &fill("1.00", "100")), "the same number");
-        let told = Fill { maker: Some(true), venue_ms: Some(7), ..fill("1", "100") };
-        assert!(fills.add(&key(1), &told));
-        assert!(!fills.add(&key(1), &Fill { venue_ms: Some(8), ..told.clone() }));
-        assert_eq!((fills.get(&key(1)), fills.conflict), (Some(&told), false));
-        assert!(fills.add(&key(1), &Fill { maker: Some(false), ..told }));
+        let detailed = Fill { maker: Some(true), venue_ms: Some(7), ..fill("1", "100") };
+        assert!(fills.add(&key(1), &detailed));
+        assert!(!fills.add(&key(1), &Fill { venue_ms: Some(8), ..detailed.clone() }));
+        assert_eq!((fills.get(&key(1)), fills.conflict), (Some(&detailed), false));
+        assert!(fills.add(&key(1), &Fill { maker: Some(false), ..detailed }));
         assert!(fills.conflict);
     }
 
@@ -325,14 +373,17 @@ mod tests {
     #[test]
     fn listed_fills_join_in_any_order() {
         let numbers = || 0..FILLS_PER_ORDER_MAX_BEFORE + 2;
-        let (mut forth, mut back) = (Fills::default(), Fills::default());
+        let mut ascending = Fills::default();
+        let mut descending = Fills::default();
+
         // A fill that is not kept differs. It comes first here, and last there.
-        forth.add(&key(FILLS_PER_ORDER_MAX_BEFORE), &fill("2", "1"));
-        numbers().for_each(|number| _ = forth.add(&key(number), &fill("1", "1")));
-        numbers().rev().for_each(|number| _ = back.add(&key(number), &fill("1", "1")));
-        back.add(&key(FILLS_PER_ORDER_MAX_BEFORE), &fill("2", "1"));
-        assert_eq!(forth, back);
-        assert_eq!((forth.len(), forth.conflict), (FILLS_PER_ORDER_MAX_BEFORE, true));
-        assert!(!forth.join(&back));
+        ascending.add(&key(FILLS_PER_ORDER_MAX_BEFORE), &fill("2", "1"));
+        numbers().for_each(|number| _ = ascending.add(&key(number), &fill("1", "1")));
+        numbers().rev().for_each(|number| _ = descending.add(&key(number), &fill("1", "1")));
+        descending.add(&key(FILLS_PER_ORDER_MAX_BEFORE), &fill("2", "1"));
+
+        assert_eq!(ascending, descending);
+        assert_eq!((ascending.len(), ascending.conflict), (FILLS_PER_ORDER_MAX_BEFORE, true));
+        assert!(!ascending.join(&descending));
     }
 }

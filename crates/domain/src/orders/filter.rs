@@ -1,7 +1,4 @@
-//! Filter for lists of orders. It selects the same orders in memory and in the history.
-//!
-//! The API calls it for lists and watches (`api/src/order/page.rs`, `api/src/order/watch.rs`), and `consensus/src/archive/mod.rs`
-//! for the history. Nothing can fail here: an order that does not match is left out.
+//! Filter for lists and watches of orders. It must select the same orders in memory and in the history of archived ones.
 
 use std::collections::BTreeSet;
 
@@ -24,15 +21,28 @@ pub struct Filter {
 }
 
 impl Filter {
+    /// Returns whether an order meets every condition. Its status depends on the present term and time.
     pub fn meets(&self, order: &Order, present: TermAndTime) -> bool {
-        let Self { account, strategy, symbol, statuses, from_ms, to_ms } = self;
-        let within = |ms: i64| from_ms.is_none_or(|from| ms >= from) && to_ms.is_none_or(|to| ms < to);
-        // The cheap conditions come first: they need neither the intent nor the evidence.
-        (from_ms.is_none() && to_ms.is_none() || order.submitted_ms().is_some_and(within))
+        let Self { account, strategy, symbol, statuses, from_ms: _, to_ms: _ } = self;
+        let order_strategy = || order.intent().map(|intent| &intent.strategy);
+
+        // The cheap conditions come first. The status is last, because it is computed from the evidence.
+        self.is_in_time_range(order)
             && account.as_ref().is_none_or(|account| order.account() == account)
             && symbol.as_ref().is_none_or(|symbol| order.symbol() == symbol)
-            && strategy.as_ref().is_none_or(|id| order.intent().is_some_and(|it| it.strategy == *id))
+            && strategy.as_ref().is_none_or(|strategy| order_strategy() == Some(strategy))
             && (statuses.is_empty() || statuses.contains(&order.status(present)))
+    }
+
+    /// Returns whether the order was submitted within the range, or the filter has no range.
+    fn is_in_time_range(&self, order: &Order) -> bool {
+        if self.from_ms.is_none() && self.to_ms.is_none() {
+            return true;
+        }
+
+        let Some(submitted_ms) = order.submitted_ms() else { return false };
+        self.from_ms.is_none_or(|from_ms| submitted_ms >= from_ms)
+            && self.to_ms.is_none_or(|to_ms| submitted_ms < to_ms)
     }
 
     /// Returns whether an order of the history may meet the filter. All orders there are closed.
@@ -40,13 +50,17 @@ impl Filter {
         self.statuses.is_empty() || self.statuses.iter().any(|status| status.is_terminal())
     }
 
-    /// Returns whether an order with this stage may meet the filter.
+    /// Returns whether an order with this stage may meet the filter, so that a list can skip all orders of other stages.
     pub fn may_match(&self, stage: Stage) -> bool {
-        let is_wanted = |status: &Status| match stage.end {
-            Some(end) => *status == end,
-            None => !status.is_terminal(),
-        };
-        self.statuses.is_empty() || self.statuses.iter().any(is_wanted)
+        if self.statuses.is_empty() {
+            return true;
+        }
+
+        match stage.end {
+            Some(end) => self.statuses.contains(&end),
+            // The stage of an order that is not closed does not show which status it has.
+            None => self.statuses.iter().any(|status| !status.is_terminal()),
+        }
     }
 }
 
@@ -98,6 +112,7 @@ mod tests {
         for (what, filter) in met {
             assert!(filter().meets(&order, PRESENT), "{what}");
         }
+
         let missed: [Part; 5] = [
             ("account", || Filter { account: "other".parse().ok(), ..Filter::default() }),
             ("strategy", || Filter { strategy: "other".parse().ok(), ..Filter::default() }),
@@ -108,6 +123,7 @@ mod tests {
         for (what, filter) in missed {
             assert!(!filter().meets(&order, PRESENT), "{what}");
         }
+
         for (all, is_met) in [
             (&[Status::Intent][..], true),
             (&[Status::Open, Status::Intent], true),
@@ -126,8 +142,10 @@ mod tests {
         let authorization =
             Authorization { serial: Serial(2), term: 1, at, sender, wall_ms: 9, window_ms: 1 };
         order.authorize(authorization).expect("the order is held");
+
         let within = Filter { from_ms: Some(9), to_ms: Some(10), ..Filter::default() };
         assert!(within.meets(&order, PRESENT));
+
         let unknown = Order { authorization: None, recorded_ms: None, ..order };
         assert!(!within.meets(&unknown, PRESENT));
         assert!(Filter::default().meets(&unknown, PRESENT));
@@ -153,6 +171,7 @@ mod tests {
             }
             orders.put(order.into());
         }
+
         let found = |orders: &Orders, statuses: &[Status]| -> Vec<u64> {
             let filter = Filter { statuses: statuses.iter().copied().collect(), ..Filter::default() };
             let rows = orders.before(OrderId(Serial(9)), |stage| filter.may_match(stage));

@@ -1,7 +1,8 @@
 //! Names of an order: its id in this cluster, and its client order id at the venue.
 //!
-//! `state/orders.rs` names each authorised order, and venue adapters and the API parse the names. A venue can report an order
-//! with any other text: its own id names that order. The API refuses such a text in a request.
+//! An order is found by its client order id after a lost answer, so that id must never be used twice. It contains the *serial*,
+//! the sequence number under which the order was recorded, and the *epoch*, which changes when a cluster is restored from a
+//! backup. A venue can report an order with any other text as its client order id; the venue's own id names that order.
 
 use std::fmt;
 
@@ -29,7 +30,7 @@ impl Tag {
     /// Derives a tag from a random number, such as the cluster's id.
     pub fn of(random: u128) -> Self {
         let mut tag = [0; 4];
-        write(&mut tag, (random % 36_u128.pow(4)) as u64);
+        write_base36(&mut tag, (random % 36_u128.pow(4)) as u64);
         Self(tag)
     }
 
@@ -70,19 +71,29 @@ pub struct ClientOrderId {
 impl ClientOrderId {
     /// Parses the id of any cluster. Returns `None` for a text that no cluster writes.
     pub fn parse(text: &str) -> Option<Self> {
-        let digits = text.strip_prefix('q').filter(|_| text.is_ascii() && text.len() == 16)?;
+        // The splits below would panic in a shorter text, or within a character.
+        if !text.is_ascii() || text.len() != 16 {
+            return None;
+        }
+
+        let digits = text.strip_prefix('q')?;
         let (tag, numbers) = digits.split_at(4);
         let (epoch, serial) = numbers.split_at(EPOCH_DIGITS);
-        let epoch = Epoch::new(u16::try_from(read(epoch)?).ok()?)?;
-        Some(Self { tag: Tag::parse(tag)?, epoch, order: OrderId(Serial(read(serial)?)) })
+
+        let epoch = Epoch::new(u16::try_from(parse_base36(epoch)?).ok()?)?;
+        let tag = Tag::parse(tag)?;
+        let order = OrderId(Serial(parse_base36(serial)?));
+        Some(Self { tag, epoch, order })
     }
 }
 
 impl fmt::Display for ClientOrderId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let (mut epoch, mut serial) = ([0; EPOCH_DIGITS], [0; SERIAL_DIGITS]);
-        write(&mut epoch, self.epoch.get().into());
-        write(&mut serial, self.order.0.0);
+        let mut epoch = [0; EPOCH_DIGITS];
+        let mut serial = [0; SERIAL_DIGITS];
+        write_base36(&mut epoch, self.epoch.get().into());
+        write_base36(&mut serial, self.order.0.0);
+
         let text = |digits| std::str::from_utf8(digits).expect("its characters are ASCII");
         write!(f, "q{}{}{}", self.tag, text(&epoch), text(&serial))
     }
@@ -94,7 +105,11 @@ impl fmt::Debug for ClientOrderId {
     }
 }
 
-fn write(digits: &mut [u8], mut number: u64) {
+/// Fills `digits` with a number in base 36, with leading zeros.
+///
+/// # Panics
+/// If the number does not fit: a truncated id could name another order.
+fn write_base36(digits: &mut [u8], mut number: u64) {
     for digit in digits.iter_mut().rev() {
         *digit = DIGITS[(number % 36) as usize];
         number /= 36;
@@ -102,11 +117,14 @@ fn write(digits: &mut [u8], mut number: u64) {
     assert_eq!(number, 0, "a serial has 44 bits, an epoch nine");
 }
 
-fn read(digits: &str) -> Option<u64> {
-    digits.bytes().try_fold(0, |number, digit| {
-        let digit = DIGITS.iter().position(|it| *it == digit)?;
-        Some(number * 36 + digit as u64)
-    })
+/// Parses at most nine digits in base 36. Returns `None` for any character but `[a-z0-9]`.
+fn parse_base36(digits: &str) -> Option<u64> {
+    let mut number = 0;
+    for character in digits.bytes() {
+        let value = DIGITS.iter().position(|digit| *digit == character)?;
+        number = number * 36 + value as u64;
+    }
+    Some(number)
 }
 
 #[cfg(test)]
@@ -129,6 +147,7 @@ mod tests {
             assert_eq!(id.to_string(), text);
             assert_eq!(ClientOrderId::parse(text), Some(id));
         }
+
         for foreign in
             ["", "q", "web_1234567890ab", "qTAG001000000010", "qtag0zz000000010", "xtag001000000010"]
         {

@@ -1,8 +1,7 @@
-//! Intent: an order as a bot requested it, from symbol and side to price and time in force. The log records it unchanged, and
-//! exactly these numbers are sent to the venue.
+//! Intent: an order as a bot requested it, from symbol and side to price and time in force.
 //!
-//! The API parses it from a request (`api/src/order/request.rs`). The pre-trade check calls [`Intent::faults`] for each new
-//! order. An order with a fault is refused, and the bot gets every fault as a reason.
+//! An intent must never be rounded or corrected: the log records it unchanged, and exactly these numbers are sent to the venue.
+//! An order with a *fault*, an invalid field, is refused, and the bot gets every fault as a reason.
 
 use planted::Bug;
 
@@ -72,7 +71,8 @@ pub struct Intent {
 }
 
 impl Intent {
-    /// Returns the hash of the request without its lease: a successor under another token means the same order by the same key.
+    /// Returns the hash by which a retry is distinguished from another order under the same key. It leaves out lease and token,
+    /// because a successor that holds the lease under another token means the same order by the same key.
     pub fn payload(&self) -> u128 {
         // Every field is named, here and in `terms`, so that a new one does not compile until it is hashed or left out on
         // purpose.
@@ -93,6 +93,7 @@ impl Intent {
             stop_price: _,
             reduce_only: _,
         } = self;
+
         let mut hasher = Hasher::new("intent");
         for name in [key.as_str(), algorithm.as_str(), trader.as_str()] {
             hasher.bytes(name.as_bytes());
@@ -123,12 +124,15 @@ impl Intent {
             stop_price,
             reduce_only,
         } = self;
+
         let mut hasher = Hasher::new("terms");
         for name in [account.as_str(), strategy.as_str(), symbol.as_str()] {
             hasher.bytes(name.as_bytes());
         }
+
         hasher.u64(*side as u64).u64(*order_type as u64);
-        hasher.option(time_in_force.map(|it| it as u64)).u64((*reduce_only).into());
+        hasher.option(time_in_force.map(|time_in_force| time_in_force as u64)).u64((*reduce_only).into());
+
         quantity.feed(&mut hasher);
         for number in [price, stop_price] {
             Decimal::feed_option(*number, &mut hasher);
@@ -143,6 +147,7 @@ impl Intent {
 
     /// Returns the length of all its texts.
     pub(crate) fn text_bytes(&self) -> usize {
+        // Every field is named, so that a new text does not compile until it is counted.
         let Self {
             key,
             account,
@@ -160,6 +165,7 @@ impl Intent {
             reduce_only: _,
             token: _,
         } = self;
+
         let names = [
             key.as_str(),
             account.as_str(),
@@ -176,27 +182,32 @@ impl Intent {
     pub fn faults(&self) -> Vec<Reason> {
         let Self { order_type, time_in_force, quantity, price, stop_price, .. } = self;
         let mut faults = Vec::new();
-        let mut say = |field, fault| faults.push(Reason::Invalid(field, fault));
+        let mut add_fault = |field, fault| faults.push(Reason::Invalid(field, fault));
+
         if !quantity.is_positive() {
-            say(Field::Quantity, Fault::NotPositive);
+            add_fault(Field::Quantity, Fault::NotPositive);
         }
-        let numbers = [
+
+        // The order type decides about each optional field: it either requires the field or forbids it.
+        let prices = [
             (Field::Price, price, order_type.has_price()),
             (Field::StopPrice, stop_price, order_type.has_stop()),
         ];
-        for (field, number, wanted) in numbers {
-            match number {
-                None if wanted => say(field, Fault::Missing),
-                Some(_) if !wanted => say(field, Fault::NotOfThisType),
-                Some(number) if !number.is_positive() => say(field, Fault::NotPositive),
+        for (field, value, is_required) in prices {
+            match value {
+                None if is_required => add_fault(field, Fault::Missing),
+                Some(_) if !is_required => add_fault(field, Fault::NotOfThisType),
+                Some(value) if !value.is_positive() => add_fault(field, Fault::NotPositive),
                 _ => {}
             }
         }
+
         match time_in_force {
-            None if order_type.has_time_in_force() => say(Field::TimeInForce, Fault::Missing),
-            Some(_) if !order_type.has_time_in_force() => say(Field::TimeInForce, Fault::NotOfThisType),
+            None if order_type.has_time_in_force() => add_fault(Field::TimeInForce, Fault::Missing),
+            Some(_) if !order_type.has_time_in_force() => add_fault(Field::TimeInForce, Fault::NotOfThisType),
             _ => {}
         }
+
         faults
     }
 }
@@ -242,10 +253,12 @@ impl OrderType {
         }
     }
 
+    /// Returns whether orders of this type require a limit price. The others must not have one.
     pub fn has_price(self) -> bool {
         matches!(self, Self::Limit | Self::LimitMaker | Self::StopLossLimit | Self::TakeProfitLimit)
     }
 
+    /// Returns whether orders of this type require a stop price. The others must not have one.
     pub fn has_stop(self) -> bool {
         matches!(self, Self::StopLoss | Self::StopLossLimit | Self::TakeProfit | Self::TakeProfitLimit)
     }
@@ -254,6 +267,7 @@ impl OrderType {
         matches!(self, Self::TakeProfit | Self::TakeProfitLimit)
     }
 
+    /// Returns whether orders of this type require a time in force. The others must not have one.
     pub fn has_time_in_force(self) -> bool {
         matches!(self, Self::Limit | Self::StopLossLimit | Self::TakeProfitLimit)
     }

@@ -1,7 +1,7 @@
-//! Join functions, which merge two pieces of evidence field by field. Each is commutative, associative and idempotent, so that
-//! reports may come late, twice and in any order. Each returns whether `mine` has changed.
+//! Join functions, which merge two pieces of evidence about an order field by field. Each returns whether `mine` has changed.
 //!
-//! `evidence.rs` and `fill.rs` call them for each report. Nothing can fail here: a full set keeps its least members.
+//! Reports come late, twice and in any order, and that must never change the result. So each function is commutative,
+//! associative and idempotent.
 
 use std::collections::BTreeSet;
 
@@ -30,14 +30,20 @@ pub(super) fn least<T: Ord + Clone>(mine: &mut Option<T>, other: &Option<T>) -> 
     changed
 }
 
-/// Joins two sets, and keeps the `max` least members.
+/// Joins two sets, and keeps the `max` least members: unlike the first ones, they are the same in any order of arrival.
 pub(super) fn union<T: Ord + Clone>(mine: &mut BTreeSet<T>, other: &BTreeSet<T>, max: usize) -> bool {
     let mut changed = false;
     for member in other {
-        let is_full = mine.len() == max;
-        if mine.contains(member) || is_full && mine.last().is_some_and(|last| last < member) {
+        if mine.contains(member) {
             continue;
         }
+
+        // A member that would be dropped at once must not count as a change.
+        let is_full = mine.len() == max;
+        if is_full && mine.last().is_some_and(|last| last < member) {
+            continue;
+        }
+
         mine.insert(member.clone());
         if is_full {
             mine.pop_last();
@@ -53,28 +59,31 @@ mod tests {
 
     #[test]
     fn repeated_values_change_nothing() {
-        let (mut no, mut low, mut high) = (false, Some(5), Some(5));
-        assert!(either(&mut no, true) && !either(&mut no, true) && !either(&mut no, false));
+        let mut flag = false;
+        let mut low = Some(5);
+        let mut high = Some(5);
+
+        assert!(either(&mut flag, true) && !either(&mut flag, true) && !either(&mut flag, false));
         assert!(least(&mut low, &Some(4)) && !least(&mut low, &Some(4)) && !least(&mut low, &None));
         assert!(
             greatest(&mut high, &Some(6)) && !greatest(&mut high, &None) && !greatest(&mut high, &Some(5))
         );
-        assert_eq!((no, low, high), (true, Some(4), Some(6)));
+        assert_eq!((flag, low, high), (true, Some(4), Some(6)));
     }
 
     #[test]
     fn union_keeps_least_in_any_order() {
         let all = [3, 1, 2, 5, 4];
-        let mut forth = BTreeSet::new();
-        let mut back = BTreeSet::new();
+        let mut forward = BTreeSet::new();
+        let mut backward = BTreeSet::new();
         for number in all {
-            union(&mut forth, &BTreeSet::from([number]), 3);
+            union(&mut forward, &BTreeSet::from([number]), 3);
         }
         for number in all.into_iter().rev() {
-            union(&mut back, &BTreeSet::from([number]), 3);
+            union(&mut backward, &BTreeSet::from([number]), 3);
         }
-        assert_eq!(forth, BTreeSet::from([1, 2, 3]));
-        assert_eq!(forth, back);
-        assert!(!union(&mut forth, &BTreeSet::from(all), 3));
+        assert_eq!(forward, BTreeSet::from([1, 2, 3]));
+        assert_eq!(forward, backward);
+        assert!(!union(&mut forward, &BTreeSet::from(all), 3));
     }
 }

@@ -1,17 +1,16 @@
 //! Orders: their intents, their authorisation, the reports about them, and the status that follows.
 //!
-//! * Requests: [`id`] names an order, [`intent`] says what it shall trade, [`command`] carries it through the log, [`reason`]
-//!   says why it is rejected (`reason_digest` has the frozen words for its digest), [`transition`] lists the requests that each
-//!   status allows.
-//! * Reports: [`report`] is one fact from a venue or a bot, [`fill`] one trade, [`fills`] all trades of an order (kept in a
-//!   `fill_map`), [`evidence`] the sum of all reports.
-//! * Orders: [`order`] is the record, `authorization` says who may send it, [`status`] derives its status from the evidence,
-//!   [`contradiction`] finds reports that cannot all be true, [`resolution`] is an operator's decision about it, [`booking`]
-//!   what it counts for in limits.
-//! * Storage: [`table`] holds the orders in memory, [`tombstone`] the keys of archived ones, [`filter`] selects orders for a
-//!   list.
+//! * Requests: [`id`] names an order, [`intent`] is the order as a bot requested it, [`command`] carries it through the log,
+//!   [`reason`] has the reasons for rejecting it, [`transition`] lists the requests that each status allows.
+//! * Reports: [`report`] is one fact from a venue or a bot, [`fill`] one trade, [`fills`] all trades of an order, [`evidence`]
+//!   the sum of all reports.
+//! * Orders: [`order`] is the record, [`status`] derives its status from the evidence, [`explanation`] puts that into words,
+//!   [`contradiction`] finds reports that cannot all be true, [`resolution`] is an operator's decision about the order,
+//!   [`booking`] its share in limits.
+//! * Storage: [`table`] holds the orders in memory, [`by_account`] indexes them, [`tombstone`] keeps the keys of archived ones,
+//!   [`filter`] selects orders for a list.
 //!
-//! Requests may be rejected. A report about a known order is rejected only for an invalid field, never because it comes late.
+//! Requests may be rejected. A report about a known order must never be rejected because it comes late.
 
 mod authorization;
 pub mod booking;

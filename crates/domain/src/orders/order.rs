@@ -1,5 +1,13 @@
-//! Record of an order: its intent, its authorisation, and the evidence of what became of it. Only `State` changes it, for each
-//! request (`state/orders.rs`) and each report (`state/reports.rs`). A request that its status does not allow is rejected with
+//! Record of an order: its intent, its authorisation, and the evidence of what became of it.
+//!
+//! * The *intent* is the order as a bot requested it. An *external* order has none: the venue showed it, and it was not
+//!   submitted here.
+//! * An order is *held* while it is recorded, and neither authorised nor denied.
+//! * *Evidence* is the sum of reports. An order keeps two such sums: `venue` for the venue and trusted bots, and `hints` for
+//!   untrusted bots. Clients see both joined, but only `venue` ends the order's exposure or settles it.
+//! * A *serial* is the sequence number of a change of the state.
+//!
+//! The status is never stored: it is derived from the evidence. A request that the status does not allow is rejected with
 //! [`Reason::NotInState`]; a report never is.
 
 use std::borrow::Cow;
@@ -28,7 +36,7 @@ use crate::{AccountId, Decimal, Epoch, FeatureLevel, LogTime, Serial, Symbol, Ve
 /// * An authorisation is never withdrawn. Only an order with an intent is authorised, and only once.
 /// * A denied order was never authorised.
 /// * Evidence only grows, with three exceptions: `adopt` drops the proof of absence of an order that the venue shows after all,
-///   `resolve` drops the doubt about a cancel, and `drop_hints` drops what bots have said about an order that they did not send.
+///   `resolve` drops the doubt about a cancel, and `drop_hints` drops the reports of bots about an order that they did not send.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Order {
     pub id: OrderId,
@@ -119,6 +127,7 @@ impl Order {
         let origin =
             Origin::External { account: account.clone(), symbol: symbol.clone(), restored: None, list: None };
         let mut order = Self { recorded_ms: report.venue_ms, ..Self::new(id, origin, at) };
+
         order.report(report, Weight::Evidence, id.0, at, level);
         order.venue.is_alive().then_some(order)
     }
@@ -151,6 +160,7 @@ impl Order {
     pub fn authorize(&mut self, authorization: Authorization) -> Result<(), Reason> {
         let Authorization { serial, term, at, .. } = authorization;
         self.status_after(OrderRequest::Submit, TermAndTime { term, now: at })?;
+
         self.authorization = Some(authorization);
         self.held_until = None;
         self.changed(serial, at);
@@ -163,6 +173,7 @@ impl Order {
     /// If it was authorised: an order that may have been sent cannot be denied.
     pub fn deny(&mut self, denial: Denial, serial: Serial, at: LogTime) {
         assert!(self.authorization.is_none(), "order {} was authorised, and cannot be denied", self.id);
+
         self.denial = Some(denial);
         self.held_until = None;
         self.changed(serial, at);
@@ -173,34 +184,40 @@ impl Order {
     ///
     /// Returns [`Reason::NotInState`] for a closed order.
     pub fn cancel(&mut self, serial: Serial, present: TermAndTime) -> Result<Status, Reason> {
-        let leads_to = self.status_after(OrderRequest::Cancel, present)?;
-        if leads_to == Status::Denied {
+        let next_status = self.status_after(OrderRequest::Cancel, present)?;
+        if next_status == Status::Denied {
             self.deny(Denial::Withdrawn, serial, present.now);
-        } else {
-            self.cancels.insert(serial);
-            if self.cancels.len() > CANCELS_PER_ORDER_MAX {
-                self.cancels.pop_first();
-            }
-            self.changed(serial, present.now);
+            return Ok(next_status);
         }
-        Ok(leads_to)
+
+        // A further cancel is never refused, because it reduces risk. The oldest one makes room for it.
+        self.cancels.insert(serial);
+        if self.cancels.len() > CANCELS_PER_ORDER_MAX {
+            self.cancels.pop_first();
+        }
+
+        self.changed(serial, present.now);
+        Ok(next_status)
     }
 
-    /// Returns the status that a request leads to, or the reason against it. An order that only a bot reports as closed can be
-    /// canceled. One of the cluster that only a bot reports at the venue cannot be replaced: it may still be on its way.
+    /// Returns the status that a request leads to, or [`Reason::NotInState`] if the present status does not allow it.
     pub fn status_after(&self, request: OrderRequest, present: TermAndTime) -> Result<Status, Reason> {
-        let status = self.status(present);
-        let by_venue = match request {
+        let shown = self.status(present);
+        let ignores_hints = match request {
             OrderRequest::Submit => false,
-            OrderRequest::Cancel => status.is_terminal(),
-            OrderRequest::Replace => self.is_sent_by(Sender::Cluster) && !status.is_terminal(),
+            // An order that only a bot reports as closed may still rest at the venue, so it can be canceled.
+            OrderRequest::Cancel => shown.is_terminal(),
+            // An order of the cluster that only a bot reports at the venue may still be in flight, so it cannot be replaced.
+            OrderRequest::Replace => self.is_sent_by(Sender::Cluster) && !shown.is_terminal(),
         };
-        let status = if by_venue { status::status(self, &self.venue, present) } else { status };
+
+        let status = if ignores_hints { status::status(self, &self.venue, present) } else { shown };
         transition::next(status, request).ok_or(Reason::NotInState)
     }
 
-    /// Adds a report to the evidence. Returns whether anything was new. `bots` is the weight of reports by bots. The outcome of a
-    /// cancel that was not authorised here counts only for what it says about the order.
+    /// Adds a report to the evidence or to the hints, by its weight. Returns whether anything was new.
+    ///
+    /// `bots` is the weight that the account gives to reports of its bots.
     pub fn report(
         &mut self,
         report: &Report,
@@ -212,32 +229,37 @@ impl Order {
         if planted::is_active(Bug::LateFillIgnored) && status::end(self, &self.venue).is_some() {
             return false;
         }
-        let said = self.evidence_in(report, level);
+
+        let reported = self.evidence_in(report, level);
         let changed = match report.weight(bots) {
+            // `|`, because all three must run. The presence comes first: it depends on the evidence before this report.
             Weight::Evidence => {
-                self.update_presence(&report.fact) | self.join_list(&report.fact) | self.venue.join(&said)
+                self.update_presence(&report.fact) | self.join_list(&report.fact) | self.venue.join(&reported)
             }
-            Weight::Hint => self.hints.join(&said),
+            Weight::Hint => self.hints.join(&reported),
         };
+
         if changed {
             self.reopen_resolution();
-            self.joined_fills.update(&self.venue.fills, &self.hints.fills, &said.fills);
+            self.joined_fills.update(&self.venue.fills, &self.hints.fills, &reported.fills);
             self.changed(serial, at);
         }
         changed
     }
 
-    /// Returns whether a report of the venue would change the order.
+    /// Returns whether a report of the venue would change the order, so that known facts need not be logged again.
     pub fn is_news(&self, report: &Report, level: FeatureLevel) -> bool {
         self.presence_after(&report.fact) != self.presence
             || self.lacks_list(&report.fact)
             || self.venue.clone().join(&self.evidence_in(report, level))
     }
 
+    /// Returns the evidence of one report about this order. The outcome of a cancel that was not authorised here is left out,
+    /// but a successful one still counts as the end of the order.
     fn evidence_in(&self, report: &Report, level: FeatureLevel) -> Evidence {
-        let mut said = Evidence::of(report, level);
-        said.cancels.retain(|cancel, _| self.cancels.contains(cancel));
-        said
+        let mut reported = Evidence::of(report, level);
+        reported.cancels.retain(|cancel, _| self.cancels.contains(cancel));
+        reported
     }
 
     /// Drops all reports of bots, and with them the fills that only they have shown.
@@ -252,10 +274,15 @@ impl Order {
         self.origin = Origin::Intent(Box::new(intent));
     }
 
+    /// Records that the order has changed under `serial`, and whether it is settled now.
     pub(crate) fn changed(&mut self, serial: Serial, at: LogTime) {
         self.revision = serial;
-        (self.updated_at, self.updated_ms) = (at, None);
-        self.settled_at = self.is_settled().then(|| self.settled_at.unwrap_or(at));
+        self.updated_at = at;
+        // The state fills in the wall clock time when it stores the order.
+        self.updated_ms = None;
+
+        // An order that stays settled keeps its first time. A late report can make it unsettled again.
+        self.settled_at = if self.is_settled() { Some(self.settled_at.unwrap_or(at)) } else { None };
     }
 
     /// Returns whether a report is about this account and symbol. No other report may be added.
@@ -268,12 +295,14 @@ impl Order {
         if self.hints == Evidence::default() {
             return Cow::Borrowed(&self.venue);
         }
+
         let mut joined = self.venue.clone();
         joined.join_without_fills(&self.hints);
         joined.fills = self.joined_fills.get(&self.venue.fills, &self.hints.fills);
         Cow::Owned(joined)
     }
 
+    /// Returns the status that clients are shown, by the reports of the venue and of bots.
     pub fn status(&self, present: TermAndTime) -> Status {
         status::status(self, &self.evidence(), present)
     }
@@ -283,11 +312,12 @@ impl Order {
         status::end(self, &self.evidence()).is_none()
     }
 
-    /// Returns the terminal status by the reports that count.
+    /// Returns the terminal status without the hints of untrusted bots; `None` while the order is not closed by that.
     pub fn end_at_venue(&self) -> Option<Status> {
         status::end(self, &self.venue)
     }
 
+    /// Returns the flags that clients are shown, by the reports of the venue and of bots.
     pub fn flags(&self) -> Flags {
         status::flags(self, &self.evidence())
     }
@@ -307,6 +337,8 @@ impl Order {
     /// Differences that an operator has resolved do not count.
     pub fn is_settled(&self) -> bool {
         let evidence = self.evidence();
+
+        // Both are checked: a trade that only a bot has reported can hide a contradiction among the venue's own reports.
         status::is_complete(self, &self.venue)
             && status::is_complete(self, &evidence)
             && (evidence.filled() == self.venue.filled() || self.is_resolved_as_closed())
@@ -325,6 +357,7 @@ impl Order {
         self.intent().map(Intent::strategy_key)
     }
 
+    /// Returns whether `sender` was authorised to send the order. It may not have done so.
     pub(crate) fn is_sent_by(&self, sender: Sender) -> bool {
         self.authorization.is_some_and(|authorization| authorization.sender == sender)
     }
@@ -364,14 +397,19 @@ impl Order {
 
     /// Returns the side of the intent, or else the side that the venue reported; `None` if it reported none.
     pub fn side(&self) -> Option<Side> {
-        let said = || self.evidence().terms.as_ref().map(|(_, terms)| terms.side);
-        self.intent().map(|intent| intent.side).or_else(said)
+        match self.intent() {
+            Some(intent) => Some(intent.side),
+            None => self.evidence().terms.as_ref().map(|(_, terms)| terms.side),
+        }
     }
 
     /// Returns the quantity at the venue, or else that of the intent; `None` if neither is known.
     pub fn quantity(&self, evidence: &Evidence) -> Option<Decimal> {
-        let said = evidence.terms.as_ref().and_then(|(_, terms)| terms.quantity);
-        said.filter(|quantity| quantity.is_positive()).or(self.intent().map(|intent| intent.quantity))
+        let reported = evidence.terms.as_ref().and_then(|(_, terms)| terms.quantity);
+        match reported {
+            Some(quantity) if quantity.is_positive() => Some(quantity),
+            _ => self.intent().map(|intent| intent.quantity),
+        }
     }
 
     /// Returns the quantity that may still be filled. Until the venue reports the order as closed, or it is denied, that is all
@@ -380,11 +418,13 @@ impl Order {
         if status::end(self, &self.venue).is_some() {
             return Some(Decimal::ZERO);
         }
+
         let evidence = self.evidence();
         let open = self.quantity(&evidence)?.saturating_minus(evidence.filled());
         Some(open.max(Decimal::ZERO))
     }
 
+    /// Returns the filled quantity less busted trades, by the reports of the venue and of bots.
     pub fn filled_quantity(&self) -> Decimal {
         self.evidence().filled()
     }
@@ -410,14 +450,14 @@ impl Order {
 
     /// Returns whether its last cancel may still be carried out.
     pub fn is_cancel_pending(&self, evidence: &Evidence) -> bool {
-        let last = self.cancels.last();
-        last.is_some_and(|cancel| evidence.cancels.get(cancel).is_none_or(CancelEvidence::is_pending))
+        let Some(last_cancel) = self.cancels.last() else { return false };
+        evidence.cancels.get(last_cancel).is_none_or(CancelEvidence::is_pending)
     }
 
     /// Returns whether the outcome of its last cancel was reported as unknown, and nothing else since.
     pub(super) fn is_cancel_unknown(&self, evidence: &Evidence) -> bool {
-        let said = self.cancels.last().and_then(|cancel| evidence.cancels.get(cancel));
-        said.is_some_and(|cancel| cancel.unknown && cancel.is_pending())
+        let Some(last_cancel) = self.cancels.last() else { return false };
+        evidence.cancels.get(last_cancel).is_some_and(|outcome| outcome.unknown && outcome.is_pending())
     }
 
     /// Returns an estimate of the memory that the order takes.
@@ -425,13 +465,13 @@ impl Order {
         let texts = match &self.origin {
             Origin::Intent(intent) => intent.text_bytes(),
             Origin::External { account, symbol, list, .. } => {
-                account.as_str().len()
-                    + symbol.as_str().len()
-                    + list.as_ref().map_or(0, |it| it.as_str().len())
+                let list_id = list.as_ref().map_or(0, |id| id.as_str().len());
+                account.as_str().len() + symbol.as_str().len() + list_id
             }
         };
         let evidence = self.venue.bytes() + self.hints.bytes();
         let reason = self.resolution.as_ref().map_or(0, |resolution| resolution.reason.as_str().len());
+
         ORDER_BYTES + texts + reason + self.cancels.len() * CANCEL_BYTES + evidence
     }
 }

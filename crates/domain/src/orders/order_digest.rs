@@ -1,9 +1,8 @@
 //! The digest of an order: a hash of every field. Nodes compare the digests of their states, and a snapshot is read only if its
 //! digest matches.
 //!
-//! An order from before a field existed must keep its digest, so a new field is hashed only if it is set.
-//!
-//! `table.rs` computes it whenever an order changes, and `history.rs` when an order is archived. Nothing can fail here.
+//! The digest of an existing order must never change between builds. So the order of the fields and the numbers of variants are
+//! fixed, and a new field is hashed only if it is set.
 
 use crate::digest::{Digest, Hasher};
 use crate::orders::order::{Authorization, Chain, Denial, Order, Origin};
@@ -36,52 +35,36 @@ impl Order {
             recorded_ms,
             updated_ms,
         } = self;
+
         let mut hasher = Hasher::new("order");
         hasher.u64(id.0.0).u64(revision.0).u64(updated_at.as_ns());
         hasher.option(settled_at.map(LogTime::as_ns));
-        match origin {
-            Origin::Intent(intent) => {
-                hasher.u64(0).u128(intent.payload());
-                hasher.bytes(intent.key.as_str().as_bytes());
-                hasher.bytes(intent.lease.as_str().as_bytes()).u64(intent.token.as_u64());
-            }
-            Origin::External { account, symbol, restored, list } => {
-                hasher.u64(1).bytes(account.as_str().as_bytes()).bytes(symbol.as_str().as_bytes());
-                if let Some(id) = restored {
-                    hasher.bytes(b"restored").bytes(id.to_string().as_bytes());
-                }
-                if let Some(id) = list {
-                    hasher.bytes(b"list").bytes(id.as_str().as_bytes());
-                }
-            }
-        }
+        feed_origin(origin, &mut hasher);
+
         hasher.u64(authorization.is_some().into());
         if let Some(Authorization { serial, term, at, sender, wall_ms, window_ms }) = *authorization {
             hasher.u64(serial.0).u64(term).u64(at.as_ns()).u64(sender as u64);
             hasher.i64(wall_ms).u64(window_ms);
         }
-        match denial {
-            None => _ = hasher.u64(0),
-            Some(Denial::Withdrawn) => _ = hasher.u64(1),
-            Some(Denial::Expired) => _ = hasher.u64(3),
-            Some(Denial::Refused(reasons)) => {
-                hasher.u64(2);
-                feed_reasons(reasons, &mut hasher);
-            }
-        }
+        feed_denial(denial.as_ref(), &mut hasher);
+
         hasher.u64(cancels.len() as u64);
         for cancel in cancels {
             hasher.u64(cancel.0);
         }
+
         hasher.option(held_until.map(LogTime::as_ns)).u64(epoch.get().into());
         hasher.u64(valuation.is_some().into());
         if let Some(valuation) = valuation {
             valuation.feed(&mut hasher);
         }
-        // An order from before these fields existed keeps its digest.
-        let noted = [("recorded", *recorded_ms), ("updated", *updated_ms)];
-        for (name, ms) in noted.into_iter().filter_map(|(name, ms)| Some((name, ms?))) {
-            hasher.bytes(name.as_bytes()).i64(ms);
+
+        // These are hashed only if they are set, so that an order from before they existed keeps its digest.
+        if let Some(recorded_ms) = recorded_ms {
+            hasher.bytes(b"recorded").i64(*recorded_ms);
+        }
+        if let Some(updated_ms) = updated_ms {
+            hasher.bytes(b"updated").i64(*updated_ms);
         }
         if *presence != Presence::AsReported {
             hasher.bytes(b"presence").u64(*presence as u64);
@@ -92,7 +75,42 @@ impl Order {
         if let Some(Chain { first, replaces }) = chain.as_deref() {
             hasher.bytes(b"chain").u64(first.0.0).option(replaces.map(|order| order.0.0));
         }
+
         Digest(hasher.u128(venue.digest().0).u128(hints.digest().0).finish())
+    }
+}
+
+/// Adds the intent of an order to its digest, or the names of an external order.
+fn feed_origin(origin: &Origin, hasher: &mut Hasher) {
+    match origin {
+        Origin::Intent(intent) => {
+            hasher.u64(0).u128(intent.payload());
+            hasher.bytes(intent.key.as_str().as_bytes());
+            // The payload leaves out lease and token.
+            hasher.bytes(intent.lease.as_str().as_bytes()).u64(intent.token.as_u64());
+        }
+        Origin::External { account, symbol, restored, list } => {
+            hasher.u64(1).bytes(account.as_str().as_bytes()).bytes(symbol.as_str().as_bytes());
+            if let Some(id) = restored {
+                hasher.bytes(b"restored").bytes(id.to_string().as_bytes());
+            }
+            if let Some(id) = list {
+                hasher.bytes(b"list").bytes(id.as_str().as_bytes());
+            }
+        }
+    }
+}
+
+/// Adds to a digest whether the order was denied, and why.
+fn feed_denial(denial: Option<&Denial>, hasher: &mut Hasher) {
+    match denial {
+        None => _ = hasher.u64(0),
+        Some(Denial::Withdrawn) => _ = hasher.u64(1),
+        Some(Denial::Expired) => _ = hasher.u64(3),
+        Some(Denial::Refused(reasons)) => {
+            hasher.u64(2);
+            feed_reasons(reasons, hasher);
+        }
     }
 }
 
@@ -135,7 +153,8 @@ mod tests {
 
     fn fill(order: &mut Order, layout: Layout, change: fn(&mut KeptFill)) {
         let key = FillKey { trade: "t".parse().unwrap(), venue_order_id: "v".parse().unwrap() };
-        let (quantity, price) = (Decimal::ONE, Decimal::ONE);
+        let quantity = Decimal::ONE;
+        let price = Decimal::ONE;
         let mut kept =
             Fill { quantity, price, is_bust: false, commission: None, maker: None, venue_ms: None }.into();
         change(&mut kept);
@@ -157,7 +176,8 @@ mod tests {
     }
 
     fn authorization() -> Authorization {
-        let (at, sender) = (LogTime::ZERO, Sender::Cluster);
+        let at = LogTime::ZERO;
+        let sender = Sender::Cluster;
         Authorization { serial: Serial(2), term: 1, at, sender, wall_ms: 0, window_ms: 1 }
     }
 
@@ -165,75 +185,76 @@ mod tests {
     fn every_change_changes_digest() {
         let changes: [fn(&mut Order); _] = [
             |_| (),
-            |it| it.id.0.0 += 1,
-            |it| it.revision.0 += 1,
-            |it| it.updated_at = LogTime::MAX,
-            |it| it.settled_at = Some(LogTime::ZERO),
-            |it| it.recorded_ms = Some(0),
-            |it| it.recorded_ms = Some(1),
-            |it| it.updated_ms = Some(0),
-            |it| it.updated_ms = Some(1),
-            |it| it.denial = Some(Denial::Withdrawn),
-            |it| it.denial = Some(Denial::Refused(vec![])),
-            |it| it.denial = Some(Denial::Refused(vec![Reason::Full])),
-            |it| _ = it.cancels.insert(Serial(2)),
-            |it| it.chain = Some(Box::new(Chain { first: it.id, replaces: None })),
-            |it| it.chain = Some(Box::new(Chain { first: it.id, replaces: Some(it.id) })),
-            |it| it.chain = Some(Box::new(Chain { first: OrderId(Serial(0)), replaces: None })),
-            |it| it.authorization = Some(authorization()),
-            |it| it.authorization = Some(Authorization { serial: Serial(3), ..authorization() }),
-            |it| it.authorization = Some(Authorization { term: 2, ..authorization() }),
-            |it| it.authorization = Some(Authorization { at: LogTime::MAX, ..authorization() }),
-            |it| it.authorization = Some(Authorization { sender: Sender::Bot, ..authorization() }),
-            |it| it.authorization = Some(Authorization { wall_ms: 1, ..authorization() }),
-            |it| it.authorization = Some(Authorization { window_ms: 2, ..authorization() }),
-            |it| it.hints.acknowledged = true,
-            |it| it.venue.acknowledged = true,
-            |it| _ = it.venue.venue_order_ids.insert("v".parse().unwrap()),
-            |it| it.venue.refused = rejection(),
-            |it| it.venue.ends.rejected = rejection(),
-            |it| _ = it.venue.unknown.insert(UnknownCause::Timeout),
-            |it| _ = it.venue.unknown.insert(UnknownCause::Reset),
-            |it| it.venue.absent = true,
-            |it| it.venue.not_sent = true,
-            |it| it.venue.ends.filled = true,
-            |it| it.venue.ends.canceled = true,
-            |it| it.venue.ends.expired = Some(Text::default()),
-            |it| it.venue.cumulative = Some(Decimal::ZERO),
-            |it| it.venue.final_quantity = Some(Decimal::ZERO),
-            |it| it.venue.venue_ms = Some(0),
-            |it| it.venue.terms = Some((None, terms())),
-            |it| it.venue.terms = Some((Some(0), terms())),
-            |it| it.venue.terms = Some((None, Terms { side: Side::Sell, ..terms() })),
-            |it| it.venue.terms = Some((None, Terms { price: Some(Decimal::ONE), ..terms() })),
-            |it| it.venue.fills.conflict = true,
-            |it| fill(it, Layout::Listed, |_| ()),
-            |it| fill(it, Layout::Listed, |kept| kept.fill.is_bust = true),
-            |it| fill(it, Layout::Listed, |kept| kept.fill.maker = Some(false)),
-            |it| fill(it, Layout::Listed, |kept| kept.fill.venue_ms = Some(0)),
-            |it| fill(it, Layout::Listed, |kept| kept.fill.commission = Some(commission())),
-            |it| fill(it, Layout::Summed, |_| ()),
-            |it| fill(it, Layout::Summed, |kept| kept.fill.is_bust = true),
-            |it| fill(it, Layout::Summed, |kept| kept.is_disputed = true),
-            |it| _ = overflow(it),
-            |it| overflow(it).last = "2".parse().unwrap(),
-            |it| overflow(it).traded = Decimal::ONE,
-            |it| overflow(it).busted = Decimal::ONE,
-            |it| it.venue.withheld = Some(Text::default()),
-            |it| it.presence = Presence::Forgotten,
-            |it| it.presence = Presence::Gone,
-            |it| _ = resolution(it),
-            |it| resolution(it).reason = Text::new("reset"),
-            |it| resolution(it).missing = Decimal::ONE,
-            |it| resolution(it).is_closed = true,
-            |it| resolution(it).accepted = [(Contradiction::FillsDiffer, 1)].into(),
-            |it| resolution(it).accepted = [(Contradiction::FillsDiffer, 2)].into(),
-            |it| resolution(it).accepted = [(Contradiction::OtherSide, 1)].into(),
-            |it| _ = cancel(it),
-            |it| cancel(it).unknown = true,
-            |it| cancel(it).done = true,
-            |it| cancel(it).refused = rejection(),
+            |order| order.id.0.0 += 1,
+            |order| order.revision.0 += 1,
+            |order| order.updated_at = LogTime::MAX,
+            |order| order.settled_at = Some(LogTime::ZERO),
+            |order| order.recorded_ms = Some(0),
+            |order| order.recorded_ms = Some(1),
+            |order| order.updated_ms = Some(0),
+            |order| order.updated_ms = Some(1),
+            |order| order.denial = Some(Denial::Withdrawn),
+            |order| order.denial = Some(Denial::Refused(vec![])),
+            |order| order.denial = Some(Denial::Refused(vec![Reason::Full])),
+            |order| _ = order.cancels.insert(Serial(2)),
+            |order| order.chain = Some(Box::new(Chain { first: order.id, replaces: None })),
+            |order| order.chain = Some(Box::new(Chain { first: order.id, replaces: Some(order.id) })),
+            |order| order.chain = Some(Box::new(Chain { first: OrderId(Serial(0)), replaces: None })),
+            |order| order.authorization = Some(authorization()),
+            |order| order.authorization = Some(Authorization { serial: Serial(3), ..authorization() }),
+            |order| order.authorization = Some(Authorization { term: 2, ..authorization() }),
+            |order| order.authorization = Some(Authorization { at: LogTime::MAX, ..authorization() }),
+            |order| order.authorization = Some(Authorization { sender: Sender::Bot, ..authorization() }),
+            |order| order.authorization = Some(Authorization { wall_ms: 1, ..authorization() }),
+            |order| order.authorization = Some(Authorization { window_ms: 2, ..authorization() }),
+            |order| order.hints.acknowledged = true,
+            |order| order.venue.acknowledged = true,
+            |order| _ = order.venue.venue_order_ids.insert("v".parse().unwrap()),
+            |order| order.venue.refused = rejection(),
+            |order| order.venue.ends.rejected = rejection(),
+            |order| _ = order.venue.unknown.insert(UnknownCause::Timeout),
+            |order| _ = order.venue.unknown.insert(UnknownCause::Reset),
+            |order| order.venue.absent = true,
+            |order| order.venue.not_sent = true,
+            |order| order.venue.ends.filled = true,
+            |order| order.venue.ends.canceled = true,
+            |order| order.venue.ends.expired = Some(Text::default()),
+            |order| order.venue.cumulative = Some(Decimal::ZERO),
+            |order| order.venue.final_quantity = Some(Decimal::ZERO),
+            |order| order.venue.venue_ms = Some(0),
+            |order| order.venue.terms = Some((None, terms())),
+            |order| order.venue.terms = Some((Some(0), terms())),
+            |order| order.venue.terms = Some((None, Terms { side: Side::Sell, ..terms() })),
+            |order| order.venue.terms = Some((None, Terms { price: Some(Decimal::ONE), ..terms() })),
+            |order| order.venue.fills.conflict = true,
+            |order| fill(order, Layout::Listed, |_| ()),
+            |order| fill(order, Layout::Listed, |kept| kept.fill.is_bust = true),
+            |order| fill(order, Layout::Listed, |kept| kept.fill.maker = Some(false)),
+            |order| fill(order, Layout::Listed, |kept| kept.fill.venue_ms = Some(0)),
+            |order| fill(order, Layout::Listed, |kept| kept.fill.commission = Some(commission())),
+            |order| fill(order, Layout::Summed, |_| ()),
+            |order| fill(order, Layout::Summed, |kept| kept.fill.is_bust = true),
+            |order| fill(order, Layout::Summed, |kept| kept.is_disputed = true),
+            |order| _ = overflow(order),
+            |order| overflow(order).last = "2".parse().unwrap(),
+            |order| overflow(order).traded = Decimal::ONE,
+            |order| overflow(order).busted = Decimal::ONE,
+            |order| order.venue.withheld = Some(Text::default()),
+            |order| order.presence = Presence::Forgotten,
+            |order| order.presence = Presence::Gone,
+            |order| _ = resolution(order),
+            |order| resolution(order).reason = Text::new("reset"),
+            |order| resolution(order).missing = Decimal::ONE,
+            |order| resolution(order).is_closed = true,
+            |order| resolution(order).accepted = [(Contradiction::FillsDiffer, 1)].into(),
+            |order| resolution(order).accepted = [(Contradiction::FillsDiffer, 2)].into(),
+            |order| resolution(order).accepted = [(Contradiction::OtherSide, 1)].into(),
+            |order| _ = cancel(order),
+            |order| cancel(order).unknown = true,
+            |order| cancel(order).done = true,
+            |order| cancel(order).refused = rejection(),
         ];
+
         let digests: BTreeSet<Digest> = changes
             .iter()
             .map(|change| {

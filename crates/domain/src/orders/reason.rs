@@ -1,10 +1,9 @@
 //! Reasons against an order. Every reason is returned at once, so that a bot does not fix one only to hear of the next.
 //!
-//! Programs use [`Reason::code`]. People read the text of `reason_message.rs`, and digests use the frozen words in
-//! `reason_digest.rs`.
+//! Programs switch on [`Reason::code`], so a released code must never change. People read the `Display` text, which may.
 //!
-//! The pre-trade check and `state/orders.rs` return reasons, and `api/src/refusal.rs` turns them into one error for the bot.
-//! Nothing can fail here.
+//! An *exit* is an order that makes its strategy's position smaller. Some controls let exits pass, so that a limit does not trap
+//! a trader in a position.
 
 use crate::orders::id::OrderId;
 use crate::trading::block::{BlockCause, TradingBlock};
@@ -24,7 +23,7 @@ pub enum Reason {
     AccountMode,
     /// This account and strategy are traded under another lease.
     WrongLease { expected: LeaseName },
-    /// The lease is free: it has expired, or nobody has acquired it.
+    /// The lease is free: it has expired, or was never acquired.
     LeaseFree,
     /// The lease is held under another token.
     Fenced { current: Token },
@@ -46,7 +45,7 @@ pub enum Reason {
     LongOnly { scope: LimitScope, sellable: Decimal },
     /// The price is outside the price collar. `allowed` is the farthest price on its side.
     Collar { scope: LimitScope, allowed: Decimal, found: Decimal, reference: ReferencePrice },
-    /// The message rate is exceeded. The order passes after `retry_ms`, if nothing else is sent meanwhile.
+    /// The message rate is exceeded. The order passes after `retry_ms`, if nothing else is sent until then.
     MessageRate { scope: LimitScope, count: u32, per_ms: u64, retry_ms: u64 },
     /// An identical order was authorised `age_ms` ago, under another key.
     Duplicate { scope: LimitScope, window_ms: u64, age_ms: u64 },
@@ -188,7 +187,7 @@ pub enum Limit {
 }
 
 impl Limit {
-    /// Returns whether `limit_exits` decides if the limit applies to exits.
+    /// Returns whether this limits the size or number of orders. The setting `limit_exits` decides if such limits apply to exits.
     pub fn is_on_size(self) -> bool {
         matches!(self, Self::Quantity | Self::Notional | Self::DailyNotional | Self::OpenOrders)
     }
@@ -249,7 +248,7 @@ impl Reason {
     }
 
     /// Returns whether a risk control of the desk rejects a valid order of a bot that may trade. Rules require a record of that.
-    /// Rejections by the message rate are not recorded: there would be no end to them.
+    /// Rejections by the message rate are not recorded: their number has no limit.
     pub fn is_risk_control(&self) -> bool {
         matches!(
             self,
@@ -267,7 +266,7 @@ impl Reason {
         )
     }
 
-    /// Returns whether the reason can be one that an exit would pass.
+    /// Returns whether the order might have passed this control as an exit.
     pub fn spares_exits(&self) -> bool {
         match self {
             Self::Limit { .. } | Self::LongOnly { .. } => true,
@@ -277,7 +276,7 @@ impl Reason {
         }
     }
 
-    /// Returns after how long the same order is no longer rejected for this reason, if only time stands against it.
+    /// Returns the wait time after which the same order passes this control; `None` if waiting alone is not known to help.
     pub fn retry_ms(&self) -> Option<u64> {
         match self {
             Self::MessageRate { retry_ms, .. } => Some(*retry_ms),
@@ -286,7 +285,7 @@ impl Reason {
         }
     }
 
-    /// Returns whether the reason may go away by itself, without a change of the order.
+    /// Returns whether the reason may go away without a change of the order, so that the order can be held until then.
     pub fn is_temporary(&self) -> bool {
         matches!(
             self,

@@ -1,5 +1,4 @@
-//! The digest of refusals, made of frozen words. Never edit them. `command.rs` and `order_digest.rs` call it for each answer and
-//! each order with refusals.
+//! The digest of refusals, made of frozen words. Never edit them.
 //!
 //! Nodes compare the digests of their states, and a snapshot is read only if its digest matches. The refusals of recorded
 //! orders are part of the state, and their digest has always been made of their words. If one letter changes here, nodes of
@@ -23,6 +22,7 @@ pub(crate) fn feed_reasons(reasons: &[Reason], hasher: &mut Hasher) {
     }
 }
 
+/// Writes the frozen words of a reason. They are only hashed, and never shown.
 fn write_reason(reason: &Reason, f: &mut String) -> fmt::Result {
     match reason {
         Reason::Invalid(field, fault) => {
@@ -84,6 +84,7 @@ fn write_reason(reason: &Reason, f: &mut String) -> fmt::Result {
     }
 }
 
+/// Writes the frozen words of a fault, which follow the name of its field.
 fn write_fault(fault: &Fault, f: &mut String) -> fmt::Result {
     match fault {
         Fault::Missing => f.write_str("is missing"),

@@ -1,6 +1,6 @@
-//! Messages for people about the reasons against an order. They may change at any time: digests use `reason_digest.rs`.
+//! Messages for people about the reasons against an order. Clients get them beside [`Reason::code`].
 //!
-//! The edges show them beside [`Reason::code`]. Nothing can fail here.
+//! They may change at any time, so they must never enter a digest.
 
 use std::fmt;
 
@@ -8,8 +8,7 @@ use crate::Decimal;
 use crate::limits::MARKET_PRICE_AGE_MS_MAX;
 use crate::orders::reason::{Fault, Field, Limit, LimitScope, PriceSource, Reason, ReferencePrice};
 
-/// The message for people: what is wrong, the value, the limit, and what to do. The digest has words of its own
-/// (`reason_digest.rs`), so this text may change.
+/// Writes the message for people: what is wrong, the value, the limit, and what to do.
 impl fmt::Display for Reason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
@@ -75,7 +74,7 @@ impl fmt::Display for Reason {
     }
 }
 
-/// Writes how far a price may go: `allowed` is the farthest price on the side of `found`.
+/// Writes the message of a price collar. `allowed` is the farthest permitted price on the side of `found`.
 fn write_collar(
     f: &mut fmt::Formatter<'_>,
     scope: LimitScope,
@@ -112,6 +111,7 @@ impl fmt::Display for ReferencePrice {
     }
 }
 
+/// Writes the rest of a sentence that begins with the name of the field: `quantity must be above zero`.
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {

@@ -1,9 +1,10 @@
 //! Reports: facts about orders from venues and bots, in terms that belong to no venue.
 //!
-//! Venue adapters and the API translate what they receive into reports. An open question stays open: a timeout is
-//! [`Fact::Unknown`], and an order that is not found gives no report until its absence is proven. Only a report with an invalid
-//! field or about an unknown order is refused (`state/reports.rs`). One without news changes nothing, and one that contradicts
-//! known facts is kept beside them.
+//! A report must never claim more than is known: a timeout is [`Fact::Unknown`], and an order that is not found gives no report
+//! until its absence is proven. A report is never refused because it is late, repeated or contradictory. One without news
+//! changes nothing, and one that contradicts known facts is kept beside them.
+//!
+//! A *bust* is the venue's reversal of a trade. A *fault* is an invalid field, for which the whole report is refused.
 
 use std::fmt;
 use std::sync::Arc;
@@ -137,7 +138,7 @@ pub enum UnknownCause {
 pub enum CancelOutcome {
     /// The cancel may have been carried out or not. It may be sent again.
     Unknown,
-    /// The venue rejected the cancel. That says nothing about the order: it may be filled, canceled before, or not there yet.
+    /// The venue rejected the cancel. That shows nothing about the order: it may be filled, canceled before, or not there yet.
     Refused(Rejection),
     /// The order is canceled.
     Done,
@@ -165,70 +166,73 @@ impl Report {
     /// Returns every invalid field of the report, whatever order it is about.
     pub fn faults(&self) -> Vec<Reason> {
         let mut faults = Vec::new();
-        let mut say = |field, fault| faults.push(Reason::Invalid(field, fault));
+        let mut add_fault = |field, fault| faults.push(Reason::Invalid(field, fault));
+
         if let Some(Terms { quantity, price, .. }) = &self.terms {
             for (field, number) in [(Field::Quantity, quantity), (Field::Price, price)] {
                 if number.is_some_and(|number| !number.is_positive()) {
-                    say(field, Fault::NotPositive);
+                    add_fault(field, Fault::NotPositive);
                 }
             }
         }
+
         match &self.fact {
             Fact::Status { cumulative, .. } if *cumulative < Decimal::ZERO => {
-                say(Field::Cumulative, Fault::Negative);
+                add_fault(Field::Cumulative, Fault::Negative);
             }
-            Fact::Trades(trades) if trades.is_empty() => say(Field::Trades, Fault::Missing),
+            Fact::Trades(trades) if trades.is_empty() => add_fault(Field::Trades, Fault::Missing),
             Fact::Trades(trades) if trades.len() > TRADES_PER_REPORT_MAX => {
                 let maximum = Decimal::from(TRADES_PER_REPORT_MAX as u64);
-                say(Field::Trades, Fault::AboveMaximum { maximum });
+                add_fault(Field::Trades, Fault::AboveMaximum { maximum });
             }
+            // Each field is named once, however many trades have the fault.
             Fact::Trades(trades) => {
-                let any = |is_wrong: fn(&Fill) -> bool| trades.iter().any(|(_, fill)| is_wrong(fill));
-                if any(|fill| !fill.quantity.is_positive()) {
-                    say(Field::Quantity, Fault::NotPositive);
+                if trades.iter().any(|(_, fill)| !fill.quantity.is_positive()) {
+                    add_fault(Field::Quantity, Fault::NotPositive);
                 }
-                if any(|fill| !fill.price.is_positive()) {
-                    say(Field::Price, Fault::NotPositive);
+                if trades.iter().any(|(_, fill)| !fill.price.is_positive()) {
+                    add_fault(Field::Price, Fault::NotPositive);
                 }
             }
             _ => {}
         }
+
         faults
     }
 
     /// Returns an upper bound of the encoded size.
     pub fn bytes(&self) -> usize {
-        let rejection = |why: &Rejection| why.code.as_str().len() + why.message.as_str().len();
         let fact = match &self.fact {
-            Fact::Trades(trades) => trades.iter().map(|(key, fill)| fill.told_bytes(key)).sum(),
+            Fact::Trades(trades) => trades.iter().map(|(key, fill)| fill.encoded_bytes(key)).sum(),
             Fact::Status { status: VenueStatus::Expired(reason), .. } | Fact::Withheld(reason) => {
                 reason.as_str().len()
             }
-            Fact::Status { status: VenueStatus::Rejected(why), .. }
-            | Fact::Refused(why)
-            | Fact::Cancel { outcome: CancelOutcome::Refused(why), .. } => rejection(why),
+            Fact::Status { status: VenueStatus::Rejected(rejection), .. }
+            | Fact::Refused(rejection)
+            | Fact::Cancel { outcome: CancelOutcome::Refused(rejection), .. } => rejection.text_bytes(),
             Fact::Listed(id) => id.as_str().len(),
             _ => 0,
         };
+
         // Names of the order, its terms, numbers, and their framing.
         let fixed = 2 * NAME_BYTES_MAX + 256;
         self.account.as_str().len() + self.symbol.as_str().len() + fixed + fact
     }
 
-    /// Returns every id that the report has for the order at its venue.
+    /// Returns every id that the report has for the order at its venue: as its name, beside it, and in trades. Ids can repeat.
     pub fn venue_order_ids(&self) -> impl Iterator<Item = &VenueOrderId> {
-        let named = if let OrderName::Venue(id) = &self.order { Some(id) } else { None };
-        named
-            .into_iter()
-            .chain(&self.venue_order_id)
-            .chain(self.trades().iter().map(|(key, _)| &key.venue_order_id))
+        let as_name = if let OrderName::Venue(id) = &self.order { Some(id) } else { None };
+        let in_trades = self.trades().iter().map(|(key, _)| &key.venue_order_id);
+        as_name.into_iter().chain(&self.venue_order_id).chain(in_trades)
     }
 
+    /// Returns the reported trades and busts; none for any other fact.
     pub fn trades(&self) -> &[(FillKey, Fill)] {
         if let Fact::Trades(trades) = &self.fact { trades } else { &[] }
     }
 
-    /// Returns whether its symbol and its assets are ASCII.
+    /// Returns whether its symbol and its assets are ASCII. Other names can be logged only from the feature level
+    /// [`UNICODE_NAMES`](crate::level::UNICODE_NAMES) on.
     pub fn has_ascii_names(&self) -> bool {
         let mut commissions = self.trades().iter().filter_map(|(_, fill)| fill.commission.as_ref());
         self.symbol.is_ascii() && commissions.all(|commission| commission.asset.is_ascii())
@@ -240,6 +244,13 @@ impl Report {
             ReportSource::Venue => Weight::Evidence,
             ReportSource::Bot => bots,
         }
+    }
+}
+
+impl Rejection {
+    /// Returns the length of its code and its message.
+    pub(super) fn text_bytes(&self) -> usize {
+        self.code.as_str().len() + self.message.as_str().len()
     }
 }
 
@@ -313,7 +324,7 @@ mod tests {
 
     #[test]
     fn invalid_report_fields_are_named() {
-        let said =
+        let fault_messages =
             |report: Report| report.faults().iter().map(ToString::to_string).collect::<Vec<_>>().join(", ");
         let number = |text: &str| text.parse::<Decimal>().unwrap();
         let status = |cumulative| Fact::Status { status: VenueStatus::Open, cumulative };
@@ -337,6 +348,7 @@ mod tests {
             quantity: Some(Decimal::ZERO),
             price: Some(number("-1")),
         });
+
         for (report, expected) in [
             (report(status(Decimal::ZERO)), ""),
             (report(status(number("-1"))), "filled_quantity must not be below zero"),
@@ -349,7 +361,7 @@ mod tests {
             ),
             (described, "quantity must be above zero, price must be above zero"),
         ] {
-            assert_eq!(said(report), expected);
+            assert_eq!(fault_messages(report), expected);
         }
     }
 }

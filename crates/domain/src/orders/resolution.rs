@@ -4,11 +4,14 @@
 //! |---|---|
 //! | may never have reached the venue | `NEVER_PLACED` |
 //! | is forgotten by the venue, or the outcome of its cancel is unknown | `CANCELED` |
-//! | lacks fills | keeps its status; the missing quantity is booked (`booking.rs`) |
-//! | is quarantined | keeps its status; its present contradictions are accepted |
+//! | lacks fills | keeps its status; the missing quantity is booked into positions and limits |
+//! | is quarantined, because its reports contradict each other | keeps its status; its present contradictions are accepted |
 //!
-//! The venue has the last word: an order that it shows again is open again, and a new contradiction quarantines it again.
-//! `state/resolve.rs` applies the command, and the API explains a refusal by the [`Obstacle`].
+//! An order has two views: `self.venue` is the evidence of the venue and of trusted bots, and `self.evidence()` adds the hints
+//! of untrusted bots. It is *alive* in a view that shows that the venue has or had it.
+//!
+//! A resolution must never overrule the venue: an order that the venue shows again is open again, and a new contradiction
+//! quarantines it again.
 
 use std::collections::BTreeMap;
 
@@ -18,7 +21,7 @@ use crate::orders::contradiction::Contradiction;
 use crate::orders::order::{Order, Sender, TermAndTime};
 use crate::orders::report::{CancelOutcome, Fact, Text};
 use crate::orders::status::{self, Flags};
-use crate::{Decimal, Serial};
+use crate::{Decimal, LogTime, Serial};
 
 /// Whether the venue still has an order that is open by its evidence.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -66,39 +69,68 @@ pub enum Obstacle {
 }
 
 impl Order {
-    /// Returns what a resolution would do now.
+    /// Returns the effect that a resolution would have now, or the reason why the order cannot be resolved.
     pub fn verdict(&self, present: TermAndTime) -> Result<Verdict, Obstacle> {
-        let is_in_doubt = status::is_unresolved(self, &self.venue, present);
-        if !is_in_doubt && !self.is_unresolved(present) {
+        let is_unresolved_at_venue = status::is_unresolved(self, &self.venue, present);
+        if !is_unresolved_at_venue && !self.is_unresolved(present) {
             return Err(Obstacle::NotUnresolved);
         }
+
+        // The status is not in doubt. Only missing fills or contradictions are left to accept.
         if self.is_closed_by_venue() || self.rests_with_differences() {
             return Ok(Verdict::KeepsStatus);
         }
+
+        // The venue has shown the order. It is gone only if the doubt is the venue's own: hints alone must not close it.
         if self.venue.is_alive() {
-            return Ok(if is_in_doubt { Verdict::Gone } else { Verdict::KeepsStatus });
+            return Ok(if is_unresolved_at_venue { Verdict::Gone } else { Verdict::KeepsStatus });
         }
-        let sent = self.authorization.filter(|it| it.sender == Sender::Cluster);
-        let absent_at = sent.map_or(present.now, |it| it.at.plus_ms(it.window_ms).plus_ms(ABSENCE_DELAY_MS));
-        match absent_at.as_ns().saturating_sub(present.now.as_ns()).div_ceil(1_000_000) {
+
+        match self.wait_for_absence_ms(present.now) {
             0 => Ok(Verdict::Absent),
             wait_ms => Err(Obstacle::TooEarly { wait_ms }),
         }
+    }
+
+    /// Returns the time until the order may be declared absent, rounded up. An order that the cluster has sent can still appear
+    /// at the venue for [`ABSENCE_DELAY_MS`] after its window. For any other order the time is 0.
+    fn wait_for_absence_ms(&self, now: LogTime) -> u64 {
+        let Some(authorization) = self.authorization else { return 0 };
+        if authorization.sender != Sender::Cluster {
+            return 0;
+        }
+
+        let absent_at = authorization.at.plus_ms(authorization.window_ms).plus_ms(ABSENCE_DELAY_MS);
+        absent_at.as_ns().saturating_sub(now.as_ns()).div_ceil(1_000_000)
     }
 
     /// Resolves the order. Afterwards it is not unresolved, and settled if the venue or the operator has closed it.
     pub fn resolve(&mut self, reason: Text, serial: Serial, present: TermAndTime) -> Result<(), Obstacle> {
         let verdict = self.verdict(present)?;
         self.venue.absent |= verdict == Verdict::Absent;
-        let is_open_for_bots = status::end(self, &self.evidence()).is_none();
-        if verdict == Verdict::Gone || self.is_closed_by_venue() && is_open_for_bots {
+
+        // Hints can keep an order open that is closed by the venue's evidence. `Gone` closes it in that view, too.
+        let is_open_with_hints = status::end(self, &self.evidence()).is_none();
+        if verdict == Verdict::Gone || (self.is_closed_by_venue() && is_open_with_hints) {
             self.presence = Presence::Gone;
         }
+
+        // A cancel with an unknown outcome would keep the order unresolved.
         for cancel in self.venue.cancels.values_mut().chain(self.hints.cancels.values_mut()) {
             cancel.unknown = false;
         }
+
+        self.resolution = Some(Box::new(self.accept_differences(reason)));
+        self.changed(serial, present.now);
+        Ok(())
+    }
+
+    /// Returns a resolution that accepts the present missing quantity and contradictions, the greater of both views. Any
+    /// difference beyond them makes the order unresolved again.
+    fn accept_differences(&self, reason: Text) -> Resolution {
         let mut resolution =
             Resolution { reason, is_closed: self.is_closed_by_venue(), ..Resolution::default() };
+
         for evidence in [&self.venue, &self.evidence()] {
             resolution.missing = resolution.missing.max(evidence.missing());
             for (contradiction, instances) in Contradiction::counted_in(self, evidence) {
@@ -106,25 +138,27 @@ impl Order {
                 *accepted = instances.max(*accepted);
             }
         }
-        self.resolution = Some(Box::new(resolution));
-        self.changed(serial, present.now);
-        Ok(())
+        resolution
     }
 
     /// Returns whether the order is open as far as its sender knows, and is quarantined or lacks fills.
     fn rests_with_differences(&self) -> bool {
+        // Hints count only for an order that a bot has sent, and only until the venue shows it.
         let joined = self.evidence();
-        let witness =
+        let evidence =
             if self.is_sent_by(Sender::Bot) && !self.venue.is_alive() { &joined } else { &self.venue };
-        let Flags { fills_pending, quarantined, forgotten, .. } = status::flags(self, witness);
-        let rests = witness.is_alive() && status::end(self, witness).is_none() && !forgotten;
-        rests && (fills_pending || quarantined)
+
+        let Flags { fills_pending, quarantined, forgotten, .. } = status::flags(self, evidence);
+        let is_resting = evidence.is_alive() && status::end(self, evidence).is_none() && !forgotten;
+        is_resting && (fills_pending || quarantined)
     }
 
+    /// Returns whether the order has a terminal status without the hints. That includes a denied order.
     pub(super) fn is_closed_by_venue(&self) -> bool {
         status::end(self, &self.venue).is_some()
     }
 
+    /// Returns whether an operator has resolved the order as closed, and the venue has not reopened it since.
     pub(super) fn is_resolved_as_closed(&self) -> bool {
         self.resolution.as_ref().is_some_and(|resolution| resolution.is_closed)
     }
@@ -133,6 +167,7 @@ impl Order {
     pub(super) fn presence_after(&self, fact: &Fact) -> Presence {
         match fact {
             Fact::Forgotten if self.venue.is_alive() && !self.is_closed_by_venue() => Presence::Forgotten,
+            // The venue shows the order again. That overrules `Forgotten`, and an operator's `Gone`.
             Fact::Acknowledged | Fact::Status { .. } | Fact::Cancel { outcome: CancelOutcome::Done, .. } => {
                 Presence::AsReported
             }
@@ -142,7 +177,7 @@ impl Order {
         }
     }
 
-    /// Follows a report of the venue. Returns whether the presence has changed.
+    /// Updates the presence by a report of the venue. Returns whether it has changed.
     pub(super) fn update_presence(&mut self, fact: &Fact) -> bool {
         let presence = self.presence_after(fact);
         std::mem::replace(&mut self.presence, presence) != presence
@@ -160,10 +195,12 @@ impl Order {
 }
 
 impl Resolution {
+    /// Adds every field to the digest of the order.
     pub(super) fn feed(&self, hasher: &mut Hasher) {
         let Self { reason, missing, is_closed, accepted } = self;
         hasher.bytes(b"resolution").bytes(reason.as_str().as_bytes()).u64((*is_closed).into());
         missing.feed(hasher);
+
         hasher.u64(accepted.len() as u64);
         for (contradiction, instances) in accepted {
             hasher.u64(*contradiction as u64).u64(*instances);

@@ -1,5 +1,8 @@
-//! Status of an order: a pure function of its authorisation, its evidence, the term and the log time. `order.rs` calls it for
-//! each request, each report, and each answer that shows the order. Nothing can fail here.
+//! Status of an order: a pure function of its authorisation, its evidence, the term and the log time.
+//!
+//! *Evidence* is the sum of the reports about an order. The caller passes that of the venue alone, or joined with the hints of
+//! untrusted bots. An order is *alive* if the evidence shows that the venue has or had it, and *quarantined* if reports
+//! contradict each other. A timeout must never close an authorised order.
 //!
 //! No code moves an order from one status to another. The status is computed from the evidence each time, so that no report can
 //! come too late or in the wrong order. To a client that watches one order, the order lifecycle looks like this:
@@ -40,13 +43,13 @@ pub enum Status {
     Intent,
     /// Never sent, and never will be.
     Denied,
-    /// Authorised, and perhaps on its way to the venue.
+    /// Authorised, and perhaps in flight to the venue.
     Submitting,
     /// Perhaps at the venue, or still to arrive there.
     SubmitUnknown,
     Open,
     PartiallyFilled,
-    /// A cancel is on its way. The order may still be filled.
+    /// A cancel is in flight. The order may still be filled.
     PendingCancel,
     Filled,
     /// Perhaps after a partial fill. That goes for `Expired`, too.
@@ -148,7 +151,8 @@ pub fn status(order: &Order, evidence: &Evidence, present: TermAndTime) -> Statu
     }
 }
 
-/// Returns whether the order may be at its venue or not, and no answer is on its way. A pending cancel does not settle that.
+/// Returns whether the order may be at its venue or not, and no answer is expected any more. A pending cancel does not
+/// change that.
 fn is_submission_unknown(order: &Order, evidence: &Evidence, present: TermAndTime) -> bool {
     let is_overdue = order.authorization.is_some_and(|authorization| authorization.is_overdue(present));
     let is_known = evidence.is_alive() || end(order, evidence).is_some();
@@ -160,26 +164,37 @@ fn is_submission_unknown(order: &Order, evidence: &Evidence, present: TermAndTim
 /// last cancel; it has forgotten the order; fills are missing; reports contradict each other.
 pub fn is_unresolved(order: &Order, evidence: &Evidence, present: TermAndTime) -> bool {
     let Flags { fills_pending, quarantined, forgotten, .. } = flags(order, evidence);
-    let is_cancel_unknown = || end(order, evidence).is_none() && order.is_cancel_unknown(evidence);
-    fills_pending
-        || quarantined
-        || forgotten
-        || is_submission_unknown(order, evidence, present)
-        || is_cancel_unknown()
+    if fills_pending || quarantined || forgotten || is_submission_unknown(order, evidence, present) {
+        return true;
+    }
+
+    // The outcome of a cancel no longer matters once the order is closed.
+    end(order, evidence).is_none() && order.is_cancel_unknown(evidence)
 }
 
-/// Returns the terminal status that this evidence gives, which depends neither on the term nor on the time.
+/// Returns the terminal status that this evidence gives, which depends neither on the term nor on the time; `None` while the
+/// order is not closed.
 pub(super) fn end(order: &Order, evidence: &Evidence) -> Option<Status> {
-    let is_full = order.quantity(evidence).is_some_and(|quantity| evidence.filled() >= quantity);
-    if evidence.ends.filled || is_full {
-        Some(Status::Filled)
-    } else if evidence.ends.canceled {
-        Some(Status::Canceled)
-    } else if evidence.ends.expired.is_some() {
-        Some(Status::Expired)
-    } else if evidence.is_alive() {
-        (order.presence == Presence::Gone).then_some(Status::Canceled)
-    } else if evidence.is_rejected() {
+    // Filled comes first: late fills can complete an order that was reported as canceled or expired.
+    let is_fully_filled = order.quantity(evidence).is_some_and(|quantity| evidence.filled() >= quantity);
+    if evidence.ends.filled || is_fully_filled {
+        return Some(Status::Filled);
+    }
+    if evidence.ends.canceled {
+        return Some(Status::Canceled);
+    }
+    if evidence.ends.expired.is_some() {
+        return Some(Status::Expired);
+    }
+
+    // An order that the venue has shown can still trade, whatever else was reported. It stays open unless an operator has
+    // confirmed that it is gone.
+    if evidence.is_alive() {
+        return (order.presence == Presence::Gone).then_some(Status::Canceled);
+    }
+
+    // The venue has never shown the order.
+    if evidence.is_rejected() {
         Some(Status::Rejected)
     } else if evidence.absent {
         Some(Status::NeverPlaced)
@@ -210,32 +225,36 @@ pub(super) fn is_complete(order: &Order, evidence: &Evidence) -> bool {
     end(order, evidence).is_some() && !fills_pending && !quarantined
 }
 
-/// Returns whether fills are missing: more is reported as filled than the fills add up to; or the order is closed and its final
-/// quantity is unknown; or it is reported as filled, and less than its quantity is known. Fills that an operator has given up
-/// on are not missing.
+/// Returns whether fills are missing, or may be. Fills that an operator has given up on are not missing.
 fn are_fills_pending(order: &Order, evidence: &Evidence) -> bool {
-    let ever = evidence.filled_ever();
-    let is_short = order.quantity(evidence).is_none_or(|quantity| ever < quantity);
-    let awaited = match end(order, evidence) {
-        Some(Status::Filled) => evidence.ends.filled && is_short && order.quantity(evidence).is_some(),
+    let filled_ever = evidence.filled_ever();
+
+    // The end of an order can point to fills that no report has counted yet.
+    let awaits_final_quantity = match end(order, evidence) {
+        // Reported as filled, but less than its quantity is known.
+        Some(Status::Filled) => {
+            evidence.ends.filled && order.quantity(evidence).is_some_and(|quantity| filled_ever < quantity)
+        }
+        // Closed, and no report has the quantity that was filled until then.
         Some(Status::Canceled | Status::Expired) => evidence.final_quantity.is_none(),
         _ => false,
     };
-    match &order.resolution {
-        None => ever > evidence.fills.traded() || awaited,
-        // A bot's word that the order is closed does not bring its final quantity any nearer.
-        Some(resolution) => {
-            evidence.missing() > resolution.missing
-                || awaited && !resolution.is_closed && order.is_closed_by_venue()
-        }
-    }
+
+    let Some(resolution) = &order.resolution else {
+        return filled_ever > evidence.fills.traded() || awaits_final_quantity;
+    };
+
+    // After a resolution only new differences count: a greater missing quantity, or an end that the venue has reported since.
+    // An end that only a bot reports does not count.
+    evidence.missing() > resolution.missing
+        || (awaits_final_quantity && !resolution.is_closed && order.is_closed_by_venue())
 }
 
 impl Authorization {
-    /// Returns whether the sender has reported nothing in time: the exchange would refuse the order now, or the node that was to
-    /// send it is no longer the leader.
+    /// Returns whether the sender's report is overdue: the node that was to send the order no longer leads in that term, or the
+    /// window has expired, so that the exchange would refuse the order now.
     fn is_overdue(&self, present: TermAndTime) -> bool {
-        let is_orphan = self.sender == Sender::Cluster && self.term != present.term;
-        is_orphan || present.now > self.at.plus_ms(self.window_ms)
+        let has_lost_sender = self.sender == Sender::Cluster && self.term != present.term;
+        has_lost_sender || present.now > self.at.plus_ms(self.window_ms)
     }
 }

@@ -1,11 +1,13 @@
-//! Table of the orders in memory, with an index for each way to find one. Only `state/orders.rs` changes orders in it.
+//! Table of the orders in memory, with an index for each kind of query, and the tombstones of archived orders.
 //!
-//! `State` reads the table for each request and report, and the API for each list. `state/orders.rs` refuses orders beyond the
-//! limit, so the table is never full. A second order with the same key panics, which ends the process.
+//! An order is *held* until it is authorised or denied, *resting* while the venue has shown it and not closed it, and *settled*
+//! once no more reports are expected. A settled order is later archived, and leaves a *tombstone* with its idempotency key.
+//!
+//! The table has no limit of its own: the caller refuses orders beyond it. A row is never changed in place, only replaced.
 //!
 //! Invariants of [`Orders`]:
 //! * Every order is in its indexes as long as it is in the table, and no longer.
-//! * An idempotency key belongs to one order or to one tombstone, never to both.
+//! * An idempotency key belongs to one order or to one tombstone, never to both. A second order with the same key panics.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
@@ -47,12 +49,17 @@ pub struct Orders {
     rows: BTreeMap<OrderId, Row>,
     by_key: BTreeMap<StrategyKey, OrderId>,
     by_venue_order_id: BTreeSet<(VenueName, OrderId)>,
+    /// All orders, by the serial of their last change.
     by_revision: BTreeSet<(Serial, OrderId)>,
+    /// Settled orders, by the time since which they are settled.
     by_settled: BTreeSet<(LogTime, OrderId)>,
     by_stage: BTreeMap<Stage, BTreeMap<OrderId, Row>>,
+    /// Held orders, by the time at which they are denied.
     by_hold: BTreeSet<(LogTime, OrderId)>,
     by_account: BTreeMap<AccountId, AccountOrders>,
+    /// Sum of the digests of all orders, so that the digest of the table reads none of them.
     sum: Sum,
+    /// Orders that were inserted, changed or removed since the changes were last taken.
     pub(crate) touched: ChangeTracker<OrderId>,
     pub(crate) tombstones: Tombstones,
 }
@@ -67,19 +74,26 @@ impl Orders {
         self.rows.values()
     }
 
-    /// Returns the orders with lower ids and a wanted stage, the newest first.
+    /// Returns the orders with lower ids than `id` and a wanted stage, the newest first. Orders of other stages are not read.
     pub fn before(&self, id: OrderId, wanted: impl Fn(Stage) -> bool) -> impl Iterator<Item = &Row> {
-        let wanted = self.by_stage.iter().filter(|(stage, _)| wanted(**stage));
-        let mut ways: Vec<_> = wanted.map(|(_, rows)| rows.range(..id).rev().peekable()).collect();
+        let mut cursors = Vec::new();
+        for (stage, rows) in &self.by_stage {
+            if wanted(*stage) {
+                cursors.push(rows.range(..id).rev().peekable());
+            }
+        }
+
+        // Merges the stages: each step advances the cursor with the greatest next id. An exhausted one has `None`, the least.
         std::iter::from_fn(move || {
-            let newest = ways.iter_mut().map(|rows| rows.peek().map(|(id, _)| **id)).enumerate();
-            let (at, _) = newest.max_by_key(|(_, id)| *id)?;
-            ways[at].next().map(|(_, row)| row)
+            let next_ids = cursors.iter_mut().map(|cursor| cursor.peek().map(|(id, _)| **id));
+            let (newest, _) = next_ids.enumerate().max_by_key(|(_, id)| *id)?;
+            cursors[newest].next().map(|(_, row)| row)
         })
     }
 
     /// Returns the orders that changed after a serial, in the order of their last changes.
     pub fn changed_after(&self, serial: Serial) -> impl Iterator<Item = &Row> {
+        // The greatest id excludes every order that changed under `serial` itself.
         let after = (Bound::Excluded((serial, OrderId(Serial(u64::MAX)))), Bound::Unbounded);
         self.by_revision.range(after).filter_map(|(_, id)| self.rows.get(id))
     }
@@ -92,24 +106,27 @@ impl Orders {
 
     /// Returns the orders of an account that are unresolved, that wait for the venue's answer, or that are being canceled.
     pub fn pending(&self, account: &AccountId) -> impl Iterator<Item = &Row> {
-        self.by_account.get(account).into_iter().flat_map(|it| &it.pending).filter_map(|id| self.rows.get(id))
+        let ids = self.by_account.get(account).into_iter().flat_map(|orders| &orders.pending);
+        ids.filter_map(|id| self.rows.get(id))
     }
 
     /// Returns the symbols in which an account has orders in memory.
     pub fn symbols_in_use(&self, account: &AccountId) -> impl Iterator<Item = (&Symbol, &SymbolOrders)> {
-        self.by_account.get(account).into_iter().flat_map(|it| &it.symbols)
+        self.by_account.get(account).into_iter().flat_map(|orders| &orders.symbols)
     }
 
     /// Returns the orders in a symbol of an account that the venue has shown, and not closed.
     pub fn resting(&self, account: &AccountId, symbol: &Symbol) -> impl Iterator<Item = &Row> + use<'_> {
-        let symbol = self.by_account.get(account).and_then(|it| it.symbols.get(symbol));
-        symbol.into_iter().flat_map(|it| &it.resting).filter_map(|id| self.rows.get(id))
+        let ids = self.symbol_orders(account, symbol).into_iter().flat_map(|orders| &orders.resting);
+        ids.filter_map(|id| self.rows.get(id))
     }
 
     /// Returns the orders in a symbol of an account that the venue may still fill, the oldest first.
     pub fn open_in(&self, account: &AccountId, symbol: &Symbol) -> Vec<&Row> {
         let unanswered =
             self.pending(account).filter(|row| row.symbol() == symbol && row.end_at_venue().is_none());
+
+        // An order can be both resting and pending. The map lists it once, and sorts by age.
         let by_id: BTreeMap<_, _> =
             self.resting(account, symbol).chain(unanswered).map(|row| (row.id, row)).collect();
         by_id.into_values().collect()
@@ -117,10 +134,16 @@ impl Orders {
 
     /// Returns whether the venue has shown an order, and not closed it.
     pub fn is_resting(&self, order: &Order) -> bool {
-        let symbol = self.by_account.get(order.account()).and_then(|it| it.symbols.get(order.symbol()));
-        symbol.is_some_and(|it| it.resting.contains(&order.id))
+        self.symbol_orders(order.account(), order.symbol())
+            .is_some_and(|orders| orders.resting.contains(&order.id))
     }
 
+    /// Returns the index of an account's orders in one symbol.
+    fn symbol_orders(&self, account: &AccountId, symbol: &Symbol) -> Option<&SymbolOrders> {
+        self.by_account.get(account)?.symbols.get(symbol)
+    }
+
+    /// Returns an order in memory by its idempotency key.
     pub fn by_key(&self, key: &StrategyKey) -> Option<&Row> {
         self.rows.get(self.by_key.get(key)?)
     }
@@ -133,7 +156,8 @@ impl Orders {
 
     /// Returns all orders with this name at the venue, the oldest first. A venue that was reset uses names again.
     pub fn claiming(&self, name: &VenueName) -> impl Iterator<Item = &Row> + use<'_> {
-        let [first, last] = [0, u64::MAX].map(|serial| (name.clone(), OrderId(Serial(serial))));
+        let first = (name.clone(), OrderId(Serial(0)));
+        let last = (name.clone(), OrderId(Serial(u64::MAX)));
         self.by_venue_order_id.range(first..=last).filter_map(|(_, id)| self.rows.get(id))
     }
 
@@ -177,20 +201,28 @@ impl Orders {
         self.rows.insert(row.id, row);
     }
 
+    /// Removes an order from the table and its indexes. It leaves no tombstone: the caller adds that.
     pub(crate) fn remove(&mut self, id: OrderId) -> Option<Row> {
         let row = self.rows.remove(&id)?;
         self.unlink(&row);
         Some(row)
     }
 
+    /// Adds an order to the digest and to every index.
     fn link(&mut self, order: &Row) {
         self.touched.note(&order.id);
         self.sum.add(order.digest().0);
+
         self.by_revision.insert((order.revision, order.id));
-        self.by_settled.extend(order.settled_at.map(|at| (at, order.id)));
+        if let Some(settled_at) = order.settled_at {
+            self.by_settled.insert((settled_at, order.id));
+        }
         self.by_stage.entry(Stage::of(order)).or_default().insert(order.id, order.clone());
         self.by_account.entry(order.account().clone()).or_default().add(order);
-        self.by_hold.extend(order.held_until.map(|until| (until, order.id)));
+        if let Some(held_until) = order.held_until {
+            self.by_hold.insert((held_until, order.id));
+        }
+
         if let Some(key) = order.strategy_key() {
             let before = self.by_key.insert(key, order.id);
             assert!(before.is_none(), "a key belongs to one order");
@@ -200,14 +232,23 @@ impl Orders {
         }
     }
 
+    /// Reverses [`Self::link`]. `order` must be the version that was linked, because its fields locate the entries.
     fn unlink(&mut self, order: &Order) {
         self.touched.note(&order.id);
         self.sum.remove(order.digest().0);
+
         self.by_revision.remove(&(order.revision, order.id));
-        order.settled_at.map(|at| self.by_settled.remove(&(at, order.id)));
-        self.by_stage.get_mut(&Stage::of(order)).map(|rows| rows.remove(&order.id));
+        if let Some(settled_at) = order.settled_at {
+            self.by_settled.remove(&(settled_at, order.id));
+        }
+        if let Some(rows) = self.by_stage.get_mut(&Stage::of(order)) {
+            rows.remove(&order.id);
+        }
         self.by_account.entry(order.account().clone()).or_default().remove(order);
-        order.held_until.map(|until| self.by_hold.remove(&(until, order.id)));
+        if let Some(held_until) = order.held_until {
+            self.by_hold.remove(&(held_until, order.id));
+        }
+
         if let Some(key) = order.strategy_key() {
             self.by_key.remove(&key);
         }
@@ -216,16 +257,19 @@ impl Orders {
         }
     }
 
+    /// Adds the orders and the tombstones to the digest of the state.
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
         // A state without orders keeps the digest that it had before orders existed.
         if self.is_empty() && self.tombstones.len() == 0 && self.tombstones.watermarks.is_empty() {
             return;
         }
+
         hasher.bytes(b"orders").u64(self.rows.len() as u64).u128(self.sum.get());
         self.tombstones.feed(hasher);
     }
 }
 
+/// Returns every name that the venue or a bot has reported for the order.
 fn venue_names(order: &Order) -> impl Iterator<Item = VenueName> {
     let ids = order.venue.venue_order_ids.union(&order.hints.venue_order_ids);
     ids.map(|id| (order.account().clone(), order.symbol().clone(), id.clone()))

@@ -1,16 +1,16 @@
 //! Tombstones of archived orders. Each keeps the idempotency key of an order that has gone to the history, so that the same order
 //! is never placed again.
 //!
-//! `state/orders.rs` adds one when it archives an order, and compares each new order with them. The same order under a known key
-//! is answered with the first one, and another order is refused.
+//! The same order under a known key is answered with the first one, and another order is refused. A key can begin with a
+//! timestamp, the time at which the bot made it (`made_ms`).
 //!
 //! Invariants of `Tombstones`:
 //! * A key that begins with a timestamp is rejected by its age ([`KEY_AGE_MS_MAX`](crate::limits::KEY_AGE_MS_MAX)) long before
 //!   its tombstone expires ([`TOMBSTONE_MS`]). The difference is the error that a wall clock may have. The tombstone of any other
 //!   key stays forever.
-//! * Apart from the reserves of the strategies there are at most [`TOMBSTONES_MAX`]. Beyond that
-//!   the key with the oldest timestamp is evicted, and raises the
-//!   [`Watermark`] of its strategy. So until its expiry every archived key has a tombstone or is at or below a watermark.
+//! * Apart from the reserves of the strategies there are at most [`TOMBSTONES_MAX`]. Beyond that the key with the oldest
+//!   timestamp is evicted, and raises the [`Watermark`] of its strategy. So until its expiry every archived key has a tombstone
+//!   or is at or below a watermark.
 //! * Eviction follows the timestamps in the keys, not the time of archiving: a key from a fast clock goes last, and does not
 //!   raise the watermark above the keys that other bots make now.
 
@@ -56,9 +56,11 @@ pub(crate) type TombstoneMap = RedBlackTreeMapSync<StrategyKey, Tombstone>;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Tombstones {
     pub(crate) rows: TombstoneMap,
-    /// Keys with a timestamp, by their expiry and by that timestamp.
-    by_end: BTreeSet<(LogTime, StrategyKey)>,
-    by_made: BTreeSet<(i64, StrategyKey)>,
+    /// Keys with a timestamp, by the expiry of their tombstones.
+    by_expiry: BTreeSet<(LogTime, StrategyKey)>,
+    /// The same keys by their timestamps, which is the order of eviction.
+    by_timestamp: BTreeSet<(i64, StrategyKey)>,
+    /// Sum of the hashes of all tombstones, so that the digest reads none of them.
     sum: Sum,
     pub(crate) touched: ChangeTracker<StrategyKey>,
     pub(crate) watermarks: BTreeMap<StrategyId, Watermark>,
@@ -81,40 +83,54 @@ impl Tombstones {
         self.rows.size()
     }
 
+    /// Returns the number of tombstones beyond which keys are evicted. Only tests and simulations change it.
     pub(crate) fn capacity(&self) -> usize {
         self.test_capacity.or(planted::tombstones_max()).unwrap_or(TOMBSTONES_MAX)
     }
 
     /// Returns the number of tombstones that are never removed.
     pub(crate) fn permanent_count(&self) -> usize {
-        self.len() - self.by_end.len()
+        self.len() - self.by_expiry.len()
     }
 
-    /// Returns the timestamp of the strategy's watermark, if the key is at or below it.
+    /// Returns the timestamp of the strategy's watermark, if the key is at or below it: such a key may have been evicted.
     pub(crate) fn watermark_over(&self, strategy: &StrategyId, key: &OrderKey) -> Option<i64> {
         let watermark_ms = self.watermarks.get(strategy)?.made_ms;
         (key.made_ms()? <= watermark_ms).then_some(watermark_ms)
     }
 
+    /// Adds a tombstone. It evicts nothing: see [`Self::evict_surplus`].
+    ///
+    /// # Panics
+    /// If the key has a tombstone already.
     pub(crate) fn insert(&mut self, key: StrategyKey, tombstone: Tombstone) {
         self.touched.note(&key);
-        self.sum.add(row(&key, &tombstone));
+        self.sum.add(hash_tombstone(&key, &tombstone));
+
+        // A permanent tombstone is in neither index, so it never expires and is never evicted.
         if let Some(until) = tombstone.until {
-            self.by_end.insert((until, key.clone()));
-            self.by_made.extend(key.1.made_ms().map(|made_ms| (made_ms, key.clone())));
+            self.by_expiry.insert((until, key.clone()));
+            let (_, order_key) = &key;
+            if let Some(made_ms) = order_key.made_ms() {
+                self.by_timestamp.insert((made_ms, key.clone()));
+            }
         }
-        let before = self.len();
+
+        let len_before = self.len();
         self.rows.insert_mut(key, tombstone);
-        assert!(self.len() > before, "a key belongs to one order");
+        assert!(self.len() > len_before, "a key belongs to one order");
     }
 
     /// Evicts the keys with the oldest timestamps while there are too many tombstones.
     pub(crate) fn evict_surplus(&mut self) {
         while self.len() > self.capacity() {
-            let Some((made_ms, key)) = self.by_made.first().cloned() else { return };
+            let Some((made_ms, key)) = self.by_timestamp.first().cloned() else { return };
             let until = self.remove(&key);
-            self.watermarks_touched.note(&key.0);
-            let watermark = self.watermarks.entry(key.0).or_insert(Watermark { made_ms, until });
+
+            // The watermark takes the tombstone's place: it refuses the key for at least as long.
+            let (strategy, _) = key;
+            self.watermarks_touched.note(&strategy);
+            let watermark = self.watermarks.entry(strategy).or_insert(Watermark { made_ms, until });
             watermark.made_ms = watermark.made_ms.max(made_ms);
             watermark.until = watermark.until.max(until);
         }
@@ -122,7 +138,10 @@ impl Tombstones {
 
     /// Removes expired tombstones. Their keys have long been rejected by their age.
     pub(crate) fn remove_expired(&mut self, now: LogTime) {
-        while let Some((_, key)) = self.by_end.first().filter(|(until, _)| *until <= now).cloned() {
+        while let Some((until, key)) = self.by_expiry.first()
+            && *until <= now
+        {
+            let key = key.clone();
             self.remove(&key);
         }
     }
@@ -130,10 +149,11 @@ impl Tombstones {
     /// Removes expired watermarks, such as those of strategies that no longer exist.
     pub(crate) fn remove_expired_watermarks(&mut self, now: LogTime) {
         self.watermarks.retain(|strategy, watermark| {
-            if watermark.until <= now {
+            let is_expired = watermark.until <= now;
+            if is_expired {
                 self.watermarks_touched.note(strategy);
             }
-            watermark.until > now
+            !is_expired
         });
     }
 
@@ -141,16 +161,21 @@ impl Tombstones {
     fn remove(&mut self, key: &StrategyKey) -> LogTime {
         let tombstone = self.rows.get(key).expect("an indexed key has a tombstone");
         let until = tombstone.until.expect("an indexed key expires");
-        self.sum.remove(row(key, tombstone));
+
+        self.sum.remove(hash_tombstone(key, tombstone));
         self.rows.remove_mut(key);
-        self.by_end.remove(&(until, key.clone()));
-        if let Some(made_ms) = key.1.made_ms() {
-            self.by_made.remove(&(made_ms, key.clone()));
+
+        self.by_expiry.remove(&(until, key.clone()));
+        let (_, order_key) = key;
+        if let Some(made_ms) = order_key.made_ms() {
+            self.by_timestamp.remove(&(made_ms, key.clone()));
         }
+
         self.touched.note(key);
         until
     }
 
+    /// Adds the tombstones and the watermarks to the digest of the state.
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
         hasher.u64(self.len() as u64).u128(self.sum.get());
         for (strategy, Watermark { made_ms, until }) in &self.watermarks {
@@ -159,7 +184,8 @@ impl Tombstones {
     }
 }
 
-fn row((strategy, key): &StrategyKey, tombstone: &Tombstone) -> u128 {
+/// Returns the hash of a tombstone and its key: its summand in the digest of all tombstones.
+fn hash_tombstone((strategy, key): &StrategyKey, tombstone: &Tombstone) -> u128 {
     let Tombstone { payload, order, filled, fills, until } = tombstone;
     let mut hasher = Hasher::new("tombstone");
     hasher.bytes(strategy.as_str().as_bytes()).bytes(key.as_str().as_bytes());
@@ -191,6 +217,7 @@ mod tests {
             let tombstone = Tombstone { payload: 0, order, filled: Decimal::ZERO, fills, until };
             tombstones.insert((strategy.clone(), key(text)), tombstone);
         }
+
         let end = now.plus_ms(TOMBSTONE_MS);
         tombstones.remove_expired(LogTime::from_ns(end.as_ns() - 1));
         assert_eq!(tombstones.len(), 2);

@@ -1,10 +1,8 @@
 //! Requests that each status of an order allows, and the status that each request leads to.
 //!
-//! `order.rs` calls [`next`] for each submit, cancel and replace. A request that the status does not allow is refused with
-//! `Reason::NotInState`.
-//!
-//! The table governs requests only. A report is never refused: [`status`](crate::orders::status) derives the status from the
-//! evidence, and the tests below check that function against a table of their own.
+//! The table governs requests only: submit, cancel and replace. It must never be used to refuse a report, because reports come
+//! late and in any order. [`status`](crate::orders::status) derives the status from them, and the tests below check that
+//! function against a table of their own.
 
 use crate::orders::status::Status::{self, *};
 
@@ -16,7 +14,7 @@ pub enum OrderRequest {
     /// Cancels the order.
     Cancel,
     /// Cancels the order and places another one, as one command. Allowed only for an order that its venue has shown, or that was
-    /// never sent: the cancel of an order on its way may arrive before the order does, and then both would live.
+    /// never sent: the cancel of an order in flight may arrive before the order does, and then both would live.
     Replace,
 }
 
@@ -25,7 +23,7 @@ impl OrderRequest {
 }
 
 /// Status that each request leads to, by the current status, in the order of [`OrderRequest::ALL`]. `None`: the request is
-/// refused.
+/// refused. The rows are in the order of [`Status::ALL`], because [`next`] indexes them by the status.
 const TABLE: [(Status, [Option<Status>; 3]); 12] = [
     (Intent, [Some(Submitting), Some(Denied), Some(Denied)]),
     (Denied, [None, None, None]),
@@ -91,12 +89,13 @@ mod tests {
 
     fn trade(name: &str, quantity: &str, is_bust: bool) -> Fact {
         let key = FillKey { trade: name.parse().unwrap(), venue_order_id: "v1".parse().unwrap() };
-        let (quantity, price) = (number(quantity), number("100"));
+        let quantity = number(quantity);
+        let price = number("100");
         let fill = Fill { quantity, price, is_bust, commission: None, maker: None, venue_ms: None };
         Fact::Trades(vec![(key, fill)])
     }
 
-    fn stands(status: VenueStatus, cumulative: &str) -> Fact {
+    fn venue_status(status: VenueStatus, cumulative: &str) -> Fact {
         Fact::Status { status, cumulative: number(cumulative) }
     }
 
@@ -104,31 +103,32 @@ mod tests {
         Fact::Cancel { cancel: CANCEL, outcome }
     }
 
+    /// Returns the fact of a row of [`REPORTS`].
     fn fact(name: &str) -> Fact {
-        let why = Rejection { code: Text::new("-2010"), message: Text::default() };
+        let rejection = Rejection { code: Text::new("-2010"), message: Text::default() };
         match name {
             "acknowledged" => Fact::Acknowledged,
-            "open_1" => stands(VenueStatus::Open, "1"),
+            "open_1" => venue_status(VenueStatus::Open, "1"),
             "trade_half" => trade("late", "0.5", false),
             "trade_2" => trade("whole", "2", false),
-            "filled_2" => stands(VenueStatus::Filled, "2"),
-            "filled_1" => stands(VenueStatus::Filled, "1"),
-            "canceled" => stands(VenueStatus::Canceled, "0"),
-            "expired" => stands(VenueStatus::Expired(Text::new("IOC")), "0"),
-            "rejected" => stands(VenueStatus::Rejected(why), "0"),
-            "refused" => Fact::Refused(why),
+            "filled_2" => venue_status(VenueStatus::Filled, "2"),
+            "filled_1" => venue_status(VenueStatus::Filled, "1"),
+            "canceled" => venue_status(VenueStatus::Canceled, "0"),
+            "expired" => venue_status(VenueStatus::Expired(Text::new("IOC")), "0"),
+            "rejected" => venue_status(VenueStatus::Rejected(rejection), "0"),
+            "refused" => Fact::Refused(rejection),
             "unknown" => Fact::Unknown(UnknownCause::Timeout),
             "absent" => Fact::Absent,
             "not_sent" => Fact::NotSent,
             "cancel_lost" => cancel(CancelOutcome::Unknown),
-            "cancel_no" => cancel(CancelOutcome::Refused(why)),
+            "cancel_no" => cancel(CancelOutcome::Refused(rejection)),
             "cancel_done" => cancel(CancelOutcome::Done),
             "bust_1" => trade("bust", "1", true),
             _ => panic!("no report is called {name}"),
         }
     }
 
-    fn take_in(order: &mut Order, fact: Fact) {
+    fn add_report(order: &mut Order, fact: Fact) {
         let report = Report::of(order, ReportSource::Venue, fact);
         order.report(&report, Weight::Hint, Serial(10), NOW, FeatureLevel::NEWEST);
     }
@@ -158,7 +158,7 @@ mod tests {
         Authorization { serial: Serial(8), term: 1, at: NOW, sender, wall_ms: 0, window_ms: 2000 }
     }
 
-    /// Returns an order that came to this status in the usual way.
+    /// Returns an order that has reached this status by the usual requests and reports.
     fn order(status: Status) -> Order {
         let mut order = Order::recorded(OrderId(Serial(7)), intent(), NOW);
         match status {
@@ -169,6 +169,7 @@ mod tests {
             }
             _ => order.authorize(authorization()).unwrap(),
         }
+
         let name = match status {
             Intent | Denied | Submitting => None,
             SubmitUnknown => Some("unknown"),
@@ -181,19 +182,21 @@ mod tests {
             NeverPlaced => Some("absent"),
         };
         if let Some(name) = name {
-            take_in(&mut order, fact(name));
+            add_report(&mut order, fact(name));
         }
+
         if status == PartiallyFilled {
-            take_in(&mut order, trade("first", "1", false));
+            add_report(&mut order, trade("first", "1", false));
         }
         if status == PendingCancel {
             order.cancel(CANCEL, PRESENT).unwrap();
         }
+
         assert_eq!(order.status(PRESENT), status);
         order
     }
 
-    fn short(status: Status) -> &'static str {
+    fn abbreviation(status: Status) -> &'static str {
         match status {
             Intent => "INT",
             Denied => "DEN",
@@ -214,15 +217,16 @@ mod tests {
     fn reports_lead_to_statuses_in_table() {
         let mut rows = REPORTS.lines().map(str::trim).filter(|row| !row.is_empty());
         let heads: Vec<&str> = rows.next().unwrap().split_whitespace().collect();
-        assert_eq!(heads, Status::ALL.map(short));
+        assert_eq!(heads, Status::ALL.map(abbreviation));
+
         for row in rows {
             let mut cells = row.split_whitespace();
             let name = cells.next().unwrap();
             let found = Status::ALL.map(|status| {
                 let mut order = order(status);
-                take_in(&mut order, fact(name));
+                add_report(&mut order, fact(name));
                 let mark = if order.flags().quarantined { "!" } else { "" };
-                format!("{}{mark}", short(order.status(PRESENT)))
+                format!("{}{mark}", abbreviation(order.status(PRESENT)))
             });
             assert_eq!(cells.collect::<Vec<_>>(), found, "{name}");
         }
