@@ -159,29 +159,29 @@ fn trade(kind: &str, rows: usize) {
     let (most, round) =
         if kind == "tombstones" { (TOMBSTONES_MAX - 2000, 1000) } else { (ORDERS_MAX, ORDERS_MAX) };
     let rows = rows.min(most);
-    let mut desk = Desk::open(draft());
+    let mut driver = StateDriver::open(draft());
     if kind == "tombstones" {
-        desk.trade(rows..rows + round, true);
-        desk.a_day_passes();
+        driver.trade(rows..rows + round, true);
+        driver.a_day_passes();
     }
     let (resident, began) = (resident_bytes(), Instant::now());
     for first in (0..rows).step_by(round) {
-        desk.trade(first..rows.min(first + round), kind != "orders");
+        driver.trade(first..rows.min(first + round), kind != "orders");
         if kind == "tombstones" {
-            desk.a_day_passes();
+            driver.a_day_passes();
         }
     }
     let (grown, each) = (resident_bytes() - resident, began.elapsed() / rows as u32);
-    let orders = desk.state.orders();
+    let orders = driver.state.orders();
     println!("{kind}: {} orders in memory, {} tombstones", orders.len(), orders.tombstone_count());
     println!("  memory: {} bytes per order; apply: {each:?} per order", grown / rows);
 }
 
 /// Prints the mean time of a fill for each tenth of the fills of one order.
 fn fills(count: usize) {
-    let mut desk = Desk::open(draft());
-    desk.trade(0..1, false);
-    let order = desk.state.orders().iter().next().expect("it was authorised").id;
+    let mut driver = StateDriver::open(draft());
+    driver.trade(0..1, false);
+    let order = driver.state.orders().iter().next().expect("it was authorised").id;
     let known = filled(0, order);
     let (key, fill) = &known.trades()[0];
     let step = count.div_ceil(10);
@@ -189,14 +189,14 @@ fn fills(count: usize) {
         let began = Instant::now();
         for number in first..first + step {
             let key = FillKey { trade: name(&number.to_string()), ..key.clone() };
-            desk.report(Report { fact: Fact::Trades(vec![(key, fill.clone())]), ..known.clone() });
+            driver.report(Report { fact: Fact::Trades(vec![(key, fill.clone())]), ..known.clone() });
         }
         println!("from fill {first}: {:?} per fill", began.elapsed() / step as u32);
     }
     let known = Report { fact: Fact::Acknowledged, ..known };
-    desk.report(known.clone());
+    driver.report(known.clone());
     let began = Instant::now();
-    assert!(!(0..count).any(|_| desk.state.is_news(&known)));
+    assert!(!(0..count).any(|_| driver.state.is_news(&known)));
     println!("check of a known fact: {:?}", began.elapsed() / count as u32);
 }
 
@@ -207,40 +207,42 @@ fn records(symbols: usize) {
     draft.venues[0].symbols.extend((1..symbols).map(|it| (name(&format!("A{it}USDT")), instrument.clone())));
     let others = ["second", "third"].map(|id| Account { id: name(id), ..draft.accounts[0].clone() });
     draft.accounts.extend(others);
-    let mut desk = Desk::open(draft.clone());
+    let mut driver = StateDriver::open(draft.clone());
     let terms =
         Terms { side: OrderSide::Buy, order_type: None, time_in_force: None, quantity: None, price: None };
-    let ours = filled(0, OrderId(desk.state.serial()));
+    let ours = filled(0, OrderId(driver.state.serial()));
     let order = OrderName::Venue(ours.trades()[0].0.venue_order_id.clone());
     let external = Report { order, by: ReportSource::Venue, terms: Some(terms), ..ours };
     for account in &draft.accounts {
         for symbol in draft.venues[0].symbols.keys() {
-            desk.report(Report { account: account.id.clone(), symbol: symbol.clone(), ..external.clone() });
+            driver.report(Report { account: account.id.clone(), symbol: symbol.clone(), ..external.clone() });
         }
     }
-    desk.state.track_changes(false);
+    driver.state.track_changes(false);
     let began = Instant::now();
-    desk.trade(0..BATCH, false);
-    let positions = desk.state.trading().counters.positions.len();
+    driver.trade(0..BATCH, false);
+    let positions = driver.state.trading().counters.positions.len();
     println!("{positions} positions; apply: {:?} per order", began.elapsed() / BATCH as u32);
     let began = Instant::now();
-    let _changes = desk.state.take_changes();
+    let _changes = driver.state.take_changes();
     let copied = began.elapsed();
-    std::hint::black_box(desk.state.digest());
+    std::hint::black_box(driver.state.digest());
     println!("  state store: changes taken in {copied:?}, digest in {:?}", began.elapsed() - copied);
 }
 
-struct Desk {
+/// Applies commands to a state as a leader would, and trades under the lease of one bot.
+struct StateDriver {
     state: State,
     index: u64,
     now: LogTime,
     token: Token,
 }
 
-impl Desk {
+impl StateDriver {
     fn open(draft: Draft) -> Self {
         let (state, now) = (State::default(), LogTime::ZERO);
-        let mut desk = Self { state, index: 0, now, token: Token::from_u64(0).expect("0 is a valid token") };
+        let mut driver =
+            Self { state, index: 0, now, token: Token::from_u64(0).expect("0 is a valid token") };
         let audit = Box::new(Audit {
             wall_ms: 0,
             actor: "bounds".into(),
@@ -248,14 +250,14 @@ impl Desk {
             subject: String::new(),
             reason: String::new(),
         });
-        desk.apply(Action::RaiseLevel { level: FeatureLevel::NEWEST, audit: audit.clone() });
-        desk.apply(Action::Trading(Box::new(TradingAction::Configure {
+        driver.apply(Action::RaiseLevel { level: FeatureLevel::NEWEST, audit: audit.clone() });
+        driver.apply(Action::Trading(Box::new(TradingAction::Configure {
             expected: None,
             draft,
             tag: Tag::of(1),
             audit,
         })));
-        desk
+        driver
     }
 
     fn apply(&mut self, action: Action) -> Answer {

@@ -26,24 +26,24 @@ const START_MS: i64 = 1_764_500_000_000;
 
 const CAPACITY: usize = 3;
 
-/// A desk whose two strategies trade on a direct account.
-struct Desk {
+/// State with a small key store and a clock. Two strategies trade on a direct account.
+struct KeyStoreFixture {
     state: State,
     now_ms: u64,
 }
 
-impl Desk {
+impl KeyStoreFixture {
     fn new(level: FeatureLevel) -> Self {
-        let mut desk = Self { state: state_of(Image { level, ..Image::default() }), now_ms: 0 };
-        desk.state.limit_tombstones_for_test(CAPACITY);
+        let mut fixture = Self { state: state_of(Image { level, ..Image::default() }), now_ms: 0 };
+        fixture.state.limit_tombstones_for_test(CAPACITY);
         let (draft, tag) = (draft(Limits::default()), Tag::parse("desk").expect("four characters"));
-        desk.apply(Action::Trading(Box::new(TradingAction::Configure {
+        fixture.apply(Action::Trading(Box::new(TradingAction::Configure {
             draft,
             expected: None,
             tag,
             audit: audit(),
         })));
-        desk
+        fixture
     }
 
     fn wall_ms(&self) -> i64 {
@@ -125,31 +125,31 @@ fn key(offset_ms: i64) -> String {
     format!("{}-a", START_MS + offset_ms)
 }
 
-/// Returns a desk whose key `key(1)` of the strategy `mm` was evicted. It was archived last.
-fn evicted() -> Desk {
-    let mut desk = Desk::new(FeatureLevel::NEWEST);
-    desk.archive(&[4, 3, 2, 1].map(|offset_ms| ("mm", key(offset_ms))));
-    desk
+/// Returns a fixture whose key `key(1)` of the strategy `mm` was evicted. It was archived last.
+fn evicted() -> KeyStoreFixture {
+    let mut fixture = KeyStoreFixture::new(FeatureLevel::NEWEST);
+    fixture.archive(&[4, 3, 2, 1].map(|offset_ms| ("mm", key(offset_ms))));
+    fixture
 }
 
 #[test]
 fn oldest_timestamp_is_evicted_and_refused() {
-    let mut desk = evicted();
-    assert_eq!(desk.state.orders().tombstone_count(), CAPACITY);
+    let mut fixture = evicted();
+    assert_eq!(fixture.state.orders().tombstone_count(), CAPACITY);
     let refused = OrderAnswer::Refused { reasons: vec![Reason::KeyTooOld { watermark_ms: START_MS + 1 }] };
-    assert_eq!(desk.submit("mm", &key(1)), refused);
-    assert_eq!(desk.outcome("mm", &format!("{}-unused", START_MS + 1)), "KEY_TOO_OLD");
-    assert_eq!(desk.outcome("mm", &key(2)), "existing");
-    assert_eq!(desk.outcome("mm", &format!("{}-unused", START_MS + 2)), "authorised");
+    assert_eq!(fixture.submit("mm", &key(1)), refused);
+    assert_eq!(fixture.outcome("mm", &format!("{}-unused", START_MS + 1)), "KEY_TOO_OLD");
+    assert_eq!(fixture.outcome("mm", &key(2)), "existing");
+    assert_eq!(fixture.outcome("mm", &format!("{}-unused", START_MS + 2)), "authorised");
 }
 
 #[test]
 fn replacement_with_evicted_key_is_refused() {
-    let mut desk = evicted();
-    let submit = desk.request("mm", "open");
-    let OrderAnswer::Authorized { order, .. } = desk.order(OrderAction::Submit(submit)) else { panic!() };
-    let replace = Replace { cancel: order, submit: desk.request("mm", &key(1)) };
-    let answer = desk.order(OrderAction::Replace(replace));
+    let mut fixture = evicted();
+    let submit = fixture.request("mm", "open");
+    let OrderAnswer::Authorized { order, .. } = fixture.order(OrderAction::Submit(submit)) else { panic!() };
+    let replace = Replace { cancel: order, submit: fixture.request("mm", &key(1)) };
+    let answer = fixture.order(OrderAction::Replace(replace));
     assert!(
         matches!(&answer, OrderAnswer::Refused { reasons } if reasons[0].code() == "KEY_TOO_OLD"),
         "{answer:?}"
@@ -163,40 +163,40 @@ fn slow_clock_of_other_strategy_passes() {
 
 #[test]
 fn future_key_does_not_raise_watermark() {
-    let mut desk = Desk::new(FeatureLevel::NEWEST);
-    desk.archive(&[KEY_AHEAD_MS_MAX, 1, 2, 3, 4].map(|offset_ms| ("mm", key(offset_ms))));
-    assert_eq!(desk.outcome("mm", &key(KEY_AHEAD_MS_MAX)), "existing");
-    assert_eq!(desk.outcome("mm", &key(5)), "authorised");
+    let mut fixture = KeyStoreFixture::new(FeatureLevel::NEWEST);
+    fixture.archive(&[KEY_AHEAD_MS_MAX, 1, 2, 3, 4].map(|offset_ms| ("mm", key(offset_ms))));
+    assert_eq!(fixture.outcome("mm", &key(KEY_AHEAD_MS_MAX)), "existing");
+    assert_eq!(fixture.outcome("mm", &key(5)), "authorised");
 }
 
 #[test]
 fn permanent_keys_stay_and_fill_store() {
-    let mut desk = Desk::new(FeatureLevel::NEWEST);
+    let mut fixture = KeyStoreFixture::new(FeatureLevel::NEWEST);
     let reserved = (0..RESERVED_KEYS_MAX / 2).map(|number| format!("reserved{number}"));
     let keys = ["a", "b", "c"].map(String::from).into_iter().chain(reserved);
-    keys.for_each(|key| desk.archive(&[("mm", key)]));
-    assert_eq!(desk.outcome("mm", "d"), "FULL");
-    let timed = key(desk.now_ms.cast_signed());
-    desk.archive(&[("mm", timed.clone())]);
-    assert_eq!((desk.outcome("mm", &timed), desk.outcome("mm", "a")), ("KEY_TOO_OLD", "existing"));
+    keys.for_each(|key| fixture.archive(&[("mm", key)]));
+    assert_eq!(fixture.outcome("mm", "d"), "FULL");
+    let timed = key(fixture.now_ms.cast_signed());
+    fixture.archive(&[("mm", timed.clone())]);
+    assert_eq!((fixture.outcome("mm", &timed), fixture.outcome("mm", "a")), ("KEY_TOO_OLD", "existing"));
 }
 
 #[test]
 fn full_store_refuses_below_level_five() {
-    let mut desk = Desk::new(FeatureLevel(4));
-    desk.archive(&[1, 2, 3].map(|offset_ms| ("mm", key(offset_ms))));
-    assert_eq!((desk.outcome("mm", &key(4)), desk.outcome("mm", &key(1))), ("FULL", "existing"));
+    let mut fixture = KeyStoreFixture::new(FeatureLevel(4));
+    fixture.archive(&[1, 2, 3].map(|offset_ms| ("mm", key(offset_ms))));
+    assert_eq!((fixture.outcome("mm", &key(4)), fixture.outcome("mm", &key(1))), ("FULL", "existing"));
 }
 
 #[test]
 fn watermark_expires_with_its_tombstone() {
-    let mut desk = evicted();
-    desk.state.track_changes(false);
-    desk.pass(TOMBSTONE_MS - 1);
-    assert_eq!(desk.state.image().watermarks.len(), 1);
-    desk.pass(1);
-    assert_eq!(Changes::from(desk.state.take_changes()).watermarks, [(name("mm"), None)]);
-    assert_eq!(desk.outcome("mm", &key(1)), "KEY_EXPIRED");
+    let mut fixture = evicted();
+    fixture.state.track_changes(false);
+    fixture.pass(TOMBSTONE_MS - 1);
+    assert_eq!(fixture.state.image().watermarks.len(), 1);
+    fixture.pass(1);
+    assert_eq!(Changes::from(fixture.state.take_changes()).watermarks, [(name("mm"), None)]);
+    assert_eq!(fixture.outcome("mm", &key(1)), "KEY_EXPIRED");
 }
 
 #[test]
@@ -217,25 +217,25 @@ fn digest_covers_watermarks() {
 
 #[test]
 fn frozen_state_ignores_later_evictions() {
-    let mut desk = evicted();
-    let (frozen, digest) = (desk.state.freeze(), desk.state.digest());
-    desk.archive(&[("mm", key(5))]);
+    let mut fixture = evicted();
+    let (frozen, digest) = (fixture.state.freeze(), fixture.state.digest());
+    fixture.archive(&[("mm", key(5))]);
     State::from_image(frozen.image(), digest).unwrap();
 }
 
 #[test]
 fn eviction_begins_beyond_the_limit() {
-    let mut desk = Desk::new(FeatureLevel::NEWEST);
+    let mut fixture = KeyStoreFixture::new(FeatureLevel::NEWEST);
     let (order, strategy) = (OrderId(Serial(1)), name::<StrategyId>("mm"));
     let row = Tombstone { payload: 0, order, filled: Decimal::ZERO, fills: Digest(0), until: None };
     let tombstones =
         (1..TOMBSTONES_MAX).map(|it| ((strategy.clone(), name(&format!("{it:07}"))), row.clone()));
-    desk.state = state_of(Image { tombstones: tombstones.collect(), ..desk.state.image() });
-    desk.archive(&[("mm", key(1))]);
-    assert_eq!(desk.outcome("mm", &key(1)), "existing");
-    desk.archive(&[("mm", key(2))]);
-    assert_eq!(desk.state.orders().tombstone_count(), TOMBSTONES_MAX);
-    assert_eq!((desk.outcome("mm", &key(1)), desk.outcome("mm", &key(2))), ("KEY_TOO_OLD", "existing"));
+    fixture.state = state_of(Image { tombstones: tombstones.collect(), ..fixture.state.image() });
+    fixture.archive(&[("mm", key(1))]);
+    assert_eq!(fixture.outcome("mm", &key(1)), "existing");
+    fixture.archive(&[("mm", key(2))]);
+    assert_eq!(fixture.state.orders().tombstone_count(), TOMBSTONES_MAX);
+    assert_eq!((fixture.outcome("mm", &key(1)), fixture.outcome("mm", &key(2))), ("KEY_TOO_OLD", "existing"));
 }
 
 #[derive(Clone, Debug)]
@@ -266,14 +266,14 @@ proptest! {
 
     #[test]
     fn no_key_is_authorised_twice(steps in prop::collection::vec(step(), 1..120)) {
-        let mut desk = Desk::new(FeatureLevel::NEWEST);
+        let mut fixture = KeyStoreFixture::new(FeatureLevel::NEWEST);
         let (mut sent, mut authorised, mut epochs) = (Vec::new(), BTreeSet::new(), 0);
         let mut newest: BTreeMap<&str, i64> = BTreeMap::new();
         for step in steps {
             let mut fresh = None;
             let (strategy, key) = match step {
                 Step::New(strategy, clock) => {
-                    fresh = clock.map(|offset_ms| desk.wall_ms() + offset_ms);
+                    fresh = clock.map(|offset_ms| fixture.wall_ms() + offset_ms);
                     let prefix = fresh.map_or("k".into(), |made_ms| made_ms.to_string());
                     sent.push((strategy, format!("{prefix}-{}", sent.len())));
                     sent[sent.len() - 1].clone()
@@ -281,22 +281,22 @@ proptest! {
                 // Mostly the latest keys, which are not yet refused for their age.
                 Step::Retry(which) if !sent.is_empty() => which.get(&sent[sent.len().saturating_sub(12)..]).clone(),
                 Step::PassHours(hours) => {
-                    desk.pass(hours * 3_600_000);
+                    fixture.pass(hours * 3_600_000);
                     continue;
                 }
                 Step::Restore if epochs < 3 => {
-                    desk.restart();
-                    desk.apply(Action::BeginEpoch { after: Epoch::default(), share: EpochShare::ALL, audit: audit() });
-                    desk.pass(60_000);
+                    fixture.restart();
+                    fixture.apply(Action::BeginEpoch { after: Epoch::default(), share: EpochShare::ALL, audit: audit() });
+                    fixture.pass(60_000);
                     epochs += 1;
                     continue;
                 }
                 Step::Restart | Step::Restore | Step::Retry(_) => {
-                    desk.restart();
+                    fixture.restart();
                     continue;
                 }
             };
-            let outcome = desk.outcome(strategy, &key);
+            let outcome = fixture.outcome(strategy, &key);
             if let Some(made_ms) = fresh {
                 // A key that is newer than all of its strategy always passes.
                 let newest = newest.entry(strategy).or_insert(0);
@@ -304,21 +304,21 @@ proptest! {
                 *newest = made_ms.max(*newest);
             }
             prop_assert!(outcome != "authorised" || authorised.insert((strategy, key.clone())), "{key}");
-            let reserved: u64 = desk.state.trading().reserves.keys.values().sum();
-            prop_assert!(desk.state.orders().tombstone_count() <= CAPACITY + reserved as usize);
+            let reserved: u64 = fixture.state.trading().reserves.keys.values().sum();
+            prop_assert!(fixture.state.orders().tombstone_count() <= CAPACITY + reserved as usize);
         }
     }
 }
 
 #[test]
 fn full_key_store_keeps_a_reserve() {
-    let mut desk = Desk::new(domain::level::RISK_RULES);
+    let mut fixture = KeyStoreFixture::new(domain::level::RISK_RULES);
     let entries = RESERVED_KEYS_MAX as usize / 2;
     for number in 0..CAPACITY + entries {
-        assert_eq!(desk.outcome("mm", &format!("k{number}")), "authorised", "{number}");
+        assert_eq!(fixture.outcome("mm", &format!("k{number}")), "authorised", "{number}");
     }
-    desk.restart();
+    fixture.restart();
 
-    assert_eq!(desk.outcome("mm", "more"), "FULL");
-    assert_eq!(desk.outcome("mm2", "first"), "authorised", "each strategy has its own share");
+    assert_eq!(fixture.outcome("mm", "more"), "FULL");
+    assert_eq!(fixture.outcome("mm2", "first"), "authorised", "each strategy has its own share");
 }
