@@ -1,4 +1,6 @@
-//! Calls to the cluster, each within the deadline of its request, and the watch that keeps the view current.
+//! Reads of the cluster, each within the deadline of the bot's request, and the watch that keeps the view current.
+//!
+//! The view is the port's copy of the strategy's orders. It must never get an order of another strategy or account.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,8 +12,9 @@ use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::Port;
 use crate::limits::{ANSWER_TIMEOUT, BACKGROUND_PAUSE, ORDER_POLL_INTERVAL, RETRY_TIME_MAX, ROWS_MAX};
-use crate::order::Order;
+use crate::order::{Order, has_flag};
 
+/// The statuses of the orders that rest at the exchange, or may.
 const OPEN: [OrderStatus; 5] = [
     OrderStatus::Submitting,
     OrderStatus::SubmitUnknown,
@@ -20,12 +23,12 @@ const OPEN: [OrderStatus; 5] = [
     OrderStatus::PendingCancel,
 ];
 
-/// The two ends of a request.
+/// The two deadlines of a bot's request.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Deadline {
-    /// Until then it waits for a leader, and for reconciliation.
+    /// Until this time the request is retried while there is no leader, or the account is being reconciled.
     pub(crate) retry_deadline: Instant,
-    /// Then it is answered with what is known.
+    /// At this time the request is answered with what is known, even if a call is still in flight.
     pub(crate) limit: Instant,
 }
 
@@ -36,50 +39,61 @@ impl Deadline {
         Self { retry_deadline: now + window.min(RETRY_TIME_MAX), limit: now + ANSWER_TIMEOUT }
     }
 
+    /// Returns the deadline of a call that has no `recvWindow`.
     pub(crate) fn from_now() -> Self {
         Self::within(RETRY_TIME_MAX)
     }
 }
 
-/// Returns the configuration of the desk.
-pub(crate) async fn desk(
-    client: &Client,
-    Deadline { retry_deadline, limit }: Deadline,
-) -> Result<v1::Configuration, Error> {
+/// Returns the configuration of the desk: its venues, accounts and strategies.
+pub(crate) async fn desk(client: &Client, deadline: Deadline) -> Result<v1::Configuration, Error> {
     let show = async |node| Client::config(node).show(v1::ShowRequest {}).await;
-    Ok(client.call_until(retry_deadline, limit, show).await?.configuration.unwrap_or_default())
+    let reply = client.call_until(deadline.retry_deadline, deadline.limit, show).await?;
+    Ok(reply.configuration.unwrap_or_default())
 }
 
 impl Port {
-    /// Begins a watch of the strategy's orders, and reads those that are open. Also returns the sequence number at which
-    /// the watch begins.
+    /// Begins a watch of the strategy's orders, and reads the open ones into the view. Returns the watch, and the sequence number at
+    /// which it begins.
     pub(crate) async fn load(self: &Arc<Self>) -> Result<(OrderWatch, u64), Error> {
-        let open = v1::ListOrdersRequest { statuses: OPEN.map(Into::into).into(), ..self.own_orders() };
-        // Closed orders with missing fills are open to the bot.
-        let unresolved = v1::ListOrdersRequest { unresolved: true, ..self.own_orders() };
+        // The watch begins before the orders are listed, so that no change falls between the two. This list serves only for its header.
         let newest = v1::ListOrdersRequest { limit: 1, ..v1::ListOrdersRequest::default() };
-        let serial = self.page(&newest, Deadline::from_now()).await?.header.unwrap_or_default().serial;
+        let serial = self.list_page(&newest, Deadline::from_now()).await?.header.unwrap_or_default().serial;
         let watch =
             self.client.watch_orders(&self.settings.account, &self.settings.strategy, Some(serial)).await?;
-        for mut request in [open, unresolved] {
-            loop {
-                let page = self.page(&request, Deadline::from_now()).await?;
-                page.orders.into_iter().for_each(|order| self.learn(order));
-                request.before = page.next_before;
-                if request.before == 0 {
-                    break;
-                }
-            }
-        }
+
+        let open = v1::ListOrdersRequest { statuses: OPEN.map(Into::into).into(), ..self.own_orders() };
+        self.load_all_pages(open).await?;
+
+        // Closed orders with missing fills are open to the bot.
+        let unresolved = v1::ListOrdersRequest { unresolved: true, ..self.own_orders() };
+        self.load_all_pages(unresolved).await?;
+
         Ok((watch, serial))
     }
 
-    /// Passes all changes to the view. If the cluster refuses to continue the watch, begins a new one.
-    pub(crate) async fn follow(self: Arc<Self>, mut watch: OrderWatch) {
+    async fn load_all_pages(self: &Arc<Self>, mut request: v1::ListOrdersRequest) -> Result<(), Error> {
+        loop {
+            let page = self.list_page(&request, Deadline::from_now()).await?;
+            for order in page.orders {
+                self.update_view(order);
+            }
+
+            let is_last_page = page.next_before == 0;
+            if is_last_page {
+                return Ok(());
+            }
+            request.before = page.next_before;
+        }
+    }
+
+    /// Passes all changes to the view, for as long as the port runs. If the cluster refuses to continue the watch, begins a new one.
+    pub(crate) async fn follow_orders(self: Arc<Self>, mut watch: OrderWatch) {
         loop {
             match watch.message().await {
-                Ok(order) if order.flags.iter().any(|flag| flag == "archived") => {}
-                Ok(order) => self.learn(order),
+                // The move of a closed order to the history is no change for the bot.
+                Ok(order) if has_flag(&order, "archived") => {}
+                Ok(order) => self.update_view(order),
                 Err(error) => {
                     tracing::warn!(%error, "the watch of the orders has ended; beginning a new one");
                     sleep(BACKGROUND_PAUSE).await;
@@ -89,16 +103,10 @@ impl Port {
         }
     }
 
+    /// Brings the view up to date after a watch has ended, and returns the new watch. Retries until it succeeds.
     async fn reload(self: &Arc<Self>) -> OrderWatch {
-        let attempt = async || {
-            let (watch, _) = self.load().await?;
-            for order in self.view.list(None, |order| !order.stage.is_closed()) {
-                self.read(Which::OrderId(order.id), Deadline::from_now()).await?;
-            }
-            Ok::<_, Error>(watch)
-        };
         loop {
-            match attempt().await {
+            match self.try_reload().await {
                 Ok(watch) => return watch,
                 Err(error) => tracing::debug!(%error, "the orders cannot be read"),
             }
@@ -106,47 +114,64 @@ impl Port {
         }
     }
 
-    /// Passes a version of an order to the view, if it is the strategy's own.
-    pub(crate) fn learn(self: &Arc<Self>, order: v1::Order) {
+    async fn try_reload(self: &Arc<Self>) -> Result<OrderWatch, Error> {
+        let (watch, _) = self.load().await?;
+
+        // An order that has closed between the two watches is in neither of them, and in no list of open orders.
+        for order in self.view.list(None, |order| !order.stage.is_closed()) {
+            self.read_order(Which::OrderId(order.id), Deadline::from_now()).await?;
+        }
+        Ok(watch)
+    }
+
+    /// Passes a version of an order to the view, if it is the strategy's own. Also cancels it if it is disowned, which means that
+    /// the cluster has it although the bot got a refusal, or no answer.
+    pub(crate) fn update_view(self: &Arc<Self>, order: v1::Order) {
         let is_own = order.strategy == self.settings.strategy && order.account == self.settings.account;
-        if let Some(order) = Order::of(order).filter(|_| is_own) {
+        if let Some(order) = Order::of(order)
+            && is_own
+        {
             self.cancel_if_disowned(&order);
             self.view.apply(order);
         }
     }
 
-    /// Returns whether an order is open without a pending cancel, as after a conditional replacement that has failed.
-    pub(crate) async fn has_stayed(&self, id: u64, deadline: Deadline) -> bool {
-        let request = &v1::GetOrderRequest { which: Some(Which::OrderId(id)) };
-        let get = |node| async move { Client::orders(node).get(request.clone()).await };
-        let order = self
-            .client
-            .call_until(deadline.retry_deadline, deadline.limit, get)
-            .await
-            .ok()
-            .and_then(|reply| reply.order);
-        order.is_some_and(|order| matches!(order.status(), OrderStatus::Open | OrderStatus::PartiallyFilled))
+    /// Whether the log has an order as open without a pending cancel, as after a conditional replacement that has failed. False if
+    /// the cluster does not answer.
+    pub(crate) async fn is_open_without_cancel(&self, id: u64, deadline: Deadline) -> bool {
+        let Ok(Some(order)) = self.get_order(Which::OrderId(id), deadline).await else { return false };
+        matches!(order.status(), OrderStatus::Open | OrderStatus::PartiallyFilled)
     }
 
-    /// Reads an order into the view, if the log has it.
-    pub(crate) async fn read(self: &Arc<Self>, which: Which, deadline: Deadline) -> Result<(), Error> {
-        let request = &v1::GetOrderRequest { which: Some(which) };
-        let get = |node| async move { Client::orders(node).get(request.clone()).await };
-        match self.client.call_until(deadline.retry_deadline, deadline.limit, get).await {
-            Ok(reply) => self.learn(reply.order.unwrap_or_default()),
+    /// Reads an order into the view. It is no error if the log does not have the order.
+    pub(crate) async fn read_order(self: &Arc<Self>, which: Which, deadline: Deadline) -> Result<(), Error> {
+        match self.get_order(which, deadline).await {
+            Ok(order) => self.update_view(order.unwrap_or_default()),
             Err(error) if error.reason() == Some(Reason::UnknownOrder) => {}
             Err(error) => return Err(error),
         }
         Ok(())
     }
 
-    /// Returns the request for the first page of the strategy's orders.
-    pub(crate) fn own_orders(&self) -> v1::ListOrdersRequest {
-        let (account, strategy) = (self.settings.account.clone(), self.settings.strategy.clone());
-        v1::ListOrdersRequest { account, strategy, limit: ROWS_MAX, ..v1::ListOrdersRequest::default() }
+    async fn get_order(&self, which: Which, deadline: Deadline) -> Result<Option<v1::Order>, Error> {
+        let request = &v1::GetOrderRequest { which: Some(which) };
+        let get = |node| async move { Client::orders(node).get(request.clone()).await };
+        let reply = self.client.call_until(deadline.retry_deadline, deadline.limit, get).await?;
+        Ok(reply.order)
     }
 
-    pub(crate) async fn page(
+    /// Returns the request for the first page of the strategy's orders.
+    pub(crate) fn own_orders(&self) -> v1::ListOrdersRequest {
+        v1::ListOrdersRequest {
+            account: self.settings.account.clone(),
+            strategy: self.settings.strategy.clone(),
+            limit: ROWS_MAX,
+            ..v1::ListOrdersRequest::default()
+        }
+    }
+
+    /// Returns one page of the log's orders, the newest first.
+    pub(crate) async fn list_page(
         &self,
         request: &v1::ListOrdersRequest,
         deadline: Deadline,
@@ -162,12 +187,14 @@ impl Port {
         limit: Instant,
         is_met: impl Fn(&Order) -> bool,
     ) -> Option<Arc<Order>> {
+        // The node that serves the watch may hang, so the order is also read from time to time.
         let poll = async {
             loop {
                 sleep(ORDER_POLL_INTERVAL).await;
-                let _ = self.read(Which::OrderId(id), Deadline::from_now()).await;
+                let _ = self.read_order(Which::OrderId(id), Deadline::from_now()).await;
             }
         };
+
         tokio::select! {
             _ = timeout_at(limit, self.view.wait_for(id, is_met)) => self.view.get(id),
             never = poll => never,

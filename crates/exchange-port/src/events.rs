@@ -1,6 +1,8 @@
-//! The user data stream: a queue of events for each subscription. It does not depend on the cluster, so a failover never ends it.
+//! The user data stream, which is Binance's name for the events of a bot's orders and balances. Each subscription has a queue of
+//! them. The stream does not depend on the cluster, so a failover never ends it.
 //!
-//! When the last subscription ends, its queue stays and fills, and the next subscription begins with it.
+//! When the last subscription ends, its queue is *parked*: it stays and fills, and the next subscription begins with it. So a bot that
+//! reconnects gets the events that it has missed.
 
 use std::sync::Arc;
 
@@ -15,6 +17,7 @@ pub(crate) struct Events {
     sender: Sender<Arc<str>>,
     /// The queue of a bot that is disconnected.
     parked: Mutex<Option<Queue>>,
+    /// Signals a new subscription.
     subscribed: Notify,
 }
 
@@ -37,7 +40,7 @@ impl Default for Events {
 }
 
 impl Events {
-    /// Whether the bot has ever subscribed.
+    /// Whether the bot has ever subscribed. A parked queue counts as a receiver.
     pub(crate) fn are_wanted(&self) -> bool {
         self.sender.receiver_count() > 0
     }
@@ -47,16 +50,19 @@ impl Events {
         self.subscribed.notified().await;
     }
 
+    /// Queues an event for every subscription. Before the first subscription the event is not even built.
     pub(crate) fn publish<T: ToString>(&self, event: impl FnOnce() -> T) {
         if self.are_wanted() {
             let _ = self.sender.send(event().to_string().into());
         }
     }
 
+    /// Begins a subscription, with the parked queue if there is one.
     pub(crate) fn subscribe(&self) -> Subscription<'_> {
         self.subscribed.notify_one();
-        let queue = self.parked.lock().take();
-        let queue = queue.unwrap_or_else(|| Queue { next: None, receiver: self.sender.subscribe() });
+
+        let parked = self.parked.lock().take();
+        let queue = parked.unwrap_or_else(|| Queue { next: None, receiver: self.sender.subscribe() });
         Subscription { events: self, queue: Some(queue) }
     }
 }
@@ -69,6 +75,7 @@ impl Subscription<'_> {
             if let Some(event) = &queue.next {
                 return event.clone();
             }
+
             match queue.receiver.recv().await {
                 Ok(event) => queue.next = Some(event),
                 Err(RecvError::Lagged(lost)) => tracing::error!(
@@ -81,14 +88,19 @@ impl Subscription<'_> {
         }
     }
 
+    /// Drops the event that [`Self::peek`] has returned. Call it once the event is sent.
     pub(crate) fn advance(&mut self) {
-        self.queue.iter_mut().for_each(|queue| queue.next = None);
+        if let Some(queue) = &mut self.queue {
+            queue.next = None;
+        }
     }
 }
 
 impl Drop for Subscription<'_> {
     fn drop(&mut self) {
-        if self.events.sender.receiver_count() == 1 {
+        // If another subscription gets the events, a parked queue would repeat them.
+        let is_last = self.events.sender.receiver_count() == 1;
+        if is_last {
             *self.events.parked.lock() = self.queue.take();
         }
     }
@@ -123,7 +135,8 @@ mod tests {
     #[test]
     fn overlapping_subscriptions_repeat_nothing() {
         let events = Events::default();
-        let (old, mut new) = (events.subscribe(), events.subscribe());
+        let old = events.subscribe();
+        let mut new = events.subscribe();
         drop(old);
         events.publish(|| "once");
         assert_eq!(take(&mut new).as_deref(), Some("once"));

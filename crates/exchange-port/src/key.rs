@@ -1,4 +1,6 @@
-//! The API key of one grant, and the check of signed requests. The key is random, and valid only at this port.
+//! The API key with which the bot signs its requests, and the check of those requests, with Binance's rules and errors.
+//!
+//! The key is random, new at each grant of the lease, and valid only at this port. It is never a key of the exchange.
 
 use hmac::{Hmac, KeyInit, Mac};
 use rand::distr::{Alphanumeric, SampleString};
@@ -36,52 +38,70 @@ impl Key {
         }
     }
 
+    /// Checks that the request names this port's API key. A session that has logged on has shown it already.
     pub(crate) fn check_api_key(&self, proof: &Proof<'_>) -> Result<(), Refusal> {
         match proof {
             Proof::Signature { api_key: None, .. } => {
                 Err(Refusal::new(-2014, "API-key format invalid.").with_status(401))
             }
-            Proof::Signature { api_key: Some(other), .. } if *other != self.api_key => {
+            Proof::Signature { api_key: Some(named), .. } if *named != self.api_key => {
                 Err(Refusal::unknown_api_key())
             }
             _ => Ok(()),
         }
     }
 
-    /// Checks a signed request. Returns the milliseconds that are left of its `recvWindow`.
+    /// Checks the API key, the timestamp and the signature of a request. Returns the milliseconds that are left of its `recvWindow`.
     pub(crate) fn check(&self, proof: &Proof<'_>, params: &Params, now_ms: i64) -> Result<u64, Refusal> {
         self.check_api_key(proof)?;
-        let timestamp_ms = params.time_ms("timestamp")?.ok_or_else(|| Refusal::missing("timestamp"))?;
-        let window_ms =
-            params.amount("recvWindow")?.map_or(Some(WINDOW_MS_DEFAULT), |window| window.to_i64());
-        let Some(window_ms @ ..=WINDOW_MS_MAX) = window_ms else {
-            let msg =
-                format!("'recvWindow' contains unexpected value. Cannot be greater than {WINDOW_MS_MAX}.");
-            return Err(Refusal::new(-1102, msg));
-        };
-        if timestamp_ms >= now_ms + AHEAD_MS_MAX {
-            return Err(Refusal::new(
-                -1021,
-                "Timestamp for this request was 1000ms ahead of the server's time.",
-            ));
+        let left_ms = window_left_ms(params, now_ms)?;
+
+        if let Proof::Signature { payload, .. } = proof
+            && !self.has_signed(payload, params.required("signature")?)
+        {
+            return Err(Refusal::new(-1022, "Signature for this request is not valid."));
         }
-        let left_ms = u64::try_from(timestamp_ms + window_ms - now_ms)
-            .map_err(|_| Refusal::new(-1021, "Timestamp for this request is outside of the recvWindow."))?;
-        match proof {
-            Proof::Signature { payload, .. } if !self.has_signed(payload, params.required("signature")?) => {
-                Err(Refusal::new(-1022, "Signature for this request is not valid."))
-            }
-            _ => Ok(left_ms),
-        }
+        Ok(left_ms)
     }
 
+    /// Whether `signature` is the HMAC-SHA256 of `payload` under the secret, in hexadecimal.
     fn has_signed(&self, payload: &str, signature: &str) -> bool {
-        let byte = |at| u8::from_str_radix(signature.get(at..at + 2)?, 16).ok();
-        let bytes: Option<Vec<u8>> = (0..signature.len()).step_by(2).map(byte).collect();
+        let Some(signature) = decode_hex(signature) else { return false };
         let mac =
             Hmac::<Sha256>::new_from_slice(self.secret.as_bytes()).expect("HMAC takes keys of any length");
-        bytes.is_some_and(|bytes| mac.chain_update(payload).verify_slice(&bytes).is_ok())
+        mac.chain_update(payload).verify_slice(&signature).is_ok()
     }
+}
+
+/// Returns the time that is left of a request's `recvWindow`: the period after its `timestamp` in which it is valid.
+fn window_left_ms(params: &Params, now_ms: i64) -> Result<u64, Refusal> {
+    let timestamp_ms = params.time_ms("timestamp")?.ok_or_else(|| Refusal::missing("timestamp"))?;
+
+    let window_ms = match params.amount("recvWindow")? {
+        Some(window) => window.to_i64(),
+        None => Some(WINDOW_MS_DEFAULT),
+    };
+    let Some(window_ms @ ..=WINDOW_MS_MAX) = window_ms else {
+        let msg = format!("'recvWindow' contains unexpected value. Cannot be greater than {WINDOW_MS_MAX}.");
+        return Err(Refusal::new(-1102, msg));
+    };
+
+    if timestamp_ms >= now_ms + AHEAD_MS_MAX {
+        return Err(Refusal::new(-1021, "Timestamp for this request was 1000ms ahead of the server's time."));
+    }
+
+    // The rest is negative once the window has ended.
+    u64::try_from(timestamp_ms + window_ms - now_ms)
+        .map_err(|_| Refusal::new(-1021, "Timestamp for this request is outside of the recvWindow."))
+}
+
+fn decode_hex(text: &str) -> Option<Vec<u8>> {
+    let mut bytes = Vec::with_capacity(text.len() / 2);
+    for at in (0..text.len()).step_by(2) {
+        let digits = text.get(at..at + 2)?;
+        bytes.push(u8::from_str_radix(digits, 16).ok()?);
+    }
+    Some(bytes)
 }
 
 /// Returns a client order id for a request that names none.

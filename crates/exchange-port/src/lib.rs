@@ -1,6 +1,6 @@
 //! The exchange port: serves the API of Binance Spot to one unmodified bot, and turns its orders into commands of the cluster.
 //!
-//! `tenure lease exec` starts it for each grant. Every command carries the fencing token: the cluster fences, not the port. The port
+//! A port lives for one grant of the bot's lease. Every command carries the fencing token: the cluster fences, not the port. The port
 //! stores nothing, and has no key of the exchange. `docs/exchange-port.md` is its manual.
 //!
 //! Invariants:
@@ -13,7 +13,7 @@
 //! | `start`, `preset` | the checks of the desk, the port's thread, and the bot's environment |
 //! | `server`, `socket`, `routes` | REST, the WebSocket API, and the table of both |
 //! | `params`, `key`, `terms` | parameters, signatures, and the terms of a new order |
-//! | `place`, `quote`, `disowned` | new orders; those by quote quantity; those of which the bot has not learnt |
+//! | `place`, `quote`, `disowned` | new orders; those by quote quantity; those that the bot does not know of |
 //! | `cancel`, `query` | cancels and replacements; queries of orders and trades |
 //! | `cluster`, `view`, `order`, `events` | the strategy's orders as the log has them, and the user data stream |
 //! | `relay`, `public`, `rules` | balances through the leader; market data from the exchange; the desk's rules in it |
@@ -51,9 +51,12 @@ pub use start::{Settings, StartError};
 /// The state of a running port.
 struct Port {
     settings: Settings,
+    /// The fencing token of the grant.
     token: u64,
     client: tenure_client::Client,
+    /// The key with which the bot signs its requests to this port.
     key: key::Key,
+    /// The strategy's orders, as the log has them.
     view: view::View,
     placements: place::Placements,
     disowned: disowned::Disowned,

@@ -8,7 +8,8 @@ pub(crate) const RETRY_TIME_MAX: Duration = Duration::from_secs(5);
 /// Time after which every request is answered, or given up. ccxt waits for 10 s.
 pub(crate) const ANSWER_TIMEOUT: Duration = Duration::from_secs(8);
 
-/// The hold of an order. It outlasts the last attempt, and ends before the cluster forgets the request ids of the attempts.
+/// Time for which the cluster holds an order that it cannot authorise yet. It outlasts the last attempt, and ends before the cluster
+/// forgets the request ids of the attempts.
 pub(crate) const HOLD_MS: u64 = 15_000;
 
 /// Pause before an order is repeated while its account is being reconciled.

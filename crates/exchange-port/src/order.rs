@@ -1,4 +1,4 @@
-//! An order of the log, as a bot can understand it. Bots have no status *unknown*, so every order that may rest is open.
+//! An order of the log, as a bot can understand it. Bots have no status *unknown*, so every order that may rest at the exchange is open.
 //!
 //! The executed quantity is always the sum of the fills. While fills are missing the order stays open, because a bot computes its
 //! price and its fees when the order closes, and never again.
@@ -17,6 +17,7 @@ pub(crate) const NO_TRADE: i64 = -1;
 #[derive(Clone, Debug)]
 pub(crate) struct Order {
     pub(crate) id: u64,
+    /// The idempotency key: a timestamp, a hyphen, and the bot's client order id.
     pub(crate) key: String,
     /// The sequence number of its last change.
     pub(crate) serial: u64,
@@ -30,8 +31,10 @@ pub(crate) struct Order {
     pub(crate) reason: String,
 }
 
+/// The status of an order, with only the distinctions that decide what the bot is shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Stage {
+    /// Not authorised yet: the cluster keeps it, and checks it again when it is submitted again.
     Held,
     /// Authorised; the exchange has not shown it yet.
     Sent,
@@ -65,32 +68,19 @@ pub(crate) struct Executed {
     pub(crate) quote: Decimal,
 }
 
-/// Returns the key of a new order.
+/// Returns the idempotency key of a new order. Its timestamp lets the bot use a client order id again, as at Binance.
 pub(crate) fn key(now_ms: i64, client_id: &str) -> String {
     format!("{now_ms:0KEY_TIME_DIGITS$}-{client_id}")
 }
 
 impl Order {
-    /// Returns `None` for the abridged orders in the replies to writes.
+    /// Converts an order of the cluster's API. Returns `None` for the abridged orders in the replies to writes.
     pub(crate) fn of(order: v1::Order) -> Option<Self> {
-        let has = |flag| order.flags.iter().any(|it| it == flag);
-        if has("fills_omitted") && order.fills.is_empty() {
+        if has_flag(&order, "fills_omitted") && order.fills.is_empty() {
             return None;
         }
-        let stage = match order.status() {
-            OrderStatus::Unspecified => return None,
-            OrderStatus::Intent => Stage::Held,
-            OrderStatus::Submitting | OrderStatus::SubmitUnknown => Stage::Sent,
-            OrderStatus::PendingCancel if order.venue_order_id.is_none() => Stage::Sent,
-            OrderStatus::Open | OrderStatus::PartiallyFilled | OrderStatus::PendingCancel => Stage::Open,
-            OrderStatus::Rejected => Stage::Rejected,
-            OrderStatus::Denied => Stage::Denied,
-            OrderStatus::NeverPlaced => Stage::NeverPlaced,
-            _ if has("fills_pending") && !has("resolved") && !has("fills_omitted") => Stage::Open,
-            OrderStatus::Filled => Stage::Filled,
-            OrderStatus::Canceled => Stage::Canceled,
-            OrderStatus::Expired => Stage::Expired,
-        };
+
+        let stage = Stage::of(&order)?;
         let terms = Terms {
             symbol: order.symbol.clone(),
             side: order.side(),
@@ -102,22 +92,30 @@ impl Order {
             stop_price: order.stop_price.as_deref().map(decimal),
         };
         let fills = fills(&order, stage);
-        let v1::Order {
-            order_id: id, key, serial, updated_at_ms: updated_ms, submitted_at_ms, reason, ..
-        } = order;
-        let (created_ms, reason) = (submitted_at_ms.unwrap_or(updated_ms), reason.unwrap_or_default());
-        Some(Self { id, key, serial, terms, stage, fills, created_ms, updated_ms, reason })
+
+        Some(Self {
+            id: order.order_id,
+            key: order.key,
+            serial: order.serial,
+            terms,
+            stage,
+            fills,
+            created_ms: order.submitted_at_ms.unwrap_or(order.updated_at_ms),
+            updated_ms: order.updated_at_ms,
+            reason: order.reason.unwrap_or_default(),
+        })
     }
 
-    /// Returns the bot's own id of the order: its key without the timestamp.
+    /// Returns the bot's own id of the order: its key without the timestamp, or the whole key if it has none.
     pub(crate) fn client_id(&self) -> &str {
-        let is_time =
-            |time: &str| time.len() == KEY_TIME_DIGITS && time.bytes().all(|byte| byte.is_ascii_digit());
-        self.key.split_once('-').filter(|(time, _)| is_time(time)).map_or(&self.key, |(_, id)| id)
+        match self.key.split_once('-') {
+            Some((prefix, client_id)) if is_timestamp(prefix) => client_id,
+            _ => &self.key,
+        }
     }
 
     pub(crate) fn executed(&self) -> Executed {
-        self.fills.iter().fold(Executed::default(), Executed::plus)
+        Executed::of(&self.fills)
     }
 
     /// Returns Binance's word for the status.
@@ -133,6 +131,25 @@ impl Order {
 }
 
 impl Stage {
+    fn of(order: &v1::Order) -> Option<Self> {
+        Some(match order.status() {
+            OrderStatus::Unspecified => return None,
+            OrderStatus::Intent => Self::Held,
+            OrderStatus::Submitting | OrderStatus::SubmitUnknown => Self::Sent,
+            OrderStatus::PendingCancel if order.venue_order_id.is_none() => Self::Sent,
+            OrderStatus::Open | OrderStatus::PartiallyFilled | OrderStatus::PendingCancel => Self::Open,
+            OrderStatus::Rejected => Self::Rejected,
+            OrderStatus::Denied => Self::Denied,
+            OrderStatus::NeverPlaced => Self::NeverPlaced,
+
+            // The exchange has closed the order. The bot must see all fills before it sees that.
+            _ if awaits_fills(order) => Self::Open,
+            OrderStatus::Filled => Self::Filled,
+            OrderStatus::Canceled => Self::Canceled,
+            OrderStatus::Expired => Self::Expired,
+        })
+    }
+
     pub(crate) fn is_closed(self) -> bool {
         !matches!(self, Self::Held | Self::Sent | Self::Open)
     }
@@ -144,12 +161,30 @@ impl Stage {
 }
 
 impl Fill {
+    /// Converts a fill of the cluster's API. One without a time gets that of its order's last change.
+    fn of(fill: &v1::Fill, order_updated_ms: i64) -> Self {
+        Self {
+            trade_id: fill.trade_id.parse().unwrap_or(NO_TRADE),
+            quantity: decimal(&fill.quantity),
+            price: decimal(&fill.price),
+            commission: fill.commission.as_deref().map(decimal).unwrap_or_default(),
+            commission_asset: fill.commission_asset.clone(),
+            is_maker: fill.maker.unwrap_or_default(),
+            time_ms: fill.time_ms.unwrap_or(order_updated_ms),
+        }
+    }
+
+    /// Returns its value in the quote asset.
     pub(crate) fn quote(&self) -> Decimal {
         self.quantity.saturating_mul(self.price)
     }
 }
 
 impl Executed {
+    fn of(fills: &[Fill]) -> Self {
+        fills.iter().fold(Self::default(), Self::plus)
+    }
+
     pub(crate) fn plus(self, fill: &Fill) -> Self {
         Self {
             quantity: self.quantity.saturating_add(fill.quantity),
@@ -158,28 +193,20 @@ impl Executed {
     }
 }
 
-/// Returns the fills of an order. If a closed one has executed more than they show, one fill without a trade id stands for the rest.
+/// Returns the fills of an order by ascending trade id, without the trades that the exchange has busted.
 fn fills(order: &v1::Order, stage: Stage) -> Vec<Fill> {
-    let fill = |fill: &v1::Fill| Fill {
-        trade_id: fill.trade_id.parse().unwrap_or(NO_TRADE),
-        quantity: decimal(&fill.quantity),
-        price: decimal(&fill.price),
-        commission: fill.commission.as_deref().map(decimal).unwrap_or_default(),
-        commission_asset: fill.commission_asset.clone(),
-        is_maker: fill.maker.unwrap_or_default(),
-        time_ms: fill.time_ms.unwrap_or(order.updated_at_ms),
-    };
-    let mut fills = Vec::from_iter(order.fills.iter().filter(|fill| !fill.bust).map(fill));
+    let valid = order.fills.iter().filter(|fill| !fill.bust);
+    let mut fills: Vec<Fill> = valid.map(|fill| Fill::of(fill, order.updated_at_ms)).collect();
     fills.sort_by_key(|fill| fill.trade_id);
-    let quantity =
-        decimal(&order.filled_quantity) - fills.iter().fold(Executed::default(), Executed::plus).quantity;
-    if stage.is_closed() && quantity > Decimal::ZERO {
-        let price =
-            order.average_price.as_ref().or(order.price.as_ref()).map_or(Decimal::ZERO, |it| decimal(it));
+
+    // The bot's executed quantity is the sum of the fills. If a closed order has executed more, one made-up fill carries the rest.
+    let unlisted = decimal(&order.filled_quantity) - Executed::of(&fills).quantity;
+    if stage.is_closed() && unlisted > Decimal::ZERO {
+        let price = order.average_price.as_deref().or(order.price.as_deref());
         fills.push(Fill {
             trade_id: NO_TRADE,
-            quantity,
-            price,
+            quantity: unlisted,
+            price: price.map_or(Decimal::ZERO, decimal),
             time_ms: order.updated_at_ms,
             ..Fill::default()
         });
@@ -187,7 +214,21 @@ fn fills(order: &v1::Order, stage: Stage) -> Vec<Fill> {
     fills
 }
 
-/// Parses a decimal of the cluster. They all fit.
+/// Whether fills are missing that a later version can bring. None comes once an operator has resolved the order, or once it has more
+/// fills than a reply lists.
+fn awaits_fills(order: &v1::Order) -> bool {
+    has_flag(order, "fills_pending") && !has_flag(order, "resolved") && !has_flag(order, "fills_omitted")
+}
+
+pub(crate) fn has_flag(order: &v1::Order, name: &str) -> bool {
+    order.flags.iter().any(|flag| flag == name)
+}
+
+fn is_timestamp(text: &str) -> bool {
+    text.len() == KEY_TIME_DIGITS && text.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+/// Parses a decimal of the cluster, all of which fit. Any other text counts as zero.
 pub(crate) fn decimal(text: &str) -> Decimal {
     text.parse().unwrap_or_default()
 }

@@ -16,38 +16,44 @@ pub(crate) const PLACES: u32 = 8;
 /// Binance takes times in milliseconds and in microseconds. The latter begin here.
 const MICROSECONDS_MIN: u64 = 100_000_000_000_000;
 
+/// The text of each parameter, by name.
 #[derive(Debug, Default)]
 pub(crate) struct Params(pub(crate) BTreeMap<String, String>);
 
 impl Params {
-    /// Parses a query string and a form. If both have a parameter, they must agree.
+    /// Parses a query string and a form. If a parameter occurs twice, both values must agree.
     pub(crate) fn of_rest(query: &str, form: &str) -> Result<Self, Refusal> {
-        let decode = |text: &str| {
-            let decoded = percent_decode_str(&text.replace('+', " ")).decode_utf8().map(String::from);
-            decoded.map_err(|_| Refusal::new(-1100, "Illegal characters found in a parameter."))
-        };
         let mut params = BTreeMap::new();
         for pair in query.split('&').chain(form.split('&')).filter(|pair| !pair.is_empty()) {
             let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
-            let value = decode(value)?;
-            if params.insert(decode(name)?, value.clone()).is_some_and(|earlier| earlier != value) {
+            let value = url_decode(value)?;
+
+            let earlier = params.insert(url_decode(name)?, value.clone());
+            if earlier.is_some_and(|earlier| earlier != value) {
                 return Err(Refusal::new(-1101, "Duplicate values for a parameter detected."));
             }
         }
         Ok(Self(params))
     }
 
-    /// Keeps numbers and lists as they were written, because that text is signed.
+    /// Takes the parameters of a WebSocket request. A `null` counts as not sent.
     pub(crate) fn of_json(object: BTreeMap<String, Option<&RawValue>>) -> Self {
-        let text =
-            |value: &RawValue| serde_json::from_str(value.get()).unwrap_or_else(|_| value.get().to_owned());
-        Self(object.into_iter().filter_map(|(name, value)| Some((name, text(value?)))).collect())
+        let mut params = BTreeMap::new();
+        for (name, value) in object {
+            let Some(value) = value else { continue };
+
+            // A string loses its quotes. Numbers and lists stay as they were written, because that text is signed.
+            let text = serde_json::from_str(value.get()).unwrap_or_else(|_| value.get().to_owned());
+            params.insert(name, text);
+        }
+        Self(params)
     }
 
     pub(crate) fn has(&self, name: &str) -> bool {
         self.0.contains_key(name)
     }
 
+    /// Returns an optional parameter. An empty one is refused.
     pub(crate) fn text(&self, name: &str) -> Result<Option<&str>, Refusal> {
         match self.0.get(name).map(String::as_str) {
             Some("") => Err(Refusal::new(-1105, format!("Parameter '{name}' was empty."))),
@@ -55,21 +61,30 @@ impl Params {
         }
     }
 
+    /// Returns a mandatory parameter. An empty one counts as missing.
     pub(crate) fn required(&self, name: &str) -> Result<&str, Refusal> {
-        self.text(name).ok().flatten().ok_or_else(|| Refusal::missing(name))
+        match self.text(name) {
+            Ok(Some(text)) => Ok(text),
+            Ok(None) | Err(_) => Err(Refusal::missing(name)),
+        }
     }
 
+    /// Returns a whole number that is not negative, and that also fits an `i64`.
     pub(crate) fn number(&self, name: &str) -> Result<Option<u64>, Refusal> {
         let Some(text) = self.text(name)? else { return Ok(None) };
         if !is_digits(text) {
             return Err(illegal(name, "^[0-9]{1,20}$"));
         }
-        text.parse().map(|number: i64| Some(number.unsigned_abs())).map_err(|_| overflowed(name))
+
+        let number: i64 = text.parse().map_err(|_| overflowed(name))?;
+        Ok(Some(number.unsigned_abs()))
     }
 
+    /// Returns a time in milliseconds since 1970, also if it was sent in microseconds.
     pub(crate) fn time_ms(&self, name: &str) -> Result<Option<i64>, Refusal> {
-        let in_ms = |time: u64| if time >= MICROSECONDS_MIN { time / 1_000 } else { time };
-        Ok(self.number(name)?.map(|time| in_ms(time).cast_signed()))
+        let Some(time) = self.number(name)? else { return Ok(None) };
+        let time_ms = if time >= MICROSECONDS_MIN { time / 1_000 } else { time };
+        Ok(Some(time_ms.cast_signed()))
     }
 
     /// Returns a price or a quantity.
@@ -78,6 +93,7 @@ impl Params {
         if !text.splitn(2, '.').all(is_digits) {
             return Err(illegal(name, r"^([0-9]{1,20})(\.[0-9]{1,20})?$"));
         }
+
         let amount = text.parse::<Decimal>().map_err(|_| overflowed(name))?.normalize();
         if amount.scale() > PLACES {
             return Err(Refusal::new(-1111, format!("Parameter '{name}' has too much precision.")));
@@ -85,6 +101,7 @@ impl Params {
         Ok(Some(amount))
     }
 
+    /// Returns a client order id, if it has Binance's format.
     pub(crate) fn client_order_id(&self, name: &str) -> Result<Option<&str>, Refusal> {
         let is_legal = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_');
         match self.text(name)? {
@@ -95,12 +112,18 @@ impl Params {
         }
     }
 
-    /// Returns the number of rows of a list.
+    /// Returns the number of rows that a list may have. A `limit` out of range is clamped, not refused.
     pub(crate) fn limit(&self) -> Result<usize, Refusal> {
         Ok(self.number("limit")?.unwrap_or(ROWS_DEFAULT).clamp(1, ROWS_MAX.into()) as usize)
     }
 }
 
+fn url_decode(text: &str) -> Result<String, Refusal> {
+    let decoded = percent_decode_str(&text.replace('+', " ")).decode_utf8().map(String::from);
+    decoded.map_err(|_| Refusal::new(-1100, "Illegal characters found in a parameter."))
+}
+
+/// Whether a text is 1 to 20 digits, as Binance demands of numbers.
 fn is_digits(text: &str) -> bool {
     (1..=20).contains(&text.len()) && text.bytes().all(|byte| byte.is_ascii_digit())
 }

@@ -1,4 +1,4 @@
-//! The environment variables that lead a bot to its port.
+//! The environment variables that give a bot the address and the key of its port. A *preset* adds the variables of one known bot.
 
 use std::net::SocketAddr;
 
@@ -44,20 +44,24 @@ pub enum Preset {
 }
 
 impl Access {
+    /// Returns the names and values of the variables for the bot's process.
     pub fn environment(&self, preset: Option<Preset>) -> Vec<(String, String)> {
-        let (http, ws) = (format!("http://{}", self.address), format!("ws://{}", self.address));
+        let http = format!("http://{}", self.address);
+        let ws = format!("ws://{}", self.address);
         let mut variables = vec![
             ("BINANCE_API_KEY".to_owned(), self.api_key.clone()),
             ("BINANCE_API_SECRET".to_owned(), self.secret.clone()),
             ("TENURE_EXCHANGE_URL".to_owned(), http.clone()),
         ];
+
         match preset {
             None => {}
             Some(Preset::Freqtrade) => {
-                let url = |name, url| (format!("FREQTRADE__EXCHANGE__CCXT_CONFIG__urls__api__{name}"), url);
-                variables.extend(CCXT_URLS.map(|(name, path)| url(name, format!("{http}/{path}"))));
+                for (name, path) in CCXT_URLS {
+                    variables.push((freqtrade_url_variable(name), format!("{http}/{path}")));
+                }
                 variables.extend([
-                    url("ws__spot", format!("{ws}/ws")),
+                    (freqtrade_url_variable("ws__spot"), format!("{ws}/ws")),
                     ("FREQTRADE__EXCHANGE__KEY".to_owned(), self.api_key.clone()),
                     ("FREQTRADE__EXCHANGE__SECRET".to_owned(), self.secret.clone()),
                 ]);
@@ -69,4 +73,9 @@ impl Access {
         }
         variables
     }
+}
+
+/// Returns the variable that overrides an entry of ccxt's `urls.api` in Freqtrade's configuration.
+fn freqtrade_url_variable(name: &str) -> String {
+    format!("FREQTRADE__EXCHANGE__CCXT_CONFIG__urls__api__{name}")
 }

@@ -2,6 +2,7 @@
 //!
 //! Bots do not back off, and the machine may share its address with the nodes. So nothing is sent during a ban that the log has,
 //! during a pause that the exchange has demanded of this port, or when the address has used most of its request weight.
+//! *Request weight* is the unit of Binance's rate limit, which it counts for each IP address and minute.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -61,78 +62,102 @@ pub(crate) struct Exchange {
 
 impl Exchange {
     pub(crate) fn new(venue: String, spot: Endpoint, connect: Arc<dyn Connect>) -> Self {
-        let [streams, usd, coin] = other_hosts(&spot);
+        let [streams, usd_futures, coin_futures] = other_hosts(&spot);
+
         let began = Instant::now();
-        let transport = |at: Endpoint| {
-            Transport::new(at, connect.clone(), Arc::new(move || began.elapsed().as_millis() as u64))
+        let transport = |endpoint: Endpoint| {
+            let clock_ms = Arc::new(move || began.elapsed().as_millis() as u64);
+            Transport::new(endpoint, connect.clone(), clock_ms)
         };
-        let transports = [("/fapi/", transport(usd)), ("/dapi/", transport(coin)), ("/", transport(spot))];
+
+        // The first prefix that matches counts, so spot comes last.
+        let transports =
+            [("/fapi/", transport(usd_futures)), ("/dapi/", transport(coin_futures)), ("/", transport(spot))];
         Self { venue, transports, streams, connect, pause: Mutex::default() }
     }
 
-    /// Sends a GET request, and returns the exchange's answer. Without compression the rules of all symbols take many megabytes.
+    /// Sends a GET request unless market data is paused, and returns the exchange's answer, which may be an error.
+    ///
+    /// `accepts_gzip` allows a compressed answer: the rules of all symbols take many megabytes without it.
     pub(crate) async fn read<'a>(
         &self,
         path: &str,
         parameters: impl Iterator<Item = (&'a str, &'a str)>,
         accepts_gzip: bool,
     ) -> Result<RawAnswer, Refusal> {
-        self.admit()?;
-        let encode = |text| utf8_percent_encode(text, RESERVED);
-        let query =
-            Vec::from_iter(parameters.map(|(name, value)| format!("{}={}", encode(name), encode(value))));
-        let (_, transport) = self
-            .transports
-            .iter()
-            .find(|(prefix, _)| path.starts_with(prefix))
-            .expect("a path begins with /");
-        let answer = transport.read_public(path, &query.join("&"), accepts_gzip).await;
+        self.check_not_paused()?;
+
+        let query = query_string(parameters);
+        let answer = self.transport_for(path).read_public(path, &query, accepts_gzip).await;
         let answer = answer.map_err(|ReadError { message, .. }| unreachable(&message))?;
-        self.observe(answer.status, answer.retry_after);
+        self.pause_if_throttled(answer.status, answer.retry_after);
+
+        // A node at the same address needs the rest of this minute's weight.
         if answer.used_weight >= Some(PUBLIC_WEIGHT_MAX) {
             // The exchange's minute may end later than this machine's.
             let left_ms = MINUTE_MS - (now_ms() - AHEAD_MS_MAX).rem_euclid(MINUTE_MS);
-            self.observe(THROTTLED, Some(Duration::from_millis(left_ms.cast_unsigned())));
+            self.pause_if_throttled(THROTTLED, Some(Duration::from_millis(left_ms.cast_unsigned())));
         }
         Ok(answer)
     }
 
-    /// Returns the best price at which an order on this side would trade.
+    fn transport_for(&self, path: &str) -> &Transport {
+        let matching = self.transports.iter().find(|(prefix, _)| path.starts_with(prefix));
+        let (_, transport) = matching.expect("a path begins with /");
+        transport
+    }
+
+    /// Returns the best price at which an order on this side would trade; `None` if the book has none, or cannot be read.
     pub(crate) async fn best_price(&self, symbol: &str, side: Side) -> Option<Decimal> {
         let answer =
             self.read("/api/v3/ticker/bookTicker", [("symbol", symbol)].into_iter(), false).await.ok()?;
         let book: serde_json::Value = serde_json::from_slice(&answer.body).ok()?;
-        let price = book[if side == Side::Buy { "askPrice" } else { "bidPrice" }].as_str()?.parse().ok();
-        price.filter(|price| *price > Decimal::ZERO)
+
+        let field = if side == Side::Buy { "askPrice" } else { "bidPrice" };
+        let price: Decimal = book[field].as_str()?.parse().ok()?;
+        (price > Decimal::ZERO).then_some(price)
     }
 
-    /// Forwards the handshake of a market stream, and returns the exchange's answer.
+    /// Forwards the WebSocket handshake of a market stream, and returns the exchange's answer.
     pub(crate) async fn open_stream(
         &self,
         uri: &Uri,
         headers: &HeaderMap,
     ) -> Result<Response<Incoming>, Refusal> {
-        self.admit()?;
+        self.check_not_paused()?;
+
+        // Only the headers of the handshake are passed on: market data goes without a key.
         let mut request = Request::new(Empty::<Bytes>::new());
         *request.uri_mut() = uri.path_and_query().cloned().map(Uri::from).unwrap_or_default();
-        let of_handshake = headers.iter().filter(|(name, _)| {
-            [CONNECTION, UPGRADE].contains(name) || name.as_str().starts_with("sec-websocket-")
-        });
-        request.headers_mut().extend(of_handshake.map(|(name, value)| (name.clone(), value.clone())));
-        let handshake = async {
-            request.headers_mut().insert(HOST, HeaderValue::try_from(self.streams.to_string())?);
-            let socket = TokioIo::new(self.connect.connect(self.streams.clone()).await?);
-            let (mut sender, connection) = hyper::client::conn::http1::handshake(socket).await?;
-            tokio::spawn(connection.with_upgrades());
-            Ok::<_, Box<dyn std::error::Error + Send + Sync>>(sender.send_request(request).await?)
-        };
-        let answer = timeout(ANSWER_TIMEOUT, handshake).await.unwrap_or_else(|elapsed| Err(elapsed.into()));
+        for (name, value) in headers {
+            if [CONNECTION, UPGRADE].contains(name) || name.as_str().starts_with("sec-websocket-") {
+                request.headers_mut().append(name.clone(), value.clone());
+            }
+        }
+
+        let answer = timeout(ANSWER_TIMEOUT, self.send_handshake(request)).await;
+        let answer = answer.unwrap_or_else(|elapsed| Err(elapsed.into()));
         let answer = answer.map_err(|error| unreachable(&format!("{}: {error}", self.streams)))?;
-        self.observe(answer.status().as_u16(), None);
+
+        self.pause_if_throttled(answer.status().as_u16(), None);
         Ok(answer)
     }
 
-    fn admit(&self) -> Result<(), Refusal> {
+    /// Sends a handshake to the host of the market streams, on a new connection.
+    async fn send_handshake(
+        &self,
+        mut request: Request<Empty<Bytes>>,
+    ) -> Result<Response<Incoming>, Box<dyn std::error::Error + Send + Sync>> {
+        request.headers_mut().insert(HOST, HeaderValue::try_from(self.streams.to_string())?);
+
+        let socket = TokioIo::new(self.connect.connect(self.streams.clone()).await?);
+        let (mut sender, connection) = hyper::client::conn::http1::handshake(socket).await?;
+        tokio::spawn(connection.with_upgrades());
+        Ok(sender.send_request(request).await?)
+    }
+
+    /// Refuses a request during a pause, with the status that has begun the pause and the time that is left of it.
+    fn check_not_paused(&self) -> Result<(), Refusal> {
         match self.pause.lock().filter(|(until, _)| *until > Instant::now()) {
             Some((until, status)) => {
                 let text = if status == BANNED {
@@ -146,23 +171,29 @@ impl Exchange {
         }
     }
 
-    fn observe(&self, status: u16, retry_after: Option<Duration>) {
-        if matches!(status, BANNED | THROTTLED) {
-            let until = Instant::now() + retry_after.unwrap_or(PAUSE_DEFAULT).min(PAUSE_MAX);
-            if self.admit().is_ok() {
-                tracing::warn!(
-                    status,
-                    ?retry_after,
-                    "market data is paused: the address is banned, or has used its request weight"
-                );
-            }
-            let mut pause = self.pause.lock();
-            *pause = pause.max(Some((until, status)));
+    /// Begins or extends a pause if `status` is that of a ban or of a rate limit. Never shortens one.
+    fn pause_if_throttled(&self, status: u16, retry_after: Option<Duration>) {
+        if !matches!(status, BANNED | THROTTLED) {
+            return;
         }
+        let until = Instant::now() + retry_after.unwrap_or(PAUSE_DEFAULT).min(PAUSE_MAX);
+
+        let is_new_pause = self.check_not_paused().is_ok();
+        if is_new_pause {
+            tracing::warn!(
+                status,
+                ?retry_after,
+                "market data is paused: the address is banned, or has used its request weight"
+            );
+        }
+
+        let mut pause = self.pause.lock();
+        *pause = pause.max(Some((until, status)));
     }
 }
 
 impl Port {
+    /// Polls the cluster for a ban, for as long as the port runs.
     pub(crate) async fn follow_ban(self: Arc<Self>) {
         loop {
             sleep(BACKGROUND_PAUSE).await;
@@ -170,26 +201,39 @@ impl Port {
         }
     }
 
-    /// Reads the circuit breaker of the venue from the log, and obeys a ban.
+    /// Reads the circuit breaker of the venue from the log, and pauses market data if it shows a ban. A failed read changes nothing.
     pub(crate) async fn read_ban(&self) {
         let Deadline { retry_deadline, limit } = Deadline::from_now();
-        let switches = async |node| Client::config(node).switches(v1::SwitchesRequest {}).await;
-        let breakers =
-            self.client.call_until(retry_deadline, limit, switches).await.unwrap_or_default().turned_breakers;
-        for breaker in breakers.iter().filter(|breaker| breaker.state() == BreakerState::Banned) {
+        let read = async |node| Client::config(node).switches(v1::SwitchesRequest {}).await;
+        let switches = self.client.call_until(retry_deadline, limit, read).await.unwrap_or_default();
+
+        for breaker in &switches.turned_breakers {
             let venue = breaker.turn.as_ref().and_then(|turn| turn.subject.as_ref());
-            if venue.is_some_and(|venue| venue.name == self.exchange.venue) {
+            let is_own_venue = venue.is_some_and(|venue| venue.name == self.exchange.venue);
+
+            if is_own_venue && breaker.state() == BreakerState::Banned {
+                // The pause must outlast the interval to the next read.
                 let left = breaker.retry_after_ms.map(Duration::from_millis).unwrap_or_default();
-                self.exchange.observe(BANNED, Some(left.max(2 * BACKGROUND_PAUSE)));
+                self.exchange.pause_if_throttled(BANNED, Some(left.max(2 * BACKGROUND_PAUSE)));
             }
         }
     }
 }
 
+/// Returns the endpoints of market streams, USD-M futures and COIN-M futures that belong to the endpoint of the spot API.
 fn other_hosts(spot: &Endpoint) -> [Endpoint; 3] {
-    let hosts =
-        HOSTS.iter().find(|(end, _)| spot.host.ends_with(end)).map_or([&*spot.host; 3], |(_, hosts)| *hosts);
+    let hosts = match HOSTS.iter().find(|(suffix, _)| spot.host.ends_with(suffix)) {
+        Some((_, hosts)) => *hosts,
+        None => [&*spot.host; 3],
+    };
     hosts.map(|host| Endpoint { host: host.to_owned(), ..spot.clone() })
+}
+
+fn query_string<'a>(parameters: impl Iterator<Item = (&'a str, &'a str)>) -> String {
+    let encode = |text| utf8_percent_encode(text, RESERVED);
+    let pairs: Vec<String> =
+        parameters.map(|(name, value)| format!("{}={}", encode(name), encode(value))).collect();
+    pairs.join("&")
 }
 
 fn unreachable(cause: &str) -> Refusal {

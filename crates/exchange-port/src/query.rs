@@ -1,6 +1,7 @@
 //! Queries of orders and trades. They show only the strategy's own, and never ask the exchange.
 //!
-//! Open and recent orders come from the view, so their queries need no leader. Older ones are read from the log.
+//! Open and recent orders come from the *view*, the port's copy of them in memory, so their queries need no leader. Older ones are read
+//! from the cluster's log.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -37,42 +38,57 @@ struct Range {
 }
 
 impl<'a> Selector<'a> {
-    pub(crate) fn parse(params: &'a Params, id: &str, client_id: &str) -> Result<Self, Refusal> {
-        match (params.required("symbol")?, params.number(id)?, params.text(client_id)?) {
-            (_, None, None) => Err(Refusal::missing_either(client_id, id)),
-            (symbol, id, client_id) => Ok(Self { symbol, id, client_id }),
+    /// Parses the symbol, and the ids in the parameters with these names.
+    pub(crate) fn parse(params: &'a Params, id_name: &str, client_id_name: &str) -> Result<Self, Refusal> {
+        let symbol = params.required("symbol")?;
+        let id = params.number(id_name)?;
+        let client_id = params.text(client_id_name)?;
+
+        if id.is_none() && client_id.is_none() {
+            return Err(Refusal::missing_either(client_id_name, id_name));
         }
+        Ok(Self { symbol, id, client_id })
     }
 
+    /// Whether an order has the symbol and, if one is named, the client order id. The order id is not compared.
     fn matches(&self, order: &Order) -> bool {
         order.terms.symbol == self.symbol && self.client_id.is_none_or(|id| id == order.client_id())
     }
 }
 
 impl Range {
-    fn parse(params: &Params, from_id: &str) -> Result<Self, Refusal> {
-        let (from_ms, to_ms) = (params.time_ms("startTime")?, params.time_ms("endTime")?);
-        Ok(Self { from_id: params.number(from_id)?, from_ms, to_ms, limit: params.limit()? })
+    /// Parses the range. The parameter with the first id has another name for orders than for trades.
+    fn parse(params: &Params, from_id_name: &str) -> Result<Self, Refusal> {
+        Ok(Self {
+            from_ms: params.time_ms("startTime")?,
+            to_ms: params.time_ms("endTime")?,
+            from_id: params.number(from_id_name)?,
+            limit: params.limit()?,
+        })
     }
 
     fn has_start(&self) -> bool {
         self.from_id.is_some() || self.from_ms.is_some()
     }
 
-    /// Selects rows, each with its id and its time: the oldest after a start, and otherwise the newest.
+    fn contains(&self, id: i64, time_ms: i64) -> bool {
+        let times = self.from_ms.unwrap_or(i64::MIN)..=self.to_ms.unwrap_or(i64::MAX);
+        self.from_id.is_none_or(|from_id| id >= from_id.cast_signed()) && times.contains(&time_ms)
+    }
+
+    /// Returns the rows in the range, by ascending id. Each row comes with its id and its time.
     fn select<T>(&self, rows: impl Iterator<Item = (i64, i64, T)>) -> impl Iterator<Item = T> {
-        let is_within = |(id, time_ms, _): &(i64, i64, T)| {
-            self.from_id.is_none_or(|from_id| *id >= from_id.cast_signed())
-                && (self.from_ms.unwrap_or(i64::MIN)..=self.to_ms.unwrap_or(i64::MAX)).contains(time_ms)
-        };
-        let mut rows = Vec::from_iter(rows.filter(is_within));
+        let mut rows = Vec::from_iter(rows.filter(|(id, time_ms, _)| self.contains(*id, *time_ms)));
         rows.sort_by_key(|(id, ..)| *id);
+
+        // If there are too many, a range with a start gets the oldest, and any other the newest.
         let skipped = if self.has_start() { 0 } else { rows.len().saturating_sub(self.limit) };
         rows.into_iter().skip(skipped).take(self.limit).map(|(.., row)| row)
     }
 }
 
 impl Port {
+    /// Answers the query of one order. A client order id that was used several times finds its newest order.
     pub(crate) async fn query_order(
         self: &Arc<Self>,
         params: &Params,
@@ -80,81 +96,109 @@ impl Port {
     ) -> Result<Value, Refusal> {
         let selector = Selector::parse(params, "orderId", "origClientOrderId")?;
         let mut order = self.find(&selector, deadline).await?;
+
+        // The log finds an order by its whole key, whose timestamp is unknown here. So an older order needs a search.
         if order.is_none() && selector.id.is_none() {
             let is_found = |orders: &[Arc<Order>]| orders.iter().any(|order| selector.matches(order));
             let orders = self.search(selector.symbol, None, deadline, is_found).await?;
             order = orders.into_values().rev().find(|order| selector.matches(order));
         }
-        Ok(json::queried(&*order.ok_or_else(Refusal::no_such_order)?))
+
+        let order = order.ok_or_else(Refusal::no_such_order)?;
+        Ok(json::queried(&order))
     }
 
+    /// Answers `openOrders`, for one symbol or for all.
     pub(crate) fn open_orders(&self, params: &Params) -> Result<Value, Refusal> {
         let open = self.view.list(params.text("symbol")?, |order| !order.stage.is_closed());
         Ok(open.iter().map(|order| json::queried(order)).collect())
     }
 
+    /// Answers `allOrders`: the open and closed orders of a symbol in a range.
     pub(crate) async fn all_orders(&self, params: &Params, deadline: Deadline) -> Result<Value, Refusal> {
-        let (symbol, range) = (params.required("symbol")?, Range::parse(params, "orderId")?);
+        let symbol = params.required("symbol")?;
+        let range = Range::parse(params, "orderId")?;
+
+        // The search goes from new to old. With a start it must get back to that start; without one, a full list is enough.
         let is_enough = |orders: &[Arc<Order>]| match range.from_id {
-            Some(from_id) => orders.last().is_some_and(|order| order.id <= from_id),
+            Some(from_id) => orders.last().is_some_and(|oldest| oldest.id <= from_id),
             None => !range.has_start() && orders.len() >= range.limit,
         };
         let orders = self.search(symbol, Some(&range), deadline, is_enough).await?;
+
         let rows = orders.values().map(|order| (order.id.cast_signed(), order.created_ms, order));
         Ok(range.select(rows).map(|order| json::queried(order)).collect())
     }
 
+    /// Answers `myTrades`: the fills in a range, of one order or of a whole symbol.
     pub(crate) async fn trades(
         self: &Arc<Self>,
         params: &Params,
         deadline: Deadline,
     ) -> Result<Value, Refusal> {
-        let (symbol, range) = (params.required("symbol")?, Range::parse(params, "fromId")?);
-        let is_recent = range
+        let symbol = params.required("symbol")?;
+        let range = Range::parse(params, "fromId")?;
+
+        // The times of fills are the exchange's, so the range must begin well after the time from which the view is complete.
+        let is_within_view = range
             .from_ms
             .is_some_and(|from_ms| from_ms > self.view.complete_after_ms() + CLOCK_DIFFERENCE_MS_MAX);
         let orders = match params.number("orderId")? {
-            id @ Some(_) => {
-                Vec::from_iter(self.find(&Selector { symbol, id, client_id: None }, deadline).await?)
+            Some(id) => {
+                let selector = Selector { symbol, id: Some(id), client_id: None };
+                Vec::from_iter(self.find(&selector, deadline).await?)
             }
-            None if is_recent => self.view.list(Some(symbol), |order| !order.fills.is_empty()),
+            None if is_within_view => self.view.list(Some(symbol), |order| !order.fills.is_empty()),
             // An order can be filled long after its submission, so the range does not narrow the search.
             None => self.search(symbol, None, deadline, |_| false).await?.into_values().collect(),
         };
+
         let fills = orders.iter().flat_map(|order| order.fills.iter().map(move |fill| (order, fill)));
         let rows = fills.map(|(order, fill)| (fill.trade_id, fill.time_ms, (order, fill)));
         Ok(range.select(rows).map(|(order, fill)| json::trade(order, fill)).collect())
     }
 
-    /// Returns any order by the cluster's id, or the newest in the view by the bot's. Waits for the answer to one that is being placed.
+    /// Returns the order that a request names. If it has both ids, they must belong to the same order.
     pub(crate) async fn find(
         self: &Arc<Self>,
         selector: &Selector<'_>,
         deadline: Deadline,
     ) -> Result<Option<Arc<Order>>, Refusal> {
-        let order = match (selector.id, selector.client_id) {
-            (Some(id), _) => {
-                if self.view.get(id).is_none() {
-                    self.read(Which::OrderId(id), deadline).await?;
-                }
-                self.view.get(id).filter(|order| order.stage != Stage::Held)
-            }
-            (None, client_id) => {
-                let newest = |id| self.view.newest(id, Some(selector.symbol)).map(|entry| entry.order);
-                let id = client_id.unwrap_or_default();
-                // An open order needs no answer to be canceled.
-                if newest(id).is_none_or(|order| order.stage.is_closed())
-                    && let Some(Outcome::Unknown) = self.placements.outcome(id).await
-                {
-                    return Err(Refusal::unknown("it is not known yet whether the cluster has this order"));
-                }
-                newest(id)
-            }
+        let order = match selector.id {
+            Some(id) => self.find_by_id(id, deadline).await?,
+            None => self.find_by_client_id(selector.client_id.unwrap_or_default(), selector.symbol).await?,
         };
         Ok(order.filter(|order| selector.matches(order)))
     }
 
-    /// Returns the orders of a symbol in the view, and the newest closed ones in the log until those are enough.
+    /// Returns an order from the view or else from the log, unless it still waits for its authorisation.
+    async fn find_by_id(
+        self: &Arc<Self>,
+        id: u64,
+        deadline: Deadline,
+    ) -> Result<Option<Arc<Order>>, Refusal> {
+        if self.view.get(id).is_none() {
+            self.read_order(Which::OrderId(id), deadline).await?;
+        }
+        Ok(self.view.get(id).filter(|order| order.stage != Stage::Held))
+    }
+
+    /// Returns the newest order in the view with this client order id.
+    async fn find_by_client_id(&self, client_id: &str, symbol: &str) -> Result<Option<Arc<Order>>, Refusal> {
+        let newest = || self.view.newest(client_id, Some(symbol)).map(|entry| entry.order);
+
+        // An order that is being placed must not be reported as absent, so this waits for its answer. An order that is open already
+        // needs no answer to be canceled.
+        let is_open = newest().is_some_and(|order| !order.stage.is_closed());
+        if !is_open && let Some(Outcome::Unknown) = self.placements.outcome(client_id).await {
+            return Err(Refusal::unknown("it is not known yet whether the cluster has this order"));
+        }
+        Ok(newest())
+    }
+
+    /// Returns orders of a symbol by id: all that are visible in the view, and closed ones from the log.
+    ///
+    /// The log is read from new to old, within the times of `submitted`, until the orders from it satisfy `is_enough`.
     async fn search(
         &self,
         symbol: &str,
@@ -162,16 +206,24 @@ impl Port {
         deadline: Deadline,
         is_enough: impl Fn(&[Arc<Order>]) -> bool,
     ) -> Result<BTreeMap<u64, Arc<Order>>, Refusal> {
-        let (from_ms, to_ms) =
-            submitted.map(|it| (it.from_ms, it.to_ms.map(|to_ms| to_ms + 1))).unwrap_or_default();
-        let (statuses, own) = (CLOSED.map(Into::into).into(), self.own_orders());
-        let mut request = ListOrdersRequest { symbol: symbol.to_owned(), statuses, from_ms, to_ms, ..own };
+        let mut request = ListOrdersRequest {
+            symbol: symbol.to_owned(),
+            statuses: CLOSED.map(Into::into).into(),
+            ..self.own_orders()
+        };
+        if let Some(range) = submitted {
+            // Binance's range includes its end, and the cluster's does not.
+            request.from_ms = range.from_ms;
+            request.to_ms = range.to_ms.map(|to_ms| to_ms + 1);
+        }
+
         let mut closed = Vec::new();
         loop {
-            let page = self.page(&request, deadline).await?;
+            let page = self.list_page(&request, deadline).await?;
             closed.extend(page.orders.into_iter().filter_map(Order::of).map(Arc::new));
-            request.before = page.next_before;
-            if request.before == 0 || is_enough(&closed) {
+
+            let is_last_page = page.next_before == 0;
+            if is_last_page || is_enough(&closed) {
                 break;
             }
             if closed.len() >= SEARCHED_ORDERS_MAX {
@@ -181,8 +233,10 @@ impl Port {
                 );
                 break;
             }
+            request.before = page.next_before;
         }
-        // The view wins, so that no list is ahead of the user data stream.
+
+        // The view's version of an order replaces the log's, so that no list is ahead of the user data stream.
         let orders = closed.into_iter().chain(self.view.list(Some(symbol), |_| true));
         Ok(orders.map(|order| (order.id, order)).collect())
     }

@@ -11,8 +11,11 @@ use tenure_client::{Error, Reason};
 
 use crate::limits::{QUOTED_CHARS_MAX, REQUEST_BYTES_MAX};
 
+/// Binance's code for an overloaded server: the bot may try again.
 const TEMPORARY: i64 = -1008;
+/// Binance's code for a rejected order.
 const PERMANENT: i64 = -2010;
+/// Bots take this code and the next to mean that the order is gone.
 pub(crate) const CANCEL_REJECTED: i64 = -2011;
 const NO_SUCH_ORDER: i64 = -2013;
 
@@ -35,6 +38,7 @@ const EXCHANGE_BUSY: [i64; 4] = [-1003, -1015, -1008, -1016];
 /// The cluster's reasons against an order, each with its code and its message.
 pub(crate) type Reasons = Vec<(String, String)>;
 
+/// An error in answer to a request of the bot.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Refusal {
     /// The HTTP status. The WebSocket API has the same number in its field `status`.
@@ -69,6 +73,7 @@ impl Refusal {
         matches!(self.code, CANCEL_REJECTED | NO_SUCH_ORDER)
     }
 
+    /// Returns an error after which the same request can succeed later.
     pub(crate) fn temporary(reason: &str, text: impl Display) -> Self {
         Self::new(TEMPORARY, format!("tenure: {reason}: {text}"))
     }
@@ -77,7 +82,7 @@ impl Refusal {
         Self::new(-1020, format!("tenure: UNSUPPORTED: {text}"))
     }
 
-    /// Returns the answer to a cancel or a query whose result is not known. Never to an order.
+    /// Returns the answer to a cancel or a query whose result is not known. An order must never get it: some bots read it as a refusal.
     pub(crate) fn unknown(text: impl Display) -> Self {
         Self::new(-1007, format!("tenure: OUTCOME_UNKNOWN: {text}")).with_status(408)
     }
@@ -115,6 +120,7 @@ impl Refusal {
         Self::new(-1130, format!("Data sent for parameter '{name}' is not valid."))
     }
 
+    /// Returns the error for an order that breaks a rule of its symbol. Binance calls such a rule a filter.
     pub(crate) fn filter(name: &str) -> Self {
         Self::new(-1013, format!("Filter failure: {name}"))
     }
@@ -127,49 +133,54 @@ impl Refusal {
         Self::new(PERMANENT, "Duplicate order sent.")
     }
 
+    /// Returns the answer to a cancel of an order that is closed, or does not exist.
     pub(crate) fn not_open() -> Self {
         Self::new(CANCEL_REJECTED, "Unknown order sent.")
     }
 
+    /// Returns the answer to a query of an order that does not exist.
     pub(crate) fn no_such_order() -> Self {
         Self::new(NO_SUCH_ORDER, "Order does not exist.")
     }
 
-    /// Translates the reasons against an order or a cancel. It is temporary only if all of them are.
+    /// Translates the cluster's reasons against an order or a cancel. The refusal is temporary only if all of them are.
     pub(crate) fn of_reasons(reasons: &Reasons) -> Self {
-        let text =
-            Vec::from_iter(reasons.iter().map(|(code, message)| format!("{code}: {message}"))).join("; ");
-        if let Some(invalid) = reasons.first().and_then(|(code, message)| as_at_binance(code, message)) {
+        let texts: Vec<String> = reasons.iter().map(|(code, message)| format!("{code}: {message}")).collect();
+        let text = texts.join("; ");
+
+        // Libraries compare Binance's own messages, so the cluster's text then goes only to the log.
+        if let Some((code, message)) = reasons.first()
+            && let Some(invalid) = as_at_binance(code, message)
+        {
             return Self { cause: Some(text), ..invalid };
         }
-        let is_temporary = |(code, message): &(String, String)| {
-            TEMPORARY_REASONS.iter().any(|reason| reason.name() == code)
-                || (code == Reason::Limit.name()
-                    && TEMPORARY_LIMITS.iter().any(|limit| message.contains(limit)))
-        };
-        Self::new(
-            if reasons.iter().all(is_temporary) { TEMPORARY } else { PERMANENT },
-            format!("tenure: {text}"),
-        )
+
+        let are_all_temporary = reasons.iter().all(|(code, message)| is_temporary(code, message));
+        let code = if are_all_temporary { TEMPORARY } else { PERMANENT };
+        Self::new(code, format!("tenure: {text}"))
     }
 
-    /// Translates the `reason` of an order that the exchange has refused: its code and its message.
+    /// Translates the `reason` of an order that the exchange has refused. If it has the form `code: message`, the bot gets both as they
+    /// are. A busy exchange, and any other text, make a temporary refusal.
     pub(crate) fn of_exchange(reason: &str) -> Self {
-        let error = reason.split_once(": ").and_then(|(code, msg)| Some((code.parse().ok()?, msg)));
-        match error.filter(|(code, _)| !EXCHANGE_BUSY.contains(code)) {
-            Some((code, msg)) => Self::new(code, msg),
-            None => Self::temporary("REFUSED", format_args!("the exchange answered {reason}")),
+        if let Some((code, msg)) = reason.split_once(": ")
+            && let Ok(code) = code.parse()
+            && !EXCHANGE_BUSY.contains(&code)
+        {
+            return Self::new(code, msg);
         }
+        Self::temporary("REFUSED", format_args!("the exchange answered {reason}"))
     }
 }
 
-/// Translates a call that was certainly not executed, or a read.
+/// Translates the error of a read, or of a write that was certainly not executed. A write with an unknown outcome must not get here.
 impl From<Error> for Refusal {
     fn from(error: Error) -> Self {
         let reasons = error.reasons();
         if !reasons.is_empty() {
             return Self::of_reasons(&reasons);
         }
+
         match (&error, error.reason()) {
             (Error::Refused { status }, Some(reason)) if error.is_permanent() => {
                 Self::new(PERMANENT, format!("tenure: {}: {}", reason.name(), status.message()))
@@ -180,7 +191,17 @@ impl From<Error> for Refusal {
     }
 }
 
-/// Returns the error that Binance has for an order that breaks a rule of its symbol. The message begins with the field.
+/// Whether a reason of the cluster passes without a change of the order or of the desk's limits.
+fn is_temporary(code: &str, message: &str) -> bool {
+    if TEMPORARY_REASONS.iter().any(|reason| reason.name() == code) {
+        return true;
+    }
+
+    // All limits share one code. Only the message names the limit.
+    code == Reason::Limit.name() && TEMPORARY_LIMITS.iter().any(|limit| message.contains(limit))
+}
+
+/// Returns the error that Binance has for an order that breaks a rule of its symbol. The cluster's message begins with the field.
 fn as_at_binance(code: &str, message: &str) -> Option<Refusal> {
     let field = message.split([' ', ':']).next()?;
     match (code, field) {
@@ -198,8 +219,12 @@ pub(crate) fn quoted(text: &str) -> String {
     format!("{:?}", shortened(text))
 }
 
+/// Returns the first [`QUOTED_CHARS_MAX`] characters of a bot's text.
 pub(crate) fn shortened(text: &str) -> &str {
-    text.char_indices().nth(QUOTED_CHARS_MAX).map_or(text, |(at, _)| &text[..at])
+    match text.char_indices().nth(QUOTED_CHARS_MAX) {
+        Some((end, _)) => &text[..end],
+        None => text,
+    }
 }
 
 #[cfg(test)]
@@ -213,7 +238,8 @@ mod tests {
 
     #[test]
     fn one_permanent_reason_makes_refusal_permanent() {
-        let (killed, rate) = (("KILLED", "engaged"), ("LIMIT", "rate limit: message_rate of account is 2"));
+        let killed = ("KILLED", "engaged");
+        let rate = ("LIMIT", "rate limit: message_rate of account is 2");
         assert_eq!(code(&[killed, rate]), TEMPORARY);
         assert_eq!(code(&[killed, ("LIMIT", "notional_max of account exceeded")]), PERMANENT);
         assert_eq!(code(&[("FENCED", "stop trading"), ("INVALID_ORDER", "price must be")]), PERMANENT);

@@ -1,4 +1,5 @@
-//! Balances and fees. The port has no key of the exchange, so the leader signs these reads, and relays the balance events.
+//! Balances and fees. The port has no key of the exchange, so the leader of the cluster signs these reads and *relays* the exchange's
+//! answers. It also relays the exchange's balance events, which the port passes on to the bot's user data stream.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -23,33 +24,31 @@ impl Port {
         parameters: HashMap<String, String>,
         Deadline { retry_deadline, limit }: Deadline,
     ) -> Result<RawAnswer, Refusal> {
-        let (account, strategy) = (self.settings.account.clone(), self.settings.strategy.clone());
-        let request = &v1::RelayRequest { account, strategy, path: path.to_owned(), parameters };
+        let request = &v1::RelayRequest {
+            account: self.settings.account.clone(),
+            strategy: self.settings.strategy.clone(),
+            path: path.to_owned(),
+            parameters,
+        };
         let read = |node| async move { Client::venues(node).relay(request.clone()).await };
+
         loop {
             let error = match self.client.call_until(retry_deadline, limit, read).await {
-                Ok(v1::RelayResponse { header: _, status, body, retry_after_ms }) => {
-                    let retry_after = retry_after_ms.map(Duration::from_millis);
-                    return Ok(RawAnswer {
-                        status: status.try_into().unwrap_or(u16::MAX),
-                        body,
-                        retry_after,
-                        ..RawAnswer::default()
-                    });
-                }
+                Ok(response) => return Ok(raw_answer(response)),
                 Err(error) => error,
             };
-            let text = error.status().map(|status| status.message().to_owned()).unwrap_or_default();
-            return Err(match error.reason() {
+
+            // Bots do not back off, so the port waits for the rate limit in their place.
+            match error.reason() {
                 Some(Reason::Limit) if Instant::now() + BACKGROUND_PAUSE < retry_deadline => {
                     sleep(BACKGROUND_PAUSE).await;
-                    continue;
                 }
                 Some(reason @ (Reason::Limit | Reason::BreakerOpen)) => {
-                    Refusal::throttled(429, reason.name(), text, RETRY_TIME_MAX)
+                    let text = error.status().map(|status| status.message().to_owned()).unwrap_or_default();
+                    return Err(Refusal::throttled(429, reason.name(), text, RETRY_TIME_MAX));
                 }
-                _ => error.into(),
-            });
+                _ => return Err(error.into()),
+            }
         }
     }
 
@@ -58,6 +57,7 @@ impl Port {
         // Keepalives end the stream of a leader that hangs.
         let client = self.client.with_keepalive();
         self.view.events.wanted().await;
+
         loop {
             if let Err(error) = self.relay_events(&client).await {
                 tracing::debug!(%error, "no balance events");
@@ -66,29 +66,44 @@ impl Port {
         }
     }
 
+    /// Publishes the balance events of the present leader, until its stream ends.
     async fn relay_events(&self, client: &Client) -> Result<(), Error> {
         let request = &v1::WatchBalancesRequest { account: self.settings.account.clone() };
         let watch = |node| async move { Client::venues(node).watch_balances(request.clone()).await };
         let Deadline { retry_deadline, limit } = Deadline::from_now();
         let mut events = client.call_until(retry_deadline, limit, watch).await?;
+
         while let Some(v1::WatchBalancesResponse { event }) = events.message().await? {
             match event {
                 Some(event) => self.view.events.publish(|| event),
+                // An empty message comes first, and whenever events may be missing.
                 None => self.publish_balances().await,
             }
         }
         Ok(())
     }
 
-    /// Publishes all balances after a gap. Later events stay queued until then.
+    /// Reads all balances, and publishes them as one event. Retries until it succeeds; later events stay queued until then.
     async fn publish_balances(&self) {
         loop {
-            let answer = self.relay(ACCOUNT, HashMap::new(), Deadline::from_now()).await;
-            let account = answer.ok().and_then(|answer| serde_json::from_slice(&answer.body).ok());
-            if let Some(event) = account.as_ref().and_then(json::balances) {
-                return self.view.events.publish(|| event);
+            if let Ok(answer) = self.relay(ACCOUNT, HashMap::new(), Deadline::from_now()).await
+                && let Ok(account) = serde_json::from_slice(&answer.body)
+                && let Some(event) = json::balances(&account)
+            {
+                self.view.events.publish(|| event);
+                return;
             }
             sleep(RETRY_TIME_MAX).await;
         }
+    }
+}
+
+fn raw_answer(response: v1::RelayResponse) -> RawAnswer {
+    let v1::RelayResponse { header: _, status, body, retry_after_ms } = response;
+    RawAnswer {
+        status: status.try_into().unwrap_or(u16::MAX),
+        body,
+        retry_after: retry_after_ms.map(Duration::from_millis),
+        ..RawAnswer::default()
     }
 }

@@ -82,9 +82,10 @@ const ORDER: Names = &[
     "newOrderRespType",
 ];
 
-/// The parameters that concern only the way from the bot to the port.
+/// The parameters that concern only the hop from the bot to the port. Every route takes them, and none is forwarded.
 const OF_TRANSPORT: Names = &["apiKey", "signature", "timestamp", "recvWindow", "returnRateLimits"];
 
+/// A row of [`ROUTES`]. A route without a method in the WebSocket API has an empty one.
 pub(crate) struct Route(&'static str, &'static str, &'static str, Handling, &'static [Names]);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -108,11 +109,12 @@ enum Handling {
     Rules,
 }
 
+/// The answer to a request that the port has not refused.
 pub(crate) enum Reply {
     Json(Value),
     /// An answer of the exchange, which may be an error.
     Raw(RawAnswer),
-    /// The outcome of an order is unknown. Bots would take any error for a refusal.
+    /// No answer, because the outcome of an order is unknown. Bots would take any error for a refusal.
     Nothing,
 }
 
@@ -123,41 +125,51 @@ impl From<Value> for Reply {
 }
 
 impl Route {
+    /// Returns the route of a REST request, or the refusal of one that the table does not list.
     pub(crate) fn of_rest(method: &str, path: &str) -> Result<&'static Self, Refusal> {
-        let route = ROUTES.iter().find(|route| (route.0, route.1) == (method, path));
-        let is_futures =
-            ["/fapi/", "/dapi/", "/papi/", "/ws-fapi/", "/fstream/"].iter().any(|it| path.starts_with(it));
-        let why = if is_futures {
+        for route @ Route(route_method, route_path, ..) in ROUTES {
+            if *route_method == method && *route_path == path {
+                return Ok(route);
+            }
+        }
+
+        let futures_prefixes = ["/fapi/", "/dapi/", "/papi/", "/ws-fapi/", "/fstream/"];
+        let why = if futures_prefixes.iter().any(|prefix| path.starts_with(prefix)) {
             "the exchange port serves only Binance Spot"
         } else {
             "the exchange port has no such route"
         };
-        route.ok_or_else(|| {
-            Refusal::unsupported(format_args!("{}: {why}", quoted(&format!("{method} {path}"))))
-        })
+        Err(Refusal::unsupported(format_args!("{}: {why}", quoted(&format!("{method} {path}")))))
     }
 
+    /// Returns the route of a method of the WebSocket API, or the refusal of one that the table does not list.
     pub(crate) fn of_socket(method: &str) -> Result<&'static Self, Refusal> {
-        let route = ROUTES.iter().find(|route| route.2 == method && !method.is_empty());
-        route.ok_or_else(|| {
-            Refusal::unsupported(format_args!("{}: the exchange port has no such method", quoted(method)))
-        })
+        for route @ Route(_, _, socket_method, ..) in ROUTES {
+            if *socket_method == method && !method.is_empty() {
+                return Ok(route);
+            }
+        }
+        Err(Refusal::unsupported(format_args!("{}: the exchange port has no such method", quoted(method))))
     }
 }
 
-/// Refuses a parameter that is neither listed nor one of the transport.
+/// Refuses a parameter that is neither listed nor one of the transport. No parameter is dropped silently.
 pub(crate) fn check_names(params: &Params, listed: &[Names]) -> Result<(), Refusal> {
-    match own_parameters(params).find(|(name, _)| !listed.iter().any(|names| names.contains(name))) {
-        Some((name, _)) => Err(Refusal::unsupported(format_args!(
-            "the exchange port does not take the parameter {}",
-            quoted(name)
-        ))),
-        None => Ok(()),
+    for (name, _) in own_parameters(params) {
+        if !listed.iter().any(|names| names.contains(&name)) {
+            return Err(Refusal::unsupported(format_args!(
+                "the exchange port does not take the parameter {}",
+                quoted(name)
+            )));
+        }
     }
+    Ok(())
 }
 
+/// Returns the names and values of the parameters, without those of the transport.
 fn own_parameters(params: &Params) -> impl Iterator<Item = (&str, &str)> {
-    params.0.iter().map(|(name, value)| (&**name, &**value)).filter(|(name, _)| !OF_TRANSPORT.contains(name))
+    let all = params.0.iter().map(|(name, value)| (name.as_str(), value.as_str()));
+    all.filter(|(name, _)| !OF_TRANSPORT.contains(name))
 }
 
 impl Port {
@@ -170,28 +182,15 @@ impl Port {
         accepts_gzip: bool,
     ) -> Result<Reply, Refusal> {
         let Route(_, path, _, handling, listed) = *route;
-        let deadline = match handling {
-            Public | Rules | Time => Deadline::from_now(),
-            ListenKey => self.key.check_api_key(proof).map(|()| Deadline::from_now())?,
-            // ccxt sends the margin pairs with the API key alone, as Binance allows.
-            Relay if path.starts_with("/sapi/v1/margin/") => {
-                self.key.check_api_key(proof).map(|()| Deadline::from_now())?
-            }
-            _ => Deadline::within(Duration::from_millis(self.key.check(proof, params, now_ms())?)),
-        };
+        let deadline = self.authenticate(route, params, proof)?;
+
+        // The exchange itself checks the parameters of a forwarded request.
         if !matches!(handling, Public | Rules) {
             check_names(params, listed)?;
         }
+
         Ok(match handling {
-            Place => {
-                let placement = Placement::parse(params, deadline)?;
-                let detail = Detail::parse(params, placement.terms.kind)?;
-                match self.place(placement).await {
-                    Outcome::Accepted(order) => json::placed(&order, detail).into(),
-                    Outcome::Refused(refusal) | Outcome::Failed(refusal) => return Err(refusal),
-                    Outcome::Unknown => Reply::Nothing,
-                }
-            }
+            Place => self.place_order(params, deadline).await?,
             Replace => self.replace(params, deadline).await?,
             Cancel => self.cancel(params, deadline).await?.into(),
             CancelAll => self.cancel_all(params, deadline).await?.into(),
@@ -204,6 +203,7 @@ impl Port {
                     own_parameters(params).map(|(name, value)| (name.into(), value.into())).collect();
                 Reply::Raw(self.relay(path, parameters, deadline).await?)
             }
+            // The listen key lasts as long as the port, so a request to extend or close it does nothing.
             ListenKey if params.has("listenKey") => json!({}).into(),
             ListenKey => json!({"listenKey": self.key.listen_key}).into(),
             Time => json!({"serverTime": now_ms()}).into(),
@@ -211,9 +211,37 @@ impl Port {
             Rules => Reply::Raw(self.exchange_info(path, own_parameters(params), accepts_gzip).await?),
         })
     }
+
+    /// Checks what the route demands: nothing, the API key, or a signature. Returns the deadline of the request, which the
+    /// `recvWindow` of a signed one can shorten.
+    fn authenticate(&self, route: &Route, params: &Params, proof: &Proof<'_>) -> Result<Deadline, Refusal> {
+        let Route(_, path, _, handling, _) = *route;
+        match handling {
+            Public | Rules | Time => {}
+            ListenKey => self.key.check_api_key(proof)?,
+            // ccxt asks for the margin pairs with the API key alone, as Binance allows.
+            Relay if path.starts_with("/sapi/v1/margin/") => self.key.check_api_key(proof)?,
+            _ => {
+                let window_left_ms = self.key.check(proof, params, now_ms())?;
+                return Ok(Deadline::within(Duration::from_millis(window_left_ms)));
+            }
+        }
+        Ok(Deadline::from_now())
+    }
+
+    async fn place_order(self: &Arc<Self>, params: &Params, deadline: Deadline) -> Result<Reply, Refusal> {
+        let placement = Placement::parse(params, deadline)?;
+        let detail = Detail::parse(params, placement.terms.kind)?;
+
+        match self.place(placement).await {
+            Outcome::Accepted(order) => Ok(json::placed(&order, detail).into()),
+            Outcome::Refused(refusal) | Outcome::Failed(refusal) => Err(refusal),
+            Outcome::Unknown => Ok(Reply::Nothing),
+        }
+    }
 }
 
-/// Logs a refusal, with the route or the method that the bot has named.
+/// Logs a refusal, with the route or the method that the bot has named, unless it is part of ordinary trading.
 pub(crate) fn log(request: &str, refusal: &Refusal) {
     if !refusal.is_routine() {
         let Refusal { code, msg, cause, .. } = refusal;

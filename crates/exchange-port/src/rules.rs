@@ -1,4 +1,5 @@
-//! `exchangeInfo`: the exchange's rules of each symbol, tightened by those of the desk.
+//! `exchangeInfo`: the exchange's rules of each symbol, tightened by those of the desk, which is the cluster's configuration of
+//! trading. Binance calls such a rule a *filter*.
 //!
 //! A bot rounds prices and quantities by this answer. Its order must pass the desk and then the exchange, so the answer has the
 //! stricter of each rule. It never loosens one, and an answer that needs no change is passed on as it is.
@@ -60,8 +61,10 @@ impl Port {
     }
 }
 
-pub(crate) fn of_venue(desk: v1::Configuration, venue: &str) -> Rules {
-    let instruments = desk.venues.into_iter().filter(|it| it.id == venue).flat_map(|it| it.symbols);
+/// Returns the desk's rules at one venue.
+pub(crate) fn of_venue(desk: v1::Configuration, venue_id: &str) -> Rules {
+    let instruments =
+        desk.venues.into_iter().filter(|venue| venue.id == venue_id).flat_map(|venue| venue.symbols);
     Arc::new(instruments.map(|instrument| (instrument.symbol.clone(), instrument)).collect())
 }
 
@@ -81,6 +84,7 @@ fn tightened_body(answer: &RawAnswer, rules: &Rules) -> Option<Bytes> {
     for listed in &mut symbols {
         let Named { symbol } = serde_json::from_str(listed.get()).ok()?;
         let Some(desk) = rules.get(&symbol) else { continue };
+
         let original: Value = serde_json::from_str(listed.get()).ok()?;
         let mut tightened = original.clone();
         tighten(&mut tightened, desk);
@@ -98,14 +102,14 @@ fn tightened_body(answer: &RawAnswer, rules: &Rules) -> Option<Bytes> {
     serde_json::to_vec(&info).ok().map(Bytes::from)
 }
 
-/// A body beyond the limit is cut off, and is then no JSON.
+/// Decompresses a gzip body. One beyond the limit is cut off, and then fails to parse as JSON.
 fn decompress(body: &[u8]) -> Option<Bytes> {
     let mut plain = Vec::new();
     GzDecoder::new(body).take(DOWNLOAD_BYTES_MAX as u64).read_to_end(&mut plain).ok()?;
     Some(plain.into())
 }
 
-/// Tightens the order types and filters of one symbol.
+/// Tightens the order types and filters of one symbol, so that an order which meets them also passes the desk.
 fn tighten(symbol: &mut Value, desk: &Instrument) {
     if let Some(Value::Array(types)) = symbol.get_mut("orderTypes") {
         let allowed = desk.order_types().map(|kind| kind.as_str_name().trim_start_matches("ORDER_TYPE_"));
@@ -134,7 +138,7 @@ fn tighten(symbol: &mut Value, desk: &Instrument) {
         }
     }
 
-    // The desk checks the notional only of orders with a price.
+    // The exchange has no minimum, so the desk's is added. The desk checks the notional only of orders with a price.
     if !has_notional && !notional_min.is_zero() {
         let mut filter = json!({"filterType": "MIN_NOTIONAL", "applyToMarket": false, "avgPriceMins": 0});
         set(&mut filter, "minNotional", notional_min);
@@ -154,23 +158,27 @@ fn tighten_increment(filter: &mut Value, fields: [&str; 2], desk_increment: Deci
     }
 }
 
-/// Returns `None` if the result overflows. The exchange's increment is zero if it has no such rule.
+/// Returns the least increment that is a multiple of both; `None` if it overflows. The exchange's is zero if it has no such rule.
 fn least_common_multiple(exchange: Decimal, desk: Decimal) -> Option<Decimal> {
     if exchange.is_zero() {
         return Some(desk);
     }
-    let (mut divisor, mut rest) = (exchange, desk);
+
+    // Euclid's algorithm leaves the greatest common divisor.
+    let mut divisor = exchange;
+    let mut rest = desk;
     while !rest.is_zero() {
         (divisor, rest) = (rest, divisor.checked_rem(rest)?);
     }
     exchange.checked_div(divisor)?.checked_mul(desk)
 }
 
+/// Returns a number of a filter; zero if it is missing.
 fn get(filter: &Value, field: &str) -> Decimal {
     decimal(filter[field].as_str().unwrap_or_default())
 }
 
-/// Keeps the exchange's text of a number that does not change.
+/// Sets a number of a filter. If it does not change, the exchange's text stays.
 fn set(filter: &mut Value, field: &str, number: Decimal) {
     if get(filter, field) != number {
         let digits = DIGITS.max(number.normalize().scale() as usize);
@@ -229,9 +237,12 @@ mod tests {
     #[test]
     fn stricter_rules_are_published() {
         let rules = rules(|desk| {
-            (desk.tick, desk.step) = ("0.05".into(), "0.01".into());
-            (desk.quantity_min, desk.quantity_max) = ("0.015".into(), "2".into());
-            (desk.notional_min, desk.order_types) = ("20".into(), vec![OrderType::Limit.into()]);
+            desk.tick = "0.05".into();
+            desk.step = "0.01".into();
+            desk.quantity_min = "0.015".into();
+            desk.quantity_max = "2".into();
+            desk.notional_min = "20".into();
+            desk.order_types = vec![OrderType::Limit.into()];
         });
         let tightened = json!({"symbol": "BTCUSDT", "orderTypes": ["LIMIT"], "filters": [
             {"filterType": "PRICE_FILTER", "minPrice": "0.10000000", "tickSize": "0.10000000"},

@@ -1,4 +1,7 @@
 //! The listener of the port: REST, the handshakes of WebSockets, and the copying of market streams.
+//!
+//! A WebSocket leads to Binance's WebSocket API, to the bot's own events, or to a market stream of the exchange. The *listen key* is
+//! the secret name of the bot's events. A path that contains it is never forwarded to the exchange.
 
 use std::io;
 use std::sync::Arc;
@@ -31,85 +34,103 @@ use crate::socket::{self, Service};
 
 type Answer = Response<Full<Bytes>>;
 
-/// The place of a connection among [`CONNECTIONS_MAX`]. A WebSocket keeps it after the handshake.
-type Place = Arc<OwnedSemaphorePermit>;
+/// The permit of a connection, one of [`CONNECTIONS_MAX`]. A WebSocket keeps it after the handshake.
+type Permit = Arc<OwnedSemaphorePermit>;
 
+/// Accepts connections until the process ends, and serves each in a task of its own.
 pub(crate) async fn serve(port: Arc<Port>, listener: TcpListener) {
-    let places = Arc::new(Semaphore::new(CONNECTIONS_MAX));
+    let permits = Arc::new(Semaphore::new(CONNECTIONS_MAX));
     loop {
-        match (listener.accept().await, places.clone().try_acquire_owned()) {
-            (Ok((stream, _)), Ok(place)) => {
-                drop(tokio::spawn(connection(port.clone(), stream, Arc::new(place))))
-            }
-            (Ok(_), Err(_)) => {
-                tracing::warn!("closed a new connection: the limit of {CONNECTIONS_MAX} is reached")
-            }
-            (Err(error), _) => {
+        let stream = match listener.accept().await {
+            Ok((stream, _)) => stream,
+            Err(error) => {
                 tracing::warn!(%error, "the exchange port cannot accept a connection");
                 sleep(BACKGROUND_PAUSE).await;
+                continue;
             }
-        }
+        };
+
+        let Ok(permit) = permits.clone().try_acquire_owned() else {
+            tracing::warn!("closed a new connection: the limit of {CONNECTIONS_MAX} is reached");
+            continue;
+        };
+        tokio::spawn(serve_connection(port.clone(), stream, Arc::new(permit)));
     }
 }
 
-async fn connection(port: Arc<Port>, stream: TcpStream, place: Place) {
+async fn serve_connection(port: Arc<Port>, stream: TcpStream, permit: Permit) {
     let _ = stream.set_nodelay(true);
-    let service = service_fn(|request| answer(&port, request, place.clone()));
+    let service = service_fn(|request| answer(&port, request, permit.clone()));
     let mut server = http1::Builder::new();
     server.timer(TokioTimer::new()).header_read_timeout(IDLE_MAX);
     let _ = server.serve_connection(TokioIo::new(stream), service).with_upgrades().await;
 }
 
 /// Answers a request. An error closes the connection without an answer.
-async fn answer(port: &Arc<Port>, request: Request<Incoming>, place: Place) -> io::Result<Answer> {
+async fn answer(port: &Arc<Port>, request: Request<Incoming>, permit: Permit) -> io::Result<Answer> {
     let name = format!("{} {}", request.method(), request.uri().path());
+
     let answer = match request.headers().get(SEC_WEBSOCKET_KEY).cloned() {
-        Some(key) => upgrade(port, request, &key, place).await,
+        Some(key) => upgrade(port, request, &key, permit).await,
         None => match rest(port, request).await {
             Ok(Reply::Json(value)) => {
                 Ok(json(RawAnswer { status: 200, body: value.to_string().into(), ..RawAnswer::default() }))
             }
             Ok(Reply::Raw(answer)) => Ok(json(answer)),
+            // The outcome of an order is unknown, and bots would take any error for a refusal.
             Ok(Reply::Nothing) => return Err(io::ErrorKind::TimedOut.into()),
             Err(refusal) => Err(refusal),
         },
     };
-    Ok(answer.unwrap_or_else(|refusal| {
-        routes::log(&name.replace(&port.key.listen_key, "KEY"), &refusal);
-        json(RawAnswer {
-            status: refusal.status,
-            body: refusal.body().to_string().into(),
-            retry_after: refusal.retry_after,
-            ..RawAnswer::default()
-        })
-    }))
+
+    match answer {
+        Ok(answer) => Ok(answer),
+        Err(refusal) => {
+            routes::log(&name.replace(&port.key.listen_key, "KEY"), &refusal);
+            Ok(json(RawAnswer {
+                status: refusal.status,
+                body: refusal.body().to_string().into(),
+                retry_after: refusal.retry_after,
+                ..RawAnswer::default()
+            }))
+        }
+    }
 }
 
+/// Reads a REST request, and executes it.
 async fn rest(port: &Arc<Port>, request: Request<Incoming>) -> Result<Reply, Refusal> {
     let (head, body) = request.into_parts();
     let query = head.uri.query().unwrap_or_default();
-    let body = timeout(ANSWER_TIMEOUT, Limited::new(body, REQUEST_BYTES_MAX).collect()).await;
-    let body = body.ok().and_then(Result::ok).filter(|_| query.len() <= REQUEST_BYTES_MAX);
-    let body = body.ok_or_else(Refusal::too_large)?.to_bytes();
+    let body = match timeout(ANSWER_TIMEOUT, Limited::new(body, REQUEST_BYTES_MAX).collect()).await {
+        Ok(Ok(body)) if query.len() <= REQUEST_BYTES_MAX => body.to_bytes(),
+        _ => return Err(Refusal::too_large()),
+    };
+
     let route = Route::of_rest(head.method.as_str(), head.uri.path())?;
     check_format(&head.headers, "")?;
+
+    // Binance's signature covers the query string and then the form, with nothing between them.
     let form = String::from_utf8_lossy(&body);
     let api_key = header(&head.headers, "x-mbx-apikey");
-    let accepts_gzip = header(&head.headers, ACCEPT_ENCODING.as_str()).is_some_and(|it| it.contains("gzip"));
     let proof = Proof::Signature { api_key, payload: unsigned(query) + &unsigned(&form) };
-    port.handle(route, &Params::of_rest(query, &form)?, &proof, accepts_gzip).await
+
+    let params = Params::of_rest(query, &form)?;
+    let encodings = header(&head.headers, ACCEPT_ENCODING.as_str()).unwrap_or_default();
+    let accepts_gzip = encodings.contains("gzip");
+    port.handle(route, &params, &proof, accepts_gzip).await
 }
 
 fn header<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a str> {
     headers.get(name)?.to_str().ok()
 }
 
-/// Refuses a request for binary answers, or for times in microseconds. A WebSocket asks for them in its query.
+/// Refuses a request for binary answers (SBE), or for times in microseconds. A WebSocket asks for them in its query.
 fn check_format(headers: &HeaderMap, query: &str) -> Result<(), Refusal> {
-    let wishes = [header(headers, "accept"), header(headers, "x-mbx-time-unit"), Some(query)]
-        .map(Option::unwrap_or_default);
-    let wishes = wishes.join(" ").to_lowercase();
-    if ["/sbe", "=sbe", "microsecond"].iter().any(|wish| wishes.contains(wish)) {
+    let accept = header(headers, "accept").unwrap_or_default();
+    let time_unit = header(headers, "x-mbx-time-unit").unwrap_or_default();
+    let requested = [accept, time_unit, query].join(" ").to_lowercase();
+
+    if ["/sbe", "=sbe", "microsecond"].iter().any(|format| requested.contains(format)) {
         return Err(Refusal::unsupported(
             "the exchange port answers in JSON and in milliseconds, not in SBE or microseconds",
         ));
@@ -122,16 +143,22 @@ fn unsigned(parameters: &str) -> String {
     Vec::from_iter(parameters.split('&').filter(|pair| !pair.starts_with("signature="))).join("&")
 }
 
+/// Builds the HTTP response with a JSON body, and with the headers that Binance would set.
 fn json(RawAnswer { status, body, is_gzip, retry_after, used_weight }: RawAnswer) -> Answer {
     let mut answer = Response::new(Full::new(body));
     *answer.status_mut() = StatusCode::from_u16(status).unwrap_or(StatusCode::BAD_GATEWAY);
-    answer.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/json;charset=UTF-8"));
-    answer.headers_mut().extend(is_gzip.then_some((CONTENT_ENCODING, HeaderValue::from_static("gzip"))));
+
+    let headers = answer.headers_mut();
+    headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json;charset=UTF-8"));
+    if is_gzip {
+        headers.insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
+    }
     if let Some(used) = used_weight {
-        answer.headers_mut().insert("x-mbx-used-weight-1m", used.into());
+        headers.insert("x-mbx-used-weight-1m", used.into());
     }
     if let Some(pause) = retry_after {
-        answer.headers_mut().insert(RETRY_AFTER, (pause.as_millis().div_ceil(1_000) as u64).into());
+        let seconds = pause.as_millis().div_ceil(1_000) as u64;
+        headers.insert(RETRY_AFTER, seconds.into());
     }
     answer
 }
@@ -141,54 +168,60 @@ async fn upgrade(
     port: &Arc<Port>,
     mut request: Request<Incoming>,
     key: &HeaderValue,
-    place: Place,
+    permit: Permit,
 ) -> Result<Answer, Refusal> {
     let upgraded = hyper::upgrade::on(&mut request);
-    let (path, query) = (request.uri().path(), request.uri().query().unwrap_or_default());
+    let path = request.uri().path();
+    let query = request.uri().query().unwrap_or_default();
+
     let listen_key = Some(port.key.listen_key.as_str());
     let service = match path.trim_end_matches('/') {
         "/ws-api/v3" => Service::Api,
         path if path.strip_prefix("/ws/") == listen_key => Service::Events,
         "/stream" if query.strip_prefix("streams=") == listen_key => Service::NamedEvents,
+        // Market streams are copied unparsed, so the bot's events cannot be mixed into them.
         _ if request.uri().to_string().contains(&port.key.listen_key) => {
             return Err(Refusal::unsupported("the listen key needs a connection of its own, at /ws/KEY"));
         }
         path if path == "/stream" || path == "/ws" || path.starts_with("/ws/") => {
-            return copy_stream(
-                port.exchange.open_stream(request.uri(), request.headers()).await?,
-                upgraded,
-                place,
-            );
+            let answer = port.exchange.open_stream(request.uri(), request.headers()).await?;
+            return copy_stream(answer, upgraded, permit);
         }
+        // The table of routes words the refusal of any other path.
         _ => return Err(Route::of_rest("WebSocket", path).err().expect("no route has this method")),
     };
     check_format(request.headers(), query)?;
-    let port = port.clone();
+
     // The subscription begins before the answer, so that no later event is missed.
     let (subscribed, ready) = oneshot::channel();
+    let port = port.clone();
     tokio::spawn(async move {
         socket::serve(&port, service, upgraded, subscribed).await;
-        drop(place);
+        drop(permit);
     });
     let _ = ready.await;
-    let answer = Response::builder().status(StatusCode::SWITCHING_PROTOCOLS).header(CONNECTION, "upgrade");
-    let answer =
-        answer.header(UPGRADE, "websocket").header(SEC_WEBSOCKET_ACCEPT, derive_accept_key(key.as_bytes()));
+
+    let answer = Response::builder()
+        .status(StatusCode::SWITCHING_PROTOCOLS)
+        .header(CONNECTION, "upgrade")
+        .header(UPGRADE, "websocket")
+        .header(SEC_WEBSOCKET_ACCEPT, derive_accept_key(key.as_bytes()));
     Ok(answer.body(Full::default()).expect("the headers are valid"))
 }
 
-/// Passes on the exchange's answer to a handshake, and then copies the bytes both ways.
-fn copy_stream(mut answer: Response<Incoming>, bot: OnUpgrade, place: Place) -> Result<Answer, Refusal> {
+/// Passes on the exchange's answer to the handshake of a market stream, and then copies the bytes in both directions.
+fn copy_stream(mut answer: Response<Incoming>, bot: OnUpgrade, permit: Permit) -> Result<Answer, Refusal> {
     if answer.status() != StatusCode::SWITCHING_PROTOCOLS {
         let msg = format!("tenure: REFUSED: the exchange answered {} to the handshake", answer.status());
         return Err(Refusal::new(-1000, msg).with_status(answer.status().as_u16().max(400)));
     }
+
     let exchange = hyper::upgrade::on(&mut answer);
     tokio::spawn(async move {
         if let Ok((bot, exchange)) = tokio::try_join!(bot, exchange) {
             let _ = tokio::io::copy_bidirectional(&mut TokioIo::new(bot), &mut TokioIo::new(exchange)).await;
         }
-        drop(place);
+        drop(permit);
     });
     Ok(answer.map(|_| Full::default()))
 }

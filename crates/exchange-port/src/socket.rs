@@ -1,6 +1,8 @@
-//! One WebSocket of the bot: requests of the WebSocket API, its session, and the user data stream.
+//! One WebSocket of the bot. It carries requests of Binance's WebSocket API, or the user data stream (the events of the bot's orders
+//! and balances), or both.
 //!
-//! Requests run concurrently. Logon and subscriptions are local, so they never fail for lack of a leader.
+//! Requests run concurrently. The methods of the *session*, which are logon and subscriptions, are answered here without the cluster,
+//! so they never fail for lack of a leader.
 
 use std::collections::BTreeMap;
 use std::future::pending;
@@ -29,6 +31,7 @@ use crate::{Port, now_ms};
 /// The purpose of a connection, by its path.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Service {
+    /// Requests of the WebSocket API, and the user data stream once the bot subscribes.
     Api,
     /// The user data stream of the listen key.
     Events,
@@ -36,6 +39,7 @@ pub(crate) enum Service {
     NamedEvents,
 }
 
+/// A request as JSON. Its parameters stay unparsed, because the signature covers their text.
 #[derive(Deserialize)]
 struct Frame<'a> {
     #[serde(default)]
@@ -52,74 +56,101 @@ struct Request {
     params: Params,
 }
 
+/// The state of one connection.
 struct Session<'a> {
     port: &'a Arc<Port>,
     connected_ms: i64,
+    /// The time of the logon. After it, requests need no signature.
     logon_ms: Option<i64>,
     subscription: Option<Subscription<'a>>,
-    /// The number of subscriptions so far. The last one has the id before it.
+    /// The number of subscriptions so far. Their ids count from 0.
     subscriptions: u64,
 }
 
-/// Serves a connection until it closes. Sends `ready` once a stream of events has subscribed.
+/// The next message to the bot.
+enum Outgoing {
+    /// The answer to a request; `None` if the request gets none.
+    Answer(Option<String>),
+    Event(String),
+}
+
+/// Serves a connection until it closes. Signals `ready` when the handshake may be answered: a stream of events has then subscribed.
 pub(crate) async fn serve(
     port: &Arc<Port>,
     service: Service,
     upgraded: OnUpgrade,
     ready: oneshot::Sender<()>,
 ) {
-    let subscription = (service != Service::Api).then(|| port.view.events.subscribe());
+    let subscription = match service {
+        Service::Api => None,
+        Service::Events | Service::NamedEvents => Some(port.view.events.subscribe()),
+    };
     let mut session =
         Session { port, connected_ms: now_ms(), logon_ms: None, subscription, subscriptions: 0 };
     let _ = ready.send(());
+
     let Ok(upgraded) = upgraded.await else { return };
     let config = WebSocketConfig::default()
         .max_message_size(Some(MESSAGE_BYTES_MAX))
         .max_frame_size(Some(MESSAGE_BYTES_MAX));
     let mut socket =
         WebSocketStream::from_raw_socket(TokioIo::new(upgraded), Role::Server, Some(config)).await;
+
     let mut running = FuturesUnordered::new();
     loop {
-        let (mut is_event, has_room) = (false, running.len() < SOCKET_REQUESTS_MAX);
-        let text = tokio::select! {
+        let has_room = running.len() < SOCKET_REQUESTS_MAX;
+        let outgoing = tokio::select! {
             // Reading comes first: an answer or an event that goes to a closed connection is lost.
             biased;
             message = socket.next(), if has_room => match message {
                 Some(Ok(Message::Text(text))) if service == Service::Api => match Request::parse(&text) {
                     Ok(request) => match session.handle(&request) {
-                        Some(result) => request.answer(result.map(Reply::Json)),
+                        Some(result) => Outgoing::Answer(request.answer(result.map(Reply::Json))),
                         None => {
                             running.push(execute(port, request, session.logon_ms.is_some()));
                             continue;
                         }
                     },
-                    Err(refusal) => Request::default().answer(Err(refusal)),
+                    Err(refusal) => Outgoing::Answer(Request::default().answer(Err(refusal))),
                 },
-                Some(Ok(Message::Close(_))) => return drop(socket.flush().await),
+                Some(Ok(Message::Close(_))) => {
+                    // The flush sends the reply to the bot's close frame.
+                    let _ = socket.flush().await;
+                    return;
+                }
                 Some(Ok(_)) => continue,
                 Some(Err(_)) | None => return,
             },
-            Some(answer) = running.next() => answer,
-            event = session.next_event(service) => {
-                is_event = true;
-                Some(event)
-            }
+            Some(answer) = running.next() => Outgoing::Answer(answer),
+            event = session.next_event(service) => Outgoing::Event(event),
         };
-        let Some(text) = text else { continue };
-        if socket.send(Message::text(text)).await.is_err() {
-            return;
-        }
-        if let (true, Some(subscription)) = (is_event, &mut session.subscription) {
-            subscription.advance();
+
+        match outgoing {
+            Outgoing::Answer(None) => {}
+            Outgoing::Answer(Some(answer)) => {
+                let Ok(()) = socket.send(Message::text(answer)).await else { return };
+            }
+            Outgoing::Event(event) => {
+                let Ok(()) = socket.send(Message::text(event)).await else { return };
+
+                // An event leaves its queue only now. If it could not be sent, the bot's next subscription gets it.
+                if let Some(subscription) = &mut session.subscription {
+                    subscription.advance();
+                }
+            }
         }
     }
 }
 
+/// Executes a request that is no method of the session, and returns the text of its answer, if it gets one.
 async fn execute(port: &Arc<Port>, request: Request, is_logged_on: bool) -> Option<String> {
     let proof = request.proof(is_logged_on);
-    let reply =
-        async { port.handle(Route::of_socket(&request.method)?, &request.params, &proof, false).await };
-    request.answer(reply.await)
+    let accepts_gzip = false;
+    let reply = match Route::of_socket(&request.method) {
+        Ok(route) => port.handle(route, &request.params, &proof, accepts_gzip).await,
+        Err(refusal) => Err(refusal),
+    };
+    request.answer(reply)
 }
 
 impl Request {
@@ -127,22 +158,27 @@ impl Request {
         if text.len() > REQUEST_BYTES_MAX {
             return Err(Refusal::too_large());
         }
+
         let Frame { id, method, params } =
             serde_json::from_str(text).map_err(|_| Refusal::new(-1135, "Invalid JSON Request"))?;
         let method = method.strip_prefix("v3/").unwrap_or(&method).to_owned();
         Ok(Self { id, method, params: Params::of_json(params.unwrap_or_default()) })
     }
 
-    /// Returns the logon of the session, unless the request has a signature of its own. That covers the sorted parameters.
+    /// Returns the proof that the request is the bot's: the logon of the session, unless the request has a signature of its own.
     fn proof(&self, is_logged_on: bool) -> Proof<'_> {
         if is_logged_on && !self.params.has("signature") {
             return Proof::Logon;
         }
+
+        // The signature covers all other parameters, sorted by name, as the map has them.
         let signed = self.params.0.iter().filter(|(name, _)| *name != "signature");
-        let payload = Vec::from_iter(signed.map(|(name, value)| format!("{name}={value}"))).join("&");
-        Proof::Signature { api_key: self.params.0.get("apiKey").map(String::as_str), payload }
+        let pairs: Vec<String> = signed.map(|(name, value)| format!("{name}={value}")).collect();
+        let api_key = self.params.0.get("apiKey").map(String::as_str);
+        Proof::Signature { api_key, payload: pairs.join("&") }
     }
 
+    /// Returns a reply in the envelope of the WebSocket API, and logs a refusal. `None` if the bot must get no answer.
     fn answer(&self, reply: Result<Reply, Refusal>) -> Option<String> {
         let (status, body) = match reply {
             Ok(Reply::Json(value)) => (200, value),
@@ -155,44 +191,55 @@ impl Request {
                 (refusal.status, refusal.body())
             }
         };
+
         let field = if status == 200 { "result" } else { "error" };
         Some(json!({"id": self.id, "status": status, field: body, "rateLimits": []}).to_string())
     }
 }
 
 impl Session<'_> {
-    /// Executes a method of the session. Returns `None` for any other.
+    /// Executes a method of the session. Returns `None` for any other method.
     fn handle(&mut self, request: &Request) -> Option<Result<Value, Refusal>> {
-        let Request { method, params, .. } = request;
-        let key = &self.port.key;
-        let signed =
-            || check_names(params, &[]).and_then(|()| key.check(&request.proof(false), params, now_ms()));
-        Some(match method.as_str() {
-            "session.logon" => signed().map(|_| self.log_on(Some(now_ms()))),
+        let result = match request.method.as_str() {
+            "session.logon" => self.log_on(request),
             "session.logout" => {
                 self.subscription = None;
-                Ok(self.log_on(None))
+                self.logon_ms = None;
+                Ok(self.status())
             }
-            "session.status" => Ok(self.log_on(self.logon_ms)),
+            "session.status" => Ok(self.status()),
             "session.subscriptions" => Ok(self.subscription.iter().map(|_| self.subscription_id()).collect()),
-            "userDataStream.subscribe" => {
-                self.logon_ms.ok_or_else(Refusal::unknown_api_key).and_then(|_| self.subscribe())
+            "userDataStream.subscribe" if self.logon_ms.is_none() => Err(Refusal::unknown_api_key()),
+            "userDataStream.subscribe" => self.subscribe(),
+            "userDataStream.subscribe.signature" => {
+                self.check_signature(request).and_then(|()| self.subscribe())
             }
-            "userDataStream.subscribe.signature" => signed().and_then(|_| self.subscribe()),
             "userDataStream.unsubscribe" => match self.subscription.take() {
                 Some(_) => Ok(json!({})),
                 None => Err(Refusal::new(-2036, "User Data Stream subscription not active.")),
             },
             _ => return None,
-        })
+        };
+        Some(result)
     }
 
-    /// Sets the time of the logon, and returns the status of the session.
-    fn log_on(&mut self, since_ms: Option<i64>) -> Value {
-        self.logon_ms = since_ms;
+    fn log_on(&mut self, request: &Request) -> Result<Value, Refusal> {
+        self.check_signature(request)?;
+        self.logon_ms = Some(now_ms());
+        Ok(self.status())
+    }
+
+    /// Checks a method of the session that must have a signature of its own, even after a logon, and takes no other parameters.
+    fn check_signature(&self, request: &Request) -> Result<(), Refusal> {
+        check_names(&request.params, &[])?;
+        self.port.key.check(&request.proof(false), &request.params, now_ms())?;
+        Ok(())
+    }
+
+    fn status(&self) -> Value {
         json!({
-            "apiKey": since_ms.map(|_| &self.port.key.api_key),
-            "authorizedSince": since_ms,
+            "apiKey": self.logon_ms.map(|_| &self.port.key.api_key),
+            "authorizedSince": self.logon_ms,
             "connectedSince": self.connected_ms,
             "returnRateLimits": false,
             "serverTime": now_ms(),
@@ -204,16 +251,18 @@ impl Session<'_> {
         if self.subscription.is_some() {
             return Err(Refusal::new(-2035, "User Data Stream subscription already active."));
         }
+
         self.subscription = Some(self.port.view.events.subscribe());
         self.subscriptions += 1;
         Ok(self.subscription_id())
     }
 
+    /// Returns the id of the latest subscription, as the API shows it.
     fn subscription_id(&self) -> Value {
         json!({"subscriptionId": self.subscriptions - 1})
     }
 
-    /// Waits for an event, and returns it in the envelope of the service. Cancel safe.
+    /// Waits for an event, for ever without a subscription, and returns it in the envelope of the service. Cancel safe.
     async fn next_event(&mut self, service: Service) -> String {
         let Some(subscription) = &mut self.subscription else { return pending().await };
         let event = subscription.peek().await;

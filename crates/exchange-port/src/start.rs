@@ -1,6 +1,8 @@
-//! Starts the port: checks its names against the desk, finds the exchange, and reads the open orders.
+//! Starts the port: checks its settings against the desk, finds the exchange, and reads the open orders. The *desk* is the cluster's
+//! configuration of venues, accounts and strategies.
 //!
-//! The port has a thread and connections of its own, so that no request of the bot delays a renewal. It ends with the process.
+//! The port has a thread and connections of its own, so that no request of the bot delays a renewal of the lease. It ends with the
+//! process.
 
 use std::io;
 use std::net::{SocketAddr, TcpListener};
@@ -13,13 +15,16 @@ use tokio::time::{Instant, sleep};
 use venue::{Connect, Endpoint};
 
 use crate::cluster::{Deadline, desk};
+use crate::disowned::Disowned;
 use crate::key::Key;
 use crate::limits::{BACKGROUND_PAUSE, START_TIMEOUT};
+use crate::place::Placements;
 use crate::preset::Access;
 use crate::public::Exchange;
+use crate::view::View;
 use crate::{Port, now_ms, rules, server};
 
-/// The names under which a port trades, and its ways to the cluster and the exchange.
+/// The names under which a port trades, and how it connects to the cluster and the exchange.
 #[derive(Clone)]
 pub struct Settings {
     pub lease: String,
@@ -49,21 +54,21 @@ pub enum StartError {
 }
 
 impl Settings {
-    /// Checks the settings, so that a standby learns of a mistake long before its grant.
+    /// Checks the settings, so that a standby learns of a mistake long before it gets the lease. Logs a warning for risky ones.
     pub async fn check(&self, client: &Client) -> Result<(), StartError> {
-        let account = self.account_in(&desk(client, Deadline::from_now()).await?)?;
+        let desk = desk(client, Deadline::from_now()).await?;
+        let account = self.account_in(&desk)?;
         if account.limits.is_none_or(|limits| limits.message_rate.is_none()) {
             tracing::warn!(
                 account = self.account,
                 "the account has no message_rate, so one bot can use up the exchange's order count for all; set it in the desk file"
             );
         }
-        let members = client
-            .call_any(async |node| Client::cluster(node).members(v1::MembersRequest {}).await)
-            .await?
-            .members;
-        let (endpoints, voters) =
-            (self.endpoints.len(), members.iter().filter(|member| member.voter).count());
+
+        let list_members = async |node| Client::cluster(node).members(v1::MembersRequest {}).await;
+        let members = client.call_any(list_members).await?.members;
+        let voters = members.iter().filter(|member| member.voter).count();
+        let endpoints = self.endpoints.len();
         if endpoints < voters {
             tracing::warn!(
                 endpoints,
@@ -74,57 +79,74 @@ impl Settings {
         Ok(())
     }
 
-    /// Returns the account, unless the names do not fit the desk.
+    /// Returns the port's account in the desk. Fails unless it is a gateway account on which the strategy trades under this lease.
     fn account_in(&self, desk: &v1::Configuration) -> Result<v1::Account, StartError> {
         let Self { lease, strategy, account, .. } = self;
-        let found = desk.accounts.iter().find(|it| it.id == *account);
-        let fault = match (desk.strategies.iter().find(|it| it.id == *strategy), found) {
+        let desk_strategy = desk.strategies.iter().find(|listed| listed.id == *strategy);
+        let desk_account = desk.accounts.iter().find(|listed| listed.id == *account);
+
+        let mismatch = match (desk_strategy, desk_account) {
             (None, _) => format!("the desk has no strategy {strategy:?}, or the user has no right to it"),
             (_, None) => format!("the desk has no account {account:?}, or the user has no right to it"),
-            (Some(it), _) if !it.accounts.contains(account) => {
-                format!("strategy {strategy} trades on {}, not on {account}", it.accounts.join(", "))
+            (Some(listed), _) if !listed.accounts.contains(account) => {
+                format!("strategy {strategy} trades on {}, not on {account}", listed.accounts.join(", "))
             }
-            (Some(it), _) if it.lease != *lease => {
-                format!("strategy {strategy} trades under the lease {}, not {lease}", it.lease)
+            (Some(listed), _) if listed.lease != *lease => {
+                format!("strategy {strategy} trades under the lease {}, not {lease}", listed.lease)
             }
-            (_, Some(it)) if it.mode() != v1::AccountMode::Gateway => {
+            (_, Some(listed)) if listed.mode() != v1::AccountMode::Gateway => {
                 format!("{account} is a direct account; the exchange port needs a gateway account")
             }
-            (_, Some(account)) => return Ok(account.clone()),
+            (_, Some(listed)) => return Ok(listed.clone()),
         };
-        Err(StartError::Desk(fault))
+        Err(StartError::Desk(mismatch))
     }
 
-    /// Starts the port for a grant, and returns when it serves.
+    /// Starts the port on a thread of its own, for the grant with this fencing token. Returns when the port serves.
     pub async fn start(self, listener: TcpListener, token: u64) -> Result<Access, StartError> {
         let address = listener.local_addr()?;
         listener.set_nonblocking(true)?;
+
         let (started, result) = oneshot::channel();
-        let run = async move {
-            let opened = async {
-                Ok((tokio::net::TcpListener::from_std(listener)?, self.open(address, token).await?))
-            };
-            match opened.await {
-                Ok((listener, port)) => {
-                    let Key { api_key, secret, .. } = &port.key;
-                    let _ = started.send(Ok(Access {
-                        address,
-                        api_key: api_key.clone(),
-                        secret: secret.clone(),
-                    }));
-                    server::serve(port, listener).await;
-                }
-                Err(error) => drop(started.send(Err(error))),
-            }
-        };
+        let run = self.run(listener, address, token, started);
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
         std::thread::Builder::new().name("exchange-port".into()).spawn(move || runtime.block_on(run))?;
+
         result.await.map_err(io::Error::other)?
     }
 
-    /// Repeats the start while it fails for lack of a leader, or of a node that knows the exchange.
+    /// Opens the port, reports the result to `started`, and then serves the bot until the process ends.
+    async fn run(
+        self,
+        listener: TcpListener,
+        address: SocketAddr,
+        token: u64,
+        started: oneshot::Sender<Result<Access, StartError>>,
+    ) {
+        let opened = async {
+            let listener = tokio::net::TcpListener::from_std(listener)?;
+            let port = self.open(address, token).await?;
+            Ok((listener, port))
+        };
+
+        match opened.await {
+            Ok((listener, port)) => {
+                let Key { api_key, secret, .. } = &port.key;
+                let access = Access { address, api_key: api_key.clone(), secret: secret.clone() };
+                let _ = started.send(Ok(access));
+                server::serve(port, listener).await;
+            }
+            Err(error) => {
+                let _ = started.send(Err(error));
+            }
+        }
+    }
+
+    /// Opens the port. Retries for [`START_TIMEOUT`] while there is no leader, or no node that knows the exchange.
     async fn open(&self, address: SocketAddr, token: u64) -> Result<Arc<Port>, StartError> {
-        let (client, began) = (Client::new(&self.endpoints, self.options.clone())?, Instant::now());
+        let client = Client::new(&self.endpoints, self.options.clone())?;
+        let began = Instant::now();
+
         loop {
             match self.try_open(&client, address, token).await {
                 Err(
@@ -136,6 +158,7 @@ impl Settings {
         }
     }
 
+    /// Builds the port from the cluster's present state, and starts the tasks that keep it current.
     async fn try_open(
         &self,
         client: &Client,
@@ -145,6 +168,7 @@ impl Settings {
         let desk = desk(client, Deadline::from_now()).await?;
         let venue = self.account_in(&desk)?.venue;
         let rules = rules::of_venue(desk, &venue).into();
+
         let endpoint = match &self.exchange {
             Some(endpoint) => endpoint.clone(),
             None => exchange_of_nodes(client, &venue)
@@ -152,35 +176,41 @@ impl Settings {
                 .ok_or_else(|| StartError::NoExchange(venue.clone()))?,
         };
         let exchange = Exchange::new(venue, endpoint.clone(), self.connect.clone());
-        let (view, placements, disowned) = Default::default();
-        let (settings, client) = (self.clone(), client.clone());
+
         let port = Arc::new(Port {
-            settings,
+            settings: self.clone(),
             token,
-            client,
+            client: client.clone(),
             key: Key::random(),
-            view,
-            placements,
-            disowned,
+            view: View::default(),
+            placements: Placements::default(),
+            disowned: Disowned::default(),
             exchange,
             rules,
         });
+
+        // The bot's first request must already find the open orders, and must not reach an exchange that has banned the address.
         let (watch, serial) = port.load().await?;
         port.view.begin(serial, now_ms());
         port.read_ban().await;
-        tokio::spawn(port.clone().follow(watch));
+
+        tokio::spawn(port.clone().follow_orders(watch));
         tokio::spawn(port.clone().follow_balances());
         tokio::spawn(port.clone().follow_ban());
+
         let open_orders = port.view.list(None, |order| !order.stage.is_closed()).len();
         tracing::info!(%address, market_data = %endpoint, open_orders, "the exchange port listens");
         Ok(port)
     }
 }
 
-/// Returns the address at which a node reaches a venue.
+/// Returns the address that the nodes use for a venue. Prefers that of a node which reaches it.
 async fn exchange_of_nodes(client: &Client, venue: &str) -> Option<Endpoint> {
     let statuses = client.statuses(Duration::ZERO).await.into_iter().filter_map(|(_, status)| status.ok());
-    let ways = statuses.flat_map(|status| status.ways).filter(|way| way.venue == venue);
-    let v1::Way { address, tls, .. } = ways.min_by_key(|way| way.fault.is_some())?;
-    format!("{}://{address}", if tls { "https" } else { "http" }).parse().ok()
+    let routes = statuses.flat_map(|status| status.ways).filter(|route| route.venue == venue);
+    let route = routes.min_by_key(|route| route.fault.is_some())?;
+
+    let v1::Way { address, tls, .. } = route;
+    let scheme = if tls { "https" } else { "http" };
+    format!("{scheme}://{address}").parse().ok()
 }

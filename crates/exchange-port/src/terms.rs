@@ -21,31 +21,29 @@ pub(crate) struct Terms {
 }
 
 impl Terms {
+    /// Parses the terms of a new order. Fails with Binance's error for the first parameter that is missing, invalid or not allowed.
     pub(crate) fn parse(params: &Params) -> Result<Self, Refusal> {
         use OrderType::{Limit, LimitMaker, Market, StopLossLimit, TakeProfitLimit};
+
         let symbol = params.required("symbol")?.to_owned();
         let side =
             word(params, "side", "SIDE", Side::from_str_name)?.ok_or(Refusal::new(-1117, "Invalid side."))?;
         let kind = word(params, "type", "ORDER_TYPE", OrderType::from_str_name)?
             .ok_or(Refusal::new(-1116, "Invalid orderType."))?;
-        let is_by_quote = match (kind, params.has("quantity"), params.has("quoteOrderQty")) {
-            (Market, true, true) => {
-                return Err(Refusal::new(-1128, "Combination of optional parameters invalid."));
-            }
-            (Market, false, false) => return Err(Refusal::missing_either("quantity", "quoteOrderQty")),
-            (kind, _, has_quote) => kind == Market && has_quote,
-        };
+
+        let is_by_quote = is_by_quote(params, kind)?;
         let quote_quantity = amount(params, "quoteOrderQty", is_by_quote)?;
         let quantity = amount(params, "quantity", !is_by_quote)?.unwrap_or_default();
-        let has_time_in_force = matches!(kind, Limit | StopLossLimit | TakeProfitLimit);
-        let time_in_force = match (has_time_in_force, params.has("timeInForce")) {
-            (true, _) => word(params, "timeInForce", "TIME_IN_FORCE", TimeInForce::from_str_name)?
-                .ok_or(Refusal::new(-1115, "Invalid timeInForce."))?,
-            (false, true) => return Err(not_required("timeInForce")),
-            (false, false) => TimeInForce::Unspecified,
-        };
-        let price = amount(params, "price", has_time_in_force || kind == LimitMaker)?;
-        let stop_price = amount(params, "stopPrice", !matches!(kind, Limit | LimitMaker | Market))?;
+
+        let needs_time_in_force = matches!(kind, Limit | StopLossLimit | TakeProfitLimit);
+        let time_in_force = time_in_force(params, needs_time_in_force)?;
+
+        let needs_price = needs_time_in_force || kind == LimitMaker;
+        let price = amount(params, "price", needs_price)?;
+
+        let needs_stop_price = !matches!(kind, Limit | LimitMaker | Market);
+        let stop_price = amount(params, "stopPrice", needs_stop_price)?;
+
         Ok(Self { symbol, side, kind, time_in_force, quantity, quote_quantity, price, stop_price })
     }
 
@@ -57,6 +55,7 @@ impl Terms {
 
     /// Returns Binance's words for side, type and time in force. It shows GTC for types that have none.
     pub(crate) fn words(&self) -> (&'static str, &'static str, &'static str) {
+        // Only `Unspecified` sorts before GTC.
         let time_in_force = self.time_in_force.max(TimeInForce::Gtc).as_str_name();
         (
             self.side.as_str_name().trim_start_matches("SIDE_"),
@@ -66,7 +65,32 @@ impl Terms {
     }
 }
 
-/// Parses a required word. The API of the cluster has Binance's words, behind a prefix.
+/// Whether an order names an amount of the quote asset instead of a quantity. Only a market order can, and it must name exactly one.
+fn is_by_quote(params: &Params, kind: OrderType) -> Result<bool, Refusal> {
+    if kind != OrderType::Market {
+        return Ok(false);
+    }
+
+    match (params.has("quantity"), params.has("quoteOrderQty")) {
+        (true, true) => Err(Refusal::new(-1128, "Combination of optional parameters invalid.")),
+        (false, false) => Err(Refusal::missing_either("quantity", "quoteOrderQty")),
+        (_, has_quote) => Ok(has_quote),
+    }
+}
+
+/// Parses the time in force, which is either required or refused.
+fn time_in_force(params: &Params, is_required: bool) -> Result<TimeInForce, Refusal> {
+    if is_required {
+        word(params, "timeInForce", "TIME_IN_FORCE", TimeInForce::from_str_name)?
+            .ok_or(Refusal::new(-1115, "Invalid timeInForce."))
+    } else if params.has("timeInForce") {
+        Err(not_required("timeInForce"))
+    } else {
+        Ok(TimeInForce::Unspecified)
+    }
+}
+
+/// Parses a required parameter as an enum of the cluster's API, which has Binance's words behind a prefix. `None` for any other word.
 fn word<T>(
     params: &Params,
     name: &str,
@@ -74,7 +98,12 @@ fn word<T>(
     parse: fn(&str) -> Option<T>,
 ) -> Result<Option<T>, Refusal> {
     let word = params.required(name)?;
-    Ok(parse(&format!("{prefix}_{word}")).filter(|_| word != "UNSPECIFIED"))
+
+    // Every protobuf enum has this value, and Binance does not.
+    if word == "UNSPECIFIED" {
+        return Ok(None);
+    }
+    Ok(parse(&format!("{prefix}_{word}")))
 }
 
 /// Parses an amount that is either required or refused.

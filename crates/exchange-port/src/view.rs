@@ -1,7 +1,10 @@
-//! The strategy's orders in memory: all open ones, and those that were closed last. `cluster.rs` passes in every version that it reads.
+//! The view: the strategy's orders in memory, all open ones and those that were closed last. It is a cache of the log.
 //!
-//! A watch can merge changes, so the view compares each version with the one before, and publishes the difference as Binance would:
-//! `NEW`, each fill, then the final status. An order is visible to the bot from its `NEW` on.
+//! A *version* is an order as of one sequence number. A watch of the cluster can merge changes, so the view compares each version
+//! with the one before, and publishes the difference as Binance would: `NEW`, each fill, then the final status.
+//!
+//! An order is *visible* to the bot from its `NEW` on. Until then it has no events and is in no list of the view, because the bot may
+//! still get an error for it.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet, VecDeque};
 use std::sync::Arc;
@@ -19,6 +22,7 @@ use crate::terms::Terms;
 #[derive(Default)]
 pub(crate) struct View {
     orders: Mutex<Orders>,
+    /// Signals each new version of any order.
     changed: watch::Sender<()>,
     pub(crate) events: Events,
 }
@@ -26,15 +30,18 @@ pub(crate) struct View {
 #[derive(Default)]
 struct Orders {
     by_id: BTreeMap<u64, Entry>,
+    /// Pairs of client order id and order id. A bot may use its id again after the order has closed.
     by_client_id: BTreeSet<(String, u64)>,
     /// The ids of the closed orders, in the order of their closing.
     closed: VecDeque<u64>,
-    /// Up to this id, an order that is not here is from before the start, or was evicted. `None` during the start.
+    /// An order up to this id that is not here was placed before the port started, or was evicted: it is not new to the bot. `None`
+    /// while the port starts.
     past_id: Option<u64>,
     /// Every order that has changed after this time is here.
     complete_after_ms: i64,
 }
 
+/// The newest version of an order, and what only this port knows about it.
 #[derive(Clone)]
 pub(crate) struct Entry {
     pub(crate) order: Arc<Order>,
@@ -48,49 +55,55 @@ pub(crate) struct Entry {
 }
 
 impl View {
-    /// Ends the start: orders after this sequence number are news to the bot.
+    /// Marks the end of the port's start: orders with an id above this sequence number are new to the bot.
     pub(crate) fn begin(&self, serial: u64, now_ms: i64) {
         let mut orders = self.orders.lock();
         orders.past_id = Some(serial);
         orders.complete_after_ms = now_ms;
     }
 
-    /// Takes a version of an order, unless a newer one is known.
+    /// Stores a version of an order and publishes its changes, unless that version or a newer one is known.
     pub(crate) fn apply(&self, order: Order) {
         let mut orders = self.orders.lock();
-        let (id, order) = (order.id, Arc::new(order));
+        let id = order.id;
+        let order = Arc::new(order);
         let is_past = orders.past_id.is_none_or(|past_id| id <= past_id);
-        let before = match orders.by_id.get_mut(&id) {
+
+        let previous = match orders.by_id.get_mut(&id) {
             Some(entry) if entry.order.serial >= order.serial => return,
             Some(entry) => Some(std::mem::replace(&mut entry.order, order.clone())),
             None => {
-                // A predecessor may have shown an unknown order as `NEW`.
-                let is_visible =
+                // An earlier holder's port may have shown an order with an unknown outcome as `NEW`, so that one is visible too.
+                let was_shown =
                     is_past && !matches!(order.stage, Stage::Held | Stage::Denied | Stage::Rejected);
-                let requested = order.terms.clone();
-                let entry = Entry {
+                orders.insert(Entry {
                     order: order.clone(),
-                    is_visible,
-                    requested,
+                    is_visible: was_shown,
+                    requested: order.terms.clone(),
                     is_undelivered: false,
                     cancel_id: None,
-                };
-                orders.by_id.insert(id, entry);
-                orders.by_client_id.insert((order.client_id().to_owned(), id));
+                });
                 None
             }
         };
-        if before.is_some() || !is_past {
-            self.publish(orders.by_id.get_mut(&id).expect("it was just stored"), before.as_deref());
+
+        // Loading an order of the past is no change, and has no events.
+        if previous.is_some() || !is_past {
+            let entry = orders.by_id.get_mut(&id).expect("it was just stored");
+            self.publish_changes(entry, previous.as_deref());
         }
-        if order.stage.is_closed() && before.is_none_or(|before| !before.stage.is_closed()) {
+
+        let was_closed = previous.is_some_and(|previous| previous.stage.is_closed());
+        if order.stage.is_closed() && !was_closed {
             orders.closed.push_back(id);
             orders.evict();
         }
+
         self.changed.send_replace(());
     }
 
-    fn publish(&self, entry: &mut Entry, before: Option<&Order>) {
+    /// Publishes the events that lead from the previous version of an order to the one in its entry.
+    fn publish_changes(&self, entry: &mut Entry, previous: Option<&Order>) {
         let order = entry.order.clone();
         if order.stage.is_placed() {
             self.reveal(entry);
@@ -98,33 +111,43 @@ impl View {
         if !entry.is_visible || !self.events.are_wanted() {
             return;
         }
-        let known: HashSet<i64> =
-            before.iter().flat_map(|before| &before.fills).map(|fill| fill.trade_id).collect();
-        let mut executed = before.map(Order::executed).unwrap_or_default();
-        let was_closed = before.is_some_and(|before| before.stage.is_closed());
-        let mut fills = order.fills.iter().filter(|fill| !known.contains(&fill.trade_id)).peekable();
-        while let Some(fill) = fills.next() {
+
+        let was_closed = previous.is_some_and(|previous| previous.stage.is_closed());
+        let previous_fills = previous.iter().flat_map(|previous| &previous.fills);
+        let known_trades: HashSet<i64> = previous_fills.map(|fill| fill.trade_id).collect();
+        let mut executed = previous.map(Order::executed).unwrap_or_default();
+
+        let mut new_fills =
+            order.fills.iter().filter(|fill| !known_trades.contains(&fill.trade_id)).peekable();
+        while let Some(fill) = new_fills.next() {
             executed = executed.plus(fill);
-            let is_last = order.stage == Stage::Filled && fills.peek().is_none();
-            let status = if is_last || was_closed { order.status() } else { "PARTIALLY_FILLED" };
+
+            // A late fill must not reopen an order that the bot has seen closed.
+            let completes_order = order.stage == Stage::Filled && new_fills.peek().is_none();
+            let status = if completes_order || was_closed { order.status() } else { "PARTIALLY_FILLED" };
             self.events.publish(|| report(&order, &Execution::Trade(fill, status), executed));
         }
+
+        // A filled order ends with its last fill. Any other end is an event of its own.
         if order.stage.is_closed() && order.stage != Stage::Filled && !was_closed {
-            let is_canceled = order.stage == Stage::Canceled;
-            let cancel_id = is_canceled.then(|| entry.cancel_id.clone().unwrap_or_else(random_order_id));
-            self.events
-                .publish(|| report(&order, &Execution::End { cancel_id: cancel_id.as_deref() }, executed));
+            let cancel_id = match order.stage {
+                Stage::Canceled => Some(entry.cancel_id.clone().unwrap_or_else(random_order_id)),
+                _ => None,
+            };
+            let end = Execution::End { cancel_id: cancel_id.as_deref() };
+            self.events.publish(|| report(&order, &end, executed));
         }
     }
 
-    /// Makes an order visible, with the event `NEW`.
+    /// Makes an order visible, with the event `NEW`, unless it is visible already.
     pub(crate) fn reveal(&self, entry: &mut Entry) {
-        if !std::mem::replace(&mut entry.is_visible, true) {
+        if !entry.is_visible {
+            entry.is_visible = true;
             self.events.publish(|| report(&entry.order, &Execution::New, Executed::default()));
         }
     }
 
-    /// Calls `change` with the entry of an order, visible or not.
+    /// Calls `change` with the entry of an order, visible or not. The view is locked during the call.
     pub(crate) fn update<T>(&self, id: u64, change: impl FnOnce(&mut Entry) -> T) -> Option<T> {
         self.orders.lock().by_id.get_mut(&id).map(change)
     }
@@ -137,16 +160,14 @@ impl View {
     /// Returns the newest visible order with this id of the bot, in one symbol or in any.
     pub(crate) fn newest(&self, client_id: &str, symbol: Option<&str>) -> Option<Entry> {
         let orders = self.orders.lock();
-        orders.named(client_id).find(|entry| entry.is_shown_in(symbol)).cloned()
+        orders.with_client_id(client_id).find(|entry| entry.is_shown_in(symbol)).cloned()
     }
 
     /// Returns the order with this key, visible or not.
     pub(crate) fn by_key(&self, client_id: &str, key: &str) -> Option<Arc<Order>> {
-        self.orders
-            .lock()
-            .named(client_id)
-            .find(|entry| entry.order.key == key)
-            .map(|entry| entry.order.clone())
+        let orders = self.orders.lock();
+        let entry = orders.with_client_id(client_id).find(|entry| entry.order.key == key)?;
+        Some(entry.order.clone())
     }
 
     /// Returns the visible orders of one symbol or of all, by ascending id.
@@ -157,24 +178,23 @@ impl View {
         wanted.map(|entry| entry.order.clone()).collect()
     }
 
-    /// Returns the authorised orders of a symbol that are not closed, visible or not.
+    /// Returns the ids of the authorised orders of a symbol that are not closed, visible or not.
     pub(crate) fn open_ids(&self, symbol: &str) -> Vec<u64> {
-        let is_open =
-            |order: &Order| matches!(order.stage, Stage::Sent | Stage::Open) && order.terms.symbol == symbol;
-        self.orders
-            .lock()
-            .by_id
-            .values()
-            .filter(|entry| is_open(&entry.order))
-            .map(|entry| entry.order.id)
-            .collect()
+        let mut ids = Vec::new();
+        for Entry { order, .. } in self.orders.lock().by_id.values() {
+            if matches!(order.stage, Stage::Sent | Stage::Open) && order.terms.symbol == symbol {
+                ids.push(order.id);
+            }
+        }
+        ids
     }
 
+    /// Returns the time after which the view has every order that has changed.
     pub(crate) fn complete_after_ms(&self) -> i64 {
         self.orders.lock().complete_after_ms
     }
 
-    /// Waits until an order meets a condition.
+    /// Waits until an order is in the view and meets a condition.
     pub(crate) async fn wait_for(&self, id: u64, is_met: impl Fn(&Order) -> bool) {
         let mut changed = self.changed.subscribe();
         while !self.get(id).is_some_and(|order| is_met(&order)) {
@@ -190,24 +210,34 @@ impl Entry {
 }
 
 impl Orders {
+    fn insert(&mut self, entry: Entry) {
+        self.by_client_id.insert((entry.order.client_id().to_owned(), entry.order.id));
+        self.by_id.insert(entry.order.id, entry);
+    }
+
     /// Returns the orders with this id of the bot, the newest first.
-    fn named(&self, client_id: &str) -> impl Iterator<Item = &Entry> {
+    fn with_client_id(&self, client_id: &str) -> impl Iterator<Item = &Entry> {
         let ids = self.by_client_id.range((client_id.to_owned(), 0)..=(client_id.to_owned(), u64::MAX));
         ids.rev().map(|(_, id)| &self.by_id[id])
     }
 
+    /// Removes the orders that were closed first, until at most [`CLOSED_KEPT_MAX`] closed ones are left.
     fn evict(&mut self) {
         while self.closed.len() > CLOSED_KEPT_MAX
             && let Some(id) = self.closed.pop_front()
         {
+            let Some(entry) = self.by_id.get(&id) else { continue };
+            let order = entry.order.clone();
+
             // An order that the exchange has shown after its absence was proven is open again.
-            let Some(order) =
-                self.by_id.get(&id).map(|it| it.order.clone()).filter(|it| it.stage.is_closed())
-            else {
+            if !order.stage.is_closed() {
                 continue;
-            };
+            }
+
             self.by_id.remove(&id);
             self.by_client_id.remove(&(order.client_id().to_owned(), id));
+
+            // If a query loads the order again, it must not be published as new.
             self.past_id = self.past_id.map(|past_id| past_id.max(id));
             self.complete_after_ms = self.complete_after_ms.max(order.updated_ms);
         }
@@ -229,16 +259,15 @@ mod tests {
             price: "10".into(),
             ..v1::Fill::default()
         };
-        let (fills, filled_quantity) = (trades.iter().map(fill).collect(), trades.len().to_string());
-        let (key, quantity, status) = ("1800000000000-mine".into(), "3".into(), status.into());
+
         v1::Order {
             order_id: id,
             serial,
-            key,
-            quantity,
-            status,
-            fills,
-            filled_quantity,
+            key: "1800000000000-mine".into(),
+            quantity: "3".into(),
+            status: status.into(),
+            fills: trades.iter().map(fill).collect(),
+            filled_quantity: trades.len().to_string(),
             ..v1::Order::default()
         }
     }
@@ -263,8 +292,8 @@ mod tests {
 
     #[test]
     fn merged_changes_become_single_events() {
-        let (filled, stale) =
-            (version(7, 9, OrderStatus::Filled, &[10, 9, 11]), version(7, 8, OrderStatus::Open, &[]));
+        let filled = version(7, 9, OrderStatus::Filled, &[10, 9, 11]);
+        let stale = version(7, 8, OrderStatus::Open, &[]);
         let expected =
             ["NEW NEW 0", "TRADE PARTIALLY_FILLED 1", "TRADE PARTIALLY_FILLED 2", "TRADE FILLED 3"];
         assert_eq!(events(&[], &[filled.clone(), stale, filled]), expected);
@@ -288,8 +317,8 @@ mod tests {
 
     #[test]
     fn unknown_order_of_predecessor_expires() {
-        let (unknown, absent) =
-            (version(3, 3, OrderStatus::SubmitUnknown, &[]), version(3, 8, OrderStatus::NeverPlaced, &[]));
+        let unknown = version(3, 3, OrderStatus::SubmitUnknown, &[]);
+        let absent = version(3, 8, OrderStatus::NeverPlaced, &[]);
         assert_eq!(events(&[unknown], &[absent]), ["EXPIRED EXPIRED 0"]);
     }
 
