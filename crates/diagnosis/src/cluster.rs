@@ -1,4 +1,7 @@
 //! The problems of the cluster itself: its quorum, its nodes, their versions, and nodes that do not belong to it.
+//!
+//! The *view* is the diagnosis without its problems. Each problem has a code, a description, and the operator's next step. One that
+//! follows from another is marked with [`caused_by`], so that the operator sees the cause first.
 
 use std::collections::BTreeSet;
 
@@ -12,17 +15,22 @@ use crate::problem::{Code, caused_by};
 use crate::survey::{Survey, cluster_id, sender};
 use crate::view::{is_voter, leader};
 
-/// Returns the problem of nodes that belong to no cluster. A member that lost its data must not found one.
+/// Returns the problem of a survey in which no node belongs to a cluster.
 pub(crate) fn without_id(survey: &Survey, view: &v1::Diagnosis) -> Problem {
-    match survey.answers.iter().find(|answer| answer.node.as_ref().is_some_and(|node| node.data_lost)) {
-        Some(answer) => stranger(answer, view),
+    // A member that lost its data must not be advised to initialise a new cluster.
+    let lost_data =
+        survey.answers.iter().find(|answer| answer.node.as_ref().is_some_and(|node| node.data_lost));
+    match lost_data {
+        Some(answer) => outsider(answer, view),
         None => Code::NotInitialized.critical("the cluster is not initialized", "tenure init"),
     }
 }
 
+/// Returns the problems of the leadership, then those of each node, then that of the failure tolerance.
 pub(crate) fn problems(view: &v1::Diagnosis) -> Vec<Problem> {
     let outage = outage(view);
     let is_serving = outage.is_none();
+
     let mut problems = Vec::from_iter(outage);
     if view.leader.is_some() && view.active.is_none() {
         problems.push(Code::LeaderNotActive.warning("the new leader is not active yet", "tenure history"));
@@ -51,17 +59,23 @@ fn outage(view: &v1::Diagnosis) -> Option<Problem> {
     ))
 }
 
+/// Returns a problem for slow commits of the leader, and one for each exchange that it reaches slowly.
 fn slow_leader(view: &v1::Diagnosis) -> Vec<Problem> {
     let Some(leader) = leader(view) else { return Vec::new() };
-    let commit_ms = leader.status.as_ref().and_then(|status| status.slow_commit_ms);
-    let commit = commit_ms.map(|ms| format!("a commit takes {ms} ms"));
-    let ways = leader.ways.iter().filter_map(|way| {
-        Some(format!("a round trip to {} takes {} ms", way.venue, way.slow_round_trip_ms?))
-    });
+
+    let mut symptoms = Vec::new();
+    if let Some(ms) = leader.status.as_ref().and_then(|status| status.slow_commit_ms) {
+        symptoms.push(format!("a commit takes {ms} ms"));
+    }
+    for route in &leader.ways {
+        if let Some(ms) = route.slow_round_trip_ms {
+            symptoms.push(format!("a round trip to {} takes {ms} ms", route.venue));
+        }
+    }
 
     let next = "check its network and the disks, or move leadership: tenure leader transfer";
     let problem = |how| Code::LeaderSlow.warning(format!("{} leads and is slow: {how}", name(leader)), next);
-    commit.into_iter().chain(ways).map(problem).collect()
+    symptoms.into_iter().map(problem).collect()
 }
 
 /// Returns the problem of a cluster that the loss of one more voter would stop.
@@ -70,6 +84,8 @@ fn tolerance(view: &v1::Diagnosis, of_nodes: &[Problem]) -> Option<Problem> {
     if voters < TOLERANT_VOTERS_MIN {
         return too_few_voters(view, voters);
     }
+
+    // A cluster without a leader has stopped already, which is a problem of its own.
     if view.leader.is_none() || view.failure_tolerance > 0 {
         return None;
     }
@@ -83,26 +99,29 @@ fn tolerance(view: &v1::Diagnosis, of_nodes: &[Problem]) -> Option<Problem> {
     Some(caused_by(cause, problem))
 }
 
+/// Returns the problem of a cluster that has shrunk below the voters that tolerate a failure, unless an operator has accepted that.
 fn too_few_voters(view: &v1::Diagnosis, voters: usize) -> Option<Problem> {
     if !leader(view)?.status.as_ref()?.lacks_voters {
         return None;
     }
 
-    let mut members = view.nodes.iter().filter(|node| !node.removed).filter_map(|node| node.member.as_ref());
-    let next = match members.find(|member| !member.voter) {
+    let next = match members(view).find(|member| !member.voter) {
         Some(learner) => {
             format!("start {} if it is down, then: tenure member promote {}", learner.name, learner.id)
         }
         None => "tenure member add; or, to stay so: tenure member accept-fewer --reason WHY".into(),
     };
+
     let what =
         format!("the cluster has only {voters} of {TOLERANT_VOTERS_MIN} voters: the loss of one stops it");
     Some(Code::TooFewVoters.warning(what, next))
 }
 
-/// Returns the problems of a node that does not do its part. `is_serving` says whether the cluster as a whole commits.
+/// Returns the problems of a node that does not do its part. `is_serving` is whether the cluster as a whole commits.
 fn node_faults(node: &v1::DiagnosedNode, is_serving: bool) -> Vec<Problem> {
     let v1::Member { name, api, peer, voter, .. } = node.member.clone().unwrap_or_default();
+
+    // Every node that answers reports its version.
     if node.version.is_none() {
         let what = format!("{name} does not answer at {api}");
         return vec![Code::NodeUnreachable.warning(what, "start it, or see its log")];
@@ -114,42 +133,55 @@ fn node_faults(node: &v1::DiagnosedNode, is_serving: bool) -> Vec<Problem> {
     }
 
     let status = node.status.clone().unwrap_or_default();
-    let disk = status.disk_stall_ms.map(|ms| {
-        Code::DiskHangs.warning(
-            format!("the disk of {name} hangs: its log has finished no write for {} s", ms / 1000),
+    let mut faults = Vec::new();
+    if let Some(stall_ms) = status.disk_stall_ms {
+        faults.push(Code::DiskHangs.warning(
+            format!("the disk of {name} hangs: its log has finished no write for {} s", stall_ms / 1000),
             "check that disk; the node ends its process after 60 s",
-        )
-    });
-    let replication = (voter && node.up == Some(false)).then(|| {
-        Code::NodeNotReplicating.warning(
+        ));
+    }
+    if voter && node.up == Some(false) {
+        faults.push(Code::NodeNotReplicating.warning(
             format!("{name} acknowledges no log entries: its disk hangs, or the other nodes cannot reach it at {peer}"),
             "check its log, its disk and the firewall for that port",
-        )
-    });
+        ));
+    }
+
+    // An outage of the cluster, and a node that is out of service, are reported as such.
     let is_stuck = status.cut_off || status.commit_pause_ms.is_some();
-    let service = (is_serving && is_stuck && !status.out_of_service).then(|| {
+    if is_serving && is_stuck && !status.out_of_service {
         let how = if status.cut_off {
             "it cannot confirm a read with the leader"
         } else {
             "it applies no log entries"
         };
-        Code::NodeNotServing.warning(
+        faults.push(Code::NodeNotServing.warning(
             format!("{name} serves no requests: {how}"),
             "check its log, and its connections to the other nodes",
-        )
-    });
+        ));
+    }
 
-    // Each of these brings about those after it.
-    let faults: Vec<Problem> = [disk, replication, service].into_iter().flatten().collect();
-    let cause = faults.first().and_then(|first| Code::from_name(&first.code));
-    faults.into_iter().enumerate().map(|(at, fault)| caused_by(cause.filter(|_| at > 0), fault)).collect()
+    // Each of these faults brings about those after it.
+    caused_by_first(faults)
 }
 
+/// Marks all problems after the first as its consequences.
+fn caused_by_first(problems: Vec<Problem>) -> Vec<Problem> {
+    let mut problems = problems.into_iter();
+    let Some(first) = problems.next() else { return Vec::new() };
+    let cause = Code::from_name(&first.code);
+
+    let mut marked = vec![first];
+    marked.extend(problems.map(|problem| caused_by(cause, problem)));
+    marked
+}
+
+/// Returns all problems of one node: its faults first, then its clock, its service, its disk space, a drain and its lag.
 fn node_problems(node: &v1::DiagnosedNode, is_serving: bool) -> Vec<Problem> {
     let v1::Member { id, name, .. } = node.member.clone().unwrap_or_default();
     let status = node.status.clone().unwrap_or_default();
     let mut problems = node_faults(node, is_serving);
-    let fault = problems.first().and_then(|first| Code::from_name(&first.code));
+    let first_fault = problems.first().and_then(|first| Code::from_name(&first.code));
 
     if let Some(difference_ms) = node.clock_ahead_ms.map(i64::unsigned_abs)
         && difference_ms > CLOCK_DIFFERENCE_MAX_MS
@@ -170,10 +202,12 @@ fn node_problems(node: &v1::DiagnosedNode, is_serving: bool) -> Vec<Problem> {
         let next = format!("tenure drain {id} --undo --yes");
         problems.push(Code::NodeDraining.warning(format!("{name} is draining"), next));
     }
+
+    // A node that does not do its part also falls behind.
     if let Some(lag) = node.lag.filter(|lag| *lag > LAG_MAX) {
         let what = format!("{name} is {lag} log entries behind");
         problems.push(caused_by(
-            fault,
+            first_fault,
             Code::NodeLagging.warning(what, "check its log, its disk and its network"),
         ));
     }
@@ -187,18 +221,23 @@ pub(crate) fn upgrade(view: &v1::Diagnosis) -> Option<Problem> {
         let what = format!("the nodes run different versions: {}", Vec::from_iter(versions).join(", "));
         return Some(Code::VersionsDiffer.warning(what, "tenure upgrade status"));
     }
-    // A node that does not answer may run any version.
-    let all =
-        view.nodes.iter().map(|node| node.newest_level).min().flatten().filter(|all| *all > view.level)?;
-    let what = format!("all nodes can read feature level {all}, and the cluster has level {}", view.level);
+
+    // A node that does not answer may run any version. Its level is `None`, which is less than all others.
+    let common_level = view.nodes.iter().map(|node| node.newest_level).min().flatten()?;
+    if common_level <= view.level {
+        return None;
+    }
+
+    let what =
+        format!("all nodes can read feature level {common_level}, and the cluster has level {}", view.level);
     Some(Code::UpgradeUnfinished.warning(what, "tenure upgrade finish"))
 }
 
 /// Returns the problem of a node that answers at an address of the cluster, and does not belong to it.
-pub(crate) fn stranger(answer: &v1::StatusResponse, view: &v1::Diagnosis) -> Problem {
+pub(crate) fn outsider(answer: &v1::StatusResponse, view: &v1::Diagnosis) -> Problem {
     let v1::Member { id, name, api, .. } = sender(answer).cloned().unwrap_or_default();
     let fault = answer.node.as_ref().map_or("", |node| &node.fault);
-    let mut members = view.nodes.iter().filter(|node| !node.removed).filter_map(|node| node.member.as_ref());
+
     if !fault.is_empty() {
         Code::NodeOutOfService.critical(
             format!("{name} at {api} is out of service: {fault}"),
@@ -209,7 +248,7 @@ pub(crate) fn stranger(answer: &v1::StatusResponse, view: &v1::Diagnosis) -> Pro
             format!("{name} at {api} belongs to another cluster"),
             "start the right node there, or correct the addresses",
         )
-    } else if members.any(|member| member.id == id) {
+    } else if members(view).any(|member| member.id == id) {
         Code::NodeDataLost.critical(
             format!(
                 "{name} at {api} has an empty data directory; a member that lost its data cannot rejoin under the same id"
@@ -222,4 +261,9 @@ pub(crate) fn stranger(answer: &v1::StatusResponse, view: &v1::Diagnosis) -> Pro
             "run tenure member add, then start it with the new id as node.id",
         )
     }
+}
+
+/// Returns the voters and learners, without the nodes that were removed.
+fn members(view: &v1::Diagnosis) -> impl Iterator<Item = &v1::Member> {
+    view.nodes.iter().filter(|node| !node.removed).filter_map(|node| node.member.as_ref())
 }

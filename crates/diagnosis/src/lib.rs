@@ -1,10 +1,10 @@
 //! The diagnosis of a cluster: the view of all nodes, the failure tolerance, and the problems with their next steps.
 //!
-//! [`diagnose`] is a pure function of the nodes' answers, and cannot fail. A node collects them from its peers, and serves the result
+//! [`diagnose`] is a pure function of the nodes' answers. A node collects them from its peers, and serves the result
 //! over gRPC and HTTP. The command line collects them from its endpoints, so it also works with nodes of older versions.
 //!
 //! In reading order: `survey` (the answers), `view` (the nodes and the quorum), `problem` (the codes), and the problems of the
-//! `cluster`, of `trading`, of [`security`] and of `self_checks` faults. [`verdict`] says whether an account can trade, and
+//! `cluster`, of `trading`, of [`security`] and of the nodes' `self_checks`. [`verdict`] says whether an account can trade, and
 //! [`limits`] has the thresholds.
 
 mod cluster;
@@ -23,17 +23,21 @@ use wire::v1;
 
 /// Returns the diagnosis at a wall-clock time, in milliseconds since 1970.
 pub fn diagnose(mut survey: Survey, now_ms: i64) -> v1::Diagnosis {
-    let strangers = survey.remove_strangers();
+    // A node outside the cluster is a problem, and its answer must not count towards the view.
+    let outsiders = survey.remove_outsiders();
     let view = view::of(&survey, now_ms);
-    let problems = match view.cluster_id.is_empty() {
-        true => vec![cluster::without_id(&survey, &view)],
-        false => {
-            [cluster::problems(&view), trading::problems(&view), Vec::from_iter(cluster::upgrade(&view))]
-                .concat()
-        }
-    };
-    let strangers = strangers.iter().map(|answer| cluster::stranger(answer, &view)).collect();
-    let problems = [problems, security::problems(&view), self_checks::problems(&view), strangers].concat();
+
+    let mut problems = Vec::new();
+    if view.cluster_id.is_empty() {
+        problems.push(cluster::without_id(&survey, &view));
+    } else {
+        problems.extend(cluster::problems(&view));
+        problems.extend(trading::problems(&view));
+        problems.extend(cluster::upgrade(&view));
+    }
+    problems.extend(security::problems(&view));
+    problems.extend(self_checks::problems(&view));
+    problems.extend(outsiders.iter().map(|answer| cluster::outsider(answer, &view)));
 
     let mut diagnosis = v1::Diagnosis { problems, ..view };
     verdict::add_cluster_obstacle(&mut diagnosis);

@@ -1,6 +1,4 @@
 //! The problems of TLS: certificates that expire soon, and listeners that still serve clients without TLS.
-//!
-//! `tenure check cert` and `node check` judge a certificate with the same [`severity`].
 
 use wire::v1::{self, Problem, Severity};
 
@@ -24,14 +22,21 @@ pub fn severity(days_left: u64) -> Option<Severity> {
     }
 }
 
+/// Returns the problems of all certificates, then those of all listeners.
 pub(crate) fn problems(view: &v1::Diagnosis) -> Vec<Problem> {
-    let certificates = view.nodes.iter().flat_map(|node| {
-        node.certificates.iter().filter_map(|it| certificate(name(node), it, view.at_unix_ms))
-    });
-    certificates.chain(view.nodes.iter().filter_map(optional_tls)).collect()
+    let mut problems = Vec::new();
+    for node in &view.nodes {
+        for certificate in &node.certificates {
+            problems.extend(expiring_certificate(name(node), certificate, view.at_unix_ms));
+        }
+    }
+
+    problems.extend(view.nodes.iter().filter_map(optional_tls));
+    problems
 }
 
-fn certificate(node: &str, certificate: &v1::Certificate, now_ms: i64) -> Option<Problem> {
+/// Returns the problem of a certificate that has expired, or expires soon.
+fn expiring_certificate(node: &str, certificate: &v1::Certificate, now_ms: i64) -> Option<Problem> {
     let v1::Certificate { file, subject, ends_unix_ms } = certificate;
     let days = days_left(*ends_unix_ms, now_ms);
     let what = match days {
@@ -43,7 +48,11 @@ fn certificate(node: &str, certificate: &v1::Certificate, now_ms: i64) -> Option
 
 /// Returns the problem of a node that serves clients with and without TLS, as while a cluster is switched over.
 fn optional_tls(node: &v1::DiagnosedNode) -> Option<Problem> {
-    let listeners = Some(node.optional_tls.join(", ")).filter(|listeners| !listeners.is_empty())?;
+    let listeners = node.optional_tls.join(", ");
+    if listeners.is_empty() {
+        return None;
+    }
+
     let what = format!("{} also serves clients without TLS: {listeners}", name(node));
     Some(Code::TlsOptional.warning(what, "set tls.mode = \"required\" in its file"))
 }

@@ -1,4 +1,5 @@
-//! The problems that do no harm until the next restart or election, as the nodes find them by themselves.
+//! The problems that the nodes find in their checks of themselves: faults that do no harm until the next restart or election, such as
+//! a wrong certificate, or a peer to which no new connection can be opened. The API calls them `latent_faults`.
 
 use std::collections::BTreeSet;
 
@@ -8,30 +9,56 @@ use crate::name;
 use crate::problem::Code;
 use crate::survey::Survey;
 
-/// Returns the faults in an answer, without failed connections to members that do not answer, or did not run yet at the time. A
-/// refused handshake always counts: the same certificate can keep that member from answering here.
+/// Returns the faults in an answer, without the failed connections that a stopped peer explains.
 pub(crate) fn confirmed(survey: &Survey, answer: &v1::StatusResponse) -> Vec<v1::LatentFault> {
-    let uptime_ms = |peer| Some(survey.answer_of(peer)?.node.as_ref()?.uptime_ms);
-    let is_confirmed =
-        |it: &&v1::LatentFault| it.tls || it.peer.is_none_or(|peer| uptime_ms(peer) > Some(it.age_ms));
-    answer.latent_faults.iter().filter(is_confirmed).cloned().collect()
+    answer.latent_faults.iter().filter(|fault| is_confirmed(survey, fault)).cloned().collect()
 }
 
-/// Returns a set of voters without which all others can connect to each other.
+fn is_confirmed(survey: &Survey, fault: &v1::LatentFault) -> bool {
+    // A refused TLS handshake always counts: the same certificate can keep that peer from answering the survey.
+    if fault.tls {
+        return true;
+    }
+    let Some(peer) = fault.peer else { return true };
+
+    // Any other failed connection counts only if the peer answers, and already ran at the time of the check.
+    let peer_status = survey.answer_of(peer).and_then(|answer| answer.node.as_ref());
+    peer_status.is_some_and(|status| status.uptime_ms > fault.age_ms)
+}
+
+/// Returns the ids of a set of voters without which all others can connect to each other.
 pub(crate) fn unconnected(voters: &[&v1::DiagnosedNode]) -> BTreeSet<u64> {
-    let id = |node: &v1::DiagnosedNode| node.member.as_ref().map_or(0, |member| member.id);
-    let is_voter = |peer: &u64| voters.iter().any(|voter| id(voter) == *peer);
-    let links = voters.iter().flat_map(|node| {
-        node.latent_faults.iter().filter_map(|it| it.peer).filter(is_voter).map(|peer| (id(node), peer))
-    });
-    let links: Vec<(u64, u64)> = links.collect();
-    let count = |node: &u64| links.iter().filter(|(from, to)| from == node || to == node).count();
-    links.iter().map(|(from, to)| std::cmp::max_by_key(*from, *to, |node| (count(node), *node))).collect()
+    let mut broken_links = Vec::new();
+    for node in voters {
+        for peer in node.latent_faults.iter().filter_map(|fault| fault.peer) {
+            if voters.iter().any(|voter| id_of(voter) == peer) {
+                broken_links.push((id_of(node), peer));
+            }
+        }
+    }
+
+    // One end of each broken link is left out: the end with more broken links, or the higher id among equals.
+    let broken_at = |node: u64| broken_links.iter().filter(|(from, to)| *from == node || *to == node).count();
+    let mut unconnected = BTreeSet::new();
+    for &(from, to) in &broken_links {
+        unconnected.insert(std::cmp::max_by_key(from, to, |&node| (broken_at(node), node)));
+    }
+    unconnected
 }
 
+fn id_of(node: &v1::DiagnosedNode) -> u64 {
+    node.member.as_ref().map_or(0, |member| member.id)
+}
+
+/// Returns one problem for each fault of a member.
 pub(crate) fn problems(view: &v1::Diagnosis) -> Vec<Problem> {
-    let members = view.nodes.iter().filter(|node| !node.removed);
-    members.flat_map(|node| node.latent_faults.iter().map(|fault| problem(name(node), fault))).collect()
+    let mut problems = Vec::new();
+    for node in view.nodes.iter().filter(|node| !node.removed) {
+        for fault in &node.latent_faults {
+            problems.push(problem(name(node), fault));
+        }
+    }
+    problems
 }
 
 fn problem(node: &str, fault: &v1::LatentFault) -> Problem {

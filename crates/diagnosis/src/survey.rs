@@ -1,4 +1,7 @@
-//! [`Survey`]: the answers of the nodes, and the choice between answers that differ.
+//! [`Survey`]: the nodes' answers to a status request, and the choice between answers that differ.
+//!
+//! An answer is *proven* if its node has made a quorum round, which confirms the leader. The *newest* answer is that of the node which
+//! has applied the most of the log.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -28,27 +31,44 @@ impl Survey {
     /// Drops the state of trading from each answer but the newest of its cluster. The diagnosis uses no other.
     pub fn drop_older_trading(&mut self) {
         self.answers.sort_by_key(|answer| Reverse(applied(answer)));
-        let mut clusters = BTreeSet::new();
-        for answer in self.answers.iter_mut().filter(|answer| !clusters.insert(cluster_id(answer).to_owned()))
-        {
-            let v1::StatusResponse { accounts, findings, breakers, kill_switches, modes, verdicts, .. } =
-                answer;
-            (*accounts, *findings, *breakers, *kill_switches, *modes, *verdicts) = Default::default();
+
+        let mut seen_clusters = BTreeSet::new();
+        for answer in &mut self.answers {
+            let is_newest = seen_clusters.insert(cluster_id(answer).to_owned());
+            if !is_newest {
+                answer.accounts = Vec::new();
+                answer.findings = Vec::new();
+                answer.breakers = Vec::new();
+                answer.kill_switches = Vec::new();
+                answer.modes = Vec::new();
+                answer.verdicts = Vec::new();
+            }
         }
     }
 
-    /// Removes and returns the answers of nodes outside the cluster. The cluster is the one with a confirmed leader, else the one with
-    /// the most nodes.
-    pub(crate) fn remove_strangers(&mut self) -> Vec<v1::StatusResponse> {
+    /// Removes and returns the answers of nodes outside the cluster, and sorts the others by node id.
+    pub(crate) fn remove_outsiders(&mut self) -> Vec<v1::StatusResponse> {
         self.answers.sort_by_key(id_of);
-        let mut clusters: BTreeMap<&str, (bool, usize)> = BTreeMap::new();
+
+        let own_cluster = self.main_cluster().to_owned();
+        self.answers.extract_if(.., |answer| cluster_id(answer) != own_cluster).collect()
+    }
+
+    /// Returns the id of the cluster to diagnose: the one with a confirmed leader, else the one with the most nodes.
+    fn main_cluster(&self) -> &str {
+        let mut ranks: BTreeMap<&str, (bool, usize)> = BTreeMap::new();
         for answer in &self.answers {
-            let (has_leader, nodes) = clusters.entry(cluster_id(answer)).or_default();
+            let (has_leader, nodes) = ranks.entry(cluster_id(answer)).or_default();
             *has_leader |= answer.proven_term.is_some();
-            *nodes += usize::from(!cluster_id(answer).is_empty());
+
+            // Nodes that belong to no cluster must not outnumber a real one.
+            if !cluster_id(answer).is_empty() {
+                *nodes += 1;
+            }
         }
-        let ours = clusters.into_iter().max_by_key(|(_, weight)| *weight).unwrap_or_default().0.to_owned();
-        self.answers.extract_if(.., |answer| cluster_id(answer) != ours).collect()
+
+        let (id, _) = ranks.into_iter().max_by_key(|(_, rank)| *rank).unwrap_or_default();
+        id
     }
 
     pub(crate) fn answer_of(&self, id: u64) -> Option<&v1::StatusResponse> {
@@ -57,7 +77,10 @@ impl Survey {
 
     /// Returns the answer with the quorum round of the highest term.
     pub(crate) fn proven(&self) -> Option<&v1::StatusResponse> {
-        self.answers.iter().filter(|answer| answer.proven_term.is_some()).max_by_key(|it| it.proven_term)
+        self.answers
+            .iter()
+            .filter(|answer| answer.proven_term.is_some())
+            .max_by_key(|answer| answer.proven_term)
     }
 
     /// Returns the answer of the confirmed leader.
@@ -65,18 +88,10 @@ impl Survey {
         self.answer_of(self.proven()?.proven_leader?)
     }
 
-    /// Returns the answer of the node that has applied the most. Among equals it is one that has the state of trading.
+    /// Returns the answer of the node that has applied the most. Among equals it is one that still has the state of trading: see
+    /// [`Self::drop_older_trading`].
     pub(crate) fn newest(&self) -> Option<&v1::StatusResponse> {
-        self.answers.iter().max_by_key(|it| {
-            (
-                applied(it),
-                it.accounts.len()
-                    + it.findings.len()
-                    + it.breakers.len()
-                    + it.kill_switches.len()
-                    + it.modes.len(),
-            )
-        })
+        self.answers.iter().max_by_key(|answer| (applied(answer), trading_rows(answer)))
     }
 
     /// Returns the verdicts of the newest answer that has any. A node before 0.4.0 has none.
@@ -99,6 +114,13 @@ pub(crate) fn sender(answer: &v1::StatusResponse) -> Option<&v1::Member> {
     answer.node.as_ref()?.member.as_ref()
 }
 
+/// Returns the size of the state of trading in an answer.
+fn trading_rows(answer: &v1::StatusResponse) -> usize {
+    let v1::StatusResponse { accounts, findings, breakers, kill_switches, modes, .. } = answer;
+    accounts.len() + findings.len() + breakers.len() + kill_switches.len() + modes.len()
+}
+
+/// Returns the index of the last log entry that the sender has applied.
 fn applied(answer: &v1::StatusResponse) -> u64 {
     answer.node.as_ref().map_or(0, |node| node.applied)
 }

@@ -1,4 +1,8 @@
 //! The problems of trading: everything that stops orders or would stop them after a failover, and orders with an unknown outcome.
+//!
+//! The *view* is the diagnosis without its problems. A *trading block* (`Closure` in the API) is the reason why an account or a symbol
+//! takes no orders. A *route* (`Way`) is a node's connectivity to an exchange. A problem that follows from another is marked with
+//! [`caused_by`], so that one fault of an exchange does not look like many.
 
 use std::collections::BTreeMap;
 
@@ -12,18 +16,34 @@ use crate::problem::{Code, caused_by};
 
 pub(crate) fn problems(view: &v1::Diagnosis) -> Vec<Problem> {
     let causes = Causes::of(view);
+    let mut problems = Vec::new();
 
-    let mut problems: Vec<Problem> = causes.exchanges_down.iter().map(exchange_down).collect();
-    problems.extend(view.accounts.iter().flat_map(|it| account(it, &causes)));
+    for (venue, fault) in &causes.exchanges_down {
+        problems.push(exchange_down(venue, fault));
+    }
+    for account in &view.accounts {
+        problems.extend(account_problems(account, &causes));
+    }
     problems.extend(full_store(view));
-    problems.extend(view.findings.iter().map(finding));
-    problems.extend(view.notes.iter().filter(|note| note.is_warning).map(|note| warning(note, &causes)));
-    problems.extend(view.breakers.iter().map(|it| breaker(it, &causes)));
-    problems.extend(view.nodes.iter().flat_map(|node| ways(node, &causes)));
+    problems.extend(view.findings.iter().map(balance_difference));
+    for note in view.notes.iter().filter(|note| note.is_warning) {
+        problems.push(note_problem(note, &causes));
+    }
+
+    for breaker in &view.breakers {
+        problems.push(open_breaker(breaker, &causes));
+    }
+    for node in &view.nodes {
+        problems.extend(broken_routes(node, &causes));
+    }
+
     problems.extend(view.kill_switches.iter().map(kill_switch));
-    problems.extend(view.modes.iter().map(mode));
-    problems.extend(view.nodes.iter().flat_map(clocks));
-    problems.extend(view.nodes.iter().flat_map(|node| keys(node, &causes)));
+    problems.extend(view.modes.iter().map(restricted_mode));
+
+    problems.extend(view.nodes.iter().flat_map(skewed_clocks));
+    for node in &view.nodes {
+        problems.extend(unusable_keys(node, &causes));
+    }
     problems
 }
 
@@ -36,16 +56,24 @@ struct Causes<'a> {
 
 impl<'a> Causes<'a> {
     fn of(view: &'a v1::Diagnosis) -> Self {
-        let mut faults: BTreeMap<&str, Vec<Option<&str>>> = BTreeMap::new();
-        for way in view.nodes.iter().flat_map(|node| &node.ways) {
-            faults.entry(&way.venue).or_default().push(way.fault.as_deref());
+        // Each venue gets one item for each node: the fault of its route, or `None` if the route works.
+        let mut faults_by_venue: BTreeMap<&str, Vec<Option<&str>>> = BTreeMap::new();
+        for route in view.nodes.iter().flat_map(|node| &node.ways) {
+            faults_by_venue.entry(&route.venue).or_default().push(route.fault.as_deref());
         }
 
-        faults.retain(|_, of_nodes| of_nodes.len() > 1 && of_nodes.iter().all(Option::is_some));
-        let exchanges_down = faults.into_iter().filter_map(|(venue, of_nodes)| Some((venue, of_nodes[0]?)));
-        Self { view, exchanges_down: exchanges_down.collect() }
+        // The fault of a single node may be its own, so it takes several to blame the exchange.
+        let mut exchanges_down = BTreeMap::new();
+        for (venue, faults) in faults_by_venue {
+            let is_down = faults.len() > 1 && faults.iter().all(Option::is_some);
+            if is_down && let Some(fault) = faults[0] {
+                exchanges_down.insert(venue, fault);
+            }
+        }
+        Self { view, exchanges_down }
     }
 
+    /// Returns the cause if no node reaches this venue.
     fn exchange_down(&self, venue: &str) -> Option<Code> {
         self.exchanges_down.contains_key(venue).then_some(Code::ExchangeDown)
     }
@@ -57,53 +85,71 @@ impl<'a> Causes<'a> {
         }
 
         let venue = &self.view.verdicts.iter().find(|verdict| verdict.account == account)?.venue;
+        if let Some(cause) = self.exchange_down(venue) {
+            return Some(cause);
+        }
+
+        // A breaker that an operator has forced open is no fault of the exchange.
+        let mut breakers = self.view.breakers.iter();
         let is_failing =
-            |it: &v1::StandingBreaker| it.venue == *venue && it.state() != BreakerState::ForcedOpen;
-        self.exchange_down(venue).or(self.view.breakers.iter().any(is_failing).then_some(Code::BreakerOpen))
+            breakers.any(|breaker| breaker.venue == *venue && breaker.state() != BreakerState::ForcedOpen);
+        is_failing.then_some(Code::BreakerOpen)
     }
 
+    /// Returns the cause if an account is blocked because of its API key.
     fn refused_key(&self, account: &str) -> Option<Code> {
-        let closure = self.view.accounts.iter().find(|it| it.account == account)?.closure.as_ref()?;
-        (closure.code == BlockCause::Key.as_str()).then_some(Code::AccountClosed)
+        let state = self.view.accounts.iter().find(|state| state.account == account)?;
+        let block = state.closure.as_ref()?;
+        (block.code == BlockCause::Key.as_str()).then_some(Code::AccountClosed)
     }
 
+    /// Returns the fault behind a trading block of an account. Only a block that ends by reading the exchange has one.
+    fn of_block(&self, account: &str, block_code: &str) -> Option<Code> {
+        let waiting_for_exchange = [BlockCause::TakeOver, BlockCause::Unread, BlockCause::UnresolvedOrder];
+        if waiting_for_exchange.iter().any(|cause| cause.as_str() == block_code) {
+            self.of_exchange(account)
+        } else {
+            None
+        }
+    }
+
+    /// Returns the fault that keeps the leader from using an account: its API key, the cluster, or its exchange.
     fn of_account(&self, account: &str) -> Option<Code> {
         self.refused_key(account).or_else(|| self.of_exchange(account))
     }
 }
 
-fn exchange_down((venue, fault): (&&str, &&str)) -> Problem {
+fn exchange_down(venue: &str, fault: &str) -> Problem {
     let next = "check the exchange's status and your connection to it; trading resumes by itself";
     Code::ExchangeDown.warning(format!("no node reaches {venue}: {fault}"), next)
 }
 
-/// The store is the same for all accounts.
+/// Returns the problem of a full order store. All accounts share the store, so the first obstacle serves for all.
 fn full_store(view: &v1::Diagnosis) -> Option<Problem> {
     let mut obstacles = view.verdicts.iter().flat_map(|verdict| &verdict.obstacles);
     let obstacle = obstacles.find(|obstacle| obstacle.code == Code::OrderStoreFull.as_str())?;
     Some(Code::OrderStoreFull.warning(&obstacle.what, &obstacle.next))
 }
 
-fn account(state: &v1::GatewayAccount, causes: &Causes<'_>) -> Vec<Problem> {
-    let v1::GatewayAccount { account, unresolved, closure, closed_symbols, reconciled: _ } = state;
-    let cause_of = |block_code: &str| {
-        let waits_for_exchange = [BlockCause::TakeOver, BlockCause::Unread, BlockCause::UnresolvedOrder];
-        causes.of_exchange(account).filter(|_| waits_for_exchange.iter().any(|it| it.as_str() == block_code))
-    };
-
+/// Returns the problems of one account: its own trading block, those of its symbols, and its unresolved orders.
+fn account_problems(state: &v1::GatewayAccount, causes: &Causes<'_>) -> Vec<Problem> {
+    let v1::GatewayAccount { account, unresolved, closure: block, closed_symbols, reconciled: _ } = state;
     let mut problems = Vec::new();
-    if let Some(v1::Closure { code, cause, next }) = closure {
+
+    if let Some(v1::Closure { code, cause, next }) = block {
         let problem =
             Code::AccountClosed.warning(format!("account {account} takes no orders: {cause}"), next);
-        problems.push(caused_by(cause_of(code), problem));
+        problems.push(caused_by(causes.of_block(account, code), problem));
     }
-    let code = |group: &v1::ClosedSymbols| group.closure.as_ref().map(|closure| closure.code.clone());
-    for alike in closed_symbols.chunk_by(|one, other| code(one) == code(other)) {
-        let named = named_symbols(alike.iter().flat_map(|group| &group.symbols));
-        let v1::Closure { code, cause, next } = alike[0].closure.clone().unwrap_or_default();
+
+    // Adjacent groups of symbols with the same code make one problem, with the text of the first.
+    for groups in closed_symbols.chunk_by(|one, other| block_code(one) == block_code(other)) {
+        let named = named_symbols(groups.iter().flat_map(|group| &group.symbols));
+        let v1::Closure { code, cause, next } = groups[0].closure.clone().unwrap_or_default();
         let what = format!("account {account} takes no orders in {named}: {cause}");
-        problems.push(caused_by(cause_of(&code), Code::SymbolsClosed.warning(what, next)));
+        problems.push(caused_by(causes.of_block(account, &code), Code::SymbolsClosed.warning(what, next)));
     }
+
     if *unresolved > 0 {
         let problem = Code::OrdersUnresolved.warning(
             format!("account {account} has unresolved orders: {unresolved}"),
@@ -114,7 +160,11 @@ fn account(state: &v1::GatewayAccount, causes: &Causes<'_>) -> Vec<Problem> {
     problems
 }
 
-/// Returns the first symbols, and the number of the others.
+fn block_code(group: &v1::ClosedSymbols) -> Option<&str> {
+    group.closure.as_ref().map(|block| block.code.as_str())
+}
+
+/// Returns the first [`SYMBOLS_NAMED_MAX`] symbols as a list for a message, and the number of the others.
 pub(crate) fn named_symbols<'a>(symbols: impl Iterator<Item = &'a String>) -> String {
     let mut symbols = symbols.map(String::as_str);
     let named = Vec::from_iter(symbols.by_ref().take(SYMBOLS_NAMED_MAX)).join(", ");
@@ -124,9 +174,11 @@ pub(crate) fn named_symbols<'a>(symbols: impl Iterator<Item = &'a String>) -> St
     }
 }
 
-fn finding(finding: &v1::Finding) -> Problem {
+/// Returns the problem of a balance that differs between the exchange and the log.
+fn balance_difference(finding: &v1::Finding) -> Problem {
     let v1::Finding { id, account, asset, expected, actual, since_ms, effect } = finding;
     let effect = if effect == "warn" { String::new() } else { format!("; the account is {effect}") };
+
     let problem = Code::BalanceDiffers.warning(
         format!(
             "account {account} has {actual} {asset} at its exchange, and the log expects {expected}{effect}"
@@ -136,7 +188,8 @@ fn finding(finding: &v1::Finding) -> Problem {
     Problem { since_unix_ms: Some(*since_ms), ..problem }
 }
 
-fn warning(note: &v1::TradingNote, causes: &Causes<'_>) -> Problem {
+/// Converts a node's warning about trading, which brings its own code and texts.
+fn note_problem(note: &v1::TradingNote, causes: &Causes<'_>) -> Problem {
     let v1::TradingNote { code, what, next, account, is_warning: _ } = note.clone();
     let problem = Problem { code, severity: v1::Severity::Warning.into(), what, next, ..Problem::default() };
 
@@ -150,15 +203,18 @@ fn warning(note: &v1::TradingNote, causes: &Causes<'_>) -> Problem {
     caused_by(cause, problem)
 }
 
-fn breaker(breaker: &v1::StandingBreaker, causes: &Causes<'_>) -> Problem {
+/// Returns the problem of a circuit breaker that is not closed.
+fn open_breaker(breaker: &v1::StandingBreaker, causes: &Causes<'_>) -> Problem {
     let v1::StandingBreaker { venue, reason, state: _ } = breaker;
     let state = breaker_word(breaker.state()).replace('_', " ");
     let what = format!("the circuit breaker of {venue} is {state}{}", because(reason));
 
-    let cause = causes.exchange_down(venue).filter(|_| breaker.state() == BreakerState::Open);
+    // An unreachable exchange explains only this state: not a ban, for example, or an operator's order.
+    let cause = if breaker.state() == BreakerState::Open { causes.exchange_down(venue) } else { None };
     caused_by(cause, Code::BreakerOpen.warning(what, "tenure breaker list"))
 }
 
+/// Returns a reason in parentheses, to be appended to a message; nothing if there is no reason.
 pub(crate) fn because(reason: &str) -> String {
     if reason.is_empty() { String::new() } else { format!(" ({reason})") }
 }
@@ -171,7 +227,7 @@ fn kill_switch(switch: &v1::Switch) -> Problem {
     )
 }
 
-fn mode(switch: &v1::Switch) -> Problem {
+fn restricted_mode(switch: &v1::Switch) -> Problem {
     let scope = scope_of(switch);
     Code::ModeRestricted.warning(
         format!("the mode of {scope} is {}", Mode(switch.mode())),
@@ -179,24 +235,36 @@ fn mode(switch: &v1::Switch) -> Problem {
     )
 }
 
-fn ways(node: &v1::DiagnosedNode, causes: &Causes<'_>) -> impl Iterator<Item = Problem> {
-    node.ways.iter().filter_map(|way| {
-        let what = format!("{} has no way to {}: {}", name(node), way.venue, way.fault.as_ref()?);
+/// Returns a problem for each exchange that a node cannot reach.
+fn broken_routes(node: &v1::DiagnosedNode, causes: &Causes<'_>) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    for route in &node.ways {
+        let Some(fault) = &route.fault else { continue };
+
+        let what = format!("{} has no way to {}: {fault}", name(node), route.venue);
         let problem =
             Code::ExchangeUnreachable.warning(what, "see \"Ways to the exchange\" in docs/exchanges.md");
-        Some(caused_by(causes.exchange_down(&way.venue), problem))
-    })
+        problems.push(caused_by(causes.exchange_down(&route.venue), problem));
+    }
+    problems
 }
 
-fn clocks(node: &v1::DiagnosedNode) -> impl Iterator<Item = Problem> {
-    let clocks = node.exchange_clocks.iter().map(|clock| (&clock.venue, clock.ahead_ms.unsigned_abs()));
-    clocks.filter(|(_, ms)| *ms > EXCHANGE_CLOCK_DIFFERENCE_MAX_MS).map(|(venue, ms)| {
-        let what = format!("the clock of {} differs from that of {venue} by {ms} ms", name(node));
-        Code::ExchangeClockSkew.warning(what, "check the time service (NTP) of that machine")
-    })
+/// Returns a problem for each exchange whose clock differs too much from a node's.
+fn skewed_clocks(node: &v1::DiagnosedNode) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    for v1::ExchangeClock { venue, ahead_ms, .. } in &node.exchange_clocks {
+        let ms = ahead_ms.unsigned_abs();
+        if ms > EXCHANGE_CLOCK_DIFFERENCE_MAX_MS {
+            let what = format!("the clock of {} differs from that of {venue} by {ms} ms", name(node));
+            problems
+                .push(Code::ExchangeClockSkew.warning(what, "check the time service (NTP) of that machine"));
+        }
+    }
+    problems
 }
 
-fn keys(node: &v1::DiagnosedNode, causes: &Causes<'_>) -> impl Iterator<Item = Problem> {
+/// Returns a problem for each account whose API key would fail if this node became the leader.
+fn unusable_keys(node: &v1::DiagnosedNode, causes: &Causes<'_>) -> impl Iterator<Item = Problem> {
     node.key_faults.iter().map(|v1::KeyFault { account, fault }| {
         let what = format!("{} could not trade on account {account} if it led: {fault}", name(node));
         let problem = Code::ApiKeyUnusable.warning(what, "see \"API keys\" in docs/exchanges.md");

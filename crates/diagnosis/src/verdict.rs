@@ -1,14 +1,18 @@
-//! The verdict: whether an account can trade, and if not, why. The console, the status page and the metrics all show this one.
+//! The verdict: whether an account can trade, and if not, why. It is decided only here, so that all displays agree.
 //!
-//! Each node makes it from the obstacles in its state with [`of_state`]. A diagnosis takes the newest, and adds what only the answers
-//! of all nodes show: that the cluster commits nothing. Nothing can fail here.
+//! An *obstacle* is a reason why valid orders of an account are refused, such as a kill switch or an open circuit breaker. It *stops*
+//! if it refuses every order that it concerns, and is *planned* if an operator has ordered it.
+//!
+//! Each node makes the verdicts from its state with [`of_state`]. A diagnosis takes the newest, and adds what only the answers of all
+//! nodes show: that the cluster commits nothing.
 
 use std::collections::BTreeSet;
+use std::fmt::Display;
 
 use domain::State;
 use domain::trading::account::Account;
 use domain::trading::strategy::Strategy;
-use domain::trading::{BlockCause, LimitKey, Obstacle, Owner, Phase, Subject, TradingBlock};
+use domain::trading::{BlockCause, LimitKey, Obstacle, Owner, Phase, Subject};
 use wire::v1::{self, TradingState};
 
 use crate::limits::OBSTACLES_MAX;
@@ -21,23 +25,23 @@ pub fn of_state(state: &State, term: u64) -> Vec<v1::Verdict> {
     let switched: BTreeSet<&Subject> = switches.kills.keys().chain(switches.modes.keys()).collect();
     let loss_limits: BTreeSet<&LimitKey> = state.exceeded_loss_limits().collect();
 
-    let verdict = |account: &Account| {
+    let mut verdicts = Vec::new();
+    for account in state.trading().configuration.accounts() {
         let desk = AccountDesk::new(state, account);
         let mut obstacles = desk.whole_account(term);
         obstacles.extend(desk.closed_symbols());
+        obstacles.extend(desk.switches_and_limits(&switched, &loss_limits));
 
-        let of_switches =
-            switched.iter().filter(|it| desk.has_part(it)).flat_map(|it| state.switch_obstacles(it));
-        let of_limits =
-            loss_limits.iter().filter(|key| desk.has_limit(key)).map(|key| Obstacle::LossLimit(key));
-        obstacles.extend(of_switches.chain(of_limits).take(OBSTACLES_MAX).map(|it| desk.describe(&it)));
-
-        let (account, venue) = (account.id.to_string(), account.venue.to_string());
-        let mut verdict = v1::Verdict { account, venue, obstacles, ..v1::Verdict::default() };
+        let mut verdict = v1::Verdict {
+            account: account.id.to_string(),
+            venue: account.venue.to_string(),
+            obstacles,
+            ..v1::Verdict::default()
+        };
         decide(&mut verdict);
-        verdict
-    };
-    state.trading().configuration.accounts().map(verdict).collect()
+        verdicts.push(verdict);
+    }
+    verdicts
 }
 
 /// Stops every account if the cluster as a whole takes no orders.
@@ -49,6 +53,7 @@ pub(crate) fn add_cluster_obstacle(diagnosis: &mut v1::Diagnosis) {
     }
 }
 
+/// Returns the obstacle that an outage of the cluster is to every account.
 fn cluster_obstacle(diagnosis: &v1::Diagnosis) -> Option<v1::Obstacle> {
     let has = |code: Code| diagnosis.problems.iter().any(|problem| problem.code == code.as_str());
     if has(Code::NoQuorum) {
@@ -60,10 +65,8 @@ fn cluster_obstacle(diagnosis: &v1::Diagnosis) -> Option<v1::Obstacle> {
     }
 }
 
-/// Sets the state of a verdict from its obstacles, and puts the worst ones first.
+/// Sets the state of a verdict from its obstacles. Puts those that stop the whole account first, and keeps at most [`OBSTACLES_MAX`].
 pub fn decide(verdict: &mut v1::Verdict) {
-    let stops_account =
-        |it: &v1::Obstacle| it.stops && it.symbols.is_empty() && it.strategy.is_none() && it.trader.is_none();
     verdict.obstacles.sort_by_key(|obstacle| !stops_account(obstacle));
     verdict.obstacles.truncate(OBSTACLES_MAX);
 
@@ -72,6 +75,11 @@ pub fn decide(verdict: &mut v1::Verdict) {
         Some(worst) if stops_account(worst) => TradingState::Stopped,
         Some(_) => TradingState::Limited,
     });
+}
+
+/// Whether an obstacle refuses all orders of its account, whatever their symbol, strategy and trader.
+fn stops_account(obstacle: &v1::Obstacle) -> bool {
+    obstacle.stops && obstacle.symbols.is_empty() && obstacle.strategy.is_none() && obstacle.trader.is_none()
 }
 
 /// An account with the strategies that may trade on it.
@@ -87,16 +95,17 @@ impl<'a> AccountDesk<'a> {
         Self {
             state,
             account,
-            strategies: strategies.filter(|it| it.accounts.contains(&account.id)).collect(),
+            strategies: strategies.filter(|strategy| strategy.accounts.contains(&account.id)).collect(),
         }
     }
 
+    /// Returns the obstacles that concern all orders of the account.
     fn whole_account(&self, term: u64) -> Vec<v1::Obstacle> {
         let obstacles = self.state.account_obstacles(self.account, term);
         obstacles.iter().map(|obstacle| self.describe(obstacle)).chain(self.nothing_left()).collect()
     }
 
-    /// Returns the obstacle of an account on which no strategy has an open symbol, because each one is stopped by itself.
+    /// Returns the obstacle of an account on which no strategy can trade any symbol, although no single stop covers them all.
     fn nothing_left(&self) -> Option<v1::Obstacle> {
         if self.strategies.is_empty() {
             return Some(stop(
@@ -108,14 +117,20 @@ impl<'a> AccountDesk<'a> {
 
         let venue = self.state.trading().configuration.venue(&self.account.venue)?;
         let stops = |obstacle: &Obstacle<'_>| obstacle.stop_cause().is_some();
+
+        // The whole stop is planned only if an operator has ordered each part of it.
         let mut is_planned = true;
         for strategy in &self.strategies {
-            if self.state.switch_obstacles(&Subject::Strategy(strategy.id.clone())).any(|it| stops(&it)) {
+            let subject = Subject::Strategy(strategy.id.clone());
+            if self.state.switch_obstacles(&subject).any(|obstacle| stops(&obstacle)) {
                 continue;
             }
+
             for symbol in venue.symbols.keys().filter(|symbol| strategy.may_trade(symbol)) {
+                // One symbol without a stop is enough for the account to trade.
                 let obstacles = self.state.symbol_obstacles(&self.account.id, symbol);
-                is_planned &= obstacles.into_iter().find(stops)?.is_planned();
+                let symbol_stop = obstacles.into_iter().find(stops)?;
+                is_planned &= symbol_stop.is_planned();
             }
         }
 
@@ -127,25 +142,41 @@ impl<'a> AccountDesk<'a> {
         Some(v1::Obstacle { planned: is_planned, ..obstacle })
     }
 
-    /// Returns one obstacle for all symbols that are closed for the same cause: there can be thousands.
+    /// Returns one obstacle for all symbols that are blocked for the same cause: there can be thousands.
     fn closed_symbols(&self) -> Vec<v1::Obstacle> {
         let Some(blocks) = self.state.trading().reconciled.blocks.get(&self.account.id) else {
             return Vec::new();
         };
 
-        let of_cause = |cause: BlockCause| {
-            let mut closed = blocks.symbols.iter().filter(|(_, closure)| closure.cause == cause).peekable();
-            let first: &TradingBlock = closed.peek()?.1;
-            let symbols: Vec<String> = closed.map(|(symbol, _)| symbol.to_string()).collect();
+        let mut obstacles = Vec::new();
+        for cause in BlockCause::ALL {
+            let mut blocked = blocks.symbols.iter().filter(|(_, block)| block.cause == cause).peekable();
+            let Some(&(_, first)) = blocked.peek() else { continue };
+            let symbols: Vec<String> = blocked.map(|(symbol, _)| symbol.to_string()).collect();
 
             let what = format!("no orders in {}: {first}", named_symbols(symbols.iter()));
-            Some(v1::Obstacle { symbols, ..stop(Code::SymbolsClosed, what, cause.remedy()) })
-        };
-        BlockCause::ALL.into_iter().filter_map(of_cause).collect()
+            obstacles.push(v1::Obstacle { symbols, ..stop(Code::SymbolsClosed, what, cause.remedy()) });
+        }
+        obstacles
+    }
+
+    /// Returns the obstacles from switches that cover a part of the account's orders, and from exceeded loss limits. It describes at
+    /// most [`OBSTACLES_MAX`]: a desk can have thousands of switches.
+    fn switches_and_limits(
+        &self,
+        switched: &BTreeSet<&Subject>,
+        loss_limits: &BTreeSet<&LimitKey>,
+    ) -> Vec<v1::Obstacle> {
+        let subjects = switched.iter().filter(|subject| self.is_partly_covered_by(subject));
+        let of_switches = subjects.flat_map(|subject| self.state.switch_obstacles(subject));
+        let of_limits =
+            loss_limits.iter().filter(|key| self.has_limit(key)).map(|key| Obstacle::LossLimit(key));
+
+        of_switches.chain(of_limits).take(OBSTACLES_MAX).map(|obstacle| self.describe(&obstacle)).collect()
     }
 
     /// Returns whether a switch of this subject covers a part of the account's orders, and not all of them.
-    fn has_part(&self, subject: &Subject) -> bool {
+    fn is_partly_covered_by(&self, subject: &Subject) -> bool {
         match subject {
             Subject::All | Subject::Venue(_) | Subject::Account(_) => false,
             Subject::Trader(_) => true,
@@ -157,6 +188,7 @@ impl<'a> AccountDesk<'a> {
         }
     }
 
+    /// Whether a limit belongs to the account, or to one of its strategies.
     fn has_limit(&self, key: &LimitKey) -> bool {
         match &key.owner {
             Owner::Account(id) => *id == self.account.id,
@@ -164,6 +196,7 @@ impl<'a> AccountDesk<'a> {
         }
     }
 
+    /// Converts an obstacle of the state machine into that of the API.
     fn describe(&self, obstacle: &Obstacle<'_>) -> v1::Obstacle {
         let (code, what, next) = self.words(obstacle);
         let mut described = v1::Obstacle {
@@ -172,6 +205,7 @@ impl<'a> AccountDesk<'a> {
             ..stop(code, what, next)
         };
 
+        // An obstacle that concerns only some orders names their symbol, strategy or trader.
         match obstacle {
             Obstacle::KillSwitch(subject, _) | Obstacle::Mode(subject, ..) => match subject {
                 Subject::Symbol(symbol) => described.symbols.push(symbol.to_string()),
@@ -192,11 +226,6 @@ impl<'a> AccountDesk<'a> {
 
     /// Returns the code of an obstacle's problem, its cause, and the operator's next step.
     fn words(&self, obstacle: &Obstacle<'_>) -> (Code, String, &'static str) {
-        let scope = |subject: &Subject| subject.to_string().replacen(' ', ":", 1);
-        let breaker = |venue, state: &str, reason| {
-            format!("the circuit breaker of {venue} is {}{}", state.replace('_', " "), because(reason))
-        };
-
         match obstacle {
             Obstacle::KillSwitch(subject, note) => {
                 let what =
@@ -208,7 +237,7 @@ impl<'a> AccountDesk<'a> {
                 (Code::ModeRestricted, what, "set the mode to normal")
             }
             Obstacle::TrippedBreaker(venue, note) => {
-                (Code::BreakerOpen, breaker(venue, "forced_open", &note.reason), "reset the breaker")
+                (Code::BreakerOpen, breaker_text(venue, "forced_open", &note.reason), "reset the breaker")
             }
             Obstacle::Breaker(venue, phase, note) => {
                 let next = if *phase == Phase::Unauthorized {
@@ -216,19 +245,15 @@ impl<'a> AccountDesk<'a> {
                 } else {
                     "wait: it closes by itself"
                 };
-                (Code::BreakerOpen, breaker(venue, phase.as_str(), &note.reason), next)
+                (Code::BreakerOpen, breaker_text(venue, phase.as_str(), &note.reason), next)
             }
             Obstacle::TradingBlock(_) if !self.account.is_followed() => (
                 Code::AccountClosed,
                 "it needs reconciliation, and the leader does not watch it".into(),
                 "set watch = true or reconciliation = false in the desk file",
             ),
-            Obstacle::TradingBlock(closure) => {
-                (Code::AccountClosed, closure.to_string(), closure.cause.remedy())
-            }
-            Obstacle::Difference(_, closure) => {
-                (Code::BalanceDiffers, closure.to_string(), closure.cause.remedy())
-            }
+            Obstacle::TradingBlock(block) => (Code::AccountClosed, block.to_string(), block.cause.remedy()),
+            Obstacle::Difference(_, block) => (Code::BalanceDiffers, block.to_string(), block.cause.remedy()),
             Obstacle::DiskLow => {
                 (Code::DiskLow, "no majority of the nodes has free disk space".into(), "free disk space")
             }
@@ -251,8 +276,22 @@ impl<'a> AccountDesk<'a> {
     }
 }
 
+/// Returns the subject of a switch as the command line writes it, such as `account:main`.
+fn scope(subject: &Subject) -> String {
+    subject.to_string().replacen(' ', ":", 1)
+}
+
+fn breaker_text(venue: impl Display, state: &str, reason: &str) -> String {
+    format!("the circuit breaker of {venue} is {}{}", state.replace('_', " "), because(reason))
+}
+
 /// Returns an obstacle that stops a whole account, and that no operator has ordered.
 fn stop(code: Code, what: impl Into<String>, next: &str) -> v1::Obstacle {
-    let (code, what, next) = (code.as_str().into(), what.into(), next.into());
-    v1::Obstacle { code, what, next, stops: true, ..v1::Obstacle::default() }
+    v1::Obstacle {
+        code: code.as_str().into(),
+        what: what.into(),
+        next: next.into(),
+        stops: true,
+        ..v1::Obstacle::default()
+    }
 }

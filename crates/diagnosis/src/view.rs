@@ -1,4 +1,6 @@
-//! Combines the answers of one cluster into its view: the nodes, the quorum, the failure tolerance and the state of trading.
+//! Combines the answers of one cluster's nodes into its *view*: the nodes, the quorum, the failure tolerance and the state of trading.
+//!
+//! A node counts as the leader only if a quorum round has confirmed it, never because it claims to lead.
 
 use std::collections::BTreeMap;
 
@@ -13,19 +15,18 @@ use crate::survey::{Survey, cluster_id, sender};
 pub(crate) fn of(survey: &Survey, now_ms: i64) -> v1::Diagnosis {
     let statuses = || survey.answers.iter().filter_map(|answer| answer.node.as_ref());
     let nodes = nodes(survey);
-    let voters = || nodes.iter().filter(|node| is_voter(node));
-    // A node that has just failed still counts as up for some seconds.
-    let alive: Vec<_> = voters().filter(|node| node.version.is_some() && node.up != Some(false)).collect();
-    let connected = alive.len() - self_checks::unconnected(&alive).len();
-    let failure_tolerance = connected.saturating_sub(voters().count() / 2 + 1);
+    let proven = survey.proven();
+
+    // The state of trading comes from the node that has applied the most of the log.
     let newest = survey.newest().cloned().unwrap_or_default();
+
     v1::Diagnosis {
         cluster_id: cluster_id(&newest).into(),
         term: statuses().map(|node| node.term).max().unwrap_or(0),
-        leader: survey.proven().and_then(|answer| answer.proven_leader),
-        active: survey.proven().and_then(|answer| answer.proven_active),
+        leader: proven.and_then(|answer| answer.proven_leader),
+        active: proven.and_then(|answer| answer.proven_active),
         level: statuses().map(|node| known_level(node.level)).max().unwrap_or(0),
-        failure_tolerance: u32::try_from(failure_tolerance).unwrap_or(u32::MAX),
+        failure_tolerance: failure_tolerance(&nodes),
         problems: Vec::new(),
         nodes,
         accounts: newest.accounts.into_iter().map(with_block).collect(),
@@ -39,7 +40,21 @@ pub(crate) fn of(survey: &Survey, now_ms: i64) -> v1::Diagnosis {
     }
 }
 
-/// A deposed leader that is cut off still has notes, which nobody updates.
+/// Returns how many more voters can fail before the cluster loses its quorum.
+fn failure_tolerance(nodes: &[v1::DiagnosedNode]) -> u32 {
+    let mut voters: Vec<&v1::DiagnosedNode> = nodes.iter().filter(|node| is_voter(node)).collect();
+    let quorum = voters.len() / 2 + 1;
+
+    // A node that has just failed still counts as up for some seconds, so it must also have answered: only then is its version known.
+    voters.retain(|node| node.version.is_some() && node.up != Some(false));
+
+    // A voter that cannot open new connections may be of no use in the next election.
+    let connected = voters.len() - self_checks::unconnected(&voters).len();
+    u32::try_from(connected.saturating_sub(quorum)).unwrap_or(u32::MAX)
+}
+
+/// Returns the leader's notes about trading, or those of all nodes if no leader has answered. The others' are otherwise ignored: a
+/// deposed leader that is cut off still has notes, and they are stale.
 fn leader_notes(survey: &Survey) -> Vec<v1::TradingNote> {
     match survey.leader() {
         Some(leader) => leader.notes.clone(),
@@ -56,42 +71,54 @@ pub(crate) fn leader(view: &v1::Diagnosis) -> Option<&v1::DiagnosedNode> {
     view.nodes.iter().find(|node| node.member.as_ref().is_some_and(|member| Some(member.id) == view.leader))
 }
 
-/// Returns the members, then the other nodes that have answered.
+/// Returns the members, then the other nodes that have answered. Each group is sorted by id.
 fn nodes(survey: &Survey) -> Vec<v1::DiagnosedNode> {
-    let members: BTreeMap<u64, &v1::Member> = survey.members().iter().map(|it| (it.id, it)).collect();
-    let others = survey.answers.iter().filter_map(sender).filter(|it| !members.contains_key(&it.id));
-    let others: BTreeMap<u64, &v1::Member> = others.map(|it| (it.id, it)).collect();
-    // A removed node can still report that it is a voter. Only the leader's list is certain.
+    let members: BTreeMap<u64, &v1::Member> =
+        survey.members().iter().map(|member| (member.id, member)).collect();
+    let mut unlisted = BTreeMap::new();
+    for sender in survey.answers.iter().filter_map(sender) {
+        if !members.contains_key(&sender.id) {
+            unlisted.insert(sender.id, sender);
+        }
+    }
+
+    let mut nodes: Vec<_> = members.into_values().map(|member| node(survey, member.clone())).collect();
+
+    // Only the leader's list proves that a node was removed. The node itself can still report that it is a voter.
     let removed = survey.leader().is_some();
-    let other = |it: &v1::Member| v1::DiagnosedNode {
-        removed,
-        ..node(survey, v1::Member { voter: it.voter && !removed, ..it.clone() })
-    };
-    members.into_values().map(|it| node(survey, it.clone())).chain(others.into_values().map(other)).collect()
+    for sender in unlisted.into_values() {
+        let member = v1::Member { voter: sender.voter && !removed, ..sender.clone() };
+        nodes.push(v1::DiagnosedNode { removed, ..node(survey, member) });
+    }
+    nodes
 }
 
+/// Combines a member's own answer, if it has given one, with the leader's observations of it.
 fn node(survey: &Survey, member: v1::Member) -> v1::DiagnosedNode {
     let id = member.id;
-    let silent = v1::StatusResponse::default();
-    let answer = survey.answer_of(id).unwrap_or(&silent);
-    let build = match &answer.node {
-        Some(status) => Some((status.version.clone(), known_level(status.newest_level))),
-        None => {
-            survey.builds.iter().find(|it| it.id == id).and_then(|it| it.version.clone().zip(it.newest_level))
-        }
-    };
-    let (version, newest_level) = build.unzip();
-    let last_log = survey.answers.iter().filter_map(|it| Some(it.node.as_ref()?.last_log)).max().unwrap_or(0);
+    let no_answer = v1::StatusResponse::default();
+    let answer = survey.answer_of(id).unwrap_or(&no_answer);
+    let (version, newest_level) = build(survey, id, answer).unzip();
+
+    let statuses = survey.answers.iter().filter_map(|answer| answer.node.as_ref());
+    let longest_log = statuses.map(|status| status.last_log).max().unwrap_or(0);
+
     let leader = survey.leader();
+    let clock = leader.and_then(|leader| leader.clocks.iter().find(|clock| clock.node == id));
+    let up = match leader {
+        // A leader of version 0.1.0 does not report which members are up.
+        Some(leader) if !leader.up.is_empty() => Some(leader.up.contains(&id)),
+        _ => None,
+    };
+
     v1::DiagnosedNode {
         member: Some(member),
         removed: false,
-        // A leader of version 0.1.0 does not report which members are up.
-        up: leader.filter(|leader| !leader.up.is_empty()).map(|leader| leader.up.contains(&id)),
-        clock_ahead_ms: leader.and_then(|it| it.clocks.iter().find(|it| it.node == id)).map(|it| it.ahead_ms),
+        up,
+        clock_ahead_ms: clock.map(|clock| clock.ahead_ms),
         version,
         newest_level,
-        lag: answer.node.as_ref().map(|status| last_log.saturating_sub(status.applied)),
+        lag: answer.node.as_ref().map(|status| longest_log.saturating_sub(status.applied)),
         status: answer.node.clone(),
         exchange_clocks: answer.exchange_clocks.clone(),
         key_faults: answer.key_faults.clone(),
@@ -102,18 +129,33 @@ fn node(survey: &Survey, member: v1::Member) -> v1::DiagnosedNode {
     }
 }
 
+/// Returns the version of a node's program, and the newest feature level that it can read. `None` if the node does not answer.
+fn build(survey: &Survey, id: u64, answer: &v1::StatusResponse) -> Option<(String, u32)> {
+    if let Some(status) = &answer.node {
+        return Some((status.version.clone(), known_level(status.newest_level)));
+    }
+
+    // An old node reports only its build.
+    let build = survey.builds.iter().find(|build| build.id == id)?;
+    build.version.clone().zip(build.newest_level)
+}
+
 /// Returns the feature level. A node of version 0.1.0 does not report one.
 fn known_level(level: u32) -> u32 {
     level.max(FeatureLevel::UNRECORDED.0)
 }
 
-/// Gives a cause to an account that takes no orders, although the log has no obstacle.
+/// Gives a trading block, the reason why it takes no orders, to exactly those accounts that are not reconciled.
 fn with_block(account: v1::GatewayAccount) -> v1::GatewayAccount {
-    let take_over = || v1::Closure {
+    if account.reconciled {
+        return v1::GatewayAccount { closure: None, ..account };
+    }
+
+    // During an ordinary take-over by a new leader the log has no block.
+    let block = account.closure.unwrap_or_else(|| v1::Closure {
         code: BlockCause::TakeOver.to_string(),
         cause: "it is not reconciled with its exchange".into(),
         next: BlockCause::TakeOver.remedy().into(),
-    };
-    let closure = (!account.reconciled).then(|| account.closure.unwrap_or_else(take_over));
-    v1::GatewayAccount { closure, ..account }
+    });
+    v1::GatewayAccount { closure: Some(block), ..account }
 }
