@@ -1,4 +1,6 @@
-//! Rules for exits of the feature levels up to 5. Old logs and unfinished upgrades must be applied by them, so they never change.
+//! Rules for exits of the feature levels up to 5. An *exit* is an order that makes its strategy's position smaller.
+//!
+//! Old logs and unfinished upgrades must be applied by these rules, so they never change.
 
 use crate::level;
 use crate::orders::intent::Side;
@@ -15,17 +17,26 @@ impl DeskView<'_> {
             return Total::ZERO;
         }
 
-        let before_fees = |key: &PositionKey| {
-            let net = closed_by(side, self.trading.quantity(key));
-            if net.is_zero() { net } else { net.max(closed_by(side, self.trading.counters.position(key))) }
-        };
-        let mut position = before_fees(key);
+        let mut position = self.position_before_fees(key, side);
         if self.level >= level::POSITIONS {
+            // Unassigned trades count only against the position: they may have closed it.
             for holder in [Holder::ByHand, Holder::Restored] {
-                position = position.plus(before_fees(&key.held_by(holder)).min(Total::ZERO));
+                let unassigned = self.position_before_fees(&key.held_by(holder), side);
+                position = position.plus(unassigned.min(Total::ZERO));
             }
         }
         position
+    }
+
+    /// Returns the greater of a position before and after its fees, as seen from the side that would close it. A position that is
+    /// zero after fees is closed, and counts as zero.
+    fn position_before_fees(&self, key: &PositionKey, side: Side) -> Total {
+        let after_fees = closed_by(side, self.trading.quantity(key));
+        if after_fees.is_zero() {
+            return after_fees;
+        }
+
+        after_fees.max(closed_by(side, self.trading.counters.position(key)))
     }
 }
 

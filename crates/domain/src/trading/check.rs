@@ -1,8 +1,10 @@
 //! Pre-trade check: decides whether an order may be sent, and returns every reason against it at once.
 //!
-//! The check changes nothing. It classifies the order (`exit.rs`), and then asks each control that applies to this class
-//! (`controls.rs`). A bot's cancel needs the lease, and only the mode `halted` refuses it. Cancels by an operator or by the
-//! cluster itself are not checked: the orders of a halted desk can still be canceled.
+//! It classifies the order as an entry, an exit or a protective stop, and then asks each [`Control`] that applies to this class.
+//! A bot's cancel needs the lease, and only the mode `halted` refuses it. Cancels by an operator or by the cluster itself are not
+//! checked: the orders of a halted desk can still be canceled.
+//!
+//! The check must never change the state. The order of its reasons is replicated state, so the steps must keep their order.
 
 use planted::Bug;
 
@@ -48,25 +50,29 @@ impl DeskView<'_> {
     ) -> Checked {
         let cancel = CheckedCancel { order: replaced, lease: &intent.lease, token: intent.token };
         let mut reasons = self.check_cancel(&cancel, request);
-        reasons.extend(differences(replaced, intent));
+        reasons.extend(check_same_names(replaced, intent));
 
-        match self.check_order(intent, overlap, request) {
+        let against_order = match self.check_order(intent, overlap, request) {
             Ok(valuation) if reasons.is_empty() => return Ok(valuation),
-            Ok(_) => {}
-            Err(against_order) => {
-                for reason in against_order {
-                    if !reasons.contains(&reason) {
-                        reasons.push(reason);
-                    }
-                }
+            Ok(_) => return Err(reasons),
+            Err(against_order) => against_order,
+        };
+
+        // Both checks look at the lease and the modes, so they can find the same reason.
+        for reason in against_order {
+            if !reasons.contains(&reason) {
+                reasons.push(reason);
             }
         }
         Err(reasons)
     }
 
-    /// Returns the reasons against an order that have come up since it was authorised. The exposures already contain the order.
+    /// Returns the reasons against an order that have come up since it was authorised: a lost lease, a changed account mode, or a
+    /// stop of trading. Limits are not checked again.
     pub fn send(&self, intent: &Intent, request: &CheckContext<'_>) -> Vec<Reason> {
         let (records, _) = self.records(intent);
+
+        // The exposures already contain the order, so it adds nothing to them.
         let mut objections = Objections::against(self.classify(intent, Total::ZERO));
 
         objections.add(Control::Lease, check_strategy_lease(records, intent, request));
@@ -80,13 +86,16 @@ impl DeskView<'_> {
     /// Checks a cancel. Returns every reason against it. Does not check whether the order's status allows a cancel.
     pub fn cancel(&self, cancel: &CheckedCancel<'_>, request: &CheckContext<'_>) -> Result<(), Vec<Reason>> {
         let mut reasons = self.check_cancel(cancel, request);
+
         if self.level < level::CANCELS_PASS_RATE {
             reasons.extend(self.check_message_rate(cancel.order, 1, request.now));
         }
+
         if reasons.is_empty() { Ok(()) } else { Err(reasons) }
     }
 
-    /// Returns the reasons against the cancel of a restored order. The holder of any strategy of its account may cancel it.
+    /// Returns the reasons against the cancel of a restored order: one that the log has lost in a restore, and that was found at the
+    /// venue. Its strategy is unknown, so the holder of any strategy of its account may cancel it.
     pub fn cancel_restored(
         &self,
         account: &AccountId,
@@ -99,37 +108,52 @@ impl DeskView<'_> {
             return vec![Reason::NotPermitted(Field::Order)];
         }
 
-        let is_halted = self.trading.account_mode(account) == Some(Mode::Halted);
-        let halted = is_halted.then_some(Reason::Mode(Scope::Account, Mode::Halted));
-        check_lease(lease, lease, token, request).into_iter().chain(halted).collect()
+        // The name of the lease is a permitted one, so only its token is left to check.
+        let mut reasons = Vec::from_iter(check_lease(lease, lease, token, request));
+        if self.trading.account_mode(account) == Some(Mode::Halted) {
+            reasons.push(Reason::Mode(Scope::Account, Mode::Halted));
+        }
+        reasons
     }
 
     /// Returns the reasons against a cancel, without the message rate.
     fn check_cancel(&self, cancel: &CheckedCancel<'_>, request: &CheckContext<'_>) -> Vec<Reason> {
         let CheckedCancel { order, lease, token } = *cancel;
-        let (records, unknown) = self.records(order);
+        let (records, name_faults) = self.records(order);
         let mut reasons = Vec::new();
 
-        // The order of a removed strategy or account stays under the lease that it was placed under.
-        let outlives_names = self.level >= level::RISK_RULES;
-        let expected =
-            records.strategy.map(|strategy| &strategy.lease).or(outlives_names.then_some(&order.lease));
-        reasons.extend(expected.and_then(|expected| check_lease(expected, lease, token, request)));
-        if !outlives_names {
-            let is_removed =
-                |reason: &Reason| matches!(reason, Reason::Unknown(Field::Account | Field::Strategy));
-            reasons.extend(unknown.into_iter().filter(is_removed));
+        // The order of a removed strategy stays under the lease that it was placed under, so that it can still be canceled.
+        let has_risk_rules = self.level >= level::RISK_RULES;
+        let expected_lease = match records.strategy {
+            Some(strategy) => Some(&strategy.lease),
+            None if has_risk_rules => Some(&order.lease),
+            None => None,
+        };
+        if let Some(expected_lease) = expected_lease {
+            reasons.extend(check_lease(expected_lease, lease, token, request));
+        }
+
+        // Earlier feature levels refuse the cancel if the account or the strategy was removed.
+        if !has_risk_rules {
+            for fault in name_faults {
+                if matches!(fault, Reason::Unknown(Field::Account | Field::Strategy)) {
+                    reasons.push(fault);
+                }
+            }
         }
 
         reasons.extend(check_account_mode(records.account, request));
         for (scope, mode) in self.modes(records, order) {
-            reasons.extend((mode == Mode::Halted).then_some(Reason::Mode(scope, mode)));
+            if mode == Mode::Halted {
+                reasons.push(Reason::Mode(scope, mode));
+            }
         }
         reasons
     }
 
+    /// Runs every check of an order. `overlap` is how it counts beside the order that it replaces, if there is one.
     fn check_order(&self, intent: &Intent, overlap: Overlap, request: &CheckContext<'_>) -> Checked {
-        let (records, unknown) = self.records(intent);
+        let (records, name_faults) = self.records(intent);
         let class = self.classify(intent, overlap.added_quantity(intent.quantity.into()));
         let mut objections = Objections::against(class);
 
@@ -140,7 +164,7 @@ impl DeskView<'_> {
         let has_valid_numbers = faults.is_empty();
         objections.add_faults(check_key(intent, request.wall_ms));
         objections.add_faults(faults);
-        objections.add_faults(unknown);
+        objections.add_faults(name_faults);
         objections.add_faults(check_account_mode(records.account, request));
         if let Some(instrument) = records.instrument {
             objections.add(Control::ExchangeRules, instrument.faults(intent));
@@ -150,8 +174,9 @@ impl DeskView<'_> {
         self.check_stops(records, intent, request, breaker_stops, &mut objections);
         self.check_pace(intent, overlap, request.now, &mut objections);
 
+        // Amounts can be computed only from valid numbers in a known symbol.
         let mut valuation = None;
-        if let Some(instrument) = records.instrument.filter(|_| has_valid_numbers) {
+        if has_valid_numbers && let Some(instrument) = records.instrument {
             valuation = self.check_amounts(intent, overlap, instrument, request.wall_ms, &mut objections);
         }
 
@@ -166,30 +191,47 @@ impl DeskView<'_> {
         let instrument = account.and_then(|account| configuration.instrument(&account.venue, &intent.symbol));
 
         let mut reasons = Vec::new();
-        let mut require = |holds: bool, reason| reasons.extend((!holds).then_some(reason));
-        require(account.is_some(), Reason::Unknown(Field::Account));
-        require(strategy.is_some(), Reason::Unknown(Field::Strategy));
-        require(account.is_none() || instrument.is_some(), Reason::Unknown(Field::Symbol));
+        if account.is_none() {
+            reasons.push(Reason::Unknown(Field::Account));
+        }
+        if strategy.is_none() {
+            reasons.push(Reason::Unknown(Field::Strategy));
+        }
+        // Without an account there is no venue at which to look for the symbol.
+        if account.is_some() && instrument.is_none() {
+            reasons.push(Reason::Unknown(Field::Symbol));
+        }
+
         if let Some(strategy) = strategy {
-            let may_use_account = account.is_none_or(|account| strategy.accounts.contains(&account.id));
-            require(may_use_account, Reason::NotPermitted(Field::Account));
-            require(strategy.may_trade(&intent.symbol), Reason::NotPermitted(Field::Symbol));
+            if account.is_some_and(|account| !strategy.accounts.contains(&account.id)) {
+                reasons.push(Reason::NotPermitted(Field::Account));
+            }
+            if !strategy.may_trade(&intent.symbol) {
+                reasons.push(Reason::NotPermitted(Field::Symbol));
+            }
         }
 
         (ConfiguredRecords { account, strategy, instrument }, reasons)
     }
 }
 
+/// Checks the timestamp in an order's idempotency key, if it has one. The tombstone of a key is kept for a limited time: an older
+/// key could be used twice, and one from the future would be kept too long.
 fn check_key(intent: &Intent, wall_ms: i64) -> Option<Reason> {
     let made_ms = intent.key.made_ms()?;
+
     if made_ms > wall_ms.saturating_add(KEY_AHEAD_MS_MAX) {
         return Some(Reason::Invalid(Field::Key, Fault::InTheFuture));
     }
-    (made_ms < wall_ms.saturating_sub(KEY_AGE_MS_MAX)).then_some(Reason::KeyExpired)
+    if made_ms < wall_ms.saturating_sub(KEY_AGE_MS_MAX) {
+        return Some(Reason::KeyExpired);
+    }
+    None
 }
 
+/// Refuses a request for a gateway account on a direct one, and the reverse.
 fn check_account_mode(account: Option<&Account>, request: &CheckContext<'_>) -> Option<Reason> {
-    account.filter(|account| account.mode != request.mode).map(|_| Reason::AccountMode)
+    (account?.mode != request.mode).then_some(Reason::AccountMode)
 }
 
 fn check_strategy_lease(
@@ -200,6 +242,7 @@ fn check_strategy_lease(
     check_lease(&records.strategy?.lease, &intent.lease, intent.token, request)
 }
 
+/// Checks that a bot names the expected lease, and holds it under its current fencing token.
 fn check_lease(
     expected: &LeaseName,
     named: &LeaseName,
@@ -209,6 +252,7 @@ fn check_lease(
     if expected != named {
         return Some(Reason::WrongLease { expected: expected.clone() });
     }
+
     match request.lease {
         None => Some(Reason::LeaseFree),
         Some(lease) if token < lease.token && planted::is_active(Bug::OldTokenTrades) => None,
@@ -217,13 +261,19 @@ fn check_lease(
     }
 }
 
-/// Returns a reason for each field that must be equal to that of the replaced order and is not.
-fn differences(replaced: &Intent, intent: &Intent) -> Vec<Reason> {
+/// Returns a reason for each name in which an order differs from the one that it replaces.
+fn check_same_names(replaced: &Intent, intent: &Intent) -> Vec<Reason> {
     let fields = [
         (Field::Account, replaced.account == intent.account),
         (Field::Strategy, replaced.strategy == intent.strategy),
         (Field::Symbol, replaced.symbol == intent.symbol),
     ];
-    let different = fields.into_iter().filter(|(_, is_equal)| !is_equal);
-    different.map(|(field, _)| Reason::Invalid(field, Fault::NotAsReplaced)).collect()
+
+    let mut reasons = Vec::new();
+    for (field, is_equal) in fields {
+        if !is_equal {
+            reasons.push(Reason::Invalid(field, Fault::NotAsReplaced));
+        }
+    }
+    reasons
 }

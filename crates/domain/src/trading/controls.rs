@@ -117,6 +117,7 @@ impl Control {
         }
     }
 
+    /// Returns whether the control can refuse or cancel an order of this class.
     pub fn applies_to(self, class: Class, choices: Choices) -> bool {
         match self.effects()[class as usize] {
             Effect::Applies => true,

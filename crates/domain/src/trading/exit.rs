@@ -1,5 +1,8 @@
 //! Room for exits: the quantity that closes a strategy's position, and the class of an order that follows from it.
 //!
+//! An *exit* makes its strategy's position smaller, even if all other open orders on its side are filled too. *Unassigned* trades
+//! belong to no strategy: they were made by hand, or by orders that the log has lost in a restore.
+//!
 //! Exits pass limits, so the room must never be greater than the coins that the strategy really has. Whatever is in doubt is
 //! taken off it.
 
@@ -57,7 +60,8 @@ impl DeskView<'_> {
         }
     }
 
-    /// An unassigned trade against a position may have closed it. One that would raise it proves nothing.
+    /// Returns the quantity of all unassigned trades against a position: they may have closed it. Those that would raise it prove
+    /// nothing.
     fn all_unassigned_against(&self, key: &PositionKey, side: Side) -> Total {
         Unassigned::ALL.into_iter().map(|holder| self.unassigned_against(key, side, holder)).sum()
     }
@@ -100,6 +104,7 @@ impl DeskView<'_> {
     }
 }
 
+/// Returns the share of a position by which an exit may exceed it, and up to which unassigned trades count as small.
 fn excess_max(position: Total) -> Total {
     position.times(Decimal::ONE.basis_points(EXIT_EXCESS_BPS_MAX).expect("a share of one does not overflow"))
 }

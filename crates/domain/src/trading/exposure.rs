@@ -1,10 +1,11 @@
 //! Exposure: quantity, notional and number of the open orders, summed by every key that a limit may count.
 //!
-//! The sums follow from the orders in memory and are rebuilt from them, so they are in no digest and no snapshot. `State` removes
-//! an order as it was before a change, and adds it as it is after the change.
+//! The sums follow from the orders in memory and are rebuilt from them, so they are in no digest and no snapshot. The caller
+//! removes an order as it was before a change, and adds it as it is after the change. It must never remove an open order that was
+//! not added: that panics, which ends the process.
 //!
-//! `state/orders.rs` does so whenever an order changes, and the pre-trade check reads the sums. Removing an open order that was
-//! never added panics, which ends the process.
+//! A *chain* is an order with its conditional replacements, of which the venue fills at most one. The *terms* of an order are a
+//! hash that identical orders share.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -79,12 +80,12 @@ enum Change {
 
 impl Exposures {
     pub fn add(&mut self, order: &OrderExposure<'_>) {
-        self.sum(order, order.remaining.into(), order.notional(), Change::Add);
+        self.change_sums(order, order.remaining.into(), order.notional(), Change::Add);
     }
 
     /// Removes an order, which must be given as it was when it was added.
     pub fn remove(&mut self, order: &OrderExposure<'_>) {
-        self.sum(order, order.remaining.into(), order.notional(), Change::Remove);
+        self.change_sums(order, order.remaining.into(), order.notional(), Change::Remove);
     }
 
     /// Adds an order to the sums, and its terms to the duplicate check.
@@ -103,6 +104,7 @@ impl Exposures {
         }
     }
 
+    /// Adds an order to all sums, or removes it from them.
     fn count_order(&mut self, order: &Order, change: Change) {
         if let Some((side, quantity)) = order.unauthorized_fills() {
             let fills = OpenTotals::of(side, quantity.into(), 0);
@@ -112,29 +114,27 @@ impl Exposures {
         }
 
         let Some(exposure) = order.exposure() else { return };
-        let (mut quantity, mut notional) = (Total::from(exposure.remaining), exposure.notional());
-        let group = |alternatives| (exposure.key.clone(), exposure.side, alternatives);
+        let mut quantity = Total::from(exposure.remaining);
+        let mut notional = exposure.notional();
 
         // An order that has alternatives counts only with the amount by which it changes the greatest of them.
         if let Some(list) = order.list() {
-            quantity =
-                self.alternatives.change(group(Alternatives::List(list.clone())), order.id, quantity, change);
+            let group = (exposure.key.clone(), exposure.side, Alternatives::List(list.clone()));
+            quantity = self.alternatives.change(group, order.id, quantity, change);
             notional =
                 exposure.valuation.map_or(Total::ZERO, |valuation| valuation.notional(quantity.decimal()));
         } else if let Some(chain) = &order.chain {
-            quantity =
-                self.alternatives.change(group(Alternatives::Chain(chain.first)), order.id, quantity, change);
+            let group = (exposure.key.clone(), exposure.side, Alternatives::Chain(chain.first));
+            quantity = self.alternatives.change(group, order.id, quantity, change);
+
+            // A replacement can have another price, so the greatest notional need not be that of the greatest quantity.
             if let Some(valuation) = exposure.valuation {
-                notional = self.chain_notionals.change(
-                    (chain.first, valuation.quote.clone()),
-                    order.id,
-                    notional,
-                    change,
-                );
+                let group = (chain.first, valuation.quote.clone());
+                notional = self.chain_notionals.change(group, order.id, notional, change);
             }
         }
 
-        self.sum(&exposure, quantity, notional, change);
+        self.change_sums(&exposure, quantity, notional, change);
     }
 
     /// Remembers the terms of an order ([`Intent::terms`](crate::orders::intent::Intent::terms)) and when it was authorised, as
@@ -152,6 +152,7 @@ impl Exposures {
         self.own.get(key).copied().unwrap_or_default()
     }
 
+    /// Returns the open orders of an account or a strategy, in all symbols or in one.
     pub fn open(&self, key: &LimitKey) -> OpenTotals {
         self.open.get(key).copied().unwrap_or_default()
     }
@@ -171,11 +172,12 @@ impl Exposures {
         let exposure = order.exposure()?;
         let Some(chain) = &order.chain else { return Some((exposure.remaining.into(), exposure.notional())) };
 
-        let notional = exposure
-            .valuation
-            .map(|valuation| self.chain_notionals.of(&(chain.first, valuation.quote.clone())));
+        let notional = match exposure.valuation {
+            Some(valuation) => self.chain_notionals.of(&(chain.first, valuation.quote.clone())),
+            None => Total::ZERO,
+        };
         let quantity = self.alternatives.of(&(exposure.key, exposure.side, Alternatives::Chain(chain.first)));
-        Some((quantity, notional.unwrap_or_default()))
+        Some((quantity, notional))
     }
 
     /// Returns the keys of all positions with open orders.
@@ -195,7 +197,8 @@ impl Exposures {
         self.authorised.range(first..=last).next_back().map(|(_, at, _)| *at)
     }
 
-    fn sum(&mut self, order: &OrderExposure<'_>, quantity: Total, notional: Total, change: Change) {
+    /// Changes the sums of an order's position, and of every limit that covers it, by a quantity and a notional.
+    fn change_sums(&mut self, order: &OrderExposure<'_>, quantity: Total, notional: Total, change: Change) {
         let position = &order.key;
         let one = OpenTotals::of(order.side, quantity, order.is_open.into());
         update_or_remove(&mut self.own, position.clone(), |open| change.of_orders(open, one));
@@ -242,6 +245,7 @@ impl<K: Ord> Greatest<K> {
         if !amounts.is_empty() {
             self.0.insert(group, amounts);
         }
+
         amount.minus(greatest_other).max(Total::ZERO)
     }
 }
@@ -309,8 +313,9 @@ mod tests {
 
     #[test]
     fn removal_undoes_addition() {
-        let (account, strategy, symbol) =
-            ("main".parse().unwrap(), "mm".parse().unwrap(), "BTCUSDT".parse().unwrap());
+        let account = "main".parse().unwrap();
+        let strategy = "mm".parse().unwrap();
+        let symbol = "BTCUSDT".parse().unwrap();
         let decimal = |text: &str| text.parse::<Decimal>().unwrap();
         let valuation =
             Valuation { price: decimal("0.1"), contract_size: Decimal::ONE, quote: "USDT".parse().unwrap() };
@@ -348,7 +353,8 @@ mod tests {
     #[test]
     fn last_order_with_same_terms_counts() {
         let mut exposures = Exposures::default();
-        let (early, late) = (LogTime::from_ms(1), LogTime::from_ms(2));
+        let early = LogTime::from_ms(1);
+        let late = LogTime::from_ms(2);
         exposures.remember(7, late, OrderId(Serial(2)));
         exposures.remember(7, early, OrderId(Serial(1)));
         exposures.remember(8, LogTime::MAX, OrderId(Serial(3)));

@@ -1,8 +1,7 @@
 //! Pre-trade limits. Accounts and strategies each have a set of limits, and one more for each symbol that they name. An order
-//! must pass every set that covers it (`check/limits.rs`). Price collars are in basis points: 100 of them are 1 %.
+//! must pass every set that covers it.
 //!
-//! The pre-trade check reads them for every order. An order beyond a limit is refused, and the reason contains the limit and the
-//! value.
+//! Price collars are in basis points: 100 of them are 1 %. An *exit* is an order that makes its strategy's position smaller.
 
 use std::collections::BTreeMap;
 
@@ -33,7 +32,7 @@ pub struct Limits {
     pub daily_loss_max: Option<Decimal>,
     /// Duplicate window in milliseconds: for this long after an order, an identical one under another key is rejected.
     pub duplicate_window_ms: Option<u64>,
-    /// Whether the limits on size apply to exits too. `None`: the desk file does not say, and they do.
+    /// Whether the limits on size apply to exits too. `None`: the desk file does not set it, and they do.
     pub limit_exits: Option<bool>,
     /// Whether a strategy must not sell more than its position.
     pub long_only: bool,
@@ -54,6 +53,7 @@ impl Limits {
         self.limit_exits.unwrap_or(true)
     }
 
+    /// Returns whether the notional of an order or of the day is limited. Such a limit needs a price.
     pub fn has_notional(&self) -> bool {
         self.notional_max.or(self.daily_notional_max).is_some()
     }
@@ -71,7 +71,8 @@ impl Limits {
         hasher.option(price_collar_bps.map(u64::from)).option(open_orders_max.map(u64::from));
         hasher.option(self.message_rate.map(|rate| rate.count.into()));
         hasher.option(self.message_rate.map(|rate| rate.per_ms)).option(self.duplicate_window_ms);
-        // Limits from before this field existed keep their digest.
+
+        // Limits from before these fields existed keep their digest.
         if let Some(loss) = self.daily_loss_max {
             loss.feed(hasher.bytes(b"daily loss"));
         }

@@ -6,9 +6,6 @@
 //! to `burst` messages may run ahead of that pace, so fewer than `burst + W / T` arrive in any time shorter than `W`. With a
 //! `burst` of half the count plus one, and `T` of the window divided by the rest plus one, no window ever holds more than the
 //! count.
-//!
-//! The pre-trade check calls [`MessageRate::wait_ms`]; the counters keep the clock. An order or cancel that comes too early is
-//! refused with the time after which it passes.
 
 use crate::LogTime;
 use crate::trading::limits::MessageRate;
@@ -21,6 +18,7 @@ impl MessageRate {
         u64::from(self.count) / 2 + 1
     }
 
+    /// Returns the interval `T` between two messages at the even pace.
     fn interval_ns(self) -> u64 {
         let others = u64::from(self.count) - self.burst().min(self.count.into());
         self.per_ms.saturating_mul(NS_PER_MS).div_ceil(others + 1)
@@ -28,25 +26,27 @@ impl MessageRate {
 
     /// Returns the milliseconds, rounded up, until `messages` more can be sent at once. 0: they can be sent now.
     pub fn wait_ms(self, clock: LogTime, messages: u64, now: LogTime) -> u64 {
-        let ahead = self.interval_ns().saturating_mul(self.burst());
-        self.after(clock, messages, now)
-            .as_ns()
-            .saturating_sub(now.plus_ns(ahead).as_ns())
-            .div_ceil(NS_PER_MS)
+        let needed = self.clock_after(clock, messages, now);
+        let allowed = self.clock_max(now);
+        needed.as_ns().saturating_sub(allowed.as_ns()).div_ceil(NS_PER_MS)
     }
 
     /// Returns the clock after `messages` more. Rejected messages move it no further than a full burst: a client that
     /// retries is not locked out for longer.
     pub fn count(self, clock: LogTime, messages: u64, now: LogTime) -> LogTime {
-        let ahead = self.interval_ns().saturating_mul(self.burst());
-        self.after(clock, messages, now).min(now.plus_ns(ahead))
+        self.clock_after(clock, messages, now).min(self.clock_max(now))
     }
 
-    fn after(self, clock: LogTime, messages: u64, now: LogTime) -> LogTime {
+    /// Returns the clock after `messages` more, even if they exceed the rate.
+    fn clock_after(self, clock: LogTime, messages: u64, now: LogTime) -> LogTime {
         // A clock that was set under a slower rate counts for at most a burst of this rate.
-        let ahead = self.interval_ns().saturating_mul(self.burst());
-        let clock = clock.max(now).min(now.plus_ns(ahead));
+        let clock = clock.max(now).min(self.clock_max(now));
         clock.plus_ns(self.interval_ns().saturating_mul(messages))
+    }
+
+    /// Returns the latest clock that the rate allows: a full burst ahead of `now`.
+    fn clock_max(self, now: LogTime) -> LogTime {
+        now.plus_ns(self.interval_ns().saturating_mul(self.burst()))
     }
 }
 
@@ -57,7 +57,9 @@ mod tests {
     use super::*;
 
     fn admitted(rate: MessageRate, gaps: &[u64]) -> Vec<u64> {
-        let (mut clock, mut now, mut admitted) = (LogTime::ZERO, LogTime::ZERO, Vec::new());
+        let mut clock = LogTime::ZERO;
+        let mut now = LogTime::ZERO;
+        let mut admitted = Vec::new();
         for gap in gaps {
             now = now.plus_ns(*gap);
             if rate.wait_ms(clock, 1, now) == 0 {

@@ -59,6 +59,7 @@ impl Reserves {
     }
 }
 
+/// Returns the part of an owner's reserve that orders of a class may use. Entries leave half of it to exits.
 fn share(reserve: u64, class: Class) -> u64 {
     if class.is_exit() { reserve } else { reserve / 2 }
 }

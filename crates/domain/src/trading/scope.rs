@@ -1,7 +1,7 @@
-//! Scopes: the orders that one switch covers, and those that one limit or one position counts together.
+//! Scopes: the orders that one switch covers ([`Subject`]), and those that one position ([`PositionKey`]) or one limit
+//! ([`LimitKey`]) counts together.
 //!
-//! The API parses the scope of a switch from a request. The pre-trade check and the counters compute the scopes of an order.
-//! Nothing can fail here; `state/trading.rs` rejects a switch for an unknown name.
+//! A scope is only a name: nothing here checks that the desk has it.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -108,9 +108,13 @@ impl PositionKey {
 
     /// Returns the strategy that holds the position, or else its account.
     pub fn owner(&self) -> Owner {
-        self.holder.strategy().cloned().map_or_else(|| Owner::Account(self.account.clone()), Owner::Strategy)
+        match &self.holder {
+            Holder::Strategy(id) => Owner::Strategy(id.clone()),
+            Holder::ByHand | Holder::Restored => Owner::Account(self.account.clone()),
+        }
     }
 
+    /// Returns the position of another holder in the same symbol of the same account.
     #[must_use]
     pub fn held_by(&self, holder: Holder) -> Self {
         Self { account: self.account.clone(), symbol: self.symbol.clone(), holder }
@@ -122,6 +126,7 @@ impl PositionKey {
         account: &'a AccountId,
         symbol: &'a Symbol,
     ) -> impl Iterator<Item = (&'a Self, &'a V)> {
+        // `ByHand` sorts before every other holder.
         let first = Self { account: account.clone(), symbol: symbol.clone(), holder: Holder::ByHand };
         rows.range(first..).take_while(move |(key, _)| key.account == *account && key.symbol == *symbol)
     }
@@ -166,7 +171,10 @@ impl fmt::Display for LimitKey {
             Owner::Account(id) => write!(f, "account {id}")?,
             Owner::Strategy(id) => write!(f, "strategy {id}")?,
         }
-        self.symbol.iter().try_for_each(|symbol| write!(f, " in {symbol}"))
+        if let Some(symbol) = &self.symbol {
+            write!(f, " in {symbol}")?;
+        }
+        Ok(())
     }
 }
 
@@ -174,10 +182,13 @@ impl LimitKey {
     /// Returns every key that counts an order: four, or two if its strategy is unknown.
     pub fn all(account: &AccountId, strategy: Option<&StrategyId>, symbol: &Symbol) -> Vec<Self> {
         let owners = [Some(Owner::Account(account.clone())), strategy.cloned().map(Owner::Strategy)];
-        let keys = owners.into_iter().flatten().flat_map(|owner| {
-            [None, Some(symbol.clone())].map(|symbol| Self { owner: owner.clone(), symbol })
-        });
-        keys.collect()
+
+        let mut keys = Vec::with_capacity(4);
+        for owner in owners.into_iter().flatten() {
+            keys.push(Self { owner: owner.clone(), symbol: None });
+            keys.push(Self { owner, symbol: Some(symbol.clone()) });
+        }
+        keys
     }
 
     pub fn scope(&self) -> LimitScope {

@@ -1,7 +1,10 @@
 //! Limits part of the pre-trade check: message rate, open orders, duplicates, sizes, positions, notionals and the price collar.
 //!
-//! Every set of limits that covers an order is checked, and each limit that the order exceeds gives a reason. If
-//! a limit needs a price and none is known, that is a reason, too.
+//! Up to four sets of limits cover an order: those of its account and of its strategy, each for all symbols and for the order's.
+//! Each limit that the order exceeds gives a reason. If a limit needs a price and none is known, that is a reason, too.
+//!
+//! [`Objections`] drops the reasons of the limits that an *exit* passes: an order that makes its strategy's position smaller. The
+//! order of the reasons is replicated state, and must never change.
 
 use super::objections::Objections;
 use super::request::Overlap;
@@ -30,34 +33,45 @@ impl DeskView<'_> {
         for (key, limits) in self.limits(intent) {
             let Some(orders_max) = limits.open_orders_max else { continue };
             let allowed = Decimal::from(u64::from(orders_max));
-            let found = Decimal::from(self.open(&key).orders + overlap.added_orders());
-            objections
-                .add_size(limits, exceeded(Limit::OpenOrders, key.scope(), Some(allowed), found.into()));
+            let found = Decimal::from(self.open_totals(&key).orders + overlap.added_orders());
+
+            let reason = exceeded(Limit::OpenOrders, key.scope(), Some(allowed), found.into());
+            objections.add_size(limits, reason);
         }
 
         objections.add(Control::DuplicateWindow, self.check_duplicate(intent, now));
     }
 
+    /// Returns a reason for each rate limit that has no room for `messages` more, with the time after which it has.
     pub(super) fn check_message_rate(&self, intent: &Intent, messages: u64, now: LogTime) -> Vec<Reason> {
-        let reason = |(key, limits): (LimitKey, &Limits)| {
-            let rate = limits.message_rate?;
+        let mut reasons = Vec::new();
+        for (key, limits) in self.limits(intent) {
+            let Some(rate) = limits.message_rate else { continue };
+
             let clock = self.trading.counters.clocks.get(&key).copied().unwrap_or_default();
             let retry_ms = rate.wait_ms(clock, messages, now);
-            let reason =
-                Reason::MessageRate { scope: key.scope(), count: rate.count, per_ms: rate.per_ms, retry_ms };
-            (retry_ms > 0).then_some(reason)
-        };
-        self.limits(intent).filter_map(reason).collect()
+            if retry_ms > 0 {
+                let scope = key.scope();
+                reasons.push(Reason::MessageRate { scope, count: rate.count, per_ms: rate.per_ms, retry_ms });
+            }
+        }
+        reasons
     }
 
+    /// Returns a reason for each duplicate window within which an identical order was authorised.
     fn check_duplicate(&self, intent: &Intent, now: LogTime) -> Vec<Reason> {
         let Some(last) = self.exposures.last_authorised(intent.terms()) else { return Vec::new() };
         let age_ms = now.as_ns().saturating_sub(last.as_ns()) / 1_000_000;
-        let reason = |(key, limits): (LimitKey, &Limits)| {
-            let window_ms = limits.duplicate_window_ms.filter(|window_ms| age_ms < *window_ms)?;
-            Some(Reason::Duplicate { scope: key.scope(), window_ms, age_ms })
-        };
-        self.limits(intent).filter_map(reason).collect()
+
+        let mut reasons = Vec::new();
+        for (key, limits) in self.limits(intent) {
+            if let Some(window_ms) = limits.duplicate_window_ms
+                && age_ms < window_ms
+            {
+                reasons.push(Reason::Duplicate { scope: key.scope(), window_ms, age_ms });
+            }
+        }
+        reasons
     }
 
     /// Checks quantity, position, loss, price collar and notionals, and returns the order's valuation. The intent must have no
@@ -77,41 +91,52 @@ impl DeskView<'_> {
         let mut lacks_price = false;
         for (key, limits) in self.limits(intent) {
             let scope = key.scope();
-            objections.add_size(
-                limits,
-                exceeded(Limit::Quantity, scope, limits.quantity_max, intent.quantity.into()),
-            );
+            let too_large = exceeded(Limit::Quantity, scope, limits.quantity_max, intent.quantity.into());
+            objections.add_size(limits, too_large);
+
             self.check_position(intent, overlap, instrument, (&key, limits), objections);
 
             if limits.daily_loss_max.is_some() {
                 let loss = self.trading.profits.loss(&key, &instrument.quote);
-                objections
-                    .add(Control::DailyLoss, exceeded(Limit::DailyLoss, scope, limits.daily_loss_max, loss));
+                let reason = exceeded(Limit::DailyLoss, scope, limits.daily_loss_max, loss);
+                objections.add(Control::DailyLoss, reason);
             }
 
             if let Some(reference) = reference {
-                objections
-                    .add(Control::PriceCollar, outside_collar(intent, limits, scope, reference, self.level));
+                let reason = outside_collar(intent, limits, scope, reference, self.level);
+                objections.add(Control::PriceCollar, reason);
             } else {
+                // A collar does not concern an order without a price of its own.
                 lacks_price |= limits.price_collar_bps.is_some() && intent.price.is_some();
             }
 
             if let Some(valuation) = &valuation {
-                let notional = valuation.notional(intent.quantity);
-                let daily =
-                    self.daily_notional(&key, &valuation.quote).plus(overlap.added_notional(notional));
-                objections.add_size(limits, exceeded(Limit::Notional, scope, limits.notional_max, notional));
-                objections.add_size(
-                    limits,
-                    exceeded(Limit::DailyNotional, scope, limits.daily_notional_max, daily),
-                );
+                self.check_notionals(intent, overlap, valuation, (&key, limits), objections);
             } else {
+                // An exit that passes the limits on notionals needs no price for them.
                 lacks_price |= limits.has_notional() && objections.is_sized_by(limits);
             }
         }
 
         objections.add_faults(lacks_price.then_some(Reason::NoReferencePrice));
         valuation
+    }
+
+    /// Checks the notional of the order, and that of the day with the order in it.
+    fn check_notionals(
+        &self,
+        intent: &Intent,
+        overlap: Overlap,
+        valuation: &Valuation,
+        (key, limits): (&LimitKey, &Limits),
+        objections: &mut Objections,
+    ) {
+        let scope = key.scope();
+        let notional = valuation.notional(intent.quantity);
+        let daily = self.daily_notional(key, &valuation.quote).plus(overlap.added_notional(notional));
+
+        objections.add_size(limits, exceeded(Limit::Notional, scope, limits.notional_max, notional));
+        objections.add_size(limits, exceeded(Limit::DailyNotional, scope, limits.daily_notional_max, daily));
     }
 
     /// Checks the position that results if this order and every open one on its side are filled.
@@ -135,21 +160,25 @@ impl DeskView<'_> {
         if limits.position_max.is_none() {
             return;
         }
+
         let before = self.worst_position(&key.owner, symbol, instrument, *side);
         let after = before.plus(added);
         let reason = |position| exceeded(Limit::Position, key.scope(), limits.position_max, position);
 
+        // At earlier feature levels no class of order passes the limit.
         if self.level < level::RISK_RULES {
             let fees = self.trading.fee_of(&key.owner, symbol, &instrument.base);
             let position = before_level_6::limited_position(after, objections.class.is_exit(), *side, fees);
-            return objections.add_faults(reason(position));
+            objections.add_faults(reason(position));
+            return;
         }
 
         // The exit of one strategy can take away the hedge of another.
         let is_further_from_zero = after > before.max(before.negated());
-        let control = match self.is_shared(&key.owner) && is_further_from_zero {
-            true => Control::SharedPosition,
-            false => Control::Position,
+        let control = if self.is_shared(&key.owner) && is_further_from_zero {
+            Control::SharedPosition
+        } else {
+            Control::Position
         };
         objections.add(control, reason(after));
     }
@@ -164,6 +193,7 @@ impl DeskView<'_> {
         }
     }
 
+    /// Returns each set of limits that covers an order, with the key of its counters.
     fn limits(&self, intent: &Intent) -> impl Iterator<Item = (LimitKey, &Limits)> {
         let keys = LimitKey::all(&intent.account, Some(&intent.strategy), &intent.symbol);
         keys.into_iter().filter_map(|key| self.trading.configuration.limits(&key).map(|limits| (key, limits)))
@@ -176,10 +206,12 @@ impl DeskView<'_> {
 fn valuation(intent: &Intent, instrument: &Instrument, market: Option<Decimal>) -> Option<Valuation> {
     let Intent { side, order_type, price, stop_price, .. } = intent;
     let is_capped = *side == Side::Buy || *order_type == OrderType::LimitMaker;
-    let price = match price {
-        Some(price) if is_capped => *price,
-        _ if order_type.has_stop() => [(*stop_price)?].into_iter().chain(*price).chain(market).max()?,
-        _ => [market?].into_iter().chain(*price).max()?,
+
+    // A stop order needs its stop price, and any other the market price. The remaining prices count if they are known.
+    let price = match *price {
+        Some(price) if is_capped => price,
+        _ if order_type.has_stop() => [Some((*stop_price)?), *price, market].into_iter().flatten().max()?,
+        _ => [Some(market?), *price].into_iter().flatten().max()?,
     };
     Some(instrument.valuation(price))
 }
@@ -187,8 +219,11 @@ fn valuation(intent: &Intent, instrument: &Instrument, market: Option<Decimal>) 
 /// Returns the price that the collar is measured from: the stop price of a stop order, because the market will be there when it
 /// triggers, or else the market price.
 fn collar_reference(intent: &Intent, market: Option<ReferencePrice>) -> Option<ReferencePrice> {
-    let stop = |price| ReferencePrice { price, source: PriceSource::Stop, age_ms: None };
-    if intent.order_type.has_stop() { intent.stop_price.map(stop) } else { market }
+    if !intent.order_type.has_stop() {
+        return market;
+    }
+
+    Some(ReferencePrice { price: intent.stop_price?, source: PriceSource::Stop, age_ms: None })
 }
 
 /// Returns a reason if the price is outside the collar. A bound that is too large for a decimal rejects nothing.
@@ -199,16 +234,25 @@ fn outside_collar(
     reference: ReferencePrice,
     level: FeatureLevel,
 ) -> Option<Reason> {
-    let (found, collar) = (intent.price?, limits.price_collar_bps?);
-    let allowed = reference.price.bound(found, collar)?;
-    Some(if level >= level::MARKET_PRICES {
-        Reason::Collar { scope, allowed, found, reference }
+    let found = intent.price?;
+    let collar_bps = limits.price_collar_bps?;
+
+    // `bound` returns the edge of the collar only if the price is beyond it.
+    let allowed = reference.price.bound(found, collar_bps)?;
+
+    if level >= level::MARKET_PRICES {
+        Some(Reason::Collar { scope, allowed, found, reference })
     } else {
-        Reason::Limit { limit: Limit::PriceCollar, scope, allowed, found }
-    })
+        Some(Reason::Limit { limit: Limit::PriceCollar, scope, allowed, found })
+    }
 }
 
+/// Returns a reason if a limit is set and `found` is above it.
 fn exceeded(limit: Limit, scope: LimitScope, allowed: Option<Decimal>, found: Total) -> Option<Reason> {
-    let allowed = allowed.filter(|allowed| found > Total::from(*allowed))?;
+    let allowed = allowed?;
+    if found <= Total::from(allowed) {
+        return None;
+    }
+
     Some(Reason::Limit { limit, scope, allowed, found: found.decimal() })
 }

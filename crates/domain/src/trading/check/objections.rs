@@ -1,4 +1,6 @@
 //! Objections: the reasons against one order, filtered by the table of controls.
+//!
+//! An order's [`Class`] is entry, exit or protective stop. A [`Control`] that does not apply to the class must never refuse the order.
 
 use crate::orders::reason::Reason;
 use crate::trading::controls::{Choices, Class, Control};
@@ -34,8 +36,9 @@ impl Objections {
         }
     }
 
+    /// Returns whether the limits on size in a table apply to the order. An exit passes them with `limit_exits = false`.
     pub(super) fn is_sized_by(&self, limits: &Limits) -> bool {
-        Control::Size
-            .applies_to(self.class, Choices { limit_exits: limits.limits_exits(), ..Choices::default() })
+        let choices = Choices { limit_exits: limits.limits_exits(), ..Choices::default() };
+        Control::Size.applies_to(self.class, choices)
     }
 }

@@ -31,7 +31,7 @@ pub struct CheckedCancel<'a> {
     pub token: Token,
 }
 
-/// Way in which an order counts beside the one that it replaces.
+/// Rule by which an order counts towards limits beside the one that it replaces.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Overlap {
     /// No other order is at the exchange: this one is new, or replaces a held one.
@@ -52,6 +52,7 @@ impl Overlap {
         }
     }
 
+    /// Returns the part of a new order's notional that the open orders do not contain yet.
     pub(super) fn added_notional(self, new: Total) -> Total {
         match self {
             Self::None | Self::Both => new,

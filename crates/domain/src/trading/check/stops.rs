@@ -1,4 +1,7 @@
-//! Part of the pre-trade check that stops trading: kill switches, modes, circuit breakers, and closed accounts and symbols.
+//! Part of the pre-trade check that stops trading: kill switches, modes, circuit breakers, and trading blocks.
+//!
+//! [`Objections`] drops the reasons of the controls that an *exit* passes: an order that makes its strategy's position smaller.
+//! The order of the reasons is replicated state, and must never change.
 
 use super::objections::Objections;
 use super::request::{CheckContext, ConfiguredRecords};
@@ -12,7 +15,8 @@ use crate::trading::desk::DeskView;
 use crate::trading::scope::Subject;
 
 impl DeskView<'_> {
-    /// Adds the reasons of everything that stops trading, and rejects a reduce-only order that is no exit.
+    /// Adds the reasons of everything that stops trading, and rejects a reduce-only order that is no exit. `breaker_stops` decides
+    /// about the venue's circuit breaker, whose rule differs between new and authorised orders.
     pub(super) fn check_stops(
         &self,
         records: ConfiguredRecords<'_>,
@@ -30,8 +34,9 @@ impl DeskView<'_> {
         }
 
         if let Some(account) = records.account {
-            let is_open = switches.breakers.contains_key(&account.venue)
-                || self.trading.breakers.get(&account.venue).is_some_and(breaker_stops);
+            let is_forced_open = switches.breakers.contains_key(&account.venue);
+            let is_open =
+                is_forced_open || self.trading.breakers.get(&account.venue).is_some_and(breaker_stops);
             objections.add(Control::Breaker, is_open.then_some(Reason::BreakerOpen));
 
             if let Some((control, reason)) = self.block(account, intent, objections.class, request) {
@@ -39,11 +44,12 @@ impl DeskView<'_> {
             }
         }
 
+        // Exits pass this control, so the reason is kept only for an entry.
         let not_reducing = Reason::Invalid(Field::ReduceOnly, Fault::WouldNotReduce);
         objections.add(Control::ReduceOnly, intent.reduce_only.then_some(not_reducing));
     }
 
-    /// Returns the reason why the account, or else the order's symbol, is not open.
+    /// Returns the first reason why the account, or else the order's symbol, is blocked, and the control that it belongs to.
     fn block(
         &self,
         account: &Account,
@@ -57,11 +63,12 @@ impl DeskView<'_> {
         {
             return Some((Control::TradingBlock, Reason::Closed(block)));
         }
+
         if account.reconciliation && !reconciled.is_in(&account.id, request.term) {
             return Some((Control::TradingBlock, Reason::Unreconciled));
         }
 
-        // An exit that passes a finding must still meet the block of its symbol.
+        // A difference in a balance can restrict the account to exits. An exit that passes it must still meet the block of its symbol.
         if let Some((mode, block)) = self.trading.difference_stop(&account.id)
             && control_of(mode).applies_to(class, Choices::default())
         {
@@ -76,12 +83,18 @@ impl DeskView<'_> {
 
     /// Returns the modes other than normal that cover an order.
     pub(super) fn modes(&self, records: ConfiguredRecords<'_>, intent: &Intent) -> Vec<(Scope, Mode)> {
-        let modes =
-            subjects(records, intent).map(|subject| (subject.scope(), self.trading.switches.mode(&subject)));
-        modes.filter(|(_, mode)| *mode != Mode::Normal).collect()
+        let mut modes = Vec::new();
+        for subject in subjects(records, intent) {
+            let mode = self.trading.switches.mode(&subject);
+            if mode != Mode::Normal {
+                modes.push((subject.scope(), mode));
+            }
+        }
+        modes
     }
 }
 
+/// Returns the control of a mode other than normal.
 fn control_of(mode: Mode) -> Control {
     if mode == Mode::ReduceOnly { Control::ReduceOnly } else { Control::StoppingMode }
 }

@@ -1,7 +1,8 @@
 //! Use of the limits that add up: positions, open orders, and the notional and the loss of the day.
 //!
-//! `limits.rs` adds a new order to these figures, and `position.rs` lists them. Restored orders count for every strategy of their
-//! account, wherever they tighten a limit. Nothing can fail here.
+//! The *owner* of a limit is an account or a strategy. *Restored* orders are those that the log has lost in a restore, and that
+//! were found at the venue. Their strategy is unknown, so they count for every strategy of their account, but must never loosen a
+//! limit. *Holdings* are the coins of an account that are in no position.
 
 use crate::orders::intent::Side;
 use crate::orders::reason::{Limit, LimitScope};
@@ -12,6 +13,7 @@ use crate::trading::total::Total;
 use crate::trading::venue::Instrument;
 use crate::{AccountId, Asset, Decimal, Symbol, level};
 
+/// Used and allowed amount of one limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Usage {
     pub limit: Limit,
@@ -24,31 +26,37 @@ impl DeskView<'_> {
     /// Returns the use of each limit of an owner that covers a symbol.
     pub fn usage(&self, owner: &Owner, symbol: &Symbol, instrument: &Instrument) -> Vec<Usage> {
         let mut usages = Vec::new();
-        for key in [None, Some(symbol.clone())].map(|symbol| LimitKey { owner: owner.clone(), symbol }) {
+        for limited_symbol in [None, Some(symbol.clone())] {
+            let key = LimitKey { owner: owner.clone(), symbol: limited_symbol };
             let Some(limits) = self.trading.configuration.limits(&key) else { continue };
-            let mut add = |limit, allowed: Option<Decimal>, used: &dyn Fn() -> Total| {
-                usages.extend(allowed.map(|allowed| Usage {
-                    limit,
-                    scope: key.scope(),
-                    used: used(),
-                    allowed,
-                }));
-            };
-            let position = |side| self.worst_position(owner, symbol, instrument, side);
-            let orders_max = limits.open_orders_max.map(|it| u64::from(it).into());
-            add(Limit::Position, limits.position_max, &|| position(Side::Buy).max(position(Side::Sell)));
-            add(Limit::OpenOrders, orders_max, &|| Decimal::from(self.open(&key).orders).into());
-            add(Limit::DailyNotional, limits.daily_notional_max, &|| {
-                self.daily_notional(&key, &instrument.quote)
-            });
-            add(Limit::DailyLoss, limits.daily_loss_max, &|| {
-                self.trading.profits.loss(&key, &instrument.quote)
-            });
+            let scope = key.scope();
+
+            if let Some(allowed) = limits.position_max {
+                let long = self.worst_position(owner, symbol, instrument, Side::Buy);
+                let short = self.worst_position(owner, symbol, instrument, Side::Sell);
+                usages.push(Usage { limit: Limit::Position, scope, used: long.max(short), allowed });
+            }
+
+            if let Some(orders_max) = limits.open_orders_max {
+                let allowed = Decimal::from(u64::from(orders_max));
+                let used = Decimal::from(self.open_totals(&key).orders).into();
+                usages.push(Usage { limit: Limit::OpenOrders, scope, used, allowed });
+            }
+
+            if let Some(allowed) = limits.daily_notional_max {
+                let used = self.daily_notional(&key, &instrument.quote);
+                usages.push(Usage { limit: Limit::DailyNotional, scope, used, allowed });
+            }
+
+            if let Some(allowed) = limits.daily_loss_max {
+                let used = self.trading.profits.loss(&key, &instrument.quote);
+                usages.push(Usage { limit: Limit::DailyLoss, scope, used, allowed });
+            }
         }
         usages
     }
 
-    /// Returns the position after fees on a side, if every open order on that side is filled.
+    /// Returns the position after fees if every open order on a side is filled. Above zero it is long for `Buy`, and short for `Sell`.
     pub(super) fn worst_position(
         &self,
         owner: &Owner,
@@ -58,16 +66,23 @@ impl DeskView<'_> {
     ) -> Total {
         let trading = self.trading;
         let signed = |position: Total| if side == Side::Buy { position } else { position.negated() };
+
         let traded = trading.counters.position_of(&trading.configuration, owner, symbol);
         let own = signed(traded.minus(trading.fee_of(owner, symbol, &instrument.base)));
-        let restored = self.accounts_of(owner).map(|account| {
+
+        // A restored position may be the strategy's own. It counts only if it is on this side, where it tightens the limit.
+        let mut restored = Total::ZERO;
+        for account in self.accounts_of(owner) {
             let key =
                 PositionKey { account: account.clone(), symbol: symbol.clone(), holder: Holder::Restored };
-            signed(trading.quantity(&key)).max(Total::ZERO)
-        });
-        let open = self.open(&LimitKey { owner: owner.clone(), symbol: Some(symbol.clone()) });
+            restored = restored.plus(signed(trading.quantity(&key)).max(Total::ZERO));
+        }
+
+        let open = self.open_totals(&LimitKey { owner: owner.clone(), symbol: Some(symbol.clone()) });
+
+        // The figures above count a covered sale by hand as a short position. Adding it back takes it out.
         let covered = signed(self.covered_by_hand(owner, symbol, side));
-        own.plus(restored.sum()).plus(open.on(side)).plus(covered)
+        own.plus(restored).plus(open.on(side)).plus(covered)
     }
 
     /// Returns the sales by hand that an account's holdings cover, which make nobody short. Open ones count on their side.
@@ -82,12 +97,14 @@ impl DeskView<'_> {
         self.trading.covered_sale(&key, offered.minus(self.trading.quantity(&key)))
     }
 
-    pub(super) fn open(&self, key: &LimitKey) -> OpenTotals {
-        let restored = self.accounts_of(&key.owner).map(|account| {
-            self.exposures
-                .restored(&LimitKey { owner: Owner::Account(account.clone()), symbol: key.symbol.clone() })
-        });
-        restored.fold(self.exposures.open(key), OpenTotals::plus)
+    /// Returns the open orders that a limit counts. For a strategy they include the restored orders of its accounts.
+    pub(super) fn open_totals(&self, key: &LimitKey) -> OpenTotals {
+        let mut totals = self.exposures.open(key);
+        for account in self.accounts_of(&key.owner) {
+            let account_key = LimitKey { owner: Owner::Account(account.clone()), symbol: key.symbol.clone() };
+            totals = totals.plus(self.exposures.restored(&account_key));
+        }
+        totals
     }
 
     /// Returns the notional of today's trades and of the open orders.
@@ -97,8 +114,10 @@ impl DeskView<'_> {
 
     /// Returns the accounts of a strategy; none for an account, whose own figures contain its restored orders.
     fn accounts_of(&self, owner: &Owner) -> impl Iterator<Item = &AccountId> {
-        let strategy =
-            if let Owner::Strategy(id) = owner { self.trading.configuration.strategy(id) } else { None };
-        strategy.into_iter().flat_map(|it| &it.accounts)
+        let strategy = match owner {
+            Owner::Strategy(id) => self.trading.configuration.strategy(id),
+            Owner::Account(_) => None,
+        };
+        strategy.into_iter().flat_map(|strategy| &strategy.accounts)
     }
 }
