@@ -1,7 +1,6 @@
-//! TradingBlocks: why a gateway account, or one symbol of it, takes no new orders.
+//! Trading blocks: why a gateway account, or one symbol of it, takes no new orders.
 //!
-//! The elected node logs them (`controller/src/reconciler/opening.rs`), the pre-trade check refuses orders with them, and `tenure
-//! status` shows them. No block holds back a cancel.
+//! A block must never hold back a cancel. A *take-over* is the reconciliation of an account by a newly elected leader.
 //!
 //! A fault stops the smallest thing that it concerns:
 //!
@@ -18,7 +17,7 @@
 //! | the venue's kind names futures | its gateway accounts | [`BlockCause::Futures`] |
 //! | a balance differs from the log | nothing, or that account by its `on_difference` | [`BlockCause::Difference`] |
 //! | the event stream is refused | nothing | a warning, and polling |
-//! | a node has no way to the exchange | that node | a leadership transfer |
+//! | a node has no route to the exchange | that node | a leadership transfer |
 //! | the exchange fails, throttles or bans | that exchange | its circuit breaker |
 
 use std::collections::BTreeMap;
@@ -30,7 +29,7 @@ use crate::digest::Hasher;
 use crate::limits::BLOCK_DETAIL_BYTES_MAX;
 use crate::words::words;
 
-/// TradingBlocks of one account.
+/// Trading blocks of one account: that of the whole account, and those of single symbols.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct TradingBlocks {
     pub account: Option<TradingBlock>,
@@ -128,6 +127,7 @@ impl TradingBlock {
         Self { cause, detail, until_ms: None }
     }
 
+    /// Returns the block with an end, by the exchange's clock.
     #[must_use]
     pub fn until(self, until_ms: Option<i64>) -> Self {
         Self { until_ms, ..self }
@@ -167,7 +167,9 @@ impl TradingBlocks {
 
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
         hasher.u64(self.account.is_some().into()).u64(self.symbols.len() as u64);
-        self.account.iter().for_each(|block| block.feed(hasher));
+        if let Some(block) = &self.account {
+            block.feed(hasher);
+        }
         for (symbol, block) in &self.symbols {
             block.feed(hasher.bytes(symbol.as_str().as_bytes()));
         }

@@ -3,7 +3,7 @@
 //! ```text
 //! closed ──failures──▶ open ──pause over, probe answered──▶ half-open ──trial orders answered──▶ closed
 //!    │                                                       any failure ──▶ open, for longer
-//!    ├──no way to the venue──▶ open without a pause ──probe answered──▶ closed
+//!    ├──no route to the venue──▶ open without a pause ──probe answered──▶ closed
 //!    ├──429, 403──▶ throttled ──pause over──▶ closed
 //!    └──418──▶ banned ──pause over, probe answered──▶ half-open
 //! ```
@@ -79,8 +79,9 @@ pub struct BreakerTransition {
 }
 
 impl Breaker {
-    pub(crate) fn after(turn: BreakerTransition, now: LogTime, note: SwitchNote) -> Self {
-        let BreakerTransition { phase, pause_ms, openings } = turn;
+    /// Returns the state of a breaker that makes a transition at `now`.
+    pub(crate) fn after(transition: BreakerTransition, now: LogTime, note: SwitchNote) -> Self {
+        let BreakerTransition { phase, pause_ms, openings } = transition;
         let trials = if phase == Phase::HalfOpen { TRIAL_ORDERS } else { 0 };
         Self { phase, since: now, until: now.plus_ms(pause_ms), openings, trials, note }
     }
@@ -104,14 +105,18 @@ impl Breaker {
         matches!(self.phase, Phase::Open | Phase::Banned) && now >= self.until
     }
 
-    /// Returns whether the breaker is open because the leader has no way to the venue. Only then has it no pause.
+    /// Returns whether the breaker is open because the leader has no route to the venue. Only then has it no pause.
     pub fn is_unreachable(&self) -> bool {
         self.phase == Phase::Open && self.until == self.since
     }
 
     /// Returns how long a client should wait before it retries a rejected order; `None` if only a person can end the phase.
     pub fn retry_after_ms(&self, now: LogTime) -> Option<u64> {
-        (self.phase != Phase::Unauthorized).then(|| self.until.remaining_ms(now).max(RETRY_AFTER_MS_MIN))
+        if self.phase == Phase::Unauthorized {
+            return None;
+        }
+
+        Some(self.until.remaining_ms(now).max(RETRY_AFTER_MS_MIN))
     }
 
     pub(crate) fn feed(&self, hasher: &mut Hasher) {

@@ -1,6 +1,6 @@
 //! Incidents: events about a position that an operator must hear of, and that nothing else in the state would show.
 //!
-//! A position keeps only its last incident of each kind. `state/problems.rs` decides which of them are still problems.
+//! A position keeps only its last incident of each kind. That an incident is kept does not mean that it is still a problem.
 
 use std::collections::BTreeMap;
 

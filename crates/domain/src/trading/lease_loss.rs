@@ -17,13 +17,14 @@ pub struct LeaseLoss {
     pub grant: Option<Grant>,
 }
 
+/// Grant of the strategy's lease: its fencing token, and when it began.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Grant {
     pub token: Token,
     pub at: LogTime,
 }
 
-/// Way in which a command frees a lease.
+/// Cause for which a lease became free.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum GrantEnd {
     /// The holder has released the lease, or a Redis client has deleted it.
@@ -38,19 +39,19 @@ impl LeaseLoss {
         Self { since: now, grant: token.map(|token| Grant { token, at: LogTime::ZERO }) }
     }
 
-    /// Follows the lease to its present token.
+    /// Updates the timer with the lease's present token; `None` if it is free. The end of a grant that counts restarts the timer.
     pub(crate) fn follow(&mut self, token: Option<Token>, end: GrantEnd, delay_ms: u64, now: LogTime) {
         if self.grant.map(|grant| grant.token) == token {
             return;
         }
 
-        // A new token without a release in between is a restart that has taken over its own lease.
-        let is_released = token.is_none() && end == GrantEnd::Ordinary;
-        let has_counted = |grant: Grant| {
-            is_released || grant.at.plus_ms(delay_ms) <= now || planted::is_active(Bug::CrashRestartsDelay)
-        };
-        if self.grant.is_some_and(has_counted) {
-            self.since = now;
+        if let Some(ended) = self.grant {
+            // A new token without a release in between is a restart that has taken over its own lease.
+            let is_released = token.is_none() && end == GrantEnd::Ordinary;
+            let has_lasted = ended.at.plus_ms(delay_ms) <= now;
+            if is_released || has_lasted || planted::is_active(Bug::CrashRestartsDelay) {
+                self.since = now;
+            }
         }
 
         self.grant = token.map(|token| Grant { token, at: now });

@@ -4,8 +4,8 @@
 //! engaged ──no order of the scope is being sent──▶ drained ──all are closed──▶ canceled
 //! ```
 //!
-//! `state/mass_cancel.rs` keeps the orders and counts, and the elected node logs the stages (`controller/src/mass_cancel.rs`). It
-//! ends with the release of the kill switch. Nothing can fail here.
+//! The elected node logs the stages. A mass cancel is never `canceled` while it has an open order, and it ends with the release of
+//! the kill switch. The operator can keep *protective stops*: stop orders that make a position smaller.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,6 +15,7 @@ use crate::orders::id::OrderId;
 use crate::orders::status::Status;
 use crate::words::words;
 
+/// Progress of one mass cancel: the orders that are left, and how the others were closed.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct MassCancel {
     pub stage: Stage,
@@ -31,6 +32,7 @@ pub struct MassCancel {
     pub canceled_stops: u64,
 }
 
+/// Stage of a mass cancel, in the order in which they are reached.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Stage {
     #[default]
@@ -52,25 +54,34 @@ impl MassCancel {
         self.open.get(account).is_some_and(|open| open.contains(&order))
     }
 
-    /// Notes an order of the scope with its terminal status at the venue, or without one.
+    /// Records the state of an order of the scope. `end` is its terminal status at the venue; `None`: it may still be filled.
     pub(crate) fn note(&mut self, account: &AccountId, order: OrderId, end: Option<Status>) {
+        // A kept stop is not being canceled, so it is in no count.
         if self.kept_stops.contains(&order) {
-            self.kept_stops.retain(|kept| *kept != order || end.is_none());
+            if end.is_some() {
+                self.kept_stops.remove(&order);
+            }
             return;
         }
 
+        // An open order takes a finished mass cancel back to the stage before.
         let Some(end) = end else {
             self.open.entry(account.clone()).or_default().insert(order);
             self.stage = self.stage.min(Stage::Drained);
             return;
         };
-        if self.open.get_mut(account).is_some_and(|open| open.remove(&order)) {
-            self.open.retain(|_, open| !open.is_empty());
-            *match end {
-                Status::Canceled | Status::Expired => &mut self.canceled,
-                Status::Filled => &mut self.filled,
-                _ => &mut self.never_placed,
-            } += 1;
+
+        // A closed order can change again, but counts only once.
+        let was_open = self.open.get_mut(account).is_some_and(|open| open.remove(&order));
+        if !was_open {
+            return;
+        }
+
+        self.open.retain(|_, open| !open.is_empty());
+        match end {
+            Status::Canceled | Status::Expired => self.canceled += 1,
+            Status::Filled => self.filled += 1,
+            _ => self.never_placed += 1,
         }
     }
 
@@ -96,13 +107,17 @@ impl MassCancel {
         hasher.u64(*stage as u64).u64(*canceled).u64(*filled).u64(*never_placed).u64(open.len() as u64);
         for (account, orders) in open {
             hasher.bytes(account.as_str().as_bytes()).u64(orders.len() as u64);
-            orders.iter().for_each(|order| _ = hasher.u64(order.0.0));
+            for order in orders {
+                hasher.u64(order.0.0);
+            }
         }
 
         // A mass cancel from before these fields existed keeps its digest.
         if !kept_stops.is_empty() || *canceled_stops > 0 {
             hasher.bytes(b"stops").u64(*canceled_stops).u64(kept_stops.len() as u64);
-            kept_stops.iter().for_each(|order| _ = hasher.u64(order.0.0));
+            for order in kept_stops {
+                hasher.u64(order.0.0);
+            }
         }
     }
 }

@@ -1,13 +1,14 @@
 //! Obstacles: everything in the state that keeps valid orders within their limits from being authorised.
 //!
 //! The pre-trade check judges one order. These types answer the wider question whether an account, a symbol or a strategy can trade.
-//! `state/obstacles.rs` finds them, `diagnosis` makes the verdict from them, and `reliability/stops.rs` records how long they last.
+//! An obstacle that does more than limit trading is a *stop*, and is recorded with its [`StopCause`].
 
 use crate::VenueId;
 use crate::orders::reason::Mode;
 use crate::trading::{BlockCause, LimitKey, Phase, Subject, SwitchNote, TradingBlock};
 use crate::words::words;
 
+/// Condition that stops or limits trading, with the record that causes it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Obstacle<'a> {
     KillSwitch(&'a Subject, &'a SwitchNote),
@@ -103,7 +104,7 @@ impl StopCause {
         Self::ALL.into_iter().find(|cause| cause.as_str() == name)
     }
 
-    /// Returns whether an operator has ordered the stop. Every other stop counts against the objective.
+    /// Returns whether an operator has ordered the stop. Every other stop counts against the service level objective.
     pub fn is_planned(self) -> bool {
         matches!(self, Self::KillSwitch | Self::Mode | Self::BreakerTripped | Self::HandOver | Self::Removed)
     }

@@ -1,10 +1,8 @@
 //! Switches that people set: kill switches, trading modes, and circuit breakers forced open.
 //!
 //! A switch holds until a person releases it, through every change of leadership and every restart. It records its scope, who set
-//! it, and why. The kill switch and the mode that cover everything are never refused for lack of room.
-//!
-//! `state/trading.rs` sets and releases them for operators. Any other switch beyond a limit is refused, and the operator gets an
-//! error.
+//! it, and why. The number of switches is limited, but the kill switch and the mode that cover everything must never be refused
+//! for lack of room.
 
 use std::collections::BTreeMap;
 
@@ -58,10 +56,12 @@ impl Switches {
         if is_full(&self.kills, &subject) {
             return SwitchResult::Full;
         }
+
         self.kills.insert(subject, note);
         SwitchResult::Changed
     }
 
+    /// Releases a kill switch, which also ends its mass cancel.
     pub fn release(&mut self, subject: &Subject) -> SwitchResult {
         self.mass_cancels.remove(subject);
         changed(self.kills.remove(subject).is_some())
@@ -72,17 +72,22 @@ impl Switches {
         if self.mode(&subject) == mode {
             return SwitchResult::Unchanged;
         }
+
+        // The normal mode has no row.
         if mode == Mode::Normal {
             return changed(self.modes.remove(&subject).is_some());
         }
+
         let is_new = !self.modes.contains_key(&subject);
         if is_new && is_full(&self.modes, &subject) {
             return SwitchResult::Full;
         }
+
         self.modes.insert(subject, (mode, note));
         SwitchResult::Changed
     }
 
+    /// Forces the circuit breaker of a venue open, until [`Switches::close`].
     pub fn force_open(&mut self, venue: VenueId, note: SwitchNote) -> SwitchResult {
         if self.breakers.contains_key(&venue) {
             return SwitchResult::Unchanged;
@@ -90,10 +95,12 @@ impl Switches {
         if self.breakers.len() >= OTHER_SWITCHES_MAX {
             return SwitchResult::Full;
         }
+
         self.breakers.insert(venue, note);
         SwitchResult::Changed
     }
 
+    /// Releases a circuit breaker that was forced open.
     pub fn close(&mut self, venue: &VenueId) -> SwitchResult {
         changed(self.breakers.remove(venue).is_some())
     }
@@ -107,6 +114,7 @@ impl Switches {
         for len in [kills.len(), modes.len(), breakers.len()] {
             hasher.u64(len as u64);
         }
+
         for (subject, note) in kills {
             subject.feed(hasher);
             note.feed(hasher);
@@ -120,6 +128,7 @@ impl Switches {
             hasher.bytes(venue.as_str().as_bytes());
             note.feed(hasher);
         }
+
         // Builds without mass cancels compute the same digest while there is none.
         for (subject, mass_cancel) in mass_cancels {
             subject.feed(hasher.bytes(b"mass cancel"));
@@ -131,7 +140,7 @@ impl Switches {
 /// Returns whether there is no room for another switch of this kind. Traders are not configured, and take no room from configured
 /// scopes.
 fn is_full<T>(switched: &BTreeMap<Subject, T>, subject: &Subject) -> bool {
-    let traders = switched.keys().filter(|it| matches!(it, Subject::Trader(_))).count();
+    let traders = switched.keys().filter(|scope| matches!(scope, Subject::Trader(_))).count();
     match subject {
         Subject::All => false,
         Subject::Trader(_) => traders >= TRADER_SWITCHES_MAX,

@@ -1,8 +1,9 @@
 //! Failure counter of a circuit breaker: counts the answers of a venue and decides when the breaker changes its phase.
 //!
-//! The controller of the elected node calls it with each answer (`controller/src/breaker.rs`), and logs the changes of phase that
-//! it returns. The counts are not in the log: a new leader begins at zero. Example: five failures in a row open the breaker, and
-//! so does a failure rate of 50 % over at least ten calls of one kind in 30 s. Nothing can fail here.
+//! Example: five failures in a row open the breaker, and so does a failure rate of 50 % over at least ten calls of one kind in 30 s.
+//!
+//! The counter never changes the breaker itself. Each method takes the breaker's state in the log, where `None` is a closed breaker
+//! without a record, and returns the transition that the caller must log. The counts are not in the log: a new leader begins at zero.
 
 use std::collections::VecDeque;
 
@@ -34,6 +35,7 @@ pub enum VenueCallResult {
 /// Counts the answers of one venue. Only the elected node keeps one. Each change of phase resets it.
 #[derive(Clone, Debug, Default)]
 pub struct VenueFailures {
+    /// One window for each kind of [`Call`].
     windows: [Window; 3],
     /// Orders answered since the breaker became half-open.
     answered: u32,
@@ -55,22 +57,28 @@ struct Second {
 }
 
 impl VenueFailures {
-    /// Counts an answer. `breaker` is its state in the log. Returns the change of phase that must be logged, if there is one.
+    /// Counts the result of a call. Returns the transition that must be logged, if there is one.
     pub fn record(
         &mut self,
         now: LogTime,
         call: Call,
-        seen: VenueCallResult,
+        result: VenueCallResult,
         breaker: Option<&Breaker>,
     ) -> Option<BreakerTransition> {
         let phase = breaker.map_or(Phase::Closed, |breaker| breaker.phase);
-        let turn = match seen {
-            VenueCallResult::Unauthorized => matches!(phase, Phase::Closed | Phase::HalfOpen | Phase::Open)
-                .then(|| turn_to(Phase::Unauthorized, breaker)),
-            VenueCallResult::Well => self.well(now, call, phase),
-            VenueCallResult::Failed => self.failed(now, call, breaker),
+        let transition = match result {
+            VenueCallResult::Unauthorized => match phase {
+                Phase::Closed | Phase::HalfOpen | Phase::Open => {
+                    Some(transition_to(Phase::Unauthorized, breaker))
+                }
+                // A rejected key must not end a pause that the venue has demanded.
+                Phase::Throttled | Phase::Banned | Phase::Unauthorized => None,
+            },
+            VenueCallResult::Well => self.count_answer(now, call, phase),
+            VenueCallResult::Failed => self.count_failure(now, call, breaker),
         };
-        self.turned(turn)
+
+        self.reset_for(transition?)
     }
 
     /// Starts the pause that the venue demands, as [`Phase::Throttled`] or [`Phase::Banned`], unless a stricter one holds.
@@ -81,62 +89,91 @@ impl VenueFailures {
         pause_ms: u64,
         breaker: Option<&Breaker>,
     ) -> Option<BreakerTransition> {
-        let is_covered = breaker.is_some_and(|it| match it.phase == phase {
-            true => it.until >= now.plus_ms(pause_ms),
-            false => it.phase == Phase::Banned && it.until > now,
-        });
-        self.turned(
-            (pause_ms > 0 && !is_covered).then(|| BreakerTransition { pause_ms, ..turn_to(phase, breaker) }),
-        )
+        let has_stricter_pause = match breaker {
+            Some(breaker) if breaker.phase == phase => breaker.until >= now.plus_ms(pause_ms),
+            Some(breaker) => breaker.phase == Phase::Banned && breaker.until > now,
+            None => false,
+        };
+        if pause_ms == 0 || has_stricter_pause {
+            return None;
+        }
+
+        self.reset_for(BreakerTransition { pause_ms, ..transition_to(phase, breaker) })
     }
 
     /// Closes a breaker whose phase ends by itself at `now`.
     pub fn due(&mut self, now: LogTime, breaker: Option<&Breaker>) -> Option<BreakerTransition> {
-        let has_ended = breaker.is_some_and(|it| match it.phase {
-            Phase::Throttled => now >= it.until,
+        let current = breaker?;
+        let has_ended = match current.phase {
+            Phase::Throttled => now >= current.until,
             // No orders came, or an answer was lost with the node that waited for it.
-            Phase::HalfOpen => now >= it.since.plus_ms(TRIAL_MS_MAX),
+            Phase::HalfOpen => now >= current.since.plus_ms(TRIAL_MS_MAX),
             _ => false,
-        });
-        self.turned(has_ended.then(|| turn_to(Phase::Closed, breaker)))
+        };
+        if !has_ended {
+            return None;
+        }
+
+        self.reset_for(transition_to(Phase::Closed, breaker))
     }
 
     /// Opens the breaker without a pause, because probes fail. That explains earlier failures too, and replaces their pause.
     pub fn unreachable(&mut self, now: LogTime, breaker: Option<&Breaker>) -> Option<BreakerTransition> {
-        let opens = breaker.is_none_or(|it| match it.phase {
+        let opens = breaker.is_none_or(|breaker| match breaker.phase {
             Phase::Closed | Phase::HalfOpen => true,
-            Phase::Open => !it.is_unreachable(),
-            Phase::Throttled | Phase::Banned => now >= it.until,
+            Phase::Open => !breaker.is_unreachable(),
+            // Nothing shortens a pause that the venue has demanded.
+            Phase::Throttled | Phase::Banned => now >= breaker.until,
             Phase::Unauthorized => false,
         });
-        self.turned(opens.then(|| turn_to(Phase::Open, breaker)))
+        if !opens {
+            return None;
+        }
+
+        self.reset_for(transition_to(Phase::Open, breaker))
     }
 
-    /// Handles an answered probe. It proves that the way is back, but only trial orders prove that orders work again.
+    /// Handles an answered probe. It proves that the venue is reachable, but only trial orders prove that orders work again.
     pub fn answered(&mut self, now: LogTime, breaker: Option<&Breaker>) -> Option<BreakerTransition> {
-        let probed = breaker.filter(|it| it.awaits_probe(now))?;
-        self.turned(Some(turn_to(
-            if probed.is_unreachable() { Phase::Closed } else { Phase::HalfOpen },
-            breaker,
-        )))
+        let current = breaker?;
+        if !current.awaits_probe(now) {
+            return None;
+        }
+
+        let phase = if current.is_unreachable() { Phase::Closed } else { Phase::HalfOpen };
+        self.reset_for(transition_to(phase, breaker))
     }
 
     /// Closes a breaker that refused keys have opened, because a new key works.
     pub fn authorized(&mut self, _: LogTime, breaker: Option<&Breaker>) -> Option<BreakerTransition> {
-        self.turned((breaker?.phase == Phase::Unauthorized).then(|| turn_to(Phase::Closed, breaker)))
+        if breaker?.phase != Phase::Unauthorized {
+            return None;
+        }
+
+        self.reset_for(transition_to(Phase::Closed, breaker))
     }
 
-    fn well(&mut self, now: LogTime, call: Call, phase: Phase) -> Option<BreakerTransition> {
+    /// Counts an answered call. Closes a half-open breaker once all its trial orders are answered.
+    fn count_answer(&mut self, now: LogTime, call: Call, phase: Phase) -> Option<BreakerTransition> {
         self.windows[call as usize].count(now, false);
         if phase != Phase::HalfOpen || call != Call::Order {
             return None;
         }
+
+        // Answered trials also reset the count of openings, so the next pause is the shortest one.
         self.answered += 1;
-        (self.answered >= TRIAL_ORDERS).then(|| turn_to(Phase::Closed, None))
+        (self.answered >= TRIAL_ORDERS).then(|| transition_to(Phase::Closed, None))
     }
 
-    fn failed(&mut self, now: LogTime, call: Call, breaker: Option<&Breaker>) -> Option<BreakerTransition> {
+    /// Counts a failed call. Opens a closed breaker if too many have failed, and a half-open one at once.
+    fn count_failure(
+        &mut self,
+        now: LogTime,
+        call: Call,
+        breaker: Option<&Breaker>,
+    ) -> Option<BreakerTransition> {
         let is_failing = self.windows[call as usize].count(now, true);
+
         let opens = match breaker.map_or(Phase::Closed, |breaker| breaker.phase) {
             Phase::Closed => is_failing,
             Phase::HalfOpen => true,
@@ -145,46 +182,62 @@ impl VenueFailures {
         opens.then(|| open(now, breaker))
     }
 
-    /// Resets the counts if the phase changes: those of one phase say nothing about the next.
-    fn turned(&mut self, turn: Option<BreakerTransition>) -> Option<BreakerTransition> {
-        if turn.is_some() {
-            *self = Self::default();
-        }
-        turn
+    /// Resets the counts, because those of one phase mean nothing in the next. Returns the transition for the caller to pass on.
+    fn reset_for(&mut self, transition: BreakerTransition) -> Option<BreakerTransition> {
+        *self = Self::default();
+        Some(transition)
     }
 }
 
 impl Window {
     /// Counts a call. Returns whether the venue is failing, judged by this call and those before it.
     fn count(&mut self, now: LogTime, is_failed: bool) -> bool {
-        while self.seconds.front().is_some_and(|it| it.from.plus_ms(BREAKER_WINDOW_MS) <= now) {
-            self.seconds.pop_front();
-        }
-        if self.seconds.back().is_none_or(|it| it.from.plus_ms(1_000) <= now) {
-            self.seconds.push_back(Second { from: now, calls: 0, failed: 0 });
-        }
+        self.advance_to(now);
+
         if let Some(second) = self.seconds.back_mut() {
             second.calls += 1;
             second.failed += u32::from(is_failed);
         }
         self.failed_in_a_row = if is_failed { self.failed_in_a_row + 1 } else { 0 };
-        let calls: u32 = self.seconds.iter().map(|it| it.calls).sum();
-        let failed: u32 = self.seconds.iter().map(|it| it.failed).sum();
+
+        self.is_failing()
+    }
+
+    /// Drops the seconds that have left the window, and makes sure that the last one contains `now`.
+    fn advance_to(&mut self, now: LogTime) {
+        while self.seconds.front().is_some_and(|oldest| oldest.from.plus_ms(BREAKER_WINDOW_MS) <= now) {
+            self.seconds.pop_front();
+        }
+
+        if self.seconds.back().is_none_or(|newest| newest.from.plus_ms(1_000) <= now) {
+            self.seconds.push_back(Second { from: now, calls: 0, failed: 0 });
+        }
+    }
+
+    fn is_failing(&self) -> bool {
+        let calls: u32 = self.seconds.iter().map(|second| second.calls).sum();
+        let failed: u32 = self.seconds.iter().map(|second| second.failed).sum();
         let is_rate_high = calls >= BREAKER_CALLS_MIN && failed * 100 >= calls * BREAKER_FAILED_PERCENT;
+
+        // A desk that trades little never has enough calls for a rate.
         self.failed_in_a_row >= BREAKER_FAILURES_IN_A_ROW || is_rate_high
     }
 }
 
-/// Returns a change without a pause that keeps the count of openings.
-fn turn_to(phase: Phase, last: Option<&Breaker>) -> BreakerTransition {
+/// Returns a transition without a pause that keeps the count of openings.
+fn transition_to(phase: Phase, last: Option<&Breaker>) -> BreakerTransition {
     BreakerTransition { phase, pause_ms: 0, openings: last.map_or(0, |last| last.openings) }
 }
 
-/// Opens the breaker for twice as long as the last time, unless the venue has been well for long.
+/// Opens the breaker for twice as long as the last time, unless it has been closed for [`BREAKER_WELL_MS`] since.
 fn open(now: LogTime, last: Option<&Breaker>) -> BreakerTransition {
-    let was_well = |last: &Breaker| last.phase == Phase::Closed && last.since.plus_ms(BREAKER_WELL_MS) <= now;
-    let openings = last.filter(|last| !was_well(last)).map_or(0, |last| last.openings);
+    let openings = match last {
+        Some(last) if last.phase == Phase::Closed && last.since.plus_ms(BREAKER_WELL_MS) <= now => 0,
+        Some(last) => last.openings,
+        None => 0,
+    };
     let pause_ms = BREAKER_PAUSE_MS.saturating_mul(1 << openings.min(8)).min(BREAKER_PAUSE_MS_MAX);
+
     // Jitter: 90 to 110 %, derived from the time, so that several desks do not return to a venue at the same moment.
     let percent = 90 + now.as_ns() / 1_000 % 21;
     BreakerTransition { phase: Phase::Open, pause_ms: pause_ms * percent / 100, openings: openings + 1 }
@@ -201,7 +254,7 @@ mod tests {
     struct Bench {
         now_ms: u64,
         breaker: Option<Breaker>,
-        watch: VenueFailures,
+        failures: VenueFailures,
     }
 
     impl Bench {
@@ -209,18 +262,18 @@ mod tests {
             LogTime::from_ms(self.now_ms)
         }
 
-        fn turn(&mut self, turn: Option<BreakerTransition>) -> Phase {
-            if let Some(turn) = turn {
+        fn apply(&mut self, transition: Option<BreakerTransition>) -> Phase {
+            if let Some(transition) = transition {
                 let note =
                     SwitchNote { actor: String::new(), reason: String::new(), serial: Serial(1), wall_ms: 0 };
-                self.breaker = Some(Breaker::after(turn, self.now(), note));
+                self.breaker = Some(Breaker::after(transition, self.now(), note));
             }
             self.breaker.as_ref().map_or(Phase::Closed, |breaker| breaker.phase)
         }
 
-        fn see(&mut self, call: Call, seen: VenueCallResult) -> Phase {
-            let turn = self.watch.record(self.now(), call, seen, self.breaker.as_ref());
-            self.turn(turn)
+        fn see(&mut self, call: Call, result: VenueCallResult) -> Phase {
+            let transition = self.failures.record(self.now(), call, result, self.breaker.as_ref());
+            self.apply(transition)
         }
 
         fn fail(&mut self, times: u32) -> Phase {
@@ -232,12 +285,12 @@ mod tests {
             decide: impl FnOnce(&mut VenueFailures, LogTime, Option<&Breaker>) -> Option<BreakerTransition>,
         ) -> Phase {
             let now = self.now();
-            let turn = decide(&mut self.watch, now, self.breaker.as_ref());
-            self.turn(turn)
+            let transition = decide(&mut self.failures, now, self.breaker.as_ref());
+            self.apply(transition)
         }
 
         fn demand(&mut self, phase: Phase, pause_ms: u64) -> Phase {
-            self.decide(|watch, now, breaker| watch.pause(now, phase, pause_ms, breaker))
+            self.decide(|failures, now, breaker| failures.pause(now, phase, pause_ms, breaker))
         }
 
         /// Waits until the pause is over, and answers the probe. Returns the length of the pause.
