@@ -1,9 +1,7 @@
 //! An account at a venue: who sends its orders, the lease of its strategies, and its limits.
 //!
-//! The cluster sends the orders of a gateway account. Bots send those of a direct account themselves, once they are authorised.
-//!
-//! An operator sets it with the configuration of the desk (`api/src/config/draft.rs`), and the pre-trade check reads it for every
-//! order. An invalid account is rejected together with its whole configuration.
+//! The cluster sends the orders of a *gateway* account. Bots send those of a *direct* account themselves, once they are authorised.
+//! An invalid account is never stored: it is rejected together with its whole configuration.
 
 use std::collections::BTreeMap;
 
@@ -27,7 +25,7 @@ pub struct Account {
     pub bot_reports: Weight,
     /// Whether the account takes orders only after it was reconciled with its venue in the current term.
     pub reconciliation: bool,
-    /// Whether the leader follows a direct account at its venue, as it does every gateway account.
+    /// Whether the leader reconciles a direct account with its venue, as it does every gateway account.
     pub watch: bool,
     pub on_difference: OnDifference,
     /// Whether an order that is unknown after a failover closes its symbol until it is resolved.
@@ -45,7 +43,7 @@ pub enum AccountMode {
     Direct,
 }
 
-/// Effect of a finding on the account's trading.
+/// Effect on the account's trading of a finding: a lasting difference between a balance in the log and at the venue.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub enum OnDifference {
     #[default]
@@ -67,8 +65,8 @@ words! {
 }
 
 impl AccountMode {
-    /// Returns whether an account of this mode must be reconciled if its configuration does not say. Only the cluster can compare
-    /// what the cluster sends; only bots know what they sent.
+    /// Returns whether an account of this mode must be reconciled if its configuration leaves that open. Only the cluster can
+    /// compare what the cluster sends; only bots know what they sent.
     pub fn reconciliation_default(self) -> bool {
         self == Self::Gateway
     }
@@ -95,10 +93,12 @@ impl Account {
             limits,
             symbol_limits,
         } = self;
+
         hasher.bytes(id.as_str().as_bytes()).bytes(venue.as_str().as_bytes());
         hasher.bytes(lease.as_ref().map_or("", LeaseName::as_str).as_bytes());
         hasher.u64(*mode as u64).u64(*window_ms).u64(*bot_reports as u64).u64((*reconciliation).into());
         feed_limits(limits, symbol_limits, hasher);
+
         // An account from before these fields existed keeps its digest.
         if *watch || *on_difference != OnDifference::Warn {
             hasher.bytes(b"followed").u64((*watch).into()).u64(*on_difference as u64);

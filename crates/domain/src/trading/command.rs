@@ -1,7 +1,6 @@
 //! Commands that change the trading records (configuration, switches, breakers, prices, ledgers), and their answers.
 //!
-//! The API and the elected node propose them through the log; `state/trading.rs` applies them. A rejected command changes
-//! nothing.
+//! They come through the log, from an operator or from the elected node. A rejected command must change nothing.
 
 use crate::Audit;
 use crate::digest::Hasher;
@@ -27,18 +26,9 @@ const TOTAL_BYTES: usize = 68;
 pub enum TradingAction {
     /// Replaces all venues, accounts and strategies. The first tag that is set stays. With an `expected` revision, the command
     /// applies only if it is the current one, so that an operator who saw an older configuration does not overwrite a newer one.
-    Configure {
-        draft: Draft,
-        expected: Option<Revision>,
-        tag: Tag,
-        audit: Box<Audit>,
-    },
+    Configure { draft: Draft, expected: Option<Revision>, tag: Tag, audit: Box<Audit> },
     /// Engages or releases a kill switch. While it is engaged, it rejects every order.
-    SetKillSwitch {
-        subject: Subject,
-        engaged: bool,
-        audit: Box<Audit>,
-    },
+    SetKillSwitch { subject: Subject, engaged: bool, audit: Box<Audit> },
     /// Engages a kill switch, and has the elected node cancel the open orders of its scope.
     KillAndCancel {
         subject: Subject,
@@ -47,75 +37,33 @@ pub enum TradingAction {
         audit: Box<Audit>,
     },
     /// Records that the mass cancel of a kill switch has reached a stage. Sent by the elected node.
-    AdvanceMassCancel {
-        subject: Subject,
-        stage: Stage,
-        audit: Box<Audit>,
-    },
+    AdvanceMassCancel { subject: Subject, stage: Stage, audit: Box<Audit> },
     /// Sets how much trading is allowed. A mode that allows more than the current one needs a reason.
-    SetMode {
-        subject: Subject,
-        mode: Mode,
-        audit: Box<Audit>,
-    },
+    SetMode { subject: Subject, mode: Mode, audit: Box<Audit> },
     /// Forces the circuit breaker of a venue open, or resets it.
-    SetBreaker {
-        venue: VenueId,
-        forced_open: bool,
-        audit: Box<Audit>,
-    },
+    SetBreaker { venue: VenueId, forced_open: bool, audit: Box<Audit> },
     /// Changes the phase of a venue's circuit breaker. Sent by the elected node. Applies only if `expected` is the serial of the
     /// breaker's last change; 0: it has no record.
-    TurnBreaker {
-        venue: VenueId,
-        expected: Serial,
-        turn: BreakerTransition,
-        audit: Box<Audit>,
-    },
+    TurnBreaker { venue: VenueId, expected: Serial, turn: BreakerTransition, audit: Box<Audit> },
     /// Records a fact that the elected node has learned about an account at its venue.
-    RecordLedger {
-        account: AccountId,
-        entry: LedgerEntry,
-    },
+    RecordLedger { account: AccountId, entry: LedgerEntry },
     /// Records the price of a symbol, for which the elected node has asked the venue.
-    RecordPrice {
-        venue: VenueId,
-        symbol: Symbol,
-        price: MarketPrice,
-    },
+    RecordPrice { venue: VenueId, symbol: Symbol, price: MarketPrice },
     /// Records that an account was reconciled with its venue in this term.
-    RecordReconciled {
-        account: AccountId,
-        term: u64,
-    },
-    /// Closes or opens a symbol of a gateway account, or without `symbol` the account. Applies only in this term.
-    SetBlock {
-        account: AccountId,
-        symbol: Option<Symbol>,
-        block: Option<TradingBlock>,
-        term: u64,
-    },
+    RecordReconciled { account: AccountId, term: u64 },
+    /// Sets or removes the trading block of a symbol of a gateway account, or without `symbol` that of the account. Applies only in
+    /// this term.
+    SetBlock { account: AccountId, symbol: Option<Symbol>, block: Option<TradingBlock>, term: u64 },
     /// Records a fact that the elected node has learned about the balances of an account.
-    RecordBalance {
-        account: AccountId,
-        entry: BalanceEntry,
-    },
+    RecordBalance { account: AccountId, entry: BalanceEntry },
     /// Books the amount of a finding as an adjustment, which ends it.
-    AcceptFinding {
-        id: Serial,
-        audit: Box<Audit>,
-    },
-    AdjustPosition {
-        adjustment: Adjustment,
-        audit: Box<Audit>,
-    },
+    AcceptFinding { id: Serial, audit: Box<Audit> },
+    /// Moves a quantity between two holders of an account.
+    AdjustPosition { adjustment: Adjustment, audit: Box<Audit> },
     /// Begins a trading day.
     RollDay(Day),
     /// Sets the trading day after a fault of the clocks. An earlier day keeps the counters of the day.
-    SetDay {
-        day: Day,
-        audit: Box<Audit>,
-    },
+    SetDay { day: Day, audit: Box<Audit> },
 }
 
 /// Move of a quantity between two holders of an account. `None` is its holdings, which are in no position.
@@ -192,7 +140,10 @@ impl TradingAction {
             Self::RecordBalance {
                 entry: BalanceEntry::Opening { assets, .. } | BalanceEntry::Actual(assets),
                 ..
-            } => 2 * NAME_BYTES_MAX + assets.keys().map(|it| it.as_str().len() + TOTAL_BYTES).sum::<usize>(),
+            } => {
+                let rows: usize = assets.keys().map(|asset| asset.as_str().len() + TOTAL_BYTES).sum();
+                2 * NAME_BYTES_MAX + rows
+            }
             Self::RecordBalance { .. } => 3 * NAME_BYTES_MAX + 2 * TOTAL_BYTES,
             Self::SetBlock { .. } => 3 * NAME_BYTES_MAX + BLOCK_DETAIL_BYTES_MAX,
             Self::RecordLedger { .. } | Self::RecordPrice { .. } => 3 * NAME_BYTES_MAX,

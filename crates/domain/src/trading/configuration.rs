@@ -1,9 +1,8 @@
 //! Configuration of a desk: all venues, accounts and strategies. It is validated and replaced as a whole. A draft with a problem
 //! changes nothing, and every problem is reported at once.
 //!
-//! `apply` does so for each configuration that an operator sends, and the API validates it before (`api/src/config/mod.rs`).
-//!
-//! A configuration is known by its revision, a hash of its content. The hash is part of the format of the log.
+//! A configuration is known by its *revision*, a hash of its content. The hash is part of the format of the log, and must never
+//! change for an existing configuration.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -34,21 +33,28 @@ pub struct Draft {
 impl Draft {
     /// Returns an upper bound of the encoded size.
     pub(crate) fn bytes(&self) -> usize {
-        let limits = |by_symbol: &BTreeMap<Symbol, Limits>| (1 + by_symbol.len()) * RECORD_BYTES;
-        let venues = self.venues.iter().map(|venue| {
-            let symbols = venue.symbols.iter().map(|(symbol, it)| symbol.as_str().len() + it.bytes());
-            RECORD_BYTES + symbols.sum::<usize>()
-        });
-        let accounts = self.accounts.iter().map(|account| {
-            let lease = account.lease.as_ref().map_or(0, |lease| lease.as_str().len());
-            RECORD_BYTES + lease + limits(&account.symbol_limits)
-        });
-        let strategies = self.strategies.iter().map(|strategy| {
+        // A record has one set of limits for all symbols, and one for each symbol that it names.
+        let limits_bytes = |by_symbol: &BTreeMap<Symbol, Limits>| (1 + by_symbol.len()) * RECORD_BYTES;
+        let mut bytes = 0;
+
+        for venue in &self.venues {
+            bytes += RECORD_BYTES;
+            for (symbol, instrument) in &venue.symbols {
+                bytes += symbol.as_str().len() + instrument.bytes();
+            }
+        }
+
+        for account in &self.accounts {
+            let lease_bytes = account.lease.as_ref().map_or(0, |lease| lease.as_str().len());
+            bytes += RECORD_BYTES + lease_bytes + limits_bytes(&account.symbol_limits);
+        }
+
+        for strategy in &self.strategies {
             let names = strategy.accounts.len() + strategy.symbols.len();
-            let names = names * (NAME_BYTES_MAX + 4) + strategy.lease.as_str().len();
-            RECORD_BYTES + names + limits(&strategy.symbol_limits)
-        });
-        venues.sum::<usize>() + accounts.sum::<usize>() + strategies.sum::<usize>()
+            let names_bytes = names * (NAME_BYTES_MAX + 4) + strategy.lease.as_str().len();
+            bytes += RECORD_BYTES + names_bytes + limits_bytes(&strategy.symbol_limits);
+        }
+        bytes
     }
 }
 
@@ -98,8 +104,11 @@ impl FromStr for Revision {
     fn from_str(text: &str) -> Result<Self, NotARevision> {
         // `from_str_radix` alone would also accept a sign, and fewer digits.
         let is_hex = text.len() == 32 && text.bytes().all(|byte| byte.is_ascii_hexdigit());
-        let number = is_hex.then(|| u128::from_str_radix(text, 16).ok()).flatten();
-        number.map(Self).ok_or(NotARevision)
+        if !is_hex {
+            return Err(NotARevision);
+        }
+
+        u128::from_str_radix(text, 16).map(Self).map_err(|_| NotARevision)
     }
 }
 
@@ -143,11 +152,12 @@ impl Configuration {
         if !problems.is_empty() {
             return Err(problems);
         }
+
         let Draft { venues, accounts, strategies, day_offset_minutes } = draft;
         let mut configuration = Self {
-            venues: venues.into_iter().map(|it| (it.id.clone(), it)).collect(),
-            accounts: accounts.into_iter().map(|it| (it.id.clone(), it)).collect(),
-            strategies: strategies.into_iter().map(|it| (it.id.clone(), it)).collect(),
+            venues: venues.into_iter().map(|venue| (venue.id.clone(), venue)).collect(),
+            accounts: accounts.into_iter().map(|account| (account.id.clone(), account)).collect(),
+            strategies: strategies.into_iter().map(|strategy| (strategy.id.clone(), strategy)).collect(),
             day_offset_minutes,
             fingerprint: 0,
         };
@@ -182,7 +192,8 @@ impl Configuration {
         self.instrument(&self.account(account)?.venue, symbol)
     }
 
-    /// Returns the rows of an account over all its holders, or of a strategy over the accounts that it may trade on.
+    /// Selects from a table of positions the rows in one symbol: those of an account over all its holders, or of a strategy over the
+    /// accounts that it may trade on.
     pub fn rows_of<'a, V>(
         &self,
         rows: &'a BTreeMap<PositionKey, V>,
@@ -194,13 +205,15 @@ impl Configuration {
                 PositionKey::rows_in(rows, account, symbol).map(|(_, row)| row).collect()
             }
             Owner::Strategy(id) => {
-                let accounts = self.strategy(id).into_iter().flat_map(|strategy| &strategy.accounts);
-                let key = |account: &AccountId| PositionKey {
-                    account: account.clone(),
-                    symbol: symbol.clone(),
-                    holder: Holder::Strategy(id.clone()),
-                };
-                accounts.filter_map(|account| rows.get(&key(account))).collect()
+                let Some(strategy) = self.strategy(id) else { return Vec::new() };
+
+                let mut found = Vec::new();
+                for account in &strategy.accounts {
+                    let holder = Holder::Strategy(id.clone());
+                    let key = PositionKey { account: account.clone(), symbol: symbol.clone(), holder };
+                    found.extend(rows.get(&key));
+                }
+                found
             }
         }
     }
@@ -211,6 +224,11 @@ impl Configuration {
 
     pub(crate) fn venue_of(&self, account: &AccountId) -> Option<&Venue> {
         self.venue(&self.account(account)?.venue)
+    }
+
+    /// Returns whether an account is configured, and is at this venue.
+    pub(super) fn is_at_venue(&self, account: &AccountId, venue: &VenueId) -> bool {
+        self.account(account).is_some_and(|account| account.venue == *venue)
     }
 
     pub fn account(&self, id: &AccountId) -> Option<&Account> {
@@ -235,11 +253,21 @@ impl Configuration {
 
     /// Returns the limits that an owner has for everything, or for one symbol.
     pub fn limits(&self, key: &LimitKey) -> Option<&Limits> {
-        let (all, by_symbol) = match &key.owner {
-            Owner::Account(id) => self.accounts.get(id).map(|it| (&it.limits, &it.symbol_limits))?,
-            Owner::Strategy(id) => self.strategies.get(id).map(|it| (&it.limits, &it.symbol_limits))?,
+        let (for_all, by_symbol) = match &key.owner {
+            Owner::Account(id) => {
+                let account = self.accounts.get(id)?;
+                (&account.limits, &account.symbol_limits)
+            }
+            Owner::Strategy(id) => {
+                let strategy = self.strategies.get(id)?;
+                (&strategy.limits, &strategy.symbol_limits)
+            }
         };
-        key.symbol.as_ref().map_or(Some(all), |symbol| by_symbol.get(symbol))
+
+        match &key.symbol {
+            Some(symbol) => by_symbol.get(symbol),
+            None => Some(for_all),
+        }
     }
 
     /// Returns whether the scope of a switch exists, so that an operator hears of a typing error. Traders are not configured: any
@@ -274,9 +302,16 @@ impl Configuration {
         for len in [venues.len(), accounts.len(), strategies.len()] {
             hasher.u64(len as u64);
         }
-        venues.values().for_each(|it| it.feed(&mut hasher));
-        accounts.values().for_each(|it| it.feed(&mut hasher));
-        strategies.values().for_each(|it| it.feed(&mut hasher));
+
+        for venue in venues.values() {
+            venue.feed(&mut hasher);
+        }
+        for account in accounts.values() {
+            account.feed(&mut hasher);
+        }
+        for strategy in strategies.values() {
+            strategy.feed(&mut hasher);
+        }
         hasher.finish()
     }
 }

@@ -1,8 +1,7 @@
-//! Difference between two configurations, for the operator who applies one and for the audit. The audit is part of the replicated
-//! state, so the texts must not change.
+//! Difference between two configurations, for the operator who applies one and for the audit.
 //!
-//! `records.rs` calls it for each configuration that is applied, and `api/src/config/mod.rs` for each one that an operator sends,
-//! dry runs included. Nothing can fail here.
+//! Each configuration is flattened into *records*: a path such as `accounts.main`, and the fields there as texts. The audit is part
+//! of the replicated state, so the texts must never change.
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -44,7 +43,9 @@ type Fields = Vec<(&'static str, String)>;
 impl Configuration {
     /// Returns the changes that lead to `new`, in the order of their paths.
     pub fn diff(&self, new: &Self) -> Vec<Change> {
-        let (old, new) = (self.records(), new.records());
+        let old = self.records();
+        let new = new.records();
+
         let mut changes = Vec::new();
         for (at, from) in &old {
             match new.get(at) {
@@ -52,26 +53,35 @@ impl Configuration {
                 None => changes.push(Change { at: at.clone(), from: Some(line(from)), to: None }),
             }
         }
-        let came = new.iter().filter(|(at, _)| !old.contains_key(*at));
-        changes.extend(came.map(|(at, to)| Change { at: at.clone(), from: None, to: Some(line(to)) }));
+        for (at, to) in &new {
+            if !old.contains_key(at) {
+                changes.push(Change { at: at.clone(), from: None, to: Some(line(to)) });
+            }
+        }
+
         changes.sort_by(|one, other| one.at.cmp(&other.at));
         changes
     }
 
+    /// Returns all records by their paths. The settings of the desk itself have the empty path.
     fn records(&self) -> BTreeMap<String, Fields> {
         let day = vec![("day_offset_minutes", self.day_offset_minutes().to_string())];
         let mut records = BTreeMap::from([(String::new(), day)]);
+
         for venue in self.venues() {
             let at = format!("venues.{}", venue.id);
-            let symbols = venue.symbols.iter();
-            records.extend(symbols.map(|(symbol, it)| (format!("{at}.symbols.{symbol}"), it.fields())));
+            for (symbol, instrument) in &venue.symbols {
+                records.insert(format!("{at}.symbols.{symbol}"), instrument.fields());
+            }
             records.insert(at, vec![("kind", venue.kind.to_string())]);
         }
+
         for account in self.accounts() {
             let at = format!("accounts.{}", account.id);
             records.extend(limits(&at, &account.limits, &account.symbol_limits));
             records.insert(at, account.fields());
         }
+
         for strategy in self.strategies() {
             let at = format!("strategies.{}", strategy.id);
             records.extend(limits(&at, &strategy.limits, &strategy.symbol_limits));
@@ -81,15 +91,17 @@ impl Configuration {
     }
 }
 
-fn fields_changed(at: &str, from: &Fields, to: &Fields) -> Vec<Change> {
+fn fields_changed(at: &str, old: &Fields, new: &Fields) -> Vec<Change> {
+    let mut changes = Vec::new();
+
     // Both records are of one kind, so they have the same fields.
-    let pairs = from.iter().zip(to).filter(|(from, to)| from != to);
-    let change = |((name, from), (_, to)): (&(&str, String), &(&str, String))| Change {
-        at: if at.is_empty() { (*name).to_owned() } else { format!("{at}.{name}") },
-        from: Some(from.clone()),
-        to: Some(to.clone()),
-    };
-    pairs.map(change).collect()
+    for ((name, from), (_, to)) in old.iter().zip(new) {
+        if from != to {
+            let at = if at.is_empty() { (*name).to_owned() } else { format!("{at}.{name}") };
+            changes.push(Change { at, from: Some(from.clone()), to: Some(to.clone()) });
+        }
+    }
+    changes
 }
 
 /// Writes the fields that are set.
@@ -98,6 +110,7 @@ fn line(fields: &Fields) -> String {
     set.map(|(name, value)| format!("{name} {value}")).collect::<Vec<_>>().join(", ")
 }
 
+/// Value of a field that is not set. The line of an added or removed record leaves such a field out.
 const NONE: &str = "none";
 
 fn or_none(value: Option<impl fmt::Display>) -> String {
@@ -109,11 +122,18 @@ fn names(names: impl IntoIterator<Item = impl fmt::Display>) -> String {
 }
 
 /// Returns a record for each set of limits that limits anything.
-fn limits(at: &str, all: &Limits, by_symbol: &BTreeMap<Symbol, Limits>) -> Vec<(String, Fields)> {
-    let by_symbol = by_symbol.iter().map(|(symbol, it)| (format!("{at}.symbol_limits.{symbol}"), it));
-    let sets = std::iter::once((format!("{at}.limits"), all)).chain(by_symbol);
-    let limiting = sets.filter(|(_, limits)| **limits != Limits::default());
-    limiting.map(|(at, limits)| (at, limits.fields())).collect()
+fn limits(at: &str, for_all: &Limits, by_symbol: &BTreeMap<Symbol, Limits>) -> Vec<(String, Fields)> {
+    let mut records = Vec::new();
+    if *for_all != Limits::default() {
+        records.push((format!("{at}.limits"), for_all.fields()));
+    }
+
+    for (symbol, limits) in by_symbol {
+        if *limits != Limits::default() {
+            records.push((format!("{at}.symbol_limits.{symbol}"), limits.fields()));
+        }
+    }
+    records
 }
 
 impl Instrument {
@@ -128,7 +148,7 @@ impl Instrument {
             ("quantity_min", quantity_min.shortest().to_string()),
             ("quantity_max", quantity_max.shortest().to_string()),
             ("notional_min", notional_min.shortest().to_string()),
-            ("order_types", names(order_types.iter().map(|it| it.as_str()))),
+            ("order_types", names(order_types.iter().map(|order_type| order_type.as_str()))),
             ("reference_price", or_none(reference_price.map(Decimal::shortest))),
             ("contract_size", contract_size.shortest().to_string()),
         ]
@@ -146,7 +166,10 @@ impl Account {
             ("trust_bot_reports", (*bot_reports == Weight::Evidence).to_string()),
             ("reconciliation", reconciliation.to_string()),
             ("watch", or_none(self.watch.then_some(true))),
-            ("on_difference", or_none(Some(self.on_difference).filter(|it| *it != OnDifference::Warn))),
+            (
+                "on_difference",
+                or_none((self.on_difference != OnDifference::Warn).then_some(self.on_difference)),
+            ),
             ("close_on_unknown", or_none(self.close_on_unknown.then_some(true))),
         ]
     }
@@ -165,6 +188,7 @@ impl Strategy {
             limits: _,
             symbol_limits: _,
         } = self;
+
         let symbols = if symbols.is_empty() { "all".to_owned() } else { names(symbols) };
         vec![
             ("accounts", names(accounts)),
@@ -172,7 +196,7 @@ impl Strategy {
             ("symbols", symbols),
             ("cancel_after_lease_loss_ms", or_none(*cancel_after_lease_loss_ms)),
             ("keep_stops", or_none(keep_stops.then_some(true))),
-            ("standbys_min", or_none(Some(standbys_min).filter(|count| **count > 0))),
+            ("standbys_min", or_none((*standbys_min > 0).then_some(standbys_min))),
         ]
     }
 }

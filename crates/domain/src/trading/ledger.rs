@@ -9,7 +9,7 @@ use crate::digest::Hasher;
 use crate::trading::command::TradingAnswer;
 use crate::trading::configuration::Configuration;
 use crate::trading::switch::SwitchResult;
-use crate::{AccountId, AccountNumber, FeatureLevel, Symbol, TradeId, level};
+use crate::{AccountId, AccountNumber, FeatureLevel, Symbol, TradeId, VenueId, level};
 
 /// Facts that the venue has reported about one account.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -43,8 +43,7 @@ impl Ledgers {
         self.0.get(account)?.number.as_ref()
     }
 
-    /// Records a fact about an account, unless it contradicts a known one: the first number of an account counts, and two
-    /// accounts of a venue have different numbers.
+    /// Records a fact about an account, unless it contradicts a known one.
     pub(crate) fn record(
         &mut self,
         configuration: &Configuration,
@@ -52,42 +51,57 @@ impl Ledgers {
         entry: LedgerEntry,
         level: FeatureLevel,
     ) -> TradingAnswer {
-        let venue_of = |id: &AccountId| configuration.account(id).map(|it| &it.venue);
-        let Some(venue) = venue_of(&account) else { return TradingAnswer::Unknown };
-        let is_new = match entry {
-            LedgerEntry::Number(number) => {
-                let mut others = self.0.iter().filter(|(id, _)| venue_of(id) == Some(venue));
-                let is_free = others.all(|(_, ledger)| ledger.number.as_ref() != Some(&number));
-                let known = &mut self.0.entry(account).or_default().number;
-                let is_new = known.is_none() && is_free;
-                if is_new {
-                    *known = Some(number);
-                }
-                is_new
-            }
+        let Some(configured) = configuration.account(&account) else { return TradingAnswer::Unknown };
+        let venue = &configured.venue;
+
+        let result = match entry {
+            LedgerEntry::Number(number) => self.record_number(configuration, venue, account, number),
             LedgerEntry::ReadTo { symbol, trade } => {
+                // Earlier feature levels keep no cursor for a symbol outside the desk.
                 if level < level::CURSORS_OF_ALL_SYMBOLS && configuration.instrument(venue, &symbol).is_none()
                 {
                     return TradingAnswer::Unknown;
                 }
-                let read_to = &mut self.0.entry(account).or_default().read_to;
-                read_to.insert(symbol, trade.clone()) != Some(trade)
+
+                let ledger = self.0.entry(account).or_default();
+                let before = ledger.read_to.insert(symbol, trade.clone());
+                if before == Some(trade) { SwitchResult::Unchanged } else { SwitchResult::Changed }
             }
         };
-        TradingAnswer::Switched(if is_new { SwitchResult::Changed } else { SwitchResult::Unchanged })
+        TradingAnswer::Switched(result)
+    }
+
+    /// Records the number of an account. Its first number counts, and two accounts of a venue never have the same.
+    fn record_number(
+        &mut self,
+        configuration: &Configuration,
+        venue: &VenueId,
+        account: AccountId,
+        number: AccountNumber,
+    ) -> SwitchResult {
+        let mut at_venue = self.0.iter().filter(|(id, _)| configuration.is_at_venue(id, venue));
+        let is_taken = at_venue.any(|(_, ledger)| ledger.number.as_ref() == Some(&number));
+
+        // The ledger is created even if the number is ignored, and an empty one is part of the digest.
+        let ledger = self.0.entry(account).or_default();
+        if is_taken || ledger.number.is_some() {
+            return SwitchResult::Unchanged;
+        }
+
+        ledger.number = Some(number);
+        SwitchResult::Changed
     }
 
     /// Drops ledgers of accounts that were removed or moved to another venue.
-    pub(crate) fn configured(&mut self, old: &Configuration, new: &Configuration) {
-        self.0.retain(|id, _| {
-            old.account(id).zip(new.account(id)).is_some_and(|(old, new)| old.venue == new.venue)
-        });
+    pub(super) fn drop_unconfigured(&mut self, old: &Configuration, new: &Configuration) {
+        self.0.retain(|id, _| old.account(id).is_some_and(|account| new.is_at_venue(id, &account.venue)));
     }
 
+    /// Drops the trade cursors of symbols that the desk no longer has.
     pub(crate) fn drop_removed_symbols(&mut self, configuration: &Configuration) {
         for (id, ledger) in &mut self.0 {
-            let venue = configuration.account(id).and_then(|it| configuration.venue(&it.venue));
-            ledger.read_to.retain(|symbol, _| venue.is_some_and(|it| it.symbols.contains_key(symbol)));
+            let venue = configuration.venue_of(id);
+            ledger.read_to.retain(|symbol, _| venue.is_some_and(|venue| venue.symbols.contains_key(symbol)));
         }
     }
 
@@ -96,6 +110,7 @@ impl Ledgers {
             // Builds without ledgers compute the same digest.
             return;
         }
+
         hasher.bytes(b"ledgers").u64(self.0.len() as u64);
         for (account, Ledger { number, read_to }) in &self.0 {
             hasher.bytes(account.as_str().as_bytes());

@@ -1,8 +1,9 @@
 //! Reference price of a symbol, for price collars and for limits on notionals: the newest of the venue's last price, the desk's
 //! last trade, and the price that an operator has set.
 //!
-//! The elected node asks the venue for prices (`controller/src/prices.rs`) and logs one when it has moved. Without any price, an
-//! order that a limit needs one for is rejected.
+//! The elected node asks the venue for prices, and logs one when it has moved by more than a *tolerance*. Without any price, an
+//! order that a limit needs one for is rejected. From feature level 6 on, a bot's report must never set the price for
+//! another account.
 
 use std::collections::BTreeMap;
 
@@ -33,6 +34,7 @@ pub struct MarketPrice {
 pub struct MarketPrices(pub BTreeMap<(VenueId, Symbol), MarketPrice>);
 
 impl MarketPrices {
+    /// Records the price of a configured symbol. A price that is not above zero is ignored.
     pub(crate) fn record(
         &mut self,
         configuration: &Configuration,
@@ -42,13 +44,14 @@ impl MarketPrices {
         if configuration.instrument(&venue, &symbol).is_none() {
             return TradingAnswer::Unknown;
         }
+
         // The last entry counts, not the greatest time: a clock that was wrong once must not keep later prices out.
         let is_new = price.price.is_positive() && self.0.insert((venue, symbol), price) != Some(price);
         TradingAnswer::Switched(if is_new { SwitchResult::Changed } else { SwitchResult::Unchanged })
     }
 
     /// Drops the prices of symbols that are no longer configured.
-    pub(crate) fn configured(&mut self, new: &Configuration) {
+    pub(super) fn drop_unconfigured(&mut self, new: &Configuration) {
         self.0.retain(|(venue, symbol), _| new.instrument(venue, symbol).is_some());
     }
 
@@ -57,6 +60,7 @@ impl MarketPrices {
             // Builds without market prices compute the same digest.
             return;
         }
+
         hasher.bytes(b"market prices").u64(self.0.len() as u64);
         for ((venue, symbol), MarketPrice { price, venue_ms }) in &self.0 {
             hasher.bytes(venue.as_str().as_bytes()).bytes(symbol.as_str().as_bytes());
@@ -72,33 +76,67 @@ impl Configuration {
     /// [`NOTIONAL_TOLERANCE_BPS`] if a notional is limited.
     pub fn price_tolerances(&self, venue: &VenueId) -> BTreeMap<Symbol, u32> {
         let Some(venue) = self.venue(venue) else { return BTreeMap::new() };
-        let is_there = |id: &AccountId| self.account(id).is_some_and(|account| account.venue == venue.id);
-        let accounts = self.accounts().filter(|account| account.venue == venue.id);
-        let accounts = accounts.map(|account| (None, &account.limits, &account.symbol_limits));
-        let strategies = self.strategies().filter(|strategy| strategy.accounts.iter().any(is_there));
-        let strategies = strategies.map(|it| (Some(&it.symbols), &it.limits, &it.symbol_limits));
-        let (mut of_all, mut by_symbol) = (None, BTreeMap::new());
-        let narrow = |known: &mut Option<u32>, new: u32| *known = Some(known.map_or(new, |it| it.min(new)));
-        for (symbols, limits, symbol_limits) in accounts.chain(strategies) {
-            if let Some(bps) = limits.price_tolerance_bps() {
-                match symbols.filter(|symbols| !symbols.is_empty()) {
-                    Some(symbols) => {
-                        symbols.iter().for_each(|symbol| narrow(by_symbol.entry(symbol).or_default(), bps));
-                    }
-                    None => narrow(&mut of_all, bps),
-                }
-            }
-            for (symbol, limits) in symbol_limits {
-                if let Some(bps) = limits.price_tolerance_bps() {
-                    narrow(by_symbol.entry(symbol).or_default(), bps);
-                }
+
+        let mut tolerances = Tolerances::default();
+        for account in self.accounts().filter(|account| account.venue == venue.id) {
+            tolerances.add_for_all(&account.limits);
+            for (symbol, limits) in &account.symbol_limits {
+                tolerances.add_for(symbol, limits);
             }
         }
-        let tolerance = |symbol: &Symbol| {
-            let own = by_symbol.get(symbol).copied().flatten();
-            own.into_iter().chain(of_all).min().map(|bps| (symbol.clone(), bps))
-        };
-        venue.symbols.keys().filter_map(tolerance).collect()
+
+        for strategy in self.strategies() {
+            if !strategy.accounts.iter().any(|account| self.is_at_venue(account, &venue.id)) {
+                continue;
+            }
+
+            // A strategy that names no symbols may trade all of them.
+            if strategy.symbols.is_empty() {
+                tolerances.add_for_all(&strategy.limits);
+            }
+            for symbol in &strategy.symbols {
+                tolerances.add_for(symbol, &strategy.limits);
+            }
+            for (symbol, limits) in &strategy.symbol_limits {
+                tolerances.add_for(symbol, limits);
+            }
+        }
+
+        let mut by_symbol = BTreeMap::new();
+        for symbol in venue.symbols.keys() {
+            if let Some(bps) = tolerances.of(symbol) {
+                by_symbol.insert(symbol.clone(), bps);
+            }
+        }
+        by_symbol
+    }
+}
+
+/// Narrowest tolerances that the limits at a venue need, in basis points.
+#[derive(Default)]
+struct Tolerances<'a> {
+    for_all: Option<u32>,
+    by_symbol: BTreeMap<&'a Symbol, u32>,
+}
+
+impl<'a> Tolerances<'a> {
+    /// Adds limits that hold for all symbols.
+    fn add_for_all(&mut self, limits: &Limits) {
+        let Some(bps) = limits.price_tolerance_bps() else { return };
+        self.for_all = Some(self.for_all.unwrap_or(bps).min(bps));
+    }
+
+    /// Adds limits that hold for one symbol.
+    fn add_for(&mut self, symbol: &'a Symbol, limits: &Limits) {
+        let Some(bps) = limits.price_tolerance_bps() else { return };
+        let narrowest = self.by_symbol.entry(symbol).or_insert(bps);
+        *narrowest = bps.min(*narrowest);
+    }
+
+    /// Returns the tolerance of a symbol; `None` if no limit needs its price.
+    fn of(&self, symbol: &Symbol) -> Option<u32> {
+        let own = self.by_symbol.get(symbol).copied();
+        [own, self.for_all].into_iter().flatten().min()
     }
 }
 
@@ -106,16 +144,18 @@ impl Limits {
     /// Returns the tolerance that these limits need, in basis points. `None`: none of them needs a price.
     fn price_tolerance_bps(&self) -> Option<u32> {
         let of_collar = self.price_collar_bps.map(|bps| (bps / 10).max(1));
-        of_collar.into_iter().chain(self.has_notional().then_some(NOTIONAL_TOLERANCE_BPS)).min()
+        let of_notional = self.has_notional().then_some(NOTIONAL_TOLERANCE_BPS);
+        [of_collar, of_notional].into_iter().flatten().min()
     }
 }
 
 impl ReferencePrice {
     /// Returns whether the log should record the venue's `price` instead: this one is old, not a market price, or too far from
     /// it.
-    pub fn gives_way_to(&self, price: Decimal, tolerance_bps: u32) -> bool {
-        self.age_ms.is_none_or(|age_ms| age_ms > MARKET_PRICE_AGE_MS_MAX / 2)
-            || self.price.bound(price, tolerance_bps).is_some()
+    fn should_be_replaced_by(&self, price: Decimal, tolerance_bps: u32) -> bool {
+        // A price is renewed at half the age at which it would be reported as outdated.
+        let is_old = self.age_ms.is_none_or(|age_ms| age_ms > MARKET_PRICE_AGE_MS_MAX / 2);
+        is_old || self.price.bound(price, tolerance_bps).is_some()
     }
 }
 
@@ -152,18 +192,22 @@ impl Trading {
         tolerance_bps: u32,
     ) -> bool {
         let is_off = |known: Option<ReferencePrice>| {
-            known.is_none_or(|known| known.gives_way_to(asked.price, tolerance_bps))
+            known.is_none_or(|known| known.should_be_replaced_by(asked.price, tolerance_bps))
         };
-        let is_there =
-            |id: &AccountId| self.configuration.account(id).is_some_and(|account| account.venue == *venue);
+        if is_off(self.reference_price(venue, symbol, asked.venue_ms)) {
+            return true;
+        }
 
-        let mut reported = self
-            .counters
-            .reported_trades
-            .keys()
-            .filter(|(account, traded)| traded == symbol && is_there(account));
-        is_off(self.reference_price(venue, symbol, asked.venue_ms))
-            || reported.any(|(account, _)| is_off(self.account_price(account, symbol, asked.venue_ms)))
+        // An account whose trusted bot has reported a trade can have a price of its own.
+        for (account, traded) in self.counters.reported_trades.keys() {
+            if traded == symbol
+                && self.configuration.is_at_venue(account, venue)
+                && is_off(self.account_price(account, symbol, asked.venue_ms))
+            {
+                return true;
+            }
+        }
+        false
     }
 
     /// Returns the exchange's price if a price that a bot has reported is too far from it to be true. An outdated price of the
@@ -178,9 +222,16 @@ impl Trading {
         let known = self.reference_price(venue, &key.symbol, wall_ms)?;
 
         let is_current = known.age_ms.is_some_and(|age_ms| age_ms <= MARKET_PRICE_AGE_MS_MAX);
-        (is_current && known.price.bound(reported, REPORTED_PRICE_BPS_MAX).is_some()).then_some(known.price)
+        if !is_current {
+            return None;
+        }
+
+        let is_too_far = known.price.bound(reported, REPORTED_PRICE_BPS_MAX).is_some();
+        is_too_far.then_some(known.price)
     }
 
+    /// Returns the last trade if it is newer than the venue's price, or else the venue's price, or else the configured one.
+    /// `reported` is a further trade, which counts only for the caller's account.
     fn newest_price(
         &self,
         venue: &VenueId,
@@ -194,15 +245,17 @@ impl Trading {
 
         // A fill that claims to be from the future must not outlast every price of the venue.
         let latest_ms = wall_ms.saturating_add(TRADE_AHEAD_MS_MAX);
-        let is_newest = |trade: &&LastTrade| {
+        let is_after_market = |trade: &&LastTrade| {
             market.is_none_or(|market| trade.venue_ms > market.venue_ms && trade.venue_ms <= latest_ms)
         };
         let trades = self.counters.last_trades.get(&key).into_iter().chain(reported);
-        if let Some(trade) = trades.filter(is_newest).max() {
+        if let Some(trade) = trades.filter(is_after_market).max() {
+            // A fill without a time is stored with the earliest one, and has no age.
             let is_dated = trade.venue_ms > i64::MIN;
             let age_ms = is_dated.then(|| age_ms(trade.venue_ms));
             return Some(ReferencePrice { price: trade.price, source: PriceSource::Fill, age_ms });
         }
+
         if let Some(MarketPrice { price, venue_ms }) = market.copied() {
             return Some(ReferencePrice {
                 price,
@@ -210,6 +263,7 @@ impl Trading {
                 age_ms: Some(age_ms(venue_ms)),
             });
         }
+
         let price = self.configuration.instrument(venue, symbol)?.reference_price?;
         Some(ReferencePrice { price, source: PriceSource::Configuration, age_ms: None })
     }
@@ -237,11 +291,12 @@ mod tests {
     fn moved_or_old_price_is_replaced() {
         let known = |source, age_ms| ReferencePrice { price: "100".parse().unwrap(), source, age_ms };
         let fresh = known(PriceSource::Venue, Some(0));
-        let gives_way = |known: ReferencePrice, price: &str| known.gives_way_to(price.parse().unwrap(), 50);
-        assert!(!gives_way(fresh, "100.5") && !gives_way(fresh, "99.5"));
-        assert!(gives_way(fresh, "100.51") && gives_way(fresh, "99.49"));
-        assert!(!gives_way(known(PriceSource::Fill, Some(MARKET_PRICE_AGE_MS_MAX / 2)), "100"));
-        assert!(gives_way(known(PriceSource::Fill, Some(MARKET_PRICE_AGE_MS_MAX / 2 + 1)), "100"));
-        assert!(gives_way(known(PriceSource::Configuration, None), "100"), "not a market price");
+        let is_replaced =
+            |known: ReferencePrice, price: &str| known.should_be_replaced_by(price.parse().unwrap(), 50);
+        assert!(!is_replaced(fresh, "100.5") && !is_replaced(fresh, "99.5"));
+        assert!(is_replaced(fresh, "100.51") && is_replaced(fresh, "99.49"));
+        assert!(!is_replaced(known(PriceSource::Fill, Some(MARKET_PRICE_AGE_MS_MAX / 2)), "100"));
+        assert!(is_replaced(known(PriceSource::Fill, Some(MARKET_PRICE_AGE_MS_MAX / 2 + 1)), "100"));
+        assert!(is_replaced(known(PriceSource::Configuration, None), "100"), "not a market price");
     }
 }

@@ -7,14 +7,14 @@
 //!   [`mass_cancel`] follows the cancels of a kill switch; [`obstacle`] names all that stops an account.
 //! * State at the venue: [`ledger`] has account numbers and complete trade lists, [`reconciled`] the accounts that were compared
 //!   with their venue, [`block`] the causes for which an account or a symbol takes no orders.
-//! * Counters: [`total`] sums exactly, [`scope`] says what counts together, [`rate`] limits messages, [`counters`] has trades,
+//! * Counters: [`total`] sums exactly, [`scope`] defines what counts together, [`rate`] limits messages, [`counters`] has trades,
 //!   [`market`] the reference prices, [`exposure`] the open orders.
 //! * Accounting: [`execution`] has the fills that [`accounting`] counts into [`profit`] and [`balance`]; [`position`] lists them.
 //!   [`holdings`] covers sales by hand, and [`fees`] converts fees in a third asset.
 //! * Protection: [`reserve`] keeps room in full stores, [`lease_loss`] times the absence of a bot, [`incident`] remembers events
 //!   for `status`.
 //! * Decision: [`records`] holds all replicated records, [`command`] changes them, and [`desk`] joins them with the open orders.
-//!   [`exit`] classifies an order, [`controls`] says which control applies to its class, and [`check`] decides whether it may be
+//!   [`exit`] classifies an order, [`controls`] lists which control applies to its class, and [`check`] decides whether it may be
 //!   sent. [`before_level_6`] has the rules that old logs need.
 //!
 //! Everything except [`breaker::venue_failures`] is a function of the log. Only an applied command changes it.

@@ -1,8 +1,7 @@
-//! Reconciled accounts: their orders and trades were compared with the venue in the current term. An account that must be
-//! reconciled takes no orders before.
+//! Reconciled accounts, whose orders and trades were compared with the venue in the current Raft term, and their trading blocks.
 //!
-//! The reconciler first closes the symbols that differ, then proposes the record, and `state/trading.rs` stores it here.
-//! Without it, the pre-trade check refuses an order with `Reason::Unreconciled`.
+//! An account that must be reconciled never takes an order before it is. The leader first blocks the symbols that differ from the
+//! log, and then records the account as reconciled. Only *gateway* accounts, whose orders the cluster sends, have blocks.
 
 use std::collections::BTreeMap;
 
@@ -17,7 +16,7 @@ use crate::{AccountId, Symbol, VenueId};
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Reconciled {
     pub terms: BTreeMap<AccountId, u64>,
-    /// TradingBlocks of gateway accounts; never empty ones. They outlast a term: the next leader corrects them.
+    /// Trading blocks of gateway accounts; never empty ones. They outlast a term: the next leader corrects them.
     pub blocks: BTreeMap<AccountId, TradingBlocks>,
 }
 
@@ -46,9 +45,12 @@ impl Reconciled {
         block: Option<TradingBlock>,
     ) -> Option<bool> {
         let venue = gateway_venue(configuration, &account)?;
-        if let Some(symbol) = &symbol {
-            configuration.instrument(venue, symbol)?;
+        if let Some(symbol) = &symbol
+            && configuration.instrument(venue, symbol).is_none()
+        {
+            return None;
         }
+
         let is_changed = self.blocks.entry(account).or_default().set(symbol, block);
         self.blocks.retain(|_, blocks| !blocks.is_empty());
         Some(is_changed)
@@ -57,11 +59,15 @@ impl Reconciled {
     /// Ends the pauses of all accounts at a venue. Returns whether there was one.
     pub(crate) fn end_order_pauses(&mut self, configuration: &Configuration, venue: &VenueId) -> bool {
         let mut has_ended = false;
-        self.blocks.retain(|id, blocks| {
-            let is_there = gateway_venue(configuration, id) == Some(venue);
-            has_ended |= blocks.account.take_if(|it| is_there && it.cause.is_pause()).is_some();
-            !blocks.is_empty()
-        });
+        for (id, blocks) in &mut self.blocks {
+            let is_paused = blocks.account.as_ref().is_some_and(|block| block.cause.is_pause());
+            if is_paused && gateway_venue(configuration, id) == Some(venue) {
+                blocks.account = None;
+                has_ended = true;
+            }
+        }
+
+        self.blocks.retain(|_, blocks| !blocks.is_empty());
         has_ended
     }
 
@@ -79,6 +85,7 @@ impl Reconciled {
         for (account, term) in &self.terms {
             hasher.bytes(account.as_str().as_bytes()).u64(*term);
         }
+
         // Builds without blocks compute the same digest while there is none.
         for (account, blocks) in &self.blocks {
             blocks.feed(hasher.bytes(b"closures").bytes(account.as_str().as_bytes()));
@@ -88,5 +95,6 @@ impl Reconciled {
 
 /// Returns the venue of an account whose orders the cluster sends.
 pub(super) fn gateway_venue<'a>(configuration: &'a Configuration, id: &AccountId) -> Option<&'a VenueId> {
-    configuration.account(id).filter(|it| it.mode == AccountMode::Gateway).map(|it| &it.venue)
+    let account = configuration.account(id)?;
+    (account.mode == AccountMode::Gateway).then_some(&account.venue)
 }

@@ -1,6 +1,7 @@
-//! Trading records: everything that the log decides about who may trade. `State` holds them and changes them when it applies a
-//! command (`state/trading.rs`), and the pre-trade check reads them for every order. A configuration with a problem changes
-//! nothing, and every problem is returned.
+//! Trading records: everything that the log decides about who may trade.
+//!
+//! They are replicated state, so only an applied command may change them. In the methods that follow a change of the configuration,
+//! `before` is the one that was replaced. A *finding* is a lasting difference between a balance in the log and at the venue.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,7 +24,7 @@ use crate::trading::reconciled::{Reconciled, gateway_venue};
 use crate::trading::reserve::Reserves;
 use crate::trading::scope::{PositionKey, Subject};
 use crate::trading::switch::{SwitchNote, Switches};
-use crate::{AccountId, Digest, LogTime, StrategyId, Symbol, VenueId};
+use crate::{AccountId, Decimal, Digest, LogTime, StrategyId, Symbol, VenueId};
 
 /// Trading records. The sums of open orders are not among them: they follow from the orders.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -52,18 +53,21 @@ impl Trading {
     /// removed records: what was stopped does not start again when its record comes back.
     pub fn configure(&mut self, draft: Draft) -> Result<Vec<Change>, Vec<Problem>> {
         let new = Configuration::checked(draft, Draft::check_for_digest)?;
-        let changes = self.configuration.diff(&new);
         let old = &self.configuration;
-        let venue = |of: &Configuration, id: &AccountId| of.account(id).map(|account| account.venue.clone());
-        self.reconciled.retain(|id| new.account(id).is_some() && venue(old, id) == venue(&new, id));
+        let changes = old.diff(&new);
+
+        // Facts that a venue has reported about an account hold only as long as the account stays there.
+        let keeps_venue =
+            |id: &AccountId| new.account(id).is_some_and(|account| old.is_at_venue(id, &account.venue));
+        self.reconciled.retain(keeps_venue);
         self.reconciled.drop_unconfigured(old, &new);
+        self.ledgers.drop_unconfigured(old, &new);
+        self.balances.retain(|id, _| keeps_venue(id) && new.account(id).is_some_and(Account::is_followed));
+
         self.breakers.retain(|id, _| new.venue(id).is_some());
-        self.ledgers.configured(old, &new);
-        self.balances.retain(|id, _| {
-            new.account(id).is_some_and(Account::is_followed) && venue(old, id) == venue(&new, id)
-        });
         self.counters.drop_unconfigured(&new);
-        self.market_prices.configured(&new);
+        self.market_prices.drop_unconfigured(&new);
+
         self.configuration = Arc::new(new);
         Ok(changes)
     }
@@ -71,27 +75,25 @@ impl Trading {
     /// Marks accounts whose mode has changed as not reconciled: from now on bots send their orders instead of the cluster, or the
     /// reverse.
     pub(crate) fn close_changed_modes(&mut self, before: &Configuration) {
-        let mode = |of: &Configuration, id: &AccountId| of.account(id).map(|account| account.mode);
-        let now = self.configuration.clone();
-        self.reconciled.retain(|id| mode(before, id) == mode(&now, id));
+        self.reconciled.retain(|id| {
+            let old_mode = before.account(id).map(|account| account.mode);
+            let new_mode = self.configuration.account(id).map(|account| account.mode);
+            old_mode == new_mode
+        });
     }
 
     /// Drops the prices that are older than a newly set reference price: the newest price counts.
     pub(crate) fn forget_older_prices(&mut self, before: &Configuration) {
         let Self { configuration, counters, market_prices, .. } = self;
-        let price = |of: &Configuration, venue: &VenueId, symbol: &Symbol| {
-            of.instrument(venue, symbol).and_then(|instrument| instrument.reference_price)
+        let is_kept = |venue: &VenueId, symbol: &Symbol| {
+            let price = configured_price(configuration, venue, symbol);
+            price.is_none() || price == configured_price(before, venue, symbol)
         };
-        let is_unset = |(venue, symbol): &(VenueId, Symbol)| {
-            let now = price(configuration, venue, symbol);
-            now.is_none() || now == price(before, venue, symbol)
-        };
-        counters.last_trades.retain(|key, _| is_unset(key));
-        market_prices.0.retain(|key, _| is_unset(key));
+
+        counters.last_trades.retain(|(venue, symbol), _| is_kept(venue, symbol));
+        market_prices.0.retain(|(venue, symbol), _| is_kept(venue, symbol));
         counters.reported_trades.retain(|(account, symbol), _| {
-            configuration
-                .account(account)
-                .is_some_and(|account| is_unset(&(account.venue.clone(), symbol.clone())))
+            configuration.account(account).is_some_and(|account| is_kept(&account.venue, symbol))
         });
     }
 
@@ -128,12 +130,13 @@ impl Trading {
     /// Closes a breaker that has opened by itself, unless the venue has banned the cluster: requests would lengthen the ban.
     /// Returns whether it did.
     pub(crate) fn close_breaker(&mut self, venue: &VenueId) -> bool {
-        let is_open = |it: &Breaker| !matches!(it.phase, Phase::Closed | Phase::Banned);
-        let closes = self.breakers.get(venue).is_some_and(is_open);
-        if closes {
-            self.breakers.remove(venue);
+        let Some(breaker) = self.breakers.get(venue) else { return false };
+        if matches!(breaker.phase, Phase::Closed | Phase::Banned) {
+            return false;
         }
-        closes
+
+        self.breakers.remove(venue);
+        true
     }
 
     /// Returns how long an order of this account should wait for the circuit breaker of its venue; `None` if it need not wait, or
@@ -141,7 +144,10 @@ impl Trading {
     pub fn breaker_pause_ms(&self, account: &AccountId, now: LogTime) -> Option<u64> {
         let venue = &self.configuration.account(account)?.venue;
         let is_forced_open = self.switches.breakers.contains_key(venue);
-        let breaker = self.breakers.get(venue).filter(|it| !is_forced_open && it.stops_new(now))?;
+        let breaker = self.breakers.get(venue)?;
+        if is_forced_open || !breaker.stops_new(now) {
+            return None;
+        }
         breaker.retry_after_ms(now)
     }
 
@@ -153,16 +159,21 @@ impl Trading {
             OnDifference::ReduceOnly => Mode::ReduceOnly,
             OnDifference::CancelOnly => Mode::CancelOnly,
         };
+
         let detail = format!("finding {} in {asset}; on_difference is {mode}", finding.id);
         Some((mode, TradingBlock::new(BlockCause::Difference, &detail)))
     }
 
     /// Returns the block of a whole gateway account.
     pub fn account_block(&self, account: &AccountId) -> Option<TradingBlock> {
-        let kind = &self.configuration.venue(gateway_venue(&self.configuration, account)?)?.kind;
+        let venue = gateway_venue(&self.configuration, account)?;
+
+        // The only adapter trades on Spot. This block follows from the configuration alone.
+        let kind = &self.configuration.venue(venue)?.kind;
         if kind.names_futures() {
             return Some(TradingBlock::new(BlockCause::Futures, kind.as_str()));
         }
+
         self.reconciled.blocks.get(account)?.account.clone()
     }
 
@@ -171,38 +182,52 @@ impl Trading {
     pub fn account_mode(&self, account: &AccountId) -> Option<Mode> {
         let venue = &self.configuration.account(account)?.venue;
         let covering = [Subject::All, Subject::Venue(venue.clone()), Subject::Account(account.clone())];
-        let is_killed = covering.iter().any(|subject| self.switches.kills.contains_key(subject));
-        let strictest = covering.iter().map(|subject| self.switches.mode(subject)).max().unwrap_or_default();
-        let strictest = strictest.max(self.difference_stop(account).map_or(Mode::Normal, |(mode, _)| mode));
-        Some(if is_killed { strictest.max(Mode::CancelOnly) } else { strictest })
+
+        // A greater mode is a stricter one.
+        let mut strictest = self.difference_stop(account).map_or(Mode::Normal, |(mode, _)| mode);
+        for subject in &covering {
+            strictest = strictest.max(self.switches.mode(subject));
+            if self.switches.kills.contains_key(subject) {
+                strictest = strictest.max(Mode::CancelOnly);
+            }
+        }
+        Some(strictest)
     }
 
     /// Returns the state of a venue's circuit breaker: its phase, or `forced_open`. Returns `None` for a venue that is not
     /// configured.
     pub fn breaker_state(&self, venue: &VenueId) -> Option<&'static str> {
-        self.configuration.has_subject(&Subject::Venue(venue.clone())).then(|| {
-            if self.switches.breakers.contains_key(venue) {
-                return "forced_open";
-            }
-            self.breakers.get(venue).map(|breaker| breaker.phase).unwrap_or_default().as_str()
-        })
+        if !self.configuration.has_subject(&Subject::Venue(venue.clone())) {
+            return None;
+        }
+        if self.switches.breakers.contains_key(venue) {
+            return Some("forced_open");
+        }
+
+        let phase = self.breakers.get(venue).map_or(Phase::Closed, |breaker| breaker.phase);
+        Some(phase.as_str())
     }
 
     /// Returns the breakers that reject some or all orders, each with its phase and the note of its last change. The phase is
     /// `None` if a person has forced the breaker open; otherwise the elected node has changed it.
     pub fn unclosed_breakers(&self) -> impl Iterator<Item = (&VenueId, Option<Phase>, &SwitchNote)> {
-        let forced = &self.switches.breakers;
-        let is_unclosed =
-            |(venue, it): &(&VenueId, &Breaker)| it.phase != Phase::Closed && !forced.contains_key(*venue);
-        let turned = self.breakers.iter().filter(is_unclosed);
-        let forced = forced.iter().map(|(venue, note)| (venue, None, note));
-        forced.chain(turned.map(|(venue, it)| (venue, Some(it.phase), &it.note)))
+        let forced_open = &self.switches.breakers;
+        let by_operators = forced_open.iter().map(|(venue, note)| (venue, None, note));
+
+        // A breaker that is forced open is listed once, whatever its own phase is.
+        let by_leader = self
+            .breakers
+            .iter()
+            .filter(|(venue, breaker)| breaker.phase != Phase::Closed && !forced_open.contains_key(*venue))
+            .map(|(venue, breaker)| (venue, Some(breaker.phase), &breaker.note));
+
+        by_operators.chain(by_leader)
     }
 
     /// Counts an order as a trial order of a half-open breaker.
     pub(crate) fn count_trial(&mut self, account: &AccountId) {
-        let venue = self.configuration.account(account).map(|account| &account.venue);
-        if let Some(breaker) = venue.and_then(|venue| self.breakers.get_mut(venue)) {
+        let Some(account) = self.configuration.account(account) else { return };
+        if let Some(breaker) = self.breakers.get_mut(&account.venue) {
             breaker.trials = breaker.trials.saturating_sub(1);
         }
     }
@@ -229,10 +254,12 @@ impl Trading {
             reserves,
             lease_losses,
         } = self;
+
         configuration.feed(hasher);
         switches.feed(hasher);
         counters.feed(hasher);
         reconciled.feed(hasher);
+
         // Older builds have no breakers. They compute the same digest until one changes its phase.
         if !breakers.is_empty() {
             hasher.bytes(b"breakers").u64(breakers.len() as u64);
@@ -241,6 +268,7 @@ impl Trading {
             hasher.bytes(venue.as_str().as_bytes());
             breaker.feed(hasher);
         }
+
         ledgers.feed(hasher);
         market_prices.feed(hasher);
         profits.feed(hasher);
@@ -253,4 +281,9 @@ impl Trading {
             timer.feed(hasher.bytes(b"lease loss").bytes(strategy.as_str().as_bytes()));
         }
     }
+}
+
+/// Returns the reference price that an operator has set for a symbol.
+fn configured_price(configuration: &Configuration, venue: &VenueId, symbol: &Symbol) -> Option<Decimal> {
+    configuration.instrument(venue, symbol)?.reference_price
 }

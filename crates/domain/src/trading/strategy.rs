@@ -1,8 +1,7 @@
 //! A trading strategy: its accounts, symbols and limits, and the lease that decides which process trades it.
 //!
-//! An operator sets it with the configuration of the desk (`api/src/config/draft.rs`), and the pre-trade check reads it for every
-//! order. An order on another account or in another symbol is refused. An invalid strategy is rejected together with its whole
-//! configuration.
+//! An order on another account or in another symbol is refused. An invalid strategy is never stored: it is rejected together with
+//! its whole configuration.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -47,6 +46,7 @@ impl Strategy {
             limits,
             symbol_limits,
         } = self;
+
         hasher.bytes(id.as_str().as_bytes()).bytes(lease.as_str().as_bytes()).u64(accounts.len() as u64);
         for account in accounts {
             hasher.bytes(account.as_str().as_bytes());
@@ -56,7 +56,8 @@ impl Strategy {
             hasher.bytes(symbol.as_str().as_bytes());
         }
         feed_limits(limits, symbol_limits, hasher);
-        // A strategy from before this field existed keeps its digest.
+
+        // A strategy from before these fields existed keeps its digest.
         if let Some(delay_ms) = cancel_after_lease_loss_ms {
             hasher.bytes(b"lease loss").u64(*delay_ms);
         }

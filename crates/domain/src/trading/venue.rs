@@ -1,8 +1,8 @@
 //! Venues and their instruments: price and quantity increments, smallest and largest orders, and the check of an order against
 //! them.
 //!
-//! The pre-trade check calls [`Instrument::faults`]; an order that breaks a rule of its instrument never reaches the venue. A
-//! [`Valuation`] gives the notional of an order: quantity × price × contract size.
+//! An order that breaks a rule of its instrument must never reach the venue. A [`Valuation`] gives the notional of an order:
+//! quantity × price × contract size.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -43,7 +43,7 @@ pub struct Instrument {
 }
 
 /// Price that turns a quantity into a notional. An order keeps the valuation of its authorisation: it counts for the same
-/// notional as long as it is open, whatever is traded or configured meanwhile.
+/// notional as long as it is open, whatever is traded or configured later.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Valuation {
     pub price: Decimal,
@@ -67,7 +67,7 @@ impl Valuation {
     /// Returns the notional of a quantity, rounded up to the last digit of a [`Total`]. Returns [`Total::TOO_LARGE`] if the
     /// product is too large for a decimal.
     pub fn notional(&self, quantity: Decimal) -> Total {
-        let notional = self.price.times(quantity).and_then(|it| it.times(self.contract_size));
+        let notional = self.price.times(quantity).and_then(|product| product.times(self.contract_size));
         notional.map_or(Total::TOO_LARGE, Total::from)
     }
 
@@ -89,11 +89,17 @@ impl Venue {
             successors.entry(&old.quote).or_default().insert(&new.quote);
         }
 
-        let unambiguous = successors.into_iter().filter(|(_, names)| names.len() == 1);
-        unambiguous
-            .filter_map(|(old, names)| Some((old, *names.first()?)))
-            .filter(|(old, new)| old != new)
-            .collect()
+        // An asset is renamed only if all its symbols agree on the new name.
+        let mut renamed = Vec::new();
+        for (old, names) in successors {
+            if names.len() == 1
+                && let Some(&new) = names.first()
+                && new != old
+            {
+                renamed.push((old, new));
+            }
+        }
+        renamed
     }
 
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
@@ -110,10 +116,12 @@ impl Instrument {
     /// Returns every trading rule that an order breaks. They hold for every account.
     pub fn faults(&self, intent: &Intent) -> Vec<Reason> {
         let mut faults = Vec::new();
-        let mut say = |field, fault| faults.push(Reason::Invalid(field, fault));
+        let mut reject = |field, fault| faults.push(Reason::Invalid(field, fault));
+
         if !self.order_types.contains(&intent.order_type) {
-            say(Field::OrderType, Fault::NotOfThisVenue);
+            reject(Field::OrderType, Fault::NotOfThisVenue);
         }
+
         let numbers = [
             (Field::Quantity, Some(intent.quantity), self.step),
             (Field::Price, intent.price, self.tick),
@@ -121,19 +129,21 @@ impl Instrument {
         ];
         for (field, number, step) in numbers {
             if number.is_some_and(|number| !number.is_multiple_of(step)) {
-                say(field, Fault::Precision { step });
+                reject(field, Fault::Precision { step });
             }
         }
+
         if intent.quantity < self.quantity_min {
-            say(Field::Quantity, Fault::BelowMinimum { minimum: self.quantity_min });
+            reject(Field::Quantity, Fault::BelowMinimum { minimum: self.quantity_min });
         }
         if intent.quantity > self.quantity_max {
-            say(Field::Quantity, Fault::AboveMaximum { maximum: self.quantity_max });
+            reject(Field::Quantity, Fault::AboveMaximum { maximum: self.quantity_max });
         }
+
         // Only the venue knows the notional of an order without a price.
         let notional = intent.price.map(|price| self.valuation(price).notional(intent.quantity));
         if notional.is_some_and(|notional| notional < self.notional_min.into()) {
-            say(Field::Notional, Fault::BelowMinimum { minimum: self.notional_min });
+            reject(Field::Notional, Fault::BelowMinimum { minimum: self.notional_min });
         }
         faults
     }
@@ -142,7 +152,7 @@ impl Instrument {
     pub(crate) fn bytes(&self) -> usize {
         let Self { tick, step, quantity_min, quantity_max, notional_min, contract_size, .. } = self;
         let numbers = [tick, step, quantity_min, quantity_max, notional_min, contract_size].into_iter();
-        let digits: usize = numbers.chain(&self.reference_price).map(|it| it.to_string().len()).sum();
+        let digits: usize = numbers.chain(&self.reference_price).map(|number| number.to_string().len()).sum();
         INSTRUMENT_BYTES + self.base.as_str().len() + self.quote.as_str().len() + digits
     }
 
@@ -158,10 +168,12 @@ impl Instrument {
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
         let Self { base, quote, order_types, reference_price, .. } = self;
         hasher.bytes(base.as_str().as_bytes()).bytes(quote.as_str().as_bytes());
+
         let Self { tick, step, quantity_min, quantity_max, notional_min, contract_size, .. } = self;
         for number in [tick, step, quantity_min, quantity_max, notional_min, contract_size] {
             number.feed(hasher);
         }
+
         hasher.u64(order_types.len() as u64);
         for order_type in order_types {
             hasher.u64(*order_type as u64);

@@ -1,14 +1,13 @@
 //! Validation of a configuration. It reports every problem at once, so that an operator does not fix one only to hear of the
-//! next.
+//! next. Each problem has a path, such as `accounts.main.venue`; the parameters named `at` are such paths.
 //!
-//! The API validates a draft before it proposes it (`api/src/config/mod.rs`), and `apply` validates it again. A draft with a
-//! problem changes nothing, and the operator gets the list.
-//!
-//! The problems that `apply` finds are part of the replicated state, which is hashed: their words must not change. A better message
-//! goes beside them, with [`Problems::reworded`].
+//! A draft is validated before it is proposed, and again when it is applied. The problems that are found then are part of the
+//! replicated state, which is hashed: their words and their order must never change. A better message goes beside the old words,
+//! with [`Problems::require_reworded`].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
+use std::ops::RangeInclusive;
 
 use super::{Draft, Problem};
 use crate::limits::{
@@ -24,7 +23,7 @@ use crate::trading::venue::{Instrument, Venue};
 use crate::{AccountId, Decimal, Symbol, VenueId};
 
 impl Draft {
-    /// Returns all problems, in the order of the draft. Beyond [`PROBLEMS_MAX`], the last one tells how many more there are.
+    /// Returns all problems, in the order of the draft. Beyond [`PROBLEMS_MAX`], the last one reports how many more there are.
     pub fn check(&self) -> Vec<Problem> {
         self.problems(Problems::default())
     }
@@ -35,54 +34,62 @@ impl Draft {
     }
 
     fn problems(&self, mut problems: Problems) -> Vec<Problem> {
-        self.numbers(&mut problems);
-        unique("venues", self.venues.iter().map(|it| &it.id), &mut problems);
-        unique("accounts", self.accounts.iter().map(|it| &it.id), &mut problems);
-        unique("strategies", self.strategies.iter().map(|it| &it.id), &mut problems);
-        let records = DraftIndex {
-            venues: self.venues.iter().map(|it| (&it.id, it)).collect(),
-            accounts: self.accounts.iter().map(|it| (&it.id, it)).collect(),
-        };
+        self.check_counts(&mut problems);
+        problems.require(
+            (-DAY_OFFSET_MINUTES_MAX..=DAY_OFFSET_MINUTES_MAX).contains(&self.day_offset_minutes),
+            "day_offset_minutes",
+            format_args!("must be from -{DAY_OFFSET_MINUTES_MAX} to {DAY_OFFSET_MINUTES_MAX}"),
+        );
+
+        check_unique("venues", self.venues.iter().map(|venue| &venue.id), &mut problems);
+        check_unique("accounts", self.accounts.iter().map(|account| &account.id), &mut problems);
+        check_unique("strategies", self.strategies.iter().map(|strategy| &strategy.id), &mut problems);
+
         for venue in &self.venues {
             for (symbol, instrument) in &venue.symbols {
                 instrument.check(&format!("venues.{}.symbols.{symbol}", venue.id), &mut problems);
             }
         }
+
+        // Accounts and strategies refer to other records by name.
+        let index = DraftIndex {
+            venues: self.venues.iter().map(|venue| (&venue.id, venue)).collect(),
+            accounts: self.accounts.iter().map(|account| (&account.id, account)).collect(),
+        };
         for account in &self.accounts {
-            records.account(account, &mut problems);
+            index.check_account(account, &mut problems);
         }
         for strategy in &self.strategies {
-            records.strategy(strategy, &mut problems);
+            index.check_strategy(strategy, &mut problems);
         }
+
         problems.into_list()
     }
 
-    fn numbers(&self, problems: &mut Problems) {
-        let Self { venues, accounts, strategies, day_offset_minutes } = self;
-        let instruments = venues.iter().map(|it| it.symbols.len()).sum();
-        let of_accounts = accounts.iter().map(|it| it.symbol_limits.len());
-        let symbol_limits = of_accounts.chain(strategies.iter().map(|it| it.symbol_limits.len())).sum();
-        let permissions = strategies.iter().map(|it| it.accounts.len() + it.symbols.len()).sum();
+    /// Checks the number of records of each kind against its limit.
+    fn check_counts(&self, problems: &mut Problems) {
+        let Self { venues, accounts, strategies, day_offset_minutes: _ } = self;
+        let instruments = venues.iter().map(|venue| venue.symbols.len()).sum();
+        let account_limits: usize = accounts.iter().map(|account| account.symbol_limits.len()).sum();
+        let strategy_limits: usize = strategies.iter().map(|strategy| strategy.symbol_limits.len()).sum();
+        let permissions =
+            strategies.iter().map(|strategy| strategy.accounts.len() + strategy.symbols.len()).sum();
+
         for (what, number, most) in [
             ("venues", venues.len(), VENUES_MAX),
             ("accounts", accounts.len(), ACCOUNTS_MAX),
             ("strategies", strategies.len(), STRATEGIES_MAX),
             ("symbols of all venues", instruments, INSTRUMENTS_MAX),
-            ("limits of single symbols", symbol_limits, SYMBOL_LIMITS_MAX),
+            ("limits of single symbols", account_limits + strategy_limits, SYMBOL_LIMITS_MAX),
             ("accounts and symbols that strategies name", permissions, PERMISSIONS_MAX),
         ] {
-            problems.reworded(
+            problems.require_reworded(
                 number <= most,
                 "",
                 format_args!("{number} {what} exceed the limit of {most}"),
                 format_args!("{number} {what}, and at most {most} may be"),
             );
         }
-        problems.unless(
-            (-DAY_OFFSET_MINUTES_MAX..=DAY_OFFSET_MINUTES_MAX).contains(day_offset_minutes),
-            "day_offset_minutes",
-            format_args!("must be from -{DAY_OFFSET_MINUTES_MAX} to {DAY_OFFSET_MINUTES_MAX}"),
-        );
     }
 }
 
@@ -93,38 +100,42 @@ struct DraftIndex<'a> {
 }
 
 impl DraftIndex<'_> {
-    fn account(&self, account: &Account, problems: &mut Problems) {
+    fn check_account(&self, account: &Account, problems: &mut Problems) {
         let at = format!("accounts.{}", account.id);
-        problems.unless(
+        problems.require(
             (1..=WINDOW_MS_MAX).contains(&account.window_ms),
             &format!("{at}.window_ms"),
             format_args!("must be from 1 to {WINDOW_MS_MAX}"),
         );
+
         let venue = self.venues.get(&account.venue);
-        problems.unless(
+        problems.require(
             venue.is_some(),
             &format!("{at}.venue"),
             format_args!("there is no venue {}", account.venue),
         );
-        problems.unless(
-            !(account.watch && venue.is_some_and(|it| it.kind.names_futures())),
+        problems.require(
+            !(account.watch && venue.is_some_and(|venue| venue.kind.names_futures())),
             &format!("{at}.watch"),
             "must not be true at a venue for futures: the only adapter reads Spot",
         );
-        problems.unless(
+
+        // Settings that would have no effect on this kind of account are rejected.
+        problems.require(
             account.is_followed() || account.on_difference == OnDifference::Warn,
             &format!("{at}.on_difference"),
             "needs watch = true on a direct account",
         );
-        problems.unless(
+        problems.require(
             !account.close_on_unknown || account.mode == AccountMode::Gateway,
             &format!("{at}.close_on_unknown"),
             "needs mode = \"gateway\": the symbols of a direct account are never closed",
         );
+
         account.limits.check(&format!("{at}.limits"), problems);
         for (symbol, limits) in &account.symbol_limits {
             let at = format!("{at}.symbol_limits.{symbol}");
-            problems.unless(
+            problems.require(
                 venue.is_none_or(|venue| venue.symbols.contains_key(symbol)),
                 &at,
                 format_args!("{} has no such symbol", account.venue),
@@ -133,20 +144,45 @@ impl DraftIndex<'_> {
         }
     }
 
-    fn strategy(&self, strategy: &Strategy, problems: &mut Problems) {
+    fn check_strategy(&self, strategy: &Strategy, problems: &mut Problems) {
         let at = format!("strategies.{}", strategy.id);
-        let on = format!("{at}.accounts");
-        problems.reworded(
+        self.check_strategy_accounts(strategy, &at, problems);
+
+        for symbol in &strategy.symbols {
+            problems.require(
+                self.any_venue_has(strategy, symbol),
+                &format!("{at}.symbols"),
+                format_args!("no venue of its accounts has {symbol}"),
+            );
+        }
+
+        self.check_lease_loss(strategy, &at, problems);
+        problems.require(
+            strategy.standbys_min <= STANDBYS_PER_LEASE_MAX,
+            &format!("{at}.standbys_min"),
+            format_args!("must be at most {STANDBYS_PER_LEASE_MAX}"),
+        );
+
+        self.check_strategy_limits(strategy, &at, problems);
+        self.check_same_at_every_venue(strategy, problems);
+    }
+
+    /// Checks that a strategy has accounts, that they exist, and that it uses the lease of each account that has one.
+    fn check_strategy_accounts(&self, strategy: &Strategy, at: &str, problems: &mut Problems) {
+        let accounts_at = format!("{at}.accounts");
+        problems.require_reworded(
             !strategy.accounts.is_empty(),
-            &on,
+            &accounts_at,
             "must name at least one account",
             "it may trade on no account",
         );
+
         for id in &strategy.accounts {
             let account = self.accounts.get(id);
-            problems.unless(account.is_some(), &on, format_args!("there is no account {id}"));
+            problems.require(account.is_some(), &accounts_at, format_args!("there is no account {id}"));
+
             if let Some(lease) = account.and_then(|account| account.lease.as_ref()) {
-                problems.reworded(
+                problems.require_reworded(
                     *lease == strategy.lease,
                     &format!("{at}.lease"),
                     format_args!("must be {lease}, the lease of account {id}, not {}", strategy.lease),
@@ -154,44 +190,40 @@ impl DraftIndex<'_> {
                 );
             }
         }
-        for symbol in &strategy.symbols {
-            problems.unless(
-                self.instruments(strategy, symbol).next().is_some(),
-                &format!("{at}.symbols"),
-                format_args!("no venue of its accounts has {symbol}"),
-            );
-        }
+    }
+
+    /// Checks the settings by which the cluster cancels a strategy's orders after the loss of its lease.
+    fn check_lease_loss(&self, strategy: &Strategy, at: &str, problems: &mut Problems) {
         if let Some(delay_ms) = strategy.cancel_after_lease_loss_ms {
             let at = format!("{at}.cancel_after_lease_loss_ms");
-            let is_within = (LEASE_LOSS_MS_MIN..=LEASE_LOSS_MS_MAX).contains(&delay_ms);
-            problems.unless(
-                is_within,
+            problems.require(
+                (LEASE_LOSS_MS_MIN..=LEASE_LOSS_MS_MAX).contains(&delay_ms),
                 &at,
                 format_args!("must be from {LEASE_LOSS_MS_MIN} to {LEASE_LOSS_MS_MAX}"),
             );
+
             let mut accounts = strategy.accounts.iter().filter_map(|id| self.accounts.get(id));
-            let has_gateway = accounts.any(|it| it.mode == AccountMode::Gateway);
-            problems.unless(
-                has_gateway,
+            problems.require(
+                accounts.any(|account| account.mode == AccountMode::Gateway),
                 &at,
                 "needs a gateway account: the cluster cancels nothing on direct ones",
             );
         }
-        problems.unless(
+
+        problems.require(
             !strategy.keep_stops || strategy.cancel_after_lease_loss_ms.is_some(),
             &format!("{at}.keep_stops"),
             "needs cancel_after_lease_loss_ms: without it a lost lease cancels nothing",
         );
-        problems.unless(
-            strategy.standbys_min <= STANDBYS_PER_LEASE_MAX,
-            &format!("{at}.standbys_min"),
-            format_args!("must be at most {STANDBYS_PER_LEASE_MAX}"),
-        );
+    }
+
+    fn check_strategy_limits(&self, strategy: &Strategy, at: &str, problems: &mut Problems) {
         strategy.limits.check(&format!("{at}.limits"), problems);
+
         for (symbol, limits) in &strategy.symbol_limits {
             let at = format!("{at}.symbol_limits.{symbol}");
-            let is_traded = strategy.may_trade(symbol) && self.instruments(strategy, symbol).next().is_some();
-            problems.reworded(
+            let is_traded = strategy.may_trade(symbol) && self.any_venue_has(strategy, symbol);
+            problems.require_reworded(
                 is_traded,
                 &at,
                 format_args!("the strategy does not trade {symbol}; add it to its symbols and a venue, or remove these limits"),
@@ -199,22 +231,24 @@ impl DraftIndex<'_> {
             );
             limits.check(&at, problems);
         }
-        self.same_at_every_venue(strategy, problems);
     }
 
     /// Rejects a symbol that is another instrument at another venue of the strategy, because positions in a symbol are summed
     /// over its accounts.
-    fn same_at_every_venue(&self, strategy: &Strategy, problems: &mut Problems) {
-        let venues: BTreeMap<&VenueId, &Venue> = self.venues_of(strategy).map(|it| (&it.id, it)).collect();
+    fn check_same_at_every_venue(&self, strategy: &Strategy, problems: &mut Problems) {
+        let venues: BTreeMap<&VenueId, &Venue> =
+            self.venues_of(strategy).map(|venue| (&venue.id, venue)).collect();
         if venues.len() < 2 {
             return;
         }
+
+        // Each instrument is compared with the first one of its name.
         let mut known: BTreeMap<&Symbol, &Instrument> = BTreeMap::new();
         for venue in venues.values() {
             let traded = venue.symbols.iter().filter(|(symbol, _)| strategy.may_trade(symbol));
             for (symbol, instrument) in traded {
                 let first = known.entry(symbol).or_insert(instrument);
-                problems.reworded(
+                problems.require_reworded(
                     (&first.base, &first.quote, first.contract_size)
                         == (&instrument.base, &instrument.quote, instrument.contract_size),
                     &format!("strategies.{}.symbols", strategy.id),
@@ -236,8 +270,9 @@ impl DraftIndex<'_> {
         accounts.filter_map(|account| self.venues.get(&account.venue).copied())
     }
 
-    fn instruments(&self, strategy: &Strategy, symbol: &Symbol) -> impl Iterator<Item = &Instrument> {
-        self.venues_of(strategy).filter_map(|venue| venue.symbols.get(symbol))
+    /// Returns whether the venue of any account of a strategy has a symbol.
+    fn any_venue_has(&self, strategy: &Strategy, symbol: &Symbol) -> bool {
+        self.venues_of(strategy).any(|venue| venue.symbols.contains_key(symbol))
     }
 }
 
@@ -251,19 +286,20 @@ impl Instrument {
             ("contract_size", Some(*contract_size)),
             ("reference_price", self.reference_price),
         ] {
-            problems.positive(at, name, number);
+            problems.require_positive(at, name, number);
         }
-        problems.unless(
+
+        problems.require(
             *notional_min >= Decimal::ZERO,
             &format!("{at}.notional_min"),
             "must not be below zero",
         );
-        problems.unless(
+        problems.require(
             quantity_max >= quantity_min,
             &format!("{at}.quantity_max"),
             "must not be below quantity_min",
         );
-        problems.reworded(
+        problems.require_reworded(
             !self.order_types.is_empty(),
             &format!("{at}.order_types"),
             "must name at least one order type",
@@ -280,35 +316,33 @@ impl Limits {
             ("position_max", self.position_max),
             ("daily_notional_max", self.daily_notional_max),
             ("daily_loss_max", self.daily_loss_max),
-            ("open_orders_max", self.open_orders_max.map(|it| u64::from(it).into())),
+            ("open_orders_max", self.open_orders_max.map(|orders| u64::from(orders).into())),
         ] {
-            problems.positive(at, name, number);
+            problems.require_positive(at, name, number);
         }
-        let mut within = |name, number: Option<u64>, least: u64, most: u64| {
-            problems.unless(
-                number.is_none_or(|number| (least..=most).contains(&number)),
-                &format!("{at}.{name}"),
-                format_args!("must be from {least} to {most}"),
-            );
-        };
-        within("price_collar_bps", self.price_collar_bps.map(u64::from), 1, PRICE_COLLAR_BPS_MAX.into());
-        within("duplicate_window_ms", self.duplicate_window_ms, 1, DUPLICATE_WINDOW_MS_MAX);
+
+        if let Some(bps) = self.price_collar_bps {
+            problems.require_within(at, "price_collar_bps", bps.into(), 1..=PRICE_COLLAR_BPS_MAX.into());
+        }
+        if let Some(window_ms) = self.duplicate_window_ms {
+            problems.require_within(at, "duplicate_window_ms", window_ms, 1..=DUPLICATE_WINDOW_MS_MAX);
+        }
         if let Some(MessageRate { count, per_ms }) = self.message_rate {
-            let (least, most) = (MESSAGE_RATE_COUNT_MIN.into(), MESSAGE_RATE_COUNT_MAX.into());
-            within("message_rate.count", Some(count.into()), least, most);
-            within("message_rate.per_ms", Some(per_ms), 1, MESSAGE_RATE_MS_MAX);
+            let counts = MESSAGE_RATE_COUNT_MIN.into()..=MESSAGE_RATE_COUNT_MAX.into();
+            problems.require_within(at, "message_rate.count", count.into(), counts);
+            problems.require_within(at, "message_rate.per_ms", per_ms, 1..=MESSAGE_RATE_MS_MAX);
         }
     }
 }
 
-fn unique<'a, T: Ord + Display + 'a>(
+fn check_unique<'a, T: Ord + Display + 'a>(
     what: &str,
     names: impl Iterator<Item = &'a T>,
     problems: &mut Problems,
 ) {
     let mut known = BTreeSet::new();
     for name in names {
-        problems.reworded(
+        problems.require_reworded(
             known.insert(name),
             &format!("{what}.{name}"),
             "is defined twice; rename or remove one",
@@ -317,33 +351,50 @@ fn unique<'a, T: Ord + Display + 'a>(
     }
 }
 
+/// Problems that were found so far.
 #[derive(Default)]
 struct Problems {
+    /// Whether a reworded problem gets the old words, which the digest holds.
     is_for_digest: bool,
+    /// The first [`PROBLEMS_MAX`] problems.
     first: Vec<Problem>,
+    /// Number of the problems after those.
     more: usize,
 }
 
 impl Problems {
-    fn unless(&mut self, is_well: bool, at: &str, what: impl Display) {
-        match is_well {
-            true => {}
-            false if self.first.len() < PROBLEMS_MAX => {
-                self.first.push(Problem { at: at.to_owned(), what: what.to_string() });
-            }
-            false => self.more += 1,
+    /// Records a problem unless a condition holds.
+    fn require(&mut self, holds: bool, at: &str, what: impl Display) {
+        if holds {
+            return;
+        }
+
+        if self.first.len() < PROBLEMS_MAX {
+            self.first.push(Problem { at: at.to_owned(), what: what.to_string() });
+        } else {
+            self.more += 1;
         }
     }
 
-    /// Like [`Self::unless`], for a problem whose message differs from its words in the digest.
-    fn reworded(&mut self, is_well: bool, at: &str, message: impl Display, in_digest: impl Display) {
+    /// Like [`Self::require`], for a problem whose message differs from its words in the digest.
+    fn require_reworded(&mut self, holds: bool, at: &str, message: impl Display, in_digest: impl Display) {
         let what: &dyn Display = if self.is_for_digest { &in_digest } else { &message };
-        self.unless(is_well, at, what);
+        self.require(holds, at, what);
     }
 
-    fn positive(&mut self, at: &str, name: &str, number: Option<Decimal>) {
+    fn require_positive(&mut self, at: &str, name: &str, number: Option<Decimal>) {
         let is_positive = number.is_none_or(Decimal::is_positive);
-        self.unless(is_positive, &format!("{at}.{name}"), "must be above zero");
+        self.require(is_positive, &format!("{at}.{name}"), "must be above zero");
+    }
+
+    fn require_within(&mut self, at: &str, name: &str, number: u64, range: RangeInclusive<u64>) {
+        let least = range.start();
+        let most = range.end();
+        self.require(
+            range.contains(&number),
+            &format!("{at}.{name}"),
+            format_args!("must be from {least} to {most}"),
+        );
     }
 
     fn into_list(mut self) -> Vec<Problem> {
