@@ -1,8 +1,12 @@
 //! Accounting: counts each fill into positions, profits and balances, values positions at the market, and applies the adjustments
 //! of operators.
 //!
-//! `state/orders.rs` calls it whenever an order changes, and `state/trading.rs` for prices and adjustments. Below feature level 5
-//! only the counters change. Nothing can fail here.
+//! A position belongs to one holder in one symbol of an account: a strategy, the trades by hand, or the restored orders. Its
+//! quantity is in the counters; its cost, fees and price are its [`PositionSums`]. Coins that are in no position are the account's
+//! *holdings*. A sale by hand is *covered* as far as the holdings had the coins, and then neither gains nor loses with the market.
+//!
+//! A fill must never count twice, and an adjustment must never change a balance or the profit of the day. Below feature level 5
+//! a fill changes only the counters.
 
 use std::collections::BTreeSet;
 
@@ -18,7 +22,7 @@ use crate::trading::records::Trading;
 use crate::trading::scope::{Holder, Owner, PositionKey};
 use crate::trading::total::Total;
 use crate::trading::venue::Instrument;
-use crate::{Asset, Decimal, FeatureLevel, Symbol, VenueId, level};
+use crate::{AccountId, Asset, Decimal, FeatureLevel, Symbol, VenueId, level};
 
 impl Trading {
     /// Counts the difference between two versions of an order, to which `trades` were added.
@@ -38,34 +42,37 @@ impl Trading {
         }
     }
 
-    /// Must run before the counters and the balances have the change.
+    /// Counts an execution into the cost and the fees of its position, and into the profit of the day.
+    ///
+    /// Must run before the counters and the balances have the change: it reads the position and the holdings from before it.
     fn count_profit(&mut self, change: &ExecutionChange, level: FeatureLevel) {
         let Execution { key, price, .. } = &change.execution;
-        let newly_covered = self.covered_after(key, change.bought(), level).minus(self.covered_after(
-            key,
-            Total::ZERO,
-            level,
-        ));
+        let covered_after = self.covered_quantity(key, change.bought(), level);
+        let covered_before = self.covered_quantity(key, Total::ZERO, level);
+        let newly_covered = covered_after.minus(covered_before);
 
         let Self { profits, counters, configuration, .. } = self;
         let instrument = configuration.instrument_of(&key.account, &key.symbol);
         let quantity = counters.position(key);
         let sums = profits.sums.entry(key.clone()).or_insert_with(|| PositionSums::at(*price, quantity));
-        sums.price_once(*price);
-        let before = instrument.map(|instrument| sums.profit(quantity, instrument));
+        sums.set_first_price(*price);
+        let profit_before = instrument.map(|instrument| sums.profit(quantity, instrument));
 
-        // Covered coins are carried at the position's price, so that their sale is neither a profit nor a loss.
         sums.cost = sums.cost.plus(change.cost());
-        sums.cost = sums.cost.plus(newly_covered.times(*price)).minus(newly_covered.times(sums.price));
         if let Some((asset, fee)) = change.fee() {
             sums.add_fee(asset, fee);
         }
 
-        let Some((instrument, before)) = instrument.zip(before) else { return };
-        let after = sums.profit(quantity.plus(change.bought()), instrument);
+        // Covered coins are carried at the position's price, so that their sale is neither a profit nor a loss.
+        sums.cost = sums.cost.plus(newly_covered.times(*price)).minus(newly_covered.times(sums.price));
 
-        // The assets of a position's fees are limited in number, and so are those that wait for a price. A rebate is left out:
-        // the fill does not bound its worth, and it would lower the loss of the day.
+        // A symbol outside the desk has no known quote asset, and so no profit.
+        let Some((instrument, profit_before)) = instrument.zip(profit_before) else { return };
+        let profit_after = sums.profit(quantity.plus(change.bought()), instrument);
+
+        // A fee in a third asset counts for the day once that asset has a price. The assets of a position's fees are limited in
+        // number, and so are those that wait. A rebate is left out: the fill does not bound its worth, and it would lower the loss
+        // of the day.
         if let Some((asset, fee)) = change.fee()
             && level >= level::RISK_RULES
             && !change.is_rebate()
@@ -74,32 +81,38 @@ impl Trading {
         {
             update_or_remove(&mut profits.unpriced_fees, (key.clone(), asset.clone()), |sum| sum.plus(fee));
         }
-        profits.add_to_day(key, &instrument.quote, after.minus(before));
+
+        profits.add_to_day(key, &instrument.quote, profit_after.minus(profit_before));
     }
 
-    /// Returns the part of a position that is a covered sale by hand, once it has changed by `bought`.
-    fn covered_after(&self, key: &PositionKey, bought: Total, level: FeatureLevel) -> Total {
+    /// Returns the part of a position that is a covered sale by hand, once the position has changed by `bought`.
+    fn covered_quantity(&self, key: &PositionKey, bought: Total, level: FeatureLevel) -> Total {
         if key.holder != Holder::ByHand || level < level::RISK_RULES {
             return Total::ZERO;
         }
-        self.covered_sale(key, self.quantity(key).plus(bought).negated())
+
+        let sold = self.quantity(key).plus(bought).negated();
+        self.covered_sale(key, sold)
     }
 
-    /// The assets of a symbol outside the desk are unknown, so its trades become findings.
+    /// Counts an execution into the balances that the log expects, if it keeps any for the account.
     fn count_balances(&mut self, change: &ExecutionChange) {
         let PositionKey { account, symbol, .. } = &change.execution.key;
         let Some(balances) = self.balances.get_mut(account) else { return };
+
+        // The assets of a symbol outside the desk are unknown, so its trades show up as differences from the venue's balances.
         let Some(instrument) = self.configuration.instrument_of(account, symbol) else { return };
+
         for (asset, amount) in change.flows(instrument) {
-            balances.change(asset, |it| it.fills = it.fills.plus(amount));
+            balances.change(asset, |balance| balance.fills = balance.fills.plus(amount));
         }
         if let Some((asset, fee)) = change.fee() {
-            balances.change(asset, |it| it.fees = it.fees.plus(fee));
+            balances.change(asset, |balance| balance.fees = balance.fees.plus(fee));
         }
     }
 
-    /// Values the positions in a symbol of a venue, each at the market price of its account. One that has none is valued at the
-    /// price that `fallback` returns for it.
+    /// Values the positions in a symbol of a venue, each at the market price of its account, and counts the change into the profit
+    /// of the day. A position without a market price is valued at the price that `fallback` returns for it.
     pub(crate) fn revalue(
         &mut self,
         (venue, symbol): (&VenueId, &Symbol),
@@ -110,26 +123,31 @@ impl Trading {
         let configuration = self.configuration.clone();
         let Some(instrument) = configuration.instrument(venue, symbol) else { return };
 
-        let mut days = Vec::new();
+        let mut day_keys = Vec::new();
         for account in configuration.accounts().filter(|account| account.venue == *venue) {
-            let traded =
-                PositionKey::rows_in(&self.counters.positions, &account.id, symbol).map(|(key, _)| key);
-            let valued = PositionKey::rows_in(&self.profits.sums, &account.id, symbol).map(|(key, _)| key);
-            let keys: BTreeSet<PositionKey> = traded.chain(valued).cloned().collect();
+            let keys = self.position_keys_in(&account.id, symbol);
             if keys.is_empty() {
                 continue;
             }
 
-            let market = self.market_price(&account.id, symbol, wall_ms);
+            let market_price = self.market_price(&account.id, symbol, wall_ms);
             for key in keys {
-                let Some(price) = market.or_else(|| fallback(&key)) else { continue };
+                let Some(price) = market_price.or_else(|| fallback(&key)) else { continue };
                 let change = self.set_price(&key, price, instrument, level);
-                days.extend(self.profits.add_to_day(&key, &instrument.quote, change));
+                day_keys.extend(self.profits.add_to_day(&key, &instrument.quote, change));
             }
         }
 
-        // Only now: the loss of one strategy may be the gain of another on the same account.
-        self.profits.keep_lowest(days);
+        // The day's low is taken only now: the loss of one strategy may be the gain of another on the same account.
+        self.profits.keep_lowest(day_keys);
+    }
+
+    /// Returns the positions in a symbol of an account. A closed one has only sums, and one without a price only a quantity.
+    fn position_keys_in(&self, account: &AccountId, symbol: &Symbol) -> BTreeSet<PositionKey> {
+        let with_quantity =
+            PositionKey::rows_in(&self.counters.positions, account, symbol).map(|(key, _)| key);
+        let with_sums = PositionKey::rows_in(&self.profits.sums, account, symbol).map(|(key, _)| key);
+        with_quantity.chain(with_sums).cloned().collect()
     }
 
     /// Values a position at a price, and returns the change of its profit.
@@ -141,9 +159,10 @@ impl Trading {
         level: FeatureLevel,
     ) -> Total {
         let quantity = self.counters.position(key);
-        let covered = self.covered_after(key, Total::ZERO, level);
+        let covered = self.covered_quantity(key, Total::ZERO, level);
+
         let sums = self.profits.sums.entry(key.clone()).or_insert_with(|| PositionSums::at(price, quantity));
-        sums.price_once(price);
+        sums.set_first_price(price);
         let before = sums.profit(quantity, instrument);
 
         // The proceeds of covered coins follow the price, which takes their part out of the profit.
@@ -152,36 +171,66 @@ impl Trading {
         sums.profit(quantity, instrument).minus(before)
     }
 
-    /// Moves a quantity to a strategy or to the holdings. The profit of the day stays as it is.
+    /// Moves a quantity from the holdings or from unassigned trades to a strategy or to the holdings, together with its cost. The
+    /// profit of the day stays as it is.
     pub(crate) fn adjust(&mut self, adjustment: &Adjustment, market_price: Option<Decimal>) {
-        let Adjustment { account, symbol, from, to, quantity, price } = adjustment.clone();
-        let quantity = Total::from(quantity);
-        let key = PositionKey { account, symbol, holder: Holder::ByHand };
-        let source = from.map(|holder| (key.held_by(holder.into()), quantity.negated()));
-        let target = to.map(|strategy| (key.held_by(Holder::Strategy(strategy)), quantity));
-        let valued = |(key, _): &(PositionKey, Total)| {
-            self.profits.sums.get(key).map(|it| it.price).filter(|it| it.is_positive())
-        };
-        let market_price = market_price.or_else(|| source.iter().chain(&target).find_map(valued));
-        for (key, quantity) in source.into_iter().chain(target) {
-            if let Some(cost) = price.or(market_price) {
-                let first = PositionSums::at(market_price.unwrap_or(cost), self.counters.position(&key));
-                let first = PositionSums { price: market_price.unwrap_or_default(), ..first };
-                let sums = self.profits.sums.entry(key.clone()).or_insert(first);
-                sums.cost = sums.cost.plus(quantity.times(cost));
+        let Adjustment { account, symbol, from, to, quantity, price } = adjustment;
+        let quantity = Total::from(*quantity);
+
+        // `None` is the holdings. They are in no position, so nothing is booked for them.
+        let key_of = |holder| PositionKey { account: account.clone(), symbol: symbol.clone(), holder };
+        let source = from.map(Holder::from).map(key_of);
+        let target = to.clone().map(Holder::Strategy).map(key_of);
+
+        // Without a market price, the price at which the source or else the target was last valued takes its place.
+        let market_price =
+            market_price.or_else(|| source.iter().chain(&target).find_map(|key| self.valued_at(key)));
+        let unit_cost = price.or(market_price);
+
+        for (key, change) in [(source, quantity.negated()), (target, quantity)] {
+            let Some(key) = key else { continue };
+
+            // Without any price only the quantity moves. A position that has no sums gets its cost from its first price.
+            if let Some(unit_cost) = unit_cost {
+                let sums = self.sums_to_adjust(&key, unit_cost, market_price);
+                sums.cost = sums.cost.plus(change.times(unit_cost));
             }
-            self.counters.adjust(key, quantity);
+            self.counters.adjust(key, change);
         }
+    }
+
+    /// Returns the price at which a position was last valued; `None` if it never was.
+    fn valued_at(&self, key: &PositionKey) -> Option<Decimal> {
+        let price = self.profits.sums.get(key)?.price;
+        price.is_positive().then_some(price)
+    }
+
+    /// Returns the sums of a position, and creates them if it has none. Must run before the counters have the adjustment.
+    fn sums_to_adjust(
+        &mut self,
+        key: &PositionKey,
+        unit_cost: Decimal,
+        market_price: Option<Decimal>,
+    ) -> &mut PositionSums {
+        // The cost of the quantity that the position has already is unknown, so it costs what it is worth.
+        let quantity = self.counters.position(key);
+        let mut first_sums = PositionSums::at(market_price.unwrap_or(unit_cost), quantity);
+
+        // An operator's cost is no market price. Zero leaves the position unvalued until it gets one.
+        first_sums.price = market_price.unwrap_or_default();
+
+        self.profits.sums.entry(key.clone()).or_insert(first_sums)
     }
 
     /// Returns the fees that a position has paid in an asset.
     pub fn fee(&self, key: &PositionKey, asset: &Asset) -> Total {
-        self.profits.sums.get(key).map_or(Total::ZERO, |it| it.fee(asset))
+        self.profits.sums.get(key).map_or(Total::ZERO, |sums| sums.fee(asset))
     }
 
-    /// Returns the same for an account or a strategy.
+    /// Returns the fees that all positions of an account or a strategy in a symbol have paid in an asset.
     pub fn fee_of(&self, owner: &Owner, symbol: &Symbol, asset: &Asset) -> Total {
-        self.configuration.rows_of(&self.profits.sums, owner, symbol).iter().map(|it| it.fee(asset)).sum()
+        let positions = self.configuration.rows_of(&self.profits.sums, owner, symbol);
+        positions.iter().map(|sums| sums.fee(asset)).sum()
     }
 
     /// Returns the quantity of a position after its fees in the base asset.
@@ -189,6 +238,7 @@ impl Trading {
         self.counters.position(key).minus(self.base_fee(key))
     }
 
+    /// Returns the fees that a position has paid in its base asset.
     pub(crate) fn base_fee(&self, key: &PositionKey) -> Total {
         self.base_of(key).map_or(Total::ZERO, |base| self.fee(key, base))
     }
@@ -209,6 +259,7 @@ impl Trading {
         open: impl Iterator<Item = &'a PositionKey>,
     ) {
         let mut bases = std::mem::take(&mut self.profits.former_bases);
+
         let mut keep = |PositionKey { account, symbol, .. }: &PositionKey| {
             if let Some(instrument) = before.instrument_of(account, symbol) {
                 bases.insert((account.clone(), symbol.clone()), instrument.base.clone());
@@ -217,6 +268,7 @@ impl Trading {
         self.position_keys().for_each(&mut keep);
         open.for_each(keep);
 
+        // A symbol that the desk still has, or has again, names its base asset itself.
         bases.retain(|(account, symbol), _| self.configuration.instrument_of(account, symbol).is_none());
         self.profits.former_bases = bases;
     }
@@ -224,10 +276,10 @@ impl Trading {
     /// Moves the fills that were booked under a wrong name of an asset to the name that a new configuration gives it.
     pub(crate) fn correct_asset_names(&mut self, before: &Configuration) {
         for (account, balances) in &mut self.balances {
-            let venues = before.venue_of(account).zip(self.configuration.venue_of(account));
-            let Some((old, new)) = venues else { continue };
+            let Some(old_venue) = before.venue_of(account) else { continue };
+            let Some(new_venue) = self.configuration.venue_of(account) else { continue };
 
-            for (wrong, right) in new.renamed_assets(old) {
+            for (wrong, right) in new_venue.renamed_assets(old_venue) {
                 balances.rename(wrong, right);
             }
         }

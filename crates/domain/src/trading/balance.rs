@@ -1,8 +1,9 @@
-//! Balances of an account: what the log expects of each asset, what the venue has shown, and each finding where they differ.
+//! Balances of an account: what the log expects of each asset, what the venue has shown, and each *finding* where they differ.
 //!
 //! For each asset: opening + fills − fees + transfers + adjustments = the venue's balance. Fills and fees count as they are
-//! logged. The elected node records the rest (`controller/src/reconciler/balances.rs`), and an operator accepts findings.
-//! Nothing can fail here: an asset beyond the limit is left out.
+//! logged. The elected node records the rest, and an operator accepts findings, which makes them adjustments.
+//!
+//! An account never keeps more than [`BALANCE_ASSETS_MAX`] assets: a further one is left out.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,6 +12,7 @@ use crate::limits::{BALANCE_ASSETS_MAX, TRANSFERS_KEPT};
 use crate::trading::total::Total;
 use crate::{Asset, Serial};
 
+/// Balances of one account, with its findings and its latest transfers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Balances {
     /// Venue's time of the opening balances, in milliseconds since 1970. A symbol without a cursor is read from here.
@@ -24,6 +26,7 @@ pub struct Balances {
     pub transfers: BTreeSet<Transfer>,
 }
 
+/// Balance of one asset: the sums from which the log computes it, and the amount that the venue shows.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Balance {
     pub opening: Total,
@@ -44,6 +47,7 @@ pub struct Finding {
     pub difference: Difference,
 }
 
+/// Balance that the log expects, and the other one that the venue shows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Difference {
     pub expected: Total,
@@ -79,6 +83,7 @@ pub enum BalanceEntry {
 }
 
 impl Balance {
+    /// Returns the balance that the venue must show according to the log.
     pub fn expected(self) -> Total {
         [self.opening, self.fills, self.fees.negated(), self.transfers, self.adjustments].into_iter().sum()
     }
@@ -100,55 +105,72 @@ impl Balances {
         self.assets.len() < BALANCE_ASSETS_MAX || self.assets.contains_key(asset)
     }
 
+    /// Changes the balance of an asset. Does nothing if the asset is new and the account has no room for it.
     pub(crate) fn change(&mut self, asset: &Asset, change: impl FnOnce(&mut Balance)) {
         if self.has_room_for(asset) {
             change(self.assets.entry(asset.clone()).or_default());
         }
     }
 
-    /// Moves the fills of an asset to another name, if they are all that the asset has. One that the venue has shown exists
-    /// there, so its fills cannot be told from those under the wrong name.
+    /// Moves the fills of an asset to another name, if they are all that the asset has. An asset that the venue has shown exists
+    /// there, so its own fills cannot be separated from those under the wrong name.
     pub(crate) fn rename(&mut self, wrong: &Asset, right: &Asset) {
         let fills = self.of(wrong).fills;
-        if self.assets.get(wrong) != Some(&Balance { fills, ..Balance::default() }) {
+        let only_fills = Balance { fills, ..Balance::default() };
+        if self.assets.get(wrong) != Some(&only_fills) {
             return;
         }
 
         self.assets.remove(wrong);
         self.findings.remove(wrong);
-        self.change(right, |it| it.fills = it.fills.plus(fills));
+        self.change(right, |balance| balance.fills = balance.fills.plus(fills));
     }
 
+    /// Applies an entry. `serial` is that of its command, and becomes the id of a new finding.
     pub(crate) fn record(&mut self, entry: BalanceEntry, serial: Serial) {
         match entry {
             BalanceEntry::Opening { opened_ms, is_provisional, assets } => {
-                (self.opened_ms, self.is_provisional) = (opened_ms, is_provisional);
+                self.opened_ms = opened_ms;
+                self.is_provisional = is_provisional;
                 for (asset, amount) in assets {
-                    self.change(&asset, |it| (it.opening, it.actual) = (amount, amount));
+                    self.change(&asset, |balance| {
+                        balance.opening = amount;
+                        balance.actual = amount;
+                    });
                 }
             }
             BalanceEntry::Confirmed => self.is_provisional = false,
             BalanceEntry::Actual(assets) => {
-                assets.into_iter().for_each(|(asset, amount)| self.change(&asset, |it| it.actual = amount));
-            }
-            BalanceEntry::Difference(asset, None) => _ = self.findings.remove(&asset),
-            BalanceEntry::Difference(asset, Some(difference)) if self.is_provisional => {
-                self.change(&asset, |it| it.opening = it.opening.plus(difference.amount()));
-            }
-            BalanceEntry::Difference(asset, Some(difference)) => {
-                if self.assets.contains_key(&asset) {
-                    self.findings.insert(asset, Finding { id: serial, difference });
+                for (asset, amount) in assets {
+                    self.change(&asset, |balance| balance.actual = amount);
                 }
             }
-            BalanceEntry::Transfer(transfer) => self.transfer(transfer),
+            BalanceEntry::Difference(asset, None) => _ = self.findings.remove(&asset),
+            BalanceEntry::Difference(asset, Some(difference)) => {
+                self.record_difference(asset, difference, serial)
+            }
+            BalanceEntry::Transfer(transfer) => self.record_transfer(transfer),
         }
     }
 
-    fn transfer(&mut self, transfer: Transfer) {
-        let Transfer { venue_ms, asset, amount } = transfer.clone();
-        if venue_ms >= self.opened_ms && self.transfers.insert(transfer) {
-            self.change(&asset, |it| it.transfers = it.transfers.plus(amount));
+    fn record_difference(&mut self, asset: Asset, difference: Difference, serial: Serial) {
+        if self.is_provisional {
+            // The opening balances were read while the account traded, so the difference is their error.
+            self.change(&asset, |balance| balance.opening = balance.opening.plus(difference.amount()));
+        } else if self.assets.contains_key(&asset) {
+            self.findings.insert(asset, Finding { id: serial, difference });
         }
+    }
+
+    fn record_transfer(&mut self, transfer: Transfer) {
+        let Transfer { venue_ms, asset, amount } = transfer.clone();
+
+        // A transfer counts once: one from before the opening is in the opening balances, and a listed one is in the sum.
+        if venue_ms >= self.opened_ms && self.transfers.insert(transfer) {
+            self.change(&asset, |balance| balance.transfers = balance.transfers.plus(amount));
+        }
+
+        // The oldest transfer leaves the list, but stays in the sum.
         if self.transfers.len() > TRANSFERS_KEPT {
             self.transfers.pop_first();
         }
@@ -156,8 +178,10 @@ impl Balances {
 
     /// Ends a finding, and books its amount as an adjustment. Returns it; `None` if the account has none with this id.
     pub(crate) fn accept(&mut self, id: Serial) -> Option<(Asset, Finding)> {
-        let (asset, finding) = self.findings.extract_if(.., |_, it| it.id == id).next()?;
-        self.change(&asset, |it| it.adjustments = it.adjustments.plus(finding.difference.amount()));
+        let (asset, finding) = self.findings.extract_if(.., |_, finding| finding.id == id).next()?;
+
+        let amount = finding.difference.amount();
+        self.change(&asset, |balance| balance.adjustments = balance.adjustments.plus(amount));
         Some((asset, finding))
     }
 
@@ -165,14 +189,19 @@ impl Balances {
         let Self { opened_ms, is_provisional, assets, findings, transfers } = self;
         hasher.i64(*opened_ms).u64((*is_provisional).into());
         hasher.u64(assets.len() as u64).u64(findings.len() as u64).u64(transfers.len() as u64);
+
         for (asset, Balance { opening, fills, fees, transfers, adjustments, actual }) in assets {
             hasher.bytes(asset.as_str().as_bytes());
-            [opening, fills, fees, transfers, adjustments, actual].into_iter().for_each(|it| it.feed(hasher));
+            for total in [opening, fills, fees, transfers, adjustments, actual] {
+                total.feed(hasher);
+            }
         }
+
         for (asset, Finding { id, difference: Difference { expected, actual, since_ms } }) in findings {
             expected.feed(hasher.bytes(asset.as_str().as_bytes()).u64(id.0).i64(*since_ms));
             actual.feed(hasher);
         }
+
         for Transfer { venue_ms, asset, amount } in transfers {
             amount.feed(hasher.i64(*venue_ms).bytes(asset.as_str().as_bytes()));
         }

@@ -1,9 +1,8 @@
 //! Counters that limits are checked against: positions, daily notionals, message rates and last trades. They are part of the
 //! replicated state, so a new leader finds them as they were.
 //!
-//! Reports arrive in any order, so no counter depends on it: positions and notionals are sums, and the last trade is the
-//! greatest. `State` must count each fill once; it passes the difference between two versions of an order. `state/orders.rs` does
-//! so whenever an order changes, and the pre-trade check reads the counters. Nothing can fail here.
+//! Reports arrive in any order, so no counter may depend on it: positions and notionals are sums, and the last trade is the
+//! greatest. The caller must count each fill once; it passes the difference between two versions of an order.
 
 use std::collections::BTreeMap;
 
@@ -63,7 +62,7 @@ pub struct Counters {
 impl Counters {
     /// Counts a new fill. In a symbol that is not configured, only the position is counted.
     pub fn fill(&mut self, configuration: &Configuration, execution: &Execution) {
-        self.trade(configuration, execution, Total::plus);
+        self.change_position_and_notionals(configuration, execution, Total::plus);
     }
 
     /// Updates the last trade from a reported fill, new or not. Symbols that are not configured are ignored: no limit needs their
@@ -72,13 +71,14 @@ impl Counters {
         &mut self,
         configuration: &Configuration,
         (account, symbol): (&AccountId, &Symbol),
-        seen: LastTrade,
+        trade: LastTrade,
     ) {
         let Some(account) = configuration.account(account) else { return };
-        if !seen.price.is_positive() || configuration.instrument(&account.venue, symbol).is_none() {
+        if !trade.price.is_positive() || configuration.instrument(&account.venue, symbol).is_none() {
             return;
         }
-        keep_latest(&mut self.last_trades, (account.venue.clone(), symbol.clone()), seen);
+
+        keep_latest(&mut self.last_trades, (account.venue.clone(), symbol.clone()), trade);
     }
 
     /// Updates the last trade of one account from the report of a trusted bot.
@@ -86,16 +86,16 @@ impl Counters {
         &mut self,
         configuration: &Configuration,
         (account, symbol): (&AccountId, &Symbol),
-        seen: LastTrade,
+        trade: LastTrade,
     ) {
         if configuration.instrument_of(account, symbol).is_some() {
-            keep_latest(&mut self.reported_trades, (account.clone(), symbol.clone()), seen);
+            keep_latest(&mut self.reported_trades, (account.clone(), symbol.clone()), trade);
         }
     }
 
     /// Removes a fill from positions and notionals as if it had never been counted, because another one takes its place.
     pub fn unfill(&mut self, configuration: &Configuration, execution: &Execution) {
-        self.trade(configuration, execution, Total::minus);
+        self.change_position_and_notionals(configuration, execution, Total::minus);
     }
 
     /// Reverses the position of a fill that the venue has busted. It was traded, so the notional of the day stays.
@@ -103,6 +103,7 @@ impl Counters {
         self.change_position(execution, Total::minus);
     }
 
+    /// Counts a fill or a bust, or takes one back.
     pub(crate) fn count(&mut self, configuration: &Configuration, change: &ExecutionChange) {
         let ExecutionChange { execution, is_bust, is_undone } = change;
         match (is_bust, is_undone) {
@@ -113,6 +114,7 @@ impl Counters {
         }
     }
 
+    /// Changes a position by an operator's adjustment. Nothing was traded, so the notional of the day stays.
     pub fn adjust(&mut self, key: PositionKey, difference: Total) {
         update_or_remove(&mut self.positions, key, |position| position.plus(difference));
     }
@@ -136,18 +138,25 @@ impl Counters {
         }
     }
 
-    /// Returns whether a denied order leaves half of the burst to cancels and to orders that pass.
+    /// Returns whether one more denied order leaves half of the burst of every rate limit to cancels and to orders that pass.
     pub fn has_room_for_denial(
         &self,
         configuration: &Configuration,
         (account, strategy, symbol): (&AccountId, &StrategyId, &Symbol),
         now: LogTime,
     ) -> bool {
-        LimitKey::all(account, Some(strategy), symbol).into_iter().all(|key| {
-            let rate = configuration.limits(&key).and_then(|limits| limits.message_rate);
+        for key in LimitKey::all(account, Some(strategy), symbol) {
+            let Some(rate) = configuration.limits(&key).and_then(|limits| limits.message_rate) else {
+                continue;
+            };
+
             let clock = self.clocks.get(&key).copied().unwrap_or_default();
-            rate.is_none_or(|rate| rate.wait_ms(clock, 1 + rate.burst() / 2, now) == 0)
-        })
+            let messages = 1 + rate.burst() / 2;
+            if rate.wait_ms(clock, messages, now) > 0 {
+                return false;
+            }
+        }
+        true
     }
 
     /// Begins a trading day and clears the daily notionals. A day that has already begun, or is over, changes nothing.
@@ -160,8 +169,8 @@ impl Counters {
 
     /// Drops the clocks of removed rate limits and the last trades of removed symbols.
     pub fn drop_unconfigured(&mut self, configuration: &Configuration) {
-        let has_rate = |key: &LimitKey| configuration.limits(key).is_some_and(|it| it.message_rate.is_some());
-        self.clocks.retain(|key, _| has_rate(key));
+        self.clocks
+            .retain(|key, _| configuration.limits(key).is_some_and(|limits| limits.message_rate.is_some()));
         self.last_trades.retain(|(venue, symbol), _| configuration.instrument(venue, symbol).is_some());
         self.reported_trades
             .retain(|(account, symbol), _| configuration.instrument_of(account, symbol).is_some());
@@ -182,30 +191,30 @@ impl Counters {
         self.notionals.get(&key).copied().unwrap_or_default()
     }
 
-    fn trade(
+    /// Adds an execution to its position and to the daily notionals that cover it, or subtracts it: `change` is plus or minus.
+    fn change_position_and_notionals(
         &mut self,
         configuration: &Configuration,
         execution: &Execution,
         change: impl Fn(Total, Total) -> Total,
     ) {
         self.change_position(execution, &change);
-        let Execution { key: PositionKey { account, symbol, holder }, quantity, price, .. } = execution;
-        let Some(instrument) = configuration.instrument_of(account, symbol) else { return };
+
+        let Execution { key, quantity, price, .. } = execution;
+        let Some(instrument) = configuration.instrument_of(&key.account, &key.symbol) else { return };
         let valuation = instrument.valuation(*price);
-        let mut limits = LimitKey::all(account, holder.strategy(), symbol);
-        if *holder == Holder::Restored {
-            let strategies = configuration.strategies().filter(|it| it.accounts.contains(account));
-            let keys = strategies.flat_map(|it| LimitKey::all(account, Some(&it.id), symbol));
-            limits.extend(keys.filter(|key| matches!(key.owner, Owner::Strategy(_))));
-        }
-        for limit in limits {
+        let notional = valuation.notional(*quantity);
+
+        for limit in notional_limits(configuration, key) {
             let key = NotionalKey { limit, quote: valuation.quote.clone() };
-            update_or_remove(&mut self.notionals, key, |sum| change(sum, valuation.notional(*quantity)));
+            update_or_remove(&mut self.notionals, key, |sum| change(sum, notional));
         }
     }
 
     fn change_position(&mut self, execution: &Execution, change: impl Fn(Total, Total) -> Total) {
-        update_or_remove(&mut self.positions, execution.key.clone(), |it| change(it, execution.bought()));
+        update_or_remove(&mut self.positions, execution.key.clone(), |position| {
+            change(position, execution.bought())
+        });
     }
 
     pub(crate) fn feed(&self, hasher: &mut Hasher) {
@@ -214,6 +223,7 @@ impl Counters {
         for len in [positions.len(), clocks.len(), notionals.len(), last_trades.len()] {
             hasher.u64(len as u64);
         }
+
         for (key, position) in positions {
             key.feed(hasher);
             position.feed(hasher);
@@ -227,9 +237,12 @@ impl Counters {
             hasher.bytes(quote.as_str().as_bytes());
             notional.feed(hasher);
         }
+
         for ((venue, symbol), trade) in last_trades {
             trade.feed(hasher.bytes(venue.as_str().as_bytes()).bytes(symbol.as_str().as_bytes()));
         }
+
+        // These rows have no count above, so a state without them keeps its digest.
         for ((account, symbol), trade) in reported_trades {
             hasher.bytes(b"reported trade");
             trade.feed(hasher.bytes(account.as_str().as_bytes()).bytes(symbol.as_str().as_bytes()));
@@ -237,9 +250,24 @@ impl Counters {
     }
 }
 
-fn keep_latest<K: Ord>(trades: &mut BTreeMap<K, LastTrade>, key: K, seen: LastTrade) {
-    let last = trades.entry(key).or_insert_with(|| seen.clone());
-    if seen > *last {
-        *last = seen;
+/// Returns the keys of the daily notionals that count the trades of a position.
+fn notional_limits(configuration: &Configuration, position: &PositionKey) -> Vec<LimitKey> {
+    let PositionKey { account, symbol, holder } = position;
+    let mut limits = LimitKey::all(account, holder.strategy(), symbol);
+
+    // The strategy of a restored order is unknown, so it counts for every strategy of its account.
+    if *holder == Holder::Restored {
+        for strategy in configuration.strategies().filter(|strategy| strategy.accounts.contains(account)) {
+            let keys = LimitKey::all(account, Some(&strategy.id), symbol);
+            limits.extend(keys.into_iter().filter(|key| matches!(key.owner, Owner::Strategy(_))));
+        }
+    }
+    limits
+}
+
+fn keep_latest<K: Ord>(trades: &mut BTreeMap<K, LastTrade>, key: K, trade: LastTrade) {
+    let last = trades.entry(key).or_insert_with(|| trade.clone());
+    if trade > *last {
+        *last = trade;
     }
 }

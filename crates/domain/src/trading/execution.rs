@@ -1,6 +1,8 @@
 //! Executions: the fills of an order as positions and balances count them, and their difference between two versions of the order.
 //!
-//! `accounting.rs` counts that difference whenever an order changes, so each fill counts once. Nothing can fail here.
+//! Only that difference is counted when an order changes, so a fill never counts twice. A *bust* is the venue's reversal of a
+//! trade. A *booking* is executed quantity for which the order keeps no fill. A *hinted* fill is one that only an untrusted bot has
+//! reported.
 
 use std::collections::BTreeSet;
 
@@ -30,7 +32,9 @@ pub struct Execution {
 #[derive(Clone, Debug)]
 pub struct ExecutionChange {
     pub execution: Execution,
+    /// Whether the execution reverses a trade.
     pub is_bust: bool,
+    /// Whether the execution was counted before, and is taken back now.
     pub is_undone: bool,
 }
 
@@ -54,12 +58,17 @@ impl ExecutionChange {
         let old = before.map(|before| Executions::of(before, level)).unwrap_or_default();
         let new = Executions::of(after, level);
         let keys = old.changed_keys(&new, trades);
-        let mut changes = old.but_for(&new, &keys);
-        changes.iter_mut().for_each(|change| change.is_undone = true);
+
+        // Executions that only the old version has are taken back, and then those that only the new one has are added.
+        let mut changes = old.missing_from(&new, &keys);
+        for change in &mut changes {
+            change.is_undone = true;
+        }
         if planted::is_active(Bug::FillCountedTwice) {
             changes.clear();
         }
-        changes.extend(new.but_for(&old, &keys));
+
+        changes.extend(new.missing_from(&old, &keys));
         changes
     }
 
@@ -83,9 +92,14 @@ impl ExecutionChange {
         self.signed(if *side == Side::Buy { notional } else { notional.negated() })
     }
 
+    /// Returns the asset of the fee, and the change of the fees paid in it.
     pub fn fee(&self) -> Option<(&Asset, Total)> {
         let Commission { amount, asset } = self.execution.commission.as_ref()?;
-        (!planted::is_active(Bug::FeeLeftOut)).then(|| (asset, self.signed((*amount).into())))
+        if planted::is_active(Bug::FeeLeftOut) {
+            return None;
+        }
+
+        Some((asset, self.signed((*amount).into())))
     }
 
     pub(crate) fn is_rebate(&self) -> bool {
@@ -97,6 +111,7 @@ impl ExecutionChange {
         [(&instrument.base, self.bought()), (&instrument.quote, self.cost().negated())]
     }
 
+    /// Negates an amount for a bust, and for an execution that is taken back. A bust that is taken back counts like a fill.
     fn signed(&self, amount: Total) -> Total {
         if self.is_bust == self.is_undone { amount } else { amount.negated() }
     }
@@ -133,6 +148,8 @@ impl<'a> Executions<'a> {
         // In the listed layout, a new fill can displace any other.
         let are_others_kept = trades.is_empty() || self.fills.layout == Layout::Summed;
         let are_hints_kept = after.has_hinted_fills() || !self.has_hinted_fills();
+
+        // An order can have thousands of fills, so only the reported ones are compared where that is enough.
         if are_others_kept && are_hints_kept && self.side() == after.side() {
             trades.iter().map(|(key, _)| key).collect()
         } else {
@@ -141,21 +158,31 @@ impl<'a> Executions<'a> {
     }
 
     /// Returns the booking and the fills among `keys` that `other` does not have with the same values.
-    fn but_for(&self, other: &Self, keys: &BTreeSet<&FillKey>) -> Vec<ExecutionChange> {
+    fn missing_from(&self, other: &Self, keys: &BTreeSet<&FillKey>) -> Vec<ExecutionChange> {
         let Some((order, side)) = self.order else { return Vec::new() };
         let change = |quantity, price, commission, is_bust| {
             let execution = Execution { key: order.position_key(), side, quantity, price, commission };
             ExecutionChange { execution, is_bust, is_undone: false }
         };
-        let has_turned = self.side() != other.side();
-        let differing =
-            |key| self.get(key).filter(|fill| has_turned || other.get(key).as_ref() != Some(fill));
-        let fills = keys.iter().copied().filter_map(differing);
-        let fills = fills.map(|fill| change(fill.quantity, fill.price, fill.commission, fill.is_bust));
-        let booking = self.booking.filter(|_| has_turned || self.booking != other.booking);
-        let booked =
-            booking.map(|it| change(it.quantity.absolute(), it.price, None, !it.quantity.is_positive()));
-        fills.chain(booked).collect()
+
+        // On another side, even a fill with equal values is another execution.
+        let has_other_side = self.side() != other.side();
+
+        let mut changes = Vec::new();
+        for key in keys {
+            let Some(fill) = self.get(key) else { continue };
+            if has_other_side || other.get(key).as_ref() != Some(&fill) {
+                changes.push(change(fill.quantity, fill.price, fill.commission, fill.is_bust));
+            }
+        }
+
+        if let Some(booking) = self.booking
+            && (has_other_side || self.booking != other.booking)
+        {
+            let is_bust = !booking.quantity.is_positive();
+            changes.push(change(booking.quantity.absolute(), booking.price, None, is_bust));
+        }
+        changes
     }
 
     fn has_hinted_fills(&self) -> bool {

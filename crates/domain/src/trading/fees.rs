@@ -7,7 +7,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::trading::records::Trading;
-use crate::trading::scope::PositionKey;
 use crate::trading::venue::Venue;
 use crate::{AccountId, Asset, Decimal, Symbol, VenueId};
 
@@ -23,48 +22,58 @@ enum Conversion<'a> {
 impl Trading {
     /// Moves every fee that has a price by now into the profit of the day.
     pub(crate) fn convert_fees(&mut self, wall_ms: i64) {
-        // Most fees of an account are in one asset, and the search for its symbol reads all symbols.
+        // Rates are cached: most fees of an account are in one asset, and the search for its symbol reads all symbols.
         let mut rates = BTreeMap::new();
         let mut converted = Vec::new();
         for ((key, asset), fee) in &self.profits.unpriced_fees {
             let Some(instrument) = self.configuration.instrument_of(&key.account, &key.symbol) else {
                 continue;
             };
+
             let quote = &instrument.quote;
             let rate = rates
                 .entry((&key.account, asset, quote))
                 .or_insert_with(|| self.rate(&key.account, asset, quote, wall_ms));
             if let Some(rate) = rate {
-                converted.push(((key.clone(), asset.clone()), quote.clone(), fee.times(*rate)));
+                converted.push((key.clone(), asset.clone(), quote.clone(), fee.times(*rate)));
             }
         }
 
-        let mut days = Vec::new();
-        for (fee, quote, value) in converted {
-            days.extend(self.profits.add_to_day(&fee.0, &quote, value.negated()));
-            self.profits.unpriced_fees.remove(&fee);
+        let mut day_keys = Vec::new();
+        for (key, asset, quote, value) in converted {
+            day_keys.extend(self.profits.add_to_day(&key, &quote, value.negated()));
+            self.profits.unpriced_fees.remove(&(key, asset));
         }
-        self.profits.keep_lowest(days);
+        self.profits.keep_lowest(day_keys);
     }
 
     /// Returns the symbols of a venue whose prices are needed for the fees that the desk pays there.
     pub fn fee_symbols(&self, venue: &VenueId) -> BTreeSet<Symbol> {
         let Some(venue) = self.configuration.venue(venue) else { return BTreeSet::new() };
-        let is_there = |key: &PositionKey| {
-            self.configuration.account(&key.account).is_some_and(|account| account.venue == venue.id)
-        };
 
+        // Each fee in a third asset is converted into the quote asset of its position.
         let mut pairs = BTreeSet::new();
-        for (key, sums) in self.profits.sums.iter().filter(|(key, _)| is_there(key)) {
+        for (key, sums) in &self.profits.sums {
+            if !self.configuration.is_at_venue(&key.account, &venue.id) {
+                continue;
+            }
+
             let Some(instrument) = venue.symbols.get(&key.symbol) else { continue };
-            let third_assets = sums.fees.keys().filter(|asset| instrument.is_third_asset(asset));
-            pairs.extend(third_assets.map(|asset| (asset, &instrument.quote)));
+            for asset in sums.fees.keys() {
+                if instrument.is_third_asset(asset) {
+                    pairs.insert((asset, &instrument.quote));
+                }
+            }
         }
 
-        let conversions = pairs.into_iter().filter_map(|(from, to)| conversions(venue, from, to)).flatten();
-        conversions
-            .map(|(Conversion::FromBase(symbol) | Conversion::FromQuote(symbol))| symbol.clone())
-            .collect()
+        let mut symbols = BTreeSet::new();
+        for (from, to) in pairs {
+            for conversion in conversions(venue, from, to).unwrap_or_default() {
+                let (Conversion::FromBase(symbol) | Conversion::FromQuote(symbol)) = conversion;
+                symbols.insert(symbol.clone());
+            }
+        }
+        symbols
     }
 
     /// Returns the worth of one unit of an asset in another; `None` if a symbol or its price is missing.
@@ -90,16 +99,25 @@ fn conversions<'a>(venue: &'a Venue, from: &Asset, to: &Asset) -> Option<Vec<Con
         return Some(vec![direct]);
     }
 
-    let mut markets = venue.symbols.iter().filter(|(_, instrument)| instrument.base == *from);
-    markets.find_map(|(symbol, instrument)| {
-        Some(vec![Conversion::FromBase(symbol), conversion(venue, &instrument.quote, to)?])
-    })
+    for (symbol, instrument) in &venue.symbols {
+        if instrument.base == *from
+            && let Some(second) = conversion(venue, &instrument.quote, to)
+        {
+            return Some(vec![Conversion::FromBase(symbol), second]);
+        }
+    }
+    None
 }
 
+/// Returns the first symbol that trades the two assets against each other, in either direction.
 fn conversion<'a>(venue: &'a Venue, from: &Asset, to: &Asset) -> Option<Conversion<'a>> {
-    venue.symbols.iter().find_map(|(symbol, instrument)| match (&instrument.base, &instrument.quote) {
-        assets if assets == (from, to) => Some(Conversion::FromBase(symbol)),
-        assets if assets == (to, from) => Some(Conversion::FromQuote(symbol)),
-        _ => None,
-    })
+    for (symbol, instrument) in &venue.symbols {
+        if instrument.base == *from && instrument.quote == *to {
+            return Some(Conversion::FromBase(symbol));
+        }
+        if instrument.base == *to && instrument.quote == *from {
+            return Some(Conversion::FromQuote(symbol));
+        }
+    }
+    None
 }

@@ -23,21 +23,21 @@ impl Trading {
 
     /// Returns the holdings in the base asset of a position `by hand`, as they were before its trades.
     fn holdings(&self, by_hand: &PositionKey) -> Total {
-        let (Some(balances), Some(base)) = (self.balances.get(&by_hand.account), self.base_of(by_hand))
-        else {
-            return Total::ZERO;
-        };
+        let Some(balances) = self.balances.get(&by_hand.account) else { return Total::ZERO };
+        let Some(base) = self.base_of(by_hand) else { return Total::ZERO };
 
+        // The holdings are the balance without the positions in this asset. Taking off a sale adds its coins back.
         let mut holdings = balances.of(base).expected();
-        for key in self.position_keys().filter(|key| key.account == by_hand.account) {
-            if self.base_of(key) != Some(base) {
+        for key in self.position_keys() {
+            if key.account != by_hand.account || self.base_of(key) != Some(base) {
                 continue;
             }
-            // Symbols with the same base share the holdings, and are served in the order of their names.
+
+            // Symbols with the same base share the holdings in the order of their names: the coins of an earlier one's sale are gone.
             let quantity = self.quantity(key);
-            let is_served =
+            let is_earlier_sale =
                 key.holder == Holder::ByHand && key.symbol < by_hand.symbol && quantity < Total::ZERO;
-            if !is_served {
+            if !is_earlier_sale {
                 holdings = holdings.minus(quantity);
             }
         }
@@ -49,7 +49,9 @@ impl Trading {
         let mut sums = BTreeMap::new();
         for key in self.position_keys().filter(|key| key.holder.strategy().is_some()) {
             let quantity = self.quantity(key);
-            if let Some(base) = self.base_of(key).filter(|_| quantity > Total::ZERO) {
+            if quantity > Total::ZERO
+                && let Some(base) = self.base_of(key)
+            {
                 let sum: &mut Total = sums.entry((&key.account, base)).or_default();
                 *sum = sum.plus(quantity);
             }

@@ -1,6 +1,7 @@
 //! Positions as people and bots read them: one for each strategy in a symbol of an account, and one for the whole account.
 //!
-//! `api/src/account` lists them. They are computed from the counters, the profits and the open orders. Nothing can fail here.
+//! They are never stored, but computed from the counters, the profits and the open orders. The account's row also contains the
+//! trades that belong to no strategy: those by hand, and those of orders that the log has lost in a restore.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -11,6 +12,7 @@ use crate::trading::scope::{Holder, Owner, PositionKey};
 use crate::trading::total::Total;
 use crate::{AccountId, Asset, Decimal, StrategyId, Symbol};
 
+/// Row of the list of positions.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Position {
     pub account: AccountId,
@@ -49,53 +51,84 @@ impl DeskView<'_> {
 
     /// Returns the wanted positions that were ever traded or have open orders, each account's row before those of its strategies.
     pub fn positions(&self, is_wanted: impl Fn(&AccountId, &Symbol) -> bool) -> Vec<Position> {
-        let keys: BTreeSet<_> =
-            self.position_keys().filter(|it| is_wanted(&it.account, &it.symbol)).collect();
+        // The set drops repeated keys, and sorts the holders in one symbol of one account next to each other.
+        let wanted: BTreeSet<_> =
+            self.position_keys().filter(|key| is_wanted(&key.account, &key.symbol)).collect();
+        let wanted = Vec::from_iter(wanted);
+
         let mut positions = Vec::new();
-        for keys in Vec::from_iter(keys).chunk_by(|a, b| (&a.account, &a.symbol) == (&b.account, &b.symbol)) {
+        for keys in wanted.chunk_by(|one, next| one.account == next.account && one.symbol == next.symbol) {
             positions.push(self.sum_of(keys, None));
-            positions.extend(
-                keys.iter().filter_map(|key| Some(self.sum_of(&[key], Some(key.holder.strategy()?)))),
-            );
+            for key in keys {
+                if let Some(strategy) = key.holder.strategy() {
+                    positions.push(self.sum_of(&[key], Some(strategy)));
+                }
+            }
         }
         positions
     }
 
-    /// Sums positions in one symbol of one account.
+    /// Sums positions in one symbol of one account into the row of a strategy, or without one of the account. `keys` must not be empty.
     fn sum_of(&self, keys: &[&PositionKey], strategy: Option<&StrategyId>) -> Position {
-        let (trading, PositionKey { account, symbol, .. }) = (self.trading, keys[0]);
-        let instrument = trading.configuration.instrument_of(account, symbol);
-        let quantity_of = |holder: Holder| {
-            keys.iter().filter(|it| it.holder == holder).map(|it| trading.quantity(it)).sum()
-        };
-        let (mut fees, mut value) = (BTreeMap::<Asset, Total>::new(), None::<Value>);
-        for (key, sums) in keys.iter().filter_map(|key| Some((key, trading.profits.sums.get(key)?))) {
-            for (asset, fee) in &sums.fees {
-                let sum = fees.entry(asset.clone()).or_default();
-                *sum = sum.plus(*fee);
-            }
-            if let Some(instrument) = instrument.filter(|_| sums.price.is_positive()) {
-                let sum =
-                    value.get_or_insert(Value { price: sums.price, cost: Total::ZERO, profit: Total::ZERO });
-                sum.cost = sum.cost.plus(sums.cost.times(instrument.contract_size));
-                sum.profit = sum.profit.plus(sums.profit(trading.counters.position(key), instrument));
-            }
-        }
-        let owner = strategy.cloned().map_or_else(|| Owner::Account(account.clone()), Owner::Strategy);
-        Position {
+        let PositionKey { account, symbol, .. } = keys[0];
+        let mut row = Position {
             account: account.clone(),
             symbol: symbol.clone(),
             strategy: strategy.cloned(),
-            quantity: keys.iter().map(|key| trading.quantity(key)).sum(),
-            by_hand: quantity_of(Holder::ByHand),
-            restored: quantity_of(Holder::Restored),
-            open: keys
-                .iter()
-                .map(|key| self.exposures.own(key))
-                .fold(OpenTotals::default(), OpenTotals::plus),
-            fees,
-            value,
-            limits: instrument.map(|it| self.usage(&owner, symbol, it)).unwrap_or_default(),
+            quantity: Total::ZERO,
+            by_hand: Total::ZERO,
+            restored: Total::ZERO,
+            open: OpenTotals::default(),
+            fees: BTreeMap::new(),
+            value: None,
+            limits: Vec::new(),
+        };
+
+        for key in keys {
+            self.add_quantities(&mut row, key);
+            self.add_fees_and_value(&mut row, key);
+        }
+
+        if let Some(instrument) = self.trading.configuration.instrument_of(account, symbol) {
+            let owner = match strategy {
+                Some(strategy) => Owner::Strategy(strategy.clone()),
+                None => Owner::Account(account.clone()),
+            };
+            row.limits = self.usage(&owner, symbol, instrument);
+        }
+        row
+    }
+
+    /// Adds the quantity and the open orders of a position to a row.
+    fn add_quantities(&self, row: &mut Position, key: &PositionKey) {
+        let quantity = self.trading.quantity(key);
+        row.quantity = row.quantity.plus(quantity);
+        match key.holder {
+            Holder::ByHand => row.by_hand = row.by_hand.plus(quantity),
+            Holder::Restored => row.restored = row.restored.plus(quantity),
+            Holder::Strategy(_) => {}
+        }
+
+        row.open = row.open.plus(self.exposures.own(key));
+    }
+
+    /// Adds the fees, the cost and the profit of a position to a row. The row shows the price of its first position that has one.
+    fn add_fees_and_value(&self, row: &mut Position, key: &PositionKey) {
+        let trading = self.trading;
+        let Some(sums) = trading.profits.sums.get(key) else { return };
+
+        for (asset, fee) in &sums.fees {
+            let sum = row.fees.entry(asset.clone()).or_default();
+            *sum = sum.plus(*fee);
+        }
+
+        if sums.price.is_positive()
+            && let Some(instrument) = trading.configuration.instrument_of(&key.account, &key.symbol)
+        {
+            let value =
+                row.value.get_or_insert(Value { price: sums.price, cost: Total::ZERO, profit: Total::ZERO });
+            value.cost = value.cost.plus(sums.cost.times(instrument.contract_size));
+            value.profit = value.profit.plus(sums.profit(trading.counters.position(key), instrument));
         }
     }
 }

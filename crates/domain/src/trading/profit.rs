@@ -7,8 +7,6 @@
 //! | buy 2 at 100, fee 0.002 BTC | 1.998 | 200 | 0.002 BTC | 100 | −0.2 |
 //! | the market rises | 1.998 | 200 | 0.002 BTC | 110 | 19.78 |
 //! | sell 1 at 110, fee 0.11 USDT | 0.998 | 90 | 0.002 BTC, 0.11 USDT | 110 | 19.67 |
-//!
-//! `accounting.rs` changes them, and the pre-trade check reads them. Nothing can fail here.
 
 use std::collections::BTreeMap;
 
@@ -20,6 +18,7 @@ use crate::trading::total::Total;
 use crate::trading::venue::Instrument;
 use crate::{AccountId, Asset, Decimal, Symbol};
 
+/// Profits of a desk: of each position since it was first traded, and of each limit since the trading day began.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Profits {
     /// A position has no sums until it has a price: one from before feature level 5, or one that an operator has assigned.
@@ -31,6 +30,7 @@ pub struct Profits {
     pub former_bases: BTreeMap<(AccountId, Symbol), Asset>,
 }
 
+/// Sums from which the profit of a position is computed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PositionSums {
     /// Quantity times price of all buys, less that of all sales.
@@ -56,7 +56,7 @@ impl PositionSums {
     }
 
     /// Sets the price if there is none yet. That changes no profit of the day.
-    pub(crate) fn price_once(&mut self, price: Decimal) {
+    pub(crate) fn set_first_price(&mut self, price: Decimal) {
         if !self.price.is_positive() {
             self.price = price;
         }
@@ -66,6 +66,7 @@ impl PositionSums {
         self.fees.get(asset).copied().unwrap_or_default()
     }
 
+    /// Adds a fee. One in a further asset is left out once the position has fees in [`FEE_ASSETS_MAX`] assets.
     pub(crate) fn add_fee(&mut self, asset: &Asset, amount: Total) {
         let sum = self.fee(asset).plus(amount);
         self.fees.remove(asset);
@@ -90,9 +91,10 @@ impl DayProfit {
 }
 
 impl Profits {
+    /// Returns the greatest loss of the day that a limit counts in a quote asset.
     pub fn loss(&self, limit: &LimitKey, quote: &Asset) -> Total {
         let key = NotionalKey { limit: limit.clone(), quote: quote.clone() };
-        self.today.get(&key).map_or(Total::ZERO, |it| it.loss())
+        self.today.get(&key).map_or(Total::ZERO, |day| day.loss())
     }
 
     /// Adds a change of a position's profit to the day of every limit that covers it. Returns their keys.
@@ -100,17 +102,23 @@ impl Profits {
         let limits = LimitKey::all(&key.account, key.holder.strategy(), &key.symbol);
         let keys: Vec<_> =
             limits.into_iter().map(|limit| NotionalKey { limit, quote: quote.clone() }).collect();
-        for key in keys.iter().filter(|_| !change.is_zero()) {
+        if change.is_zero() {
+            return keys;
+        }
+
+        for key in &keys {
             let day = self.today.entry(key.clone()).or_default();
             day.now = day.now.plus(change);
         }
         keys
     }
 
-    /// Makes the present profit of these days their lowest one, if it is.
-    pub(crate) fn keep_lowest(&mut self, days: Vec<NotionalKey>) {
-        for key in days {
-            self.today.entry(key).and_modify(|day| day.lowest = day.lowest.min(day.now));
+    /// Records the present profit of the day as its lowest, for each of these keys where it is a new low.
+    pub(crate) fn keep_lowest(&mut self, keys: Vec<NotionalKey>) {
+        for key in keys {
+            if let Some(day) = self.today.get_mut(&key) {
+                day.lowest = day.lowest.min(day.now);
+            }
         }
     }
 
@@ -124,15 +132,18 @@ impl Profits {
                 fee.feed(hasher.bytes(asset.as_str().as_bytes()));
             }
         }
+
         for (NotionalKey { limit, quote }, DayProfit { now, lowest }) in &self.today {
             limit.feed(hasher.bytes(b"day profit").bytes(quote.as_str().as_bytes()));
             now.feed(hasher);
             lowest.feed(hasher);
         }
+
         for ((key, asset), fee) in &self.unpriced_fees {
             key.feed(hasher.bytes(b"unpriced fee").bytes(asset.as_str().as_bytes()));
             fee.feed(hasher);
         }
+
         for ((account, symbol), base) in &self.former_bases {
             hasher.bytes(b"former base").bytes(account.as_str().as_bytes());
             hasher.bytes(symbol.as_str().as_bytes()).bytes(base.as_str().as_bytes());

@@ -1,7 +1,5 @@
 //! Exact sums of decimals, for positions and notionals. The result does not depend on the order of the summands, because reports
-//! arrive in any order. A sum saturates instead of overflowing.
-//!
-//! `counters.rs` and `exposure.rs` compute them whenever an order changes, and the pre-trade check for each new order.
+//! arrive in any order. A sum saturates instead of overflowing: it must never panic.
 
 use std::fmt;
 use std::str::FromStr;
@@ -11,6 +9,7 @@ use crate::decimal::InvalidDecimal;
 use crate::digest::Hasher;
 use crate::limits::DECIMAL_SCALE_MAX;
 
+/// Units of the last digit that make one.
 const UNITS: u64 = 10_u64.pow(DECIMAL_SCALE_MAX as u32);
 
 /// Sum of decimals. Numbers with at most [`DECIMAL_SCALE_MAX`] digits behind the point are added and subtracted exactly, in any
@@ -99,6 +98,7 @@ impl fmt::Display for Total {
         if size.fraction == 0 {
             return Ok(());
         }
+
         let digits = format!("{:0width$}", size.fraction, width = DECIMAL_SCALE_MAX);
         write!(f, ".{}", digits.trim_end_matches('0'))
     }
@@ -117,6 +117,7 @@ impl FromStr for Total {
     fn from_str(text: &str) -> Result<Self, InvalidDecimal> {
         let digits = text.strip_prefix('-').unwrap_or(text);
         let (whole, fraction) = digits.split_once('.').unwrap_or((digits, "0"));
+
         let is_digits = |part: &str| !part.is_empty() && part.bytes().all(|byte| byte.is_ascii_digit());
         if !is_digits(whole) || !is_digits(fraction) {
             return Err(InvalidDecimal::Grammar);
@@ -124,10 +125,13 @@ impl FromStr for Total {
         if fraction.len() > DECIMAL_SCALE_MAX {
             return Err(InvalidDecimal::TooLong);
         }
+
         let padded = format!("{fraction:0<width$}", width = DECIMAL_SCALE_MAX);
         let whole = whole.parse().map_err(|_| InvalidDecimal::TooLong)?;
         let size = Self { whole, fraction: padded.parse().map_err(|_| InvalidDecimal::TooLong)? };
-        Ok(if digits.len() < text.len() { size.negated() } else { size })
+
+        let is_negative = digits.len() < text.len();
+        Ok(if is_negative { size.negated() } else { size })
     }
 }
 
@@ -173,12 +177,12 @@ mod tests {
                 format!("{sign}{whole}.{fraction}0")
             });
             let totals: Vec<Total> = texts.map(|text| total(text.trim_end_matches('0').trim_end_matches('.'))).collect();
-            let sum = totals.iter().fold(Total::ZERO, |sum, it| sum.plus(*it));
+            let sum = totals.iter().fold(Total::ZERO, |sum, total| sum.plus(*total));
             let mut turned = totals.clone();
             turned.rotate_left(seed % totals.len());
             turned.reverse();
-            prop_assert_eq!(turned.iter().fold(Total::ZERO, |sum, it| sum.plus(*it)), sum);
-            prop_assert_eq!(totals.iter().fold(sum, |sum, it| sum.minus(*it)), Total::ZERO);
+            prop_assert_eq!(turned.iter().fold(Total::ZERO, |sum, total| sum.plus(*total)), sum);
+            prop_assert_eq!(totals.iter().fold(sum, |sum, total| sum.minus(*total)), Total::ZERO);
             prop_assert_eq!(sum.to_string().parse(), Ok(sum));
         }
     }
