@@ -1,6 +1,6 @@
 //! Generates Rust code from the .proto files without protoc: protox parses them, tonic-prost-build writes the code.
 //!
-//! It also lists all methods of the API for clients, from which `src/method.rs` makes an enumeration.
+//! It also lists all methods of the API for clients, from which the crate makes an enumeration.
 
 use std::error::Error;
 use std::path::{Path, PathBuf};

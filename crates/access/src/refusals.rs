@@ -1,6 +1,6 @@
 //! Requests that a node would refuse if rights were enforced, for the dry run; and the rate limit for audit records of denials.
 //!
-//! `gate.rs` notes each of them. Beyond the limits they are only counted as missing.
+//! Beyond the limits, refusals are only counted as missing.
 
 use std::collections::BTreeMap;
 use std::net::IpAddr;

@@ -1,7 +1,7 @@
 //! The table of permissions: the least role for each method of the gRPC API.
 //!
-//! HTTP routes name the method whose permission they need (`http/src/router.rs`), and each Redis command has a permission in its own
-//! table (`redis/src/command/table.rs`). The match has no `_`, so a new method does not compile without a row here.
+//! HTTP routes name the method whose permission they need, and each Redis command has a permission in its own table. The match
+//! has no `_`, so a new method does not compile without a row here.
 
 use domain::Permission::{self, Administer, Connect, Open, Operate, Read, Trade};
 use domain::access::Role;

@@ -1,7 +1,7 @@
 //! Middleware for all calls of all services: enforces the client's deadline and the limit of streaming calls on a connection.
 //!
-//! `server.rs` puts it around the services. After the deadline the client gets `DEADLINE_EXCEEDED`, and a write may have been
-//! executed. A streaming call beyond the limit is refused as `LIMIT`.
+//! It wraps the services. After the deadline the client gets `DEADLINE_EXCEEDED`, and a write may have been executed. A streaming
+//! call beyond the limit is refused as `LIMIT`.
 
 use std::collections::BTreeSet;
 use std::convert::Infallible;

@@ -3,8 +3,7 @@
 //! HTTP/2 limits the calls on a connection, and a client queues the next one without an error. Streaming calls such as `Watch`
 //! stay open for hours: without a limit of their own, a renewal queued behind them would be sent after its lease has expired.
 //!
-//! `server.rs` creates one for each socket, and `bounds.rs` reserves a place in it for each streaming call. A call beyond the
-//! limit is refused at once as `LIMIT`.
+//! Each socket has one, and each streaming call reserves a place in it. A call beyond the limit is refused at once as `LIMIT`.
 
 use std::io;
 use std::pin::Pin;

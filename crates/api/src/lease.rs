@@ -1,8 +1,8 @@
 //! `tenure.v1.LeaseService`: acquires, renews, releases, reads, lists and watches leases.
 //!
-//! Bots and `tenure lease` call it over gRPC, and the HTTP API in the same process. `Acquire` of a lease that is held is no
-//! error: `acquired` is false. `Renew` and `Release` of a lost lease are refused as `EXPIRED`, `FENCED` or `NOT_HOLDER`. A watch
-//! ends with an error if this node drains or finds no quorum.
+//! It serves gRPC, and the HTTP API in the same process. `Acquire` of a lease that is held is no error: `acquired` is false.
+//! `Renew` and `Release` of a lost lease are refused as `EXPIRED`, `FENCED` or `NOT_HOLDER`. A watch ends with an error if this
+//! node drains or finds no quorum.
 
 use std::sync::Arc;
 

@@ -98,7 +98,7 @@ pub const REFUSAL_BYTES_MAX: usize = 2 * 1024;
 /// Maximum size of a history file in a restore. Nodes write no larger one.
 pub const HISTORY_FILE_BYTES_MAX: usize = 128 * 1024 * 1024;
 
-/// Time in which a leader without a way to an exchange opens its circuit breaker again after a reset. It checks every 250 ms.
+/// Time in which a leader that cannot reach an exchange opens its circuit breaker again after a reset. It checks every 250 ms.
 pub const BREAKER_REOPEN_WAIT: Duration = Duration::from_millis(750);
 
 /// Maximum number of ids in a list of orders that a kill switch cannot cancel.

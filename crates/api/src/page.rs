@@ -1,7 +1,6 @@
 //! Builds one page of the list of leases. Its size is limited, because the state is locked meanwhile.
 //!
-//! `lease.rs` calls it for `List`. Nothing can fail here. A page that reaches a limit ends early, and names the lease after which
-//! the next one begins.
+//! A page that reaches a limit ends early, and names the lease after which the next one begins.
 
 use std::ops::Bound;
 

@@ -2,7 +2,7 @@
 //! Converts the errors of `consensus` and `domain`.
 //!
 //! The services create all their errors here, and the commands of `tenure` read them with `all_reasons` and `retry_after`.
-//! Nothing can fail here. Messages that do not fit into a refusal are only counted in it.
+//! Messages that do not fit into a refusal are only counted in it.
 
 use std::collections::HashMap;
 use std::time::Duration;

@@ -1,6 +1,6 @@
 //! [`Services`]: all services of a node, each behind the check of its caller's rights.
 //!
-//! `server.rs` serves them as gRPC, and `node` passes them to the HTTP server, so both protocols make the same checks.
+//! gRPC and HTTP share the services, so both protocols make the same checks.
 
 use std::sync::Arc;
 

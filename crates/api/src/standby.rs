@@ -1,4 +1,4 @@
-//! The standbys of leases in replies, and the problem of a strategy that has too few. Nothing can fail here.
+//! The standbys of leases in replies, and the problem of a strategy that has too few.
 
 use consensus::Standbys;
 use diagnosis::Code;

@@ -1,8 +1,8 @@
 //! Adds a restore point: decides what the repository lacks, stores it, and writes the point last.
 //!
-//! `command/backup/run.rs` in `tenure` fetches the data from a node. An [`Archive`] is the work of one run: each file that it
-//! stores is durable at once, and the next run uses it. If a run is killed, its last restore point is that of the run before.
-//! A run reads the files on which it builds, and fetches anew what is damaged or missing.
+//! An [`Archive`] is the work of one run: each file that it stores is durable at once, and the next run uses it. If a run is
+//! killed, its last restore point is that of the run before. A run reads the files on which it builds, and fetches anew what is
+//! damaged or missing.
 
 use std::sync::Arc;
 

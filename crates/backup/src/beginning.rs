@@ -1,8 +1,8 @@
 //! Where the fencing tokens and the serials of a restored cluster begin, so that it never repeats one of another cluster.
 //!
-//! `command/backup/restore.rs` in `tenure` makes the beginning durable here before any node gets the state. So the same backup can be
-//! restored twice, and the second cluster has greater tokens and greater order ids than the first, even if that one made no backup.
-//! If the repository cannot be written, the operator passes the greatest token instead.
+//! A restore makes the beginning durable here before any node gets the state. So the same backup can be restored twice, and the
+//! second cluster has greater tokens and greater order ids than the first, even if that one made no backup. If the repository
+//! cannot be written, the operator passes the greatest token instead.
 
 use domain::{Epoch, Serial, Token};
 

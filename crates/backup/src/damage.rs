@@ -1,7 +1,7 @@
 //! Finds damaged and missing files without reading the data, and the restore points that they cost.
 //!
-//! `tenure backup list` and `tenure check backup` show the results, and a restore and `prune.rs` depend on them. Only `verify.rs` and
-//! a run find damage in the middle of a snapshot or a log file.
+//! Restoring and pruning depend on the results. Only a verification and a backup run find damage in the middle of a snapshot or a
+//! log file.
 
 use std::collections::BTreeMap;
 

@@ -1,7 +1,6 @@
 //! Keeps revoked logins out of a state that is restored from before their revocation.
 //!
-//! `command/backup/restore.rs` in `tenure` calls it before it sends the state. A revocation after the last restore point is unknown
-//! here, and is lost.
+//! A restore does this before it sends the state. A revocation after the last restore point is unknown here, and is lost.
 
 use std::sync::Arc;
 

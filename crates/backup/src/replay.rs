@@ -1,8 +1,7 @@
 //! The state of a cluster at any archived position: a snapshot, and the log after it, applied as every node applied it.
 //!
-//! `command/backup/restore.rs` in `tenure` sends the result to a node, and `verify.rs` compares it with the digests in the
-//! repository. On the way, the state is compared with each restore point that it passes. A difference is an error: a wrong state
-//! is never restored.
+//! On the way, the state is compared with each restore point that it passes. A difference is an error: a wrong state is never
+//! restored.
 
 use std::collections::BTreeMap;
 

@@ -1,6 +1,7 @@
 //! The position to restore, and the restore points from which it is reached.
 //!
-//! `replay.rs` follows the [`Route`]. A target that no backup holds is refused, and the error names what there is.
+//! The result is the [`Route`] that a replay follows. A target that no backup holds is refused, and the error names what there
+//! is.
 
 use std::fmt;
 
@@ -19,7 +20,7 @@ pub enum Target {
     Time(Timestamp),
 }
 
-/// Way to a target: the state of `base`, then the log of `end` up to the target. Both are the same if the target is a restore
+/// Route to a target: the state of `base`, then the log of `end` up to the target. Both are the same if the target is a restore
 /// point.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Route<'a> {
@@ -38,7 +39,7 @@ impl fmt::Display for Target {
 }
 
 impl Target {
-    /// Finds the way to the target. Of two clusters that hold a time, the later one is chosen. `clusters` is not empty, and sorted
+    /// Finds the route to the target. If two clusters hold a time, the later one is chosen. `clusters` is not empty, and sorted
     /// like those of a repository.
     pub(crate) fn route<'a>(&self, clusters: &'a [Cluster]) -> Result<Route<'a>, Error> {
         let holds = |cluster: &&Cluster| match (cluster.points.first(), cluster.points.last()) {

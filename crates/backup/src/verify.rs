@@ -1,6 +1,6 @@
 //! Verifies a repository: reads every byte of every file, replays the whole archived log, and compares digests.
 //!
-//! `tenure backup verify` calls it, for example after each run on a machine that serves no clients. The first fault ends it, and
+//! `tenure backup verify` can run, for example, after each run on a machine that serves no clients. The first fault ends it, and
 //! the error names the file. A run that was killed leaves files that no restore point names. They are no fault, and are counted.
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -2,8 +2,8 @@
 //!
 //! No crate below `node` creates any of these by itself, so that a simulation can supply its own.
 //!
-//! `world.rs` in `node` implements them for a node, and `data.rs` passes them in at the start. The end of the process
-//! is `crash`: this crate and the log writer call it when the node cannot go on. A supervisor then restarts the node.
+//! The node implements them, and passes them in at the start. The end of the process is `crash`: this crate and the log writer
+//! call it when the node cannot go on. A supervisor then restarts the node.
 
 use std::fmt;
 use std::future::Future;

@@ -1,9 +1,9 @@
 //! Queue of events from the log (published messages, events of keys) for the Redis edge of this node.
 //!
-//! [`crate::Watch`] only signals that something was applied, and a late reader loses nothing. A published message
-//! leaves nothing in the state that could be read later, so it waits here, in the order of the log. `storage/machine.rs` adds
-//! the events of each applied entry, and `pubsub` in `redis` takes them at once. A full queue drops its events and
-//! reports the loss, and `redis` then disconnects all subscribers of this node: no event is missing in silence.
+//! [`crate::Watch`] only signals that something was applied, and a late reader loses nothing. A published message leaves nothing
+//! in the state that could be read later, so it waits here, in the order of the log. The events of each applied entry are added,
+//! and the Redis endpoint takes them at once. A full queue drops its events and reports the loss, and `redis` then disconnects
+//! all subscribers of this node: no event is missing in silence.
 
 use domain::Event;
 use parking_lot::Mutex;

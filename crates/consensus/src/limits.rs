@@ -244,7 +244,7 @@ pub const TRANSFER_TIMEOUT: Duration = Duration::from_secs(1);
 pub const HAND_OVER_ANSWER_WAIT: Duration = Duration::from_secs(1);
 
 /// How long its successor holds back orders whose account or symbol it has not opened yet. Both waits end within [`LEADER_WAIT`], so
-/// that such an order is refused for its closure, and not for lack of a leader.
+/// that such an order is refused for its trading block, and not for lack of a leader.
 pub const HAND_OVER_OPENING_WAIT: Duration = Duration::from_millis(1800);
 
 const _: () =

@@ -1,7 +1,7 @@
 //! Counters and gauges of this crate. The crate `node` exports them.
 //!
-//! The other files of this crate count here, and `metrics` in `node` reads the numbers whenever Prometheus asks.
-//! Nothing can fail here. A restart begins at zero.
+//! The other files of this crate count here, and `metrics` in `node` reads the numbers whenever Prometheus asks. A restart begins
+//! at zero.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 

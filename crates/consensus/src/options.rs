@@ -1,7 +1,7 @@
 //! Settings of a node, such as heartbeat and election timeout, and the openraft configuration that follows from them.
 //!
-//! The crate `node` fills them from the configuration file, and `replica/start.rs` converts them for openraft at every
-//! start. If openraft rejects them, the node does not start.
+//! They come from the configuration file, and are converted for openraft at every start. If openraft rejects them, the node does
+//! not start.
 
 use std::time::Duration;
 

@@ -1,8 +1,7 @@
 //! State that the tasks of one node share.
 //!
-//! `replica/start.rs` creates it at the start of the node, and almost every file of this crate uses it. `Shared::crash` ends
-//! the process. `Shared::withdraw` takes the node out of service without ending it: its clients get an error, and it no
-//! longer leads.
+//! `Shared::crash` ends the process. `Shared::withdraw` takes the node out of service without ending it: its clients get an
+//! error, and it no longer leads.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64};

@@ -1,7 +1,6 @@
 //! The status of a node: what it knows about itself and the group.
 //!
-//! `replica/status.rs` fills it whenever `api`, `http`, `redis` or the metrics ask. Nothing can fail here: what this
-//! node does not know is `None` or empty.
+//! A value that this node does not know is `None` or empty.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

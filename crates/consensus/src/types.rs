@@ -1,8 +1,7 @@
 //! Types that openraft needs from this crate, and their conversion to our own formats. No type of openraft leaves this
 //! crate.
 //!
-//! `storage/log_store.rs`, `storage/machine.rs` and `peer` convert entries, ids and votes here. An entry that cannot be decoded is an
-//! error: from the log it ends the process, and from a peer it is refused.
+//! An entry that cannot be decoded is an error: from the log it ends the process, and from a peer it is refused.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;

@@ -1,8 +1,7 @@
 //! Signals of changes on this node, for callers outside this crate.
 //!
-//! `api` and `redis` wait here for new state while a client follows orders or leases or waits for an element of a list.
-//! `api` and the controller wait for a change of leader. Nothing can fail here: several changes may become one signal,
-//! and none is missed.
+//! `api` and `redis` wait here for new state while a client follows orders or leases or waits for an element of a list. `api` and
+//! the controller wait for a change of leader. Several changes may become one signal, and none is missed.
 
 use tokio::sync::watch;
 

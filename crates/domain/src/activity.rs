@@ -1,7 +1,6 @@
 //! Activity: the changes and refusals that a desk wants in its log lines and counters.
 //!
-//! `state/activity.rs` records it on request, and `consensus/src/activity` writes it. It is no part of the replicated state: no digest
-//! covers it, and no decision depends on it.
+//! It is recorded only on request. It is no part of the replicated state: no digest covers it, and no decision depends on it.
 
 use crate::orders::table::Row;
 use crate::orders::{ClientOrderId, Intent, OrderId, Reason, Status};

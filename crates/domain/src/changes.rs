@@ -4,8 +4,8 @@
 //! thousand times is one row. If too many rows have changed, the whole state is returned instead. The tracking is not part of the
 //! replicated state: no digest covers it, no snapshot contains it, and it is off unless the state is copied.
 //!
-//! `consensus/src/storage/state_writer.rs` takes the changes about every second. If it cannot write them, it stops, and the next start
-//! rebuilds the state from snapshot and log.
+//! The state writer takes the changes about every second. If it cannot write them, it stops, and the next start rebuilds the
+//! state from snapshot and log.
 
 use std::mem::take;
 use std::sync::Arc;

@@ -2,8 +2,7 @@
 //! it in the log. A node that differs from the majority of the voters goes out of service; while there is no majority, no order
 //! is authorised.
 //!
-//! The leader commits a checkpoint every 10,000 entries or 10 s of activity, and `consensus/src/leader/ticks.rs` reports the digest of
-//! each node. `State::apply` calls this file for both.
+//! The leader commits a checkpoint every 10,000 entries or 10 s of activity, and each node reports its digest.
 
 use std::collections::BTreeMap;
 

@@ -2,7 +2,7 @@
 //! first. When the table is full, new commands are refused before they run.
 //!
 //! `State::apply` calls this for every command with an id. The leader checks the room before it proposes a command, and refuses
-//! one that has found no room for 1 s as overload (`consensus/src/write/backlog.rs`).
+//! one that has found no room for 1 s as overload.
 //!
 //! Invariants:
 //! * Every id in the table belongs to a command that ran, and its row has the outcome.

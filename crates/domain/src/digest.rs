@@ -4,9 +4,8 @@
 //! Each large table, such as keys and outcomes, keeps a `Sum` of the hashes of its rows and updates it row by row. The rest of
 //! the state is small and is hashed when the digest is needed.
 //!
-//! `consensus/src/storage/machine.rs` computes the digest at each checkpoint, for each snapshot, and for each write of the state store. A
-//! node that differs from the majority goes out of service (`checkpoint.rs`). An image with another digest than the recorded one
-//! is refused (`image.rs`).
+//! The digest is computed at each checkpoint, for each snapshot, and for each write of the state store. A node that differs from
+//! the majority goes out of service. An image with another digest than the recorded one is refused.
 
 use std::fmt;
 

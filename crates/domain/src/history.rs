@@ -4,8 +4,8 @@
 //! the open file and the chained hashes of the latest sealed ones; `store` writes a file once it is sealed. An older file is
 //! described by its own head, and the chain of the next file covers it.
 //!
-//! `State::apply` appends a record for each audited command and each archived order. `consensus/src/storage/machine.rs` takes
-//! sealed files after each entry. If a file cannot be written, the process ends.
+//! `State::apply` appends a record for each audited command and each archived order. Sealed files are taken and written after
+//! each entry. If a file cannot be written, the process ends.
 
 use std::sync::Arc;
 

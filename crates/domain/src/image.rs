@@ -1,8 +1,8 @@
 //! [`Image`]: the state as flat data for snapshots and restarts, without indexes and sums that can be computed from it.
 //!
-//! `consensus/src/storage/machine.rs` takes one for each snapshot. `State::from_image` restores the state when a node starts or installs
-//! a snapshot, and refuses an image whose digest differs. The node then discards its state store; if the image is from a
-//! snapshot, the process ends.
+//! Each snapshot is made from an image. `State::from_image` restores the state when a node starts or installs a snapshot, and
+//! refuses an image whose digest differs. The node then discards its state store; if the image is from a snapshot, the process
+//! ends.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

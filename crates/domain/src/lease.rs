@@ -1,7 +1,6 @@
 //! A lease as clients see it: a key with a holder, a fencing token and an expiry.
 //!
-//! `keyspace/leases.rs` grants, renews and releases leases; this is what its commands and reads return. `api/src/lease.rs` shows
-//! it to clients. Nothing can fail here.
+//! Commands and reads on leases return it.
 
 use std::sync::Arc;
 

@@ -2,12 +2,12 @@
 //!
 //! During an upgrade, nodes of two builds apply the same log and must reach the same state. A new build therefore uses new
 //! behavior only from a certain level on, and an operator raises the level once every node supports it. `tenure upgrade finish`
-//! does so, and fails while a member does not support the level or does not answer (`consensus/src/admin/upgrade.rs`).
+//! does so, and fails while a member does not support the level or does not answer.
 //!
 //! To add a feature to the newest level:
 //! * A change of what a command does: name it here as a constant, for example `pub const TRADE_FEES: FeatureLevel =
 //!   FeatureLevel(4);`, and ask `self.level() >= level::TRADE_FEES` in [`State::apply`](crate::State::apply).
-//! * A new part of the state: it is empty below its level. Hasher it into the digest, and write it to images and rows, only if
+//! * A new part of the state: it is empty below its level. Feed it into the digest, and write it to images and rows, only if
 //!   it is not empty.
 //! * A new kind of command, or a new field of an old one: give it its format in `format_of` of `wire::payload`. Nodes refuse to
 //!   propose it below that level.

@@ -1,8 +1,7 @@
 //! Members of the group by the log, and all node ids ever assigned. A node id is never reused.
 //!
-//! `State::apply` calls this for each membership entry, each reserved id and each digest report. Nothing can fail here.
-//! `consensus/src/health/fault_check.rs` compares the log of a voter with [`Members::durable`], and takes a voter that has lost entries
-//! out of service.
+//! `State::apply` calls this for each membership entry, each reserved id and each digest report. A voter's log is compared with
+//! [`Members::durable`], and a voter that has lost entries goes out of service.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,7 +1,7 @@
 //! [`Outcome`]: result of a command, returned by [`State::apply`](crate::State::apply). Refusals are outcomes too.
 //!
 //! `Replica::propose` returns it to the edge or the controller that proposed the command. Overload and a late command become
-//! errors there (`consensus/src/write/router.rs`).
+//! errors there.
 
 use crate::AccessAnswer;
 use crate::Refusal;

@@ -1,7 +1,7 @@
 //! Why a command was refused. A refused command changes nothing, and every node refuses it alike.
 //!
-//! `State::apply` returns it in the outcome. `api/src/refusal.rs` turns it into a gRPC or HTTP status for the client, and
-//! `redis/src/error.rs` into a Redis error. Orders have refusals of their own: [`Reason`](crate::orders::Reason).
+//! `State::apply` returns it in the outcome. The edges turn it into a gRPC or HTTP status, or into a Redis error. Orders have
+//! refusals of their own: [`Reason`](crate::orders::Reason).
 
 /// Reason why a command was refused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

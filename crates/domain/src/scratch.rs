@@ -2,8 +2,8 @@
 //!
 //! A transaction that reads its own writes, and a script that decides by what it reads, run on a scratch copy first. The result
 //! is valid only while the keys do not change. The resulting transaction therefore has a [`Guard`](crate::transaction::Guard) for
-//! each key that was read, which `apply` checks. `redis/src/overlay.rs` creates a copy for each run. If a guard fails, nothing is
-//! applied, and the Redis endpoint runs the script or transaction again.
+//! each key that was read, which `apply` checks. Each run has a copy of its own. If a guard fails, nothing is applied, and the
+//! Redis endpoint runs the script or transaction again.
 
 use crate::{Action, Answer, Key, LogTime, Position, State};
 

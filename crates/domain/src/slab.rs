@@ -4,8 +4,7 @@
 //! snapshot exists: a snapshot of a million rows increments some thousand reference counts. Removed rows free their memory only
 //! when their whole board is empty. Rows with different lifetimes therefore use different boards (`kind`).
 //!
-//! Only `deduplication.rs` uses it: each command with an id adds a row. Nothing can fail here; the deduplication table has the
-//! limits.
+//! Each command with an id adds a row. The slab has no limits; the deduplication table has them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! History of leaders: which node was elected, why, and how long each phase of the failover took.
 //!
-//! The new leader records each change as soon as it can act (`consensus/src/leader/leadership.rs`), and `tenure history` shows it.
-//! Nothing can fail here: a repeated record is ignored, and the oldest one is dropped beyond the limit.
+//! The new leader records each change as soon as it can act, and `tenure history` shows it. A repeated record is ignored, and the
+//! oldest one is dropped beyond the limit.
 
 use std::collections::VecDeque;
 

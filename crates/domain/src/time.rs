@@ -6,7 +6,7 @@
 //! no leader: a failover of 2 s extends every lease by 2 s and never shortens one.
 //!
 //! `State::apply` advances it with each entry. If the leader has lost its term before an entry is committed, the commands in the
-//! entry are refused, and the router sends them again (`consensus/src/write/router.rs`).
+//! entry are refused, and the router sends them again.
 
 use std::fmt;
 

@@ -1,8 +1,8 @@
 //! Sequence numbers that only grow: serials, epochs, and the fencing tokens made of both. Example: serial 5 gives token 5 in
 //! epoch 0, and token 2^44 + 5 in epoch 1.
 //!
-//! `State::apply` takes the next serial for each command, and `keyspace.rs` creates a token when a key appears or changes its
-//! value. A serial beyond 44 bits panics, which ends the process: no token may be granted twice.
+//! Each command takes the next serial, and a key gets a new token when it appears or changes its value. A serial beyond 44 bits
+//! panics, which ends the process: no token may be granted twice.
 
 use std::fmt;
 

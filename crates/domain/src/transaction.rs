@@ -3,8 +3,7 @@
 //! A client reads the state, decides, and then writes; the state can have changed in between. A guard names a key that was read
 //! and the serial at which it was read. `apply` runs a transaction only if no guarded key has changed since, and answers with a
 //! conflict otherwise. Example: a guard on key `k` as of serial 7 fails if serial 8 changed `k`. The Redis endpoint makes the
-//! guards (`redis/src/overlay.rs`), and runs a transaction again after a conflict. If a watched key has changed, `EXEC` returns
-//! null instead.
+//! guards, and runs a transaction again after a conflict. If a watched key has changed, `EXEC` returns null instead.
 //!
 //! Invariants of [`Traces`]:
 //! * For every key removed since the traces began, its bucket has the serial of that removal or of a later one.

@@ -1,7 +1,6 @@
 //! Macro for enums with fixed names in the API, the command line and the configuration.
 //!
-//! Files of `orders` and `trading` use it at compile time. A variant without a name does not compile; nothing can fail at run
-//! time.
+//! Files of `orders` and `trading` use it at compile time. A variant without a name does not compile.
 
 /// Generates `ALL`, `as_str` and `Display` of an enum from a table of its names.
 macro_rules! words {

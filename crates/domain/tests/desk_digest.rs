@@ -1,4 +1,4 @@
-//! Trading part of `tests/digest.rs`: an image with every trading record, and a change of each field.
+//! Trading part of the digest tests: an image with every trading record, and a change of each field.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

@@ -1,4 +1,4 @@
-//! The records of outages and jobs for `digest.rs`: an example, and a change of each field.
+//! The records of outages and jobs for the digest tests: an example, and a change of each field.
 
 use std::sync::Arc;
 

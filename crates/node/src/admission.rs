@@ -1,7 +1,7 @@
 //! Limits the connections of a listener. At the limit it closes the oldest connection that has sent no request, or else refuses the
 //! new one. So idle connections neither use up the descriptors of the node nor lock out its clients.
 //!
-//! `incoming.rs` and `local_socket.rs` pass each accepted socket through it. `descriptors.rs` has the limits.
+//! Each accepted socket passes through it. The limits follow from the number of file descriptors.
 
 use std::collections::BTreeMap;
 use std::io;

@@ -1,7 +1,7 @@
 //! Opens the data directory of a node and recovers the replica in it: log, snapshots, state store and history index.
 //!
-//! `lib.rs` calls it once at start; `command/stopped.rs` uses the same log options on a stopped node. A directory that this user
-//! cannot write ends the process with exit code 78. Without its state store or history index the node starts all the same.
+//! It runs once at start. Commands on a stopped node use the same log options. A directory that this user cannot write ends the
+//! process with exit code 78. Without its state store or history index the node starts all the same.
 
 use std::os::unix::fs::DirBuilderExt;
 use std::path::Path;

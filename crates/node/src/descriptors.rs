@@ -3,8 +3,7 @@
 //! Every connection needs a file descriptor. Without a free one the log could not start its next segment and no peer could connect.
 //! So a fixed number is reserved, and the clients of Redis, Sentinel and gRPC share the rest.
 //!
-//! `lib.rs` calls it first when a node starts. With fewer than 2112 descriptors the node does not start. `admission.rs` enforces the
-//! limits.
+//! It runs first when a node starts. With fewer than 2112 descriptors the node does not start.
 
 use anyhow::{Context, Error, Result};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};

@@ -1,8 +1,8 @@
 //! Connections to exchanges, and the gateway accounts with their API keys, as the node's file configures them. The controller
 //! sends orders through them.
 //!
-//! `lib.rs` opens them when the node starts, and has the keys read again at each SIGHUP. If a key cannot be read, the node logs
-//! an error and runs on: it does more than trade. A failed connection attempt is returned to the adapter in `venue`.
+//! The connections are opened when the node starts, and the keys are read again at each SIGHUP. If a key cannot be read, the node
+//! logs an error and runs on: it does more than trade. A failed connection attempt is returned to the adapter in `venue`.
 
 use std::collections::BTreeMap;
 use std::io;

@@ -1,6 +1,6 @@
-//! The connections of a listener on their way to its server: within the limit of `admission.rs`, and after their TLS handshake.
+//! The connections that a listener passes to its server: within the connection limit, and after their TLS handshake.
 //!
-//! `servers.rs` passes these streams to the servers. A connection that is refused or fails is left out, so the streams have no errors.
+//! A connection that is refused or fails is left out, so the streams have no errors.
 
 use std::future::poll_fn;
 use std::io;

@@ -1,6 +1,6 @@
 //! The five listeners of a node: binds their ports before the recovery, and opens them after it.
 //!
-//! `lib.rs` calls it at start. A port that is in use ends the process, and the supervisor tries again.
+//! A port that is in use ends the process, and the supervisor tries again.
 
 use std::collections::BTreeMap;
 use std::net::ToSocketAddrs;

@@ -1,7 +1,7 @@
 //! A Unix socket that serves gRPC to root and to the node's own user, without TLS: the way in when all certificates have expired.
 //!
-//! `servers.rs` opens it with the other listeners. `tenure --endpoints unix:PATH …` connects to it. Without it the node runs all the
-//! same, and logs why.
+//! It is opened with the other listeners. `tenure --endpoints unix:PATH …` connects to it. Without it the node runs all the same,
+//! and logs why.
 
 use std::fs::{self, Permissions};
 use std::io;

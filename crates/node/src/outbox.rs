@@ -1,7 +1,7 @@
 //! A bounded queue of messages with a thread that delivers them, so that a receiver that stalls never blocks the node.
 //!
-//! `logging` has one for standard error, and `systemd.rs` one for its socket. A message that does not fit or cannot be delivered
-//! is dropped and counted.
+//! Standard error and the socket of systemd each have one. A message that does not fit or cannot be delivered is dropped and
+//! counted.
 
 use std::collections::VecDeque;
 use std::io;

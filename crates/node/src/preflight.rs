@@ -1,7 +1,7 @@
 //! Finds the causes for which a node would not start, without starting it and without changing anything.
 //!
-//! `tenure node check` calls it before a start, and `self_checks.rs` while the node runs. It does not read the log or the snapshots. An
-//! error names the setting and the correction.
+//! It runs before a start, for `tenure node check`, and in the self-checks of a running node. It does not read the log or the
+//! snapshots. An error names the setting and the correction.
 
 use std::io::ErrorKind;
 use std::path::Path;

@@ -1,7 +1,7 @@
 //! TLS of a node: the certificates of its file, the acceptor of each listener, and the dialer for the other nodes.
 //!
-//! `lib.rs` opens it at the start; a wrong file is an error of the configuration. Afterwards replaced files take effect by
-//! themselves. If they are wrong, the node keeps the old certificates, and `self_checks.rs` reports the fault.
+//! The files are read at the start; a wrong file is an error of the configuration. Afterwards replaced files take effect by
+//! themselves. If they are wrong, the node keeps the old certificates, and the self-checks report the fault.
 
 use std::collections::BTreeSet;
 use std::io;

@@ -1,7 +1,7 @@
 //! Finds faults that do no harm until the next restart or election: in the node's certificates, in its other files, and in new
 //! connections to its peers. Open connections and loaded files hide them.
 //!
-//! `lib.rs` starts the checks, and the status of the node lists their results. A fault is logged once.
+//! The status of the node lists the results. A fault is logged once.
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;

@@ -1,7 +1,7 @@
 //! The servers of a node: gRPC, peers, Redis, Sentinel and HTTP, and the controller of orders.
 //!
-//! `lib.rs` starts them once the node has recovered, and drains them on a signal. A drain answers every request that was read.
-//! It takes at most [`STOP_TIMEOUT`]; the rest is then abandoned as in a crash, which loses nothing acknowledged.
+//! They start once the node has recovered, and are drained on a signal. A drain answers every request that was read. It takes at
+//! most [`STOP_TIMEOUT`]; the rest is then abandoned as in a crash, which loses nothing acknowledged.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,7 +1,7 @@
 //! Reports the state of a node to systemd (`Type=notify`): recovery, readiness, role, watchdog and stop.
 //!
-//! `lib.rs` and `watchdog.rs` call it. Without `NOTIFY_SOCKET` in the environment, as under `tenure dev`, it does nothing. A
-//! report that cannot be sent is logged and never stops the node: systemd then acts on its own timeouts.
+//! Without `NOTIFY_SOCKET` in the environment, as under `tenure dev`, it does nothing. A report that cannot be sent is logged and
+//! never stops the node: systemd then acts on its own timeouts.
 
 use std::io;
 use std::sync::mpsc::{self, RecvTimeoutError};

@@ -1,5 +1,5 @@
 //! Watchdog: aborts the process when its main thread hangs for 20 s. Raft runs on that thread, and the other threads would still
-//! report a healthy node. The supervisor then restarts it. `lib.rs` starts it once the node has recovered its data.
+//! report a healthy node. The supervisor then restarts it. The watchdog starts once the node has recovered its data.
 //!
 //! While the main thread works, systemd's watchdog gets signs of life as well. It covers a process that does not run at all.
 

@@ -1,9 +1,8 @@
 //! The real environment that the library crates receive: clocks, random numbers, sockets, threads and the crash handler. Tests
 //! and the simulation pass in others.
 //!
-//! `lib.rs` creates it when a node starts; other commands use parts of it. A library that cannot continue calls `crash`, which
-//! aborts the process, and the supervisor restarts it. A connection that cannot be accepted is logged, and the listener stays
-//! open.
+//! A library that cannot continue calls `crash`, which aborts the process, and the supervisor restarts it. A connection that
+//! cannot be accepted is logged, and the listener stays open.
 
 use std::backtrace::{Backtrace, BacktraceStatus};
 use std::io;

@@ -1,4 +1,4 @@
-//! Histogram of durations with fixed buckets. Any thread records and reads it without a lock, and nothing can fail.
+//! Histogram of durations with fixed buckets. Any thread records and reads it without a lock.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Outcomes and durations of the requests of one protocol, or to one exchange. Nothing can fail here.
+//! Outcomes and durations of the requests of one protocol, or to one exchange.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 use std::time::Duration;

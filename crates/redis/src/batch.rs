@@ -1,9 +1,9 @@
 //! Batches of requests of one connection, so that a pipeline needs few calls to the Raft group.
 //!
-//! Consecutive writes are proposed together: they keep their order and share a log entry. Consecutive reads share a quorum
-//! round. Requests with an immediate reply join any batch. Example: `SET`, `PING`, `INCR`, `GET`, `GET` makes two batches:
-//! one log entry for `SET` and `INCR`, one quorum round for both `GET`s. `connection.rs` executes one batch at a time. If
-//! the group fails, each request that needs it gets a reply of its own, mostly an error such as `LOADING`.
+//! Consecutive writes are proposed together: they keep their order and share a log entry. Consecutive reads share a quorum round.
+//! Requests with an immediate reply join any batch. Example: `SET`, `PING`, `INCR`, `GET`, `GET` makes two batches: one log entry
+//! for `SET` and `INCR`, one quorum round for both `GET`s. A connection executes one batch at a time. If the group fails, each
+//! request that needs it gets a reply of its own, mostly an error such as `LOADING`.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

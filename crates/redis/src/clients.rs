@@ -1,6 +1,6 @@
 //! Registry of this node's connections, for `CLIENT LIST` and `CLIENT KILL`.
 //!
-//! `server.rs` registers each accepted connection, until it ends.
+//! Each accepted connection is registered until it ends.
 
 use std::collections::BTreeMap;
 use std::net::SocketAddr;

@@ -1,9 +1,8 @@
 //! Locks for writers that conflicted, local to one node.
 //!
-//! Transactions, scripts and edits run without a lock at first. After a conflict `transaction.rs`, `evaluation.rs` and
-//! `read_modify_write.rs` queue here for the keys that they read, instead of running in vain again and again. After
-//! [`TURN_WAIT_MAX`] they go on without the locks. This only saves work: correctness depends on the guards in the log
-//! alone.
+//! Transactions, scripts and edits run without a lock at first. After a conflict they queue here for the keys that they read,
+//! instead of running in vain again and again. After [`TURN_WAIT_MAX`] they go on without the locks. This only saves work:
+//! correctness depends on the guards in the log alone.
 
 use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};

@@ -1,9 +1,9 @@
 //! Event loop of one client connection: reads bytes, executes requests in batches, writes replies.
 //!
-//! `server.rs` spawns one task per connection. While a batch is with the Raft group, the loop goes on reading and writing.
+//! Each connection has a task of its own. While a batch is with the Raft group, the loop goes on reading and writing.
 //! Backpressure: a client with more than [`UNREAD_BYTES_SOFT`] unread reply bytes is not read from, and above
 //! [`UNREAD_BYTES_MAX`] it is disconnected. The replies to a pipeline are sent together. A change of leader never closes a
-//! connection. An I/O error does, and `server.rs` logs it at the debug level.
+//! connection. An I/O error does, and is logged at the debug level.
 
 use std::collections::VecDeque;
 use std::future::poll_fn;

@@ -1,10 +1,9 @@
 //! Error replies of the Redis protocol. Clients compare the text, so it is Redis's own wherever Redis has the same case.
 //! The code word in front decides what a client does next.
 //!
-//! Command handlers return them for invalid requests. The plans that `batch.rs` executes return them for refusals of the
-//! log and for failures of the Raft group. Clients retry some codes by themselves: `LOADING`, `TRYAGAIN`, `READONLY`,
-//! `CLUSTERDOWN`, `MASTERDOWN`. These are used only if the command was certainly not executed. A command that may have been
-//! executed gets `TIMEOUT`, which no client retries.
+//! Command handlers return them for invalid requests. Plans return them for refusals of the log and for failures of the Raft
+//! group. Clients retry some codes by themselves: `LOADING`, `TRYAGAIN`, `READONLY`, `CLUSTERDOWN`, `MASTERDOWN`. These are used
+//! only if the command was certainly not executed. A command that may have been executed gets `TIMEOUT`, which no client retries.
 
 use consensus::limits::BATCH_BYTES_MAX;
 use domain::limits::{

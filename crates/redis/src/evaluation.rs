@@ -1,10 +1,9 @@
 //! Runs Lua scripts (`EVAL`, `EVALSHA` and their read-only forms) that are no single action.
 //!
-//! `batch.rs` calls it for a script request, and `transaction.rs` for a script between `MULTI` and `EXEC`. A script runs on
-//! copies of its keys ([`Overlay`]). Its writes are then proposed as one command, with guards on every key that it read. A
-//! script that writes nothing needs no log entry. After a conflict it runs again; the earlier run had no effect. After
-//! [`TRANSACTION_ATTEMPTS_MAX`] conflicts the client gets `TRYAGAIN` and nothing was done. A script that raises an error
-//! keeps its earlier writes, as in Redis.
+//! A script runs on copies of its keys ([`Overlay`]). Its writes are then proposed as one command, with guards on every key that
+//! it read. A script that writes nothing needs no log entry. After a conflict it runs again; the earlier run had no effect. After
+//! [`TRANSACTION_ATTEMPTS_MAX`] conflicts the client gets `TRYAGAIN` and nothing was done. A script that raises an error keeps
+//! its earlier writes, as in Redis.
 
 use std::sync::Arc;
 

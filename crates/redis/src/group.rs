@@ -1,8 +1,7 @@
 //! Interface of the Redis server to the Raft group.
 //!
-//! `batch.rs` and the plans that it executes call it for each write and each linearizable read. `replica.rs` implements it
-//! for the real replica. It is a trait so that tests can run the connection loop against a state in memory (`testing.rs`).
-//! A call that fails returns a [`Failure`], from which the reply to the client is made.
+//! Each write and each linearizable read goes through it. It is a trait so that tests can run the connection loop against a state
+//! in memory. A call that fails returns a [`Failure`], from which the reply to the client is made.
 
 use std::future::Future;
 

@@ -1,7 +1,6 @@
 //! `SCRIPT LOAD` and `SCRIPT FLUSH`, which go through the log: a script whose load was acknowledged is found on every node.
 //!
-//! `batch.rs` executes each of them. If the group fails, or has no room for another script, the client gets an error.
-//! `EVAL` runs any script without loading it.
+//! If the group fails, or has no room for another script, the client gets an error. `EVAL` runs any script without loading it.
 
 use domain::{Action, Answer, Refusal, Script};
 

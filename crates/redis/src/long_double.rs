@@ -1,9 +1,9 @@
 //! Extended-precision numbers of `INCRBYFLOAT` and `HINCRBYFLOAT`: the `long double` of Redis's usual machine, with a
 //! mantissa of 64 bits. They are computed with integers, so every node and every machine gets the same result.
 //!
-//! Both commands (`command/ranges.rs`, `command/hashes.rs`) parse two numbers, add them, and format the sum with at most 17
-//! digits after the point. Example: the sum of 0.3 and 10.5e3 is 10500.29999999999999982, as in Redis. For a text that is
-//! no number, or a sum that is not finite, the client gets an error and the key stays unchanged.
+//! Both commands parse two numbers, add them, and format the sum with at most 17 digits after the point. Example: the sum of 0.3
+//! and 10.5e3 is 10500.29999999999999982, as in Redis. For a text that is no number, or a sum that is not finite, the client gets
+//! an error and the key stays unchanged.
 
 pub(crate) mod hexadecimal;
 

@@ -1,7 +1,6 @@
 //! Counters of the Redis server. The crate `node` exports them as metrics.
 //!
-//! `batch.rs` counts each reply; the other files count connections, scripts and messages. `INFO` shows some of them, and
-//! `CONFIG RESETSTAT` resets them. Nothing can fail here.
+//! They count replies, connections, scripts and messages. `INFO` shows some of them, and `CONFIG RESETSTAT` resets them.
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};

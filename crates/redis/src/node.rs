@@ -1,7 +1,6 @@
 //! State that all Redis connections of one node share: options, metrics, script cache, subscriptions, clock.
 //!
-//! `server.rs` creates it when the node starts, once for the listener for keys and once for the Sentinel. Connections and
-//! command handlers use it for every request. Nothing can fail here.
+//! The listener for keys and the Sentinel each have one. Connections and command handlers use it for every request.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::sync::Arc;

@@ -1,7 +1,6 @@
 //! Options of the Redis server, from the node's configuration file.
 //!
-//! The crate `node` sets them when a node starts, once for each listener. Nothing can fail here:
-//! `config.rs` there has already refused an invalid file.
+//! The crate `node` sets them when a node starts, once for each listener. An invalid config file has been refused before.
 
 use access::Gate;
 

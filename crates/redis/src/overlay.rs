@@ -1,9 +1,8 @@
 //! Copy-on-read view of the keys that a script or transaction uses: it runs here before anything is proposed.
 //!
-//! `evaluation.rs` and `transaction.rs` create one for each attempt, on a worker thread. A key is copied at its first use.
-//! From then on a guard protects it: the proposal says that the key has not changed since it was copied. So the log applies
-//! exactly what was computed here, or nothing. A run that exceeds its time or the limit on replies is stopped, and its
-//! copies are dropped.
+//! Each attempt has an overlay of its own, on a worker thread. A key is copied at its first use. From then on a guard protects
+//! it: the proposal says that the key has not changed since it was copied. So the log applies exactly what was computed here, or
+//! nothing. A run that exceeds its time or the limit on replies is stopped, and its copies are dropped.
 //!
 //! The state is locked only while keys are copied, which is brief. Nothing but the copies is changed.
 

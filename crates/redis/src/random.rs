@@ -1,8 +1,7 @@
 //! Pseudorandom numbers (SplitMix64) from a seed of the node, for `SPOP`, `SRANDMEMBER`, `HRANDFIELD` and `RANDOMKEY`.
 //!
-//! `command/elements.rs` and `command/listing.rs` draw them, with a new seed from `node.rs` for each request. A command
-//! draws before it proposes: the drawn elements are part of the proposal or of the reply. The log never draws, so that all
-//! nodes apply the same. Nothing can fail here.
+//! Each request has a new seed. A command draws before it proposes: the drawn elements are part of the proposal or of the reply.
+//! The log never draws, so that all nodes apply the same.
 
 /// SplitMix64 generator.
 #[derive(Clone)]

@@ -6,8 +6,8 @@
 //! reply looks the same, once. So the warning needs several such locks ([`REDLOCK_SIGHTINGS_MIN`]) with different values,
 //! some time apart.
 //!
-//! This is only a hint, and no request waits for it. `batch.rs` starts a check after few of many refusals. Each check makes
-//! a quorum round, and is dropped if that fails.
+//! This is only a hint, and no request waits for it. Only a few of many refusals start a check. Each check makes a quorum round,
+//! and is dropped if that fails.
 
 use std::collections::VecDeque;
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! Reply to a request, independent of the protocol version. `codec::encode` turns it into bytes.
 //!
-//! Command handlers make it, or the plans that `batch.rs` executes. Nothing can fail here: an error is a reply too.
+//! An error is a reply too.
 
 use std::borrow::Cow;
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! Rights of Redis clients: the permission of each command, and the keys and channels of the user.
 //!
-//! `session.rs` checks each command before its handler runs, also those in transactions and scripts. Listings and messages are
-//! filtered. The decision is made by the crate `access`; errors have the texts of Redis 7.2.
+//! Each command is checked before its handler runs, also in transactions and scripts. Listings and messages are filtered. The
+//! decision is made by the crate `access`; errors have the texts of Redis 7.2.
 
 use access::gate::DEFAULT_USER;
 use access::{Caller, Login, Refused, Sight};

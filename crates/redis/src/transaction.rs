@@ -1,4 +1,4 @@
-//! Transactions (`MULTI` to `EXEC`, `WATCH`) with optimistic concurrency control. `batch.rs` executes one at each `EXEC`.
+//! Transactions (`MULTI` to `EXEC`, `WATCH`) with optimistic concurrency control. A transaction is executed at `EXEC`.
 //!
 //! * A transaction that only writes is proposed as one command.
 //! * One that only reads uses one quorum round and no log entry.

@@ -1,4 +1,4 @@
-//! Writes a run as a golden script for `crates/domain/tests/desk_log.rs`.
+//! Writes a run as a golden script for the test `desk_log` of the crate `domain`.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;

@@ -1,7 +1,6 @@
 //! The simulated exchange `venue-sim` on a turmoil host of its own, served over its real endpoints.
 //!
-//! No fault of the cluster concerns this host. It has failures of its own, which its simulated operator sets
-//! (`clients/orders/operator.rs` and `incidents.rs`).
+//! No fault of the cluster concerns this host. It has failures of its own, which its simulated operator sets.
 
 use std::io;
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! Watches which symbols of the gateway account take orders. `run` shows it every running node between two steps.
 //!
-//! It records the first opening of each symbol in each term for `judge/orders/opening.rs`, and tells `run` whether anything is
-//! still closed that must be open.
+//! It records the first opening of each symbol in each term for the judge, and reports whether anything is still closed that must
+//! be open.
 
 use std::collections::BTreeMap;
 

@@ -8,8 +8,7 @@
 //! ```
 //!
 //! Each block's crc is chained to that of the block before, and the first to the head's: blocks that are swapped, repeated or
-//! from another file do not validate. `snapshot.rs` and the crate `backup` write and read such files. A damaged one is an error
-//! that names the file.
+//! from another file do not validate. Snapshots and backups use this format. A damaged one is an error that names the file.
 
 use crate::disk::{Disk, DiskFile, OpenMode};
 use crate::error::{Error, IoErrorContext, REMEDY_REFETCH, check_size};

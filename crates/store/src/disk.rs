@@ -4,8 +4,8 @@
 //! read and write, so that a simulation can lose power, tear writes and fill the disk. Paths are relative to the root, with `/`
 //! between directory and name. Nothing written is durable before a sync has returned.
 //!
-//! Each call returns the error of the operating system to the file that made it. `error.rs` adds what was attempted, and reports
-//! a full disk separately.
+//! Each call returns the error of the operating system to the file that made it. The crate's error type adds what was attempted,
+//! and reports a full disk separately.
 
 use crate::error::{Error, IoErrorContext};
 use std::io;

@@ -1,9 +1,9 @@
 //! Storage of a node: write-ahead log, snapshots, sealed history files and node identity; and two caches: the applied state on
 //! sled, and an index over the history.
 //!
-//! `consensus` calls it. It stores `u64` and bytes, and knows neither the consensus library nor the encoding of commands nor
-//! trading. It has no thread, runtime, clock or random numbers of its own and never ends the process: the caller passes in the
-//! [`Disk`], the clock and the `crash` callback, so that a simulation can pass in its own.
+//! It stores `u64` and bytes, and knows neither the consensus library nor the encoding of commands nor trading. It has no thread,
+//! runtime, clock or random numbers of its own and never ends the process: the caller passes in the [`Disk`], the clock and the
+//! `crash` callback, so that a simulation can pass in its own.
 //!
 //! In reading order:
 //! * [`disk`]: the disk interface; [`RealDisk`] implements it, [`FaultyDisk`] simulates disk faults;

@@ -1,7 +1,7 @@
 //! Metrics of the write-ahead log.
 //!
-//! Its writer updates them after each write. `metrics` in `node` reads them whenever Prometheus asks, and the health check of
-//! the disk in `http` reads `waits_for_space`. Any thread may read them, and nothing can fail here.
+//! Its writer updates them after each write. `metrics` in `node` reads them whenever Prometheus asks, and the health check of the
+//! disk in `http` reads `waits_for_space`. Any thread may read them.
 
 use std::sync::atomic::AtomicU64;
 

@@ -1,7 +1,7 @@
 //! Notes: small text files beside the log that a node reads at its next start, and people at any time.
 //!
-//! In `consensus`, `recovery.rs`, `withdrawal.rs` and `address_overrides.rs` write and read them. A note is written atomically:
-//! after a crash it has its old text or its new one. If a note cannot be read, the node does not start.
+//! A note is written atomically: after a crash it has its old text or its new one. If a note cannot be read, the node does not
+//! start.
 
 use std::io;
 

@@ -1,5 +1,4 @@
-//! Guarded sled database: a marker file makes sure that a cache on sled is never used unchecked. The state store
-//! (`sled_state.rs`) uses it.
+//! Guarded sled database: a marker file makes sure that a cache on sled is never used unchecked.
 //!
 //! sled 0.34 does not really sync on Linux, can be damaged by a hard stop, and can panic when it opens a damaged directory. So a
 //! cache may lag behind or be lost, and is verified after every start. The protocol, with a marker file beside the directory:

@@ -1,9 +1,9 @@
 //! State store on sled: a cache of the applied state, for a fast restart.
 //!
-//! It may lag behind or be lost, and has a marker until its digest is verified (`sled_cache`). The crate `node` opens it at
-//! every start, and `state_writer.rs` in `consensus` writes to it about every second, but only state that the log has synced. If
-//! the content is ahead of the log nevertheless, it is rebuilt too, from snapshot and log. If it cannot be opened, the node
-//! starts without it, only slower. After a failed write nothing more is written until the next start.
+//! It may lag behind or be lost, and has a marker until its digest is verified (`sled_cache`). It is opened at every start and
+//! written about every second, but only with state that the log has synced. If the content is ahead of the log nevertheless, it
+//! is rebuilt too, from snapshot and log. If it cannot be opened, the node starts without it, only slower. After a failed write
+//! nothing more is written until the next start.
 
 use crate::error::Error;
 use crate::limits::STATE_KEYS_PER_TRANSACTION_MAX;

@@ -1,7 +1,7 @@
 //! Snapshots: the state at a log index, in a block file that is published atomically as `snap/<term>-<index>.snap`.
 //!
-//! `block_file.rs` has the format. `machine.rs` in `consensus` writes and reads snapshots, and tries again every 5 s while the
-//! disk is full; `peer` sends them. A damaged one is an error that names the file, and a node that needs it does not start.
+//! A snapshot is a block file. While the disk is full, the caller tries to write it again every 5 s. A damaged one is an error
+//! that names the file, and a node that needs it does not start.
 
 use crate::block_file::{BlockFile, BlockWriter};
 use crate::disk::{Disk, publish};

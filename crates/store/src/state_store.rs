@@ -1,9 +1,9 @@
 //! State store: keeps the applied state for a fast restart. Defines the interface, and an in-memory implementation for
 //! simulations.
 //!
-//! `state_writer.rs` in `consensus` reads it at every start, and writes to it in the background about every second. It is a
-//! cache: `state_writer.rs` verifies its digest after a start, and rebuilds it from snapshot and log if it is missing or wrong.
-//! After a failed write nothing more is written until the next start.
+//! The store is read at every start, and written in the background about every second. It is a cache: its digest is verified
+//! after a start, and it is rebuilt from snapshot and log if it is missing or wrong. After a failed write nothing more is written
+//! until the next start.
 
 use crate::error::{Error, check_size};
 use crate::limits::{STATE_KEY_BYTES_MAX, STATE_VALUE_BYTES_MAX};

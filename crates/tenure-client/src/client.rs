@@ -1,6 +1,6 @@
 //! The client, and its four ways to send a call. A call that changes something is never repeated unless it runs only once.
 //!
-//! `requests.rs`, `lease/` and `watch.rs` add the methods that choose the right way themselves.
+//! The methods for requests, leases and watches choose the right one themselves.
 
 use std::sync::Arc;
 use std::time::Duration;

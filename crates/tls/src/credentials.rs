@@ -1,7 +1,7 @@
 //! Certificate, private key and authorities, read from PEM files and checked against each other.
 //!
-//! `keyring.rs` loads them at the start of a node and at each reload; the operator's commands load them once. Every
-//! error names the file and says what to do. A key never appears in an error or a log.
+//! A node loads them at its start and at each reload; the operator's commands load them once. Every error names the file and says
+//! what to do. A key never appears in an error or a log.
 
 use std::io::Read;
 use std::path::{Path, PathBuf};

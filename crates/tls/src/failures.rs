@@ -1,6 +1,6 @@
 //! Reasons of failed handshakes, in words that tell an operator what to change, and a limit on how often they are logged.
 //!
-//! `acceptor.rs` and `dialer.rs` use it. A client with a wrong certificate tries again many times a second.
+//! A client with a wrong certificate tries again many times a second.
 
 use std::io;
 

@@ -1,8 +1,8 @@
 //! Handshakes of one listener on a thread of their own, a limited number at a time.
 //!
-//! `acceptor.rs` passes each connection whose client has begun to speak TLS. After a failover thousands of clients connect at once.
-//! On Raft's thread their handshakes would cost the new leader its office. Without the limit they would slow each other down until all
-//! of them time out.
+//! A connection enters once its client has begun to speak TLS. After a failover thousands of clients connect at once. On Raft's
+//! thread their handshakes would cost the new leader its office. Without the limit they would slow each other down until all of
+//! them time out.
 
 use std::io;
 use std::os::fd::AsFd;

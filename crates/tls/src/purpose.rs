@@ -1,6 +1,6 @@
 //! Verifies a node's own certificate as its peers and clients do at their next handshake: chain, names, key usage, dates and owner.
 //!
-//! `keyring.rs` calls it for every set of files. Open connections hide such a fault until a restart or an election.
+//! Every set of files is checked. Open connections hide such a fault until a restart or an election.
 
 use std::sync::Arc;
 use std::time::{SystemTime, UNIX_EPOCH};

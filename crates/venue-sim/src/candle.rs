@@ -1,8 +1,8 @@
 //! Candles (OHLCV): trades aggregated by minute, and combined into longer intervals on request.
 //!
-//! `venue/segment.rs` records each public trade here, and the `klines` endpoints read it. Example: trades at 10 and 14 in one
-//! minute, at 8 in the next and at 9 two minutes later give a five-minute candle with open 10, high 14, low 8 and close 9. Beyond
-//! a week of minutes with trades the oldest are dropped.
+//! Each public trade is recorded here, for the `klines` endpoints. Example: trades at 10 and 14 in one minute, at 8 in the next
+//! and at 9 two minutes later give a five-minute candle with open 10, high 14, low 8 and close 9. Beyond a week of minutes with
+//! trades the oldest are dropped.
 
 use std::collections::BTreeMap;
 

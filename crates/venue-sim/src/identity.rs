@@ -1,7 +1,7 @@
 //! The accounts of the simulated exchange, with fixed API keys that are valid nowhere else.
 //!
-//! `venue/key.rs` compares each signed request with them, and refuses any other key. The keys are public and the same at each
-//! start, so that clients, tests and examples need no setup.
+//! Each signed request is compared with them, and any other key is refused. The keys are public and the same at each start, so
+//! that clients, tests and examples need no setup.
 
 use std::sync::LazyLock;
 

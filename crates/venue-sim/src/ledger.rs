@@ -1,7 +1,7 @@
 //! The ledger of order requests: what the exchange really did with each, whatever the caller was told.
 //!
-//! `venue/execute.rs` records each request when it arrives, and its result when it is executed. Tests read the ledger over the
-//! control API and compare it with the client's view. Beyond [`HISTORY_ROWS_MAX`] the oldest requests are dropped and counted.
+//! Each request is recorded when it arrives, and its result when it is executed. Tests read the ledger over the control API and
+//! compare it with the client's view. Beyond [`HISTORY_ROWS_MAX`] the oldest requests are dropped and counted.
 
 use std::collections::{BTreeMap, VecDeque};
 

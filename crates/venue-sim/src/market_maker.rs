@@ -1,7 +1,7 @@
 //! The house: a market maker that quotes both sides around a random price, so that clients can trade at any time.
 //!
-//! `venue/segment.rs` calls it once per interval, and applies the commands that it returns. A halted market rejects them, and the
-//! next interval tries again. The price is a random walk under the seed and stays between half and twice the opening price.
+//! It runs once per interval, and returns commands for the engine. A halted market rejects them, and the next interval tries
+//! again. The price is a random walk under the seed and stays between half and twice the opening price.
 
 use std::collections::BTreeMap;
 

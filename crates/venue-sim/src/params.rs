@@ -1,7 +1,7 @@
 //! Request parameters, parsed from a query string and a form, or from JSON.
 //!
-//! `venue/call.rs` parses them when a request arrives, and the endpoints read them. Parsing is as strict as at Binance: a
-//! malformed, empty or duplicate parameter is a [`Refusal`] with Binance's code, which the client gets as its answer.
+//! They are parsed when a request arrives. Parsing is as strict as at Binance: a malformed, empty or duplicate parameter is a
+//! [`Refusal`] with Binance's code, which the client gets as its answer.
 
 use std::collections::BTreeMap;
 

@@ -1,7 +1,7 @@
 //! The seeded random number generator of the simulated exchange.
 //!
-//! Prices, generated ids and faults with a probability draw from it. `venue/mod.rs` creates a generator for each of them. Nothing
-//! can fail here. It is not cryptographically secure, and is the only source of randomness in this crate.
+//! Prices, generated ids and faults with a probability draw from it. Each of them has a generator of its own. It is not
+//! cryptographically secure, and is the only source of randomness in this crate.
 
 /// A SplitMix64 generator (Steele, Lea and Flood, 2014): small, and good enough for price moves and faults.
 #[derive(Clone, Debug)]

@@ -1,9 +1,8 @@
 //! Rate limits: request weight and request count per address, order count per account.
 //!
-//! `venue/execute.rs` charges every request here before it is executed, and the trading endpoints count each new order. Intervals
-//! are fixed windows, as at Binance: a minute starts at its first second, a day at midnight UTC. Example: with 6,000 weight a
-//! minute, an address that has used it up at 12:00:10 gets 429 until 12:01:00, and a ban (418) for two minutes at its eleventh
-//! request too many.
+//! Every request is charged before it is executed, and each new order is counted. Intervals are fixed windows, as at Binance: a
+//! minute starts at its first second, a day at midnight UTC. Example: with 6,000 weight a minute, an address that has used it up
+//! at 12:00:10 gets 429 until 12:01:00, and a ban (418) for two minutes at its eleventh request too many.
 
 use std::collections::BTreeMap;
 

@@ -1,7 +1,6 @@
 //! Error answers with the status, code and message that Binance documents (errors.md, errors of REST).
 //!
-//! The checks and the endpoints return a [`Refusal`], and `venue/reply.rs` sends it to the client. Nothing can fail here. Clients
-//! compare these messages, so they must stay exactly as Binance writes them.
+//! The client gets a [`Refusal`] as its answer. Clients compare these messages, so they must stay exactly as Binance writes them.
 
 use serde_json::{Value, json};
 

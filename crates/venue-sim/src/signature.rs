@@ -1,7 +1,7 @@
 //! Verifies request signatures, HMAC-SHA-256 and Ed25519.
 //!
-//! `venue/key.rs` calls it for each signed request. Example: a REST request with the query `a=1` and the form `b=2` signs
-//! `a=1b=2`. A malformed signature is invalid, not an error: the request is refused with -1022.
+//! Example: a REST request with the query `a=1` and the form `b=2` signs `a=1b=2`. A malformed signature is invalid, not an
+//! error: the request is refused with -1022.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;

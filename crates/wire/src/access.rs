@@ -1,6 +1,6 @@
 //! Conversions for users, rights and access tokens: commands, their answers, and the row in a snapshot.
 //!
-//! `command.rs`, `outcome.rs` and `image.rs` use them. Invalid data is a [`DecodeError`]; `error.rs` says what follows.
+//! Invalid data is a [`DecodeError`].
 
 use bytes::Bytes;
 use domain::{

@@ -1,7 +1,6 @@
 //! Encoding of commands. There is no other one: log entries and forwarded commands use it.
 //!
-//! `payload.rs` calls it for log entries. `consensus` calls it when a follower forwards commands to the leader (`link.rs`,
-//! `peer/server.rs`). Invalid data is a [`DecodeError`]; `error.rs` says what follows.
+//! Invalid data is a [`DecodeError`].
 
 use domain::orders::command::OrderAction;
 use domain::trading::command::TradingAction;

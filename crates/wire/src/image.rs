@@ -2,8 +2,8 @@
 //!
 //! The rows come in this order: keys, outcomes, tenures, sealed history files, records of the open history file, scripts, the
 //! configuration, the trading records, orders, users, tombstones, outages and watermarks. The decoder rejects rows that are
-//! missing, repeated or out of order. [`domain::State::from_image`] then verifies the digest. `consensus` uses both for snapshots (`machine.rs`)
-//! and for the state store (`state_writer.rs`). `error.rs` says what follows an error.
+//! missing, repeated or out of order. [`domain::State::from_image`] then verifies the digest. Snapshots and the state store both
+//! use this format.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! Conversions of keys, expiries and their conditions.
 //!
-//! `command.rs`, `image.rs` and most other conversions use them. Invalid data is a [`DecodeError`]; `error.rs` says what follows.
+//! Invalid data is a [`DecodeError`].
 
 use std::sync::Arc;
 

@@ -1,8 +1,8 @@
 //! Long rows, split into parts of 60 KiB: the configuration, the trading records, the users, the stops of trading, and orders
 //! with many fills.
 //!
-//! A state store limits the length of a value, and a snapshot that of a block. `rows.rs` and `image.rs` split the rows, and
-//! `image.rs` joins them. The decoder rejects parts that are missing, repeated or out of order; `error.rs` says what follows.
+//! A state store limits the length of a value, and a snapshot that of a block. So long rows are split into parts, and joined when
+//! they are read. The decoder rejects parts that are missing, repeated or out of order.
 
 use bytes::{Bytes, BytesMut};
 use domain::Access;

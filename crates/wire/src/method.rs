@@ -1,7 +1,7 @@
-//! All gRPC methods of the API for clients, as an enumeration that `build.rs` makes from the .proto files.
+//! All gRPC methods of the API for clients, as an enumeration that the build script makes from the .proto files.
 //!
-//! The table of permissions (`crates/access/src/table.rs`) matches it without `_`, so a new method does not compile until it has a
-//! permission. Nothing can fail here.
+//! The table of permissions in the crate `access` matches it without `_`, so a new method does not compile until it has a
+//! permission.
 
 macro_rules! methods {
     ($($method:ident = $path:literal,)+) => {

@@ -1,7 +1,7 @@
 //! Conversions of outcomes and answers of commands.
 //!
-//! `image.rs` uses them for stored outcomes, and `consensus` for the answers to forwarded commands (`link.rs`). If such an answer
-//! cannot be decoded, the outcome of the commands is unknown.
+//! They serve stored outcomes, and the answers to forwarded commands. If such an answer cannot be decoded, the outcome of the
+//! commands is unknown.
 
 use domain::{Lease, Made, NodeId, Serial};
 

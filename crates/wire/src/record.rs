@@ -1,7 +1,6 @@
 //! Conversions of history records, tenures, sealed history files and digest reports.
 //!
-//! `consensus` writes and reads history files with them (`sealed.rs`, `archive/mod.rs`). A query that meets an invalid record
-//! fails. `command.rs` and `image.rs` use the other conversions; `error.rs` says what follows an error there.
+//! A query that meets an invalid record fails.
 
 use std::sync::Arc;
 

@@ -1,5 +1,4 @@
-//! Conversions of the records of outages, backups and drills. `command.rs`, `image.rs` and `rows.rs` use them; `error.rs` says what
-//! follows an error.
+//! Conversions of the records of outages, backups and drills.
 
 use std::collections::BTreeMap;
 

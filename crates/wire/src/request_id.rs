@@ -1,7 +1,6 @@
 //! Conversions of request ids and deduplication entries, by which a repeated command is executed once.
 //!
-//! `command.rs` uses them for each command, and `image.rs` for stored outcomes. Invalid data is a [`DecodeError`]; `error.rs`
-//! says what follows.
+//! Invalid data is a [`DecodeError`].
 
 use bytes::Bytes;
 use domain::LogTime;

@@ -1,8 +1,8 @@
 //! Row-by-row encoding of state changes, for a key-value store that keeps the state up to date.
 //!
 //! Each row of a snapshot has a key of its own. Read back in the order of [`TABLES`] and of the keys, the values form a snapshot
-//! again: [`StateDecoder`](crate::StateDecoder) takes them as blocks. `consensus/src/storage/state_writer.rs` writes the rows while a
-//! node runs, and reads them when it starts. Encoding cannot fail.
+//! again: [`StateDecoder`](crate::StateDecoder) takes them as blocks. The rows are written while a node runs, and read when it
+//! starts. Encoding cannot fail.
 
 use domain::orders::tombstone::StrategyKey;
 use domain::{Changes, Digest, Key, RequestId};

@@ -1,7 +1,6 @@
 //! Check that rows are strictly ascending, so that no item has two rows and no state has two encodings.
 //!
-//! `image.rs` and the conversions of orders, transactions and trading records call it. Other rows are a [`DecodeError`];
-//! `error.rs` says what follows.
+//! Other rows are a [`DecodeError`].
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! Conversions of the records of stops of trading. `long_rows.rs` and `image.rs` use them; `error.rs` says what follows an error.
+//! Conversions of the records of stops of trading.
 
 use std::collections::BTreeMap;
 

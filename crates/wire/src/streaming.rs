@@ -1,7 +1,6 @@
 //! Finds the streaming methods of all services in their descriptors, so that a new one is never forgotten.
 //!
-//! `api` limits the number of such calls on a connection, and calls this when its server starts (`bounds.rs`). The descriptors
-//! are generated, so nothing can fail here.
+//! The API limits the number of such calls on a connection.
 
 use std::collections::BTreeSet;
 

@@ -1,6 +1,6 @@
 //! Conversions of transaction guards, and of the traces that guards on absent keys and on databases are checked against.
 //!
-//! `command.rs` uses them for guards, and `image.rs` for traces. Invalid data is a [`DecodeError`]; `error.rs` says what follows.
+//! Invalid data is a [`DecodeError`].
 
 use std::collections::BTreeMap;
 

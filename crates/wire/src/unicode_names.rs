@@ -1,6 +1,6 @@
 //! Finds symbols and assets beyond ASCII in commands that exist in formats before 5, whose readers cannot decode such a name.
 //!
-//! `payload.rs` calls it to choose the format of an entry. Nothing can fail here.
+//! The result decides the format of an entry.
 
 use domain::orders::command::{OrderAction, Replace};
 use domain::trading::command::TradingAction;

@@ -1,7 +1,6 @@
 //! Conversions of values (strings, hashes, lists, sets, sorted sets) and of changes to their elements.
 //!
-//! `image.rs` uses them for stored values, `command.rs` for changes, and `outcome.rs` for answers. Invalid data is a
-//! [`DecodeError`]; `error.rs` says what follows.
+//! Invalid data is a [`DecodeError`].
 
 use std::sync::Arc;
 

@@ -1,7 +1,7 @@
 //! [`Guarded`]: a service whose requests are checked before it gets them, and whose answers show only what the caller may see.
 //!
-//! The login and the role were checked before (`login.rs` for gRPC, `http/src/router.rs` for HTTP). Here the leases and accounts in a
-//! request are compared with the rights of the caller. A composite request passes only if every part does.
+//! The login and the role were checked before, for gRPC and for HTTP. Here the leases and accounts in a request are compared with
+//! the rights of the caller. A composite request passes only if every part does.
 
 use access::{Caller, Gate, Refused};
 use consensus::Replica;

@@ -1,7 +1,7 @@
 //! Middleware for all gRPC calls: finds the caller's login, and refuses methods for which its role is too low.
 //!
-//! `server.rs` puts it around the services. The login is that of the access token in the metadata `authorization`, or else of the
-//! TLS certificate. Reflection needs none, and the health service only if the node's file says so.
+//! It wraps the services. The login is that of the access token in the metadata `authorization`, or else of the TLS certificate.
+//! Reflection needs none, and the health service only if the node's file says so.
 
 use std::convert::Infallible;
 use std::task::{Context, Poll};

@@ -6,7 +6,7 @@
 //!   `account`, `cluster`;
 //! * `service`: [`AccessControl`], the service for users.
 //!
-//! `services.rs` wraps the services, for gRPC and for HTTP.
+//! The checks wrap the services, for gRPC and for HTTP.
 
 mod account;
 mod cluster;

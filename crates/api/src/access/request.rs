@@ -1,6 +1,6 @@
 //! Parses users, rights and credentials in requests, and shows them in answers.
 //!
-//! `service.rs` calls it. All errors in a request are reported at once, as `INVALID`, and nothing is proposed.
+//! All errors in a request are reported at once, as `INVALID`, and nothing is proposed.
 
 use std::collections::BTreeSet;
 

@@ -1,7 +1,6 @@
 //! `tenure.v1.AccessService`: shows and changes users, their rights and their access tokens.
 //!
-//! `server.rs` registers it, and `tenure user` and `tenure token` call it. Secrets never reach it: clients send hashes. Each change is
-//! written to the audit history with the rights before and after it.
+//! Secrets never reach it: clients send hashes. Each change is written to the audit history with the rights before and after it.
 
 use access::{Caller, Gate, WouldBeRefused, password};
 use consensus::{ChainCheck, Replica};

@@ -1,4 +1,4 @@
-//! Converts balances, findings and transfers to protobuf. `mod.rs` calls it, and `cluster.rs` for the status. Nothing can fail here.
+//! Converts balances, findings and transfers to protobuf.
 
 use domain::AccountId;
 use domain::trading::Trading;

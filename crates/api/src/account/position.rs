@@ -1,5 +1,4 @@
-//! Lists positions, and parses and checks their adjustments. `mod.rs` calls it. A malformed request is refused as `INVALID`, with
-//! all its errors.
+//! Lists positions, and parses and checks their adjustments. A malformed request is refused as `INVALID`, with all its errors.
 
 use domain::trading::command::Adjustment;
 use domain::trading::position::Position;

@@ -1,6 +1,6 @@
 //! The reconciliation report: everything in which an account does not agree with its exchange, each with the operator's next step.
 //!
-//! `mod.rs` calls it. It reads the log alone, and asks no exchange. Nothing can fail here.
+//! It reads the log alone, and asks no exchange.
 
 use std::fmt::Display;
 

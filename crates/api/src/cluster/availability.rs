@@ -1,7 +1,6 @@
 //! The availability of leases in a period, computed from the records of outages in the state.
 //!
 //! Each millisecond of the period is up, down or unknown. It is up only between two log entries without a recorded gap.
-//! `mod.rs` calls it for `Availability`, which serves `tenure report` and `GET /api/v1/availability`.
 
 use domain::limits::IDLE_PAUSE_MS_MAX;
 use domain::{OutageCause, Uptime};

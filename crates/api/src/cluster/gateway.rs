@@ -1,6 +1,4 @@
 //! The accounts in a node's status, with their blocks: all gateway accounts, and the direct ones that wait for a reconciliation.
-//!
-//! `status.rs` calls it. Nothing can fail here.
 
 use std::collections::BTreeMap;
 

@@ -1,4 +1,4 @@
-//! Records of backups and drills: the action for a `RecordJob` request, and the last jobs for replies. `mod.rs` calls it.
+//! Records of backups and drills: the action for a `RecordJob` request, and the last jobs for replies.
 
 use domain::limits::JOB_SUMMARY_BYTES_MAX;
 use domain::reliability::jobs::LastJob;

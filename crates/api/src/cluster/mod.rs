@@ -1,8 +1,7 @@
 //! `tenure.v1.ClusterService`: status, members, leadership, upgrades and the history of leaders. Every change is recorded in the
 //! audit history.
 //!
-//! `server.rs` registers it, and the operator's commands of `tenure` call it. Without a quorum, `Status`, `Diagnose`,
-//! `UpgradeStatus`, `History`, `Availability` and `Watch` still answer, and changes fail.
+//! Without a quorum, `Status`, `Diagnose`, `UpgradeStatus`, `History`, `Availability` and `Watch` still answer, and changes fail.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

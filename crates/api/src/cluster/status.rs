@@ -1,4 +1,4 @@
-//! The status of a node: its view of itself, of the cluster and of trading. It needs no quorum, and nothing can fail here.
+//! The status of a node: its view of itself, of the cluster and of trading. It needs no quorum.
 
 use std::time::Duration;
 

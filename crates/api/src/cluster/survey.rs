@@ -1,4 +1,4 @@
-//! Collects the status of all members for a diagnosis. A member that does not answer is left out, so nothing can fail here.
+//! Collects the status of all members for a diagnosis. A member that does not answer is left out.
 //!
 //! Concurrent requests share one question to the other members: each answer can have megabytes.
 

@@ -1,6 +1,6 @@
 //! The availability of trading on one account in a period: its recorded stops, joined with the outages of the whole cluster.
 //!
-//! Time without records is left out, whether the cluster or only the account has none. `availability.rs` calls it.
+//! Time without records is left out, whether the cluster or only the account has none.
 
 use std::ops::Range;
 

@@ -1,4 +1,4 @@
-//! Accepts a cluster with fewer than three voters. `mod.rs` calls it for `AcceptFewerVoters`.
+//! Accepts a cluster with fewer than three voters.
 
 use domain::{Action, Answer, Audit};
 use tonic::Status;

@@ -1,8 +1,7 @@
 //! Converts the desk's configuration between protobuf and the domain types. It checks the form of each value; the state checks
 //! what the configuration says.
 //!
-//! `mod.rs` calls it for `Apply` and `Show`. If a value is malformed, the client gets a refusal with all errors, and nothing is
-//! proposed.
+//! If a value is malformed, the client gets a refusal with all errors, and nothing is proposed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;

@@ -1,4 +1,4 @@
-//! Converts the progress of a kill switch that cancels orders. `mod.rs` and `switch.rs` call it. Nothing can fail here.
+//! Converts the progress of a kill switch that cancels orders.
 
 use domain::State;
 use domain::trading::Subject;

@@ -1,7 +1,6 @@
 //! Converts scopes, modes, kill switches and circuit breakers between protobuf and the domain types.
 //!
-//! `mod.rs` calls it for each request about switches, and `cluster.rs` for the status. An unknown scope or mode is refused as
-//! `INVALID`, and nothing is proposed.
+//! An unknown scope or mode is refused as `INVALID`, and nothing is proposed.
 
 use std::collections::BTreeSet;
 

@@ -1,7 +1,6 @@
 //! Converts enums of orders between protobuf and the domain types.
 //!
-//! `request.rs`, `page.rs`, `view.rs` and `config/draft.rs` call it. A missing value without a default becomes an error of the
-//! request, and the client gets all errors at once.
+//! A missing value without a default becomes an error of the request, and the client gets all errors at once.
 
 use domain::orders::intent::{OrderType, Side, TimeInForce};
 use domain::orders::status::Status;

@@ -1,7 +1,6 @@
 //! Finds one order, in memory or in the history.
 //!
-//! `mod.rs` calls it for `Get`, and refuses an order that is not found. Without a quorum the client gets `NO_QUORUM`, and
-//! `HISTORY_INCOMPLETE` if the index of this node is incomplete.
+//! Without a quorum the client gets `NO_QUORUM`, and `HISTORY_INCOMPLETE` if the index of this node is incomplete.
 
 use consensus::archive::HistoryExtent;
 use domain::orders::table::Row;

@@ -1,8 +1,8 @@
 //! Pages of the order list, and of the changes that a watcher receives. Their size is limited, because the state is locked
 //! meanwhile.
 //!
-//! `mod.rs` calls it for `List`, and `watch.rs` for changes. Without a quorum a list is refused as `NO_QUORUM`, and with an
-//! incomplete index as `HISTORY_INCOMPLETE`. A page that reaches a limit ends early, and says where the next one begins.
+//! Without a quorum a list is refused as `NO_QUORUM`, and with an incomplete index as `HISTORY_INCOMPLETE`. A page that reaches a
+//! limit ends early, and says where the next one begins.
 
 use std::cmp::Reverse;
 

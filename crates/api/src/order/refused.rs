@@ -1,7 +1,6 @@
 //! Refusals of orders, with the time until a retry can succeed, the quantity that would pass, and the causes behind a limit.
 //!
-//! `mod.rs` calls it when the log has refused or denied a new order. If the time cannot be read, the client gets the refusal
-//! without it.
+//! It runs after the log has refused or denied a new order. If the time cannot be read, the client gets the refusal without it.
 
 use std::time::Duration;
 

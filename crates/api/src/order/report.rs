@@ -1,6 +1,6 @@
 //! Converts reports of bots to facts for the log. One report of a bot can contain several facts.
 //!
-//! `mod.rs` calls it for `Report`. If one report is malformed, the call is refused with all errors, and nothing is recorded.
+//! If one report is malformed, the call is refused with all errors, and nothing is recorded.
 
 use domain::orders::fill::{Commission, Fill, FillKey};
 use domain::orders::order::Order;

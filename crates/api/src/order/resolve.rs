@@ -1,8 +1,7 @@
-//! Resolves an order on the word of an operator (`domain/src/orders/resolution.rs`).
+//! Resolves an order on the word of an operator.
 //!
-//! `mod.rs` calls it for `Resolve`, which `tenure reconcile resolve` sends. It refuses a request without a reason, an order whose
-//! state is known, and a gateway order that can still appear at the exchange. Below the feature level of resolutions it can only
-//! report that the exchange does not have the order.
+//! The node refuses a request without a reason, an order whose state is known, and a gateway order that can still appear at the
+//! exchange. Below the feature level of resolutions it can only report that the exchange does not have the order.
 
 use std::time::Duration;
 

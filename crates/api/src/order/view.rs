@@ -1,5 +1,4 @@
-//! Converts orders to the protobuf message that clients see. `mod.rs`, `get.rs`, `page.rs` and `watch.rs` call it for each order.
-//! Nothing can fail here, and an unknown value stays empty.
+//! Converts orders to the protobuf message that clients see. An unknown value stays empty.
 
 use std::collections::{BTreeMap, HashMap};
 

@@ -1,8 +1,8 @@
 //! Watches of orders. A watcher receives each order after its last change, in the order of changes, and can resume after a
 //! sequence number.
 //!
-//! `mod.rs` calls it for `Watch`, and each watch runs in a task of its own. It ends with an error for the client if this node
-//! drains, finds no quorum or cannot read the history. The client can then resume at another node.
+//! Each watch runs in a task of its own. It ends with an error for the client if this node drains, finds no quorum or cannot read
+//! the history. The client can then resume at another node.
 
 use std::time::Duration;
 

@@ -1,6 +1,6 @@
 //! Words for the risk rules: the problems in a status, the warnings about a desk file, and the effects of an upgrade.
 //!
-//! Each problem names the command that ends it, or says that it ends by itself. Nothing can fail here.
+//! Each problem names the command that ends it, or says that it ends by itself.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, UNIX_EPOCH};

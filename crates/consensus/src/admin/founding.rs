@@ -1,9 +1,8 @@
 //! Founds the group. Every founder and every later member is adopted, which gives it the cluster id, before anything is
 //! replicated to it.
 //!
-//! `tenure init` calls it through `replica/changes.rs`, and `peer/server.rs` adopts this node when another one founds
-//! the group. If a founder cannot be reached or belongs to another cluster, the operator gets the reason, and can
-//! repeat the command: it continues with the same cluster id.
+//! A node founds the group on `tenure init`, or is adopted when another node founds it. If a founder cannot be reached or belongs
+//! to another cluster, the operator gets the reason, and can repeat the command: it continues with the same cluster id.
 
 use std::collections::{BTreeMap, BTreeSet};
 

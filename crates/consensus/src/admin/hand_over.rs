@@ -1,6 +1,5 @@
-//! Hands leadership to another node: because an operator requests it, or to drain this node. `admin/mod.rs` calls it for
-//! `tenure leader transfer` and `tenure drain`, `replica/mod.rs` before a planned stop, and the checks of a leader when it is slow,
-//! its disk is low or hangs, or its state is wrong.
+//! Hands leadership to another node: because an operator requests it, or to drain this node. A hand-over also happens before a
+//! planned stop, and when the leader is slow, its disk is low or hangs, or its state is wrong.
 //!
 //! A hand-over that is refused changes nothing, and the operator gets the reason of each follower. openraft cannot
 //! withdraw an offer: a leader that has offered leadership proposes no more entries, whether anybody takes it or not.

@@ -3,9 +3,8 @@
 //!
 //! A new member is a learner: it receives the log, but has no vote until it is promoted to a voter.
 //!
-//! `api` calls it through `replica/changes.rs`, `peer/server.rs` for the other nodes, and `replica/start.rs` starts its
-//! periodic work for members. Without a leader a change is tried for 3 s. After that, or if it is refused, the operator
-//! gets the reason. If the outcome is unknown, the operator must check it.
+//! Without a leader a change is tried for 3 s. After that, or if it is refused, the operator gets the reason. If the outcome is
+//! unknown, the operator must check it.
 
 mod founding;
 mod hand_over;

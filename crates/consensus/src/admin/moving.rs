@@ -1,8 +1,8 @@
 //! Changes the addresses of members.
 //!
-//! `admin/mod.rs` calls it for `tenure member update`, and every 0.5 s to write the addresses to the log that operators
-//! have set at stopped nodes. The operator gets the reason of a refusal, for example that the member does not answer at
-//! its new address. Addresses that cannot be written to the log yet are tried again.
+//! Addresses that operators have set at stopped nodes are written to the log by a task that runs every 0.5 s. The operator gets
+//! the reason of a refusal, for example that the member does not answer at its new address. Addresses that cannot be written to
+//! the log yet are tried again.
 
 use std::collections::BTreeMap;
 

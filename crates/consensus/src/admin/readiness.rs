@@ -1,10 +1,9 @@
 //! Asks members about themselves: whether they can be relied on, before a change of the group that would need them; how
 //! full their disks are; which exchanges they reach; and how far their clocks differ (clock skew).
 //!
-//! `admin/mod.rs` asks before it promotes or removes a voter, `moving.rs` before it changes an address, and `hand_over.rs`
-//! before it offers leadership. `replica/start.rs` starts the survey of disks and clocks, which runs every 5 s. A member that
-//! does not answer within 1 s counts as silent. If a change would leave no majority, the operator gets a refusal that
-//! names the silent members.
+//! The checks precede the promotion or removal of a voter, a change of address, and an offer of leadership. Disks and clocks are
+//! surveyed every 5 s. A member that does not answer within 1 s counts as silent. If a change would leave no majority, the
+//! operator gets a refusal that names the silent members.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;

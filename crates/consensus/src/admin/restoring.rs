@@ -10,8 +10,8 @@
 //! * the kill switch of all is engaged, until a person has looked;
 //! * serials begin above all that the lost cluster may have used, so no order id stands for two orders.
 //!
-//! `replica/restoring.rs` calls it. Before the snapshot is installed, an error or a crash leaves a node without data, and the
-//! operator can repeat the command. After that, the node founds the group by itself.
+//! Before the snapshot is installed, an error or a crash leaves a node without data, and the operator can repeat the command.
+//! After that, the node founds the group by itself.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -3,8 +3,7 @@
 //! A level is never raised while a member cannot read it, or does not answer. A member that does not support the
 //! request runs the release before levels.
 //!
-//! `tenure upgrade status` and `tenure upgrade finish` call it through `replica/changes.rs`, and `founding.rs` calls it
-//! for a new group. If a member blocks the upgrade, the operator gets its name and the next step.
+//! If a member blocks the upgrade, the operator gets its name and the next step.
 
 use domain::Audit;
 use domain::{Action, Answer, FeatureLevel};

@@ -1,7 +1,7 @@
 //! The audit history: acts of operators and of the cluster itself, the newest first.
 //!
-//! `api` calls it for `tenure audit list`. A call searches at most 16 files, and names the record at which the next page
-//! continues. If a file is missing or damaged here, the client gets an error that tells it to ask another node.
+//! A call searches at most 16 files, and names the record at which the next page continues. If a file is missing or damaged here,
+//! the client gets an error that tells it to ask another node.
 
 use std::sync::Arc;
 

@@ -4,8 +4,8 @@
 //! have, and it must not lose them because it is ahead of a state that is still being restored. While it works,
 //! the orders of the last files that were sealed here are kept in memory. If the index is damaged, it is built again.
 //!
-//! `replica/start.rs` starts it with the node. A file that cannot be read is tried again after 5 s. A query that needs a file
-//! which is not indexed yet can fail with [`ArchiveError::Indexing`].
+//! A file that cannot be read is tried again after 5 s. A query that needs a file which is not indexed yet can fail with
+//! [`ArchiveError::Indexing`].
 
 use std::collections::VecDeque;
 use std::sync::Arc;

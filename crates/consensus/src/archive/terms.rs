@@ -1,7 +1,7 @@
 //! Search terms of the orders in the history: account, strategy, symbol, status and key.
 //!
-//! `indexer.rs` asks for the terms of each order that it adds to the index, and `archive/mod.rs` for those of each
-//! query. A record that cannot be decoded is an error: the indexer tries the file again after 5 s, and a query fails.
+//! Orders that enter the index and queries both get their terms here. A record that cannot be decoded is an error: the indexer
+//! tries the file again after 5 s, and a query fails.
 //!
 //! An index that was built with other terms does not find what it should. When you change the terms, change the version
 //! of the index's segments, too, so that the index is built again.

@@ -1,4 +1,4 @@
-//! For how long the log writer and apply of this node have stood still. `progress.rs` observes them at a fixed interval.
+//! For how long the log writer and apply of this node have stood still. Both are sampled at a fixed interval.
 
 use std::time::Duration;
 

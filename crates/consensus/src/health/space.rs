@@ -1,8 +1,8 @@
 //! Free space on the disks of the voters. New data needs a majority of voters with free space, whichever node is asked.
 //! Without one, only commands that free or renew something are accepted.
 //!
-//! `storage/housekeeping.rs` reports the disk of this node every 2 s, and `admin/readiness.rs` those of the others every 5 s.
-//! `replica/mod.rs` checks each proposal, and refuses new data as *disk low*.
+//! The disk of this node is reported every 2 s, and those of the others every 5 s. Each proposal is checked, and new data is
+//! refused as *disk low* while space is short.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -4,8 +4,7 @@
 //! A voter is up if it has durably acknowledged an entry of the last 3 s: that needs its process, its network and its
 //! disk. An idle leader proposes an entry every second.
 //!
-//! `replica/start.rs` starts it with the node, and a leader looks every 100 ms. `replica/status.rs` shows the result. Nothing can
-//! fail here, but a new leader reports nothing for its first 0.5 s.
+//! A leader checks every 100 ms. A new leader reports nothing for its first 0.5 s.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;

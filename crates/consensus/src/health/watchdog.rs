@@ -3,8 +3,7 @@
 //! openraft does not report that the task of its state machine hangs, and a node that votes but does not apply is worse
 //! than none. A snapshot that replaces the state may take up to 120 s.
 //!
-//! `replica/start.rs` starts the check with the node, and it runs every second. `lib.rs` in `tenure` calls `abort_on_panic`
-//! first of all, so that a panic ends the process, too.
+//! The check runs every second. A program must call `abort_on_panic` first of all, so that a panic ends the process, too.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

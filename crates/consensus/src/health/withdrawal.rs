@@ -1,8 +1,7 @@
 //! Faults that take a node out of service, whichever node leads.
 //!
-//! `fault_check.rs` finds the permanent ones and stores them in the data directory, and `replica/start.rs` reads them at
-//! every start. `shared.rs` finds a wrong state at a checkpoint. A node with a fault serves no clients and never leads.
-//! If the stored fault cannot be read, the node does not start.
+//! Permanent faults are stored in the data directory, and read at every start. A wrong state is found at a checkpoint. A node
+//! with a fault serves no clients and never leads. If the stored fault cannot be read, the node does not start.
 
 use std::fmt;
 

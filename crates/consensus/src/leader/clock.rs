@@ -1,8 +1,7 @@
 //! The leader's clock, which gives log time to new entries.
 //!
-//! `leadership.rs` starts it in each term in which this node leads, and stops it after that. `write/sequencer.rs` takes a
-//! timestamp for each entry, and `read/reads.rs` one for each read. A node that does not lead gets none. Nothing else can
-//! fail here.
+//! The clock starts in each term in which this node leads, and stops after it. Each entry and each read takes a timestamp. A node
+//! that does not lead gets none.
 //!
 //! Example: a term begins when the log time is 100 s. An entry proposed 2.5 s later gets the log time 102.5 s.
 

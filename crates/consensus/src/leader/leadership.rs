@@ -1,8 +1,8 @@
 //! Follows the leadership of the group: starts the log's clock in each term in which this node leads, stops it after
 //! that, and records the tenure with the phases of the failover. Ends the process when Raft has failed.
 //!
-//! `replica/start.rs` starts it with the node, and it runs at each change that Raft reports. A record of the tenure that
-//! fails is proposed again until the log has it or the term is over.
+//! It runs at each change that Raft reports. A record of the tenure that fails is proposed again until the log has it or the term
+//! is over.
 
 use std::sync::Arc;
 use std::time::Duration;

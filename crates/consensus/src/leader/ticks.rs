@@ -1,8 +1,8 @@
 //! The leader's own commands: ticks, which make leases and keys expire through the log, and checkpoints. Also the digest that
 //! each node reports at a checkpoint.
 //!
-//! `replica/start.rs` starts each of these tasks with the node, and the first two wait until it leads. A tick that fails is
-//! repeated after 20 ms. A checkpoint or report that fails is not repeated, because the next one comes soon.
+//! Ticks and checkpoints wait until this node leads. A tick that fails is repeated after 20 ms. A checkpoint or report that fails
+//! is not repeated, because the next one comes soon.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,7 +1,7 @@
-//! Keeps the leader's wall clock in the log, so that outages have wall times (`domain/src/reliability/uptime.rs`).
+//! Keeps the leader's wall clock in the log, so that outages have wall times.
 //!
-//! It proposes a reading only if the log has none or a wrong one, for example after its clock has drifted by 250 ms.
-//! `replica/start.rs` starts it with the node, and it waits until the node leads. A reading that fails is made again.
+//! It proposes a reading only if the log has none or a wrong one, for example after its clock has drifted by 250 ms. It waits
+//! until this node leads. A reading that fails is made again.
 
 use std::sync::Arc;
 

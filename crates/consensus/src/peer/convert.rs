@@ -1,7 +1,6 @@
 //! Conversion of openraft's messages to our wire format, and back.
 //!
-//! `client.rs` and `server.rs` convert every Raft message here. A damaged or incomplete message is an error that names
-//! the fault. The receiver then refuses it, and openraft sends it again.
+//! A damaged or incomplete message is an error that names the fault. The receiver then refuses it, and openraft sends it again.
 
 use bytes::Bytes;
 use openraft::raft::{AppendEntriesRequest, StreamAppendError, StreamAppendResult, TransferLeaderRequest};

@@ -1,7 +1,6 @@
 //! Adapter that passes accepted connections to tonic.
 //!
-//! `replica/serve.rs` wraps each connection of a peer in it, and `api` each connection of a client. An I/O error goes to
-//! tonic, which closes that connection only.
+//! It wraps each connection, of a peer or of a client. An I/O error goes to tonic, which closes that connection only.
 
 use std::io;
 use std::pin::Pin;

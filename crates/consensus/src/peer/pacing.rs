@@ -6,8 +6,8 @@
 //! * A message without entries only carries the commit index. It waits up to 1 ms for the next entries, and is dropped when they
 //!   come.
 //!
-//! Nothing is delayed while a client at a follower waits: for a read, or for the result of its command. `client.rs` puts each
-//! stream of entries through it. Nothing can fail here.
+//! Nothing is delayed while a client at a follower waits: for a read, or for the result of its command. Each stream of entries is
+//! paced.
 
 use std::pin::Pin;
 use std::sync::Arc;

@@ -1,6 +1,4 @@
 //! Limits the log lines about refused peers: a refused leader tries again many times a second.
-//!
-//! `server.rs` calls it for each stream of entries that it refuses. Nothing can fail here.
 
 use std::time::Duration;
 

@@ -1,8 +1,7 @@
 //! The server side of the peer network: Raft messages, forwarded commands, reads, changes of the group, and history
 //! files. Every request is checked for the cluster and the node that it is meant for.
 //!
-//! `replica/serve.rs` starts it with the node, and the other nodes call it. While this node has not asked about its own
-//! past, votes and entries wait.
+//! While this node has not asked about its own past, votes and entries wait.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;

@@ -1,4 +1,4 @@
-//! Receives a snapshot from the leader. `server.rs` calls it. A snapshot that is incomplete or damaged is refused.
+//! Receives a snapshot from the leader. A snapshot that is incomplete or damaged is refused.
 
 use tonic::{Status, Streaming};
 use wire::peer;

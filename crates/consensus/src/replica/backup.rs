@@ -1,8 +1,8 @@
 //! The part of [`Replica`] for backups: the position of this node, and its snapshot, log and history as streams.
 //!
-//! `api/src/backup.rs` serves `tenure backup run` with it. Everything is read from files in the background, one piece at a
-//! time, and only as fast as the client takes it. The state is locked only while its digest is computed, as for a
-//! checkpoint. If something is missing here or cannot be read, the client asks another node.
+//! Everything is read from files in the background, one piece at a time, and only as fast as the client takes it. The state is
+//! locked only while its digest is computed, as for a checkpoint. If something is missing here or cannot be read, the client asks
+//! another node.
 
 use std::time::Duration;
 

@@ -1,8 +1,8 @@
 //! The part of [`Replica`] for operators: founding the group, changing its members, and raising its feature level.
 //!
-//! `api` and `http` call it for `tenure init`, `tenure member`, `tenure leader`, `tenure drain` and `tenure upgrade`.
-//! The operator gets an [`AdminError`]: the reason of a refusal, or that the outcome is unknown. `replica/mod.rs` calls
-//! `check_level` for each proposal, and the client gets the refusal.
+//! It serves `tenure init`, `tenure member`, `tenure leader`, `tenure drain` and `tenure upgrade`. The operator gets an
+//! [`AdminError`]: the reason of a refusal, or that the outcome is unknown. Each proposal must pass `check_level`; otherwise the
+//! client gets the refusal.
 
 use domain::Audit;
 use domain::{Action, FeatureLevel, NodeId, Token};

@@ -1,7 +1,7 @@
 //! The part of [`Replica`] for the controller: authorised orders, and the term in which this node leads.
 //!
-//! `controller.rs` in `controller` registers itself once, at the start of the node; a second registration panics. The
-//! controller asks for the term before each request to an exchange, and gets none while this node does not lead.
+//! The controller registers itself once, at the start of the node; a second registration panics. The controller asks for the term
+//! before each request to an exchange, and gets none while this node does not lead.
 
 use std::time::Duration;
 

@@ -1,6 +1,6 @@
 //! Asks the other members for their status, over the peer port: a node has no login at their ports for clients.
 //!
-//! `api` calls it for each diagnosis. A member that does not answer in time is left out.
+//! A member that does not answer in time is left out.
 
 use std::sync::Arc;
 use std::time::Duration;

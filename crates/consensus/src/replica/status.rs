@@ -1,7 +1,6 @@
 //! The status of a node, collected from Raft, the log and the shared state.
 //!
-//! `api` calls it for `tenure status`, `http` for health checks, `redis` for `INFO` and Sentinel, and `node` for the
-//! metrics. Nothing can fail here, and no other node is asked.
+//! No other node is asked.
 
 use std::time::Duration;
 

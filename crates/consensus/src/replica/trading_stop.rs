@@ -1,8 +1,7 @@
 //! Acts that stop trading while there is no quorum: this node obeys them at once, and they enter the log when a majority answers
 //! again.
 //!
-//! `api` calls it for kill switches; `admin/hand_over.rs` does the same for a drain. A node that restarts before that forgets them, and the
-//! operator is told so.
+//! Kill switches and drains are such acts. A node that restarts before that forgets them, and the operator is told so.
 
 use domain::{Action, RequestId};
 use observe::Trace;

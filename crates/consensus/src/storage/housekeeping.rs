@@ -1,8 +1,8 @@
 //! Periodic maintenance of a node: purges the log below its snapshot, gives the log writer idle time, checks the free
 //! disk space, and keeps the node out of elections while its state is in doubt.
 //!
-//! `replica/start.rs` starts it with the node. The log writer gets its idle time every 100 ms, and the disk and the log are
-//! checked every 2 s. An error is logged, and the next round tries again.
+//! The log writer gets its idle time every 100 ms, and the disk and the log are checked every 2 s. An error is logged, and the
+//! next round tries again.
 
 use std::sync::Arc;
 use std::time::Duration;

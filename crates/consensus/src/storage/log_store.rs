@@ -1,9 +1,8 @@
 //! openraft's log storage on our write-ahead log.
 //!
-//! openraft calls it for every entry and vote, and relies on this: an appended entry can be read when `append` returns,
-//! and its callback comes after the sync that covers it. A vote is durable when `save_vote` returns. The committed hint
-//! is written with the next sync and never costs one of its own. openraft stops at an error of any of these calls, and
-//! `leader/leadership.rs` then ends the process.
+//! openraft calls it for every entry and vote, and relies on this: an appended entry can be read when `append` returns, and its
+//! callback comes after the sync that covers it. A vote is durable when `save_vote` returns. The committed hint is written with
+//! the next sync and never costs one of its own. openraft stops at an error of any of these calls, and the process then ends.
 
 use std::fmt::Debug;
 use std::io;

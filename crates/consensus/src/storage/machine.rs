@@ -1,9 +1,9 @@
 //! The replicated state machine: decodes committed entries, applies them to [`State`], and returns the outcomes.
 //!
-//! openraft calls it for each committed entry and for each snapshot. An entry that cannot be decoded stops the process
-//! before anything of it is applied: a node that skipped a command would have another state than its peers. A history
-//! file that an entry seals is durable before the entry counts as applied. Any other error stops openraft, and
-//! `leader/leadership.rs` ends the process. Only a snapshot for which the disk has no space is tried again, every 5 s.
+//! openraft calls it for each committed entry and for each snapshot. An entry that cannot be decoded stops the process before
+//! anything of it is applied: a node that skipped a command would have another state than its peers. A history file that an entry
+//! seals is durable before the entry counts as applied. Any other error stops openraft, and the process ends. Only a snapshot for
+//! which the disk has no space is tried again, every 5 s.
 
 use std::io;
 use std::sync::Arc;

@@ -5,8 +5,8 @@
 //! peers in the background, however long that takes, and accepts only records whose hash chain matches its own state.
 //! The state lists only the latest files. Older ones are fetched from the newest down, each verified by the file after it.
 //!
-//! `machine.rs` writes the files, and `replica/start.rs` starts the task that fetches missing ones. If a file cannot be
-//! written, the process ends. A fetch that fails is repeated after 1 to 60 s.
+//! A background task fetches missing files. If a file cannot be written, the process ends. A fetch that fails is repeated after 1
+//! to 60 s.
 
 use std::io;
 use std::sync::Arc;

@@ -4,8 +4,8 @@
 //! between, the log does not hold the last entry of the snapshot, or holds another one at its index. openraft refuses to start on
 //! such a log, or goes on with a log that ends before the state. A snapshot holds only committed entries, so the log gives way.
 //!
-//! `replica/start.rs` calls it at every start, and `offline/recovery.rs` before a recovery. If the snapshot is damaged, or belongs to
-//! another cluster than the log, nothing is changed and the node does not start.
+//! It runs at every start, and before a recovery. If the snapshot is damaged, or belongs to another cluster than the log, nothing
+//! is changed and the node does not start.
 
 use std::sync::Arc;
 

@@ -9,8 +9,8 @@
 //! batches. When more rows change than can be written cheaply, the store lags. When the state stops recording changes,
 //! the whole state is written once the load has been so low, for so long, that the store can follow it afterwards.
 //!
-//! `replica/start.rs` opens the store at every start, and runs the writer as a task. A store that cannot be used is emptied,
-//! and the state comes from snapshot and log. After a failed write nothing more is written until the next start.
+//! The store is opened at every start, and the writer runs as a task. A store that cannot be used is emptied, and the state comes
+//! from snapshot and log. After a failed write nothing more is written until the next start.
 
 use std::io;
 use std::sync::Arc;

@@ -1,7 +1,6 @@
 //! [`type@Hash`]: fields and their values, in insertion order.
 //!
-//! `alteration.rs` calls `alter` when `apply` changes a key. Only an increment can be refused: the field is not an integer, or
-//! the sum exceeds 64 bits.
+//! Only an increment can be refused: the field is not an integer, or the sum exceeds 64 bits.
 
 use std::sync::Arc;
 

@@ -1,8 +1,7 @@
 //! Resolves the indexes and index ranges of Redis commands. Indexes count from 0; negative ones count from the end, and -1 is
 //! the last element.
 //!
-//! `list.rs` and `sorted_set.rs` call it for changes, and the Redis endpoint for reads. Nothing can fail here: an index out of
-//! range is `None`, and a range without elements is empty.
+//! An index out of range is `None`, and a range without elements is empty.
 
 use std::ops::Range;
 

@@ -1,5 +1,5 @@
 //! [`InsertionOrderMap`]: a map that keeps insertion order. Finding an element by name is a binary search. Hashes and sets use
-//! it. Nothing can fail here: an absent element is `None`, and `keyspace.rs` refuses a value that becomes too large.
+//! it. An absent element is `None`. The keyspace refuses a value that becomes too large.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -2,8 +2,7 @@
 //! Each grant has a new fencing token, greater than all earlier ones of the key. A request that fails returns the present
 //! lease.
 //!
-//! `State::apply` calls this for requests of the API and of Redis clients. A TTL out of range is refused, and so is a key with
-//! another type of value.
+//! A TTL out of range is refused, and so is a key with another type of value.
 
 use crate::Key;
 use crate::Lease;

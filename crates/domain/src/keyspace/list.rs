@@ -1,7 +1,6 @@
 //! [`List`]: elements in the order in which clients pushed them.
 //!
-//! `alteration.rs` calls `alter` when `apply` changes a key. Only [`ListChange::Set`] can be refused: the key is absent, or the
-//! index is out of range.
+//! Only [`ListChange::Set`] can be refused: the key is absent, or the index is out of range.
 
 use std::sync::Arc;
 

@@ -1,7 +1,7 @@
 //! Options of commands that write keys: the new expiry, and the conditions of `SET` and `EXPIRE` (`NX`, `XX`, `GT`, `LT`).
 //!
-//! The Redis endpoint parses them from requests, and `apply` evaluates them in `keyspace.rs` and `strings.rs`. A condition that
-//! does not hold is no error: the answer reports that nothing was written. An expiry out of range is refused.
+//! The Redis endpoint parses them from requests, and `apply` evaluates them. A condition that does not hold is no error: the
+//! answer reports that nothing was written. An expiry out of range is refused.
 
 use std::sync::Arc;
 

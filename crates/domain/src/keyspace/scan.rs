@@ -3,8 +3,7 @@
 //! A cursor of `SCAN` is a position in the hash order. It is therefore valid on every node, and nodes store nothing for a scan.
 //! The order is computed from the keys and is part of neither the digest nor the image.
 //!
-//! `state/reads.rs` calls it for the listings of Redis clients and of the API. Nothing can fail here: a scan whose last key was
-//! removed continues with the next one.
+//! A scan whose last key was removed continues with the next one.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;

@@ -1,7 +1,7 @@
 //! [`Score`]: the number by which a sorted set orders its members. It is the only floating-point number in the state.
 //!
-//! The Redis endpoint parses scores from requests, and returns an error for a text that is no number
-//! (`redis/src/command/scores.rs`). `apply` refuses a sum that is not a number.
+//! The Redis endpoint parses scores from requests, and returns an error for a text that is no number. `apply` refuses a sum that
+//! is not a number.
 
 use std::cmp::Ordering;
 use std::sync::Arc;

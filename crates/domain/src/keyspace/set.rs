@@ -1,7 +1,6 @@
 //! [`Set`]: unique members, in insertion order.
 //!
-//! `alteration.rs` calls `alter` when `apply` changes a key. Nothing can fail here; `keyspace.rs` refuses a value that becomes
-//! too large.
+//! The keyspace refuses a value that becomes too large.
 
 use std::sync::Arc;
 

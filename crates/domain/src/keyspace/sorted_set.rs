@@ -1,8 +1,6 @@
 //! [`SortedSet`]: unique members, sorted by score, then by name.
 //!
-//! `alteration.rs` calls `alter` when `apply` changes a key. Redis commands read the members
-//! (`redis/src/command/sorted_sets.rs`). Only an increment can be refused: the sum of infinity and negative infinity is not a
-//! number.
+//! Only an increment can be refused: the sum of infinity and negative infinity is not a number.
 //!
 //! Invariant: `ranked` is strictly ascending, and `scores` has the same members.
 

@@ -1,7 +1,7 @@
 //! Commands on strings: set, increment, read and remove. They refuse keys with another type of value, except writes that do
 //! not need the old value.
 //!
-//! `State::apply` calls them for requests of Redis clients. A refused command changes nothing, and the client gets an error.
+//! A refused command changes nothing, and the client gets an error.
 
 use crate::Key;
 use std::sync::Arc;

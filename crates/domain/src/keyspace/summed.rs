@@ -1,7 +1,7 @@
 //! [`Summed`]: a collection with its size and digest, computed only when it changes. The digest is needed at every change of
 //! the key's expiry, and the size before every command.
 //!
-//! `value.rs` wraps each collection in it, and `alteration.rs` calls `change` for each command on one. Nothing can fail here.
+//! Each collection is wrapped in it, and each command on one goes through `change`.
 
 use std::ops::Deref;
 

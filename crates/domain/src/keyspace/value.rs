@@ -3,8 +3,8 @@
 //! Values are copy-on-write: copies share them until one is changed. The elements of a collection have the same order on every
 //! node. A collection is never empty: removing its last element removes the key.
 //!
-//! `keyspace.rs` stores one for each key, and every command on a key reads or changes it. A command for another type is refused
-//! with `Refusal::WrongKind`, and one that makes the value too large with `Refusal::TooLarge`.
+//! Each key has one value. A command for another type is refused with `Refusal::WrongKind`, and one that makes the value too
+//! large with `Refusal::TooLarge`.
 
 use std::sync::Arc;
 

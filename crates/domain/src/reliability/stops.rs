@@ -1,7 +1,7 @@
 //! The records of each stop of trading: a period in which an account, or a symbol that it uses, took no orders although the log worked.
 //!
-//! The time in which the log did not work is in [`uptime`](super::uptime), and a report joins both. `state/reliability.rs` compares the
-//! ongoing stops with the obstacles in the state. All times are wall times in milliseconds since 1970. Nothing can fail here.
+//! The time in which the log did not work is in [`uptime`](super::uptime), and a report joins both. `apply` compares the ongoing
+//! stops with the obstacles in the state. All times are wall times in milliseconds since 1970.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

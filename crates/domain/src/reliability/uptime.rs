@@ -4,9 +4,8 @@
 //! * Within a term, as a gap between the timestamps of two entries.
 //! * Between terms, as the time from the last entry of the old leader to the [`Tenure`] of the new one.
 //!
-//! Entries carry log time. [`Uptime::clock`] converts it to wall time. The leader corrects it with a [`ClockReading`] when its wall
-//! clock has drifted or stepped (`consensus/src/leader/wall_clock.rs`), and the first reading begins the records.
-//! `state/reliability.rs` calls this file. Nothing can fail here.
+//! Entries carry log time. [`Uptime::clock`] converts it to wall time. The leader corrects it with a [`ClockReading`] when its
+//! wall clock has drifted or stepped, and the first reading begins the records.
 
 use std::collections::{BTreeMap, VecDeque};
 

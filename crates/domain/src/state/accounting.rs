@@ -1,6 +1,6 @@
 //! Applies the commands on positions and balances: adjustments, facts about balances, and accepted findings.
 //!
-//! `state/trading.rs` calls it. A command that names no configured record, or no open finding, changes nothing.
+//! A command that names no configured record, or no open finding, changes nothing.
 
 use super::State;
 use crate::trading::balance::BalanceEntry;

@@ -1,5 +1,4 @@
-//! Records the [`Activity`] of a command, if the caller has asked for it. Nothing here changes the replicated state, and nothing can
-//! fail.
+//! Records the [`Activity`] of a command, if the caller has asked for it. Nothing here changes the replicated state.
 
 use super::State;
 use crate::activity::Activity;

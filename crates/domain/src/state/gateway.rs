@@ -1,7 +1,6 @@
 //! Status of the gateway accounts, for which the cluster sends orders.
 //!
-//! `api/src/cluster/status.rs` calls it for `tenure status`, and `node/src/metrics/desk.rs` for each scrape of the metrics. Nothing
-//! can fail here. The count of unresolved orders stops at its limit.
+//! The count of unresolved orders stops at its limit.
 
 use super::State;
 use crate::AccountId;

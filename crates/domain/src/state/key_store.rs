@@ -1,7 +1,6 @@
 //! Key store: archives settled orders, keeps their keys as tombstones, and refuses a new order whose key cannot be kept or checked.
 //!
-//! It must never accept a key that was used before. `State::apply` calls it with each timestamp, and `orders.rs` for each order
-//! with an unknown key.
+//! It must never accept a key that was used before. It advances with each timestamp, and checks each order with an unknown key.
 
 use super::State;
 use crate::history::HistoryEvent;

@@ -1,4 +1,4 @@
-//! Finds the [`Obstacle`]s to trading of an account, a symbol or a strategy. Nothing here changes the state, and nothing can fail.
+//! Finds the [`Obstacle`]s to trading of an account, a symbol or a strategy. Nothing here changes the state.
 
 use super::State;
 use crate::limits::ORDERS_MAX;

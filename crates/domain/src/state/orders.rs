@@ -3,8 +3,8 @@
 //! Every order changes in one function, [`State::put_order_with`], so that every sum over orders matches them. A rejected
 //! request leaves the orders as they are.
 //!
-//! `State::apply` calls it for each request, and with each timestamp for held orders that are due. The API returns
-//! the reasons of a rejection to the bot (`api/src/refusal.rs`).
+//! `State::apply` calls it for each request, and with each timestamp for held orders that are due. The API returns the reasons of
+//! a rejection to the bot.
 
 use std::sync::Arc;
 

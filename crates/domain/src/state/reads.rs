@@ -1,7 +1,7 @@
 //! Read access to the state for edges and the controller, and the events for subscribers.
 //!
-//! Edges call it for answers to clients, after a quorum round (`consensus/src/read/reads.rs`). The controller calls it at any time.
-//! Only a lease can fail: its key may hold another type of value.
+//! An answer to a client is read only after a quorum round. The controller calls it at any time. Only a lease can fail: its key
+//! may hold another type of value.
 
 use crate::Key;
 use crate::Lease;

@@ -1,5 +1,5 @@
-//! The part of `apply` that records outages, stops of trading, lost voters, backups and drills. `state.rs` calls it.
-//! Only a text that is too long is refused.
+//! The part of `apply` that records outages, stops of trading, lost voters, backups and drills. Only a text that is too long is
+//! refused.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

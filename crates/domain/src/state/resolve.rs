@@ -1,7 +1,7 @@
-//! Applies an operator's resolution of an order (`orders/resolution.rs`), together with its audit record.
+//! Applies an operator's resolution of an order, together with its audit record.
 //!
-//! `State::apply` calls it. The order is judged as it is now, not as the operator saw it, so a report that came in between is
-//! never overruled. A refused resolution changes nothing.
+//! The order is judged as it is now, not as the operator saw it, so a report that came in between is never overruled. A refused
+//! resolution changes nothing.
 
 use super::State;
 use super::orders::refused;

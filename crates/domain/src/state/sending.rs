@@ -1,7 +1,6 @@
 //! Last check of an order before it is sent, and of a report before it is logged. The controller calls both; they change nothing.
 //!
-//! An order with a reason against it is not sent, and is recorded as not sent (`controller/src/gate.rs`). A report without news
-//! is dropped (`controller/src/recorder.rs`).
+//! An order with a reason against it is not sent, and is recorded as not sent. A report without news is dropped.
 
 use super::State;
 use crate::level;

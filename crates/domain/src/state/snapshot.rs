@@ -1,7 +1,7 @@
 //! Copies of the state: its digest, its snapshot image, and the rows that have changed since the last call.
 //!
 //! `consensus` keeps an applied copy on disk from these, sends snapshots to other nodes, and compares digests between them. An
-//! image whose digest differs from the recorded one is refused (`image.rs`).
+//! image whose digest differs from the recorded one is refused.
 
 use crate::Extent;
 use std::collections::BTreeSet;

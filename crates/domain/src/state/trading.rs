@@ -3,7 +3,7 @@
 //! A rejected command changes none of them. Every change by a person, and every change of a breaker, is written to the audit.
 //!
 //! `State::apply` calls it for each `Action::Trading`, which the API or the elected node proposes. The answer contains the cause
-//! of a rejection, and `api/src/config/mod.rs` returns it to the operator as an error.
+//! of a rejection, which the operator gets as an error.
 
 use super::State;
 use crate::Audit;

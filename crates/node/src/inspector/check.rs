@@ -1,4 +1,4 @@
-//! The checks of one venue: each way, the clock, and the API key and the event stream of each account.
+//! The checks of one venue: each route, the clock, and the API key and the event stream of each account.
 //!
 //! A finding is critical if the node could not trade, or if that could not be found out. A check that depends on a failed one is
 //! left out.

@@ -1,5 +1,5 @@
 //! One log line, as JSON or for a terminal. The name of a field decides its JSON type, so that a log store never meets two types
-//! under one name. Nothing can fail here.
+//! under one name.
 
 use std::fmt::{Debug, Write};
 use std::hash::{DefaultHasher, Hash, Hasher};

@@ -1,8 +1,8 @@
 //! Logging to standard error: lines on a terminal, JSON otherwise. The filter comes from `TENURE_LOG`, else from `node.log` of
 //! the node's file.
 //!
-//! `tenure` starts it in every process. `lib.rs` applies `node.log` when the node starts and on SIGHUP. With an invalid
-//! `TENURE_LOG` the default filter applies. An invalid `node.log` is an error of the node's file.
+//! `tenure` starts it in every process. `node.log` is applied when the node starts and on SIGHUP. With an invalid `TENURE_LOG`
+//! the default filter applies. An invalid `node.log` is an error of the node's file.
 //!
 //! A node never waits for the reader of its log: it queues the lines, and drops them when the queue is full.
 

@@ -1,7 +1,6 @@
 //! Encodes replies, in the protocol version that the connection had when it sent the request.
 //!
-//! `batch.rs` calls it for each reply, and `pubsub/mailbox.rs` for each published message. Nothing can fail here: the
-//! buffer grows as needed, and `connection.rs` disconnects a client that does not read.
+//! The buffer grows as needed; a client that does not read is disconnected.
 
 use std::fmt::Write as _;
 

@@ -1,7 +1,7 @@
 //! Inline requests, as people type them into telnet: words with optional quotes.
 //!
-//! `decode.rs` calls it for each request that does not begin with `*`. If a quote is not closed, the client gets a protocol
-//! error and is disconnected.
+//! Each request that does not begin with `*` is inline. If a quote is not closed, the client gets a protocol error and is
+//! disconnected.
 
 use bytes::Bytes;
 

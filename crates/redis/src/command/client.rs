@@ -1,8 +1,7 @@
 //! `CLIENT`: names, lists and ends connections, disables replies.
 //!
-//! `session.rs` calls the handlers, for clients of both listeners. They reply at once from `clients.rs`, the registry of
-//! this node. `CLIENT KILL address` returns an error if there is no such client; the newer forms return the number of
-//! killed clients.
+//! The handlers serve clients of both listeners. They reply at once from the client registry of this node. `CLIENT KILL address`
+//! returns an error if there is no such client; the newer forms return the number of killed clients.
 
 use domain::Permission;
 

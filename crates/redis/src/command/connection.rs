@@ -1,7 +1,7 @@
 //! Connection commands: `HELLO`, `AUTH`, `SELECT`, `PING`, `ECHO`, `QUIT`, `RESET`.
 //!
-//! `session.rs` calls the handlers; the Sentinel has `HELLO`, `AUTH` and `PING` too. After a wrong password the client gets
-//! `WRONGPASS` and stays connected, and the node logs a warning.
+//! The Sentinel has `HELLO`, `AUTH` and `PING` too. After a wrong password the client gets `WRONGPASS` and stays connected, and
+//! the node logs a warning.
 
 use access::gate::DEFAULT_USER;
 use access::{Login, PasswordCheck, Proof, Verdict, Verification};

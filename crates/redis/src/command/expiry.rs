@@ -1,7 +1,6 @@
 //! Expiry commands: set, extend, remove and read the expiry of a key.
 //!
-//! `session.rs` calls the handlers; `strings.rs` and `leases.rs` parse their durations here. An invalid duration returns an
-//! error, and nothing is changed.
+//! An invalid duration returns an error, and nothing is changed.
 //!
 //! The leader converts a wall-clock instant into a duration, and computes it back for replies with its own wall clock. So
 //! `EXPIRETIME` returns the instant that was set, but for the time between two readings of that clock, unless the leader

@@ -1,7 +1,7 @@
 //! Glob patterns of Redis: `*`, `?`, `[a-z]`, `[^a]`, `\x`.
 //!
-//! `KEYS`, the `SCAN` commands, `CONFIG GET`, `PUBSUB` and `SENTINEL` match names here. `pubsub/hub.rs` matches each
-//! published message with the subscribed patterns. Nothing can fail: an unclosed class ends with the pattern.
+//! `KEYS`, the `SCAN` commands, `CONFIG GET`, `PUBSUB` and `SENTINEL` match names here. Each published message is matched with
+//! the subscribed patterns. An unclosed class ends with the pattern.
 //!
 //! The matcher backtracks only to the last `*`: a later one can match whatever an earlier one left. So a match costs at
 //! most key × pattern, and no pattern takes exponential time.

@@ -1,8 +1,8 @@
 //! `INFO`, for dashboards and the ready checks of clients.
 //!
-//! `session.rs` calls it, for clients of both listeners. It replies even without a quorum, but then without the facts that
-//! need one. `loading:1` means that there is no quorum, like a Redis that still reads its file. Clients that check this
-//! before their first request then wait.
+//! It serves clients of both listeners. It replies even without a quorum, but then without the facts that need one. `loading:1`
+//! means that there is no quorum, like a Redis that still reads its file. Clients that check this before their first request then
+//! wait.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;

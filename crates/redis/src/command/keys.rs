@@ -1,7 +1,6 @@
 //! Key commands: delete, rename, copy, check and inspect keys, and clear a database.
 //!
-//! `session.rs` calls the handlers, one for each request. `RENAME` of an absent key returns an error. So do `FLUSHALL` and
-//! `FLUSHDB`, unless `redis.allow_flush` is set.
+//! `RENAME` of an absent key returns an error. So do `FLUSHALL` and `FLUSHDB`, unless `redis.allow_flush` is set.
 
 use std::sync::Arc;
 

@@ -1,8 +1,7 @@
 //! `LEASE.*` commands: leases with fencing tokens, for any Redis client that can send custom commands.
 //!
-//! `session.rs` calls the handlers, one for each request. If another owner holds the lease, that is no error: the reply
-//! begins with 0 and names the holder. After `TIMEOUT` the lease may have been granted: the client must read it before it
-//! repeats the request.
+//! If another owner holds the lease, that is no error: the reply begins with 0 and names the holder. After `TIMEOUT` the lease
+//! may have been granted: the client must read it before it repeats the request.
 
 use domain::{Action, Answer, Key, Lease};
 

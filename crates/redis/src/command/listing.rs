@@ -1,7 +1,7 @@
 //! Commands that list keys: `KEYS`, `SCAN`, `RANDOMKEY`, `DBSIZE`. Virtual keys are never listed.
 //!
-//! `session.rs` calls the handlers, and `batch.rs` then reads the keys in small steps. `KEYS` returns an error if its reply
-//! would exceed [`LISTING_BYTES_MAX`]; the client must then use `SCAN`.
+//! The keys are read in small steps. `KEYS` returns an error if its reply would exceed [`LISTING_BYTES_MAX`]; the client must
+//! then use `SCAN`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

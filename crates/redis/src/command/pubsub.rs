@@ -1,7 +1,6 @@
 //! Publish/subscribe commands: `SUBSCRIBE` and its variants, `PUBLISH`, `PUBSUB`.
 //!
-//! `session.rs` calls the handlers, one for each request. A request that exceeds the limit on subscriptions returns an
-//! error and subscribes to nothing.
+//! A request that exceeds the limit on subscriptions returns an error and subscribes to nothing.
 //!
 //! Each node knows only the subscriptions of its own clients. `PUBSUB NUMSUB` asks all nodes, because lock libraries depend
 //! on that count. `PUBLISH` and the rest of `PUBSUB` report only this node's.

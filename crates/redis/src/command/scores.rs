@@ -1,7 +1,6 @@
 //! Parses scores and ranges of sorted sets.
 //!
-//! `sorted_sets.rs` calls it while it plans a request. For an invalid number or range the client gets an error, and nothing
-//! is executed.
+//! Parsing happens while a request is planned. For an invalid number or range the client gets an error, and nothing is executed.
 
 use std::ops::Range;
 

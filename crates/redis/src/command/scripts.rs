@@ -1,8 +1,8 @@
 //! `EVAL` and `SCRIPT`. A script that is equivalent to one action is proposed as that action; the Lua engine runs every
 //! other one.
 //!
-//! `session.rs` calls the handlers, one for each request. For a script that does not compile the client gets the compiler's
-//! error. `EVALSHA` of a script that is neither cached nor loaded returns `NOSCRIPT`.
+//! For a script that does not compile the client gets the compiler's error. `EVALSHA` of a script that is neither cached nor
+//! loaded returns `NOSCRIPT`.
 
 use domain::{Action, Permission, Sha1};
 

@@ -1,7 +1,6 @@
 //! Server commands: `ROLE`, `TIME`, `WAIT`, and the refusal of cluster commands.
 //!
-//! `session.rs` calls the handlers, one for each request. Without a quorum `TIME` returns an error and `WAIT` returns 0.
-//! `ROLE` needs none.
+//! Without a quorum `TIME` returns an error and `WAIT` returns 0. `ROLE` needs none.
 
 use super::Call;
 use crate::plan::Plan;

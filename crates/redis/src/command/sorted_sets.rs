@@ -1,7 +1,7 @@
 //! Sorted set commands: add, remove, pop and read members by score, rank or name.
 //!
-//! `session.rs` calls the handlers, one for each request. A key of another kind returns `WRONGTYPE`. A write that would
-//! make the set longer than 64 KiB returns an error and changes nothing.
+//! A key of another kind returns `WRONGTYPE`. A write that would make the set longer than 64 KiB returns an error and changes
+//! nothing.
 
 use std::ops::Range;
 

@@ -1,7 +1,7 @@
 //! String commands: `SET` with all its options, `GET` and its variants, counters.
 //!
-//! `session.rs` calls the handlers, one for each request. A `SET` whose condition does not hold writes nothing, and that is
-//! no error. A value longer than 64 KiB returns an error, and so does a counter that would overflow.
+//! A `SET` whose condition does not hold writes nothing, and that is no error. A value longer than 64 KiB returns an error, and
+//! so does a counter that would overflow.
 
 use std::sync::Arc;
 

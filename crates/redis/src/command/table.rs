@@ -1,7 +1,7 @@
 //! Table of all Redis commands, sorted by name: name, arity, kind, positions of the keys, handler.
 //!
-//! `session.rs` looks up each request here, and `evaluation.rs` each command that a script calls. An unknown name or a
-//! wrong number of arguments returns an error, and the connection stays open.
+//! Each request is looked up here, and so is each command that a script calls. An unknown name or a wrong number of arguments
+//! returns an error, and the connection stays open.
 
 use domain::Permission::{self, Connect, Open, Operate, Read, Trade};
 

@@ -1,7 +1,6 @@
 //! Transaction commands: `MULTI`, `EXEC`, `DISCARD`, `WATCH`, `UNWATCH`. The execution is in [`crate::transaction`].
 //!
-//! `session.rs` calls the handlers, one for each request. If a request could not be queued, or a `WATCH` failed, `EXEC`
-//! returns `EXECABORT` and nothing is done.
+//! If a request could not be queued, or a `WATCH` failed, `EXEC` returns `EXECABORT` and nothing is done.
 
 use super::Call;
 use crate::plan::Plan;

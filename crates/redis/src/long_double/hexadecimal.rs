@@ -1,6 +1,6 @@
 //! Hexadecimal numbers such as `0x1.8p4`, which is 24. Redis accepts them wherever it parses a float, because the C library does.
 //!
-//! `long_double.rs` and `command/scores.rs` call it for a text that begins with `0x`. A text that is no number gives `None`.
+//! A text that is no number gives `None`.
 
 use num_bigint::BigUint;
 

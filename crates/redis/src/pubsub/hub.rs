@@ -1,7 +1,7 @@
 //! Registry of this node's subscribers, which delivers messages to their mailboxes.
 //!
-//! `server.rs` passes on the messages of the log as they arrive, and `batch.rs` executes changes of subscriptions. A
-//! subscriber that does not read is disconnected. If messages were lost on this node, all its subscribers are disconnected.
+//! The messages of the log are passed on as they arrive. A subscriber that does not read is disconnected. If messages were lost
+//! on this node, all its subscribers are disconnected.
 //!
 //! Invariants:
 //! * `names` and `clients` hold the same subscriptions.

@@ -1,6 +1,6 @@
 //! Queue of published messages for one client, until its connection has room for them.
 //!
-//! `hub.rs` adds each message, and `connection.rs` sends them. A client with more than [`SUBSCRIBER_BYTES_MAX`] pending is
+//! The hub adds each message, and the connection sends it. A client with more than [`SUBSCRIBER_BYTES_MAX`] pending is
 //! disconnected.
 
 use std::collections::VecDeque;

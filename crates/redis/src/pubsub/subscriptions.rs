@@ -1,8 +1,8 @@
 //! Subscriptions of one connection, as of its latest planned request.
 //!
-//! `command/pubsub.rs` changes them while it plans a request. They are ahead of the [`hub`](super::hub), which changes when
-//! the requests are executed, in their order. So each request is answered in view of the requests before it. Above
-//! [`SUBSCRIPTIONS_MAX`] the client gets an error, and none of the requested names is added.
+//! They change while a request is planned. They are ahead of the [`hub`](super::hub), which changes when the requests are
+//! executed, in their order. So each request is answered in view of the requests before it. Above [`SUBSCRIPTIONS_MAX`] the
+//! client gets an error, and none of the requested names is added.
 
 use std::collections::BTreeSet;
 

@@ -1,8 +1,8 @@
 //! Cache of parsed scripts by SHA-1, for `EVALSHA`.
 //!
-//! `command/scripts.rs` looks here first, for each `EVAL` and `EVALSHA`. Loaded scripts are in the state of the group, and
-//! a miss looks there. A script that was only evaluated is known to this node alone, until it restarts or has cached
-//! [`SCRIPTS_MAX`] others. Then the client gets `NOSCRIPT` and sends the script again.
+//! Each `EVAL` and `EVALSHA` looks here first. Loaded scripts are in the state of the group, and a miss looks there. A script
+//! that was only evaluated is known to this node alone, until it restarts or has cached [`SCRIPTS_MAX`] others. Then the client
+//! gets `NOSCRIPT` and sends the script again.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;

@@ -1,8 +1,8 @@
 //! Evaluates the syntax tree of a script on one simulated key. It is limited to [`SCRIPT_STEPS_MAX`] steps and changes
 //! nothing but the simulated key.
 //!
-//! `meaning.rs` calls it at each call of a script, once for each state that the key can be in. If the script exceeds the
-//! limit or does something unsupported, the Lua engine runs it instead.
+//! At each call, a script is evaluated once for each state that the key can be in. If the script exceeds the limit or does
+//! something unsupported, the Lua engine runs it instead.
 
 use bytes::Bytes;
 

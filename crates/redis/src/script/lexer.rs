@@ -1,7 +1,6 @@
 //! Lexer for Lua 5.1, with comments and long brackets. An invalid token is reported with its line.
 //!
-//! `parser.rs` calls it for each script that is not in the cache yet. After an error the Lua engine runs the script.
-//! `value.rs` and `evaluate.rs` also parse numbers here.
+//! Only a script that is not in the cache yet is read. After an error the Lua engine runs the script.
 
 use bytes::Bytes;
 

@@ -1,8 +1,7 @@
 //! Finds the action that is equivalent to a script: it has the same effect and the same reply in every state of the key.
 //!
-//! The states are: absent, the compared value with and without an expiry, another value with and without one.
-//! `command/scripts.rs` calls [`plan`] at each call of a script. If no action matches, it gets [`Error::UnsupportedScript`]
-//! and runs the script in the engine.
+//! The states are: absent, the compared value with and without an expiry, another value with and without one. [`plan`] runs at
+//! each call of a script. If no action matches, it gets [`Error::UnsupportedScript`] and runs the script in the engine.
 
 use std::sync::Arc;
 

@@ -1,7 +1,6 @@
 //! Values of the script evaluator: those of Lua, and two that stand for facts unknown in a simulated state.
 //!
-//! `evaluate.rs` computes with them, and `world.rs` takes them as arguments of commands. If a result depends on an unknown
-//! fact, the script is unsupported, and the Lua engine runs it.
+//! If a result depends on an unknown fact, the script is unsupported, and the Lua engine runs it.
 
 use bytes::Bytes;
 

@@ -1,7 +1,7 @@
 //! Simulated key in one assumed state, and the commands that a script can call on it.
 //!
-//! `meaning.rs` creates one for each state, and `evaluate.rs` calls the commands. A command that cannot be simulated stops
-//! the script as unsupported, and the engine runs it instead.
+//! Each state of the key has a simulation of its own. A command that cannot be simulated stops the script as unsupported, and the
+//! engine runs it instead.
 
 use bytes::Bytes;
 use domain::limits::TTL_MS_MAX;

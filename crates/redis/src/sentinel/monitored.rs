@@ -1,7 +1,7 @@
 //! The one master that a Sentinel reports: the Raft group under its configured name.
 //!
-//! `subcommands.rs` and `INFO` take a new snapshot for each request. A node that belongs to no group reports no master. A
-//! node that has lost its majority reports the master as down, and clients get no address.
+//! Each request takes a new snapshot. A node that belongs to no group reports no master. A node that has lost its majority
+//! reports the master as down, and clients get no address.
 
 use domain::NodeId;
 

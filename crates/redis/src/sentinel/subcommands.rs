@@ -1,7 +1,7 @@
 //! `SENTINEL …` and `ROLE` of a Sentinel. Every reply has the fields and the words of Redis's.
 //!
-//! `session.rs` calls the handlers, one for each request. While the master is down, clients get null instead of its
-//! address. A request to change the configuration of the Sentinel returns an error.
+//! While the master is down, clients get null instead of its address. A request to change the configuration of the Sentinel
+//! returns an error.
 
 use consensus::limits::LEADER_WAIT;
 use domain::Permission;

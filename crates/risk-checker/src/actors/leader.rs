@@ -1,4 +1,4 @@
-//! Leader: cancels for kill switches and lost leases, and opens the gateway account. Its sending is in `exchange.rs`.
+//! Leader: cancels for kill switches and lost leases, and opens the gateway account. Its sending is part of the exchange actor.
 
 use super::Actors;
 use super::bots::open_orders;

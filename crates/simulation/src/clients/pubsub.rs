@@ -1,7 +1,7 @@
 //! Publishers and subscribers. A publisher sends messages through one node after another; a subscriber stays at a node
 //! for as long as it is connected.
 //!
-//! `judge/messages.rs` checks what they recorded.
+//! The judge checks what they recorded.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,7 +1,6 @@
 //! Content of a file on the faulty disk, with durable and unsynced bytes kept apart.
 //!
-//! `mount.rs` reads, writes and syncs it for the code under test. `faulty_disk.rs` decides at a simulated crash which unsynced
-//! sectors stay. Nothing can fail here.
+//! A simulated crash decides which unsynced sectors stay.
 
 use std::collections::BTreeMap;
 

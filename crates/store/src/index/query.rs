@@ -4,8 +4,7 @@
 //! hit. So each list is read about as often as the shortest one has entries, and no query plan or statistics are needed. Zones
 //! outside the time range of the query are skipped. The segment with the greatest current id takes the next step.
 //!
-//! `archive/mod.rs` in `consensus` runs a query for each request for closed orders. After 10,000 index entries the page ends
-//! early and names the next id.
+//! Each request for closed orders runs a query. After 10,000 index entries the page ends early and names the next id.
 
 use super::segment::{self, Segment, Zone};
 use super::table::Reader;

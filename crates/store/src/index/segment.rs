@@ -8,8 +8,8 @@
 //! zones     first id | least time | greatest time                                  one for 512 records
 //! ```
 //!
-//! A record with five terms takes 121 bytes. `index/mod.rs` creates a segment for each file and merges them. A segment gets its name
-//! only when it is complete and durable.
+//! A record with five terms takes 121 bytes. Each file gets a segment, and segments are merged. A segment gets its name only when
+//! it is complete and durable.
 
 use super::table::{Reader, Table};
 use super::{DIRECTORY, IndexHit, IndexedRecord, NO_TIME, Term};

@@ -4,8 +4,8 @@
 //! page      up to 128 rows of N u64, little-endian | xxh3 of them, seeded with the segment's name and the page's offset
 //! ```
 //!
-//! `segment.rs` writes tables and `query.rs` searches them. Every read verifies its page, so a start need not read the index. A
-//! page that cannot be read is [`Error::Unfit`], after which `consensus` rebuilds the index.
+//! Every read verifies its page, so a start need not read the index. A page that cannot be read is [`Error::Unfit`], after which
+//! `consensus` rebuilds the index.
 
 use crate::disk::{Disk, DiskFile, OpenMode};
 use crate::error::Error;

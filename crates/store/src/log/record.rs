@@ -9,9 +9,8 @@
 //! crc of the record before. The header, above all its length, is thus verified before the payload is read: a flipped length
 //! cannot make an acknowledged record look like an unfinished one.
 //!
-//! `writer.rs` encodes every record. `recovery.rs` decodes them at a start, and `reader.rs` decodes single entries. An invalid
-//! record is an error without a position. These two add file and offset, and `recovery.rs` decides whether it is damage or a torn
-//! write.
+//! An invalid record is an error without a position. The caller adds file and offset, and recovery decides whether it is damage
+//! or a torn write.
 
 use super::sector::{BODY_BYTES, Sectors};
 use super::{Entry, LogId, LogState, Vote};

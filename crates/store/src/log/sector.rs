@@ -7,8 +7,8 @@
 //! Recovery uses the tags to distinguish a torn write from a complete one: a mark is never zero, so a sector that was never
 //! written is recognised. Example: a write of 1,000 bytes of body takes two sectors, MORE and LAST, with the same number.
 //!
-//! `record.rs` splits each write into sectors. `recovery.rs` and `reader.rs` join them again. Nothing can fail here: a damaged
-//! tag is a value, for which `recovery.rs` refuses the log.
+//! Each write is split into sectors, and reading joins them again. A damaged tag is a value, not an error; recovery refuses the
+//! log for it.
 
 use bytes::Bytes;
 

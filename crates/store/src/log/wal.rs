@@ -1,9 +1,8 @@
 //! Handle of the write-ahead log: appends, reads, votes, truncations and purges.
 //!
-//! `log_store.rs` in `consensus` calls it for Raft, and `housekeeping.rs` there calls `tick` every 100 ms. A call changes the log
-//! in memory and queues its record for the [`Writer`]; it never touches the files itself, except to read old entries. While the
-//! queue is full, appends wait. A damaged log cannot be opened, and the node does not start. After the writer has stopped, calls
-//! fail with [`Error::Stopped`].
+//! Its owner calls `tick` every 100 ms. A call changes the log in memory and queues its record for the [`Writer`]; it never
+//! touches the files itself, except to read old entries. While the queue is full, appends wait. A damaged log cannot be opened,
+//! and the node does not start. After the writer has stopped, calls fail with [`Error::Stopped`].
 
 use super::options::{AppendCallback, CrashCallback, DiskSpace, OpenReport, WalOptions};
 use super::record::Record;

@@ -4,8 +4,7 @@
 //! log in another way than the process that wrote it. Gaps, overlaps and falling terms are errors: an append is rejected as a
 //! whole, and a log that contains them is refused as damaged.
 //!
-//! `wal.rs` changes it at each call, `writer.rs` adds the positions on disk after each sync, and `recovery.rs` fills it at a
-//! start.
+//! Recovery fills it at a start, each call of the log changes it, and the writer adds the positions on disk after each sync.
 
 use super::record::Span;
 use super::{Entry, LogId};

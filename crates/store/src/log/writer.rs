@@ -4,7 +4,7 @@
 //! touches the files again, because their content is then unknown, and a later sync can report success for data that an earlier
 //! one lost; it fails all requests and calls `crash`. A full disk is no error: the batch waits unwritten until there is space.
 //!
-//! `world.rs` in `node` runs it on a thread of its own, from the start of the node until the log is closed.
+//! It runs on a thread of its own, from the start of the node until the log is closed.
 
 use super::ballast::Ballast;
 use super::record::{Chain, Head, Record, WriteBuffer};

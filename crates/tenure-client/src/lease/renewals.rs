@@ -1,4 +1,4 @@
-//! Schedule of the renewals of one lease. Without I/O; the time is an argument. `guard.rs` follows it.
+//! Schedule of the renewals of one lease. Without I/O; the time is an argument.
 
 use super::LeaseOptions;
 use crate::BootTime;

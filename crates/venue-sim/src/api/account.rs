@@ -1,7 +1,7 @@
 //! Endpoints about an account: balances, commission rates and order counts.
 //!
-//! `api/mod.rs` calls them for each accepted request, and `venue/reply.rs` adds the order counts to other answers. A malformed
-//! parameter or an unknown symbol is refused. No request changes anything here.
+//! Other answers get their order counts here too. A malformed parameter or an unknown symbol is refused. No request changes
+//! anything here.
 
 use serde_json::{Value, json};
 

@@ -1,7 +1,6 @@
 //! The endpoint `klines`: candles from 30 days before the start of the exchange on.
 //!
-//! `api/mod.rs` and `api/futures/mod.rs` call it. An unknown symbol or interval is refused. Intervals without trades have flat
-//! candles.
+//! An unknown symbol or interval is refused. Intervals without trades have flat candles.
 
 use serde_json::{Value, json};
 

@@ -1,8 +1,7 @@
 //! Public market data: order book, trades, prices and tickers.
 //!
-//! `api/mod.rs` calls these endpoints, and `api/futures/market.rs` adapts their answers. On spot they need no API key. They read
-//! the engine directly, without the lag of account queries. An unknown symbol is refused. Trades that the engine no longer stores
-//! are missing.
+//! Futures adapt the answers of these endpoints. On spot they need no API key. They read the engine directly, without the lag of
+//! account queries. An unknown symbol is refused. Trades that the engine no longer stores are missing.
 
 use rust_decimal::Decimal;
 use serde_json::{Value, json};

@@ -1,8 +1,7 @@
 //! Queries of orders and trades. They read from the lagging views and never from the engine, as at Binance, so a recent change
 //! can be missing.
 //!
-//! `api/mod.rs` and `api/futures/mod.rs` call them, each with the JSON format of its product. An order that is not in the views
-//! is refused with -2013.
+//! An order that is not in the views is refused with -2013.
 
 use serde_json::Value;
 

@@ -1,7 +1,7 @@
 //! Endpoints of a WebSocket session: logon, logout and subscriptions to the user data stream.
 //!
-//! `api/mod.rs` calls them. Only an Ed25519 key can log on, as at Binance. Events of an account are sent only after a
-//! subscription. A refused request leaves the session as it was.
+//! Only an Ed25519 key can log on, as at Binance. Events of an account are sent only after a subscription. A refused request
+//! leaves the session as it was.
 
 use serde_json::{Value, json};
 

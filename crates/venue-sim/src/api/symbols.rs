@@ -1,7 +1,6 @@
 //! The endpoint `exchangeInfo`: symbols, filters and rate limits.
 //!
-//! `api/mod.rs` calls it. Other endpoints read their parameters `symbol` and `symbols` with [`named`]. An unknown symbol is
-//! refused with -1121.
+//! Other endpoints read their parameters `symbol` and `symbols` with [`named`]. An unknown symbol is refused with -1121.
 
 use serde_json::{Value, json};
 

@@ -1,8 +1,8 @@
 //! Endpoints that place and cancel spot orders.
 //!
-//! `api/mod.rs` calls them. Parameters, order limits and filters are checked here. Balances, duplicates and matching are the
-//! engine's: `venue/execute.rs` runs the [`EngineStep`] that a handler returns. A refused request changes no order, with one
-//! exception: a cancel-replace can cancel the old order and fail to place the new one.
+//! Parameters, order limits and filters are checked here. Balances, duplicates and matching are the engine's: it runs the
+//! [`EngineStep`] that a handler returns. A refused request changes no order, with one exception: a cancel-replace can cancel the
+//! old order and fail to place the new one.
 
 use rust_decimal::Decimal;
 use serde_json::{Value, json};

@@ -1,6 +1,6 @@
 //! The wallet endpoints that trading clients call.
 //!
-//! `api/mod.rs` calls these handlers. They change nothing. Only `tradeFee` can be refused, for an unknown symbol.
+//! These endpoints change nothing. Only `tradeFee` can be refused, for an unknown symbol.
 
 use std::collections::BTreeSet;
 

@@ -1,6 +1,5 @@
 //! The JSON of spot orders, trades and events, field by field as Binance documents it (rest-api.md, user-data-stream.md).
 //!
-//! The endpoints format their answers with it, `venue/stream.rs` the account events, and `venue/feed.rs` the market streams.
 //! Formatting cannot fail. Amounts are strings with eight decimal places. Fields that Binance sends only under a condition are
 //! missing otherwise.
 

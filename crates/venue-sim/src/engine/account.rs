@@ -1,8 +1,8 @@
 //! Account balances, with the part that is locked for open orders.
 //!
-//! `market_executor.rs` locks and pays for orders, and `engine/mod.rs` deposits and withdraws. Both check with
-//! [`Account::can_lock`] before they lock or withdraw. A balance below zero is a bug and panics, except in accounts that may owe:
-//! the market maker's, and all futures accounts.
+//! Orders lock and pay, and the engine deposits and withdraws. Both check with [`Account::can_lock`] before they lock or
+//! withdraw. A balance below zero is a bug and panics, except in accounts that may owe: the market maker's, and all futures
+//! accounts.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,8 +1,7 @@
 //! The order book of one market: bids and asks in price-time priority.
 //!
-//! It contains only active orders: pending stops stay outside until they trigger. `market_executor.rs` adds orders, `market.rs`
-//! removes them, and `plan.rs` reads the levels. The book records each change of a level, from which the depth stream is built.
-//! Nothing can fail here.
+//! It contains only active orders: pending stops stay outside until they trigger. The book records each change of a level, from
+//! which the depth stream is built.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 

@@ -1,6 +1,6 @@
 //! The commands of the engine, and their result.
 //!
-//! The endpoints, the control API and the market maker create them, and `Engine::apply` executes them. Nothing can fail here.
+//! The endpoints, the control API and the market maker create them, and `Engine::apply` executes them.
 
 use rust_decimal::Decimal;
 

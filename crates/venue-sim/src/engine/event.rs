@@ -1,7 +1,6 @@
 //! Events that the engine emits: what each command changed, in order.
 //!
-//! `venue/segment.rs` takes them after each command, and builds streams, queries and the journal from them. Nothing can fail
-//! here.
+//! They are taken after each command; streams, queries and the journal are built from them.
 
 use rust_decimal::Decimal;
 use serde::{Deserialize, Serialize};

@@ -1,8 +1,7 @@
 //! The filters of a symbol, applied in the same order as at Binance.
 //!
-//! `market_executor.rs` checks each new order here. The endpoints do so earlier, when the request arrives, with
-//! `Engine::examine`. An order that breaks a filter is rejected with the name of the first one. The market maker is exempt from
-//! the limits on open orders.
+//! The engine checks each new order here. The endpoints do so earlier, when the request arrives, with `Engine::examine`. An order
+//! that breaks a filter is rejected with the name of the first one. The market maker is exempt from the limits on open orders.
 
 use rust_decimal::Decimal;
 

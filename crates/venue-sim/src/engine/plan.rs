@@ -1,7 +1,7 @@
 //! Plans the trades of a taker order against the book, before anything changes.
 //!
-//! `market_executor.rs` plans each new order, and each stop when it triggers. It needs the plan to reject an order as a whole:
-//! post-only, fill-or-kill, or without enough balance. Planning cannot fail: without a match the plan is empty.
+//! The engine plans each new order, and each stop when it triggers. It needs the plan to reject an order as a whole: post-only,
+//! fill-or-kill, or without enough balance. Planning cannot fail: without a match the plan is empty.
 
 use std::collections::BTreeMap;
 

@@ -1,8 +1,8 @@
 //! Futures positions and their margin.
 //!
-//! `market_executor.rs` updates a position with each trade. It rejects a new order that the margin does not cover, or that may
-//! only reduce a position and finds none. Example: with a leverage of 10, a long position worth 200 needs 20. A sell order worth
-//! 300 could turn it into a short position worth 100, which needs no more, so the order needs no margin.
+//! The engine updates a position with each trade. It rejects a new order that the margin does not cover, or that may only reduce
+//! a position and finds none. Example: with a leverage of 10, a long position worth 200 needs 20. A sell order worth 300 could
+//! turn it into a short position worth 100, which needs no more, so the order needs no margin.
 
 use rust_decimal::{Decimal, RoundingStrategy};
 use serde::{Deserialize, Serialize};

@@ -1,8 +1,7 @@
 //! Symbols and their trading rules.
 //!
-//! The defaults copy BTCUSDT and ETHUSDT at Binance. `venue/segment.rs` lists them when the exchange starts. `filter` applies the
-//! rules, and `exchangeInfo` shows them to clients. A price step and a lot step with more than eight decimal places together are
-//! a bug, and panic at the start.
+//! The defaults copy BTCUSDT and ETHUSDT at Binance. `filter` applies the rules, and `exchangeInfo` shows them to clients. A
+//! price step and a lot step with more than eight decimal places together are a bug, and panic at the start.
 
 use rust_decimal::Decimal;
 

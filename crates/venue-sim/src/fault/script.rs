@@ -1,7 +1,7 @@
 //! The JSON format of fault scripts: the condition and the effect of each fault.
 //!
-//! `venue/control.rs` calls [`Fault::parse`] for each fault of `POST /faults`. It rejects unknown fields and values that
-//! contradict each other, with a message for the author of the script. Then none of the faults in the request is added.
+//! [`Fault::parse`] reads each fault of `POST /faults`. It rejects unknown fields and values that contradict each other, with a
+//! message for the author of the script. Then none of the faults in the request is added.
 
 use rust_decimal::Decimal;
 use serde::{Deserialize, Serialize};

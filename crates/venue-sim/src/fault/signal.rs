@@ -1,7 +1,7 @@
 //! Predefined error answers for faults, with Binance's status, code and message.
 //!
-//! A fault script names them, such as `"signal": "banned"`, and `venue/reply.rs` sends them when the fault applies. A script with
-//! an unknown name is rejected. Adapters are tested against these messages, so they must stay exactly as Binance writes them.
+//! A fault script names them, such as `"signal": "banned"`, and they are sent when the fault applies. A script with an unknown
+//! name is rejected. Adapters are tested against these messages, so they must stay exactly as Binance writes them.
 
 use serde::{Deserialize, Serialize};
 

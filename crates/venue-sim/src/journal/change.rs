@@ -1,7 +1,7 @@
 //! The changes of one market in a line of the journal, and the recorder that collects them.
 //!
-//! `venue/segment.rs` passes each event to the recorder, and the journal takes the collected changes after each request. The
-//! market maker's orders are not recorded. Nothing can fail here: the journal reports the errors of its storage.
+//! The recorder gets each event, and the journal takes the collected changes after each request. The market maker's orders are
+//! not recorded.
 
 use std::collections::{BTreeMap, BTreeSet};
 

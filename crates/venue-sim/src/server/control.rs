@@ -1,7 +1,7 @@
 //! The HTTP router of the control API: JSON in, JSON out. An invalid request is answered with 400 and an `error`.
 //!
-//! Tests and operators call it. `server/mod.rs` serves it on a listener of its own, so that clients of the exchange cannot reach
-//! it. The operations are in `venue::control`.
+//! It serves tests and operators. It has a listener of its own, so that clients of the exchange cannot reach it. The operations
+//! are in `venue::control`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

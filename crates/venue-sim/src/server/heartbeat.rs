@@ -1,7 +1,7 @@
 //! The heartbeat of a WebSocket connection: sends pings and detects a client that no longer answers them.
 //!
-//! `socket.rs` creates one for each connection, and closes the connection of a silent client. Example: with a timeout of 60 s, a
-//! ping goes out every 20 s, and the connection closes 60 s after the first ping without a pong.
+//! Each connection has one, and the connection of a silent client is closed. Example: with a timeout of 60 s, a ping goes out
+//! every 20 s, and the connection closes 60 s after the first ping without a pong.
 
 use std::collections::VecDeque;
 use std::time::Duration;

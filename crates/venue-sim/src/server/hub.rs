@@ -1,8 +1,8 @@
 //! The exchange, its journal and its WebSocket connections behind one lock.
 //!
-//! `rest.rs`, `socket.rs` and `control.rs` call [`Hub::with`] for each request, and `server/mod.rs` every 50 ms. The lock keeps
-//! messages in the order of the events. Each change is written to the journal before any client hears of it. If the journal
-//! fails, nothing more is sent and the exchange stops. A connection whose queue is full is closed.
+//! [`Hub::with`] runs for each request, and every 50 ms. The lock keeps messages in the order of the events. Each change is
+//! written to the journal before any client hears of it. If the journal fails, nothing more is sent and the exchange stops. A
+//! connection whose queue is full is closed.
 
 use std::collections::BTreeMap;
 use std::io;

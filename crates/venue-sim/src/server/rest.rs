@@ -1,7 +1,6 @@
 //! Handles REST requests: reads the request, applies a fault, and sends the answer.
 //!
-//! The router in `server/mod.rs` calls [`answer`] for every path that is not a WebSocket. Only a fault or a failed journal
-//! leaves a request without an answer.
+//! [`answer`] serves every path that is not a WebSocket. Only a fault or a failed journal leaves a request without an answer.
 
 use std::io;
 use std::sync::Arc;

@@ -1,7 +1,7 @@
 //! WebSocket connections: the WebSocket API with the user data stream, and the market streams.
 //!
-//! The router in `server/mod.rs` calls this module when a client opens a WebSocket. Each connection has a bounded queue of
-//! outgoing messages, a heartbeat and a maximum age. It closes if the client does not read, does not answer pings, or is banned.
+//! Each connection has a bounded queue of outgoing messages, a heartbeat and a maximum age. It closes if the client does not
+//! read, does not answer pings, or is banned.
 
 use std::pin::pin;
 use std::sync::Arc;

@@ -1,6 +1,6 @@
 //! Applies the [`Network`] to HTTP requests and WebSocket upgrades: delays them, and answers those that it blocks.
 //!
-//! `server/mod.rs` puts [`carry`] in front of every endpoint of the exchange. The control API is not behind it.
+//! [`carry`] runs in front of every endpoint of the exchange. The control API is not behind it.
 
 use std::sync::Arc;
 

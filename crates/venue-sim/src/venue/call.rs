@@ -1,7 +1,7 @@
 //! A request before and after authentication.
 //!
-//! `server/rest.rs` and `server/socket.rs` create a [`Call`] for each request. Once its endpoint has accepted it, handlers see it
-//! as a [`RequestContext`]. Malformed parameters do not fail here: the request is refused when it is executed.
+//! Each request becomes a [`Call`]. Once its endpoint has accepted it, handlers see it as a [`RequestContext`]. Malformed
+//! parameters do not fail here: the request is refused when it is executed.
 
 use serde_json::Value;
 

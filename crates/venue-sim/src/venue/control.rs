@@ -1,7 +1,7 @@
-//! The operations of the control API: faults, deposits, halts and settings. Those on orders are in `intervention.rs`.
+//! The operations of the control API: faults, deposits, halts and settings. Those on orders are in
+//! [`intervention`](super::intervention).
 //!
-//! `server/control.rs` calls one of them for each request. Each takes the JSON body of the request. An invalid body returns an
-//! error text and changes nothing.
+//! Each operation takes the JSON body of the request. An invalid body returns an error text and changes nothing.
 
 use std::collections::BTreeSet;
 

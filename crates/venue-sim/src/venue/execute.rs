@@ -1,9 +1,9 @@
 //! The path of a request: arrival, faults, rate limits, authentication, execution, answer.
 //!
-//! `server/rest.rs` and `server/socket.rs` call [`Venue::arrive`], and then execute the request. A request that fails a check
-//! gets Binance's error as its answer. The ledger records the real result of each order request, whatever a fault tells the
-//! caller. An `engine_delay` fault splits the path: the checks run at once, the engine executes the request later. While
-//! [`LATE_REQUESTS_MAX`] requests are delayed, further ones are refused.
+//! A request passes [`Venue::arrive`] first, and is then executed. A request that fails a check gets Binance's error as its
+//! answer. The ledger records the real result of each order request, whatever a fault tells the caller. An `engine_delay` fault
+//! splits the path: the checks run at once, the engine executes the request later. While [`LATE_REQUESTS_MAX`] requests are
+//! delayed, further ones are refused.
 
 use std::collections::BTreeMap;
 

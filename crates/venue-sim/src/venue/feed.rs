@@ -1,8 +1,7 @@
 //! Public market streams: trades, best quotes and changes of the order book.
 //!
-//! `segment.rs` and `venue/mod.rs` pass the changes in. Messages are collected here until the server takes them. Trades are sent
-//! at once, changed quotes after each command, changes of the book once a second. Nothing can fail here: an unknown stream sends
-//! nothing.
+//! Messages are collected here until the server takes them. Trades are sent at once, changed quotes after each command, changes
+//! of the book once a second. An unknown stream sends nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,6 +1,6 @@
 //! The read side of the control API: the accounts with their keys, and the ledger of what really happened.
 //!
-//! `server/control.rs` calls it for `GET /identity`, `GET /usage` and `GET /ledger`. Nothing can fail here.
+//! It serves `GET /identity`, `GET /usage` and `GET /ledger`.
 
 use std::collections::BTreeMap;
 

@@ -1,7 +1,6 @@
 //! The operations of the control API on orders: what the market, a person or the exchange does behind a client's back.
 //!
-//! `server/control.rs` calls one of them for each request, with its JSON body. An invalid body returns an error text and changes
-//! nothing.
+//! Each operation takes the JSON body of the request. An invalid body returns an error text and changes nothing.
 
 use rust_decimal::Decimal;
 use serde::Deserialize;

@@ -1,8 +1,8 @@
 //! Authenticates requests: API key, timestamp and signature.
 //!
-//! `execute.rs` calls it before the handler of an endpoint that needs a key. A request that fails gets Binance's error, and no
-//! handler runs. Example: with a `recvWindow` of 5,000 ms, a request with the timestamp 12:00:00.000 is valid until 12:00:05.000.
-//! A timestamp 1,000 ms or more ahead of the exchange's clock is refused.
+//! The check runs before the handler of an endpoint that needs a key. A request that fails gets Binance's error, and no handler
+//! runs. Example: with a `recvWindow` of 5,000 ms, a request with the timestamp 12:00:00.000 is valid until 12:00:05.000. A
+//! timestamp 1,000 ms or more ahead of the exchange's clock is refused.
 
 use serde::Deserialize;
 use serde_json::{Value, json};

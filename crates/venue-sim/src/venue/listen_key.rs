@@ -1,7 +1,7 @@
 //! Listen keys: the names of the futures user data streams. A key expires after an hour without renewal.
 //!
-//! A client creates a key over REST (`api/futures/settings.rs`) and subscribes to it like to a market stream. `venue/mod.rs`
-//! removes expired keys whenever the time advances. Their subscribers receive `listenKeyExpired` and no further events.
+//! A client creates a key over REST and subscribes to it like to a market stream. Expired keys are removed whenever the time
+//! advances. Their subscribers receive `listenKeyExpired` and no further events.
 
 use std::collections::BTreeMap;
 

@@ -1,7 +1,6 @@
 //! Builds the answers to requests, for HTTP and for the WebSocket API.
 //!
-//! `execute.rs` calls it at the end of each request. A fault can replace the real answer here. The ledger still records the real
-//! one. Nothing can fail here.
+//! It is the last step of each request. A fault can replace the real answer here. The ledger still records the real one.
 
 use serde_json::{Value, json};
 

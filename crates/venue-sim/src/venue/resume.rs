@@ -1,7 +1,6 @@
 //! The parts of the exchange that the journal records.
 //!
-//! `journal/mod.rs` takes the changes after each request, and the complete state when it rewrites the journal. Nothing can fail
-//! here: the journal reports the errors of its storage.
+//! The journal takes the changes after each request, and the complete state when it is rewritten.
 
 use super::{PRODUCTS, Venue};
 use crate::journal::{Line, Recorder};

@@ -1,8 +1,7 @@
 //! One of the exchange's two markets, spot or futures: engine, market maker, rate limits, views for queries, and streams.
 //!
-//! `venue/mod.rs` creates both and calls them for each command and whenever the time advances. Each has its own accounts, prices
-//! and limits. The clock, the faults and the API keys are shared. If a journal names an unknown symbol, the exchange does not
-//! start.
+//! A segment runs for each of its commands, and whenever the time advances. Each has its own accounts, prices and limits. The
+//! clock, the faults and the API keys are shared. If a journal names an unknown symbol, the exchange does not start.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;

@@ -1,7 +1,6 @@
 //! Sessions of the WebSocket API: logon, subscriptions and outgoing messages.
 //!
-//! `server/socket.rs` opens a session for each connection, and `api/session.rs` changes it. A session ends with its connection. A
-//! ban closes all sessions of its address.
+//! Each connection has a session. A session ends with its connection. A ban closes all sessions of its address.
 
 use std::collections::BTreeMap;
 

@@ -1,7 +1,6 @@
 //! The user data stream: sends the events of an account in order, unless a fault drops, repeats or delays them.
 //!
-//! `segment.rs` passes each account event in after the command that caused it. Nothing can fail here: the server closes the
-//! connection of a client that does not read.
+//! Each account event arrives after the command that caused it. The server closes the connection of a client that does not read.
 
 use std::collections::BTreeMap;
 

@@ -1,6 +1,6 @@
 //! Conversions of answers to order commands.
 //!
-//! `outcome.rs` uses them for the outcomes of these commands. Invalid data is a [`DecodeError`]; `error.rs` says what follows.
+//! Invalid data is a [`DecodeError`].
 
 use domain::Serial;
 use domain::orders::command::{OrderAnswer, Signing};

@@ -1,6 +1,6 @@
 //! Conversions of the fills of a stored order.
 //!
-//! `row.rs` uses them. Invalid data is a [`DecodeError`]; `error.rs` says what follows.
+//! Invalid data is a [`DecodeError`].
 
 use domain::orders::fills::{Fills, KeptFill, Layout, Overflow};
 

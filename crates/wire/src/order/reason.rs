@@ -1,7 +1,6 @@
 //! Conversions of the reasons why an order is not authorised.
 //!
-//! `answer.rs` uses them for answers, and `row.rs` for stored orders. Invalid data is a [`DecodeError`]; `error.rs` says what
-//! follows.
+//! Invalid data is a [`DecodeError`].
 
 use domain::orders::reason::{
     Fault, Field, Limit, LimitScope, Mode, PriceSource, Reason, ReferencePrice, Scope,

@@ -1,7 +1,6 @@
 //! Conversions of reports: facts about an order from a venue or a bot.
 //!
-//! `command.rs` uses them for the commands that record reports, and `row.rs` for stored orders. Invalid data is a
-//! [`DecodeError`]; `error.rs` says what follows.
+//! Invalid data is a [`DecodeError`].
 
 use domain::Serial;
 use domain::orders::fill::{Commission, Fill, FillKey};

@@ -1,7 +1,6 @@
 //! Conversions of order commands: submit, cancel and replace.
 //!
-//! `command.rs` uses them, and `row.rs` for the intent of a stored order. Invalid data is a [`DecodeError`]; `error.rs` says what
-//! follows.
+//! Invalid data is a [`DecodeError`].
 
 use domain::orders::command::{Authority, Cancel, Replace, Submit};
 use domain::orders::intent::{Intent, OrderType, Side, TimeInForce};

@@ -1,6 +1,6 @@
 //! Conversions of an operator's resolution: the command, and its record in a stored order.
 //!
-//! `command.rs` and `row.rs` use them. Invalid data is a [`DecodeError`]; `error.rs` says what follows.
+//! Invalid data is a [`DecodeError`].
 
 use domain::orders::Contradiction;
 use domain::orders::command::OrderAction;

@@ -1,7 +1,6 @@
 //! Conversions of stored orders, in snapshots and in the history, and of the tombstones of archived ones.
 //!
-//! `long_rows.rs` and `record.rs` use them for orders, `image.rs` and `rows.rs` for tombstones. Invalid data is a
-//! [`DecodeError`]; `error.rs` says what follows.
+//! Invalid data is a [`DecodeError`].
 
 use domain::orders::evidence::{CancelEvidence, Ends, Evidence};
 use domain::orders::fills::JoinedFills;

@@ -1,4 +1,4 @@
-//! Encoding of the commands on the trading records. `command.rs` calls it, and decodes them. Nothing can fail here.
+//! Encoding of the commands on the trading records.
 
 use domain::trading::breaker::BreakerTransition;
 use domain::trading::command::TradingAction;

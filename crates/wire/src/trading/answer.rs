@@ -1,6 +1,6 @@
 //! Conversions of answers to trading commands.
 //!
-//! `outcome.rs` uses them for the outcomes of these commands. Invalid data is a [`DecodeError`]; `error.rs` says what follows.
+//! Invalid data is a [`DecodeError`].
 
 use domain::trading::command::TradingAnswer;
 use domain::trading::configuration::{Problem, Revision};

@@ -1,7 +1,6 @@
 //! Conversions of balances, findings and transfers.
 //!
-//! `command.rs` uses them for the commands that record and accept them, and `records.rs` for snapshots. Invalid data is a
-//! [`DecodeError`]; `error.rs` says what follows.
+//! Invalid data is a [`DecodeError`].
 
 use std::collections::BTreeMap;
 

@@ -1,7 +1,6 @@
 //! Conversions of blocks: why an account or a symbol takes no new orders.
 //!
-//! `command.rs` uses them for the command that sets one, `records.rs` for snapshots, and `order/reason.rs` for refusals. Invalid
-//! data is a [`DecodeError`]; `error.rs` says what follows.
+//! Invalid data is a [`DecodeError`].
 
 use std::collections::BTreeMap;
 

@@ -1,7 +1,6 @@
 //! Conversions of circuit breakers.
 //!
-//! `command.rs` uses them for the commands that change a breaker, and `records.rs` for snapshots. Invalid data is a
-//! [`DecodeError`]; `error.rs` says what follows.
+//! Invalid data is a [`DecodeError`].
 
 use domain::trading::breaker::{Breaker, BreakerTransition, Phase};
 use domain::trading::command::TradingAction;

@@ -1,7 +1,6 @@
 //! Conversions of the desk configuration: venues, accounts, strategies and limits.
 //!
-//! `command.rs` uses them for a new configuration, `long_rows.rs` and `image.rs` for the stored one. Invalid data is a
-//! [`DecodeError`]; `error.rs` says what follows.
+//! Invalid data is a [`DecodeError`].
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

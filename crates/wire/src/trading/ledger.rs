@@ -1,7 +1,6 @@
 //! Conversions of account ledgers: the facts that the elected node has learned from the venue.
 //!
-//! `command.rs` uses them for the commands that record these facts, and `records.rs` for snapshots. Invalid data is a
-//! [`DecodeError`]; `error.rs` says what follows.
+//! Invalid data is a [`DecodeError`].
 
 use domain::trading::command::TradingAction;
 use domain::trading::{Ledger, LedgerEntry, Ledgers};

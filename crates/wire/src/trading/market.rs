@@ -1,7 +1,6 @@
 //! Conversions of market prices.
 //!
-//! `command.rs` uses them for the commands that record a price, and `records.rs` for snapshots. Invalid data is a
-//! [`DecodeError`]; `error.rs` says what follows.
+//! Invalid data is a [`DecodeError`].
 
 use domain::trading::command::TradingAction;
 use domain::trading::counters::LastTrade;

@@ -1,7 +1,6 @@
 //! Conversions of mass cancels: the kill switches that cancel orders.
 //!
-//! `command.rs` uses them for their commands, and `records.rs` for snapshots. Invalid data is a [`DecodeError`]; `error.rs` says
-//! what follows.
+//! Invalid data is a [`DecodeError`].
 
 use domain::trading::Subject;
 use domain::trading::command::TradingAction;

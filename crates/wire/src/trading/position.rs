@@ -1,7 +1,6 @@
 //! Conversions of positions, of their sums and profits, and of the command that adjusts one.
 //!
-//! `command.rs` uses them for the command, and `records.rs` for snapshots. Invalid data is a [`DecodeError`]; `error.rs` says what
-//! follows.
+//! Invalid data is a [`DecodeError`].
 
 use std::collections::BTreeMap;
 

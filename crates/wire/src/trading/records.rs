@@ -1,7 +1,6 @@
 //! Conversions of switches, reconciled accounts and counters.
 //!
-//! `command.rs` uses them for the commands of operators, `long_rows.rs` and `image.rs` for snapshots. Invalid data is a
-//! [`DecodeError`]; `error.rs` says what follows.
+//! Invalid data is a [`DecodeError`].
 
 use domain::image::TradingRecords;
 use domain::orders::reason::Mode;

@@ -1,7 +1,6 @@
 //! Tests of blocking pops.
 //!
-//! They are unit tests of the crate `redis`, with the server of `server/tests.rs`. A failure means that an element is lost
-//! or popped twice, that a wait does not end, or that it delays other clients.
+//! A failure means that an element is lost or popped twice, that a wait does not end, or that it delays other clients.
 
 use super::*;
 

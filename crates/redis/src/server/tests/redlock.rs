@@ -1,7 +1,6 @@
 //! Tests of the detection of Redlock clients.
 //!
-//! They are unit tests of the crate `redis`, with the server of `server/tests.rs`. A failure means that the node does not
-//! notice such a client, or takes another one for it.
+//! A failure means that the node does not notice such a client, or takes another one for it.
 
 use std::sync::atomic::Ordering;
 

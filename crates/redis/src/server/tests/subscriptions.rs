@@ -1,7 +1,6 @@
 //! Tests of subscriptions: messages between replies, their order, and disconnects.
 //!
-//! They are unit tests of the crate `redis`, with the server of `server/tests.rs`. A failure means that a subscriber misses
-//! a message without notice, gets a wrong one, or is not disconnected when it must be.
+//! A failure means that a subscriber misses a message without notice, gets a wrong one, or is not disconnected when it must be.
 
 use std::sync::atomic::Ordering;
 

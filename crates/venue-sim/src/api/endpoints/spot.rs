@@ -1,7 +1,7 @@
 //! The endpoints of spot, over REST and WebSocket, and those of the wallet.
 //!
-//! Each row has the operation, REST endpoint, WebSocket method, security, request weight and parameters. `endpoints/mod.rs`
-//! searches the rows when a request arrives. A request without a row is refused with -1020.
+//! Each row has the operation, REST endpoint, WebSocket method, security, request weight and parameters. A request without a row
+//! is refused with -1020.
 
 use super::Security::{Anybody, Session, Signed};
 use super::{Endpoint, Operation, door, get};

@@ -1,7 +1,7 @@
 //! Endpoints about a futures account: balances, positions and margin. Positions come from the lagging memory view, prices are
 //! current.
 //!
-//! `api/futures/mod.rs` calls them. Only a query for positions can be refused, if its symbol is unknown.
+//! Only a query for positions can be refused, if its symbol is unknown.
 
 use rust_decimal::Decimal;
 use serde_json::{Value, json};

@@ -1,6 +1,6 @@
 //! Public market data of futures: the answers of spot, with the fields that differ.
 //!
-//! `api/futures/mod.rs` calls these handlers, and they call those of `api/market.rs`. A refusal there is the answer here too.
+//! The handlers build on those of spot. A refusal there is the answer here too.
 
 use serde_json::{Value, json};
 

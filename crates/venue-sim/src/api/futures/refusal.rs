@@ -1,8 +1,6 @@
 //! Converts the engine's rejections to the codes and messages of Binance's futures.
 //!
-//! `trading.rs` and `settings.rs` call it when the engine or a filter rejects an order, a countdown or a leverage. Every
-//! rejection has a code, so nothing can fail here. Clients compare these messages, so they must stay exactly as Binance writes
-//! them.
+//! Every rejection has a code. Clients compare these messages, so they must stay exactly as Binance writes them.
 
 use rust_decimal::Decimal;
 

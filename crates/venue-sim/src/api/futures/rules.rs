@@ -1,6 +1,4 @@
 //! The endpoint `exchangeInfo` of futures: contracts, filters and rate limits.
-//!
-//! `api/futures/mod.rs` calls it. Nothing can fail here.
 
 use rust_decimal::Decimal;
 use serde_json::{Value, json};

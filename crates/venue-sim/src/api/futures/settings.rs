@@ -1,7 +1,7 @@
 //! Endpoints for leverage, margin type, position mode, commission rates and listen keys.
 //!
-//! `api/futures/mod.rs` calls them. Only the leverage can be changed. Other values than shared margin and one-way mode are
-//! refused with -4084, and a leverage that the margin does not cover with -2028. A refused request changes nothing.
+//! Only the leverage can be changed. Other values than shared margin and one-way mode are refused with -4084, and a leverage that
+//! the margin does not cover with -2028. A refused request changes nothing.
 
 use serde_json::{Value, json};
 

@@ -1,8 +1,8 @@
 //! Endpoints that place and cancel futures orders, and the countdown.
 //!
-//! `api/futures/mod.rs` calls them. Parameters, order limits and filters are checked here. Margin, duplicates and matching are
-//! the engine's: `venue/execute.rs` runs the [`EngineStep`] that a handler returns. A refused request changes no order. The
-//! orders of a batch succeed or fail independently.
+//! Parameters, order limits and filters are checked here. Margin, duplicates and matching are the engine's: it runs the
+//! [`EngineStep`] that a handler returns. A refused request changes no order. The orders of a batch succeed or fail
+//! independently.
 
 use rust_decimal::Decimal;
 use serde_json::{Value, json};

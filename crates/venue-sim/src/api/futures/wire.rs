@@ -1,6 +1,5 @@
 //! The JSON of futures orders, trades, positions and events, field by field as in Binance's own SDK.
 //!
-//! The endpoints format their answers with it, `venue/stream.rs` the account events, and `venue/feed.rs` the market streams.
 //! Formatting cannot fail. Prices and quantities have no trailing zeros here, unlike on spot.
 
 use rust_decimal::Decimal;

@@ -1,7 +1,7 @@
 //! Trader that builds a position and reduces it, until its fees exceed the daily loss limit, and beyond.
 //!
 //! It is the only trader of its strategy, and requests an order only when the log has all fills of the previous one. So the
-//! checker in `judge/orders/exits.rs` knows the position at each request.
+//! checker of exits knows the position at each request.
 
 use std::sync::Arc;
 use std::time::Duration;
