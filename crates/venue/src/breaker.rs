@@ -1,4 +1,4 @@
-//! The circuit breaker, as an adapter sees it. The controller implements it.
+//! The circuit breaker, as an adapter sees it.
 //!
 //! An adapter keeps no pause of its own. It asks the breaker right before the first byte of each request, and reports each
 //! result before it sends the next one. So the state that an operator sees and resets is the state that holds.
@@ -19,6 +19,7 @@ pub trait Breaker: Send + Sync + 'static {
 pub enum Purpose {
     Order,
     Cancel,
+    /// Any other request that changes nothing: a query, a check of the API key, a subscription to events.
     Question,
     /// The query for the exchange's time. It shows whether the exchange answers, and is the first request after a ban.
     Probe,

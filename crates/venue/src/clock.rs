@@ -1,7 +1,7 @@
 //! The exchange's clock, estimated: this node's steady clock plus a measured offset.
 //!
-//! The controller has it measured every 5 s (`binance/transport.rs`). Orders, cancels and queries carry this time as their timestamp.
-//! Without a recent measurement no signed request is sent, except cancels. The wall clock of this machine is never used.
+//! Orders, cancels and queries carry this time as their timestamp, and the exchange refuses one that is too far off. Without a
+//! recent measurement no signed request is sent, except cancels. The wall clock of this machine is never used.
 //!
 //! Example: `GET /time` leaves at 1,000 ms, and the answer "5,000,000 ms" arrives at 1,040 ms. The exchange read its clock
 //! somewhere in between, so at 1,020 ms its time was 5,000,000 ms, with an error of at most 20 ms.
@@ -18,7 +18,7 @@ pub type SteadyClock = Arc<dyn Fn() -> u64 + Send + Sync>;
 
 pub struct ExchangeClock {
     steady_ms: SteadyClock,
-    known: Mutex<ClockState>,
+    state: Mutex<ClockState>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -30,6 +30,7 @@ struct ClockState {
     is_trusted: bool,
 }
 
+/// One measurement of the exchange's clock.
 #[derive(Clone, Copy, Debug)]
 struct Reading {
     /// The exchange's time at `measured_ms` of the steady clock.
@@ -44,11 +45,23 @@ impl Reading {
     fn error_at(&self, steady_ms: u64) -> u64 {
         self.error_ms + steady_ms.saturating_sub(self.measured_ms) * CLOCK_DRIFT_PPM / 1_000_000
     }
+
+    /// Returns whether this new reading should replace `old`: it is at least as exact, or it contradicts `old`.
+    fn supersedes(&self, old: &Self, steady_ms: u64) -> bool {
+        let expected_ms = old.exchange_ms + self.measured_ms.cast_signed() - old.measured_ms.cast_signed();
+        let old_error_ms = old.error_at(steady_ms);
+        if self.error_ms <= old_error_ms {
+            return true;
+        }
+
+        // A difference that both errors together cannot explain means that the exchange's clock was set.
+        expected_ms.abs_diff(self.exchange_ms) > old_error_ms + self.error_ms
+    }
 }
 
 impl ExchangeClock {
     pub fn new(steady_ms: SteadyClock) -> Self {
-        Self { steady_ms, known: Mutex::default() }
+        Self { steady_ms, state: Mutex::default() }
     }
 
     pub fn steady_ms(&self) -> u64 {
@@ -57,45 +70,50 @@ impl ExchangeClock {
 
     /// Returns the exchange's time in milliseconds since 1970; `None` if it was never measured, or too long ago.
     pub fn now_ms(&self) -> Option<i64> {
-        let age_ms = self.steady_ms().saturating_sub(self.known.lock().checked_ms);
-        self.estimate_ms().filter(|_| age_ms <= CLOCK_AGE_MAX.as_millis() as u64)
+        let age_ms = self.steady_ms().saturating_sub(self.state.lock().checked_ms);
+        let estimate_ms = self.estimate_ms()?;
+        (age_ms <= CLOCK_AGE_MAX.as_millis() as u64).then_some(estimate_ms)
     }
 
     /// Returns the exchange's time by the last measurement, however old that is.
     pub fn estimate_ms(&self) -> Option<i64> {
-        let Reading { exchange_ms, measured_ms, .. } = self.known.lock().reading?;
+        let Reading { exchange_ms, measured_ms, .. } = self.state.lock().reading?;
         Some(exchange_ms.saturating_add_unsigned(self.steady_ms().saturating_sub(measured_ms)))
     }
 
     /// Returns the time since the last measurement; `None` if there was none, or if the exchange has rejected a timestamp since.
     pub fn age(&self) -> Option<Duration> {
-        let ClockState { checked_ms, is_trusted, .. } = *self.known.lock();
+        let ClockState { checked_ms, is_trusted, .. } = *self.state.lock();
         is_trusted.then(|| Duration::from_millis(self.steady_ms().saturating_sub(checked_ms)))
     }
 
     /// Records an answer that has just arrived, with its round trip. Keeps the older reading if it is more exact, agrees with the
     /// new one, and the exchange has not rejected a timestamp since.
     pub fn learn(&self, exchange_ms: i64, round_trip: Duration) {
-        let (now, round_trip_ms) = (self.steady_ms(), round_trip.as_millis() as u64);
-        let measured_ms = now.saturating_sub(round_trip_ms / 2);
-        let new = Reading { exchange_ms, measured_ms, error_ms: round_trip_ms / 2 + 1 };
-        let mut known = self.known.lock();
-        let trusted = known.reading.filter(|_| known.is_trusted);
-        let is_better = trusted.is_none_or(|old| {
-            let expected_ms = old.exchange_ms + new.measured_ms.cast_signed() - old.measured_ms.cast_signed();
-            let old_error_ms = old.error_at(now);
-            new.error_ms <= old_error_ms || expected_ms.abs_diff(exchange_ms) > old_error_ms + new.error_ms
-        });
+        // The exchange read its clock at some time during the round trip. The middle has the smallest worst error.
+        let steady_ms = self.steady_ms();
+        let half_trip_ms = round_trip.as_millis() as u64 / 2;
+        let measured_ms = steady_ms.saturating_sub(half_trip_ms);
+        let new = Reading { exchange_ms, measured_ms, error_ms: half_trip_ms + 1 };
+
+        let mut state = self.state.lock();
+        let is_better = match state.reading {
+            Some(old) if state.is_trusted => new.supersedes(&old, steady_ms),
+            _ => true,
+        };
         if is_better {
-            known.reading = Some(new);
+            state.reading = Some(new);
         }
-        (known.checked_ms, known.is_trusted) = (now, true);
+
+        // An older reading that was kept has just been confirmed, so it counts as fresh too.
+        state.checked_ms = steady_ms;
+        state.is_trusted = true;
     }
 
     /// Marks the reading as doubtful after the exchange has rejected a timestamp. The reading stays in use until the next answer
     /// replaces it: without a timestamp not even a cancel could be sent, and a wrong timestamp is only refused.
     pub fn mark_doubtful(&self) {
-        self.known.lock().is_trusted = false;
+        self.state.lock().is_trusted = false;
     }
 }
 

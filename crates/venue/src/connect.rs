@@ -1,9 +1,8 @@
 //! Connections to an exchange. This crate opens no sockets: the binary passes in a [`Connect`], and tests pass in one that leads
 //! to the simulated exchange.
 //!
-//! `routes.rs` calls it for each new connection. If none opens, the request was certainly not sent.
-//! [`Endpoint`] parses the configured address of an exchange. It rejects any with a user, a path or a query, and the node does
-//! not start.
+//! If no connection opens, the request was certainly not sent. An [`Endpoint`] is the configured address of an exchange. It never
+//! has a user, a path or a query.
 
 use std::fmt;
 use std::io;
@@ -32,8 +31,12 @@ pub async fn first_to_connect<T>(
     attempts: Vec<impl Future<Output = io::Result<T>>>,
     delay: Duration,
 ) -> io::Result<T> {
-    let (mut queued, mut running, mut causes) = (attempts.into_iter(), FuturesUnordered::new(), Vec::new());
+    let mut queued = attempts.into_iter();
+    let mut running = FuturesUnordered::new();
+    let mut causes = Vec::new();
+
     loop {
+        // Each turn starts one more attempt. The earlier ones keep running.
         running.extend(queued.next());
         tokio::select! {
             biased;
@@ -45,6 +48,7 @@ pub async fn first_to_connect<T>(
             () = sleep(delay), if queued.len() > 0 => {}
         }
     }
+
     causes.dedup();
     Err(io::Error::other(causes.join("; ")))
 }
@@ -72,16 +76,24 @@ impl FromStr for Endpoint {
             Some("http") => false,
             _ => return Err(InvalidEndpoint),
         };
+
+        let authority = uri.authority().ok_or(InvalidEndpoint)?.as_str();
+        let host = uri.host().ok_or(InvalidEndpoint)?;
         let has_path = uri.path() != "/" || uri.query().is_some();
-        let has_user = uri.authority().is_none_or(|authority| authority.as_str().contains('@'));
-        let host = uri.host().filter(|host| !host.is_empty() && !has_path && !has_user);
-        // `Uri` reports a port above 65,535 as none.
-        let has_no_port = uri.authority().map(|authority| authority.as_str().trim_end_matches(':')) == host;
-        let port = uri
-            .port_u16()
-            .or(has_no_port.then_some(if is_encrypted { 443 } else { 80 }))
-            .ok_or(InvalidEndpoint)?;
-        Ok(Self { host: host.ok_or(InvalidEndpoint)?.to_owned(), port, is_encrypted })
+        let has_user = authority.contains('@');
+        if host.is_empty() || has_path || has_user {
+            return Err(InvalidEndpoint);
+        }
+
+        // `Uri` reports a port above 65,535 as none. The default applies only if the text really has no port.
+        let default_port = if is_encrypted { 443 } else { 80 };
+        let port = match uri.port_u16() {
+            Some(port) => port,
+            None if authority.trim_end_matches(':') == host => default_port,
+            None => return Err(InvalidEndpoint),
+        };
+
+        Ok(Self { host: host.to_owned(), port, is_encrypted })
     }
 }
 
@@ -98,7 +110,8 @@ mod tests {
 
     #[test]
     fn endpoint_takes_only_scheme_and_host() {
-        let endpoint = |text: &str| text.parse::<Endpoint>().map(|it| (it.to_string(), it.is_encrypted));
+        let endpoint =
+            |text: &str| text.parse::<Endpoint>().map(|parsed| (parsed.to_string(), parsed.is_encrypted));
         assert_eq!(endpoint("https://api.binance.com"), Ok(("api.binance.com:443".into(), true)));
         assert_eq!(endpoint("http://127.0.0.1:7900/"), Ok(("127.0.0.1:7900".into(), false)));
         for wrong in
@@ -111,6 +124,6 @@ mod tests {
     #[test]
     fn port_out_of_range_is_refused() {
         assert_eq!("https://host:65536".parse::<Endpoint>(), Err(InvalidEndpoint));
-        assert_eq!("https://host:65535".parse::<Endpoint>().map(|it| it.port), Ok(65_535));
+        assert_eq!("https://host:65535".parse::<Endpoint>().map(|endpoint| endpoint.port), Ok(65_535));
     }
 }

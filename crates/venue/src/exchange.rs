@@ -1,8 +1,11 @@
 //! The exchange interface: one trait, [`Exchange`], with the calls that the elected node makes for one account.
 //!
-//! The controller calls it; `binance::Account` implements it. A request that changes something is sent at most once, never again
-//! after a timeout: its outcome is [`Outcome::Unknown`], and [`Queries::resolve`] then finds out what happened to the order. A
-//! read that fails returns [`ReadError`] and has changed nothing.
+//! A request that changes something must never be sent twice, not even after a timeout: its outcome is then
+//! [`Outcome::Unknown`], and [`Queries::resolve`] finds out what happened to the order. A read that fails returns [`ReadError`] and
+//! has changed nothing.
+//!
+//! An *authorisation* is the log entry that allows an order or a cancel, and its *serial* is its sequence number. A *standby* is a
+//! node that does not lead, and a *take-over* is the work with which a new leader opens the accounts.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Weak;
@@ -78,7 +81,7 @@ pub trait Exchange: Queries + Relay {
     fn now_ms(&self) -> Option<i64>;
 
     /// Estimates the request weight of a query, in the exchange's own unit.
-    fn cost(&self, ask: ReadKind<'_>) -> u32;
+    fn cost(&self, kind: ReadKind<'_>) -> u32;
 
     /// Returns the rate limit for this address and the weight used so far.
     fn allowance(&self) -> WeightBudget;
@@ -177,7 +180,7 @@ pub enum Signal {
     Failing,
     /// Too many requests: send none for this long.
     Throttled(Duration),
-    /// A firewall refused the request, the exchange's or one on this node's way: send none for this long.
+    /// A firewall refused the request, the exchange's or one on this node's route: send none for this long.
     Blocked(Duration),
     /// The account has reached its count of orders: send no new order of this account for this long. Also comes with an accepted
     /// order.

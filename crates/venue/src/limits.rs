@@ -1,7 +1,7 @@
 //! All timeouts, connection counts and size limits of this crate, with the reason for each value.
 //!
-//! The adapter and the connection pool use them; none can be configured. An order or a cancel that reaches its timeout has an
-//! unknown outcome and is not sent again; queries are retried.
+//! None can be configured. An order or a cancel that reaches its timeout has an unknown outcome and is not sent again; queries are
+//! retried.
 
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ pub const NEXT_URL_DELAY: Duration = Duration::from_millis(750);
 /// Maximum size of a proxy's answer to `CONNECT`: a status line and a few headers.
 pub const PROXY_REPLY_BYTES_MAX: usize = 8 << 10;
 
-/// Timeout for an order. Binance waits up to 10 s for its engine and then says so; the rest is for the network.
+/// Timeout for an order. Binance waits up to 10 s for its engine and then reports a timeout; the rest is for the network.
 pub const CHANGE_TIMEOUT: Duration = Duration::from_secs(11);
 
 /// Timeout for a cancel. A cancel may be sent again, so a lost one must not block its connection for as long as an order does.

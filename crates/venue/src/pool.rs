@@ -1,9 +1,11 @@
 //! HTTP connections that carry one request at a time and never send a request twice.
 //!
-//! The adapters send through [`ConnectionPool`], a fixed pool of connections. If all of them stay busy for 2 s, the request is
-//! not sent. hyper's single connection has no pool, no redirect and no retry, and it returns a request of which it has not sent a
-//! byte. That separates [`Failure::NotSent`] from [`Failure::Unknown`]: after the first byte, a timeout or a reset is always
-//! unknown.
+//! A [`ConnectionPool`] has a fixed number of connections. If all of them stay busy for 2 s, the request is not sent. Each
+//! connection belongs to a *route*: one of the exchange's URLs.
+//!
+//! hyper's single connection has no pool, no redirect and no retry, and it returns a request of which it has not sent a byte. That
+//! separates [`Failure::NotSent`] from [`Failure::Unknown`]: after the first byte, a timeout or a reset is always unknown. A
+//! connection has no task of its own. It makes progress only while a request polls it.
 
 use std::future::{Future, poll_fn};
 use std::pin::Pin;
@@ -57,6 +59,7 @@ pub(crate) enum Failure {
 }
 
 impl Failure {
+    /// Returns the health of the exchange, as this failure shows it. An answer that is too large is still an answer.
     pub(crate) fn signal(&self) -> Signal {
         match self {
             Self::NotSent(_) => Signal::None,
@@ -88,14 +91,16 @@ pub(crate) struct ReplyLimits {
 pub(crate) struct ConnectionPool {
     routes: Arc<Routes>,
     count: usize,
+    /// One permit for each request in flight.
     permits: Semaphore,
     /// Limits the connections that [`Self::open_ahead`] opens at once.
     opening: Semaphore,
+    /// A stack: the connection that was used last is reused first.
     idle: Mutex<Vec<PooledConnection>>,
 }
 
 struct PooledConnection {
-    way: Route,
+    route: Route,
     sender: SendRequest<Body>,
     connection: Pin<Box<Connection>>,
     idle_since: Instant,
@@ -112,11 +117,11 @@ impl ConnectionPool {
         }
     }
 
-    /// Sends the request that `make` returns, once. `make` runs when a connection is open, right before the first byte. Also
-    /// returns the way of that connection, if there was one.
+    /// Sends the request that `build` returns, once. `build` runs when a connection is open, right before the first byte. Also
+    /// returns the route of that connection, if there was one.
     pub(crate) async fn send(
         &self,
-        make: impl FnOnce() -> Result<Request<Body>, NotSentReason>,
+        build: impl FnOnce() -> Result<Request<Body>, NotSentReason>,
         limits: ReplyLimits,
     ) -> (Option<Route>, Result<Reply, Failure>) {
         let Ok(Ok(_permit)) = timeout(CONNECT_TIMEOUT, self.permits.acquire()).await else {
@@ -126,20 +131,24 @@ impl ConnectionPool {
             );
             return (None, Err(Failure::NotSent(NotSentReason(why))));
         };
+
         let opened = match self.reuse_connection().await {
-            Some(lane) => Ok(lane),
+            Some(pooled) => Ok(pooled),
             None => self.open_connection().await,
         };
         match opened {
-            Ok(lane) => (Some(lane.way), self.send_on(lane, make, limits).await),
+            Ok(pooled) => (Some(pooled.route), self.send_on(pooled, build, limits).await),
             Err(error) => (None, Err(Failure::Unreachable(NotSentReason(error.to_string())))),
         }
     }
 
-    /// Opens a connection for the next request, which reports any failure. An idle one may have been dropped without notice.
+    /// Opens a connection ahead of the next request, even if there is an idle one: that may have been dropped without notice. A
+    /// failure is ignored, because the next request reports it.
     pub(crate) async fn open_ahead(&self) {
         let Ok(_permit) = self.opening.try_acquire() else { return };
         let Ok(connection) = self.open_connection().await else { return };
+
+        // Idle and busy connections together must not exceed the size of the pool. The oldest are closed.
         let mut idle = self.idle.lock();
         idle.push(connection);
         let surplus = idle.len().saturating_sub(self.permits.available_permits());
@@ -149,54 +158,63 @@ impl ConnectionPool {
     /// Returns whether a request is needed to have a connection open for the next one.
     pub(crate) fn needs_keep_alive(&self) -> bool {
         let is_unused = self.permits.available_permits() == self.count;
-        is_unused && self.idle.lock().last().is_none_or(|lane| lane.idle_since.elapsed() >= KEEP_ALIVE_AFTER)
+        is_unused
+            && self.idle.lock().last().is_none_or(|pooled| pooled.idle_since.elapsed() >= KEEP_ALIVE_AFTER)
     }
 
+    /// Sends one request on the connection, and returns the connection to the pool if it can carry another.
     async fn send_on(
         &self,
-        mut lane: PooledConnection,
-        make: impl FnOnce() -> Result<Request<Body>, NotSentReason>,
+        mut pooled: PooledConnection,
+        build: impl FnOnce() -> Result<Request<Body>, NotSentReason>,
         limits: ReplyLimits,
     ) -> Result<Reply, Failure> {
-        let PooledConnection { way, sender, connection, .. } = &mut lane;
-        let host = self.routes.endpoint(*way).to_string().parse().expect("the host of a URL fits a header");
-        let mut request = make().map_err(Failure::NotSent)?;
+        let PooledConnection { route, sender, connection, .. } = &mut pooled;
+        let host = self.routes.endpoint(*route).to_string().parse().expect("the host of a URL fits a header");
+        let mut request = build().map_err(Failure::NotSent)?;
         request.headers_mut().insert(HOST, host);
-        let (reply, is_open) =
-            drive(connection, within(limits.total, exchange(sender, request, limits))).await;
+
+        let answer = within(limits.total, round_trip(sender, request, limits));
+        let (reply, is_open) = drive(connection, answer).await;
         let reply = reply.flatten();
+
+        // Only a connection that has delivered a whole answer is kept. Any other is closed when this function returns.
         match reply {
             Ok(_) if is_open => {
-                self.idle.lock().push(PooledConnection { idle_since: Instant::now(), ..lane })
+                self.idle.lock().push(PooledConnection { idle_since: Instant::now(), ..pooled })
             }
             // The connections that were idle all this time may be as dead, and each would cost another request.
             Err(Failure::Unknown(UnknownCause::Timeout)) => {
-                self.idle.lock().retain(|lane| lane.idle_since.elapsed() < limits.silence);
+                self.idle.lock().retain(|idle| idle.idle_since.elapsed() < limits.silence);
             }
             _ => {}
         }
         reply
     }
 
-    /// Returns an idle connection on the way in use that the exchange has not closed and that is not too old.
+    /// Returns an idle connection on the route in use that the exchange has not closed and that is not too old. Closes
+    /// the others that it meets.
     async fn reuse_connection(&self) -> Option<PooledConnection> {
         loop {
-            let mut lane = self.idle.lock().pop()?;
-            let is_open = !poll_once(lane.connection.as_mut()).await && lane.sender.is_ready();
-            if is_open && lane.way == self.routes.in_use() && lane.idle_since.elapsed() < IDLE_MAX {
-                return Some(lane);
+            let mut pooled = self.idle.lock().pop()?;
+
+            // Nothing polls an idle connection, so only this poll notices that the exchange has closed it.
+            let is_open = !poll_once(pooled.connection.as_mut()).await && pooled.sender.is_ready();
+            if is_open && pooled.route == self.routes.in_use() && pooled.idle_since.elapsed() < IDLE_MAX {
+                return Some(pooled);
             }
         }
     }
 
     async fn open_connection(&self) -> std::io::Result<PooledConnection> {
-        let (way, socket) = self.routes.open().await?;
+        let (route, socket) = self.routes.open().await?;
         let (sender, connection) =
             http1::handshake(TokioIo::new(socket)).await.map_err(std::io::Error::other)?;
-        Ok(PooledConnection { way, sender, connection: Box::pin(connection), idle_since: Instant::now() })
+        Ok(PooledConnection { route, sender, connection: Box::pin(connection), idle_since: Instant::now() })
     }
 }
 
+/// Runs a step of a request with a timeout. The request may have left by then, so a timeout is an unknown outcome.
 async fn within<T>(limit: Duration, work: impl Future<Output = T>) -> Result<T, Failure> {
     timeout(limit, work).await.map_err(|_| Failure::Unknown(UnknownCause::Timeout))
 }
@@ -219,13 +237,16 @@ async fn drive<T>(connection: &mut (impl Future + Unpin), work: impl Future<Outp
     }
 }
 
-async fn exchange(
+/// Sends the request and reads the whole answer.
+async fn round_trip(
     sender: &mut SendRequest<Body>,
     request: Request<Body>,
     limits: ReplyLimits,
 ) -> Result<Reply, Failure> {
-    let sent = Instant::now();
+    let sent_at = Instant::now();
     let response = within(limits.silence, sender.try_send_request(request)).await?;
+
+    // hyper hands the request back only if it has not written a byte of it.
     let response: Response<Incoming> = response.map_err(|mut error| match error.take_message() {
         Some(_) => Failure::NotSent(NotSentReason(format!(
             "the connection was closed before the request was sent: {}",
@@ -233,19 +254,33 @@ async fn exchange(
         ))),
         None => Failure::Unknown(UnknownCause::Reset),
     })?;
+
     let (head, mut incoming) = response.into_parts();
     let mut body = Vec::new();
     while let Some(frame) = within(limits.silence, incoming.frame()).await? {
-        let data = frame.map_err(|_| Failure::Unknown(UnknownCause::Reset))?.into_data().unwrap_or_default();
+        let frame = frame.map_err(|_| Failure::Unknown(UnknownCause::Reset))?;
+        // A frame without data holds trailers, which are ignored.
+        let data = frame.into_data().unwrap_or_default();
         if body.len() + data.len() > limits.bytes {
             return Err(Failure::TooLarge);
         }
         body.extend_from_slice(&data);
     }
-    Ok(Reply { status: head.status.as_u16(), headers: head.headers, body: body.into(), took: sent.elapsed() })
+
+    Ok(Reply {
+        status: head.status.as_u16(),
+        headers: head.headers,
+        body: body.into(),
+        took: sent_at.elapsed(),
+    })
 }
 
 impl Reply {
+    /// Returns the time at which the request was sent, on the clock that showed `answered_ms` when the answer arrived.
+    pub(crate) fn sent_ms(&self, answered_ms: i64) -> i64 {
+        answered_ms.saturating_sub_unsigned(self.took.as_millis() as u64)
+    }
+
     /// Returns the value of a numeric header.
     pub(crate) fn number<T: FromStr>(&self, header: impl AsHeaderName) -> Option<T> {
         self.headers.get(header)?.to_str().ok()?.trim().parse().ok()

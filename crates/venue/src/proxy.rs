@@ -1,7 +1,7 @@
 //! A tunnel through an HTTP proxy, by the method `CONNECT`.
 //!
-//! The binary opens one for each connection to a venue that has a proxy, and starts TLS inside it: the proxy sees neither keys
-//! nor orders. A refusal by the proxy is a failed connection, never an answer of the exchange.
+//! TLS runs inside the tunnel, so the proxy sees neither keys nor orders. A refusal by the proxy is a failed connection, never an
+//! answer of the exchange.
 
 use std::io;
 
@@ -17,7 +17,18 @@ pub async fn tunnel(proxy: &mut impl Socket, to: &Endpoint, login: Option<&str>)
     let login = login.map(|login| format!("Proxy-Authorization: Basic {}\r\n", STANDARD.encode(login)));
     let request = format!("CONNECT {to} HTTP/1.1\r\nHost: {to}\r\n{}\r\n", login.unwrap_or_default());
     proxy.write_all(request.as_bytes()).await?;
-    // Byte by byte: whatever follows the head belongs to the tunnel.
+
+    let head = read_head(proxy).await?;
+    match status_code(&String::from_utf8_lossy(&head)) {
+        Some(200..=299) => Ok(()),
+        Some(407) => Err(io::Error::other("it answered HTTP 407; set or correct proxy_login")),
+        Some(status) => Err(io::Error::other(format!("it refused the tunnel with HTTP {status}"))),
+        None => Err(io::Error::other("its answer is not HTTP")),
+    }
+}
+
+/// Reads the status line and the headers of the proxy's answer. Reads byte by byte, because whatever follows belongs to the tunnel.
+async fn read_head(proxy: &mut impl Socket) -> io::Result<Vec<u8>> {
     let mut head = Vec::new();
     while !head.ends_with(b"\r\n\r\n") {
         if head.len() == PROXY_REPLY_BYTES_MAX {
@@ -27,15 +38,12 @@ pub async fn tunnel(proxy: &mut impl Socket, to: &Endpoint, login: Option<&str>)
         }
         head.push(proxy.read_u8().await?);
     }
-    let head = String::from_utf8_lossy(&head);
-    let status =
-        head.strip_prefix("HTTP/").and_then(|rest| rest.split_whitespace().nth(1)?.parse::<u16>().ok());
-    match status {
-        Some(200..=299) => Ok(()),
-        Some(407) => Err(io::Error::other("it answered HTTP 407; set or correct proxy_login")),
-        Some(status) => Err(io::Error::other(format!("it refused the tunnel with HTTP {status}"))),
-        None => Err(io::Error::other("its answer is not HTTP")),
-    }
+    Ok(head)
+}
+
+/// Returns the code in a status line such as `HTTP/1.1 200 OK`.
+fn status_code(head: &str) -> Option<u16> {
+    head.strip_prefix("HTTP/")?.split_whitespace().nth(1)?.parse().ok()
 }
 
 #[cfg(test)]

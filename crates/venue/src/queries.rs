@@ -1,7 +1,7 @@
 //! The queries by which an account is reconciled: the trait [`Queries`] and its results.
 //!
-//! The controller calls it; `binance/queries.rs` implements it. A query changes nothing at the exchange, so a failed one can be
-//! repeated. Long lists come a page at a time, and the caller checks the rate limit before each page.
+//! To *reconcile* is to compare the log with the exchange's orders, trades and balances. A query must never place or cancel an
+//! order, so a failed one can be repeated. Long lists come a page at a time, and the caller checks the rate limit before each page.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -34,7 +34,7 @@ pub trait Queries: Send + Sync + 'static {
 
     /// Finds out whether an order with an unknown outcome exists, and its state. The adapter decides how to ask, and what proves
     /// that the order was never placed.
-    fn resolve<'a>(&'a self, question: &'a OrderQuery) -> Read<'a, Resolution>;
+    fn resolve<'a>(&'a self, query: &'a OrderQuery) -> Read<'a, Resolution>;
 
     /// Returns the rules of those symbols that the exchange lists; of all its symbols if `symbols` is empty.
     fn symbol_rules<'a>(&'a self, symbols: &'a BTreeSet<Symbol>) -> Read<'a, BTreeMap<Symbol, SymbolRules>>;
@@ -64,7 +64,7 @@ pub struct Holdings {
     pub number: AccountNumber,
     /// Free and locked together. The balance of a missing asset is unknown, not zero.
     pub balances: BTreeMap<Asset, Decimal>,
-    /// Exchange's time of the last change that the balances show, if it says so.
+    /// Exchange's time of the last change that the balances show, if it reports one.
     pub updated_ms: Option<i64>,
 }
 

@@ -1,7 +1,7 @@
 //! The routes to an exchange: its URL and the fallback URLs, of which one is in use.
 //!
-//! `pool.rs` and `binance/events.rs` open their connections here. A way is chosen before the first byte of a request, and never
-//! after it: a failed request only makes the *next* one take another way. A way stays in use until it fails.
+//! A route is chosen before the first byte of a request, and never after it, because the request could then be executed twice. A
+//! failed request only makes the *next* one take another route. A route stays in use until it fails.
 
 use std::io;
 use std::sync::Arc;
@@ -31,6 +31,7 @@ impl From<Endpoint> for Endpoints {
 pub(crate) struct Routes {
     endpoints: Vec<Endpoint>,
     connect: Arc<dyn Connect>,
+    /// An index into `endpoints`.
     in_use: AtomicUsize,
 }
 
@@ -48,43 +49,48 @@ impl Routes {
         Route(self.in_use.load(Ordering::Relaxed))
     }
 
-    pub(crate) fn endpoint(&self, way: Route) -> &Endpoint {
-        &self.endpoints[way.0]
+    pub(crate) fn endpoint(&self, route: Route) -> &Endpoint {
+        &self.endpoints[route.0]
     }
 
-    /// Opens a connection on the way in use, or else on the next that works. The error has the cause for each way.
+    /// Opens a connection on the route in use, or else on the next that works. The error has the cause for each route.
     pub(crate) async fn open(&self) -> io::Result<(Route, Box<dyn Socket>)> {
-        let (first, deadline) = (self.in_use(), Instant::now() + CONNECT_TIMEOUT);
+        let first = self.in_use();
+        let deadline = Instant::now() + CONNECT_TIMEOUT;
+
+        // The attempts start one after another, beginning with the route in use, and share one deadline.
         let attempts =
             (0..self.endpoints.len()).map(|steps| self.open_on(self.after(first, steps), deadline));
         let opened = first_to_connect(attempts.collect(), NEXT_URL_DELAY).await;
+
         match &opened {
-            Ok((way, _)) => self.switch(first, *way),
-            // Silent routes may have left no time for the last ones.
+            Ok((route, _)) => self.switch(first, *route),
+            // Silent routes may have left no time for the last ones, so the next call begins at another.
             Err(_) => self.leave(first),
         }
         opened
     }
 
-    /// Makes further requests take the way after one that has failed.
+    /// Makes further requests take the route after one that has failed.
     pub(crate) fn leave(&self, failed: Route) {
         self.switch(failed, self.after(failed, 1));
     }
 
-    async fn open_on(&self, way: Route, deadline: Instant) -> io::Result<(Route, Box<dyn Socket>)> {
-        let endpoint = self.endpoint(way);
+    async fn open_on(&self, route: Route, deadline: Instant) -> io::Result<(Route, Box<dyn Socket>)> {
+        let endpoint = self.endpoint(route);
         let opened = timeout_at(deadline, self.connect.connect(endpoint.clone())).await;
         match opened.unwrap_or_else(|elapsed| Err(elapsed.into())) {
-            Ok(socket) => Ok((way, socket)),
+            Ok(socket) => Ok((route, socket)),
             Err(error) => Err(io::Error::other(format!("cannot connect to {endpoint}: {error}"))),
         }
     }
 
-    fn after(&self, way: Route, steps: usize) -> Route {
-        Route((way.0 + steps) % self.endpoints.len())
+    /// Returns the route that comes `steps` after this one. The first follows the last.
+    fn after(&self, route: Route, steps: usize) -> Route {
+        Route((route.0 + steps) % self.endpoints.len())
     }
 
-    /// Switches only while `from` is in use, so that requests that fail together skip no way.
+    /// Switches only while `from` is in use, so that requests that fail together skip no route.
     fn switch(&self, from: Route, to: Route) {
         let _ = self.in_use.compare_exchange(from.0, to.0, Ordering::Relaxed, Ordering::Relaxed);
     }

@@ -7,8 +7,9 @@
 //! timestamp ──window 2 s──▶ deadline ──engine 10 s──▶ ──read lag 10 s──▶ settled: "not found" ──2 s──▶ "not found" ▶ absent
 //! ```
 //!
-//! With a window of 2 s the proof takes 24 s. The adapter calls [`judge`] for each "not found", and then also checks the open
-//! orders, recent orders and trades. Without a proof the order stays unknown: it is never assumed to be absent.
+//! The *window* is the time after its timestamp in which Binance accepts an order. With a window of 2 s the proof takes 24 s.
+//! [`judge`] decides on each "not found". The caller must then also check the open orders, recent orders and trades. Without a proof
+//! the order stays unknown: it is never assumed to be absent.
 
 use std::time::Duration;
 
@@ -23,45 +24,48 @@ const ENGINE_DELAY_MS: i64 = 10_000;
 pub(super) const READ_LAG_MS: i64 = 10_000;
 
 /// Minimum time between the two "not found" answers.
-const SECOND_LOOK_MS: i64 = 2_000;
+const SECOND_QUERY_DELAY_MS: i64 = 2_000;
 
 /// Interval of queries before the order is settled. The order can appear at any time until then.
-const ASK_INTERVAL_MS: i64 = 2_000;
+const QUERY_INTERVAL_MS: i64 = 2_000;
 
 /// The conclusion from a "not found" answer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Absence {
-    Unproven {
-        ask_after_ms: i64,
-        not_found_ms: Option<i64>,
-    },
+    /// Query again after `ask_after_ms`. `not_found_ms` is the time of the first "not found" that counts, if there was one.
+    Unproven { ask_after_ms: i64, not_found_ms: Option<i64> },
     /// Holds only if the open orders, recent orders and trades do not have the order either.
     Proven(AbsenceProof),
 }
 
 /// Judges a "not found" answer. `asked_ms` is the exchange's time when the query was sent.
-pub(super) fn judge(question: &OrderQuery, asked_ms: i64) -> Absence {
+pub(super) fn judge(query: &OrderQuery, asked_ms: i64) -> Absence {
     // The exchange has shown this order before, so "not found" only shows a lagging replica or a reset.
-    let Some(deadline_ms) = question.deadline_ms else {
-        return Absence::Unproven { ask_after_ms: ASK_INTERVAL_MS, not_found_ms: None };
+    let Some(deadline_ms) = query.deadline_ms else {
+        return Absence::Unproven { ask_after_ms: QUERY_INTERVAL_MS, not_found_ms: None };
     };
+
     let settled_ms = deadline_ms.saturating_add(ENGINE_DELAY_MS + READ_LAG_MS);
     if planted::is_active(Bug::NotFoundIsAbsent) {
         return Absence::Proven(AbsenceProof { settled_ms, not_found_ms: [asked_ms; 2] });
     }
+
+    // The order can still appear, so this answer does not count. The next query comes just after that time at the latest.
     if asked_ms <= settled_ms {
         let left_ms = settled_ms.saturating_sub(asked_ms) + 1;
-        return Absence::Unproven { ask_after_ms: left_ms.min(ASK_INTERVAL_MS), not_found_ms: None };
+        return Absence::Unproven { ask_after_ms: left_ms.min(QUERY_INTERVAL_MS), not_found_ms: None };
     }
-    match question.not_found_ms {
-        Some(first_ms) if asked_ms - first_ms >= SECOND_LOOK_MS => {
+
+    // The proof takes two answers that count, far enough apart.
+    match query.not_found_ms {
+        Some(first_ms) if asked_ms - first_ms >= SECOND_QUERY_DELAY_MS => {
             Absence::Proven(AbsenceProof { settled_ms, not_found_ms: [first_ms, asked_ms] })
         }
         Some(first_ms) => {
-            let ask_after_ms = first_ms + SECOND_LOOK_MS - asked_ms;
+            let ask_after_ms = first_ms + SECOND_QUERY_DELAY_MS - asked_ms;
             Absence::Unproven { ask_after_ms, not_found_ms: Some(first_ms) }
         }
-        None => Absence::Unproven { ask_after_ms: SECOND_LOOK_MS, not_found_ms: Some(asked_ms) },
+        None => Absence::Unproven { ask_after_ms: SECOND_QUERY_DELAY_MS, not_found_ms: Some(asked_ms) },
     }
 }
 
@@ -82,16 +86,16 @@ mod tests {
     fn proven_at(deadline_ms: Option<i64>, mut now_ms: i64) -> Option<i64> {
         let order =
             OrderRef { symbol: "BTCUSDT".parse().unwrap(), client_order_id: None, venue_order_id: None };
-        let mut question =
+        let mut query =
             OrderQuery { order, deadline_ms, seen_ms: None, known_fills: Decimal::ZERO, not_found_ms: None };
         for _ in 0..100 {
-            match judge(&question, now_ms) {
+            match judge(&query, now_ms) {
                 Absence::Proven(proof) => {
                     assert!(proof.not_found_ms[0] > proof.settled_ms);
                     return Some(now_ms);
                 }
                 Absence::Unproven { ask_after_ms, not_found_ms } => {
-                    question.not_found_ms = not_found_ms;
+                    query.not_found_ms = not_found_ms;
                     now_ms += ask_after_ms;
                 }
             }

@@ -1,9 +1,11 @@
 //! The [`Exchange`] adapter for one account at Binance Spot.
 //!
-//! In the crate `controller`, `sending.rs` calls it for orders and cancels, and `reconciler.rs` for queries. A new order carries
-//! the timestamp of its authorisation, so Binance refuses it after its window. An order or a cancel is sent once: without a
-//! certain answer its outcome is [`Outcome::Unknown`], and `resolve` queries the order, then the open orders, recent orders and
-//! trades. Queries are retried.
+//! Binance refuses a signed request that arrives more than its *window* after its timestamp. A new order carries the timestamp of
+//! its *authorisation*, the log entry that allowed it, so the log shows until when the order can be accepted. The *gate* is the
+//! caller's last check, right before the first byte of a request.
+//!
+//! An order or a cancel must never be sent twice: without a certain answer its outcome is [`Outcome::Unknown`], and the caller
+//! queries the order. Only queries are retried.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
@@ -52,70 +54,90 @@ pub struct Account {
 
 impl Account {
     pub fn new(id: AccountId, key: impl Into<KeySlot>, transport: Arc<Transport>) -> Self {
-        let (order_limits, standby) = Default::default();
+        let order_limits = OrderLimits::default();
+        let standby = Standby::default();
         let balance_events = broadcast::Sender::new(BALANCE_EVENTS_QUEUED_MAX);
         Self { id, key: key.into(), transport, order_limits, standby, balance_events }
     }
 
+    /// Sends a new order once, with the timestamp of its authorisation.
     async fn send_order(&self, placement: &Placement, gate: &Gate<'_>) -> Answer {
-        let make = || {
-            let mut query = new_order(placement);
+        // Runs when a connection is open. The gate comes after the signature, so that nothing delays the request after it.
+        let build = || {
+            let mut query = order_query(placement);
             if planted::is_active(Bug::SignedAtSending) {
                 let timestamp_ms = self.now_ms().unwrap_or(placement.timestamp_ms);
-                query = new_order(&Placement { timestamp_ms, ..placement.clone() });
+                query = order_query(&Placement { timestamp_ms, ..placement.clone() });
             }
             let request = request(Method::POST, ORDER, &query, Some(&self.key))?;
             gate()?;
             Ok(request)
         };
-        let way = self.transport.routes.in_use();
-        let mut sent = self.transport.send(Purpose::Order, make).await;
-        let repeats = planted::is_active(Bug::ResentWithoutAnswer)
-            || (planted::is_active(Bug::RepeatedAtFallback) && self.transport.routes.in_use() != way);
-        if repeats && matches!(sent, Err(Failure::Unknown(_))) {
-            sent = self.transport.send(Purpose::Order, make).await;
+
+        let route = self.transport.routes.in_use();
+        let mut sent = self.transport.send(Purpose::Order, build).await;
+
+        // Only planted bugs, which the simulation must find, send an order again. In the product this is always false.
+        let resends = planted::is_active(Bug::ResentWithoutAnswer)
+            || (planted::is_active(Bug::RepeatedAtFallback) && self.transport.routes.in_use() != route);
+        if resends && matches!(sent, Err(Failure::Unknown(_))) {
+            sent = self.transport.send(Purpose::Order, build).await;
         }
-        self.answer(sent, |message| message.reports(&self.id))
+
+        self.classify(sent, |message| message.reports(&self.id))
     }
 
+    /// Sends a cancel once. `attempt` is the sequence number of its authorisation.
     async fn send_cancel(&self, order: &OrderRef, attempt: Serial, gate: &Gate<'_>) -> Answer {
-        // In a pause nothing else measures the clock. A doubtful reading is better than none.
+        // While the circuit breaker pauses requests, nothing else measures the clock. If this measurement fails, a doubtful
+        // reading is better than none: the cancel is given up only if there is no reading at all.
         if self.transport.clock.age().is_none()
             && let Err(ReadError { message, signal }) = self.transport.measure_clock(Purpose::Cancel).await
             && self.transport.clock.estimate_ms().is_none()
         {
             return Answer { outcome: Outcome::NotSent(NotSentReason(message)), signal };
         }
-        let make = || {
+
+        let build = || {
             let query = with_timestamp(identify(order)?, self.transport.clock.estimate_ms())?;
             let request = request(Method::DELETE, ORDER, &query, Some(&self.key))?;
             gate()?;
             Ok(request)
         };
-        let sent = self.transport.send(Purpose::Cancel, make).await;
-        self.answer(sent, |message| {
-            let done = Fact::Cancel { cancel: attempt, outcome: CancelOutcome::Done };
-            let mut reports = message.reports(&self.id)?;
-            reports.push(message.report(&self.id, done)?);
-            Ok(reports)
-        })
+        let sent = self.transport.send(Purpose::Cancel, build).await;
+
+        self.classify(sent, |message| self.cancel_reports(message, attempt))
     }
 
-    /// Sends a test order. Binance checks the key first, so a refusal of the order's terms shows that the key may trade.
+    /// Reports the last status of a cancelled order, and that the cancel `attempt` has succeeded.
+    pub(super) fn cancel_reports(
+        &self,
+        message: &OrderMessage,
+        attempt: Serial,
+    ) -> Result<Vec<Report>, InvalidMessage> {
+        let done = Fact::Cancel { cancel: attempt, outcome: CancelOutcome::Done };
+        let mut reports = message.reports(&self.id)?;
+        reports.push(message.report(&self.id, done)?);
+        Ok(reports)
+    }
+
+    /// Checks the API key with a test order, which Binance validates and does not place.
     async fn send_test_order(&self, symbol: &Symbol) -> Result<(), ReadError> {
         let terms = [("symbol", symbol.as_str()), ("side", "BUY"), ("type", "MARKET"), ("quantity", "1")];
         let terms = terms.map(|(name, value)| (name, value.to_owned())).to_vec();
-        let make = || request(Method::POST, TEST_ORDER, &self.timed(terms)?, Some(&self.key));
-        match Refusal::of(&self.transport.ask_once(Purpose::Question, make).await?) {
-            Some(refusal) if !matches!(refusal.signal(), Signal::Healthy | Signal::OrderCount(_)) => {
-                Err(refusal.into())
-            }
-            _ => Ok(()),
+        let build = || request(Method::POST, TEST_ORDER, &self.query_with_time(terms)?, Some(&self.key));
+        let reply = self.transport.read_once(Purpose::Question, build).await?;
+
+        // Binance checks the key first, so a refusal for the order's terms or for the order count shows that the key may trade.
+        let Some(refusal) = Refusal::of(&reply) else { return Ok(()) };
+        match refusal.signal() {
+            Signal::Healthy | Signal::OrderCount(_) => Ok(()),
+            _ => Err(refusal.into()),
         }
     }
 
-    /// Classifies the answer to a request that changes something. `reports` reads the result.
-    pub(super) fn answer(
+    /// Classifies the answer to a request that changes something. `reports` converts a successful answer for the log.
+    pub(super) fn classify(
         &self,
         sent: Result<Reply, Failure>,
         reports: impl FnOnce(&OrderMessage) -> Result<Vec<Report>, InvalidMessage>,
@@ -125,6 +147,8 @@ impl Account {
             Err(failure) => return Answer { outcome: failure.outcome(), signal: failure.signal() },
         };
         let now_ms = self.transport.clock.estimate_ms().unwrap_or_default();
+
+        // An error answer does not always prove that the request was not executed.
         if let Some(refusal) = Refusal::of(&reply) {
             self.order_limits.learn(&refusal.message(), now_ms);
             let outcome = match refusal.unknown_cause() {
@@ -133,26 +157,32 @@ impl Account {
             };
             return Answer { outcome, signal: refusal.signal() };
         }
-        let read = serde_json::from_slice(&reply.body).map_err(|_| InvalidMessage);
-        let outcome = match read.and_then(|message: OrderMessage| reports(&message)) {
+
+        // If a successful answer cannot be read, only a query can find out what became of the order.
+        let parsed = serde_json::from_slice(&reply.body).map_err(|_| InvalidMessage);
+        let outcome = match parsed.and_then(|message: OrderMessage| reports(&message)) {
             Ok(reports) => Outcome::Accepted(reports),
             Err(InvalidMessage) => Outcome::Unknown(UnknownCause::NotUnderstood),
         };
+
+        // This order may have been the last that the account's order limit allows.
         let signal = self.order_limits.pause(&reply, now_ms).map_or(Signal::Healthy, Signal::OrderCount);
         Answer { outcome, signal }
     }
 
-    /// Returns the signed parameters of a query for the order, with the exchange's current time.
-    pub(super) fn query_of(&self, order: &OrderRef) -> Result<String, NotSentReason> {
-        self.timed(identify(order)?)
+    /// Returns the query string that looks up the order, with the exchange's current time.
+    pub(super) fn lookup_query(&self, order: &OrderRef) -> Result<String, NotSentReason> {
+        self.query_with_time(identify(order)?)
     }
 
-    pub(super) fn timed(&self, parameters: Vec<(&str, String)>) -> Result<String, NotSentReason> {
+    /// Returns the parameters as a query string, with the exchange's current time. Fails without a recent clock measurement.
+    pub(super) fn query_with_time(&self, parameters: Vec<(&str, String)>) -> Result<String, NotSentReason> {
         with_timestamp(parameters, self.transport.clock.now_ms())
     }
 
-    pub(super) async fn ask(&self, path: &str, parameters: Vec<(&str, String)>) -> Result<Reply, ReadError> {
-        self.transport.ask(path, &|| self.timed(parameters.clone()), Some(&self.key)).await
+    /// Sends a signed GET request, with retries. Each attempt gets a fresh timestamp.
+    pub(super) async fn get(&self, path: &str, parameters: Vec<(&str, String)>) -> Result<Reply, ReadError> {
+        self.transport.get(path, &|| self.query_with_time(parameters.clone()), Some(&self.key)).await
     }
 }
 
@@ -166,29 +196,39 @@ fn identify(order: &OrderRef) -> Result<Vec<(&'static str, String)>, NotSentReas
     Ok(vec![("symbol", order.symbol.to_string()), id])
 }
 
+/// Returns the parameters as a query string, with the window and the timestamp that a signed request needs.
 fn with_timestamp(mut parameters: Vec<(&str, String)>, now_ms: Option<i64>) -> Result<String, NotSentReason> {
-    let now_ms = now_ms.ok_or_else(|| {
-        NotSentReason("the exchange's time is unknown: its clock was not measured lately".into())
-    })?;
+    let Some(now_ms) = now_ms else {
+        return Err(NotSentReason(
+            "the exchange's time is unknown: its clock was not measured lately".into(),
+        ));
+    };
+
     parameters.extend([("recvWindow", WINDOW_MS.to_string()), ("timestamp", now_ms.to_string())]);
     Ok(query(&parameters))
 }
 
-/// Returns the parameters of a new order: the authorised values, to the digit, with the timestamp of the authorisation.
-pub(super) fn new_order(placement: &Placement) -> String {
+/// Returns the query string of a new order: the authorised values, to the digit, with the timestamp of the authorisation.
+pub(super) fn order_query(placement: &Placement) -> String {
     let Placement { client_order_id, intent, timestamp_ms, window_ms, only_if_unfilled: _ } = placement;
     let mut parameters = vec![
         ("symbol", intent.symbol.to_string()),
         ("side", intent.side.as_str().to_owned()),
         ("type", intent.order_type.as_str().to_owned()),
     ];
-    let optional = [
-        ("timeInForce", intent.time_in_force.map(|it| it.as_str().to_owned())),
-        ("quantity", Some(intent.quantity.to_string())),
-        ("price", intent.price.map(|it| it.to_string())),
-        ("stopPrice", intent.stop_price.map(|it| it.to_string())),
-    ];
-    parameters.extend(optional.into_iter().filter_map(|(name, value)| Some((name, value?))));
+
+    if let Some(time_in_force) = intent.time_in_force {
+        parameters.push(("timeInForce", time_in_force.as_str().to_owned()));
+    }
+    parameters.push(("quantity", intent.quantity.to_string()));
+    if let Some(price) = intent.price {
+        parameters.push(("price", price.to_string()));
+    }
+    if let Some(stop_price) = intent.stop_price {
+        parameters.push(("stopPrice", stop_price.to_string()));
+    }
+
+    // `FULL` makes the answer list the fills that the order gets at once.
     parameters.extend([
         ("newClientOrderId", client_order_id.to_string()),
         ("newOrderRespType", "FULL".into()),
@@ -262,8 +302,8 @@ impl Exchange for Account {
         self.transport.clock.now_ms()
     }
 
-    fn cost(&self, ask: ReadKind<'_>) -> u32 {
-        weight::cost(ask)
+    fn cost(&self, kind: ReadKind<'_>) -> u32 {
+        weight::cost(kind)
     }
 
     fn allowance(&self) -> WeightBudget {

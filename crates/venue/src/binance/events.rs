@@ -1,8 +1,10 @@
 //! Order events and transfers of an account over Binance's WebSocket API: one connection with one subscription.
 //!
-//! The controller subscribes while its node leads (`listener.rs`). Nothing may depend on these events: any of them can be lost,
-//! and Binance closes a connection after at most a day. The stream ends at the first error, and the controller then subscribes
-//! again and compares the open orders. The other nodes keep a [`Standby`] connection.
+//! Only the leader subscribes. The other nodes keep a [`Standby`] connection for a *take-over*, the moment when they become the
+//! leader. A *route* is one of the URLs of the event stream.
+//!
+//! Nothing may depend on these events: any of them can be lost, and Binance closes a connection after at most a day. The stream
+//! ends at the first error, and the caller must then subscribe again and compare the open orders.
 
 use std::fmt::Display;
 use std::time::Duration;
@@ -50,7 +52,10 @@ type Connection = WebSocketStream<Box<dyn Socket>>;
 
 /// Returns the event endpoint for the endpoint of a REST API.
 pub(super) fn endpoint(rest: &Endpoint) -> Endpoint {
-    let host = HOSTS.iter().find(|(host, _)| *host == rest.host).map_or(&*rest.host, |(_, events)| events);
+    let host = match HOSTS.iter().find(|(rest_host, _)| *rest_host == rest.host) {
+        Some((_, events_host)) => *events_host,
+        None => rest.host.as_str(),
+    };
     Endpoint { host: host.to_owned(), ..rest.clone() }
 }
 
@@ -60,53 +65,70 @@ pub(super) struct Standby(Mutex<StandbyState>);
 
 #[derive(Default)]
 struct StandbyState {
-    /// The connection, and the steady time at which the exchange was last heard on it.
-    open: Option<(Route, Connection, u64)>,
+    open: Option<IdleConnection>,
+    /// The earliest time for a new connection. Binance limits the connections that an address may open.
     next_attempt: Option<Instant>,
+}
+
+struct IdleConnection {
+    route: Route,
+    connection: Connection,
+    /// The steady time at which the exchange was last heard on it.
+    heard_ms: u64,
 }
 
 impl Standby {
     /// Answers the pings of the connection, or opens one if the last attempt was long enough ago.
     pub(super) async fn keep(&self, transport: &Transport) {
+        // The lock is released before the connection is opened.
         {
             let mut state = self.0.lock();
             state.answer_pings(transport);
+
             let is_early = state.next_attempt.is_some_and(|at| Instant::now() < at);
             if state.open.is_some() || is_early || transport.admit(Purpose::Question).is_err() {
                 return;
             }
             state.next_attempt = Some(Instant::now() + STANDBY_CONNECT_INTERVAL);
         }
+
         match connect(transport).await {
-            Ok((way, connection)) => {
-                self.0.lock().open = Some((way, connection, transport.clock.steady_ms()))
+            Ok((route, connection)) => {
+                let heard_ms = transport.clock.steady_ms();
+                self.0.lock().open = Some(IdleConnection { route, connection, heard_ms });
             }
             Err(error) => tracing::debug!(%error, "a take-over will have to connect for events"),
         }
     }
 
+    /// Takes the connection for a subscription, if there is one and it is still alive.
     fn take(&self, transport: &Transport) -> Option<(Route, Connection)> {
         let mut state = self.0.lock();
         state.answer_pings(transport);
-        state.open.take().map(|(way, connection, _)| (way, connection))
+        let idle = state.open.take()?;
+        Some((idle.route, idle.connection))
     }
 }
 
 impl StandbyState {
-    /// Reads what has arrived. Drops the connection if that is more than pings, or if the exchange has been silent for too long.
+    /// Reads what has arrived, without waiting: the WebSocket library answers a ping with the next read. Drops a dead connection.
     fn answer_pings(&mut self, transport: &Transport) {
         let now_ms = transport.clock.steady_ms();
-        self.open.take_if(|(_, connection, heard_ms)| {
-            loop {
-                match connection.next().now_or_never() {
-                    Some(Some(Ok(Message::Ping(_)))) => *heard_ms = now_ms,
-                    Some(_) => return true,
-                    None => {
-                        return Duration::from_millis(now_ms.saturating_sub(*heard_ms)) > EVENTS_SILENCE_MAX;
-                    }
+        let Some(idle) = &mut self.open else { return };
+
+        let is_dead = loop {
+            match idle.connection.next().now_or_never() {
+                Some(Some(Ok(Message::Ping(_)))) => idle.heard_ms = now_ms,
+                // Without a subscription only pings are expected. Anything else is an error or the end of the connection.
+                Some(_) => break true,
+                None => {
+                    break Duration::from_millis(now_ms.saturating_sub(idle.heard_ms)) > EVENTS_SILENCE_MAX;
                 }
             }
-        });
+        };
+        if is_dead {
+            self.open = None;
+        }
     }
 }
 
@@ -114,41 +136,56 @@ impl StandbyState {
 struct Subscription {
     connection: Connection,
     account: AccountId,
+    /// Gets the balance events unparsed, for bots.
     relayed: broadcast::Sender<BalanceEvent>,
 }
 
+/// Subscribes to the events of an account.
 pub(super) async fn subscribe(account: &Account) -> Result<Events, ReadError> {
-    let (opened, relayed) = (open(account).await, account.balance_events.clone());
-    // Also after a failure: bots then learn their balances at least once for each attempt.
+    let opened = open_subscribed(account).await;
+
+    // Events may have been missed before now, and a gap makes bots read their balances. It is sent also after a failure: bots
+    // then learn their balances at least once for each attempt.
+    let relayed = account.balance_events.clone();
     let _ = relayed.send(BalanceEvent::Gap);
-    Ok(try_unfold(Subscription { connection: opened?, account: account.id.clone(), relayed }, next).boxed())
+
+    let subscription = Subscription { connection: opened?, account: account.id.clone(), relayed };
+    Ok(try_unfold(subscription, next_event).boxed())
 }
 
-async fn open(Account { transport, key, standby, .. }: &Account) -> Result<Connection, ReadError> {
-    let key = transport.admit(Purpose::Question).and_then(|()| key.get()).map_err(|why| lost(&why.0))?;
-    let (way, mut connection) = match standby.take(transport) {
+/// Returns a connection with a subscription: the standby's connection if there is one, or else a new one.
+async fn open_subscribed(account: &Account) -> Result<Connection, ReadError> {
+    let transport = &account.transport;
+    transport.admit(Purpose::Question).map_err(|why| stream_error(&why.0))?;
+    let key = account.key.get().map_err(|why| stream_error(&why.0))?;
+
+    let (route, mut connection) = match account.standby.take(transport) {
         Some(open) => open,
         None => connect(transport).await?,
     };
-    on_way(transport, way, send_subscription(transport, &mut connection, &key)).await?;
+    await_on_route(transport, route, send_subscription(transport, &mut connection, &key)).await?;
     Ok(connection)
 }
 
+/// Opens a WebSocket connection, without a subscription.
 async fn connect(transport: &Transport) -> Result<(Route, Connection), ReadError> {
-    let (way, socket) = transport.events.open().await.map_err(|error| lost(&error))?;
-    Ok((way, on_way(transport, way, upgrade(transport, transport.events.endpoint(way), socket)).await?))
+    let (route, socket) = transport.events.open().await.map_err(|error| stream_error(&error))?;
+    let handshake = upgrade(transport, transport.events.endpoint(route), socket);
+    let connection = await_on_route(transport, route, handshake).await?;
+    Ok((route, connection))
 }
 
-/// Awaits an answer of the exchange. After a failure the next connection takes another way.
-async fn on_way<T>(
+/// Awaits an answer of the exchange, with a timeout. After a failure the next connection takes another route.
+async fn await_on_route<T>(
     transport: &Transport,
-    way: Route,
+    route: Route,
     answer: impl Future<Output = Result<T, ReadError>>,
 ) -> Result<T, ReadError> {
-    let answer = timeout(READ_TIMEOUT, answer).await.unwrap_or_else(|elapsed| Err(lost(&elapsed)));
-    answer.inspect_err(|_| transport.events.leave(way))
+    let answer = timeout(READ_TIMEOUT, answer).await.unwrap_or_else(|elapsed| Err(stream_error(&elapsed)));
+    answer.inspect_err(|_| transport.events.leave(route))
 }
 
+/// Runs the WebSocket handshake on an open socket.
 async fn upgrade(
     transport: &Transport,
     to: &Endpoint,
@@ -157,105 +194,124 @@ async fn upgrade(
     let config = WebSocketConfig::default()
         .max_message_size(Some(EVENT_BYTES_MAX))
         .max_frame_size(Some(EVENT_BYTES_MAX));
+
     // The socket is already encrypted if the endpoint demands it, so the URL is always `ws`.
-    let url = format!("ws://{to}{PATH}").parse().map_err(|error| lost(&error))?;
+    let url = format!("ws://{to}{PATH}").parse().map_err(|error| stream_error(&error))?;
     let upgrade = ClientRequestBuilder::new(url).with_header("User-Agent", AGENT);
-    let opened = client_async_with_config(upgrade, socket, Some(config)).await;
-    let (connection, _) = opened.map_err(|error| match error {
-        Error::Http(response) => {
+
+    match client_async_with_config(upgrade, socket, Some(config)).await {
+        Ok((connection, _)) => Ok(connection),
+        // An HTTP answer instead of the upgrade can be a rate limit or a ban, so it is classified like a REST answer.
+        Err(Error::Http(response)) => {
             let (head, body) = response.into_parts();
-            let (status, body) = (head.status.as_u16(), body.unwrap_or_default().into());
-            let reply = Reply { status, headers: head.headers, body, took: Duration::ZERO };
-            Refusal::of(&reply).map_or_else(
-                || lost(&"the endpoint did not switch to WebSocket"),
-                |refusal| refused(transport, &refusal),
-            )
+            let body = body.unwrap_or_default().into();
+            let reply =
+                Reply { status: head.status.as_u16(), headers: head.headers, body, took: Duration::ZERO };
+            match Refusal::of(&reply) {
+                Some(refusal) => Err(report_refusal(transport, &refusal)),
+                None => Err(stream_error(&"the endpoint did not switch to WebSocket")),
+            }
         }
-        error => lost(&error),
-    })?;
-    Ok(connection)
+        Err(error) => Err(stream_error(&error)),
+    }
 }
 
+/// Sends the signed request for the account's events, and waits for its answer.
 async fn send_subscription(
     transport: &Transport,
     connection: &mut Connection,
     key: &ApiKey,
 ) -> Result<(), ReadError> {
-    let now_ms = transport.clock.now_ms();
-    let now_ms =
-        now_ms.ok_or_else(|| lost(&"the exchange's time is unknown: its clock was not measured lately"))?;
+    let Some(now_ms) = transport.clock.now_ms() else {
+        return Err(stream_error(&"the exchange's time is unknown: its clock was not measured lately"));
+    };
+
     // The signature covers the parameters in alphabetical order.
     let signature = key.signature(&format!("apiKey={}&timestamp={now_ms}", key.id()));
     let params = json!({"apiKey": key.id(), "timestamp": now_ms, "signature": signature});
     let request = json!({"id": 1, "method": "userDataStream.subscribe.signature", "params": params});
-    connection.send(Message::text(request.to_string())).await.map_err(|error| lost(&error))?;
+    connection.send(Message::text(request.to_string())).await.map_err(|error| stream_error(&error))?;
+
     let answer = receive(connection).await?;
-    match answer["status"].as_u64().and_then(|status| u16::try_from(status).ok()) {
-        Some(200) => {
-            if let Some(per_minute) = weight_per_minute(&answer["rateLimits"]) {
-                transport.count.learn_limit(per_minute);
-            }
-            Ok(())
-        }
-        Some(status) => {
-            let error = &answer["error"];
-            let time_ms = |name: &str| error["data"][name].as_u64();
-            let pause_ms = time_ms("retryAfter").zip(time_ms("serverTime"));
-            let retry_after = pause_ms.map(|(until, now)| Duration::from_millis(until.saturating_sub(now)));
-            Err(refused(
-                transport,
-                &Refusal { status, error: ApiError::deserialize(error).ok(), retry_after },
-            ))
-        }
-        None => Err(lost(&"the answer to the subscription has no status")),
+    let Some(status) = answer["status"].as_u64().and_then(|status| u16::try_from(status).ok()) else {
+        return Err(stream_error(&"the answer to the subscription has no status"));
+    };
+    if status != 200 {
+        let error = &answer["error"];
+        let retry_after = retry_after(error);
+        let refusal = Refusal { status, error: ApiError::deserialize(error).ok(), retry_after };
+        return Err(report_refusal(transport, &refusal));
     }
+
+    // The headers of REST answers have only the used weight. This answer also has the limit.
+    if let Some(per_minute) = weight_per_minute(&answer["rateLimits"]) {
+        transport.weight.learn_limit(per_minute);
+    }
+    Ok(())
+}
+
+/// Returns the pause that an error demands. The WebSocket API gives the time at which it ends, not its length.
+fn retry_after(error: &Value) -> Option<Duration> {
+    let until_ms = error["data"]["retryAfter"].as_u64()?;
+    let now_ms = error["data"]["serverTime"].as_u64()?;
+    Some(Duration::from_millis(until_ms.saturating_sub(now_ms)))
 }
 
 /// Returns the request weight that the exchange allows an address per minute.
 fn weight_per_minute(limits: &Value) -> Option<u32> {
-    let is_meant = |it: &&Value| {
-        (&it["rateLimitType"], &it["interval"], &it["intervalNum"])
-            == (&json!("REQUEST_WEIGHT"), &json!("MINUTE"), &json!(1))
-    };
-    limits.as_array()?.iter().find(is_meant)?["limit"].as_u64()?.try_into().ok()
+    for limit in limits.as_array()? {
+        let is_per_minute = limit["interval"] == json!("MINUTE") && limit["intervalNum"] == json!(1);
+        if limit["rateLimitType"] == json!("REQUEST_WEIGHT") && is_per_minute {
+            return limit["limit"].as_u64()?.try_into().ok();
+        }
+    }
+    None
 }
 
-/// Reports a refused subscription. Rate limits and bans hold for REST too. A firewall or a failure at this other host does not.
-fn refused(transport: &Transport, refusal: &Refusal) -> ReadError {
-    let (signal, message) = (refusal.signal(), refusal.message());
+/// Returns the error for a refused subscription, and reports it to the circuit breaker if it also concerns REST requests.
+fn report_refusal(transport: &Transport, refusal: &Refusal) -> ReadError {
+    let signal = refusal.signal();
+    let message = refusal.message();
+
+    // Rate limits and bans hold for REST too. A firewall or a failure at this other host does not.
     if matches!(signal, Signal::Blocked(_) | Signal::Failing) {
-        return lost(&message);
+        return stream_error(&message);
     }
+
     transport.observe(Purpose::Question, signal, &message);
     ReadError { message, signal }
 }
 
 /// Returns an error without a health signal: the health of the exchange is judged by its answers to requests.
-fn lost(why: &dyn Display) -> ReadError {
+fn stream_error(why: &dyn Display) -> ReadError {
     ReadError { message: format!("no event stream for the account: {why}"), signal: Signal::None }
 }
 
-/// Returns the next event. An error ends the stream.
-async fn next(mut subscription: Subscription) -> Result<Option<(Event, Subscription)>, ReadError> {
+/// Returns the next order event or transfer, and relays balance events on the side. An error ends the stream.
+async fn next_event(mut subscription: Subscription) -> Result<Option<(Event, Subscription)>, ReadError> {
     loop {
         let Subscription { connection, account, relayed } = &mut subscription;
         let message = receive(connection).await?;
         let event = &message["event"];
+
         let is_of_balances = matches!(event["e"].as_str(), Some("balanceUpdate" | "outboundAccountPosition"));
         if is_of_balances && relayed.receiver_count() > 0 {
             let _ = relayed.send(BalanceEvent::Json(event.to_string()));
         }
+
         let parsed = match event["e"].as_str() {
             Some("executionReport") => {
-                ExecutionReport::deserialize(event).map(|it| it.reports(account).map(Event::Order))
+                ExecutionReport::deserialize(event).map(|report| report.reports(account).map(Event::Order))
             }
             Some("balanceUpdate") => {
-                BalanceUpdate::deserialize(event).map(|it| it.transfer().map(Event::Transfer))
+                BalanceUpdate::deserialize(event).map(|update| update.transfer().map(Event::Transfer))
             }
             // The exchange is about to close this connection. A new one reaches another server.
-            Some(last @ ("serverShutdown" | "eventStreamTerminated")) => return Err(lost(&last)),
+            Some(last @ ("serverShutdown" | "eventStreamTerminated")) => return Err(stream_error(&last)),
             _ => continue,
         };
+
+        // Nothing depends on a single event, so a bad one does not end the stream.
         match parsed {
             Ok(Ok(event)) => return Ok(Some((event, subscription))),
             Ok(Err(InvalidMessage)) | Err(_) => {
@@ -269,13 +325,19 @@ async fn next(mut subscription: Subscription) -> Result<Option<(Event, Subscript
 async fn receive(connection: &mut Connection) -> Result<Value, ReadError> {
     loop {
         let received = timeout(EVENTS_SILENCE_MAX, connection.next()).await;
-        match received.map_err(|_| lost(&"the exchange sent neither a message nor a ping for too long"))? {
+        let Ok(received) = received else {
+            return Err(stream_error(&"the exchange sent neither a message nor a ping for too long"));
+        };
+
+        match received {
             Some(Ok(Message::Text(text))) => {
-                return serde_json::from_str(&text).map_err(|error| lost(&error));
+                return serde_json::from_str(&text).map_err(|error| stream_error(&error));
             }
-            Some(Ok(Message::Close(_))) | None => return Err(lost(&"the exchange closed the connection")),
+            Some(Ok(Message::Close(_))) | None => {
+                return Err(stream_error(&"the exchange closed the connection"));
+            }
             Some(Ok(_)) => {}
-            Some(Err(error)) => return Err(lost(&error)),
+            Some(Err(error)) => return Err(stream_error(&error)),
         }
     }
 }

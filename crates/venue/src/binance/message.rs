@@ -1,7 +1,10 @@
 //! The JSON of Binance's orders, trades and events, and its conversion to reports for the log.
 //!
-//! The other files of this adapter read each answer and event with it. A message that differs from the documentation is
-//! [`InvalidMessage`]: they then skip the row, fail the read, or treat the outcome as unknown. They never guess a value.
+//! A *report* is one fact about an order: its status, some of its trades, or the outcome of a cancel. The *terms* of an order are
+//! its side, type, quantity and price. An *allocation* is a fill from Binance's smart order routing.
+//!
+//! A message that differs from the documentation is an [`InvalidMessage`]. The caller then skips the row, fails the read, or treats
+//! the outcome as unknown. A value must never be guessed.
 
 use std::str::FromStr;
 
@@ -11,7 +14,7 @@ use domain::orders::id::ClientOrderId;
 use domain::orders::intent::{OrderType, Side, TimeInForce};
 use domain::orders::report::{Fact, OrderName, Rejection, Report, ReportSource, Terms, Text, VenueStatus};
 use domain::trading::balance::Transfer;
-use domain::{AccountId, Decimal, Symbol, VenueOrderId};
+use domain::{AccountId, Asset, Decimal, Symbol, VenueOrderId};
 use planted::Bug;
 use serde::Deserialize;
 
@@ -174,14 +177,19 @@ struct BalanceMessage {
 }
 
 impl AccountMessage {
-    /// Leaves out balances that cannot be parsed: they are unknown.
+    /// Returns the account's number and balances. Leaves out balances that cannot be parsed: they are unknown.
     pub(super) fn holdings(&self) -> Result<Holdings, InvalidMessage> {
-        let balance = |it: &BalanceMessage| {
-            let (free, locked) = (Decimal::exact(&it.free).ok()?, Decimal::exact(&it.locked).ok()?);
-            Some((it.asset.parse().ok()?, free.plus(locked)?))
-        };
-        let balances = self.balances.iter().filter_map(balance).collect();
+        let balances = self.balances.iter().filter_map(BalanceMessage::total).collect();
         Ok(Holdings { number: parse(&self.uid.to_string())?, balances, updated_ms: self.updated_ms })
+    }
+}
+
+impl BalanceMessage {
+    /// Returns the asset and its whole balance, including the part that is locked in open orders.
+    fn total(&self) -> Option<(Asset, Decimal)> {
+        let free = Decimal::exact(&self.free).ok()?;
+        let locked = Decimal::exact(&self.locked).ok()?;
+        Some((self.asset.parse().ok()?, free.plus(locked)?))
     }
 }
 
@@ -196,7 +204,8 @@ impl PriceMessage {
     /// Returns the symbol and its price; `None` if the price is not above zero, or if a desk cannot have such a symbol.
     pub(super) fn price(&self) -> Option<(Symbol, Decimal)> {
         let price: Decimal = self.price.parse().ok()?;
-        Some((self.symbol.parse().ok()?, price)).filter(|(_, price)| price.is_positive())
+        let symbol = self.symbol.parse().ok()?;
+        price.is_positive().then_some((symbol, price))
     }
 }
 
@@ -208,14 +217,18 @@ pub(super) struct TimeMessage {
 }
 
 impl TimeMessage {
-    /// Refuses a time that no clock shows. The adapter and the controller compute with this time.
+    /// Returns the time if it lies between 1970 and 9999. Sums of such times cannot overflow.
     pub(super) fn time_ms(self) -> Result<i64, InvalidMessage> {
-        Some(self.server_time).filter(|time| (0..=EXCHANGE_TIME_MS_MAX).contains(time)).ok_or(InvalidMessage)
+        if !(0..=EXCHANGE_TIME_MS_MAX).contains(&self.server_time) {
+            return Err(InvalidMessage);
+        }
+        Ok(self.server_time)
     }
 }
 
-/// Planted bug: open orders and events name an order by the exchange's id instead of the client order id.
-pub(super) fn misname(reports: &mut [Report]) {
+/// Planted bug: open orders and events name an order by the exchange's id instead of the client order id. Does nothing in the
+/// product.
+pub(super) fn plant_misnaming(reports: &mut [Report]) {
     if planted::is_active(Bug::ListedByVenueName) {
         for report in reports {
             report.order = report.venue_order_id.clone().map_or(report.order.clone(), OrderName::Venue);
@@ -227,8 +240,10 @@ pub(super) fn parse<T: FromStr>(text: &str) -> Result<T, InvalidMessage> {
     text.parse().map_err(|_| InvalidMessage)
 }
 
+/// Parses a number; `None` if it is not above zero. Binance gives a market order the price 0.
 fn positive(text: &str) -> Result<Option<Decimal>, InvalidMessage> {
-    parse(text).map(|number: Decimal| Some(number).filter(|number| number.is_positive()))
+    let number: Decimal = parse(text)?;
+    Ok(number.is_positive().then_some(number))
 }
 
 impl OrderMessage {
@@ -242,6 +257,7 @@ impl OrderMessage {
         ClientOrderId::parse(self.orig_client_order_id.as_ref().unwrap_or(&self.client_order_id))
     }
 
+    /// Returns the quantity that is filled so far.
     pub(super) fn executed(&self) -> Result<Decimal, InvalidMessage> {
         parse(&self.executed_qty)
     }
@@ -251,24 +267,33 @@ impl OrderMessage {
         let status = Fact::Status { status: self.status()?, cumulative: self.executed()? };
         let mut reports = vec![Report { terms: Some(self.terms()?), ..self.report(account, status)? }];
         let venue_order_id = self.venue_order_id()?;
+
+        // Planted bug: the filled quantity is reported as one more trade.
         if planted::is_active(Bug::CumulativeAsTrade) && self.executed()?.is_positive() {
             let key = FillKey { trade: parse("0")?, venue_order_id: venue_order_id.clone() };
-            let (quantity, price) = (self.executed()?, positive(&self.price)?.unwrap_or(Decimal::ONE));
+            let quantity = self.executed()?;
+            let price = positive(&self.price)?.unwrap_or(Decimal::ONE);
             let fill =
                 Fill { quantity, price, is_bust: false, commission: None, maker: None, venue_ms: None };
             reports.push(self.report(account, Fact::Trades(vec![(key, fill)]))?);
         }
+
+        // The order belongs to an order list, such as a one-cancels-the-other pair.
         if let Some(list) = self.order_list_id.filter(|list| *list >= 0) {
             reports.push(self.report(account, Fact::Listed(parse(&list.to_string())?))?);
         }
+
+        // A report holds a limited number of trades.
         let fills = self.fills.iter().map(|fill| fill.fill(&venue_order_id));
-        for part in fills.collect::<Result<Vec<_>, _>>()?.chunks(TRADES_PER_REPORT_MAX) {
+        let fills = fills.collect::<Result<Vec<_>, _>>()?;
+        for part in fills.chunks(TRADES_PER_REPORT_MAX) {
             reports.push(self.report(account, Fact::Trades(part.to_vec()))?);
         }
         Ok(reports)
     }
 
-    /// Returns a report about this order.
+    /// Returns a report about this order. It names the order by its client order id, or by the exchange's id if no Tenure
+    /// cluster placed it.
     pub(super) fn report(&self, account: &AccountId, fact: Fact) -> Result<Report, InvalidMessage> {
         let venue_order_id = self.venue_order_id()?;
         let order = match self.client_order_id() {
@@ -287,7 +312,7 @@ impl OrderMessage {
         })
     }
 
-    /// Reports all trades of this order.
+    /// Reports those of `trades` that belong to this order.
     pub(super) fn trades(
         &self,
         account: &AccountId,
@@ -295,10 +320,12 @@ impl OrderMessage {
     ) -> Result<Vec<Report>, InvalidMessage> {
         let trades = trades.iter().filter(|trade| trade.order_id == self.order_id).map(TradeMessage::fill);
         let trades = trades.collect::<Result<Vec<_>, _>>()?;
+
         let parts = trades.chunks(TRADES_PER_REPORT_MAX);
         parts.map(|part| self.report(account, Fact::Trades(part.to_vec()))).collect()
     }
 
+    /// Maps Binance's status to that of the log. An unknown status is an error.
     fn status(&self) -> Result<VenueStatus, InvalidMessage> {
         let expired =
             |default| VenueStatus::Expired(Text::new(self.expiry_reason.as_deref().unwrap_or(default)));
@@ -313,23 +340,25 @@ impl OrderMessage {
         })
     }
 
-    /// Subtracts the quantity that self-trade prevention removed, because it will never be filled. An order that expired for that
-    /// reason keeps its quantity: with less, it would look filled.
+    /// Returns the terms of the order. A type or a time in force that Tenure does not know is left out.
     fn terms(&self) -> Result<Terms, InvalidMessage> {
-        let word = |words: &[&str], text: &str| words.iter().position(|word| *word == text);
-        let side = word(&Side::ALL.map(Side::as_str), &self.side).ok_or(InvalidMessage)?;
-        let order_type = word(&OrderType::ALL.map(OrderType::as_str), &self.order_type);
-        let time_in_force = self.time_in_force.as_ref();
-        let time_in_force = time_in_force.and_then(|it| word(&TimeInForce::ALL.map(TimeInForce::as_str), it));
+        let side = Side::ALL.into_iter().find(|side| side.as_str() == self.side).ok_or(InvalidMessage)?;
+        let order_type = OrderType::ALL.into_iter().find(|known| known.as_str() == self.order_type);
+        let time_in_force =
+            TimeInForce::ALL.into_iter().find(|known| Some(known.as_str()) == self.time_in_force.as_deref());
+
+        // The quantity that self-trade prevention removed will never be filled, so it is subtracted. An order that has expired
+        // keeps its quantity: with less, it would look filled.
         let prevented = self.prevented_quantity.as_deref().map_or(Ok(Decimal::ZERO), parse)?;
         let has_expired = matches!(self.status()?, VenueStatus::Expired(_));
         let prevented = if has_expired { Decimal::ZERO } else { prevented };
         let quantity = parse::<Decimal>(&self.orig_qty)?.saturating_minus(prevented);
+
         Ok(Terms {
-            side: Side::ALL[side],
-            order_type: order_type.map(|at| OrderType::ALL[at]),
-            time_in_force: time_in_force.map(|at| TimeInForce::ALL[at]),
-            quantity: Some(quantity).filter(|quantity| quantity.is_positive()),
+            side,
+            order_type,
+            time_in_force,
+            quantity: quantity.is_positive().then_some(quantity),
             price: positive(&self.price)?,
         })
     }
@@ -342,9 +371,10 @@ impl ExecutionReport {
         if self.execution == "REJECTED" {
             return Ok(Vec::new());
         }
+
         // A trade without an id or a commission asset is missing from the list of trades too. A query for the order finds it.
-        let trade = self.commission_asset.filter(|_| self.execution == "TRADE" && self.trade_id >= 0);
-        let trade = trade.map(|commission_asset| TradeMessage {
+        let is_trade = self.execution == "TRADE" && self.trade_id >= 0;
+        let trade = self.commission_asset.filter(|_| is_trade).map(|commission_asset| TradeMessage {
             id: self.trade_id,
             allocation_type: None,
             order_id: self.order_id,
@@ -356,6 +386,8 @@ impl ExecutionReport {
             is_buyer: None,
             is_maker: self.is_maker,
         });
+
+        // The event is converted like a REST answer, so that both give the same reports.
         let order = OrderMessage {
             symbol: self.symbol,
             order_id: self.order_id,
@@ -377,19 +409,22 @@ impl ExecutionReport {
             fills: Vec::new(),
             used_sor: false,
         };
+
         let mut reports = order.reports(account)?;
         reports.extend(order.trades(account, trade.as_slice())?);
-        misname(&mut reports);
+        plant_misnaming(&mut reports);
         Ok(reports)
     }
 }
 
 impl OrderFill {
+    /// Converts the fill. The answer to an order has neither its time nor whether it was the maker.
     fn fill(&self, venue_order_id: &VenueOrderId) -> Result<(FillKey, Fill), InvalidMessage> {
         let key =
             FillKey { trade: parse(&self.trade_id.to_string())?, venue_order_id: venue_order_id.clone() };
         let commission = commission(&self.commission, &self.commission_asset)?;
-        let (quantity, price) = (parse(&self.qty)?, parse(&self.price)?);
+        let quantity = parse(&self.qty)?;
+        let price = parse(&self.price)?;
         Ok((key, Fill { quantity, price, is_bust: false, commission, maker: None, venue_ms: None }))
     }
 }
@@ -410,14 +445,22 @@ impl TradeMessage {
     }
 
     fn fill(&self) -> Result<(FillKey, Fill), InvalidMessage> {
-        // Allocations are numbered apart from trades.
-        let kind = if self.allocation_type.is_some() { "allocation-" } else { "" };
-        let key =
-            FillKey { trade: parse(&format!("{kind}{}", self.id))?, venue_order_id: self.venue_order_id()? };
-        let commission = commission(&self.commission, &self.commission_asset)?;
-        let (quantity, price) = (parse(&self.qty)?, parse(&self.price)?);
-        let (maker, venue_ms) = (Some(self.is_maker), Some(self.time));
-        Ok((key, Fill { quantity, price, is_bust: false, commission, maker, venue_ms }))
+        // Allocations are numbered apart from trades, so the prefix keeps their keys distinct.
+        let prefix = if self.allocation_type.is_some() { "allocation-" } else { "" };
+        let key = FillKey {
+            trade: parse(&format!("{prefix}{}", self.id))?,
+            venue_order_id: self.venue_order_id()?,
+        };
+
+        let fill = Fill {
+            quantity: parse(&self.qty)?,
+            price: parse(&self.price)?,
+            is_bust: false,
+            commission: commission(&self.commission, &self.commission_asset)?,
+            maker: Some(self.is_maker),
+            venue_ms: Some(self.time),
+        };
+        Ok((key, fill))
     }
 }
 

@@ -1,7 +1,7 @@
 //! The count of an account's unfilled orders, which Binance limits for 10 s and for a day.
 //!
-//! `account.rs` passes in each answer to an order. A refusal (-1015) names the limit, and each accepted order has the count in a
-//! header. So after one refusal the account pauses *at* the limit: repeated refusals would earn the whole address a ban.
+//! A refusal (error -1015) names the limit, and each accepted order has the count in a header. So after one refusal the account
+//! pauses *at* the limit: repeated refusals would earn the whole address a ban.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -16,6 +16,7 @@ use crate::pool::Reply;
 #[derive(Default)]
 pub(super) struct OrderLimits(Mutex<BTreeMap<String, OrderLimit>>);
 
+/// At most `orders` in each interval. Intervals begin at multiples of their length on the exchange's clock.
 struct OrderLimit {
     orders: u32,
     interval_ms: i64,
@@ -32,14 +33,28 @@ impl OrderLimits {
     pub(super) fn pause(&self, reply: &Reply, now_ms: i64) -> Option<Duration> {
         let mut limits = self.0.lock();
         limits.retain(|_, limit| now_ms - limit.learned_ms <= ORDER_LIMIT_AGE_MAX.as_millis() as i64);
-        let reached = limits.iter().filter(|(header, limit)| reply.number(*header) == Some(limit.orders));
-        // The count may be that of an interval which ended while the answer was on its way.
+
+        // The count may be that of an interval that ended before the answer arrived, so it is dated at the start of the request.
         let sent_ms = now_ms - reply.took.as_millis() as i64;
-        let end_ms = reached.map(|(_, limit)| (sent_ms / limit.interval_ms + 1) * limit.interval_ms).max()?;
-        (end_ms > now_ms).then(|| Duration::from_millis(end_ms.abs_diff(now_ms)).min(PAUSE_MAX))
+        let reached = limits.iter().filter(|(header, limit)| reply.number(*header) == Some(limit.orders));
+        let end_ms = reached.map(|(_, limit)| limit.interval_end_ms(sent_ms)).max()?;
+        if end_ms <= now_ms {
+            return None;
+        }
+
+        Some(Duration::from_millis(end_ms.abs_diff(now_ms)).min(PAUSE_MAX))
     }
 }
 
+impl OrderLimit {
+    /// Returns the end of the interval that contains `time_ms`.
+    fn interval_end_ms(&self, time_ms: i64) -> i64 {
+        (time_ms / self.interval_ms + 1) * self.interval_ms
+    }
+}
+
+/// Parses the limit at the end of a refusal. Returns it with the name of the header that has its count, such as
+/// `x-mbx-order-count-10s` for "50 orders per 10 SECOND.".
 fn parse(refusal: &str, learned_ms: i64) -> Option<(String, OrderLimit)> {
     let words: Vec<&str> = refusal.trim_end_matches('.').split(' ').collect();
     let [.., orders, "orders", "per", number, unit] = words[..] else { return None };
@@ -50,6 +65,8 @@ fn parse(refusal: &str, learned_ms: i64) -> Option<(String, OrderLimit)> {
         "DAY" => ('d', 86_400_000),
         _ => return None,
     };
+
+    // The length of the interval becomes a divisor, so it must not be zero.
     let number: u16 = number.parse().ok().filter(|number| *number > 0)?;
     let limit =
         OrderLimit { orders: orders.parse().ok()?, interval_ms: i64::from(number) * unit_ms, learned_ms };

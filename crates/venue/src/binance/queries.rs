@@ -1,7 +1,7 @@
 //! The [`Queries`] of an account at Binance Spot: balances, open orders, and pages of trades and of orders.
 //!
-//! The controller reconciles with them. A failed read returns [`ReadError`] and loses nothing, because the caller starts again at
-//! the same cursor.
+//! Trades are read from a *cursor*: the id of the last trade that the caller has. A failed read returns [`ReadError`] and loses
+//! nothing, because the caller starts again at the same cursor. A cursor must never skip a trade that the caller asked for.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -13,10 +13,10 @@ use serde_json::value::RawValue;
 
 use super::absence::READ_LAG_MS;
 use super::account::{Account, ORDER};
-use super::message::{AccountMessage, InvalidMessage, OrderMessage, TradeMessage, misname, parse};
+use super::message::{AccountMessage, InvalidMessage, OrderMessage, TradeMessage, parse, plant_misnaming};
 use super::refusal::Refusal;
 use super::symbols::NO_SUCH_SYMBOL;
-use super::transport::{invalid_answer, read};
+use super::transport::{invalid_answer, parse_reply};
 use super::weight::SINGLE_LOOKUPS_MAX;
 use crate::exchange::ReadError;
 use crate::limits::PAGE_ROWS;
@@ -39,7 +39,7 @@ pub(super) const ARCHIVED: i64 = -2026;
 impl Queries for Account {
     fn holdings(&self) -> Read<'_, Holdings> {
         Box::pin(async {
-            let account: AccountMessage = read(&self.ask(ACCOUNT, Vec::new()).await?)?;
+            let account: AccountMessage = parse_reply(&self.get(ACCOUNT, Vec::new()).await?)?;
             account.holdings().map_err(|InvalidMessage| invalid_answer("invalid account number"))
         })
     }
@@ -56,8 +56,8 @@ impl Queries for Account {
         Box::pin(self.look_up(symbol, ids))
     }
 
-    fn resolve<'a>(&'a self, question: &'a OrderQuery) -> Read<'a, Resolution> {
-        Box::pin(self.find(question))
+    fn resolve<'a>(&'a self, query: &'a OrderQuery) -> Read<'a, Resolution> {
+        Box::pin(self.resolve_order(query))
     }
 
     fn symbol_rules<'a>(&'a self, symbols: &'a BTreeSet<Symbol>) -> Read<'a, BTreeMap<Symbol, SymbolRules>> {
@@ -70,8 +70,11 @@ impl Queries for Account {
 }
 
 impl Account {
+    /// Reports the open orders of all symbols.
     async fn list_open_orders(&self) -> Result<Vec<Report>, ReadError> {
-        let open: Vec<Box<RawValue>> = read(&self.ask(OPEN_ORDERS, Vec::new()).await?)?;
+        // Each row is parsed by itself, so that a bad one can be skipped.
+        let open: Vec<Box<RawValue>> = parse_reply(&self.get(OPEN_ORDERS, Vec::new()).await?)?;
+
         let mut reports = Vec::new();
         for order in open {
             let message = serde_json::from_str::<OrderMessage>(order.get()).map_err(|_| InvalidMessage);
@@ -84,67 +87,116 @@ impl Account {
                 }
             }
         }
-        misname(&mut reports);
+
+        plant_misnaming(&mut reports);
         Ok(reports)
     }
 
+    /// Reads one page of trades, oldest first; `None` if Binance does not know the symbol.
     async fn read_trades(&self, symbol: &Symbol, from: &TradesFrom) -> Result<Option<Trades>, ReadError> {
-        let wrong = |InvalidMessage| invalid_answer("invalid trade");
-        // Without a cursor the newest trades come first: they give a cursor even if all of them are too old.
+        let invalid = |InvalidMessage| invalid_answer("invalid trade");
+
+        // `start` selects the page, and trades before `since_ms` are left out of the result. Without a cursor the newest page
+        // is read first: it gives a cursor even if all its trades are too old.
         let (mut start, since_ms) = match from {
             TradesFrom::After(cursor) => {
                 // 0 is also the cursor of an account without trades.
-                let last: u64 = parse(cursor.as_str()).map_err(wrong)?;
-                (Some(("fromId", last.saturating_add(1).to_string())), i64::MIN)
+                let last_id: u64 = parse(cursor.as_str()).map_err(invalid)?;
+                (Some(("fromId", last_id.saturating_add(1).to_string())), i64::MIN)
             }
             TradesFrom::Time(since_ms) => (None, *since_ms),
             TradesFrom::Now => (None, i64::MAX),
         };
-        let mut page: Option<Vec<TradeMessage>> = self.page(TRADES, symbol, start.clone()).await?;
-        let has_older = |page: &Vec<TradeMessage>| page.len() >= PAGE_ROWS && page[0].time >= since_ms;
-        if start.is_none() && page.as_ref().is_some_and(has_older) {
-            start = Some(("startTime", since_ms.to_string()));
-            page = self.page(TRADES, symbol, start.clone()).await?;
-        }
-        let Some(page) = page else { return Ok(None) };
-        let last = page.last().map(TradeMessage::id).or((*from == TradesFrom::Now).then_some(0));
-        let wanted = page.iter().filter(|trade| trade.time >= since_ms);
-        Ok(Some(Trades {
-            trades: wanted.map(TradeMessage::trade).collect::<Result<_, _>>().map_err(wrong)?,
-            read_to: last.map(|id| parse(&id.to_string())).transpose().map_err(wrong)?,
-            has_more: start.is_some() && page.len() >= PAGE_ROWS,
-        }))
-    }
-
-    /// Queries a few orders one by one, and more by the page that begins at the oldest of them.
-    async fn look_up(&self, symbol: &Symbol, ids: &BTreeSet<VenueOrderId>) -> Result<OrderLookup, ReadError> {
-        let number = |id: &VenueOrderId| id.as_str().parse::<u64>().ok();
-        let numbers: BTreeSet<u64> = ids.iter().filter_map(number).collect();
-        let (orders, covered_to) = match numbers.first() {
-            Some(first) if numbers.len() > SINGLE_LOOKUPS_MAX => {
-                let page = self.page(ALL_ORDERS, symbol, Some(("orderId", first.to_string()))).await?;
-                let page: Vec<OrderMessage> = page.unwrap_or_default();
-                let last = page.last().filter(|_| page.len() >= PAGE_ROWS);
-                let covered_to = last.map_or(u64::MAX, |last| last.order_id.max(*first));
-                (page, covered_to)
-            }
-            _ => {
-                let found = try_join_all(numbers.iter().map(|id| self.order(symbol, *id))).await?;
-                (found.into_iter().flatten().collect(), u64::MAX)
-            }
+        let Some(mut page) = self.page::<TradeMessage>(TRADES, symbol, start.clone()).await? else {
+            return Ok(None);
         };
-        let orders: BTreeMap<u64, OrderMessage> = orders.into_iter().map(|it| (it.order_id, it)).collect();
-        let status = |id| orders.get(&number(id)?)?.reports(&self.id).ok()?.into_iter().next();
-        let covered = ids.iter().filter(|id| number(id) <= Some(covered_to));
-        Ok(covered.map(|id| (id.clone(), status(id))).collect())
+
+        // If the newest page is full and even its oldest trade is wanted, earlier ones may be too. Then start at the time.
+        if start.is_none() && page.len() >= PAGE_ROWS && page[0].time >= since_ms {
+            start = Some(("startTime", since_ms.to_string()));
+            let Some(earlier) = self.page(TRADES, symbol, start.clone()).await? else { return Ok(None) };
+            page = earlier;
+        }
+
+        let mut trades = Vec::new();
+        for trade in &page {
+            if trade.time >= since_ms {
+                trades.push(trade.trade().map_err(invalid)?);
+            }
+        }
+
+        // An empty page leaves the start as it is, except "now", which must become a fixed cursor.
+        let last_id = match page.last() {
+            Some(last) => Some(last.id()),
+            None if *from == TradesFrom::Now => Some(0),
+            None => None,
+        };
+        let read_to = last_id.map(|id| parse(&id.to_string())).transpose().map_err(invalid)?;
+
+        // Nothing follows the newest page, even if it is full.
+        let has_more = start.is_some() && page.len() >= PAGE_ROWS;
+        Ok(Some(Trades { trades, read_to, has_more }))
     }
 
+    /// Returns the status of orders. An id that is left out of the result was not looked up, and the caller must ask for it again.
+    async fn look_up(&self, symbol: &Symbol, ids: &BTreeSet<VenueOrderId>) -> Result<OrderLookup, ReadError> {
+        let numbers: BTreeSet<u64> = ids.iter().filter_map(order_number).collect();
+        let (orders, covered_to) = self.fetch_orders(symbol, &numbers).await?;
+        let orders: BTreeMap<u64, OrderMessage> =
+            orders.into_iter().map(|order| (order.order_id, order)).collect();
+
+        let mut statuses = OrderLookup::new();
+        for id in ids {
+            let number = order_number(id);
+            if number.is_some_and(|number| number > covered_to) {
+                continue;
+            }
+
+            // An id that is no number, or an order that cannot be parsed, counts as not found.
+            let order = number.and_then(|number| orders.get(&number));
+            statuses.insert(id.clone(), order.and_then(|order| self.status_report(order)));
+        }
+        Ok(statuses)
+    }
+
+    /// Queries a few orders one by one, and more by the page that begins at the oldest of them, which has less request weight.
+    /// Also returns the highest order number that the result covers.
+    async fn fetch_orders(
+        &self,
+        symbol: &Symbol,
+        numbers: &BTreeSet<u64>,
+    ) -> Result<(Vec<OrderMessage>, u64), ReadError> {
+        if let Some(oldest) = numbers.first()
+            && numbers.len() > SINGLE_LOOKUPS_MAX
+        {
+            let page = self.page(ALL_ORDERS, symbol, Some(("orderId", oldest.to_string()))).await?;
+            let page: Vec<OrderMessage> = page.unwrap_or_default();
+
+            // A full page proves nothing about later orders. It covers at least the oldest, so that each call makes progress.
+            let covered_to = match page.last() {
+                Some(last) if page.len() >= PAGE_ROWS => last.order_id.max(*oldest),
+                _ => u64::MAX,
+            };
+            return Ok((page, covered_to));
+        }
+
+        let found = try_join_all(numbers.iter().map(|id| self.order(symbol, *id))).await?;
+        Ok((found.into_iter().flatten().collect(), u64::MAX))
+    }
+
+    /// Returns the first report of an order, which is its status; `None` if the order cannot be parsed.
+    fn status_report(&self, order: &OrderMessage) -> Option<Report> {
+        order.reports(&self.id).ok()?.into_iter().next()
+    }
+
+    /// Queries one order; `None` if Binance does not have it, has archived it, or does not know the symbol.
     async fn order(&self, symbol: &Symbol, id: u64) -> Result<Option<OrderMessage>, ReadError> {
         let reply =
-            self.ask(ORDER, vec![("symbol", symbol.to_string()), ("orderId", id.to_string())]).await?;
-        let is_missing =
-            is_refused_with(&reply, &[NO_SUCH_ORDER, ARCHIVED]) || is_refused_with(&reply, &NO_SUCH_SYMBOL);
-        (!is_missing).then(|| read(&reply)).transpose()
+            self.get(ORDER, vec![("symbol", symbol.to_string()), ("orderId", id.to_string())]).await?;
+        if is_refused_with(&reply, &[NO_SUCH_ORDER, ARCHIVED]) || is_refused_with(&reply, &NO_SUCH_SYMBOL) {
+            return Ok(None);
+        }
+        parse_reply(&reply).map(Some)
     }
 
     /// Reads a page of a list, without `start` the newest; `None` if Binance does not know the symbol.
@@ -156,11 +208,21 @@ impl Account {
     ) -> Result<Option<Vec<T>>, ReadError> {
         let mut parameters = vec![("symbol", symbol.to_string()), ("limit", PAGE_ROWS.to_string())];
         parameters.extend(start);
-        let reply = self.ask(path, parameters).await?;
-        (!is_refused_with(&reply, &NO_SUCH_SYMBOL)).then(|| read(&reply)).transpose()
+
+        let reply = self.get(path, parameters).await?;
+        if is_refused_with(&reply, &NO_SUCH_SYMBOL) {
+            return Ok(None);
+        }
+        parse_reply(&reply).map(Some)
     }
 }
 
+/// Returns Binance's number of an order. Unlike the text of the id, it sorts by age.
+fn order_number(id: &VenueOrderId) -> Option<u64> {
+    id.as_str().parse().ok()
+}
+
+/// Returns whether the answer is an error with one of these Binance codes.
 pub(super) fn is_refused_with(reply: &Reply, codes: &[i64]) -> bool {
     Refusal::of(reply).is_some_and(|refusal| codes.iter().any(|code| refusal.has_code(*code)))
 }

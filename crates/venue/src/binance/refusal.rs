@@ -1,7 +1,7 @@
 //! Classifies every answer that is not a result: what it means for the order, and for the health of the exchange.
 //!
-//! `account.rs` and `transport.rs` pass every answer in, and `events.rs` a refused subscription.
-//! An order counts as refused only if the answer proves it; in every other case its outcome is unknown and the order is queried.
+//! A [`Refusal`] is any answer with another status than 200, and the negative numbers below are Binance's error codes. An order
+//! must never count as refused unless the answer proves it. In every other case its outcome is unknown, and the order is queried.
 //!
 //! | answer | the order | the exchange |
 //! |---|---|---|
@@ -26,19 +26,19 @@ use crate::exchange::{ReadError, Signal};
 use crate::pool::Reply;
 
 /// Pause after a 429 without `Retry-After`: the limits are counted per minute.
-const THROTTLED: Duration = Duration::from_secs(60);
+const THROTTLED_PAUSE: Duration = Duration::from_secs(60);
 
 /// Pause after -1015 without `Retry-After`: the shortest interval in which orders are counted.
-const ORDER_COUNT: Duration = Duration::from_secs(10);
+const ORDER_COUNT_PAUSE: Duration = Duration::from_secs(10);
 
 /// Longest pause, whatever an answer demands: the length of the longest ban.
 pub(super) const PAUSE_MAX: Duration = Duration::from_secs(3 * 24 * 3_600);
 
 /// Pause after a 418 without `Retry-After`: the length of the shortest ban.
-const BANNED: Duration = Duration::from_secs(120);
+const BANNED_PAUSE: Duration = Duration::from_secs(120);
 
 /// Pause after a 403: the firewall does not say when the block ends.
-const BLOCKED: Duration = Duration::from_secs(300);
+const BLOCKED_PAUSE: Duration = Duration::from_secs(300);
 
 /// An error object of the Binance API.
 #[derive(Clone, Debug, Deserialize)]
@@ -68,6 +68,7 @@ impl Refusal {
         Some(Self { status: reply.status, error, retry_after })
     }
 
+    /// Returns Binance's error code; 0 if the answer has none.
     fn code(&self) -> i64 {
         self.error.as_ref().map_or(0, |error| error.code)
     }
@@ -78,27 +79,34 @@ impl Refusal {
 
     /// Returns why the outcome is unknown; `None` if the exchange certainly did not execute the request.
     pub(super) fn unknown_cause(&self) -> Option<UnknownCause> {
-        let says_so = matches!(self.code(), -1000 | -1001 | -1006 | -1007);
+        // Binance's codes for an unknown error, a disconnection, an unexpected response and a timeout within the exchange.
+        let is_internal_error = matches!(self.code(), -1000 | -1001 | -1006 | -1007);
+        // An order with this client order id exists, and it may be this very order.
         let is_duplicate = self.error.as_ref().is_some_and(|error| error.msg.starts_with("Duplicate order"));
+
         match self.status {
             408 | 500..=599 => Some(UnknownCause::ServerError),
-            _ if says_so => Some(UnknownCause::ServerError),
+            _ if is_internal_error => Some(UnknownCause::ServerError),
+            // A firewall, a ban or a rate limit stops a request before it is executed.
             403 | 418 | 429 => None,
+            // Any other 4xx is a proof only if it comes from Binance itself.
             400..=499 if self.error.is_some() && !is_duplicate => None,
             _ => Some(UnknownCause::NotUnderstood),
         }
     }
 
+    /// Returns the health of the exchange as this answer shows it, with the pause that it demands.
     pub(super) fn signal(&self) -> Signal {
         let pause = |default| self.retry_after.unwrap_or(default).min(PAUSE_MAX);
         match (self.status, self.code()) {
-            (418, _) => Signal::Banned(pause(BANNED)),
-            (403, _) => Signal::Blocked(pause(BLOCKED)),
-            // A cancel-replace has the -1015 in its second half.
-            (_, -1015) | (429, -2021 | -2022) => Signal::OrderCount(pause(ORDER_COUNT)),
-            (429, _) | (_, -1003) => Signal::Throttled(pause(THROTTLED)),
+            (418, _) => Signal::Banned(pause(BANNED_PAUSE)),
+            (403, _) => Signal::Blocked(pause(BLOCKED_PAUSE)),
+            // -1015 is "too many new orders". A cancel-replace has it in its second half, and -2021 or -2022 as its own code.
+            (_, -1015) | (429, -2021 | -2022) => Signal::OrderCount(pause(ORDER_COUNT_PAUSE)),
+            (429, _) | (_, -1003) => Signal::Throttled(pause(THROTTLED_PAUSE)),
             (_, -1002 | -1022 | -2014 | -2015) => Signal::Unauthorized,
             (_, -1021) => Signal::ClockWrong,
+            // An exchange that refuses a request with a reason is working.
             (400..=499, code) if code != 0 && self.unknown_cause() != Some(UnknownCause::ServerError) => {
                 Signal::Healthy
             }
@@ -106,6 +114,7 @@ impl Refusal {
         }
     }
 
+    /// Returns the code and the message for the log. Without an error of Binance, the HTTP status is the code.
     pub(super) fn rejection(&self) -> Rejection {
         let (code, message) = match &self.error {
             Some(ApiError { code, msg }) => (code.to_string(), msg.clone()),
@@ -166,10 +175,10 @@ mod tests {
 
     #[test]
     fn pause_follows_retry_after_or_default() {
-        assert_eq!(refusal(429, "").signal(), Signal::Throttled(THROTTLED));
-        assert_eq!(refusal(418, "").signal(), Signal::Banned(BANNED));
-        assert_eq!(refusal(403, "").signal(), Signal::Blocked(BLOCKED));
-        assert_eq!(refusal(429, "{\"code\":-1015}").signal(), Signal::OrderCount(ORDER_COUNT));
+        assert_eq!(refusal(429, "").signal(), Signal::Throttled(THROTTLED_PAUSE));
+        assert_eq!(refusal(418, "").signal(), Signal::Banned(BANNED_PAUSE));
+        assert_eq!(refusal(403, "").signal(), Signal::Blocked(BLOCKED_PAUSE));
+        assert_eq!(refusal(429, "{\"code\":-1015}").signal(), Signal::OrderCount(ORDER_COUNT_PAUSE));
         let endless = Refusal { retry_after: Some(Duration::MAX), ..refusal(418, "") };
         assert_eq!(endless.signal(), Signal::Banned(PAUSE_MAX));
         let retry_after = Some(Duration::from_secs(7));

@@ -32,23 +32,30 @@ const READS: [(&str, u32, &[&str]); 7] = [
 
 impl Relay for Account {
     fn relay_cost(&self, read: &RawRead) -> Result<u32, UnlistedRead> {
-        let listed = READS.iter().find(|(path, ..)| *path == read.path);
-        let (_, weight, parameters) = listed.ok_or_else(|| UnlistedRead::Path(read.path.clone()))?;
-        match read.parameters.keys().find(|name| !parameters.contains(&name.as_str())) {
-            Some(name) => Err(UnlistedRead::Parameter(name.clone())),
-            None => Ok(*weight),
+        let Some((_, weight, allowed)) = READS.iter().find(|(path, ..)| *path == read.path) else {
+            return Err(UnlistedRead::Path(read.path.clone()));
+        };
+
+        for name in read.parameters.keys() {
+            if !allowed.contains(&name.as_str()) {
+                return Err(UnlistedRead::Parameter(name.clone()));
+            }
         }
+        Ok(*weight)
     }
 
     fn relay<'a>(&'a self, read: &'a RawRead) -> Read<'a, RawAnswer> {
         Box::pin(async move {
-            self.relay_cost(read)
-                .map_err(|it| ReadError { message: it.to_string(), signal: Signal::None })?;
+            // The table is checked here too, so that no caller can have an unlisted read signed.
+            if let Err(unlisted) = self.relay_cost(read) {
+                return Err(ReadError { message: unlisted.to_string(), signal: Signal::None });
+            }
+
             let parameters =
                 read.parameters.iter().map(|(name, value)| (name.as_str(), value.clone())).collect();
-            self.transport
-                .read_raw(|| request(Method::GET, &read.path, &self.timed(parameters)?, Some(&self.key)))
-                .await
+            let build =
+                || request(Method::GET, &read.path, &self.query_with_time(parameters)?, Some(&self.key));
+            self.transport.read_raw(build).await
         })
     }
 
@@ -65,24 +72,24 @@ impl Transport {
         query: &str,
         accepts_gzip: bool,
     ) -> Result<RawAnswer, ReadError> {
-        self.read_raw(|| {
+        let build = || {
             let mut request = request(Method::GET, path, query, None)?;
-            request
-                .headers_mut()
-                .extend(accepts_gzip.then_some((ACCEPT_ENCODING, HeaderValue::from_static(GZIP))));
+            if accepts_gzip {
+                request.headers_mut().insert(ACCEPT_ENCODING, HeaderValue::from_static(GZIP));
+            }
             Ok(request)
-        })
-        .await
+        };
+        self.read_raw(build).await
     }
 
+    /// Sends a read once. Returns its status and body unchanged, with the headers that a bot needs.
     async fn read_raw(
         &self,
-        make: impl FnOnce() -> Result<Request<Body>, NotSentReason>,
+        build: impl FnOnce() -> Result<Request<Body>, NotSentReason>,
     ) -> Result<RawAnswer, ReadError> {
-        let reply = self
-            .send(Purpose::Question, make)
-            .await
-            .map_err(|failure| describe(Purpose::Question, &failure))?;
+        let sent = self.send(Purpose::Question, build).await;
+        let reply = sent.map_err(|failure| describe(Purpose::Question, &failure))?;
+
         let retry_after = reply.number(RETRY_AFTER).map(Duration::from_secs);
         let is_gzip = reply.headers.get(CONTENT_ENCODING).is_some_and(|encoding| encoding == GZIP);
         let used_weight = reply.number(USED_WEIGHT);

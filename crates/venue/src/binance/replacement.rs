@@ -1,21 +1,21 @@
 //! Cancel-replace: cancels an order and places a new one in a single request.
 //!
-//! The controller calls it through `Exchange::replace` (`sending.rs`). The mode is `STOP_ON_FAILURE`: if the cancel fails,
-//! Binance does not place the new order. The request is sent once. Without a certain answer the outcome of both halves is
-//! [`Outcome::Unknown`].
+//! The request has two *halves*, the cancel and the new order, and each has an outcome of its own. The mode is `STOP_ON_FAILURE`: if
+//! the cancel fails, Binance does not place the new order, so the two orders are never open together. The request must never be sent
+//! twice. Without a certain answer the outcome of both halves is [`Outcome::Unknown`].
 
 use domain::Serial;
-use domain::orders::report::{CancelOutcome, Fact, Report};
+use domain::orders::report::Report;
 use hyper::Method;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::account::{Account, new_order};
+use super::account::{Account, order_query};
 use super::message::{InvalidMessage, OrderMessage};
 use super::signature::query;
 use super::transport::request;
 use crate::breaker::Purpose;
-use crate::exchange::{Gate, NotSentReason, OrderRef, Outcome, Placement, ReplaceAnswer, Signal};
+use crate::exchange::{Answer, Gate, NotSentReason, OrderRef, Outcome, Placement, ReplaceAnswer, Signal};
 use crate::pool::Reply;
 
 const CANCEL_REPLACE: &str = "/api/v3/order/cancelReplace";
@@ -55,7 +55,7 @@ impl CancelReplaceResult {
 }
 
 /// Returns the parameters that name the order to cancel and prevent a new order if that fails.
-fn condition(canceled: &OrderRef, only_if_unfilled: bool) -> Result<String, NotSentReason> {
+fn cancel_query(canceled: &OrderRef, only_if_unfilled: bool) -> Result<String, NotSentReason> {
     let (name, id) = match (&canceled.venue_order_id, &canceled.client_order_id) {
         (Some(venue), _) => ("cancelOrderId", venue.to_string()),
         (None, Some(client)) => ("cancelOrigClientOrderId", client.to_string()),
@@ -64,12 +64,19 @@ fn condition(canceled: &OrderRef, only_if_unfilled: bool) -> Result<String, NotS
 
     let mut parameters = vec![("cancelReplaceMode", "STOP_ON_FAILURE".to_owned()), (name, id)];
     if only_if_unfilled {
+        // An order with any fill no longer has the status `NEW`.
         parameters.push(("cancelRestrictions", "ONLY_NEW".to_owned()));
     }
     Ok(query(&parameters))
 }
 
+fn for_both_halves(outcome: Outcome, signal: Signal) -> ReplaceAnswer {
+    ReplaceAnswer { cancel: outcome.clone(), order: outcome, signal }
+}
+
 impl Account {
+    /// Sends a cancel-replace once. `attempt` is the sequence number of the cancel's authorisation, and `gate` the caller's last
+    /// check before the first byte.
     pub(super) async fn send_replacement(
         &self,
         canceled: &OrderRef,
@@ -77,52 +84,54 @@ impl Account {
         placement: &Placement,
         gate: &Gate<'_>,
     ) -> ReplaceAnswer {
-        let make = || {
-            let query = [new_order(placement), condition(canceled, placement.only_if_unfilled)?].join("&");
+        let build = || {
+            let query =
+                [order_query(placement), cancel_query(canceled, placement.only_if_unfilled)?].join("&");
             let request = request(Method::POST, CANCEL_REPLACE, &query, Some(&self.key))?;
             gate()?;
             Ok(request)
         };
-        let both =
-            |outcome: Outcome, signal| ReplaceAnswer { cancel: outcome.clone(), order: outcome, signal };
-        let reply = match self.transport.send(Purpose::Order, make).await {
+        let reply = match self.transport.send(Purpose::Order, build).await {
             Ok(reply) => reply,
-            Err(failure) => return both(failure.outcome(), failure.signal()),
+            Err(failure) => return for_both_halves(failure.outcome(), failure.signal()),
         };
+
+        // Without results for the halves, the request was refused as a whole, or its outcome is unknown. It is never accepted.
         let Some(halves) = CancelReplaceResult::of(&reply) else {
-            let answer = self.answer(Ok(reply), |_| Err(InvalidMessage));
-            return both(answer.outcome, answer.signal);
+            let answer = self.classify(Ok(reply), |_| Err(InvalidMessage));
+            return for_both_halves(answer.outcome, answer.signal);
         };
-        let cancel = self.half(&reply, halves.cancel_result, halves.cancel_response, |message| {
-            let done = Fact::Cancel { cancel: attempt, outcome: CancelOutcome::Done };
-            let mut reports = message.reports(&self.id)?;
-            reports.push(message.report(&self.id, done)?);
-            Ok(reports)
+
+        let cancel = self.classify_half(&reply, halves.cancel_result, halves.cancel_response, |message| {
+            self.cancel_reports(message, attempt)
         });
-        let order = self.half(&reply, halves.new_order_result, halves.new_order_response, |message| {
-            message.reports(&self.id)
-        });
+        let order =
+            self.classify_half(&reply, halves.new_order_result, halves.new_order_response, |message| {
+                message.reports(&self.id)
+            });
+
         // Either half can show a problem of the exchange.
-        let signal = [cancel.1, order.1].into_iter().find(|signal| *signal != Signal::Healthy);
-        ReplaceAnswer { cancel: cancel.0, order: order.0, signal: signal.unwrap_or(Signal::Healthy) }
+        let signal = if cancel.signal == Signal::Healthy { order.signal } else { cancel.signal };
+        ReplaceAnswer { cancel: cancel.outcome, order: order.outcome, signal }
     }
 
-    fn half(
+    /// Classifies one half as if it were the answer to a request of its own. `reports` converts a success for the log.
+    fn classify_half(
         &self,
         reply: &Reply,
-        done: HalfStatus,
+        result: HalfStatus,
         response: Option<Value>,
         reports: impl FnOnce(&OrderMessage) -> Result<Vec<Report>, InvalidMessage>,
-    ) -> (Outcome, Signal) {
-        if done == HalfStatus::NotAttempted {
+    ) -> Answer {
+        if result == HalfStatus::NotAttempted {
             let why = NotSentReason("the exchange did not cancel the order that this one replaces".into());
-            return (Outcome::NotSent(why), Signal::Healthy);
+            return Answer { outcome: Outcome::NotSent(why), signal: Signal::Healthy };
         }
+
+        // A half has no HTTP status of its own.
+        let status = if result == HalfStatus::Success { 200 } else { 400 };
         let body = response.unwrap_or_default().to_string().into();
-        // A refused half has no HTTP status of its own.
-        let status = if done == HalfStatus::Success { 200 } else { 400 };
         let half = Reply { status, body, headers: reply.headers.clone(), took: reply.took };
-        let answer = self.answer(Ok(half), reports);
-        (answer.outcome, answer.signal)
+        self.classify(Ok(half), reports)
     }
 }

@@ -1,7 +1,8 @@
 //! Resolves one order: finds it with all its fills, or proves that it was never placed.
 //!
-//! `queries.rs` calls it. It queries the order first. Before it calls an order absent (`absence.rs`), it also searches the open
-//! orders, the recent orders and the trades.
+//! The order itself is queried first. "Not found" alone must never make an order absent: it would be forgotten while it can still
+//! fill. So the answer must hold until Binance can no longer accept or hide the order, and then the open orders, the recent orders
+//! and the trades are searched too. An *allocation* is a fill from Binance's smart order routing.
 
 use std::collections::BTreeSet;
 
@@ -14,8 +15,8 @@ use super::account::{Account, ORDER};
 use super::message::{InvalidMessage, OrderMessage, TradeMessage};
 use super::queries::{ALL_ORDERS, ARCHIVED, NO_SUCH_ORDER, OPEN_ORDERS, TRADES, is_refused_with};
 use super::symbols::NO_SUCH_SYMBOL;
-use super::transport::{invalid_answer, read};
-use crate::exchange::{OrderRef, ReadError, Signal};
+use super::transport::{invalid_answer, parse_reply};
+use crate::exchange::{ReadError, Signal};
 use crate::limits::{PAGE_ROWS, PAGES_MAX};
 use crate::queries::{AbsenceProof, OrderQuery, Resolution};
 
@@ -25,91 +26,108 @@ const ALLOCATIONS: &str = "/api/v3/myAllocations";
 const WINDOW_MS_MAX: i64 = 60_000;
 
 impl Account {
-    pub(super) async fn find(&self, question: &OrderQuery) -> Result<Resolution, ReadError> {
-        let ask = || self.query_of(&question.order);
-        let reply = self.transport.ask(ORDER, &ask, Some(&self.key)).await?;
+    /// Finds out what became of an order. See [`Queries::resolve`](crate::Queries::resolve).
+    pub(super) async fn resolve_order(&self, query: &OrderQuery) -> Result<Resolution, ReadError> {
+        let parameters = || self.lookup_query(&query.order);
+        let reply = self.transport.get(ORDER, &parameters, Some(&self.key)).await?;
+
+        // A "not found" holds for the start of the request at least. The order may have appeared since.
         let answered_ms = self.transport.clock.now_ms().unwrap_or_default();
-        let asked_ms = answered_ms.saturating_sub_unsigned(reply.took.as_millis() as u64);
+        let asked_ms = reply.sent_ms(answered_ms);
+
         if is_refused_with(&reply, &[ARCHIVED]) || is_refused_with(&reply, &NO_SUCH_SYMBOL) {
             return Ok(Resolution::BeyondMemory);
         }
         if is_refused_with(&reply, &[NO_SUCH_ORDER]) {
-            return match absence::judge(question, asked_ms) {
+            return match absence::judge(query, asked_ms) {
                 Absence::Unproven { ask_after_ms, not_found_ms } => {
                     Ok(absence::not_yet(ask_after_ms, not_found_ms))
                 }
-                Absence::Proven(proof) => self.search_order_lists(question, proof).await,
+                Absence::Proven(proof) => self.confirm_absence(query, proof).await,
             };
         }
-        let message: OrderMessage = read(&reply)?;
-        let names = message.client_order_id().zip(question.order.client_order_id);
-        let is_newer = message.created_ms.zip(question.seen_ms).is_some_and(|(created, seen)| created > seen);
-        if is_newer || names.is_some_and(|(found, wanted)| found != wanted) {
-            // An exchange that was reset gives the ids of forgotten orders to new ones.
+
+        let message: OrderMessage = parse_reply(&reply)?;
+        if is_another_order(&message, query) {
             return Ok(Resolution::BeyondMemory);
         }
-        self.report_order(&message, question.known_fills).await.map(Resolution::Found)
+        self.report_order(&message, query.known_fills).await.map(Resolution::Found)
     }
 
-    /// Reports an order with its fills. Queries the fills only if some are missing.
+    /// Reports an order with its fills. Queries the fills only if more is filled than the quantity `known_fills`.
     async fn report_order(
         &self,
         message: &OrderMessage,
         known_fills: Decimal,
     ) -> Result<Vec<Report>, ReadError> {
-        let wrong = |InvalidMessage| invalid_answer("invalid order");
-        let mut reports = message.reports(&self.id).map_err(wrong)?;
-        if message.executed().map_err(wrong)? > known_fills {
-            let of_order =
-                [("symbol", reports[0].symbol.to_string()), ("orderId", message.order_id.to_string())];
-            let fills = |path, from| self.list(path, &of_order, (from, "0".into()), from, TradeMessage::id);
-            let mut trades = fills(TRADES, "fromId").await?;
-            if message.used_sor {
-                match fills(ALLOCATIONS, "fromAllocationId").await {
-                    Ok(allocations) => trades.extend(allocations),
-                    // Not every host has this route. The fills stay missing, which says nothing about its health.
-                    Err(ReadError { signal: Signal::Failing, .. }) => {}
-                    Err(error) => return Err(error),
-                }
-            }
-            reports.extend(message.trades(&self.id, &trades).map_err(wrong)?);
+        let invalid = |InvalidMessage| invalid_answer("invalid order");
+        let mut reports = message.reports(&self.id).map_err(invalid)?;
+        if message.executed().map_err(invalid)? <= known_fills {
+            return Ok(reports);
         }
+
+        let of_order = [("symbol", reports[0].symbol.to_string()), ("orderId", message.order_id.to_string())];
+        let list_fills = |path, from| self.list(path, &of_order, (from, "0".into()), from, TradeMessage::id);
+        let mut trades = list_fills(TRADES, "fromId").await?;
+
+        // The fills of an order from smart order routing can be in a list of their own.
+        if message.used_sor {
+            match list_fills(ALLOCATIONS, "fromAllocationId").await {
+                Ok(allocations) => trades.extend(allocations),
+                // Not every host has this path. The fills stay missing, and the order is reported without them.
+                Err(ReadError { signal: Signal::Failing, .. }) => {}
+                Err(error) => return Err(error),
+            }
+        }
+
+        reports.extend(message.trades(&self.id, &trades).map_err(invalid)?);
         Ok(reports)
     }
 
-    /// Searches the open orders, the recent orders and the orders of recent trades for the client order id. The order is absent
-    /// only if none of them has it.
-    async fn search_order_lists(
+    /// Returns the order as absent only if no list has it either.
+    async fn confirm_absence(
         &self,
-        question: &OrderQuery,
+        query: &OrderQuery,
         proof: AbsenceProof,
     ) -> Result<Resolution, ReadError> {
-        let OrderRef { symbol, client_order_id, .. } = &question.order;
-        let is_meant = |message: &&OrderMessage| message.client_order_id() == *client_order_id;
-        let of_symbol = [("symbol", symbol.to_string())];
-        let open: Vec<OrderMessage> = read(&self.ask(OPEN_ORDERS, of_symbol.to_vec()).await?)?;
-        if let Some(message) = open.iter().find(is_meant) {
-            return self.report_order(message, question.known_fills).await.map(Resolution::Found);
+        match self.search_lists(query).await? {
+            Some(message) => self.report_order(&message, query.known_fills).await.map(Resolution::Found),
+            None => Ok(Resolution::Absent(proof)),
         }
-        let since_ms = question.deadline_ms.unwrap_or_default().saturating_sub(WINDOW_MS_MAX);
+    }
+
+    /// Searches the open orders, the recent orders and the orders of recent trades for the client order id.
+    async fn search_lists(&self, query: &OrderQuery) -> Result<Option<OrderMessage>, ReadError> {
+        let is_wanted = |message: &OrderMessage| message.client_order_id() == query.order.client_order_id;
+        let of_symbol = [("symbol", query.order.symbol.to_string())];
+
+        let open: Vec<OrderMessage> = parse_reply(&self.get(OPEN_ORDERS, of_symbol.to_vec()).await?)?;
+        if let Some(message) = open.into_iter().find(is_wanted) {
+            return Ok(Some(message));
+        }
+
+        // The order cannot have been placed before its window began.
+        let since_ms = query.deadline_ms.unwrap_or_default().saturating_sub(WINDOW_MS_MAX);
         let since = || ("startTime", since_ms.to_string());
-        let id = |message: &OrderMessage| message.order_id;
-        let placed = self.list(ALL_ORDERS, &of_symbol, since(), "orderId", id).await?;
-        if let Some(message) = placed.iter().find(is_meant) {
-            return self.report_order(message, question.known_fills).await.map(Resolution::Found);
+        let order_id = |message: &OrderMessage| message.order_id;
+        let recent = self.list(ALL_ORDERS, &of_symbol, since(), "orderId", order_id).await?;
+        let listed: BTreeSet<u64> = recent.iter().map(order_id).collect();
+        if let Some(message) = recent.into_iter().find(is_wanted) {
+            return Ok(Some(message));
         }
+
+        // A trade has no client order id, so its order must be queried unless it was in the list. That leaves orders that were
+        // placed earlier, and any that the list does not show yet.
         let trades = self.list(TRADES, &of_symbol, since(), "fromId", TradeMessage::id).await?;
-        let placed: BTreeSet<u64> = placed.iter().map(|message| message.order_id).collect();
-        // These are orders placed earlier, and any that the list of orders does not show yet.
-        let others: BTreeSet<u64> = trades.iter().map(|trade| trade.order_id).collect();
-        for id in others.difference(&placed) {
-            let message: OrderMessage =
-                read(&self.ask(ORDER, [&of_symbol[..], &[("orderId", id.to_string())]].concat()).await?)?;
-            if is_meant(&&message) {
-                return self.report_order(&message, question.known_fills).await.map(Resolution::Found);
+        let traded: BTreeSet<u64> = trades.iter().map(|trade| trade.order_id).collect();
+        for id in traded.difference(&listed) {
+            let parameters = [&of_symbol[..], &[("orderId", id.to_string())]].concat();
+            let message: OrderMessage = parse_reply(&self.get(ORDER, parameters).await?)?;
+            if is_wanted(&message) {
+                return Ok(Some(message));
             }
         }
-        Ok(Resolution::Absent(proof))
+        Ok(None)
     }
 
     /// Reads a list from its oldest row on, over all its pages. `first` is the parameter that sets the start. Each further page
@@ -122,16 +140,40 @@ impl Account {
         next: &str,
         id: impl Fn(&T) -> u64,
     ) -> Result<Vec<T>, ReadError> {
-        let (mut rows, mut from) = (Vec::new(), first);
+        let mut rows = Vec::new();
+        let mut start = first;
+
         for _ in 0..PAGES_MAX {
             let mut parameters = filter.to_vec();
-            parameters.extend([from, ("limit", PAGE_ROWS.to_string())]);
-            let page: Vec<T> = read(&self.ask(path, parameters).await?)?;
-            let is_last = page.len() < PAGE_ROWS;
+            parameters.extend([start, ("limit", PAGE_ROWS.to_string())]);
+            let page: Vec<T> = parse_reply(&self.get(path, parameters).await?)?;
+
+            // Only a full page can have a successor.
+            let is_full = page.len() >= PAGE_ROWS;
             rows.extend(page);
-            let Some(last) = rows.last().filter(|_| !is_last) else { return Ok(rows) };
-            from = (next, id(last).saturating_add(1).to_string());
+            match rows.last() {
+                Some(last) if is_full => start = (next, id(last).saturating_add(1).to_string()),
+                _ => return Ok(rows),
+            }
         }
+
+        // A partial list could make an order look absent.
         Err(invalid_answer(&format!("{path} has more than {PAGES_MAX} pages")))
+    }
+}
+
+/// Returns whether the exchange has answered with another order than the one that was asked for. An exchange that was reset gives
+/// the ids of forgotten orders to new ones.
+fn is_another_order(message: &OrderMessage, query: &OrderQuery) -> bool {
+    // An order cannot have been created after the exchange reported on it.
+    if let (Some(created_ms), Some(seen_ms)) = (message.created_ms, query.seen_ms)
+        && created_ms > seen_ms
+    {
+        return true;
+    }
+
+    match (message.client_order_id(), query.order.client_order_id) {
+        (Some(found), Some(wanted)) => found != wanted,
+        _ => false,
     }
 }

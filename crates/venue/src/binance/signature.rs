@@ -1,8 +1,6 @@
 //! API keys and request signatures, HMAC-SHA256 or Ed25519.
 //!
-//! `transport.rs` signs the requests of an account with its key, and `events.rs` the subscription. The node checks each configured key
-//! at its start. A malformed one is an [`InvalidKey`], and the node then cannot trade on that account. The key and its secret
-//! must never appear in logs.
+//! A key has an id, which each request carries, and a secret, which signs it. The id and the secret must never appear in logs.
 
 use std::fmt;
 use std::sync::Arc;
@@ -53,10 +51,13 @@ impl ApiKey {
         if id.is_empty() || !id.bytes().all(|byte| byte.is_ascii_graphic()) {
             return Err(InvalidKey::Id);
         }
-        let secret = if secret.is_empty() {
+        if secret.is_empty() {
             return Err(InvalidKey::Empty);
-        } else if secret.starts_with("-----BEGIN") {
-            Secret::Ed25519(Box::new(SigningKey::from_pkcs8_pem(secret).map_err(|_| InvalidKey::Pem)?))
+        }
+
+        let secret = if secret.starts_with("-----BEGIN") {
+            let key = SigningKey::from_pkcs8_pem(secret).map_err(|_| InvalidKey::Pem)?;
+            Secret::Ed25519(Box::new(key))
         } else {
             Secret::Hmac(secret.to_owned())
         };
@@ -73,6 +74,7 @@ impl ApiKey {
         format!("{query}&signature={}", encode(&self.signature(query)))
     }
 
+    /// Signs a text. Binance expects an HMAC in hexadecimal, and an Ed25519 signature in Base64.
     pub(super) fn signature(&self, text: &str) -> String {
         match &self.secret {
             Secret::Hmac(secret) => {
@@ -101,10 +103,12 @@ impl KeySlot {
         *self.0.lock() = Some(Arc::new(key));
     }
 
+    /// Returns whether this very key, with the same secret, is in use.
     pub fn holds(&self, key: &ApiKey) -> bool {
         self.0.lock().as_deref() == Some(key)
     }
 
+    /// Returns the key in use, or the reason why no signed request can be sent.
     pub(super) fn get(&self) -> Result<Arc<ApiKey>, NotSentReason> {
         let missing = || NotSentReason("this node could not read the account's API key".into());
         self.0.lock().clone().ok_or_else(missing)

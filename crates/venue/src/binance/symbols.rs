@@ -1,7 +1,7 @@
 //! The rules of symbols (`exchangeInfo`): public data, which needs no API key.
 //!
-//! The controller compares them with the desk, and `tenure desk symbols` prints them. A symbol that Binance does not know hides
-//! none of the others.
+//! The rules are a symbol's status, its tick and step sizes, and its limits on quantity and notional; Binance calls most of them
+//! *filters*. A symbol that Binance does not know must never hide the others.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,7 +12,7 @@ use serde::Deserialize;
 
 use super::queries::is_refused_with;
 use super::signature::query;
-use super::transport::{Transport, read};
+use super::transport::{Transport, parse_reply};
 use crate::exchange::ReadError;
 use crate::limits::SYMBOLS_NAMED_MAX;
 use crate::pool::Reply;
@@ -41,7 +41,7 @@ struct SymbolMessage {
     filters: Vec<Filter>,
 }
 
-/// The fields of those filters that a desk has too.
+/// The fields of those filters that Tenure checks too. Each kind of filter has only some of them.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Filter {
@@ -61,13 +61,21 @@ impl Transport {
     ) -> Result<BTreeMap<Symbol, SymbolRules>, ReadError> {
         // The permissions would be most of the answer.
         let brief = [("showPermissionSets", "false".to_owned())];
-        let info: ExchangeInfo = read(&self.ask_about(EXCHANGE_INFO, symbols, &brief).await?)?;
-        let rules = info.symbols.iter().filter_map(|it| Some((it.symbol.parse().ok()?, it.rules())));
-        Ok(rules.filter(|(symbol, _)| symbols.is_empty() || symbols.contains(symbol)).collect())
+        let info: ExchangeInfo = parse_reply(&self.get_for_symbols(EXCHANGE_INFO, symbols, &brief).await?)?;
+
+        // The answer may list all symbols of the exchange, also some with names that Tenure cannot have.
+        let mut rules = BTreeMap::new();
+        for message in &info.symbols {
+            let Ok(symbol) = message.symbol.parse::<Symbol>() else { continue };
+            if symbols.is_empty() || symbols.contains(&symbol) {
+                rules.insert(symbol, message.rules());
+            }
+        }
+        Ok(rules)
     }
 
     /// Queries public data of some symbols. Queries that of all if they are many, or if Binance does not know one of them.
-    pub(super) async fn ask_about(
+    pub(super) async fn get_for_symbols(
         &self,
         path: &str,
         symbols: &BTreeSet<Symbol>,
@@ -77,12 +85,15 @@ impl Transport {
             let names: Vec<&str> = symbols.iter().map(Symbol::as_str).collect();
             let names = ("symbols", serde_json::to_string(&names).expect("names are texts"));
             let named = [parameters, &[names]].concat();
-            let reply = self.ask(path, &|| Ok(query(&named)), None).await?;
+
+            // One unknown symbol makes Binance refuse the whole request.
+            let reply = self.get(path, &|| Ok(query(&named)), None).await?;
             if !is_refused_with(&reply, &NO_SUCH_SYMBOL) {
                 return Ok(reply);
             }
         }
-        self.ask(path, &|| Ok(query(parameters)), None).await
+
+        self.get(path, &|| Ok(query(parameters)), None).await
     }
 }
 
@@ -92,10 +103,14 @@ impl SymbolMessage {
         SymbolRules { halted, instrument: self.instrument() }
     }
 
+    /// Returns the assets and the limits of the symbol; `None` if one that Tenure needs is missing or switched off.
     fn instrument(&self) -> Option<Instrument> {
-        let filter = |name: &str| self.filters.iter().find(|filter| filter.filter_type == name);
-        let (price, lot) = (filter("PRICE_FILTER")?, filter("LOT_SIZE")?);
-        let is_offered = |it: &OrderType| self.order_types.iter().any(|name| name == it.as_str());
+        let price = self.filter("PRICE_FILTER")?;
+        let lot = self.filter("LOT_SIZE")?;
+
+        // A symbol has the filter NOTIONAL, MIN_NOTIONAL, both or none. The strictest holds.
+        let notional_min = self.filters.iter().filter_map(|filter| positive(&filter.min_notional)).max();
+
         Some(Instrument {
             base: self.base_asset.as_ref()?.parse().ok()?,
             quote: self.quote_asset.as_ref()?.parse().ok()?,
@@ -103,17 +118,19 @@ impl SymbolMessage {
             step: positive(&lot.step_size)?,
             quantity_min: positive(&lot.min_qty).or(positive(&lot.step_size))?,
             quantity_max: positive(&lot.max_qty)?,
-            // A symbol has the filter NOTIONAL, MIN_NOTIONAL, both or none.
-            notional_min: self
-                .filters
-                .iter()
-                .filter_map(|it| positive(&it.min_notional))
-                .max()
-                .unwrap_or_default(),
-            order_types: OrderType::ALL.into_iter().filter(is_offered).collect(),
+            notional_min: notional_min.unwrap_or_default(),
+            order_types: OrderType::ALL.into_iter().filter(|order_type| self.offers(*order_type)).collect(),
             reference_price: None,
             contract_size: Decimal::ONE,
         })
+    }
+
+    fn filter(&self, filter_type: &str) -> Option<&Filter> {
+        self.filters.iter().find(|filter| filter.filter_type == filter_type)
+    }
+
+    fn offers(&self, order_type: OrderType) -> bool {
+        self.order_types.iter().any(|name| name == order_type.as_str())
     }
 }
 

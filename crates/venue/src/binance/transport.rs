@@ -1,8 +1,10 @@
 //! Binance as seen from one address: connections, clock and rate limits, shared by all accounts of a node.
 //!
-//! `node/src/exchanges.rs` creates it when the node starts. Every REST request passes [`Transport::send`], which asks the circuit
-//! breaker before it and reports to the breaker after it. Queries are retried up to [`READ_RETRIES`] times. Requests that change
-//! something are never retried.
+//! Every REST request passes [`Transport::send`], which asks the circuit breaker before it and reports to the breaker after it.
+//! Queries are retried up to [`READ_RETRIES`] times. Requests that change something must never be retried.
+//!
+//! A *route* is one of the exchange's URLs. *Request weight* is the unit of Binance's rate limit for an address. Orders, cancels and
+//! queries have separate connections, so that one kind cannot block another.
 
 use std::sync::{Arc, OnceLock, Weak};
 
@@ -27,7 +29,7 @@ use crate::limits::{
     ORDER_CONNECTIONS, READ_CONNECTIONS, READ_RETRIES, READ_RETRY_PAUSE, READ_TIMEOUT, REPLY_BYTES_MAX,
 };
 use crate::pool::{Body, ConnectionPool, Failure, Reply, ReplyLimits};
-use crate::routes::{Endpoints, Routes};
+use crate::routes::{Endpoints, Route, Routes};
 
 /// The `User-Agent` of all requests. Some firewalls refuse requests without one.
 pub(super) const AGENT: &str = concat!("tenure/", env!("CARGO_PKG_VERSION"));
@@ -48,7 +50,7 @@ pub struct Transport {
     reads: ConnectionPool,
     pub(super) clock: ExchangeClock,
     breaker: OnceLock<Weak<dyn Breaker>>,
-    pub(super) count: WeightCounter,
+    pub(super) weight: WeightCounter,
     /// All REST requests that were sent, or for which no connection could be opened.
     pub requests: Requests,
 }
@@ -57,8 +59,14 @@ impl Transport {
     pub fn new(endpoints: impl Into<Endpoints>, connect: Arc<dyn Connect>, steady_ms: SteadyClock) -> Self {
         let Endpoints { primary, fallbacks, events } = endpoints.into();
         let rest = [vec![primary], fallbacks].concat();
-        let mut events = events.map_or_else(|| rest.iter().map(events::endpoint).collect(), |it| vec![it]);
+
+        // Several REST hosts can share one host for events.
+        let mut events = match events {
+            Some(configured) => vec![configured],
+            None => rest.iter().map(events::endpoint).collect(),
+        };
         events.dedup();
+
         let routes = Arc::new(Routes::new(rest, connect.clone()));
         Self {
             events: Routes::new(events, connect),
@@ -68,7 +76,7 @@ impl Transport {
             routes,
             clock: ExchangeClock::new(steady_ms),
             breaker: OnceLock::new(),
-            count: WeightCounter::default(),
+            weight: WeightCounter::default(),
             requests: Requests::default(),
         }
     }
@@ -97,32 +105,33 @@ impl Transport {
         }
     }
 
+    /// Returns the rate limit, and the weight used in the exchange's current minute; 0 if that minute is unknown.
     pub(super) fn allowance(&self) -> WeightBudget {
-        let used = self.clock.now_ms().map_or(0, |now_ms| self.count.used(now_ms));
-        WeightBudget { weight_per_minute: self.count.per_minute(), used }
+        let used = self.clock.now_ms().map_or(0, |now_ms| self.weight.used(now_ms));
+        WeightBudget { weight_per_minute: self.weight.per_minute(), used }
     }
 
     /// Sends a query and returns the answer, whatever its status. Retries after a failure of the exchange, which is safe because
     /// a query changes nothing.
-    pub(super) async fn ask(
+    pub(super) async fn get(
         &self,
         path: &str,
         query: &Query<'_>,
         key: Option<&KeySlot>,
     ) -> Result<Reply, ReadError> {
-        let again =
+        let backoff =
             ExponentialBuilder::default().with_min_delay(READ_RETRY_PAUSE).with_max_times(READ_RETRIES);
-        let ask = || self.ask_once(Purpose::Question, || request(Method::GET, path, &query()?, key));
-        ask.retry(again).when(|error: &ReadError| error.signal == Signal::Failing).await
+        let attempt = || self.read_once(Purpose::Question, || request(Method::GET, path, &query()?, key));
+        attempt.retry(backoff).when(|error: &ReadError| error.signal == Signal::Failing).await
     }
 
     /// Sends a request that changes nothing. Returns any answer that is not a failure of the exchange.
-    pub(super) async fn ask_once(
+    pub(super) async fn read_once(
         &self,
         purpose: Purpose,
-        make: impl FnOnce() -> Result<Request<Body>, NotSentReason>,
+        build: impl FnOnce() -> Result<Request<Body>, NotSentReason>,
     ) -> Result<Reply, ReadError> {
-        let reply = self.send(purpose, make).await.map_err(|failure| describe(purpose, &failure))?;
+        let reply = self.send(purpose, build).await.map_err(|failure| describe(purpose, &failure))?;
         match Refusal::of(&reply) {
             Some(refusal) if refusal.signal() == Signal::Failing => Err(refusal.into()),
             _ => Ok(reply),
@@ -134,57 +143,82 @@ impl Transport {
         self.clock.now_ms()
     }
 
+    /// Queries the exchange's time and records it. Does not retry.
     pub async fn measure_clock(&self, purpose: Purpose) -> Result<(), ReadError> {
-        let reply = self.ask_once(purpose, || request(Method::GET, "/api/v3/time", "", None)).await?;
-        let time_ms = read::<TimeMessage>(&reply)?.time_ms();
+        let reply = self.read_once(purpose, || request(Method::GET, "/api/v3/time", "", None)).await?;
+        let time_ms = parse_reply::<TimeMessage>(&reply)?.time_ms();
         let time_ms =
             time_ms.map_err(|InvalidMessage| invalid_answer("its time is not between 1970 and 9999"))?;
         self.clock.learn(time_ms, reply.took);
-        // Before the first measurement, the weight of an answer belongs to no known minute.
+
+        // `send` could not record the weight of this answer if the clock was unknown: it belonged to no known minute.
         self.record_weight(&reply);
         Ok(())
     }
 
-    /// Opens a connection for each of the two queries of a comparison, and one for the first order.
+    /// Opens a connection for each of the two queries that a new leader begins with (open orders and balances), and one for
+    /// its first order.
     pub(super) async fn open_connections(&self) {
         if self.admit(Purpose::Question).is_ok() {
             join3(self.reads.open_ahead(), self.reads.open_ahead(), self.orders.open_ahead()).await;
         }
     }
 
-    /// Sends the request that `make` returns, at most once, unless the circuit breaker holds it back.
+    /// Sends the request that `build` returns, at most once, unless the circuit breaker holds it back.
     pub(super) async fn send(
         &self,
         purpose: Purpose,
-        make: impl FnOnce() -> Result<Request<Body>, NotSentReason>,
+        build: impl FnOnce() -> Result<Request<Body>, NotSentReason>,
     ) -> Result<Reply, Failure> {
-        // Asked twice: a pause opens no connections, and one may begin while the request waits for its connection.
+        // The breaker is asked twice: during a pause no connection is opened, and a pause may begin while the request waits
+        // for its connection.
         self.admit(purpose).map_err(Failure::NotSent)?;
-        let make = || self.admit(purpose).and_then(|()| make());
-        let (began, mut span) =
-            (Instant::now(), Span::child(Trace::current(), "exchange request", SpanKind::Client));
-        let (way, sent) = self.pool(purpose).send(make, reply_limits(purpose)).await;
+        let build_if_admitted = || {
+            self.admit(purpose)?;
+            build()
+        };
+
+        let began = Instant::now();
+        let mut span = Span::child(Trace::current(), "exchange request", SpanKind::Client);
+        let (route, sent) = self.pool(purpose).send(build_if_admitted, reply_limits(purpose)).await;
+
+        // A request that this node held back is no request to the exchange, and is not counted.
         if !matches!(sent, Err(Failure::NotSent(_))) {
             let outcome = sent.as_ref().map_or(Outcome::Failed, |reply| Outcome::of_http(reply.status));
             self.requests.record(outcome, began.elapsed());
             span.set_outcome(outcome);
         }
         drop(span);
-        let error = match &sent {
+
+        self.learn_from(purpose, route, &sent);
+        sent
+    }
+
+    /// Updates the used weight, the route in use and the circuit breaker from the result of a request.
+    fn learn_from(&self, purpose: Purpose, route: Option<Route>, sent: &Result<Reply, Failure>) {
+        let error = match sent {
             Ok(reply) => {
                 self.record_weight(reply);
                 Refusal::of(reply).map(ReadError::from)
             }
             Err(failure) => Some(describe(purpose, failure)),
         };
-        let (signal, cause) = error.map_or((Signal::Healthy, String::new()), |it| (it.signal, it.message));
-        if let (Some(way), Signal::Failing) = (way, signal) {
-            self.routes.leave(way);
+        let (signal, cause) = match error {
+            Some(error) => (error.signal, error.message),
+            None => (Signal::Healthy, String::new()),
+        };
+
+        // Only later requests take the next route. This one is not repeated there.
+        if let Some(route) = route
+            && signal == Signal::Failing
+        {
+            self.routes.leave(route);
         }
+
         self.observe(purpose, signal, &cause);
-        sent
     }
 
+    /// Chooses the connections for a request. A probe, the query of the exchange's time, also keeps idle connections open.
     fn pool(&self, purpose: Purpose) -> &ConnectionPool {
         match purpose {
             Purpose::Order => &self.orders,
@@ -199,7 +233,7 @@ impl Transport {
     /// Records the used request weight from the headers of an answer.
     fn record_weight(&self, reply: &Reply) {
         if let Some((used, now_ms)) = reply.number(USED_WEIGHT).zip(self.clock.now_ms()) {
-            self.count.learn(now_ms.saturating_sub_unsigned(reply.took.as_millis() as u64), now_ms, used);
+            self.weight.learn(reply.sent_ms(now_ms), now_ms, used);
         }
     }
 }
@@ -212,8 +246,12 @@ pub(super) fn request(
     key: Option<&KeySlot>,
 ) -> Result<Request<Body>, NotSentReason> {
     let key = key.map(KeySlot::get).transpose()?;
-    let query = key.as_ref().map_or_else(|| query.to_owned(), |key| key.sign(query));
+    let query = match &key {
+        Some(key) => key.sign(query),
+        None => query.to_owned(),
+    };
     let target = if query.is_empty() { path.to_owned() } else { format!("{path}?{query}") };
+
     let mut request = Request::builder().method(&method).uri(target).header(USER_AGENT, AGENT);
     if method == Method::POST {
         // Some load balancers answer 411 without it.
@@ -227,6 +265,7 @@ pub(super) fn request(
         .map_err(|error| NotSentReason(format!("cannot build the HTTP request: {error}")))
 }
 
+/// Returns the time and size limits of an answer. Only the answer to a query can be a long download.
 fn reply_limits(purpose: Purpose) -> ReplyLimits {
     let short = |total| ReplyLimits { silence: total, total, bytes: REPLY_BYTES_MAX };
     match purpose {
@@ -239,6 +278,7 @@ fn reply_limits(purpose: Purpose) -> ReplyLimits {
     }
 }
 
+/// Converts a failure into a message for people and a health signal.
 pub(super) fn describe(purpose: Purpose, failure: &Failure) -> ReadError {
     let message = match failure {
         Failure::NotSent(why) | Failure::Unreachable(why) => why.0.clone(),
@@ -250,14 +290,15 @@ pub(super) fn describe(purpose: Purpose, failure: &Failure) -> ReadError {
     ReadError { message, signal: failure.signal() }
 }
 
-/// Parses the result in an answer.
-pub(super) fn read<T: serde::de::DeserializeOwned>(reply: &Reply) -> Result<T, ReadError> {
+/// Parses the JSON result in an answer. Fails if the answer is a refusal.
+pub(super) fn parse_reply<T: serde::de::DeserializeOwned>(reply: &Reply) -> Result<T, ReadError> {
     if let Some(refusal) = Refusal::of(reply) {
         return Err(refusal.into());
     }
     serde_json::from_slice(&reply.body).map_err(|error| invalid_answer(&error.to_string()))
 }
 
+/// Returns the error for an answer that differs from Binance's documentation. It counts as a failure of the exchange.
 pub(super) fn invalid_answer(why: &str) -> ReadError {
     ReadError { message: format!("cannot read the exchange's answer: {why}"), signal: Signal::Failing }
 }

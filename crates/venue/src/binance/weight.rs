@@ -1,8 +1,8 @@
 //! The request weight of queries. Binance limits the weight that an address may use in a minute, and starts a new count at the
 //! first second of each minute.
 //!
-//! The controller compares [`cost`] with the rest of the budget before it sends a query. Without room the query waits for a later
-//! round. The estimate may be off; the count in Binance's answers is exact.
+//! [`cost`] estimates the weight of a query before it is sent, so that a query without room in the budget can be postponed. The
+//! estimate may be off; the count in Binance's answers is exact.
 
 use parking_lot::Mutex;
 
@@ -28,8 +28,8 @@ pub(super) const SINGLE_LOOKUPS_MAX: usize = (ALL_ORDERS / ORDER) as usize;
 const MINUTE_MS: i64 = 60_000;
 
 /// Estimates the weight of a query from the requests that it probably takes.
-pub(super) fn cost(ask: ReadKind<'_>) -> u32 {
-    match ask {
+pub(super) fn cost(kind: ReadKind<'_>) -> u32 {
+    match kind {
         ReadKind::OpenOrders => OPEN_ORDERS,
         ReadKind::Holdings => ACCOUNT,
         ReadKind::Orders(count) => ORDER * count.min(SINGLE_LOOKUPS_MAX) as u32,
@@ -73,11 +73,14 @@ impl WeightCounter {
         self.0.lock().per_minute
     }
 
-    /// Records the used weight from an answer. Answers to concurrent requests can overtake each other, so their highest value
-    /// holds. A later request corrects it: an answer that arrives early in a minute can have the count of the last one.
+    /// Records the used weight from the answer to a request. Both times are the exchange's.
     pub(super) fn learn(&self, sent_ms: i64, answered_ms: i64, used: u32) {
         let mut count = self.0.lock();
-        if sent_ms > count.answered_ms || used >= count.used_at(answered_ms) {
+
+        // Answers to concurrent requests can overtake each other, so their highest value holds. A request that left after the
+        // recorded answer corrects it, also downwards: an answer that arrives early in a minute can have the count of the last one.
+        let is_later_request = sent_ms > count.answered_ms;
+        if is_later_request || used >= count.used_at(answered_ms) {
             *count = WeightCount { answered_ms, used, ..*count };
         }
     }
@@ -89,6 +92,7 @@ impl WeightCounter {
 }
 
 impl WeightCount {
+    /// Returns the recorded weight if it is of the same minute as `now_ms`, and otherwise 0.
     fn used_at(&self, now_ms: i64) -> u32 {
         if self.answered_ms.div_euclid(MINUTE_MS) == now_ms.div_euclid(MINUTE_MS) { self.used } else { 0 }
     }
