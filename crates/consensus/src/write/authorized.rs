@@ -1,8 +1,8 @@
 //! Passes authorised orders, cancels and replacements to the controller, which sends them to the exchange.
 //!
-//! `sequencer.rs` calls it for each committed entry that it has proposed. Each request was proposed by this process,
-//! committed in the term in which it was proposed, and answered for the first time. Nothing else starts a request to an
-//! exchange.
+//! A request must never be passed on twice, because the controller would send it twice. So it is passed on only if it was
+//! proposed by this process, committed in the term in which it was proposed, and answered for the first time. Nothing else
+//! starts a request to an exchange.
 //!
 //! If the controller takes no orders, the queue fills up and the answers to new commands wait. If the node stops before
 //! the controller has taken an order, the next leader finds it in the state.
@@ -55,6 +55,7 @@ impl OrderSink {
         receiver
     }
 
+    /// Returns the exchange's time for an account; `None` without a controller, or until it was measured.
     pub(crate) fn exchange_ms(&self, account: &AccountId) -> Option<i64> {
         self.controller.get().and_then(|(_, time)| time(account))
     }
@@ -68,11 +69,15 @@ impl OrderSink {
     /// proposed the entry.
     pub(crate) async fn tell(&self, term: u64, outcomes: &[Outcome]) {
         let Some((sender, _)) = self.controller.get() else { return };
+
         for Outcome { made, repeated, answer } in outcomes {
+            // Only the first answer starts a request, and only in the term of its proposal. Anything else may have been sent.
             let is_repeated = *repeated && !planted::is_active(Bug::RepeatedAnswerSent);
             if is_repeated || made.term != term {
                 continue;
             }
+
+            // A transaction has one answer for each of its actions.
             let answers =
                 if let Answer::All(answers) = answer { answers } else { std::slice::from_ref(answer) };
             for answer in answers {
@@ -88,6 +93,7 @@ impl OrderSink {
     }
 }
 
+/// Returns whether the answer authorises a request to the exchange.
 fn is_to_be_sent(answer: &OrderAnswer) -> bool {
     matches!(
         answer,

@@ -1,7 +1,7 @@
 //! The leader's queue of commands to propose, with backpressure when the deduplication table is full.
 //!
-//! The sequencer takes the next log entry from here. A command without room in the table waits for up to 1 s and is
-//! then refused as overload.
+//! The table keeps the outcome of each command that has an id, so that a repeated command does not run twice. A command
+//! without room in the table waits for up to 1 s and is then refused as overload.
 //!
 //! Invariants:
 //! * Commands that need room in the table are proposed in their order of arrival. Only commands that stop trading
@@ -24,13 +24,13 @@ pub(crate) struct Submission {
     pub(crate) commands: Vec<Command>,
     pub(crate) verdict: oneshot::Sender<Verdict>,
     /// Reserved room for the queued bytes, if it was queued. Dropping it frees the room.
-    pub(crate) _share: Option<OwnedSemaphorePermit>,
+    pub(crate) _permits: Option<OwnedSemaphorePermit>,
 }
 
 impl Submission {
-    /// Creates a submission whose verdict nobody waits for.
+    /// Creates a submission of the leader itself. Its verdict is discarded.
     pub(crate) fn own(command: Command) -> Self {
-        Self { commands: vec![command], verdict: oneshot::channel().0, _share: None }
+        Self { commands: vec![command], verdict: oneshot::channel().0, _permits: None }
     }
 }
 
@@ -67,7 +67,7 @@ pub(crate) fn acquire(room: &Arc<Semaphore>, permits: usize) -> Option<OwnedSema
 pub(crate) enum Next {
     Submission(Submission),
     /// Time to check the deduplication table for room.
-    Look,
+    CheckRoom,
     /// The node is stopping.
     Closed,
 }
@@ -75,26 +75,29 @@ pub(crate) enum Next {
 pub(crate) struct Backlog {
     queue: mpsc::Receiver<Submission>,
     /// Taken from the queue, but too large for the entry that was being filled. It begins the next one.
-    held: Option<Submission>,
+    left_over: Option<Submission>,
     /// Submissions that wait for room in the deduplication table, and since when.
     awaiting_room: VecDeque<(Instant, Submission)>,
-    look_at: Instant,
+    /// The time of the next check for room, while any submission awaits it.
+    check_room_at: Instant,
 }
 
 impl Backlog {
     pub(crate) fn new(queue: mpsc::Receiver<Submission>) -> Self {
-        Self { queue, held: None, awaiting_room: VecDeque::new(), look_at: Instant::now() }
+        Self { queue, left_over: None, awaiting_room: VecDeque::new(), check_room_at: Instant::now() }
     }
 
+    /// Waits for the next submission, or until it is time to check for room again.
     pub(crate) async fn next(&mut self) -> Next {
-        if let Some(held) = self.held.take() {
-            return Next::Submission(held);
+        if let Some(submission) = self.left_over.take() {
+            return Next::Submission(submission);
         }
+
         tokio::select! {
             biased;
-            () = sleep_until(self.look_at), if !self.awaiting_room.is_empty() => {
-                self.look_at = Instant::now() + ROOM_LOOK;
-                Next::Look
+            () = sleep_until(self.check_room_at), if !self.awaiting_room.is_empty() => {
+                self.check_room_at = Instant::now() + ROOM_LOOK;
+                Next::CheckRoom
             }
             next = self.queue.recv() => next.map_or(Next::Closed, Next::Submission),
         }
@@ -102,62 +105,76 @@ impl Backlog {
 
     /// Answers `first` and all submissions that wait for room with `verdict`. They were not proposed.
     pub(crate) fn refuse(&mut self, first: Option<Submission>, verdict: impl Fn() -> Verdict) {
-        for submission in
-            first.into_iter().chain(self.awaiting_room.drain(..).map(|(_, submission)| submission))
-        {
+        if let Some(first) = first {
+            let _ = first.verdict.send(verdict());
+        }
+        for (_, submission) in self.awaiting_room.drain(..) {
             let _ = submission.verdict.send(verdict());
         }
     }
 
-    /// Takes the submissions that waited for room, then `first` and those queued behind it, up to the limits of an
-    /// entry and to the room in the deduplication table beside `under_way` entries. `apply` also refuses a command
-    /// without room, but only as the last line of defense.
-    pub(crate) fn gather(&mut self, first: Option<Submission>, state: &State, under_way: usize) -> NextEntry {
-        self.refuse_old();
-        let mut gathered = NextEntry::default();
-        while let Some((since, submission)) = self.awaiting_room.pop_front() {
-            match room(state, &submission.commands, under_way + gathered.outcomes) {
-                Some(outcomes) if gathered.fits(&submission) => gathered.push(submission, outcomes),
-                _ => {
-                    self.awaiting_room.push_front((since, submission));
-                    break;
-                }
-            }
-        }
+    /// Fills the next log entry: with the submissions that waited for room, then `first` and those queued behind it.
+    ///
+    /// `in_flight` is the number of deduplication entries that earlier proposals may still add. `apply` also refuses a
+    /// command without room, but only as the last line of defense.
+    pub(crate) fn gather(&mut self, first: Option<Submission>, state: &State, in_flight: usize) -> NextEntry {
+        self.refuse_overdue();
+        let mut entry = self.take_awaiting_room(state, in_flight);
+
         let mut next = first;
         while let Some(submission) = next.take().or_else(|| self.queue.try_recv().ok()) {
             if needs_newer_level(state, &submission.commands) {
                 let _ = submission.verdict.send(Verdict::NotLeader(None));
                 continue;
             }
-            if !gathered.fits(&submission) {
-                self.held = Some(submission);
+            if !entry.fits(&submission) {
+                self.left_over = Some(submission);
                 break;
             }
-            let ahead = under_way + gathered.outcomes;
-            let room = if self.awaiting_room.is_empty() || stops(&submission.commands) {
-                room(state, &submission.commands, ahead)
-            } else {
-                // Those that wait for room go first.
-                (new_outcomes(state, &submission.commands) == 0).then_some(0)
-            };
-            match room {
-                Some(outcomes) => gathered.push(submission, outcomes),
+
+            match self.room_in_turn(state, &submission.commands, in_flight + entry.outcomes) {
+                Some(outcomes) => entry.push(submission, outcomes),
                 None => self.wait_for_room(submission),
             }
         }
-        gathered
+        entry
+    }
+
+    /// Begins an entry with the submissions that waited for room. Stops at the first that must wait on, so that none overtakes it.
+    fn take_awaiting_room(&mut self, state: &State, in_flight: usize) -> NextEntry {
+        let mut entry = NextEntry::default();
+        while let Some((since, submission)) = self.awaiting_room.pop_front() {
+            match room(state, &submission.commands, in_flight + entry.outcomes) {
+                Some(outcomes) if entry.fits(&submission) => entry.push(submission, outcomes),
+                _ => {
+                    self.awaiting_room.push_front((since, submission));
+                    break;
+                }
+            }
+        }
+        entry
+    }
+
+    /// Returns how many deduplication entries newly arrived commands need; `None` if they must wait, for room or for their turn.
+    fn room_in_turn(&self, state: &State, commands: &[Command], reserved: usize) -> Option<usize> {
+        if self.awaiting_room.is_empty() || all_stop_trading(commands) {
+            return room(state, commands, reserved);
+        }
+
+        // Earlier submissions get the room first. Only commands that need none may pass them.
+        if new_outcomes(state, commands) == 0 { Some(0) } else { None }
     }
 
     fn wait_for_room(&mut self, submission: Submission) {
         let now = Instant::now();
         if self.awaiting_room.is_empty() {
-            self.look_at = now + ROOM_LOOK;
+            self.check_room_at = now + ROOM_LOOK;
         }
         self.awaiting_room.push_back((now, submission));
     }
 
-    fn refuse_old(&mut self) {
+    /// Refuses the submissions that have found no room within [`ROOM_WAIT`].
+    fn refuse_overdue(&mut self) {
         while let Some((_, old)) = self.awaiting_room.pop_front_if(|(since, _)| since.elapsed() >= ROOM_WAIT)
         {
             let _ = old.verdict.send(Verdict::Overloaded(OverloadReason::Outcomes));
@@ -173,22 +190,29 @@ fn needs_newer_level(state: &State, commands: &[Command]) -> bool {
 }
 
 /// Returns how many deduplication entries `commands` need at most; `None` if the table has no room for them beside the
-/// present ones and `ahead` more.
-fn room(state: &State, commands: &[Command], ahead: usize) -> Option<usize> {
-    let named = commands.iter().filter(|command| command.once.is_some()).count();
-    let has_room = |more| match stops(commands) {
-        true => state.has_room_for_stops(ahead + more),
-        false => state.has_room_for_outcomes(ahead + more),
+/// present ones and `reserved` more.
+fn room(state: &State, commands: &[Command], reserved: usize) -> Option<usize> {
+    let has_room = |needed| {
+        if all_stop_trading(commands) {
+            state.has_room_for_stops(reserved + needed)
+        } else {
+            state.has_room_for_outcomes(reserved + needed)
+        }
     };
-    if named == 0 || has_room(named) {
-        return Some(named);
+
+    // The upper bound needs no look-up in the table.
+    let with_id = commands.iter().filter(|command| command.once.is_some()).count();
+    if with_id == 0 || has_room(with_id) {
+        return Some(with_id);
     }
+
+    // The table is nearly full, so count exactly: a repeated command must get its outcome even now.
     let new = new_outcomes(state, commands);
-    (new == 0 || has_room(new)).then_some(new)
+    if new == 0 || has_room(new) { Some(new) } else { None }
 }
 
 /// Whether all commands stop trading. Such commands use reserved room and do not wait for others.
-fn stops(commands: &[Command]) -> bool {
+fn all_stop_trading(commands: &[Command]) -> bool {
     commands.iter().all(|command| command.action.stops_trading())
 }
 

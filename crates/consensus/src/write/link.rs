@@ -1,8 +1,8 @@
-//! Streams of commands from this node to the leaders.
+//! Links: the gRPC streams on which this node forwards batches of commands to a leader.
 //!
-//! The router calls [`Links::send`]. The stream to a leader stays open, so that a command does not wait for a
-//! connection. If a stream cannot be opened, its commands were certainly not executed. If it breaks, the outcome of
-//! commands without an answer is unknown.
+//! The stream to a leader stays open, so that a command does not wait for a connection. If a stream cannot be opened, its
+//! commands were certainly not executed. If it breaks, the outcome of commands without an answer is unknown. A link never
+//! sends a batch again, and must never report one as refused that may have reached the leader.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -23,9 +23,11 @@ use crate::write::verdict::{OverloadReason, Verdict};
 /// Links to all peers that have ever led, one for each.
 pub(crate) struct Links {
     shared: Arc<Shared>,
-    open: BTreeMap<(NodeId, String), mpsc::Sender<Outgoing>>,
+    /// The queue of each link, by the peer's id and address.
+    queues: BTreeMap<(NodeId, String), mpsc::Sender<Outgoing>>,
 }
 
+/// A batch to forward, and the channel for the leader's verdict on it.
 struct Outgoing {
     commands: Vec<Command>,
     verdict: oneshot::Sender<Verdict>,
@@ -33,9 +35,10 @@ struct Outgoing {
 
 impl Links {
     pub(crate) fn new(shared: Arc<Shared>) -> Self {
-        Self { shared, open: BTreeMap::new() }
+        Self { shared, queues: BTreeMap::new() }
     }
 
+    /// Queues a batch for `leader`, and returns the channel for the verdict. If it closes without one, the outcome is unknown.
     pub(crate) fn send(&mut self, leader: NodeId, commands: Vec<Command>) -> oneshot::Receiver<Verdict> {
         let (verdict, receiver) = oneshot::channel();
         let Some(address) = self.shared.peer_address(leader) else {
@@ -43,13 +46,16 @@ impl Links {
             let _ = verdict.send(Verdict::NotLeader(None));
             return receiver;
         };
+
+        // The first batch for a peer starts its link.
         let shared = &self.shared;
-        let link = self.open.entry((leader, address)).or_insert_with_key(|(leader, address)| {
+        let link = self.queues.entry((leader, address)).or_insert_with_key(|(leader, address)| {
             let (tx, outgoing) = mpsc::channel(SUBMISSIONS_WAITING_MAX);
             let link = Link { shared: shared.clone(), leader: *leader, address: address.clone() };
             shared.environment.task("link", link.run(outgoing));
             tx
         });
+
         if let Err(full) = link.try_send(Outgoing { commands, verdict }) {
             // This function still holds the receiver, so the verdict arrives.
             let _ = full.into_inner().verdict.send(Verdict::Overloaded(OverloadReason::Waiting));
@@ -58,6 +64,7 @@ impl Links {
     }
 }
 
+/// The task that owns the stream to one peer.
 struct Link {
     shared: Arc<Shared>,
     leader: NodeId,
@@ -80,6 +87,7 @@ impl Link {
                     continue;
                 }
             };
+
             let ended = self.stream(first, requests, responses, &mut outgoing).await;
             let error = ended.err().map(|status| status.message().to_owned());
             tracing::info!(leader = %self.leader, error, "the stream of commands to the leader has ended");
@@ -91,14 +99,12 @@ impl Link {
         &self,
         stream: mpsc::Receiver<ForwardRequest>,
     ) -> Result<Streaming<ForwardResponse>, Status> {
-        let unavailable = |error: tonic::transport::Error| Status::unavailable(error.to_string());
-        let mut client = self
-            .shared
-            .channels
-            .client(self.leader, &self.address, ConnectionPurpose::Commands)
-            .map_err(unavailable)?;
+        let client = self.shared.channels.client(self.leader, &self.address, ConnectionPurpose::Commands);
+        let mut client = client.map_err(|error| Status::unavailable(error.to_string()))?;
+
         let opened = timeout(2 * CONNECT_TIMEOUT, client.forward(ReceiverStream::new(stream))).await;
-        Ok(opened.map_err(|_| Status::deadline_exceeded("no answer"))??.into_inner())
+        let response = opened.map_err(|_| Status::deadline_exceeded("no answer"))??;
+        Ok(response.into_inner())
     }
 
     /// Runs one stream to its end. Commands without an answer may then have been executed: dropping their senders
@@ -110,9 +116,12 @@ impl Link {
         mut responses: Streaming<ForwardResponse>,
         outgoing: &mut mpsc::Receiver<Outgoing>,
     ) -> Result<(), Status> {
-        let mut waiting: BTreeMap<u64, oneshot::Sender<Verdict>> = BTreeMap::new();
+        let mut unanswered: BTreeMap<u64, oneshot::Sender<Verdict>> = BTreeMap::new();
         let mut next = Some(first);
+
+        // Batches are numbered within the stream, and each response has the number of its batch.
         for batch in 0.. {
+            // Deliver verdicts until there is a batch to send.
             while next.is_none() {
                 tokio::select! {
                     outgoing = outgoing.recv() => match outgoing {
@@ -121,21 +130,19 @@ impl Link {
                     },
                     response = responses.message() => {
                         let Some(response) = response? else { return Ok(()) };
-                        if let Some(verdict) = waiting.remove(&response.batch) {
+                        if let Some(verdict) = unanswered.remove(&response.batch) {
                             let _ = verdict.send(decode(response));
                         }
                     }
                 }
             }
+
             let Some(Outgoing { commands, verdict }) = next.take() else { continue };
-            let trace = |(at, command)| Some((at, self.shared.traces.of(command)?.to_string()));
-            let traces = (0..).zip(&commands).filter_map(trace).collect();
-            let commands = commands.iter().map(Into::into).collect();
-            let request =
-                ForwardRequest { route: Some(self.shared.route(self.leader.0)), batch, commands, traces };
-            // Does not wait for room: answers must be received all the while.
+            let request = self.request(batch, &commands);
+
+            // Does not wait for room: answers must be received all the while. A request that finds none was never sent.
             match requests.try_send(request) {
-                Ok(()) => drop(waiting.insert(batch, verdict)),
+                Ok(()) => drop(unanswered.insert(batch, verdict)),
                 Err(TrySendError::Full(_)) => {
                     drop(verdict.send(Verdict::Overloaded(OverloadReason::Waiting)))
                 }
@@ -147,20 +154,30 @@ impl Link {
         }
         Ok(())
     }
+
+    /// Encodes a batch. Traces travel beside the commands, by their position in the batch, and never enter the log.
+    fn request(&self, batch: u64, commands: &[Command]) -> ForwardRequest {
+        let trace = |(position, command)| Some((position, self.shared.traces.of(command)?.to_string()));
+        let traces = (0..).zip(commands).filter_map(trace).collect();
+        let commands = commands.iter().map(Into::into).collect();
+        ForwardRequest { route: Some(self.shared.route(self.leader.0)), batch, commands, traces }
+    }
 }
 
 /// Reports `first` and everything queued behind it as not executed.
 fn refuse(first: Outgoing, outgoing: &mut mpsc::Receiver<Outgoing>) {
-    let mut next = Some(first);
-    while let Some(refused) = next {
-        // The caller may be gone.
-        let _ = refused.verdict.send(Verdict::NotLeader(None));
-        next = outgoing.try_recv().ok();
+    // The callers may be gone.
+    let _ = first.verdict.send(Verdict::NotLeader(None));
+    while let Ok(queued) = outgoing.try_recv() {
+        let _ = queued.verdict.send(Verdict::NotLeader(None));
     }
 }
 
+/// Decodes the leader's answer to a batch.
 fn decode(response: ForwardResponse) -> Verdict {
+    // On the wire, 0 means that no leader is known.
     let leader = (response.leader != 0).then_some(NodeId(response.leader));
+
     match response.refused() {
         Forwarding::NotLeader => Verdict::NotLeader(leader),
         Forwarding::Overloaded => Verdict::Overloaded(OverloadReason::Waiting),
@@ -168,14 +185,14 @@ fn decode(response: ForwardResponse) -> Verdict {
         Forwarding::OutOfService => Verdict::OutOfService,
         Forwarding::Unknown => Verdict::Unknown,
         Forwarding::Executed => {
-            let outcomes = response.outcomes.into_iter().map(Outcome::try_from).collect::<Result<_, _>>();
-            outcomes.map_or_else(
-                |error| {
+            match response.outcomes.into_iter().map(Outcome::try_from).collect() {
+                Ok(outcomes) => Verdict::Outcomes(outcomes),
+                // The commands have run, so this must not look like a refusal.
+                Err(error) => {
                     tracing::error!(%error, "cannot decode the outcomes from the leader");
                     Verdict::Unknown
-                },
-                Verdict::Outcomes,
-            )
+                }
+            }
         }
     }
 }

@@ -1,8 +1,8 @@
 //! Holds new orders back during a planned change of leader, so that none is refused and none is left with an unknown outcome.
 //!
 //! The old leader holds all of them while it waits for the answers to those that it has sent. The new leader holds those whose account
-//! or symbol it has not opened yet. A held order is not proposed: the sequencer returns it to the node that received it, whose router
-//! offers it again every 20 ms, for at most [`LEADER_WAIT`](crate::limits::LEADER_WAIT).
+//! or symbol it has not *opened* yet, which it does once it has reconciled them with the exchange. A held order is not proposed: it is
+//! returned to the node that received it, which retries every 20 ms, for at most [`LEADER_WAIT`](crate::limits::LEADER_WAIT).
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
@@ -26,24 +26,32 @@ pub(crate) struct OrderHold {
 pub(crate) struct HoldGuard<'a>(&'a OrderHold);
 
 impl OrderHold {
+    /// Holds all new orders at the old leader, until the guard is dropped.
     pub(crate) fn hold_all(&self) -> HoldGuard<'_> {
         self.hand_overs.fetch_add(1, Ordering::AcqRel);
         HoldGuard(self)
     }
 
+    /// Holds orders at the new leader of `term` until their account and symbol are open, for at most [`HAND_OVER_OPENING_WAIT`].
     pub(crate) fn hold_until_open(&self, term: u64) {
         *self.opening.lock() = Some((term, Instant::now() + HAND_OVER_OPENING_WAIT));
     }
 
     /// Returns whether the leader of `term` must not propose these commands now.
     pub(crate) fn holds(&self, commands: &[Command], state: &State, term: u64) -> bool {
+        // This node is the old leader.
         if self.hand_overs.load(Ordering::Acquire) > 0 {
             return has_new_order(commands);
         }
 
-        let is_opening = self.opening.lock().is_some_and(|(of, until)| of == term && Instant::now() < until);
+        // Only the new leader holds orders otherwise, and only briefly: then an order is refused for what blocks it.
+        let Some((handed_term, until)) = *self.opening.lock() else { return false };
+        if handed_term != term || Instant::now() >= until {
+            return false;
+        }
+
         let must_wait = |intent: &Intent| state.awaits_take_over(intent, term);
-        is_opening && commands.iter().any(|command| any_new_order(&command.action, &must_wait))
+        commands.iter().any(|command| any_new_order(&command.action, &must_wait))
     }
 }
 
@@ -53,6 +61,7 @@ impl Drop for HoldGuard<'_> {
     }
 }
 
+/// Returns whether a command submits an order or a replacement. A cancel is no new order.
 pub(crate) fn has_new_order(commands: &[Command]) -> bool {
     commands.iter().any(|command| any_new_order(&command.action, &|_| true))
 }

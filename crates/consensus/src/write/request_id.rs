@@ -1,7 +1,7 @@
 //! Ids for the commands that enter at this node. With an id a command runs once, however often it is sent.
 //!
-//! `replica/mod.rs` gives one to each command of a client, and `admin/mod.rs` to each change of the group. Nothing can fail
-//! here. After ten seconds of log time the id expires, and the command no longer runs.
+//! After ten seconds of log time the id expires, and the command no longer runs. Two commands must never get the same id, so
+//! an id also names the incarnation of the node: the counter begins again at each start.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -23,7 +23,7 @@ impl RequestIds {
     }
 }
 
-/// Gives the command an id that the client chose, valid for as long.
+/// Gives the command this id, which a client may have chosen, valid for ten seconds of log time.
 pub(crate) fn named(shared: &Shared, id: RequestId, action: Action) -> Command {
     let valid_until = shared.state.read().now().plus_ms(VALID_MS);
     Command { once: Some(IdempotencyKey { id, valid_until }), action }

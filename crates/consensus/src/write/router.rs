@@ -1,11 +1,14 @@
 //! The entry node's side of a proposal: finds the leader, sends the commands, retries, and reports the outcome.
 //!
+//! The *entry node* is the node that a client asks. A *request* is the commands of one caller. Requests that were queued
+//! together form a *batch*, and each sending of a batch is an *attempt*. An attempt is *open* unless it was certainly
+//! refused: it may have been executed.
+//!
 //! A retry is safe: every command carries an id, so it runs once even if it is sent to several leaders. When the leader
 //! changes, all commands without an answer go to the new one at once and in their old order, without waiting for the
 //! old connection to break.
 //!
-//! `replica/mod.rs` passes it every command of a client; `admin/mod.rs` and `leader/ticks.rs` pass it some of this node. The router
-//! reports *not executed* only if every sending was certainly refused. Otherwise it reports the outcome, or an unknown
+//! The router must never report *not executed* while an attempt is open. It then reports the outcome, or an unknown
 //! outcome. It gives up after 3 s without a leader or 10 s without an outcome. It refuses new commands while too many
 //! are unanswered, and orders that it would have to send after trading was stopped at this node.
 
@@ -32,39 +35,44 @@ use crate::write::order_hold::has_new_order;
 use crate::write::sequencer::Sequencer;
 use crate::write::verdict::{OverloadReason, Verdict};
 
+/// One result for each command, in order.
 pub(crate) type Results = Vec<Result<Outcome, ProposeError>>;
 
+/// The commands of one caller.
 struct QueuedRequest {
     commands: Vec<Command>,
     results: oneshot::Sender<Results>,
-    share: QueuePermits,
+    permits: QueuePermits,
 }
 
-/// Reserved room for waiting commands and their bytes. Dropping it frees the room.
+/// Reserved room for unanswered commands and their bytes. Dropping it frees the room.
 struct QueuePermits {
     _commands: OwnedSemaphorePermit,
     _bytes: OwnedSemaphorePermit,
 }
 
+/// A handle to the router of this node.
 #[derive(Clone)]
 pub(crate) struct Router {
     queue: mpsc::Sender<QueuedRequest>,
+    /// One permit for each unanswered command.
     room: Arc<Semaphore>,
+    /// One permit for each byte of those commands.
     room_bytes: Arc<Semaphore>,
 }
 
 impl Router {
     pub(crate) fn start(shared: Arc<Shared>, sequencer: Sequencer) -> Self {
-        let (queue, entering) = mpsc::channel(SUBMISSIONS_WAITING_MAX);
-        let run = RouterTask {
+        let (queue, requests) = mpsc::channel(SUBMISSIONS_WAITING_MAX);
+        let task = RouterTask {
             links: Links::new(shared.clone()),
             shared: shared.clone(),
             sequencer,
             pending: BTreeMap::new(),
-            next: 0,
+            next_number: 0,
             verdicts: FuturesUnordered::new(),
         };
-        shared.environment.task("router", run.run(entering));
+        shared.environment.task("router", task.run(requests));
         Self::new(queue)
     }
 
@@ -78,17 +86,22 @@ impl Router {
     pub(crate) async fn send(&self, commands: Vec<Command>) -> Results {
         let count = commands.len();
         let overloaded = |what| vec![Err(ProposeError::Overloaded(what)); count];
-        let Some(in_number) = acquire(&self.room, count) else {
+
+        // The permits are held until the answer, so they also limit the commands that have left the queue.
+        let Some(command_permits) = acquire(&self.room, count) else {
             return overloaded("too many unanswered commands at this node");
         };
-        let Some(in_bytes) = acquire(&self.room_bytes, size(&commands)) else {
+        let Some(byte_permits) = acquire(&self.room_bytes, size(&commands)) else {
             return overloaded("too many bytes of unanswered commands at this node");
         };
-        let share = QueuePermits { _commands: in_number, _bytes: in_bytes };
+        let permits = QueuePermits { _commands: command_permits, _bytes: byte_permits };
+
         let (results, receiver) = oneshot::channel();
-        if self.queue.try_send(QueuedRequest { commands, results, share }).is_err() {
+        if self.queue.try_send(QueuedRequest { commands, results, permits }).is_err() {
             return overloaded("too many requests queued at this node");
         }
+
+        // If the task ends without an answer, it may have sent the commands already.
         receiver.await.unwrap_or_else(|_| vec![Err(ProposeError::Unknown); count])
     }
 
@@ -98,48 +111,68 @@ impl Router {
     }
 }
 
-/// Names a batch. The order of the ids is that of arrival.
+/// Identifies a batch. Ids sort in the order of arrival.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 struct BatchId {
     number: u64,
-    /// Number of times that commands were taken out. Answers to earlier sendings, which had more commands, find no batch.
-    cut: u32,
+    /// Rises when forbidden orders are taken out. Answers to earlier attempts, which had more commands, then find no batch.
+    generation: u32,
 }
 
-/// Submissions that waited together and are sent as one batch.
-struct Pending {
+/// Requests that were queued together and are sent together.
+struct PendingBatch {
+    /// The commands of all callers, in the order of `callers`.
     commands: Vec<Command>,
-    parts: Vec<Part>,
-    entered: Instant,
-    /// The leadership under which the batch was last sent; `None`: it has yet to be sent.
-    sent: Option<Leadership>,
-    /// Number of sendings that were not certainly refused. Above zero, the batch may have been executed.
-    open: u32,
+    callers: Vec<Caller>,
+    entered_at: Instant,
+    /// The leadership under which the batch was last sent; `None` if it is due to be sent, or sent again.
+    sent_under: Option<Leadership>,
+    /// Number of attempts that were not certainly refused. Above zero, the batch may have been executed.
+    open_attempts: u32,
 }
 
-struct Part {
-    count: usize,
+/// A caller that waits for the results of its part of a batch.
+struct Caller {
+    command_count: usize,
     results: oneshot::Sender<Results>,
-    _share: QueuePermits,
+    _permits: QueuePermits,
 }
 
-impl Pending {
-    /// Returns the results if the batch is not sent again: *no quorum* if every sending was refused, *unknown*
-    /// otherwise.
-    fn unanswered(&self) -> Results {
-        let error = if self.open == 0 { ProposeError::NoQuorum } else { ProposeError::Unknown };
+impl PendingBatch {
+    fn was_last_sent_under(&self, leadership: Leadership) -> bool {
+        self.sent_under.is_some_and(|sent| (sent.term, sent.leader) == (leadership.term, leadership.leader))
+    }
+
+    /// Makes the batch due again after an attempt has failed. A late failure under an earlier leadership changes nothing:
+    /// the batch has been sent again since.
+    fn schedule_retry(&mut self, failed_under: Leadership) {
+        if self.was_last_sent_under(failed_under) {
+            self.sent_under = None;
+        }
+    }
+
+    /// Returns whether the batch has waited too long: for a leader that takes it, or for the outcome of an open attempt.
+    fn is_overdue(&self, now: Instant) -> bool {
+        let limit = if self.open_attempts == 0 { LEADER_WAIT } else { OUTCOME_WAIT };
+        now.duration_since(self.entered_at) > limit
+    }
+
+    /// Returns the results if the batch is not sent again: *no quorum* if every attempt was refused, *unknown* otherwise.
+    fn results_if_abandoned(&self) -> Results {
+        let error = if self.open_attempts == 0 { ProposeError::NoQuorum } else { ProposeError::Unknown };
         vec![Err(error); self.commands.len()]
     }
 
-    /// Takes out the submissions that match.
-    fn take_out(&mut self, is_meant: impl Fn(&[Command]) -> bool) -> Self {
-        let mut taken = Self { commands: Vec::new(), parts: Vec::new(), ..*self };
+    /// Moves the requests that match into a new batch with the same age and attempts. The commands of one caller stay together.
+    fn take_out(&mut self, matches: impl Fn(&[Command]) -> bool) -> Self {
+        let mut taken = Self { commands: Vec::new(), callers: Vec::new(), ..*self };
         let mut commands = std::mem::take(&mut self.commands).into_iter();
-        for part in std::mem::take(&mut self.parts) {
-            let of_part: Vec<Command> = commands.by_ref().take(part.count).collect();
-            let side = if is_meant(&of_part) { &mut taken } else { &mut *self };
-            side.commands.extend(of_part);
-            side.parts.push(part);
+
+        for caller in std::mem::take(&mut self.callers) {
+            let request: Vec<Command> = commands.by_ref().take(caller.command_count).collect();
+            let batch = if matches(&request) { &mut taken } else { &mut *self };
+            batch.commands.extend(request);
+            batch.callers.push(caller);
         }
         taken
     }
@@ -149,102 +182,109 @@ struct RouterTask {
     shared: Arc<Shared>,
     sequencer: Sequencer,
     links: Links,
-    /// Batches without an answer, in the order of arrival, which is the order of every sending.
-    pending: BTreeMap<BatchId, Pending>,
-    next: u64,
+    /// Batches without an answer, in the order of arrival, which is also the order in which they are sent again.
+    pending: BTreeMap<BatchId, PendingBatch>,
+    /// The number of the next new batch.
+    next_number: u64,
+    /// The attempts in flight. Each returns its batch, the leadership under which it was sent, and the leader's verdict.
     verdicts: FuturesUnordered<BoxFuture<'static, (BatchId, Leadership, Verdict)>>,
 }
 
 impl RouterTask {
-    async fn run(mut self, mut entering: mpsc::Receiver<QueuedRequest>) {
+    /// Runs until every [`Router`] is dropped.
+    async fn run(mut self, mut requests: mpsc::Receiver<QueuedRequest>) {
         let mut leadership = self.shared.leadership.subscribe();
-        let mut again = interval(RETRY_PAUSE);
-        again.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut retry_timer = interval(RETRY_PAUSE);
+        retry_timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
+
         loop {
+            // A change of leader comes first, so that unanswered batches reach the new leader before newer requests do.
             tokio::select! {
                 biased;
                 changed = leadership.changed() => {
                     changed.expect("the sender is in `shared`");
-                    let now = *leadership.borrow_and_update();
-                    self.send_all(now);
+                    let current = *leadership.borrow_and_update();
+                    self.send_due(current);
                 }
-                Some((id, under, verdict)) = self.verdicts.next() => self.judge(id, under, verdict),
-                first = entering.recv() => match first {
-                    Some(first) => self.enter(first, &mut entering),
+                Some((id, sent_under, verdict)) = self.verdicts.next() => self.on_verdict(id, sent_under, verdict),
+                first = requests.recv() => match first {
+                    Some(first) => self.send_queued(first, &mut requests),
                     None => return,
                 },
-                _ = again.tick(), if !self.pending.is_empty() => {
-                    self.give_up();
-                    let now = *leadership.borrow();
-                    self.send_all(now);
+                _ = retry_timer.tick(), if !self.pending.is_empty() => {
+                    self.abandon_overdue();
+                    let current = *leadership.borrow();
+                    self.send_due(current);
                 }
             }
         }
     }
 
-    /// Combines `first` and the submissions queued behind it into batches, and sends them.
-    fn enter(&mut self, first: QueuedRequest, entering: &mut mpsc::Receiver<QueuedRequest>) {
+    /// Combines `first` and the requests queued behind it into batches, and sends them.
+    fn send_queued(&mut self, first: QueuedRequest, requests: &mut mpsc::Receiver<QueuedRequest>) {
         let mut next = Some(first);
-        while let Some(first) = next.take() {
-            let mut commands = first.commands;
-            let (mut bytes, mut answers) = (size(&commands), answer_bytes_max(&commands));
-            let mut parts = vec![Part { count: commands.len(), results: first.results, _share: first.share }];
-            while let Ok(more) = entering.try_recv() {
-                bytes += size(&more.commands);
-                answers += answer_bytes_max(&more.commands);
-                let is_full = bytes > BATCH_BYTES_MAX || answers > BATCH_ANSWER_BYTES_MAX;
-                if is_full || commands.len() + more.commands.len() > BATCH_COMMANDS_MAX {
-                    next = Some(more);
-                    break;
-                }
-                parts.push(Part { count: more.commands.len(), results: more.results, _share: more.share });
-                commands.extend(more.commands);
+        while let Some(first) = next {
+            let (batch, left_over) = fill_batch(first, requests);
+            next = left_over;
+
+            let id = self.insert(batch);
+            let current = *self.shared.leadership.borrow();
+            self.send(id, current);
+        }
+    }
+
+    /// Adds a batch behind all pending ones.
+    fn insert(&mut self, batch: PendingBatch) -> BatchId {
+        let id = BatchId { number: self.next_number, generation: 0 };
+        self.next_number += 1;
+        self.pending.insert(id, batch);
+        id
+    }
+
+    /// Sends every batch that is due for a retry, or was not yet sent under this leadership.
+    fn send_due(&mut self, leadership: Leadership) {
+        let mut due = Vec::new();
+        for (id, batch) in &self.pending {
+            if !batch.was_last_sent_under(leadership) {
+                due.push(*id);
             }
-            let id = BatchId { number: self.next, cut: 0 };
-            self.next += 1;
-            let pending = Pending { commands, parts, entered: Instant::now(), sent: None, open: 0 };
-            self.pending.insert(id, pending);
-            let now = *self.shared.leadership.borrow();
-            self.send(id, now);
         }
-    }
 
-    /// Sends every batch that was not yet sent under this leadership.
-    fn send_all(&mut self, now: Leadership) {
-        let due = |pending: &Pending| {
-            pending.sent.is_none_or(|sent| (sent.term, sent.leader) != (now.term, now.leader))
-        };
-        let due: Vec<BatchId> =
-            self.pending.iter().filter(|(_, pending)| due(pending)).map(|(id, _)| *id).collect();
         for id in due {
-            self.send(id, now);
+            self.send(id, leadership);
         }
     }
 
-    fn send(&mut self, id: BatchId, now: Leadership) {
-        let Some(leader) = now.leader else { return };
-        let Some(id) = self.refuse_forbidden(id) else { return };
-        let Some(pending) = self.pending.get_mut(&id) else { return };
-        if pending.open > 0 {
+    /// Starts one attempt. Without a leader the batch stays due.
+    fn send(&mut self, id: BatchId, leadership: Leadership) {
+        let Some(leader) = leadership.leader else { return };
+        let Some(id) = self.refuse_forbidden_orders(id) else { return };
+        let Some(batch) = self.pending.get_mut(&id) else { return };
+
+        if batch.open_attempts > 0 {
             self.shared.metrics.proposals_resent.add(1);
             if planted::is_active(Bug::ForwardedUnderNewId) {
-                rename(&mut pending.commands, &self.shared);
+                assign_new_ids(&mut batch.commands, &self.shared);
             }
         }
-        pending.sent = Some(now);
-        pending.open += 1;
-        let commands = pending.commands.clone();
+        batch.sent_under = Some(leadership);
+        batch.open_attempts += 1;
+
+        let commands = batch.commands.clone();
         let verdict = if leader == self.shared.node {
             self.sequencer.submit(commands)
         } else {
             self.links.send(leader, commands)
         };
-        self.verdicts.push(Box::pin(async move { (id, now, verdict.await.unwrap_or(Verdict::Unknown)) }));
+
+        // A verdict that never comes, as when the stream breaks, is no refusal.
+        self.verdicts
+            .push(Box::pin(async move { (id, leadership, verdict.await.unwrap_or(Verdict::Unknown)) }));
     }
 
-    /// Refuses the orders of a batch if trading was stopped at this node after they entered. Returns the id of the rest,
-    /// if there is any.
-    fn refuse_forbidden(&mut self, id: BatchId) -> Option<BatchId> {
+    /// Refuses the requests with new orders if trading was stopped at this node after they entered. Returns the id of the
+    /// rest of the batch; `None` if nothing is left to send.
+    fn refuse_forbidden_orders(&mut self, id: BatchId) -> Option<BatchId> {
         let shared = self.shared.clone();
         let stops = &shared.trading_stops;
         let is_forbidden =
@@ -252,109 +292,124 @@ impl RouterTask {
         if !is_forbidden(&self.pending.get(&id)?.commands) {
             return Some(id);
         }
+
+        // The forbidden requests are answered under the old id. If an earlier attempt is open, their outcome is unknown.
         let mut rest = self.pending.remove(&id)?;
         let refused = rest.take_out(is_forbidden);
-        let results = refused.unanswered();
+        let results = refused.results_if_abandoned();
         self.pending.insert(id, refused);
         self.finish(id, results);
-        let id = BatchId { cut: id.cut + 1, ..id };
-        let is_any = !rest.parts.is_empty();
-        is_any.then(|| self.pending.insert(id, rest));
-        is_any.then_some(id)
+
+        // The rest keeps its place in the order, under a new id: outcomes of an earlier attempt no longer match its commands.
+        let id = BatchId { generation: id.generation + 1, ..id };
+        if rest.callers.is_empty() {
+            return None;
+        }
+        self.pending.insert(id, rest);
+        Some(id)
     }
 
-    fn judge(&mut self, id: BatchId, under: Leadership, verdict: Verdict) {
-        let Some(pending) = self.pending.get_mut(&id) else { return };
-        let latest = pending.sent.is_some_and(|sent| (sent.term, sent.leader) == (under.term, under.leader));
+    /// Handles the leader's verdict on one attempt: answers the callers, or leaves the batch pending for a retry.
+    fn on_verdict(&mut self, id: BatchId, sent_under: Leadership, verdict: Verdict) {
+        // The batch may have been answered or cut since this attempt began.
+        let Some(batch) = self.pending.get_mut(&id) else { return };
+
         match verdict {
-            Verdict::Outcomes(outcomes) if stale(&outcomes) => {
-                // The whole entry has the timestamp of another term, so nothing in it ran.
-                pending.open -= 1;
-                if latest {
-                    pending.sent = None;
-                }
+            // The whole entry has the timestamp of another term, so nothing in it ran.
+            Verdict::Outcomes(outcomes) if has_stale_timestamp(&outcomes) => {
+                batch.open_attempts -= 1;
+                batch.schedule_retry(sent_under);
             }
-            Verdict::Outcomes(outcomes) if outcomes.len() != pending.commands.len() => {
+
+            // The commands may have run, so the attempt stays open.
+            Verdict::Outcomes(outcomes) if outcomes.len() != batch.commands.len() => {
                 tracing::error!(
-                    leader = under.leader.map(|it| it.0),
+                    leader = sent_under.leader.map(|leader| leader.0),
                     "the leader returned another number of outcomes than it was sent commands"
                 );
-                if latest {
-                    pending.sent = None;
-                }
+                batch.schedule_retry(sent_under);
             }
+
             Verdict::Outcomes(outcomes) => {
-                let certain = pending.open == 1;
-                self.finish(
-                    id,
-                    outcomes.into_iter().map(|outcome| caller_result(outcome, certain)).collect(),
-                );
+                let is_only_attempt = batch.open_attempts == 1;
+                let results = outcomes.into_iter().map(|outcome| caller_result(outcome, is_only_attempt));
+                self.finish(id, results.collect());
             }
+
+            // Sent again after a pause, or as soon as another leader is known.
             Verdict::NotLeader(_) => {
-                pending.open -= 1;
-                // Sent again after a pause, or as soon as another leader is known.
-                if latest {
-                    pending.sent = None;
-                }
+                batch.open_attempts -= 1;
+                batch.schedule_retry(sent_under);
                 self.separate_orders(id);
             }
+
             Verdict::Overloaded(_) | Verdict::OutOfService => {
-                pending.open -= 1;
-                if pending.open == 0 {
-                    let error = match verdict {
-                        Verdict::Overloaded(full) => ProposeError::Overloaded(full.what()),
-                        _ => ProposeError::OutOfService,
-                    };
-                    let results = vec![Err(error); pending.commands.len()];
-                    self.finish(id, results);
-                } else if latest {
-                    pending.sent = None;
+                batch.open_attempts -= 1;
+
+                // These errors promise that nothing was executed, and another attempt may have been.
+                if batch.open_attempts > 0 {
+                    batch.schedule_retry(sent_under);
+                    return;
                 }
+
+                let error = match verdict {
+                    Verdict::Overloaded(reason) => ProposeError::Overloaded(reason.message()),
+                    _ => ProposeError::OutOfService,
+                };
+                let results = vec![Err(error); batch.commands.len()];
+                self.finish(id, results);
             }
+
+            // The attempt stays open. A retry under the same ids returns the real outcome.
             Verdict::Unknown => {
-                pending.open -= u32::from(planted::is_active(Bug::UnknownToldAsRefused));
-                if latest {
-                    pending.sent = None;
-                }
+                batch.open_attempts -= u32::from(planted::is_active(Bug::UnknownToldAsRefused));
+                batch.schedule_retry(sent_under);
             }
         }
     }
 
-    /// Gives the orders of a refused batch one of their own. A leader may be holding them back, and the renewal of a lease must not
-    /// wait with them.
+    /// Moves the new orders of a refused batch into a batch of their own. A leader may be holding them back, and the renewal of
+    /// a lease must not wait with them.
     fn separate_orders(&mut self, id: BatchId) {
-        let Some(pending) = self.pending.get_mut(&id).filter(|it| it.open == 0 && it.parts.len() > 1) else {
+        let Some(batch) = self.pending.get_mut(&id) else { return };
+
+        // The outcomes of an open attempt must still match the batch, and the commands of one caller stay together.
+        if batch.open_attempts > 0 || batch.callers.len() <= 1 {
             return;
-        };
-        let mut orders = pending.take_out(has_new_order);
-        if pending.parts.is_empty() {
-            std::mem::swap(pending, &mut orders);
         }
 
-        if !orders.parts.is_empty() {
-            self.pending.insert(BatchId { number: self.next, cut: 0 }, orders);
-            self.next += 1;
+        // A batch of nothing but orders keeps its id, and with it its place.
+        let mut orders = batch.take_out(has_new_order);
+        if batch.callers.is_empty() {
+            std::mem::swap(batch, &mut orders);
+        }
+
+        if !orders.callers.is_empty() {
+            self.insert(orders);
         }
     }
 
-    /// Answers batches that have waited too long.
-    fn give_up(&mut self) {
+    /// Answers the batches that have waited too long with an error.
+    fn abandon_overdue(&mut self) {
         let now = Instant::now();
-        let late = |pending: &Pending| {
-            let limit = if pending.open == 0 { LEADER_WAIT } else { OUTCOME_WAIT };
-            now.duration_since(pending.entered) > limit
-        };
-        let late: Vec<BatchId> =
-            self.pending.iter().filter(|(_, pending)| late(pending)).map(|(id, _)| *id).collect();
-        for id in late {
-            let results = self.pending[&id].unanswered();
+        let mut overdue = Vec::new();
+        for (id, batch) in &self.pending {
+            if batch.is_overdue(now) {
+                overdue.push(*id);
+            }
+        }
+
+        for id in overdue {
+            let results = self.pending[&id].results_if_abandoned();
             self.finish(id, results);
         }
     }
 
+    /// Removes a batch, and gives each of its callers the results of its own commands.
     fn finish(&mut self, id: BatchId, results: Results) {
-        let pending = self.pending.remove(&id).expect("an answered command is pending");
-        assert_eq!(results.len(), pending.commands.len(), "one result for each command");
+        let batch = self.pending.remove(&id).expect("an answered command is pending");
+        assert_eq!(results.len(), batch.commands.len(), "one result for each command");
+
         let metrics = &self.shared.metrics;
         for result in &results {
             match result {
@@ -363,35 +418,73 @@ impl RouterTask {
                 Err(_) => metrics.proposals_refused.add(1),
             }
         }
+
         let mut results = results.into_iter();
-        for part in pending.parts {
+        for caller in batch.callers {
             // The caller may be gone. A command in the log runs all the same.
-            let _ = part.results.send(results.by_ref().take(part.count).collect());
+            let _ = caller.results.send(results.by_ref().take(caller.command_count).collect());
         }
     }
 }
 
-/// Gives the commands new ids, for [`Bug::ForwardedUnderNewId`].
-fn rename(commands: &mut [Command], shared: &Shared) {
+/// Builds a batch from `first` and the requests queued behind it, up to the limits of a batch. Also returns the request that was
+/// taken from the queue and did not fit: it begins the next batch.
+fn fill_batch(
+    first: QueuedRequest,
+    requests: &mut mpsc::Receiver<QueuedRequest>,
+) -> (PendingBatch, Option<QueuedRequest>) {
+    let mut commands = first.commands;
+    let mut bytes = size(&commands);
+    let mut answer_bytes = answer_bytes_max(&commands);
+    let mut callers =
+        vec![Caller { command_count: commands.len(), results: first.results, _permits: first.permits }];
+
+    let mut left_over = None;
+    while let Ok(request) = requests.try_recv() {
+        bytes += size(&request.commands);
+        answer_bytes += answer_bytes_max(&request.commands);
+        let is_too_large = bytes > BATCH_BYTES_MAX || answer_bytes > BATCH_ANSWER_BYTES_MAX;
+        if is_too_large || commands.len() + request.commands.len() > BATCH_COMMANDS_MAX {
+            left_over = Some(request);
+            break;
+        }
+
+        let command_count = request.commands.len();
+        callers.push(Caller { command_count, results: request.results, _permits: request.permits });
+        commands.extend(request.commands);
+    }
+
+    let batch =
+        PendingBatch { commands, callers, entered_at: Instant::now(), sent_under: None, open_attempts: 0 };
+    (batch, left_over)
+}
+
+/// Gives the commands new ids, which defeats deduplication. Only the planted [`Bug::ForwardedUnderNewId`] does this.
+fn assign_new_ids(commands: &mut [Command], shared: &Shared) {
     for once in commands.iter_mut().filter_map(|command| command.once.as_mut()) {
         once.id = RequestId::Node { incarnation: shared.life, sequence: shared.environment.random.u64() };
     }
 }
 
-fn stale(outcomes: &[Outcome]) -> bool {
+/// Returns whether the entry was refused because its timestamp is of another term than the entry itself.
+fn has_stale_timestamp(outcomes: &[Outcome]) -> bool {
     outcomes.iter().any(|outcome| outcome.answer == Answer::Refused(Refusal::StaleStamp))
 }
 
-/// Converts an outcome into the result for the caller. `certain`: no other sending may have run.
-fn caller_result(outcome: Outcome, certain: bool) -> Result<Outcome, ProposeError> {
+/// Converts an outcome into the result for the caller. A refusal proves that the command did not run only if no other attempt is
+/// open (`is_only_attempt`).
+fn caller_result(outcome: Outcome, is_only_attempt: bool) -> Result<Outcome, ProposeError> {
     match outcome.answer {
-        // Refused because it expired. An earlier sending may have run, and its outcome may be forgotten since.
-        Answer::Refused(Refusal::Late) if certain => Err(ProposeError::NoQuorum),
+        // The command has expired. An earlier attempt may have run, and its deduplication entry may have expired since.
+        Answer::Refused(Refusal::Late) if is_only_attempt => Err(ProposeError::NoQuorum),
         Answer::Refused(Refusal::Late) => Err(ProposeError::Unknown),
-        Answer::Refused(Refusal::Overload) if certain => {
-            Err(ProposeError::Overloaded(OverloadReason::Outcomes.what()))
+
+        // The deduplication table is full.
+        Answer::Refused(Refusal::Overload) if is_only_attempt => {
+            Err(ProposeError::Overloaded(OverloadReason::Outcomes.message()))
         }
         Answer::Refused(Refusal::Overload) => Err(ProposeError::Unknown),
+
         _ => Ok(outcome),
     }
 }
@@ -439,12 +532,12 @@ mod tests {
             ),
             (1, 1, SUBMISSIONS_WAITING_MAX, "too many requests queued at this node"),
         ] {
-            let (queue, mut entering) = mpsc::channel(SUBMISSIONS_WAITING_MAX);
+            let (queue, mut requests) = mpsc::channel(SUBMISSIONS_WAITING_MAX);
             let router = Router::new(queue);
             let commands = commands(count, bytes);
             assert_eq!(fill(&router, &commands), (most, what));
             assert_eq!(router.waiting(), most * count, "refused commands take no room");
-            drop(entering.try_recv().expect("it waits"));
+            drop(requests.try_recv().expect("it waits"));
             assert_eq!(fill(&router, &commands), (1, what), "an answer frees the room of its commands");
         }
     }

@@ -1,17 +1,18 @@
 //! The leader's side of a proposal: timestamps, batches and proposes commands, and returns their outcomes.
 //!
-//! At most two log entries are in flight. When one of them completes, everything in the queue becomes the next entry.
+//! A *submission* is a group of commands from one sender, which gets one [`Verdict`]. Many submissions become one log entry.
+//! At most two entries are in flight. When one of them completes, everything in the queue becomes the next entry.
 //! So the duration of the entries in flight is the batching window, and no timer is needed.
 //!
-//! The router of this node and the links of the others submit commands here. A node that does not lead or whose queue
-//! is full refuses them as certainly not executed. If Raft drops a proposal, its outcome is unknown, and the router
-//! sends the commands again.
+//! A node that does not lead or whose queue is full refuses a submission as certainly not executed. If Raft drops a
+//! proposal, its outcome is unknown, and the sender retries. An entry must never be written in another term than that of its
+//! timestamp.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
-use domain::{Action, Command, NodeId};
+use domain::{Action, Command, NodeId, Outcome};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use openraft::errors::ClientWriteError;
@@ -36,17 +37,22 @@ use crate::write::verdict::{OverloadReason, Verdict};
 #[derive(Clone)]
 pub(crate) struct Sequencer {
     queue: mpsc::Sender<Submission>,
+    /// One permit for each queued byte.
     room_bytes: Arc<Semaphore>,
 }
 
 impl Sequencer {
     pub(crate) fn start(shared: Arc<Shared>, raft: Raft) -> Self {
-        let (queue, waiting) = mpsc::channel(SUBMISSIONS_WAITING_MAX);
+        let (queue, submissions) = mpsc::channel(SUBMISSIONS_WAITING_MAX);
         let environment = shared.environment.clone();
-        let under_way = FuturesUnordered::new();
-        let run =
-            SequencerTask { shared, raft, backlog: Backlog::new(waiting), under_way, outcomes_under_way: 0 };
-        environment.task("sequencer", run.run());
+        let task = SequencerTask {
+            shared,
+            raft,
+            backlog: Backlog::new(submissions),
+            in_flight: FuturesUnordered::new(),
+            outcomes_in_flight: 0,
+        };
+        environment.task("sequencer", task.run());
         Self::new(queue)
     }
 
@@ -60,13 +66,15 @@ impl Sequencer {
         let bytes = size(&commands);
         let fits = commands.len() <= BATCH_COMMANDS_MAX && bytes <= BATCH_BYTES_MAX;
         assert!(fits, "the caller splits what is larger than an entry");
+
+        // This function still holds the receiver, so a refusal arrives.
         let (verdict, receiver) = oneshot::channel();
-        // This function still holds the receiver, so the verdict arrives.
-        let Some(share) = acquire(&self.room_bytes, bytes) else {
+        let Some(permits) = acquire(&self.room_bytes, bytes) else {
             let _ = verdict.send(Verdict::Overloaded(OverloadReason::Waiting));
             return receiver;
         };
-        match self.queue.try_send(Submission { commands, verdict, _share: Some(share) }) {
+
+        match self.queue.try_send(Submission { commands, verdict, _permits: Some(permits) }) {
             Ok(()) => {}
             Err(TrySendError::Full(full)) => {
                 drop(full.verdict.send(Verdict::Overloaded(OverloadReason::Waiting)))
@@ -77,80 +85,85 @@ impl Sequencer {
         receiver
     }
 
-    /// Submits one of the leader's own commands. Nobody waits for its outcome.
+    /// Submits one of the leader's own commands. Its verdict is discarded.
     pub(crate) fn submit_own(&self, command: Command) {
         drop(self.submit(vec![command]));
     }
 }
 
 /// A proposal in flight. Returns the number of deduplication entries that it may have added.
-type Proposed = BoxFuture<'static, usize>;
+type Proposal = BoxFuture<'static, usize>;
+
+/// The submissions of one entry, in order: the number of commands of each, and the channel for its verdict.
+type Submitters = VecDeque<(usize, oneshot::Sender<Verdict>)>;
 
 struct SequencerTask {
     shared: Arc<Shared>,
     raft: Raft,
     backlog: Backlog,
-    under_way: FuturesUnordered<Proposed>,
+    in_flight: FuturesUnordered<Proposal>,
     /// Deduplication entries that the proposals in flight may add.
-    outcomes_under_way: usize,
+    outcomes_in_flight: usize,
 }
 
 impl SequencerTask {
+    /// Turns queued submissions into log entries, until the node stops.
     async fn run(mut self) {
         let mut leadership = self.shared.leadership.subscribe();
-        let mut moved = Instant::now();
+        let mut last_progress = Instant::now();
+
         loop {
-            let free = self.under_way.len() < ENTRIES_IN_FLIGHT_MAX;
-            let stuck = !free && moved.elapsed() >= LEADER_WAIT;
+            // While the pipeline is full, submissions stay queued. If it is stuck, they are taken only to be refused.
+            let has_room = self.in_flight.len() < ENTRIES_IN_FLIGHT_MAX;
+            let is_stuck = !has_room && last_progress.elapsed() >= LEADER_WAIT;
             let next = tokio::select! {
                 biased;
-                Some(outcomes) = self.under_way.next() => {
-                    self.outcomes_under_way -= outcomes;
-                    moved = Instant::now();
+                Some(outcomes) = self.in_flight.next() => {
+                    self.outcomes_in_flight -= outcomes;
+                    last_progress = Instant::now();
                     continue;
                 }
-                next = self.backlog.next(), if free || stuck => next,
-                () = sleep_until(moved + LEADER_WAIT), if !free && !stuck => continue,
+                next = self.backlog.next(), if has_room || is_stuck => next,
+                () = sleep_until(last_progress + LEADER_WAIT), if !has_room && !is_stuck => continue,
             };
             let first = match next {
                 Next::Submission(first) => Some(first),
-                Next::Look => None,
+                Next::CheckRoom => None,
                 Next::Closed => return,
             };
-            if stuck {
-                // This leader is cut off: its proposals hang, but the queued commands were certainly not proposed.
+
+            // This leader is cut off: its proposals hang, but the queued commands were certainly not proposed.
+            if is_stuck {
                 self.backlog.refuse(first, || Verdict::NotLeader(None));
                 continue;
             }
-            if self.under_way.is_empty() {
-                moved = Instant::now();
+
+            // Idle time does not count towards being stuck.
+            if self.in_flight.is_empty() {
+                last_progress = Instant::now();
             }
-            let seen = self.settled(&mut leadership).await;
-            if !seen.stamping {
-                self.backlog.refuse(first, || Verdict::NotLeader(seen.leader));
+
+            let current = self.wait_for_clock(&mut leadership).await;
+            if !current.stamping {
+                self.backlog.refuse(first, || Verdict::NotLeader(current.leader));
                 continue;
             }
             if self.shared.out_of_service() {
                 self.backlog.refuse(first, || Verdict::OutOfService);
                 continue;
             }
-            let looks = first.is_none();
-            let gathered = self.backlog.gather(first, &self.shared.state.read(), self.outcomes_under_way);
-            if !gathered.submissions.is_empty() {
-                self.propose(gathered.submissions, gathered.outcomes).await;
-            } else if looks && self.under_way.is_empty() {
-                // A tick advances the log time, and expired deduplication entries go.
-                self.propose(vec![Submission::own(Command::harmless(Action::Tick))], 0).await;
-            }
+
+            self.propose_next_entry(first).await;
         }
     }
 
-    /// Waits until this node's clock runs or another node leads. A newly elected leader has no running clock yet.
-    async fn settled(&mut self, leadership: &mut watch::Receiver<Leadership>) -> Leadership {
+    /// Waits until this node's log clock runs, or until it does not lead. A newly elected leader has no running clock yet.
+    /// Proposals in flight are still answered during the wait.
+    async fn wait_for_clock(&mut self, leadership: &mut watch::Receiver<Leadership>) -> Leadership {
         let me = self.shared.node;
         loop {
             tokio::select! {
-                Some(outcomes) = self.under_way.next() => self.outcomes_under_way -= outcomes,
+                Some(outcomes) = self.in_flight.next() => self.outcomes_in_flight -= outcomes,
                 seen = leadership.wait_for(|seen| seen.stamping || seen.leader != Some(me)) => {
                     return *seen.expect("the sender is in `shared`");
                 }
@@ -158,100 +171,143 @@ impl SequencerTask {
         }
     }
 
-    /// Takes out the submissions with orders that must not be proposed now: trading was stopped at this node, also after they were
-    /// queued, or leadership is being handed over.
-    fn take_held(&self, submissions: &mut Vec<Submission>, term: u64) -> Vec<Submission> {
-        let Shared { trading_stops, as_leader, state, .. } = &*self.shared;
-        let state = state.read();
-        let is_held = |it: &mut Submission| {
-            trading_stops.forbid(it.commands.iter().map(|command| &command.action))
-                || as_leader.order_hold.holds(&it.commands, &state, term)
-        };
-        submissions.extract_if(.., is_held).collect()
+    /// Proposes as much of the backlog as one entry takes. `first` is `None` if it is only time to check whether the
+    /// deduplication table has room again.
+    async fn propose_next_entry(&mut self, first: Option<Submission>) {
+        let is_room_check = first.is_none();
+        let entry = self.backlog.gather(first, &self.shared.state.read(), self.outcomes_in_flight);
+
+        if !entry.submissions.is_empty() {
+            self.propose(entry.submissions, entry.outcomes).await;
+        } else if is_room_check && self.in_flight.is_empty() {
+            // Deduplication entries expire by log time, which only an entry advances.
+            self.propose(vec![Submission::own(Command::harmless(Action::Tick))], 0).await;
+        }
     }
 
-    /// Proposes `submissions` as one entry, which adds `outcomes` deduplication entries.
+    /// Proposes `submissions` as one entry, which adds at most `outcomes` deduplication entries. Does not wait for the commit.
     async fn propose(&mut self, mut submissions: Vec<Submission>, outcomes: usize) {
-        let Some(stamp) = self.shared.as_leader.clock.stamp() else {
-            return refuse(submissions, None);
+        // Without a timestamp this node leads no more.
+        let Some(timestamp) = self.shared.as_leader.clock.stamp() else {
+            return refuse(submissions);
         };
-        refuse(self.take_held(&mut submissions, stamp.term), None);
+        let term = timestamp.term;
+
+        refuse(self.take_held(&mut submissions, term));
         if submissions.is_empty() {
             return;
         }
-        let wall_ms = self.shared.environment.clock.wall_ms();
-        let majority_ms = wall_ms.saturating_add(self.shared.majority_ahead_ms.load(Ordering::Relaxed));
-        let mut commands: Vec<Command> = Vec::new();
-        let mut parts: VecDeque<(usize, oneshot::Sender<Verdict>)> = VecDeque::new();
-        for submission in submissions {
-            parts.push_back((submission.commands.len(), submission.verdict));
-            commands.extend(submission.commands);
-        }
-        for command in &mut commands {
-            command.action.resolve_wall_clock(wall_ms);
-            command.action.resolve_signing_clock(majority_ms, &|account| {
-                self.shared.as_leader.orders.exchange_ms(account)
-            });
-        }
+
+        let (commands, submitters) = self.merge_with_times(submissions);
         let metrics = self.shared.metrics.clone();
         metrics.entries_proposed.add(1);
         metrics.commands_proposed.add(commands.len() as u64);
         let mut spans = self.shared.traces.spans(&commands, "commit");
-        let entry = Batch(stamped(stamp.term, stamp.time, commands));
+
+        let entry = Batch(stamped(term, timestamp.time, commands));
         assert!(
             entry.0.len() <= 2 * BATCH_BYTES_MAX,
             "an entry of {} bytes: the log would refuse it",
             entry.0.len()
         );
-        let (responder, completed) = ProgressResponder::complete_only();
+
         // Written only if this node still leads in the timestamp's term: the stopwatch of one term means nothing in
         // another.
-        let write = self.raft.write(entry).with_leader(committed_leader(stamp.term)).responder(responder);
+        let (responder, completed) = ProgressResponder::complete_only();
+        let write = self.raft.write(entry).with_leader(committed_leader(term)).responder(responder);
         if let Err(fatal) = write.await {
             tracing::error!(%fatal, "Raft accepts no more proposals");
-            return unknown(parts);
+            return answer_all(submitters, || Verdict::Unknown);
         }
-        self.outcomes_under_way += outcomes;
+
+        self.outcomes_in_flight += outcomes;
         let shared = self.shared.clone();
-        self.under_way.push(Box::pin(async move {
+        self.in_flight.push(Box::pin(async move {
             match completed.await {
                 Ok(Ok(written)) => {
                     for mut span in spans.drain(..) {
-                        span.set("tenure.term", stamp.term);
+                        span.set("tenure.term", term);
                         span.set("tenure.log_index", written.log_id.index);
                     }
-                    shared.as_leader.orders.tell(stamp.term, &written.data).await;
-                    let asked: usize = parts.iter().map(|(commands, _)| commands).sum();
-                    assert_eq!(written.data.len(), asked, "one outcome for each command");
-                    let mut outcomes = written.data.into_iter();
-                    for (commands, verdict) in parts {
-                        let _ = verdict.send(Verdict::Outcomes(outcomes.by_ref().take(commands).collect()));
-                    }
+
+                    // Only this call starts a request to an exchange. It comes before any client gets its answer.
+                    shared.as_leader.orders.tell(term, &written.data).await;
+                    distribute(written.data, submitters);
                 }
                 Ok(Err(ClientWriteError::ForwardToLeader(forward))) => {
-                    for (_, verdict) in parts {
-                        let _ = verdict.send(Verdict::NotLeader(forward.leader_id.map(NodeId)));
-                    }
+                    let leader = forward.leader_id.map(NodeId);
+                    answer_all(submitters, || Verdict::NotLeader(leader));
                 }
                 // Discarded by the next leader, or dropped because Raft's core stopped. A retry under the same id gets
                 // the real outcome.
-                Ok(Err(_)) | Err(_) => unknown(parts),
+                Ok(Err(_)) | Err(_) => answer_all(submitters, || Verdict::Unknown),
             }
-            spans.iter_mut().for_each(|span| span.set_outcome(observe::Outcome::Failed));
+
+            // Spans are left only if the entry was not committed.
+            for span in &mut spans {
+                span.set_outcome(observe::Outcome::Failed);
+            }
             outcomes
         }));
     }
-}
 
-fn refuse(batch: Vec<Submission>, leader: Option<NodeId>) {
-    for submission in batch {
-        let _ = submission.verdict.send(Verdict::NotLeader(leader));
+    /// Takes out the submissions with orders that must not be proposed now: trading was stopped at this node, also after they were
+    /// queued, or leadership is being handed over.
+    fn take_held(&self, submissions: &mut Vec<Submission>, term: u64) -> Vec<Submission> {
+        let Shared { trading_stops, as_leader, state, .. } = &*self.shared;
+        let state = state.read();
+        let is_held = |submission: &mut Submission| {
+            trading_stops.forbid(submission.commands.iter().map(|command| &command.action))
+                || as_leader.order_hold.holds(&submission.commands, &state, term)
+        };
+        submissions.extract_if(.., is_held).collect()
+    }
+
+    /// Joins the commands of the submissions, and fills in the wall-clock times that they need. The state machine reads no
+    /// clock, so these times must be in the log.
+    fn merge_with_times(&self, submissions: Vec<Submission>) -> (Vec<Command>, Submitters) {
+        let wall_ms = self.shared.environment.clock.wall_ms();
+        // This node's clock may be wrong, so an order is signed with the exchange's time or that of a majority of the voters.
+        let majority_ms = wall_ms.saturating_add(self.shared.majority_ahead_ms.load(Ordering::Relaxed));
+        let orders = &self.shared.as_leader.orders;
+
+        let mut commands: Vec<Command> = Vec::new();
+        let mut submitters = Submitters::new();
+        for submission in submissions {
+            submitters.push_back((submission.commands.len(), submission.verdict));
+            commands.extend(submission.commands);
+        }
+
+        for command in &mut commands {
+            command.action.resolve_wall_clock(wall_ms);
+            command.action.resolve_signing_clock(majority_ms, &|account| orders.exchange_ms(account));
+        }
+        (commands, submitters)
     }
 }
 
-fn unknown(parts: VecDeque<(usize, oneshot::Sender<Verdict>)>) {
-    for (_, verdict) in parts {
-        let _ = verdict.send(Verdict::Unknown);
+/// Reports submissions as not executed, with the verdict that makes their senders retry.
+fn refuse(submissions: Vec<Submission>) {
+    for submission in submissions {
+        let _ = submission.verdict.send(Verdict::NotLeader(None));
+    }
+}
+
+/// Gives each submitter of a committed entry the outcomes of its own commands.
+fn distribute(outcomes: Vec<Outcome>, submitters: Submitters) {
+    let command_count: usize = submitters.iter().map(|(count, _)| count).sum();
+    assert_eq!(outcomes.len(), command_count, "one outcome for each command");
+
+    let mut outcomes = outcomes.into_iter();
+    for (count, verdict) in submitters {
+        let _ = verdict.send(Verdict::Outcomes(outcomes.by_ref().take(count).collect()));
+    }
+}
+
+/// Gives all submitters of a failed entry the same verdict.
+fn answer_all(submitters: Submitters, verdict: impl Fn() -> Verdict) {
+    for (_, sender) in submitters {
+        let _ = sender.send(verdict());
     }
 }
 

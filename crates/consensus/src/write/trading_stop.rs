@@ -1,4 +1,7 @@
-//! Stops of trading at this node alone. They hold while an act that restricts trading waits for a quorum.
+//! Stops of trading at this node alone.
+//!
+//! An *act* is an operator's command that restricts trading, such as a kill switch or a drain. Without a quorum the log cannot take
+//! it. This node then stops trading by itself until the log has the act.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -44,6 +47,8 @@ impl TradingStop {
         if let Ok(result) = timeout(ACT_WAIT, &mut act).await {
             return (result, None);
         }
+
+        // The act goes on, but no order may pass while it waits.
         let stop = Self::new(shared.clone());
         (act.await, Some(stop))
     }

@@ -1,4 +1,7 @@
-//! Proposes an act that has taken effect at this node already, however long there is no quorum.
+//! Proposes an act until the log has it, however long there is no quorum.
+//!
+//! An *act* is an operator's command that restricts trading, such as a kill switch. It has taken effect at this node already, so it
+//! must never be given up: the other nodes learn of it only through the log.
 
 use domain::Command;
 use tokio::time::sleep;
@@ -6,10 +9,10 @@ use tokio::time::sleep;
 use crate::limits::RETRY_PAUSE;
 use crate::write::router::Router;
 
-/// Proposes a command until the log has it. `name` returns it with a fresh time limit.
-pub(crate) async fn propose_until_logged(router: &Router, name: impl Fn() -> Command) {
+/// Proposes a command until the log has it. A command expires, so `fresh_command` makes it anew for each attempt.
+pub(crate) async fn propose_until_logged(router: &Router, fresh_command: impl Fn() -> Command) {
     loop {
-        match router.send(vec![name()]).await.pop() {
+        match router.send(vec![fresh_command()]).await.pop() {
             Some(Ok(outcome)) => {
                 return tracing::info!(
                     serial = outcome.made.serial.0,

@@ -1,4 +1,6 @@
-//! The leader's answer to a submission of commands.
+//! The leader's answer to a submission: a group of commands that it is asked to propose together.
+//!
+//! A verdict must never say "not executed" of commands that may be in the log. In doubt it is [`Verdict::Unknown`].
 
 use domain::{NodeId, Outcome};
 
@@ -7,7 +9,8 @@ use domain::{NodeId, Outcome};
 pub(crate) enum Verdict {
     /// One outcome for each command, in order.
     Outcomes(Vec<Outcome>),
-    /// Certainly not executed: this node does not lead. Names the leader if it is known.
+    /// Certainly not executed: this node does not lead, cannot be reached, or holds the commands back for now. The sender
+    /// retries. Names the leader if it is known.
     NotLeader(Option<NodeId>),
     /// Certainly not executed: the leader has reached a limit.
     Overloaded(OverloadReason),
@@ -27,7 +30,8 @@ pub(crate) enum OverloadReason {
 }
 
 impl OverloadReason {
-    pub(crate) fn what(self) -> &'static str {
+    /// Returns the text that the client gets with the refusal.
+    pub(crate) fn message(self) -> &'static str {
         match self {
             Self::Waiting => "too many submissions queued at the leader",
             Self::Outcomes => "too many outcomes kept for deduplication",
