@@ -1,8 +1,9 @@
 //! The failure detector of a follower. It suspects the leader if its process is gone, or after six heartbeats of silence. It
-//! then asks the other voters, and stands for election if their answers make this node the successor.
+//! then asks the other voters, and stands for election if their answers make this node the *successor*: the fit node with the
+//! longest log, among a majority that suspects the leader. A node is *fit* if it would stand for election.
 //!
-//! `replica/start.rs` starts it with the node, and `peer/server.rs` passes it the questions of the others. A voter that does not
-//! answer, or whose build does not know the question, counts as one that trusts the leader.
+//! A voter that does not answer, or whose build does not know the request, counts as one that trusts the leader. The detector
+//! only starts an election early. It never decides one, so a false suspicion cannot harm safety.
 
 use std::collections::BTreeMap;
 use std::error::Error;
@@ -37,9 +38,14 @@ impl Detector {
         loop {
             let Leadership { term, leader, .. } = *leadership.borrow_and_update();
             let leads = leader == Some(self.admin.shared.node);
+            // Without a leader there is none to suspect, so Raft's own timeout must start the election.
             self.run_raft_timer(leader.is_none());
-            let duty = async {
-                if let Some(leader) = leader.filter(|_| !leads) {
+
+            // Never completes: only a change of leadership starts the next watch.
+            let watch_leader = async {
+                if let Some(leader) = leader
+                    && !leads
+                {
                     self.watch(leader, term).await;
                 }
                 std::future::pending().await
@@ -47,33 +53,37 @@ impl Detector {
             tokio::select! {
                 biased;
                 changed = leadership.changed() => changed.expect("the sender is in `shared`"),
-                () = duty => {}
+                () = watch_leader => {}
             }
         }
     }
 
-    /// Returns when this node has stood against the leader, which it does once in a term.
+    /// Watches one leader. Returns when this node has stood for election against it, which it does once in a term.
     async fn watch(&self, leader: NodeId, term: u64) {
         let signs = &self.admin.shared.signs;
         loop {
             let evidence = tokio::select! {
-                () = self.gone(leader, term) => "its process is gone",
-                () = self.silent() => "it is silent",
+                () = self.wait_until_gone(leader, term) => "its process is gone",
+                () = self.wait_for_silence() => "it is silent",
             };
+
+            // Raft's timeout is the fallback if the voters choose no successor.
             self.run_raft_timer(true);
             signs.suspect(term);
             tracing::info!(peer = %leader, term, evidence, "suspects the leader");
+
+            // A message from the leader ends the suspicion, and takes precedence over an election.
             tokio::select! {
                 biased;
                 () = signs.wait_for(|signs| signs.suspected != Some(term)) => {}
-                () = self.chosen(leader, term) => return self.stand(leader, term).await,
+                () = self.wait_until_successor(leader, term) => return self.stand_for_election(leader, term).await,
             }
         }
     }
 
     /// Returns when a stream from the leader has ended, and its port refuses connections or its process no longer leads. An ended
     /// stream alone is no evidence.
-    async fn gone(&self, leader: NodeId, term: u64) {
+    async fn wait_until_gone(&self, leader: NodeId, term: u64) {
         let signs = &self.admin.shared.signs;
         let mut pause = PROBE_PAUSE_MIN;
         loop {
@@ -81,9 +91,11 @@ impl Detector {
                 pause = PROBE_PAUSE_MIN;
                 signs.wait_for(|signs| signs.broken).await;
             }
+
+            // A leader that "suspects" itself was restarted: it is still in the term, but no longer leads.
             match self.ask(leader, term).await {
                 Ok(SuspectResponse { suspects: true, .. }) => return,
-                Err(status) if is_refused(&status) => return,
+                Err(status) if is_connection_refused(&status) => return,
                 // A process that is ending can close its listener after its connections.
                 _ => sleep(pause).await,
             }
@@ -93,18 +105,25 @@ impl Detector {
 
     /// Returns when the leader has been silent for [`SILENT_HEARTBEATS_MAX`]. A pause of this process counts for two heartbeats at
     /// most: the leader's messages may be waiting in its sockets.
-    async fn silent(&self) {
+    async fn wait_for_silence(&self) {
         let shared = &self.admin.shared;
         let heartbeat = shared.options.timeouts.heartbeat;
         let limit = heartbeat * SILENT_HEARTBEATS_MAX;
-        let (mut silence, mut heard_ns) = (Duration::ZERO, shared.signs.get().heard_ns);
+
+        let mut silence = Duration::ZERO;
+        let mut heard_ns = shared.signs.get().heard_ns;
         while silence < limit {
             let step = (limit - silence).min(2 * heartbeat);
             sleep(step).await;
+
             let latest_ns = shared.signs.get().heard_ns;
-            let is_heard = std::mem::replace(&mut heard_ns, latest_ns) != latest_ns;
+            let was_heard = latest_ns != heard_ns;
+            heard_ns = latest_ns;
+
+            // A sleep counts for at most `step`, however long it really took.
             let age = Duration::from_nanos(shared.environment.clock.monotonic_ns().saturating_sub(heard_ns));
-            silence = if is_heard { age.min(step) } else { silence + step };
+            silence = if was_heard { age.min(step) } else { silence + step };
+
             // openraft's timer would count a pause of this process as silence, so it runs only during a suspicion.
             self.run_raft_timer(false);
         }
@@ -116,49 +135,60 @@ impl Detector {
         self.admin.raft.runtime_config().tick(runs);
     }
 
-    /// Returns when the answers of the voters make this node the successor. It asks them until Raft's own election is due.
-    async fn chosen(&self, leader: NodeId, term: u64) {
+    /// Returns when the answers of the voters make this node the successor. It asks them until Raft's own election is due, and
+    /// never returns after that.
+    async fn wait_until_successor(&self, leader: NodeId, term: u64) {
         let shared = &self.admin.shared;
-        let end = Instant::now() + 2 * shared.options.timeouts.election_max;
-        while Instant::now() < end {
-            let next = Instant::now() + SUSPICION_INTERVAL;
+        let deadline = Instant::now() + 2 * shared.options.timeouts.election_max;
+
+        while Instant::now() < deadline {
+            let next_poll = Instant::now() + SUSPICION_INTERVAL;
             let membership = self.admin.raft.metrics().borrow_watched().membership_config.clone();
+
+            // A voter without an answer is left out, and so counts as one that trusts the leader.
             let others = membership.voter_ids().filter(|id| ![leader.0, shared.node.0].contains(id));
             let ask = async |voter: u64| Some((voter, self.ask(NodeId(voter), term).await.ok()?));
             let mut answers: BTreeMap<_, _> = join_all(others.map(ask)).await.into_iter().flatten().collect();
             answers.insert(shared.node.0, self.own_answer(term));
+
             if successor(membership.membership().get_joint_config(), &answers) == Some(shared.node.0) {
                 return;
             }
-            sleep_until(next).await;
+            sleep_until(next_poll).await;
         }
         std::future::pending().await
     }
 
     /// Starts an election as if the leader had handed over to this node. Only then do voters grant their vote before their
     /// timeout. openraft ignores the call if this node has left the term.
-    async fn stand(&self, leader: NodeId, term: u64) {
+    async fn stand_for_election(&self, leader: NodeId, term: u64) {
         tracing::info!(peer = %leader, term, "a majority suspects the leader: this node stands for election");
         let from = Vote::new_committed(term, leader.0);
         let request = TransferLeaderRequest::new(from, self.admin.shared.node.0, None);
+
         // After a refusal the timeouts apply. Other tasks notice if Raft has stopped.
         let _ = self.admin.raft.handle_transfer_leader(request).await;
     }
 
+    /// Asks a node whether it suspects the leader of `term`.
     async fn ask(&self, node: NodeId, term: u64) -> Result<SuspectResponse, Status> {
         let shared = &self.admin.shared;
         let address = shared.peer_address(node).ok_or_else(|| Status::not_found("no such member"))?;
+
         // The survey of the members keeps this connection open.
         let client = shared.channels.client(node, &address, ConnectionPurpose::Commands);
         let mut client = client.map_err(|error| Status::unavailable(error.to_string()))?;
+
+        // The node may delay its answer by one interval.
         let request = SuspectRequest { route: Some(shared.route(node.0)), term };
-        let wait = shared.options.timeouts.heartbeat + SUSPICION_INTERVAL;
-        let response = timeout(wait, client.suspect(request)).await;
+        let time_limit = shared.options.timeouts.heartbeat + SUSPICION_INTERVAL;
+        let response = timeout(time_limit, client.suspect(request)).await;
         Ok(response.map_err(|_| Status::deadline_exceeded("no answer"))??.into_inner())
     }
 
-    /// Answers the question of another node. The voters see a failure at almost the same time, so a *no* is delayed for one
-    /// interval, in which it may become a *yes*.
+    /// Answers another node's request whether this node suspects the leader of `term`.
+    ///
+    /// The voters see a failure at almost the same time, so a *no* is delayed for one interval, in which it may become a *yes*.
     pub(crate) async fn answer(&self, term: u64) -> SuspectResponse {
         let suspected = self.admin.shared.signs.wait_for(|signs| signs.suspected == Some(term));
         if !self.has_resigned(term) {
@@ -167,24 +197,26 @@ impl Detector {
         self.own_answer(term)
     }
 
+    /// Returns whether this node suspects the leader of `term`, how long its log is, and whether it is fit to succeed.
     fn own_answer(&self, term: u64) -> SuspectResponse {
         let shared = &self.admin.shared;
         let log = self.wal.log_state();
+
+        // After its start a node does not vote until it has asked the others about its past (`looked_back`).
         let may_vote = *shared.looked_back.borrow() && log.vote.is_some_and(|vote| vote.term == term);
-        let is_voter = self
-            .admin
-            .raft
-            .metrics()
-            .borrow_watched()
-            .membership_config
-            .voter_ids()
-            .any(|id| id == shared.node.0);
+        let is_voter = self.is_voter();
+
         SuspectResponse {
-            suspects: self.has_resigned(term) || may_vote && shared.signs.get().suspected == Some(term),
+            suspects: self.has_resigned(term) || (may_vote && shared.signs.get().suspected == Some(term)),
             last_log: log.last.or(log.purged).map(|id| LogId { term: id.term, index: id.index }),
             // A leader with a full disk would hand over at once.
             fit: may_vote && is_voter && self.admin.unfit().is_none() && !shared.space.is_low(shared.node),
         }
+    }
+
+    fn is_voter(&self) -> bool {
+        let node = self.admin.shared.node.0;
+        self.admin.raft.metrics().borrow_watched().membership_config.voter_ids().any(|id| id == node)
     }
 
     /// Whether this node voted for itself in `term`, knows of no later term, and does not lead: it was restarted.
@@ -196,11 +228,16 @@ impl Detector {
     }
 }
 
-fn is_refused(status: &Status) -> bool {
-    let mut causes = std::iter::successors(status.source(), |&cause| cause.source());
-    causes.any(|cause| {
-        cause
-            .downcast_ref::<io::Error>()
-            .is_some_and(|error| error.kind() == io::ErrorKind::ConnectionRefused)
-    })
+/// Returns whether the peer's port refused the connection. Unlike a timeout, that shows that no process listens there.
+fn is_connection_refused(status: &Status) -> bool {
+    let mut next = status.source();
+    while let Some(cause) = next {
+        if let Some(error) = cause.downcast_ref::<io::Error>()
+            && error.kind() == io::ErrorKind::ConnectionRefused
+        {
+            return true;
+        }
+        next = cause.source();
+    }
+    false
 }

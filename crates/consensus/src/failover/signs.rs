@@ -1,12 +1,12 @@
 //! The last signs of life of a leader, as this node saw them.
 //!
-//! `peer/appends.rs` records them. A suspicion follows from them (`detector.rs`). `leader/leadership.rs` measures the duration of
-//! a failover from them, and records the end of this node's own leadership as one.
+//! A follower suspects its leader by them, and the duration of a failover is measured from them. The end of this node's own
+//! leadership counts as a sign too. A message of a deposed leader must never end the suspicion of its successor.
 
 use domain::NodeId;
 use tokio::sync::watch;
 
-/// Wakes its subscribers at every change, except at a message of a leader that was in no doubt.
+/// The shared [`LastSigns`]. Every change wakes the subscribers, except a message of a leader that was in no doubt.
 #[derive(Default)]
 pub(crate) struct Signs(watch::Sender<LastSigns>);
 
@@ -31,14 +31,19 @@ impl Signs {
             if term < signs.term {
                 return false;
             }
+
+            // A message clears every doubt. A hand-over stays recorded until another leader is heard.
             let leader = Some(leader);
-            let handed_over_ns = signs.handed_over_ns.filter(|_| signs.leader == leader);
-            let heard = LastSigns { leader, term, heard_ns: now_ns, handed_over_ns, ..LastSigns::default() };
-            let before = std::mem::replace(signs, heard);
-            before.broken || before.suspected.is_some()
+            let handed_over_ns = if signs.leader == leader { signs.handed_over_ns } else { None };
+            let was_in_doubt = signs.broken || signs.suspected.is_some();
+            *signs = LastSigns { leader, term, heard_ns: now_ns, handed_over_ns, ..LastSigns::default() };
+
+            // Subscribers are woken only when a doubt ends, not at every heartbeat.
+            was_in_doubt
         });
     }
 
+    /// Records that a stream from `leader` has ended. It counts only if that is the leader that was last heard.
     pub(crate) fn broken(&self, leader: NodeId) {
         self.0.send_modify(|signs| signs.broken |= signs.leader == Some(leader));
     }
@@ -48,6 +53,7 @@ impl Signs {
         self.0.send_modify(|signs| signs.suspected = Some(term));
     }
 
+    /// Records that the leader has asked this node to take over.
     pub(crate) fn handed_over(&self, now_ns: u64) {
         self.0.send_modify(|signs| signs.handed_over_ns = Some(now_ns));
     }
@@ -57,7 +63,7 @@ impl Signs {
     }
 
     pub(crate) async fn wait_for(&self, condition: impl FnMut(&LastSigns) -> bool) {
-        // The sender is in `self`.
+        // The wait cannot fail: the sender is in `self`.
         let _ = self.0.subscribe().wait_for(condition).await;
     }
 }

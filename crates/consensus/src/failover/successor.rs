@@ -1,5 +1,6 @@
 //! Chooses the successor of a suspected leader from the answers of the voters. All voters with the same answers choose the same
-//! node, so the vote does not split.
+//! node, so the vote does not split. A node is *fit* if it would stand for election. During a change of members there are two
+//! *configurations* of voters, and a candidate needs a majority of each.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
@@ -11,12 +12,18 @@ use crate::types::is_majority;
 /// Returns the fit node with the longest log, then the lowest id, if it can win: it and a majority of each configuration suspect
 /// the leader, and no log of that majority is longer.
 pub(super) fn successor(configs: &[BTreeSet<u64>], answers: &BTreeMap<u64, SuspectResponse>) -> Option<u64> {
-    let log = |answer: &SuspectResponse| answer.last_log.as_ref().map(|id| (id.term, id.index));
+    // Logs compare as in Raft's elections: by the term of the last entry, then by its index.
+    let log_end = |answer: &SuspectResponse| answer.last_log.as_ref().map(|id| (id.term, id.index));
     let fit = answers.iter().filter(|(_, answer)| answer.fit);
-    let (node, best) = fit.max_by_key(|(node, answer)| (log(answer), Reverse(**node)))?;
+    let (candidate, best) = fit.max_by_key(|(node, answer)| (log_end(answer), Reverse(**node)))?;
+    if !best.suspects {
+        return None;
+    }
+
+    // A voter refuses a candidate with a shorter log than its own, even if that voter is unfit itself.
     let would_vote =
-        |voter| answers.get(&voter).is_some_and(|answer| answer.suspects && log(answer) <= log(best));
-    (best.suspects && is_majority(configs, would_vote)).then_some(*node)
+        |voter| answers.get(&voter).is_some_and(|answer| answer.suspects && log_end(answer) <= log_end(best));
+    is_majority(configs, would_vote).then_some(*candidate)
 }
 
 #[cfg(test)]

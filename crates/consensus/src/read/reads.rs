@@ -1,5 +1,8 @@
-//! Linearizable reads: each waits for a quorum round, which many reads share. `replica/mod.rs` calls it for the reads of
-//! clients, and `peer/server.rs` for those of the other nodes.
+//! Linearizable reads: each waits for a quorum round, which many reads share.
+//!
+//! In a *quorum round* the leader notes its commit index, the *read index*, and has a majority confirm that it still leads.
+//! A follower asks the leader for such a round. A node that has applied the read index has every write that was acknowledged
+//! before the read arrived.
 //!
 //! A read joins only a round whose first message leaves the leader after the read arrived at the node that serves it.
 //! So a round serves every read that waits when it begins, and none that comes later. There are no lease reads: the age
@@ -57,7 +60,7 @@ impl Reading {
         Self { shared, leader, term, index, clock, wall_zero }
     }
 
-    /// Returns the locked state. Hold it briefly: nothing is applied meanwhile.
+    /// Returns the locked state. Hold it briefly: nothing is applied while it is locked.
     pub fn state(&self) -> RwLockReadGuard<'_, State> {
         self.shared.state.read()
     }
@@ -77,12 +80,13 @@ impl Reading {
     }
 }
 
+/// A handle to the task that runs the quorum rounds of this node's reads.
 #[derive(Clone)]
 pub(crate) struct Reads {
-    queue: mpsc::Sender<Waiting>,
+    queue: mpsc::Sender<QueuedRead>,
 }
 
-struct Waiting {
+struct QueuedRead {
     /// Requested by a peer for its own reads. Only a round that this node leads serves it, and it is not retried here.
     for_peer: bool,
     answer: oneshot::Sender<Result<ReadProof, ReadError>>,
@@ -90,15 +94,17 @@ struct Waiting {
 
 impl Reads {
     pub(crate) fn start(shared: Arc<Shared>, rounds: Rounds) -> Self {
-        let (queue, waiting) = mpsc::channel(READS_WAITING_MAX);
-        let spawn = shared.environment.clone();
-        spawn.task("reads", run(shared, Arc::new(rounds), waiting));
+        let (queue, queued_reads) = mpsc::channel(READS_WAITING_MAX);
+        let environment = shared.environment.clone();
+        environment.task("reads", run(shared, Arc::new(rounds), queued_reads));
         Self { queue }
     }
 
+    /// Waits for a quorum round that begins after this call. The caller must then wait until the proof's index is applied.
+    /// `for_peer` marks the request of another node, which only a leader serves.
     pub(crate) async fn round(&self, for_peer: bool) -> Result<ReadProof, ReadError> {
         let (answer, receiver) = oneshot::channel();
-        self.queue.try_send(Waiting { for_peer, answer }).map_err(|_| ReadError::Overloaded)?;
+        self.queue.try_send(QueuedRead { for_peer, answer }).map_err(|_| ReadError::Overloaded)?;
         receiver.await.unwrap_or(Err(ReadError::NoQuorum))
     }
 
@@ -109,34 +115,40 @@ impl Reads {
             if let Ok(round) = self.round(false).await {
                 return shared.wait_applied(round.index).await;
             }
+
             // While nothing is applied, there is no leader yet, or this node is not a member.
             let _ = timeout(INDEX_PAUSE, applied.changed()).await;
         }
     }
 }
 
-async fn run(shared: Arc<Shared>, rounds: Arc<Rounds>, mut waiting: mpsc::Receiver<Waiting>) {
-    let mut under_way: FuturesUnordered<BoxFuture<'static, Result<ReadProof, ReadError>>> =
+/// Starts a round for all queued reads, whenever fewer than [`READ_ROUNDS_MAX`] are in flight.
+async fn run(shared: Arc<Shared>, rounds: Arc<Rounds>, mut queue: mpsc::Receiver<QueuedRead>) {
+    let mut in_flight: FuturesUnordered<BoxFuture<'static, Result<ReadProof, ReadError>>> =
         FuturesUnordered::new();
     let rounds_max = if planted::is_active(Bug::ReadJoinsOlderRound) { 1 } else { READ_ROUNDS_MAX };
+
     loop {
-        let free = under_way.len() < rounds_max;
+        let has_room = in_flight.len() < rounds_max;
         let first = tokio::select! {
             biased;
-            Some(result) = under_way.next() => {
+            // A round answers its own reads. Only the planted bug also gives its result to reads that came later.
+            Some(result) = in_flight.next() => {
                 if planted::is_active(Bug::ReadJoinsOlderRound) {
-                    answer(std::iter::from_fn(|| waiting.try_recv().ok()).collect(), result);
+                    answer(std::iter::from_fn(|| queue.try_recv().ok()).collect(), result);
                 }
                 continue;
             }
-            first = waiting.recv(), if free => first,
+            first = queue.recv(), if has_room => first,
         };
         let Some(first) = first else { return };
+
+        // The reads of a round are fixed before it begins. A later read could miss a write that was acknowledged in between.
         let mut reads = vec![first];
-        while let Ok(read) = waiting.try_recv() {
+        while let Ok(read) = queue.try_recv() {
             reads.push(read);
         }
-        under_way.push(Box::pin(serve(shared.clone(), rounds.clone(), reads)));
+        in_flight.push(Box::pin(serve(shared.clone(), rounds.clone(), reads)));
     }
 }
 
@@ -144,14 +156,16 @@ async fn run(shared: Arc<Shared>, rounds: Arc<Rounds>, mut waiting: mpsc::Receiv
 async fn serve(
     shared: Arc<Shared>,
     rounds: Arc<Rounds>,
-    mut reads: Vec<Waiting>,
+    mut reads: Vec<QueuedRead>,
 ) -> Result<ReadProof, ReadError> {
     shared.metrics.reads.add(reads.len() as u64);
     let deadline = Instant::now() + LEADER_WAIT;
     let mut leadership = shared.leadership.subscribe();
+
     let result = loop {
         let seen = *leadership.borrow_and_update();
         let leads = seen.leader == Some(shared.node);
+
         if !leads {
             // One hop only: the peer retries by itself, perhaps at another node.
             let (peers, own): (Vec<_>, Vec<_>) = reads.into_iter().partition(|read| read.for_peer);
@@ -161,6 +175,7 @@ async fn serve(
         if reads.is_empty() {
             return Err(ReadError::NoQuorum);
         }
+
         let round = match seen.leader {
             Some(_) if leads => lead_round(&shared, &rounds).await,
             Some(leader) => ask_leader(&shared, leader).await,
@@ -169,6 +184,8 @@ async fn serve(
         if round.is_some() || Instant::now() >= deadline {
             break round.ok_or(ReadError::NoQuorum);
         }
+
+        // Retry after a pause, or at once under a new leader.
         let retry = async {
             tokio::select! {
                 _ = leadership.changed() => {}
@@ -177,6 +194,7 @@ async fn serve(
         };
         let _ = timeout_at(deadline, retry).await;
     };
+
     match result {
         Ok(_) => shared.metrics.quorum_proven_ns.set(shared.environment.clock.monotonic_ns()),
         Err(_) => shared.metrics.reads_failed.add(reads.len() as u64),
@@ -185,7 +203,7 @@ async fn serve(
     result
 }
 
-fn answer(reads: Vec<Waiting>, result: Result<ReadProof, ReadError>) {
+fn answer(reads: Vec<QueuedRead>, result: Result<ReadProof, ReadError>) {
     for read in reads {
         // The caller may be gone.
         let _ = read.answer.send(result);
@@ -194,43 +212,56 @@ fn answer(reads: Vec<Waiting>, result: Result<ReadProof, ReadError>) {
 
 /// Runs a round as the leader. Returns `None` if this node could not prove that it leads.
 async fn lead_round(shared: &Shared, rounds: &Rounds) -> Option<ReadProof> {
+    // Planted bug: the leader answers without asking a majority.
     if planted::is_active(Bug::ServeByAge) {
         let domain::Stamp { term, time: clock } = shared.as_leader.clock.stamp()?;
-        let (index, wall_zero) = (shared.applied.borrow().index, wall_zero(shared, clock));
+        let index = shared.applied.borrow().index;
+        let wall_zero = wall_zero(shared, clock);
         return Some(ReadProof { leader: shared.node, term, index, clock, wall_zero });
     }
+
     let mut leadership = shared.leadership.subscribe();
     let leads = |seen: &Leadership| seen.leader == Some(shared.node);
-    let early = planted::is_active(Bug::IndexBeforeOwnEntry).then(|| shared.applied.borrow().index);
-    // The clock of a term starts once its first entry is applied here, and with it everything of the earlier terms.
-    let settled = leadership.wait_for(|seen| !leads(seen) || seen.stamping);
-    // The sender is in `shared`.
-    let Leadership { term, stamping: true, .. } = *timeout(LEADER_WAIT, settled).await.ok()?.ok()? else {
+    let planted_index = planted::is_active(Bug::IndexBeforeOwnEntry).then(|| shared.applied.borrow().index);
+
+    // A new leader does not know yet what is committed. The clock of its term starts (`stamping`) once its first entry is
+    // applied here, and with it everything of the earlier terms.
+    let clock_or_deposed = leadership.wait_for(|seen| !leads(seen) || seen.stamping);
+    let current = *timeout(LEADER_WAIT, clock_or_deposed).await.ok()?.ok()?;
+    if !current.stamping {
         return None;
-    };
-    // Anyone who knows that a command was committed learned it from this leader or in an earlier term. `known` covers
-    // both.
-    let index = early.unwrap_or_else(|| shared.known.load(Ordering::Acquire));
+    }
+    let term = current.term;
+
+    // A client that knows of a committed command learned of it from this leader or in an earlier term. `known` covers both.
+    let index = planted_index.unwrap_or_else(|| shared.known.load(Ordering::Acquire));
+
+    // The index is complete only if no later leader has committed more.
     shared.metrics.read_rounds.add(1);
     tokio::select! {
         () = rounds.confirm_leadership(term) => {}
         _ = leadership.wait_for(|seen| !leads(seen) || seen.term != term) => return None,
-        // A voter's connection may have broken with the question on its way: the round is repeated.
+        // A voter's connection may have broken with the request in flight: the round is repeated.
         () = sleep(shared.options.timeouts.election_max) => return None,
     }
-    let stamp = shared.as_leader.clock.stamp().filter(|stamp| stamp.term == term)?;
-    let wall_zero = wall_zero(shared, stamp.time);
-    Some(ReadProof { leader: shared.node, term, index, clock: stamp.time, wall_zero })
+
+    // The log time of another term does not belong to this proof.
+    let now = shared.as_leader.clock.stamp().filter(|now| now.term == term)?;
+    let wall_zero = wall_zero(shared, now.time);
+    Some(ReadProof { leader: shared.node, term, index, clock: now.time, wall_zero })
 }
 
+/// Returns this node's wall-clock time at log time zero, given that the log time is `now`.
 fn wall_zero(shared: &Shared, now: LogTime) -> WallClockOffset {
     WallClockOffset::new(shared.environment.clock.wall_ns(), now)
 }
 
+/// Asks the leader to run a round. Returns `None` if it cannot be reached, is replaced, or cannot prove that it leads.
 async fn ask_leader(shared: &Shared, leader: NodeId) -> Option<ReadProof> {
     let address = shared.peer_address(leader)?;
     let mut client = shared.channels.client(leader, &address, ConnectionPurpose::Commands).ok()?;
     let request = peer::ReadIndexRequest { route: Some(shared.route(leader.0)) };
+
     let mut leadership = shared.leadership.subscribe();
     leadership.mark_unchanged();
     let response = tokio::select! {
@@ -238,9 +269,14 @@ async fn ask_leader(shared: &Shared, leader: NodeId) -> Option<ReadProof> {
         // A frozen leader never answers; its successor is asked as soon as it is known.
         _ = leadership.wait_for(|seen| seen.leader != Some(leader)) => return None,
     };
+
     let clock = LogTime::from_ns(response.clock_ns);
-    // A leader of an earlier build does not send it.
-    let wall_zero = response.wall_zero_ns.map_or_else(|| wall_zero(shared, clock), WallClockOffset::from_ns);
+    let wall_zero = match response.wall_zero_ns {
+        Some(wall_zero_ns) => WallClockOffset::from_ns(wall_zero_ns),
+        // A leader of an earlier build does not send it.
+        None => wall_zero(shared, clock),
+    };
+
     let peer::ReadIndexResponse { leads, term, index, .. } = response;
     leads.then_some(ReadProof { leader, term, index, clock, wall_zero })
 }
