@@ -1,5 +1,9 @@
-//! The leader's observations for `tenure status` that are not in the log: missing events, failed comparisons, unknown kinds of
-//! venues, and rules that differ from the desk. Nothing can fail here.
+//! Notes: the leader's observations for `tenure status`, each with the operator's next step.
+//!
+//! A note reports what the log does not record as a fault, such as a lost event stream or a symbol rule that differs from the desk.
+//! Notes are computed for each request from memory. They must never change the state or send a request to an exchange.
+//!
+//! `cargo xtask reference` writes their table in `docs/problems.md` from the doc comments of [`NoteKind`].
 
 use std::collections::BTreeSet;
 
@@ -15,22 +19,44 @@ use crate::rule_differences;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Note {
     pub kind: NoteKind,
+    /// The observation, in words for people.
     pub what: String,
+    /// The command or the action that resolves it.
     pub next: String,
     /// The account, if it is about one.
     pub account: Option<AccountId>,
 }
 
+/// The kind of a note. All kinds but one are warnings, which a diagnosis lists as problems.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NoteKind {
+    /// A venue has a `kind` without an adapter. Its orders are sent as to Binance Spot.
+    /// * Next: Correct the desk file.
     UnknownVenueKind,
+    /// An account or a strategy is beyond its daily loss limit.
+    /// * Next: Wait for the next trading day, or raise the limit. See docs/positions.md#daily-loss-limit.
     LossLimit,
+    /// An account has orders from after a backup.
+    /// * Next: `tenure reconcile report`. See docs/positions.md#restored-orders.
     RestoredOrders,
+    /// An account was removed from the desk while it had open orders.
+    /// * Next: Add it again, or cancel them. See docs/risk.md#the-books-match-the-coins.
     AbandonedOrders,
+    /// An account gets no events from its exchange, and is polled instead.
+    /// * Next: `tenure venue check`
     NoEvents,
+    /// An account cannot be compared with its exchange.
+    /// * Next: `tenure venue check`
     NoComparison,
+    /// The leader sends no orders of an account, and the feature level is too low to record why.
+    /// * Next: `tenure venue check`
     NotSent,
+    /// The desk and the exchange have different names for an asset of a symbol.
+    /// * Next: Correct the desk file by `tenure desk symbols`. See docs/reconciliation.md#rules-that-differ-from-the-exchanges.
     AssetsDiffer,
+    /// A symbol's `tick` or `step` differs from the exchange's, or the desk allows more than the exchange does.
+    /// * Severity: note
+    /// * Next: See docs/reconciliation.md#rules-that-differ-from-the-exchanges.
     RulesDiffer,
 }
 
@@ -47,7 +73,7 @@ impl NoteKind {
         Self::RulesDiffer,
     ];
 
-    /// Whether health checks report it.
+    /// Returns whether health checks report a note of this kind.
     pub fn is_warning(self) -> bool {
         self != Self::RulesDiffer
     }
@@ -67,69 +93,81 @@ impl NoteKind {
         }
     }
 
+    /// Returns a note of this kind that names no account.
     pub(crate) fn note(self, what: String, next: impl Into<String>) -> Note {
         Note { kind: self, what, next: next.into(), account: None }
     }
 }
 
 impl Controller {
-    /// Returns the observations of this node; none unless it leads.
+    /// Returns the notes about all accounts and venues. A node that does not lead has none.
     pub fn notes(&self) -> Vec<Note> {
-        if self.0.replica.stamp().is_none() {
+        let is_leader = self.0.replica.stamp().is_some();
+        if !is_leader {
             return Vec::new();
         }
         let configuration = self.0.replica.local().trading().configuration.clone();
-        let mut notes: Vec<Note> =
-            self.0.accounts.values().flat_map(|it| self.account_warnings(it)).collect();
-        notes.extend(self.0.accounts.keys().filter_map(|account| self.abandoned_orders(account)));
+
+        let mut notes = Vec::new();
+        for handle in self.0.accounts.values() {
+            notes.extend(self.account_warnings(handle));
+        }
+        for account in self.0.accounts.keys() {
+            notes.extend(self.abandoned_orders(account));
+        }
         notes.extend(self.desk_warnings());
+
         for site in &self.0.sites {
-            let Some(venue) = configuration.venue(&site.venue).filter(|it| !it.kind.names_futures()) else {
+            // The adapter is for spot markets. The gateway accounts of a futures venue already have a trading block.
+            let Some(venue) = configuration.venue(&site.venue).filter(|venue| !venue.kind.names_futures())
+            else {
                 continue;
             };
-            let (Venue { id, kind, .. }, spot) = (venue, VenueKind::BINANCE_SPOT);
-            if !kind.as_str().eq_ignore_ascii_case(spot)
-                && site.accounts.iter().any(|account| self.sends_for(account, id))
-            {
+
+            // An unknown kind matters only if the cluster itself sends orders there.
+            let Venue { id, kind, .. } = venue;
+            let spot = VenueKind::BINANCE_SPOT;
+            let is_known = kind.as_str().eq_ignore_ascii_case(spot);
+            if !is_known && site.accounts.iter().any(|account| self.sends_for(account, id)) {
                 let what =
                     format!("venue {id} has the unknown kind {kind}: its orders are sent as to {spot}");
                 notes.push(NoteKind::UnknownVenueKind.note(what, "correct the kind in the desk file"));
             }
+
             notes.extend(rule_differences::notes(venue, &site.rules.borrow()));
         }
         notes
     }
 
-    /// Warns of loss limits that stop trading, and of restored orders that wait for an operator.
-    fn desk_warnings(&self) -> Vec<Note> {
-        let state = self.0.replica.local();
-        let trading = state.trading();
-        let losses = trading.profits.today.iter().filter_map(|(key, day)| {
-            let allowed = trading
-                .configuration
-                .limits(&key.limit)?
-                .daily_loss_max
-                .filter(|it| day.loss() > (*it).into())?;
-            let what = format!(
-                "{} is beyond its daily_loss_max of {allowed} {}: only reducing orders pass",
-                key.limit, key.quote
-            );
-            Some(
-                NoteKind::LossLimit
-                    .note(what, "wait for the next trading day, or raise the limit in the desk file"),
-            )
-        });
-        let restored = trading.counters.positions.keys().chain(state.exposures().positions());
-        let restored = restored.filter(|key| key.holder == Holder::Restored);
-        let restored =
-            restored.filter(|key| !trading.quantity(key).is_zero() || state.exposures().own(key).orders > 0);
-        let restored = BTreeSet::from_iter(restored.map(|key| &key.account)).into_iter().map(|account| {
-            let what = format!(
-                "account {account} has orders from after the backup, which count for all its strategies"
-            );
-            NoteKind::RestoredOrders.note(what, "tenure reconcile report")
-        });
-        losses.chain(restored).collect()
+    /// Warns of an account's faults at its exchange: no event stream, a failed comparison, or orders that are not sent.
+    fn account_warnings(&self, handle: &AccountHandle) -> Vec<Note> {
+        let account = &handle.account;
+        let faults = handle.faults.lock().clone();
+        let log_records_blocks = self.0.replica.local().level() >= level::BLOCKS;
+        let warning = |kind: NoteKind, what| Note {
+            account: Some(account.clone()),
+            ..kind.note(what, "tenure venue check")
+        };
+
+        let mut notes = Vec::new();
+        if let Some(error) = faults.events {
+            let what = format!("account {account} gets no events, and is polled instead: {error}");
+            notes.push(warning(NoteKind::NoEvents, what));
+        }
+        if let Some(error) = faults.comparison {
+            let what = format!("account {account} cannot be compared with its exchange: {error}");
+            notes.push(warning(NoteKind::NoComparison, what));
+        }
+
+        // The status shows a trading block from the log. Below the feature level that records blocks, only this note shows it.
+        if let Some(block) = handle.block_after(None)
+            && !log_records_blocks
+            && self.sends_for(account, &handle.site.venue)
+        {
+            let what = format!("orders of account {account} are not sent: {block}");
+            notes.push(warning(NoteKind::NotSent, what));
+        }
+        notes
     }
 
     /// Warns of an account that was removed from the desk while it had open orders.
@@ -138,32 +176,54 @@ impl Controller {
         if state.trading().configuration.account(account).is_some() {
             return None;
         }
-        let count: usize = state.orders().symbols_in_use(account).map(|(_, it)| it.resting.len()).sum();
+
+        let count: usize =
+            state.orders().symbols_in_use(account).map(|(_, orders)| orders.resting.len()).sum();
+        if count == 0 {
+            return None;
+        }
+
         let what =
             format!("account {account} was removed with {count} open orders: their fills are not recorded");
-        (count > 0)
-            .then(|| NoteKind::AbandonedOrders.note(what, "add it to the desk file again, and cancel them"))
+        Some(NoteKind::AbandonedOrders.note(what, "add it to the desk file again, and cancel them"))
     }
 
-    fn account_warnings(&self, handle: &AccountHandle) -> Vec<Note> {
-        let (account, faults) = (&handle.account, handle.faults.lock().clone());
-        let is_logged = self.0.replica.local().level() >= level::BLOCKS;
-        let events = faults
-            .events
-            .map(|error| format!("account {account} gets no events, and is polled instead: {error}"));
-        let comparison = faults
-            .comparison
-            .map(|error| format!("account {account} cannot be compared with its exchange: {error}"));
-        let block =
-            handle.block_after(None).filter(|_| !is_logged && self.sends_for(account, &handle.site.venue));
-        let not_sent = block.map(|it| format!("orders of account {account} are not sent: {it}"));
-        let warnings = [
-            (NoteKind::NoEvents, events),
-            (NoteKind::NoComparison, comparison),
-            (NoteKind::NotSent, not_sent),
-        ];
-        let notes =
-            warnings.into_iter().filter_map(|(kind, what)| Some(kind.note(what?, "tenure venue check")));
-        notes.map(|note| Note { account: Some(account.clone()), ..note }).collect()
+    /// Warns of exceeded daily loss limits, and of restored orders that an operator has yet to settle.
+    fn desk_warnings(&self) -> Vec<Note> {
+        let state = self.0.replica.local();
+        let trading = state.trading();
+        let mut notes = Vec::new();
+
+        for (key, day) in trading.profits.today.iter() {
+            if let Some(limits) = trading.configuration.limits(&key.limit)
+                && let Some(allowed) = limits.daily_loss_max
+                && day.loss() > allowed.into()
+            {
+                let what = format!(
+                    "{} is beyond its daily_loss_max of {allowed} {}: only reducing orders pass",
+                    key.limit, key.quote
+                );
+                let next = "wait for the next trading day, or raise the limit in the desk file";
+                notes.push(NoteKind::LossLimit.note(what, next));
+            }
+        }
+
+        // A restored order was placed after the backup from which the cluster was restored, so its strategy is unknown. An
+        // account gets one warning for as long as such orders are open or have left a position.
+        let mut accounts = BTreeSet::new();
+        for key in trading.counters.positions.keys().chain(state.exposures().positions()) {
+            if key.holder == Holder::Restored
+                && (!trading.quantity(key).is_zero() || state.exposures().own(key).orders > 0)
+            {
+                accounts.insert(&key.account);
+            }
+        }
+        for account in accounts {
+            let what = format!(
+                "account {account} has orders from after the backup, which count for all its strategies"
+            );
+            notes.push(NoteKind::RestoredOrders.note(what, "tenure reconcile report"));
+        }
+        notes
     }
 }
