@@ -1,85 +1,190 @@
-//! The codes of problems. Programs match on them, so a code is never renamed. `docs/problems.md` must explain each.
+//! The codes of problems. A problem is one finding of a diagnosis: what is wrong with the cluster, and the operator's next step.
 //!
-//! The notes of a node bring their codes as text (`controller/src/notes.rs`, `api/src/risk/code.rs`).
+//! Programs match on the codes, so a code must never be renamed.
+//!
+//! `cargo xtask reference` writes `docs/problems.md` from the doc comments: the meaning, the severity unless it is a warning, and the
+//! next step. Each group of codes is one table there.
 
 use wire::v1::{Problem, Severity};
 
+/// Declares [`Code`] from one list, so that [`Code::ALL`] cannot miss a variant.
 macro_rules! codes {
-    ($($code:ident => $name:literal,)+) => {
+    ($($group:ident { $($(#[$doc:meta])* $code:ident => $name:literal,)+ })+) => {
         /// The kind of a problem.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-        pub enum Code { $($code,)+ }
+        pub enum Code { $($($(#[$doc])* $code,)+)+ }
 
         impl Code {
-            pub const ALL: &[Self] = &[$(Self::$code,)+];
+            pub const ALL: &[Self] = &[$($(Self::$code,)+)+];
 
+            /// Returns the name that programs match on.
             pub fn as_str(self) -> &'static str {
-                match self { $(Self::$code => $name,)+ }
+                match self { $($(Self::$code => $name,)+)+ }
             }
         }
     };
 }
 
 codes! {
-    NotInitialized => "not_initialized",
-    NoQuorum => "no_quorum",
-    LeaderNotActive => "leader_not_active",
-    NoCommits => "no_commits",
-    LeaderSlow => "leader_slow",
-    NoFailureTolerance => "no_failure_tolerance",
-    TooFewVoters => "too_few_voters",
-    NodeNotServing => "node_not_serving",
-    DiskHangs => "disk_hangs",
-    NodeUnreachable => "node_unreachable",
-    NodeRemoved => "node_removed",
-    NodeNotReplicating => "node_not_replicating",
-    NodeLagging => "node_lagging",
-    NodeDraining => "node_draining",
-    NodeOutOfService => "node_out_of_service",
-    NodeNotAdded => "node_not_added",
-    NodeDataLost => "node_data_lost",
-    NodeOfOtherCluster => "node_of_other_cluster",
-    DiskLow => "disk_low",
-    ClockSkew => "clock_skew",
-    VersionsDiffer => "versions_differ",
-    UpgradeUnfinished => "upgrade_unfinished",
-    AccountClosed => "account_closed",
-    SymbolsClosed => "symbols_closed",
-    OrdersUnresolved => "orders_unresolved",
-    BalanceDiffers => "balance_differs",
-    BreakerOpen => "breaker_open",
-    OrderStoreFull => "order_store_full",
-    StandbysMissing => "standbys_missing",
-    ExchangeDown => "exchange_down",
-    ExchangeUnreachable => "exchange_unreachable",
-    KillSwitchEngaged => "kill_switch_engaged",
-    ModeRestricted => "mode_restricted",
-    ExchangeClockSkew => "exchange_clock_skew",
-    ApiKeyUnusable => "api_key_unusable",
-    CertificateExpiring => "certificate_expiring",
-    CertificateUnusable => "certificate_unusable",
-    TlsOptional => "tls_optional",
-    PeerConnectionFailed => "peer_connection_failed",
-    RestartUnsafe => "restart_unsafe",
-    VenueKindUnknown => "venue_kind_unknown",
-    LossLimitReached => "loss_limit_reached",
-    OrdersRestored => "orders_restored",
-    OrdersAbandoned => "orders_abandoned",
-    EventsInterrupted => "events_interrupted",
-    ComparisonFailed => "comparison_failed",
-    OrdersNotSent => "orders_not_sent",
-    AssetsDiffer => "assets_differ",
-    ExitRefused => "exit_refused",
-    PriceIgnored => "price_ignored",
-    StopCanceled => "stop_canceled",
-    TradesUnassigned => "trades_unassigned",
-    CoinsMissing => "coins_missing",
-    PositionStranded => "position_stranded",
-    DayAhead => "day_ahead",
+    cluster {
+        /// The cluster is not initialised.
+        /// * Severity: critical
+        /// * Next: `tenure init`
+        NotInitialized => "not_initialized",
+        /// No node could confirm that it leads. Nothing can be committed.
+        /// * Severity: critical
+        /// * Next: Start the nodes that are down, or recover. See docs/operations.md#two-of-three-nodes-are-lost.
+        NoQuorum => "no_quorum",
+        /// There is a leader, but it has committed nothing for 3 s.
+        /// * Severity: critical
+        /// * Next: Start the nodes that are down, and check the disks of the others.
+        NoCommits => "no_commits",
+        /// The leader is slow, and has not handed over.
+        /// * Next: Check its network and the disks, or `tenure leader transfer`. See
+        ///   docs/guarantees.md#slow-and-one-sided-faults.
+        LeaderSlow => "leader_slow",
+        /// A new leader has not completed its failover.
+        /// * Next: `tenure history`
+        LeaderNotActive => "leader_not_active",
+        /// The loss of one more voter ends the quorum. Reported from three voters on.
+        /// * Next: Start the nodes that are down, or repair their connections.
+        NoFailureTolerance => "no_failure_tolerance",
+        /// The cluster has had three voters, and has fewer now.
+        /// * Next: `tenure member promote ID`, `member add`, or `member accept-fewer`.
+        TooFewVoters => "too_few_voters",
+        /// A member does not answer.
+        /// * Next: Start it, or see its log.
+        NodeUnreachable => "node_unreachable",
+        /// A voter answers, but has acknowledged no log entry for 3 s.
+        /// * Next: Check its disk, and the firewall for its peer port.
+        NodeNotReplicating => "node_not_replicating",
+        /// The cluster works, but this node has confirmed no read or applied no entry for 3 s.
+        /// * Next: Check its log, and its connections to the other nodes.
+        NodeNotServing => "node_not_serving",
+        /// A node's log has finished no write for 2 s. After 60 s the node ends its process.
+        /// * Next: Check that disk.
+        DiskHangs => "disk_hangs",
+        /// A node is more than 10,000 log entries behind.
+        /// * Next: Check its log, disk and network.
+        NodeLagging => "node_lagging",
+        /// A node was drained, or is stopping.
+        /// * Next: `tenure drain ID --undo --yes`
+        NodeDraining => "node_draining",
+        /// A removed node is still running.
+        /// * Next: Stop it.
+        NodeRemoved => "node_removed",
+        /// A node's state differs from the majority's, its data went back in time, or its cluster was recovered without it.
+        /// * Severity: critical
+        /// * Next: See docs/operations.md#replace-a-node.
+        NodeOutOfService => "node_out_of_service",
+        /// A member runs on an empty data directory. It refuses `tenure init` until its cluster has not called it for 10 s.
+        /// * Severity: critical
+        /// * Next: See docs/operations.md#replace-a-node.
+        NodeDataLost => "node_data_lost",
+        /// A node with an empty data directory is no member.
+        /// * Severity: critical
+        /// * Next: `tenure member add`
+        NodeNotAdded => "node_not_added",
+        /// A node of another cluster answers at an address of this one.
+        /// * Severity: critical
+        /// * Next: Start the right node, or correct the address.
+        NodeOfOtherCluster => "node_of_other_cluster",
+        /// A node's free space is below `log.reserve`.
+        /// * Severity: critical
+        /// * Next: Free space. See docs/operations.md#a-disk-is-full.
+        DiskLow => "disk_low",
+        /// A node's clock differs from the leader's by more than 250 ms.
+        /// * Next: Check NTP.
+        ClockSkew => "clock_skew",
+        /// The nodes run different versions.
+        /// * Next: Continue the upgrade. See docs/upgrading.md.
+        VersionsDiffer => "versions_differ",
+        /// All nodes can read a higher feature level than the cluster has.
+        /// * Next: `tenure upgrade finish`
+        UpgradeUnfinished => "upgrade_unfinished",
+        /// A certificate, an intermediate one or a CA expires in less than 30 days, or has expired.
+        /// * Severity: warning; critical below 7 days
+        /// * Next: See docs/tls.md#renew-certificates.
+        CertificateExpiring => "certificate_expiring",
+        /// A node cannot load its TLS files, or peers or clients refuse its certificate.
+        /// * Next: Correct them before a restart, then `tenure cert reload`. See docs/tls.md#renew-certificates.
+        CertificateUnusable => "certificate_unusable",
+        /// A node cannot open a new connection to a member that runs. The failure tolerance is lower by that.
+        /// * Next: Check the certificates of both, and the firewall.
+        PeerConnectionFailed => "peer_connection_failed",
+        /// A node would not start from its files, or its id, data directory, addresses or `[tls]` were edited since its start.
+        /// * Next: `tenure node check FILE`; undo the edit, or restart that node while the others are healthy.
+        RestartUnsafe => "restart_unsafe",
+        /// A listener beyond loopback also serves clients without TLS.
+        /// * Next: Set `tls.mode = "required"`.
+        TlsOptional => "tls_optional",
+    }
+
+    trading {
+        /// A kill switch is engaged. One that was engaged without a quorum appears only once the log has it.
+        /// * Next: `tenure kill-switch release`
+        KillSwitchEngaged => "kill_switch_engaged",
+        /// A trading mode other than `normal` is set.
+        /// * Next: `tenure mode set normal`
+        ModeRestricted => "mode_restricted",
+        /// A circuit breaker is not closed.
+        /// * Next: `tenure breaker list`. See docs/exchanges.md#circuit-breaker.
+        BreakerOpen => "breaker_open",
+        /// A trading block stops a gateway account, or a direct one with `reconciliation = true`, which needs `watch`. The
+        /// status lists no other direct accounts.
+        /// * Next: It depends on the cause. See docs/reconciliation.md#what-a-fault-stops.
+        AccountClosed => "account_closed",
+        /// Trading blocks stop some symbols of an account. The problem names up to 10.
+        /// * Next: It depends on the cause. See docs/reconciliation.md#what-a-fault-stops.
+        SymbolsClosed => "symbols_closed",
+        /// An account has orders whose state at the exchange is unknown.
+        /// * Next: Resolve them. See docs/trading.md#what-to-do-with-an-unknown-order.
+        OrdersUnresolved => "orders_unresolved",
+        /// A balance at the exchange differs from the log.
+        /// * Next: Settle the finding. See docs/positions.md#findings.
+        BalanceDiffers => "balance_differs",
+        /// The store of orders or keys is full.
+        /// * Next: Cancel open orders, and use keys that begin with a timestamp. See docs/guarantees.md#orders.
+        OrderStoreFull => "order_store_full",
+        /// A strategy has fewer standbys than its `standbys_min`. At most 20 are listed.
+        /// * Next: Start the standby. See docs/lease-exec.md#watch-the-standby.
+        StandbysMissing => "standbys_missing",
+        /// No node reaches an exchange.
+        /// * Next: Check its status and your connection. Trading resumes by itself.
+        ExchangeDown => "exchange_down",
+        /// A node has no route to an exchange.
+        /// * Next: Check its routes. See docs/exchanges.md#a-node-loses-connectivity.
+        ExchangeUnreachable => "exchange_unreachable",
+        /// A node's clock differs from an exchange's by more than 500 ms.
+        /// * Next: Check NTP.
+        ExchangeClockSkew => "exchange_clock_skew",
+        /// An API key is missing or rejected at a node, which could not trade if it led.
+        /// * Next: Correct the key. See docs/exchanges.md#api-keys.
+        ApiKeyUnusable => "api_key_unusable",
+    }
+
+    // These arrive as text in the notes of a node. `NoteKind` and `RiskCode`, which make the notes, document them.
+    notes {
+        VenueKindUnknown => "venue_kind_unknown",
+        LossLimitReached => "loss_limit_reached",
+        OrdersRestored => "orders_restored",
+        OrdersAbandoned => "orders_abandoned",
+        EventsInterrupted => "events_interrupted",
+        ComparisonFailed => "comparison_failed",
+        OrdersNotSent => "orders_not_sent",
+        AssetsDiffer => "assets_differ",
+        ExitRefused => "exit_refused",
+        PriceIgnored => "price_ignored",
+        StopCanceled => "stop_canceled",
+        TradesUnassigned => "trades_unassigned",
+        CoinsMissing => "coins_missing",
+        PositionStranded => "position_stranded",
+        DayAhead => "day_ahead",
+    }
 }
 
 impl Code {
-    /// Returns the code with this name; `None` for one of a later version.
+    /// Returns the code with this name, or `None` if it is unknown: a node of a later version can report new codes.
     pub fn from_name(name: &str) -> Option<Self> {
         Self::ALL.iter().copied().find(|code| code.as_str() == name)
     }
@@ -92,18 +197,25 @@ impl Code {
         self.problem(Severity::Critical, what, next)
     }
 
+    /// Returns a problem with this code. `what` describes it for people, and `next` is the operator's next step.
     pub(crate) fn problem(
         self,
         severity: Severity,
         what: impl Into<String>,
         next: impl Into<String>,
     ) -> Problem {
-        let (code, what, next) = (self.as_str().into(), what.into(), next.into());
-        Problem { code, severity: severity.into(), what, since_unix_ms: None, next, caused_by: None }
+        Problem {
+            code: self.as_str().into(),
+            severity: severity.into(),
+            what: what.into(),
+            since_unix_ms: None,
+            next: next.into(),
+            caused_by: None,
+        }
     }
 }
 
-/// Marks a problem as the consequence of another one, which tables then show in its place.
+/// Marks a problem as the consequence of another one. Tables then show only the cause, so that one outage is one row.
 pub(crate) fn caused_by(cause: Option<Code>, problem: Problem) -> Problem {
     Problem { caused_by: cause.map(|code| code.as_str().into()), ..problem }
 }

@@ -1,9 +1,10 @@
 //! Reason codes of refused calls: one table for all interfaces.
 //!
-//! Every port answers a refusal with one of these codes, so a bot can handle gRPC, HTTP and the command line alike. The gRPC
-//! status code stands here; the HTTP status is in `http/src/refusal.rs`, the exit code in `tenure/src/failure.rs`. Both match
-//! every reason, so a new one does not compile until it has them. `docs/reasons.md` shows the table to users, and a test in
-//! `tenure` compares the two. Names and codes never change.
+//! Every port answers a refusal with one of these codes, so a bot can handle gRPC, HTTP and the command line alike. Names and codes
+//! never change. The gRPC status code stands here. The HTTP server and the command line match every reason, so a new one does not
+//! compile until it has an HTTP status and an exit code.
+//!
+//! `cargo xtask reference` writes `docs/reasons.md` from the doc comments: the meaning on one line, then the caller's next step.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -15,11 +16,11 @@ use tonic_types::{ErrorDetails, StatusExt};
 pub const DOMAIN: &str = "tenure";
 
 macro_rules! reasons {
-    ($($reason:ident = $name:literal, $code:ident, $meaning:literal;)+) => {
+    ($(#[doc = $meaning:literal] $(#[doc = $next:literal])+ $reason:ident = $name:literal, $code:ident;)+) => {
         /// The reason of a refusal, sent in its `google.rpc.ErrorInfo`.
         #[derive(Clone, Copy, Debug, PartialEq, Eq)]
         pub enum Reason {
-            $(#[doc = $meaning] $reason,)+
+            $(#[doc = $meaning] $(#[doc = $next])+ $reason,)+
         }
 
         impl Reason {
@@ -41,7 +42,7 @@ macro_rules! reasons {
             /// Returns the sentence that `docs/reasons.md` has for it.
             pub fn meaning(self) -> &'static str {
                 match self {
-                    $(Self::$reason => $meaning,)+
+                    $(Self::$reason => $meaning.trim_ascii_start(),)+
                 }
             }
         }
@@ -49,41 +50,109 @@ macro_rules! reasons {
 }
 
 reasons! {
-    NoQuorum = "NO_QUORUM", Unavailable, "No leader was reachable in time. Nothing was executed.";
+    /// No leader was reachable in time. Nothing was executed.
+    /// * Next: Retry. If it stays, start the nodes that `tenure status` shows as down.
+    NoQuorum = "NO_QUORUM", Unavailable;
+    /// The request may have been executed.
+    /// * Next: Repeat it within 30 s with the same `request_id`, or an order at any time with the same key: it runs once.
     // Not UNAVAILABLE: clients retry that automatically, but this must not be retried under a new request id.
-    OutcomeUnknown = "OUTCOME_UNKNOWN", Unknown, "The request may have been executed.";
-    Expired = "EXPIRED", FailedPrecondition, "The lease is free: it has expired, or nobody has acquired it.";
-    Fenced = "FENCED", FailedPrecondition, "The lease is held under another token.";
-    NotHolder = "NOT_HOLDER", FailedPrecondition, "Another holder has the lease.";
-    Limit = "LIMIT", ResourceExhausted, "A limit of the desk is exceeded, or the node is overloaded.";
-    DiskLow = "DISK_LOW", ResourceExhausted, "The disks of the cluster are almost full. Only renewals and requests that free space pass.";
-    OutOfService = "OUT_OF_SERVICE", Unavailable, "The state or the data of this node is faulty.";
-    Invalid = "INVALID", InvalidArgument, "The request is malformed.";
-    NotFound = "NOT_FOUND", NotFound, "There is no such member or finding.";
-    Refused = "REFUSED", FailedPrecondition, "The present state does not allow the change.";
-    Draining = "DRAINING", Unavailable, "This node is stopping.";
-    Killed = "KILLED", FailedPrecondition, "A kill switch is engaged.";
-    Mode = "MODE", FailedPrecondition, "The trading mode does not allow the order or the cancel.";
-    BreakerOpen = "BREAKER_OPEN", FailedPrecondition, "The circuit breaker of the exchange is open.";
-    Unreconciled = "UNRECONCILED", FailedPrecondition, "The account or the symbol is not reconciled with the exchange, or is closed for the cause in the message.";
-    DuplicateKey = "DUPLICATE_KEY", AlreadyExists, "Another order has this key, with other content.";
-    KeyExpired = "KEY_EXPIRED", FailedPrecondition, "The timestamp in the key is more than two days old.";
-    KeyTooOld = "KEY_TOO_OLD", FailedPrecondition, "The key is too old to be checked for a duplicate. An earlier order may have it.";
-    WrongLease = "WRONG_LEASE", FailedPrecondition, "The account and strategy trade under another lease.";
-    InvalidOrder = "INVALID_ORDER", InvalidArgument, "A field of the order is invalid.";
-    UnknownName = "UNKNOWN_NAME", NotFound, "The desk has no such venue, account, strategy or symbol.";
-    UnknownOrder = "UNKNOWN_ORDER", NotFound, "There is no such order.";
-    NotPermitted = "NOT_PERMITTED", PermissionDenied, "The strategy must not trade this account, symbol or order.";
-    AccountMode = "ACCOUNT_MODE", FailedPrecondition, "The request is for the other mode of account.";
-    OrderState = "ORDER_STATE", FailedPrecondition, "The status of the order does not allow the request.";
-    Full = "FULL", ResourceExhausted, "Orders, order keys, switches or users are at their limit.";
-    NodesDiffer = "NODES_DIFFER", FailedPrecondition, "Nodes hold different states, and no majority agrees.";
-    StaleRevision = "STALE_REVISION", Aborted, "The desk has changed since the expected revision.";
-    UnknownUser = "UNKNOWN_USER", NotFound, "There is no such user or access token.";
-    LoginRequired = "LOGIN_REQUIRED", Unauthenticated, "The request has no valid login.";
-    AccessDenied = "ACCESS_DENIED", PermissionDenied, "The user has no right to the request, or to its lease or account.";
-    HistoryIncomplete = "HISTORY_INCOMPLETE", Unavailable, "This node cannot read all of its history yet.";
-    NotLeader = "NOT_LEADER", Unavailable, "Only the leader relays reads of an exchange.";
+    OutcomeUnknown = "OUTCOME_UNKNOWN", Unknown;
+    /// The lease is free: it has expired, or nobody has acquired it.
+    /// * Next: Stop trading. Acquire the lease and use its new token.
+    Expired = "EXPIRED", FailedPrecondition;
+    /// The lease is held under another token.
+    /// * Next: Stop trading: another bot holds the lease, or a newer process of your own.
+    Fenced = "FENCED", FailedPrecondition;
+    /// Another holder has the lease.
+    /// * Next: Stop trading. `tenure lease get NAME` shows the holder.
+    NotHolder = "NOT_HOLDER", FailedPrecondition;
+    /// A limit of the desk is exceeded, or the node is overloaded.
+    /// * Next: Wait if the refusal has a retry time, otherwise change the order. See docs/reasons.md#limit.
+    Limit = "LIMIT", ResourceExhausted;
+    /// The disks of the cluster are almost full. Only renewals and requests that free space pass.
+    /// * Next: Free disk space on the nodes that `tenure status` names.
+    DiskLow = "DISK_LOW", ResourceExhausted;
+    /// The state or the data of this node is faulty.
+    /// * Next: Use another node. `tenure status` shows the fault.
+    OutOfService = "OUT_OF_SERVICE", Unavailable;
+    /// The request is malformed.
+    /// * Next: Correct the field that the message names.
+    Invalid = "INVALID", InvalidArgument;
+    /// There is no such member or finding.
+    /// * Next: `tenure member list`, `tenure reconcile findings`
+    NotFound = "NOT_FOUND", NotFound;
+    /// The present state does not allow the change.
+    /// * Next: Do what the message says.
+    Refused = "REFUSED", FailedPrecondition;
+    /// This node is stopping.
+    /// * Next: Use another node.
+    Draining = "DRAINING", Unavailable;
+    /// A kill switch is engaged.
+    /// * Next: Wait, or release it: `tenure kill-switch show`.
+    Killed = "KILLED", FailedPrecondition;
+    /// The trading mode does not allow the order or the cancel.
+    /// * Next: Wait, or change it: `tenure mode show`.
+    Mode = "MODE", FailedPrecondition;
+    /// The circuit breaker of the exchange is open.
+    /// * Next: Wait. `tenure breaker list` shows why, and for how long.
+    BreakerOpen = "BREAKER_OPEN", FailedPrecondition;
+    /// The account or the symbol is not reconciled with the exchange, or is closed for the cause in the message.
+    /// * Next: Follow the message. `tenure reconcile status` shows the trading blocks. See docs/reconciliation.md.
+    Unreconciled = "UNRECONCILED", FailedPrecondition;
+    /// Another order has this key, with other content.
+    /// * Next: Use a new key for a new order.
+    DuplicateKey = "DUPLICATE_KEY", AlreadyExists;
+    /// The timestamp in the key is more than two days old.
+    /// * Next: Use a new key.
+    KeyExpired = "KEY_EXPIRED", FailedPrecondition;
+    /// The key is too old to be checked for a duplicate. An earlier order may have it.
+    /// * Next: Look the order up by its key. If there is none, use a new key, and check the clock of the bot.
+    KeyTooOld = "KEY_TOO_OLD", FailedPrecondition;
+    /// The account and strategy trade under another lease.
+    /// * Next: Use the lease that the message names.
+    WrongLease = "WRONG_LEASE", FailedPrecondition;
+    /// A field of the order is invalid.
+    /// * Next: Correct the field that the message names.
+    InvalidOrder = "INVALID_ORDER", InvalidArgument;
+    /// The desk has no such venue, account, strategy or symbol.
+    /// * Next: Correct the name, or add it to the desk: `tenure desk show`.
+    UnknownName = "UNKNOWN_NAME", NotFound;
+    /// There is no such order.
+    /// * Next: `tenure order list`
+    UnknownOrder = "UNKNOWN_ORDER", NotFound;
+    /// The strategy must not trade this account, symbol or order.
+    /// * Next: Allow it in the desk file. See docs/desk.md#set-up-the-desk.
+    NotPermitted = "NOT_PERMITTED", PermissionDenied;
+    /// The request is for the other mode of account.
+    /// * Next: `order submit` for gateway accounts, `order authorize` and `order report` for direct ones.
+    AccountMode = "ACCOUNT_MODE", FailedPrecondition;
+    /// The status of the order does not allow the request.
+    /// * Next: `tenure order get ID`
+    OrderState = "ORDER_STATE", FailedPrecondition;
+    /// Orders, order keys, switches or users are at their limit.
+    /// * Next: Close open orders, and use keys that begin with a timestamp. See docs/trading.md#how-long-keys-are-checked.
+    Full = "FULL", ResourceExhausted;
+    /// Nodes hold different states, and no majority agrees.
+    /// * Next: `tenure status` shows the digests. Repair the cluster before you trade.
+    NodesDiffer = "NODES_DIFFER", FailedPrecondition;
+    /// The desk has changed since the expected revision.
+    /// * Next: Merge your change into the present desk and apply it again.
+    StaleRevision = "STALE_REVISION", Aborted;
+    /// There is no such user or access token.
+    /// * Next: `tenure user list`, `tenure token list`
+    UnknownUser = "UNKNOWN_USER", NotFound;
+    /// The request has no valid login.
+    /// * Next: Log in with an access token. See docs/access.md#log-in.
+    LoginRequired = "LOGIN_REQUIRED", Unauthenticated;
+    /// The user has no permission for the request, or for its lease or account.
+    /// * Next: `tenure user show NAME` shows the permissions. An admin grants more.
+    AccessDenied = "ACCESS_DENIED", PermissionDenied;
+    /// This node cannot read all of its history yet.
+    /// * Next: Use another node, or retry in a moment.
+    HistoryIncomplete = "HISTORY_INCOMPLETE", Unavailable;
+    /// Only the leader relays reads of an exchange.
+    /// * Next: Use another node. An exchange port needs the endpoints of all. See docs/exchange-port.md.
+    NotLeader = "NOT_LEADER", Unavailable;
 }
 
 impl Reason {

@@ -1,15 +1,34 @@
 //! The codes of the observations about positions and limits. Programs match on them, so a code is never renamed.
-//! `docs/problems.md` must explain each.
+//!
+//! `cargo xtask reference` writes their table in `docs/problems.md` from the doc comments.
 
+/// The kind of an observation about positions and limits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RiskCode {
+    /// A limit on size has refused an order that closes a position.
+    /// * Next: Set `limit_exits = false`.
     ExitRefused,
+    /// A bot has reported a price that is off the exchange's by more than half.
+    /// * Next: Check the bot. The problem clears after 15 minutes.
     PriceIgnored,
+    /// The cluster has canceled the stop of a position whose strategy has no bot.
+    /// * Next: Start the bot, or close the position.
     StopCanceled,
+    /// Manual trades lower what a strategy can reduce.
+    /// * Next: Assign them. See docs/positions.md#assign-a-quantity.
     TradesUnassigned,
+    /// The strategies' long positions in an asset exceed the account's balance.
+    /// * Next: Bring the coins back, or adjust a position.
     CoinsMissing,
+    /// A position or open orders are left under a name that the desk no longer has.
+    /// * Next: Cancel the orders, and move the position.
     PositionStranded,
+    /// The trading day is ahead of the clocks.
+    /// * Next: `tenure desk set-day`
     DayAhead,
+    /// Fees in an asset without a price do not count towards `daily_loss_max`.
+    /// * Severity: note
+    /// * Next: None.
     FeesLeftOut,
 }
 
