@@ -1,4 +1,4 @@
-//! The section `[access]` of a node's file: which health checks and metrics need no login while rights are enforced, and which host
+//! The section `[access]` of the config file: which health checks and metrics need no login while permissions are enforced, and which host
 //! names browsers can use while they are not.
 //!
 //! `config/mod.rs` parses it, and `servers.rs` passes it to the gate of the node and to its HTTP server.
@@ -13,10 +13,12 @@ use super::{Config, Listener, host};
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Access {
-    /// Endpoints that answer everybody, also when rights are enforced. The others need a login.
+    /// Endpoints that need no login while permissions are enforced. `[]` closes all; `status` opens the status page. Default:
+    /// `livez`, `readyz`, `leader`, `active`, `metrics`, `grpc-health`.
     #[serde(deserialize_with = "endpoints")]
     pub without_login: BTreeSet<Endpoint>,
-    /// Further host names of this node, for browsers. A port is ignored.
+    /// Host names for browsers, besides IP addresses, `localhost` and the listeners' hosts. Needed only without TLS and
+    /// enforced permissions. A port is ignored.
     browser_hosts: Vec<String>,
 }
 

@@ -1,4 +1,4 @@
-//! Exchange settings of a node's file: addresses, and where the API keys of gateway accounts are stored. Never the keys
+//! Exchange settings of the config file: addresses, and where the API keys of gateway accounts are stored. Never the keys
 //! themselves.
 //!
 //! A real exchange needs `live = true`, so that nobody trades with real money by mistake.
@@ -25,7 +25,7 @@ const EVENTS_URL: &str = "events_url";
 /// Environment variable in which systemd names the directory of a service's credentials.
 const CREDENTIALS_DIRECTORY: &str = "CREDENTIALS_DIRECTORY";
 
-/// An exchange, listed under the venue name of the desk's file.
+/// An exchange, listed under the venue name of the desk file.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Venue {
@@ -40,7 +40,7 @@ pub struct Venue {
     pub proxy: Option<String>,
     /// `USER:PASSWORD` for the proxy.
     pub proxy_login: Option<Secret>,
-    /// Must be true to trade with real money.
+    /// Must be true for a real exchange, and false for a test exchange, so that nobody trades real money by mistake.
     #[serde(default)]
     pub live: bool,
 }
@@ -49,8 +49,9 @@ pub struct Venue {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Account {
-    /// Venue of the account.
+    /// Venue of the account. It needs a section `[venues.NAME]`.
     pub venue: String,
+    /// The API key.
     pub api_key: Secret,
     /// The secret of an HMAC key, or an Ed25519 private key in PEM.
     pub secret: Secret,
@@ -67,7 +68,7 @@ pub enum Secret {
     Env(String),
 }
 
-/// Returns the text of an error in a node's file. It never quotes a line that may have a secret in place of its location.
+/// Returns the text of an error in the config file. It never quotes a line that may have a secret in place of its location.
 pub(super) fn without_secret(file: &str, error: &toml::de::Error) -> String {
     let line = error.span().map(|span| file.bytes().take(span.start).filter(|it| *it == b'\n').count());
     let sets =

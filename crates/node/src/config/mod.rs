@@ -1,9 +1,11 @@
-//! Configuration file of one node, as TOML: addresses, data directory, timeouts, log sizes and where secrets are. Settings that
-//! must be the same on all nodes are not here but in the replicated log.
+//! The config file of one node, as TOML: addresses, data directory, timeouts, log sizes and the locations of secrets. Settings that
+//! would make the nodes' states diverge are not here but in the replicated log.
 //!
-//! `tenure node` and `tenure node check` load it. An unknown key, a value out of range or two settings that contradict each other
-//! are errors, with the setting's name and the file in the message. A node then exits with 78, and systemd does not restart it.
-//! Only an unknown host name is tried again.
+//! An unknown key, a value out of range or two settings that contradict each other are errors, with the setting's name and the file
+//! in the message. A node then exits with 78, and systemd does not restart it. Only an unknown host name is retried.
+//!
+//! `cargo xtask reference` writes `docs/settings.md` from the doc comments of the fields. A comment ends with `Default: …` only if
+//! neither the type nor an `impl Default` shows the default.
 
 use std::collections::BTreeMap;
 use std::net::{IpAddr, ToSocketAddrs};
@@ -26,33 +28,50 @@ pub use telemetry::Telemetry;
 pub use tls::{ClientCertificates, Tls};
 pub use units::{Size, Span};
 
-/// The configuration file of one node. Unknown keys are an error: otherwise a misspelled setting would be ignored silently.
+/// The config file of one node. Unknown keys are an error: otherwise a misspelled setting would be ignored silently.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Config {
+    /// Identity and data directory of this node.
     pub node: Node,
+    /// `HOST:PORT` on which each listener binds. Beyond loopback, `api`, `peer` and `http` need TLS. `redis` and `sentinel`
+    /// need a password or required client certificates.
     #[serde(default)]
     pub listen: Addresses,
+    /// Addresses that clients and other nodes connect to. They default to those of `[listen]`. Set them behind NAT, or with
+    /// several interfaces.
     #[serde(default)]
     pub advertise: Addresses,
+    /// Access to health checks, metrics and the console. See docs/access.md#health-checks-and-metrics.
     #[serde(default)]
     pub access: endpoints::Access,
+    /// The Redis listener. See docs/redis.md.
     #[serde(default)]
     pub redis: Redis,
+    /// The Sentinel listener. See docs/sentinel.md.
     #[serde(default)]
     pub sentinel: Sentinel,
+    /// Certificates in PEM, as `tenure cert init` and `tenure cert issue` make them. Without this section nothing is encrypted.
+    /// TLS on any listener needs `certificate`, `key` and `authority`. A replaced file takes effect within 10 s.
+    /// See docs/tls.md.
     #[serde(default)]
     pub tls: Tls,
+    /// Timeouts and snapshots. A follower suspects a silent leader after six heartbeats if a majority agrees, and otherwise
+    /// after the election timeout. A leader whose process is gone is replaced at once.
     #[serde(default)]
     pub raft: Raft,
+    /// The write-ahead log on disk.
     #[serde(default)]
     pub log: Log,
+    /// Export of traces and metrics to an OpenTelemetry collector. The variables `OTEL_*` take precedence. See
+    /// docs/logs-and-traces.md#send-traces-and-metrics.
     #[serde(default)]
     pub telemetry: Telemetry,
-    /// Addresses of the exchanges, by the venue names of the desk's file.
+    /// Addresses of an exchange, under its venue name in the desk file. The same on every node. See docs/exchanges.md.
     #[serde(default)]
     pub venues: BTreeMap<String, exchange::Venue>,
-    /// Locations of the API keys of gateway accounts, by account name.
+    /// Location of the API key of a gateway account, under its name in the desk file. The same on every node. See
+    /// docs/exchanges.md#api-keys.
     #[serde(default)]
     pub accounts: BTreeMap<String, exchange::Account>,
 }
@@ -60,41 +79,47 @@ pub struct Config {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Node {
-    /// Id of the node, from 1 for the first members; for a later member the id that `tenure member add` printed. Never used
-    /// twice.
+    /// 1, 2 and 3 for the first nodes; later the id that `tenure member add` prints. Never reused: a node that lost its data
+    /// gets a new id.
     pub id: u64,
     /// Name shown to people. Default: `node` and the id.
     pub name: Option<String>,
-    /// Data directory. No two nodes share one.
+    /// Data directory of this node alone: log, snapshots and identity. Its disk must keep what it has synced.
     pub data: PathBuf,
-    /// Allows listeners beyond loopback without certificates, for a network that nobody else uses.
+    /// Allows listeners beyond loopback without TLS and passwords. Set it only on a network that nobody else uses.
     #[serde(default)]
     pub insecure: bool,
-    /// Log filter, such as `info` or `consensus=debug`. Read again on SIGHUP.
+    /// Log filter, such as `info,consensus=debug`. SIGHUP (`systemctl reload tenure`) applies a change. Default: `info`.
     pub log: Option<String>,
 }
 
-/// HOST:PORT of each listener. `[listen]` holds the addresses to bind, `[advertise]` those that clients and other nodes connect
-/// to, by default the same. The Sentinel listens on the host of the Redis listener unless it is set, at its own port.
+/// `HOST:PORT` of each listener, to bind or to advertise. The defaults below are those for binding.
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Addresses {
+    /// gRPC, for clients and operators. Default: `127.0.0.1:7101`.
     pub api: Option<String>,
+    /// Connections from the other nodes. Default: `127.0.0.1:7102`.
     pub peer: Option<String>,
+    /// The Redis protocol. Default: `127.0.0.1:6379`.
     pub redis: Option<String>,
+    /// Redis Sentinel, for clients that find their master through one. Default: the host of `redis`, port 26379.
     pub sentinel: Option<String>,
+    /// Health checks, metrics, the JSON API and the console. Default: `127.0.0.1:7180`.
     pub http: Option<String>,
 }
 
 #[derive(Clone, Debug, Default, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Redis {
-    /// File with the password, as Redis's `requirepass`.
+    /// File that contains only the password for `AUTH`. With `LoadCredential=` of systemd it is in
+    /// `/run/credentials/tenure.service`.
     pub password_file: Option<PathBuf>,
-    /// Allows FLUSHALL and FLUSHDB.
+    /// Allows `FLUSHALL` and `FLUSHDB`, which release every lease at once.
     #[serde(default)]
     pub allow_flush: bool,
-    /// Keyspace events to publish, by Redis's letters, until `CONFIG SET` changes them.
+    /// Keyspace notifications, by the letters of Redis: `Ex` reports keys that expire. `CONFIG SET` changes it until the node
+    /// stops.
     #[serde(default)]
     pub notify_keyspace_events: String,
 }
@@ -102,9 +127,9 @@ pub struct Redis {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Sentinel {
-    /// Name of the master that clients ask the Sentinel for. The same on every node.
+    /// Name by which clients ask for the master: letters, digits and `.-_`. The same on every node.
     pub master: String,
-    /// File with the password, as Sentinel's `requirepass`.
+    /// File that contains only the Sentinel's password.
     pub password_file: Option<PathBuf>,
 }
 
@@ -117,12 +142,15 @@ impl Default for Sentinel {
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Raft {
+    /// Heartbeat interval and election timeout. The same on every node.
     pub profile: Profile,
-    /// Round-trip time between the two nodes farthest apart. Only for the profile `wan`.
+    /// Round-trip time between the two nodes farthest apart. Required for the profile `wan`, and refused for the others.
+    /// Default: none.
     pub round_trip: Span,
-    /// Take a snapshot after this many log entries.
+    /// Log entries after which the node takes a snapshot. At least 1.
     pub snapshot_entries: u64,
-    /// Or after this much log, or as much as the size of the last snapshot if that is larger.
+    /// Size of the log after which it takes one, or that of the last snapshot if larger. A restart reads as much log. At least
+    /// 1 MiB.
     pub snapshot_bytes: Size,
 }
 
@@ -140,8 +168,11 @@ impl Default for Raft {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(remote = "Self", rename_all = "lowercase")]
 pub enum Profile {
+    /// Heartbeat 50 ms, election timeout 200 to 400 ms. For nodes on one switch.
     Lan,
+    /// Heartbeat 100 ms, election timeout 400 to 800 ms. For busy or virtual machines that pause for some 100 ms.
     Robust,
+    /// Heartbeat 2.5 times `round_trip`, election timeout 10 to 20 times, and at least those of `lan`.
     Wan,
 }
 
@@ -150,11 +181,11 @@ text::any_case!(Profile);
 #[derive(Clone, Debug, Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Log {
-    /// Size of a segment of the write-ahead log.
+    /// Size of a segment file. At least 4 MiB.
     pub segment: Size,
-    /// Log kept for followers that were away.
+    /// Log that is kept for followers that were down. A follower that is further behind gets a snapshot. At least two segments.
     pub retain: Size,
-    /// Free disk space below which old log is deleted. When most nodes have less, they reject new data.
+    /// Free disk space below which the node deletes old log. If a majority of the nodes has less, new data is refused.
     pub reserve: Size,
 }
 
@@ -174,7 +205,7 @@ const SEGMENT_MIN: Size = Size(4 << 20);
 /// Smallest amount of log between two snapshots.
 const SNAPSHOT_MIN: Size = Size(1 << 20);
 
-/// An error in a configuration file: the file, the setting and the correction.
+/// An error in a config file: the file, the setting and the correction.
 #[derive(Debug, thiserror::Error)]
 pub enum ConfigError {
     #[error("{}: the file cannot be read", file.display())]
@@ -232,7 +263,7 @@ impl Listener {
 }
 
 impl Config {
-    /// Reads and checks a configuration file.
+    /// Reads and checks a config file.
     pub fn load(file: &Path) -> Result<Self, ConfigError> {
         let config = Self::load_unresolved(file)?;
         config.check_hosts().map_err(|why| ConfigError::UnknownHost { file: file.to_owned(), why })?;

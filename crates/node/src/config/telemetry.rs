@@ -1,4 +1,4 @@
-//! `[telemetry]` of a node's file: the collector to which the node sends traces and metrics by OTLP. The standard variables `OTEL_*`
+//! `[telemetry]` of the config file: the collector to which the node sends traces and metrics by OTLP. The standard variables `OTEL_*`
 //! override it (`otlp/settings.rs`).
 
 use std::path::PathBuf;
@@ -17,13 +17,13 @@ pub struct Telemetry {
     pub endpoint: Option<String>,
     /// `grpc` or `http/protobuf`. Default: whichever the collector accepts.
     pub protocol: Option<String>,
-    /// `NAME=VALUE,…`, sent with each export.
+    /// Headers that are sent with each export, as `NAME=VALUE,…`.
     pub headers: Option<Secret>,
-    /// PEM file with the authority of the collector's certificate. Default: those of this machine.
+    /// The collector's CA, in PEM. Default: the CAs of this machine.
     pub authority: Option<PathBuf>,
-    /// Share of the requests without a `traceparent` that begin a trace, from 0 to 1. Default: 1.
+    /// Share of the requests without a `traceparent` that begin a trace, from 0 to 1. Default: `1`.
     pub sample: Option<f64>,
-    /// Time between two exports of the metrics. Default: 60 s.
+    /// Time between two exports of the metrics. At least 1 s. Default: `60s`.
     pub metrics_interval: Option<Span>,
 }
 

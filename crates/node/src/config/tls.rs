@@ -1,4 +1,4 @@
-//! The section `[tls]` of a node's file: which listeners speak TLS, and where the certificates are.
+//! The section `[tls]` of the config file: which listeners speak TLS, and where the certificates are.
 //!
 //! `config/mod.rs` parses and checks it, and `security.rs` opens the files. Without the section nothing is encrypted.
 
@@ -13,20 +13,28 @@ use super::Listener;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Tls {
-    /// Mode of every listener without a mode of its own. Default: required.
+    /// Mode of every listener without its own. `optional` serves clients with and without TLS. Default: `required`.
     mode: Option<TlsMode>,
+    /// Mode of the gRPC listener. Default: `mode`.
     api: Option<TlsMode>,
+    /// Mode of the peer listener. Default: `mode`.
     peer: Option<TlsMode>,
+    /// Mode of the Redis listener. Default: `mode`.
     redis: Option<TlsMode>,
+    /// Mode of the Sentinel listener. Default: `mode`.
     sentinel: Option<TlsMode>,
+    /// Mode of the HTTP listener. Default: `mode`.
     http: Option<TlsMode>,
+    /// The node's certificate.
     certificate: Option<PathBuf>,
+    /// The node's private key.
     key: Option<PathBuf>,
+    /// The CAs whose certificates are accepted, from other nodes and from clients.
     authority: Option<PathBuf>,
-    /// Whether every client must show a certificate. Other nodes always must.
+    /// Whether every client must present a certificate. Other nodes always must.
     #[serde(default)]
     pub client_certificates: ClientCertificates,
-    /// Other files for the connections between the nodes. Default: the same.
+    /// Separate files for the connections between the nodes. Without this section they use those of `[tls]`.
     peers: Option<PeerFiles>,
 }
 
@@ -51,8 +59,11 @@ text::any_case!(TlsMode, ClientCertificates);
 #[derive(Clone, Debug, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct PeerFiles {
+    /// The certificate that this node presents to other nodes.
     certificate: PathBuf,
+    /// Its private key.
     key: PathBuf,
+    /// The CAs whose certificates are accepted from other nodes.
     authority: PathBuf,
 }
 

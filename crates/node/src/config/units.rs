@@ -1,4 +1,4 @@
-//! Durations and sizes in a node's file. The error for a malformed one shows the right form.
+//! Durations and sizes in the config file. The error for a malformed one shows the right form.
 
 use std::fmt;
 use std::time::Duration;

@@ -1,5 +1,8 @@
-//! Catalogue of all metrics, and those of the node itself: name, help text, and the value to read. Nothing can fail here: an unknown
-//! value is left out.
+//! Catalogue of all metrics, and those of the node itself: name, help text, and the value to read. An unknown value is left
+//! out of a scrape.
+//!
+//! `cargo xtask reference` writes `docs/metrics.md` from the help texts and from the doc comments of the tables. A new table needs
+//! its markers on that page.
 
 use consensus::{Role, Status};
 use domain::NodeId;
@@ -30,6 +33,8 @@ pub(super) const CATALOGUE: &[&[Instrument]] = &[
     PROCESS,
 ];
 
+/// Each node makes a quorum round every second, also without clients. `tenure_quorum_age_seconds` shows when the last one
+/// succeeded.
 const NODE: &[Instrument] = &[
     gauge("tenure_build_info", "Version of the program; always 1.", |seen| {
         labelled("version", [(&seen.status.version, 1)])
@@ -41,7 +46,8 @@ const NODE: &[Instrument] = &[
     ),
     gauge(
         "tenure_latent_faults",
-        "Faults that do no harm until the next restart or election, by kind: certificate, peer or file.",
+        "Faults that do no harm until the next restart or election: `certificate`, `file`, or `peer` (no \
+         new connection, also to a node that is down). `tenure status` has the causes.",
         |seen| {
             let count = |kind| seen.local.latent_faults.iter().filter(|it| it.kind() == kind).count() as u64;
             labelled(
@@ -53,25 +59,33 @@ const NODE: &[Instrument] = &[
     ),
     counter(
         "tenure_log_lines_dropped_total",
-        "Log lines that were dropped because their reader stalled.",
+        "Log lines that were dropped because their reader stalled and 4 MiB were queued, or because they \
+         could not be written.",
         |_| one(logging::dropped_lines()),
     ),
     counter(
         "tenure_otlp_export_failures_total",
-        "Exports of spans or metrics that the collector did not accept.",
+        "Exports of spans or metrics that the collector did not accept. Their data is lost.",
         |_| one(otlp::failures()),
     ),
     gauge(
         "tenure_problems",
-        "Problems of tenure status with each code, as this node saw them after the previous scrape.",
+        "Problems of `tenure status` with this code. A scrape reports the diagnosis that the previous \
+         scrape started, so the first has none. See docs/problems.md.",
         |seen| labelled("code", seen.sources.problems.counts()),
     ),
-    gauge("tenure_quorum_age_seconds", "Time since this node last proved a quorum.", |seen| {
-        optional(seen.sources.quorum.age_seconds())
-    }),
-    counter("tenure_quorum_lost_seconds_total", "Time in which this node had no quorum.", |seen| {
-        optional(Some(seen.sources.quorum.lost().as_secs_f64()))
-    }),
+    gauge(
+        "tenure_quorum_age_seconds",
+        "Time since this node last proved a quorum, normally under 2 s. `+Inf` from a restart until the \
+         first proof; missing before the cluster is created.",
+        |seen| optional(seen.sources.quorum.age_seconds()),
+    ),
+    counter(
+        "tenure_quorum_lost_seconds_total",
+        "Time in which this node had no quorum, in whole seconds and without the first two of each outage. \
+         `tenure report reliability` has the exact times.",
+        |seen| optional(Some(seen.sources.quorum.lost().as_secs_f64())),
+    ),
     gauge(
         "tenure_failover_last_duration_seconds",
         "Duration of the failover that made this node the leader. Leader only.",
@@ -82,13 +96,19 @@ const NODE: &[Instrument] = &[
     ),
     gauge(
         "tenure_memory_used_ratio",
-        "Used share of the memory of the machine or of the control group, whichever is higher.",
+        "Used share of the memory of the machine or of the control group (version 2), whichever is higher. \
+         Cached files count as free.",
         |_| optional(machine::memory_used()),
     ),
-    gauge("tenure_draining", "1 if this node is draining.", |seen| flag(seen.status.draining)),
+    gauge(
+        "tenure_draining",
+        "1 if this node is draining. It does not lead until `tenure drain ID --undo`.",
+        |seen| flag(seen.status.draining),
+    ),
     gauge(
         "tenure_out_of_service",
-        "1 if this node is out of service because its state or data is wrong.",
+        "1 if this node is out of service because its state or data is wrong. `tenure status` has the \
+         reason.",
         |seen| flag(seen.status.out_of_service),
     ),
     gauge(
@@ -101,12 +121,14 @@ const NODE: &[Instrument] = &[
 const JOBS: &[Instrument] = &[
     gauge(
         "tenure_backup_last_success_timestamp_seconds",
-        "End of the last backup, in seconds since 1970; 0 before the first.",
+        "End of the last `tenure backup run`, in seconds since 1970; 0 before the first, and below feature \
+         level 5.",
         |seen| optional(Some(last_success(seen, JobKind::Backup))),
     ),
     gauge(
         "tenure_drill_last_success_timestamp_seconds",
-        "End of the last drill that passed, in seconds since 1970; 0 before the first.",
+        "End of the last `failover` or `restore` drill that passed, in seconds since 1970; 0 before the \
+         first, and below feature level 5.",
         |seen| by("drill", DRILLS.map(|(drill, kind)| (drill, last_success(seen, kind)))),
     ),
     gauge("tenure_drill_failed", "1 if the last drill of this kind failed.", |seen| {
@@ -124,7 +146,8 @@ fn last_success(seen: &ScrapeData<'_>, kind: JobKind) -> f64 {
 
 const TLS: &[Instrument] = &[gauge(
     "tenure_certificate_expiry_timestamp_seconds",
-    "Time at which a TLS certificate ends, in seconds since 1970: the node's own and those of its authorities.",
+    "Time at which a TLS certificate expires, in seconds since 1970: the node's own and those of its \
+         CAs.",
     |seen| {
         let certificates = seen.local.certificates.iter();
         certificates
@@ -139,7 +162,8 @@ const TLS: &[Instrument] = &[gauge(
 const RAFT: &[Instrument] = &[
     gauge(
         "tenure_node_clock_difference_seconds",
-        "Difference between a peer's wall clock and this node's, positive if the peer's is ahead. Leader only.",
+        "Difference between a peer's wall clock and this node's, positive if the peer's is ahead. Above \
+         0.25 s, check NTP. Leader only.",
         |seen| {
             let clocks = seen.status.clocks.iter();
             clocks
@@ -147,9 +171,12 @@ const RAFT: &[Instrument] = &[
                 .collect()
         },
     ),
-    gauge("tenure_raft_has_leader", "1 if this node knows a leader.", |seen| {
-        flag(seen.status.leader.is_some())
-    }),
+    gauge(
+        "tenure_raft_has_leader",
+        "1 if this node knows a leader. It stays 1 while the node cannot reach that leader and no other is \
+         elected.",
+        |seen| flag(seen.status.leader.is_some()),
+    ),
     gauge("tenure_raft_is_leader", "1 if this node is the leader, according to itself.", |seen| {
         flag(seen.status.role == Role::Leader)
     }),
@@ -183,12 +210,16 @@ const RAFT: &[Instrument] = &[
         "Replication lag of a peer in log entries. Leader only.",
         |seen| labelled("peer", lags(&seen.status)),
     ),
-    counter("tenure_raft_leader_changes_seen_total", "Leader changes that this node saw.", |seen| {
-        one(seen.raft.leader_changes.get())
-    }),
+    counter(
+        "tenure_raft_leader_changes_seen_total",
+        "Leader changes that this node saw. The loss of a leader and the election of the next one count \
+         separately. `tenure history` has the causes.",
+        |seen| one(seen.raft.leader_changes.get()),
+    ),
     counter(
         "tenure_raft_proposals_total",
-        "Commands that clients sent to this node, by result: executed, refused (certainly not executed), unknown (possibly executed).",
+        "Commands that clients sent to this node. `executed`: the log has an outcome, which can be a \
+         refusal; `refused`: certainly not executed; `unknown`: possibly executed.",
         |seen| {
             let raft = &seen.raft;
             labelled(
@@ -206,12 +237,16 @@ const RAFT: &[Instrument] = &[
         "Batches of commands that were resent, to a new leader or over a new connection.",
         |seen| one(seen.raft.proposals_resent.get()),
     ),
-    gauge("tenure_raft_proposals_pending", "Pending commands of this node's clients.", |seen| {
-        one(seen.status.commands_waiting as u64)
-    }),
-    counter("tenure_raft_entries_proposed_total", "Log entries that this node proposed as leader.", |seen| {
-        one(seen.raft.entries_proposed.get())
-    }),
+    gauge(
+        "tenure_raft_proposals_pending",
+        "Pending commands of this node's clients. At 65,536 new ones are refused as overload.",
+        |seen| one(seen.status.commands_waiting as u64),
+    ),
+    counter(
+        "tenure_raft_entries_proposed_total",
+        "Log entries that this node proposed as leader. An idle leader proposes at least one each second.",
+        |seen| one(seen.raft.entries_proposed.get()),
+    ),
     counter(
         "tenure_raft_commands_proposed_total",
         "Commands in the log entries that this node proposed as leader.",
@@ -227,7 +262,8 @@ const RAFT: &[Instrument] = &[
     ),
     gauge(
         "tenure_raft_outcomes_remembered",
-        "Entries in the deduplication table, which makes a repeated command run once.",
+        "Entries in the deduplication table, which makes a repeated command run once. At 1,048,576 new \
+         commands are refused as overload.",
         |seen| one(seen.sources.replica.local().outcome_count() as u64),
     ),
     gauge(
@@ -235,17 +271,20 @@ const RAFT: &[Instrument] = &[
         "Size of the deduplication table. At 256 MiB new commands are refused as overload.",
         |seen| one(seen.sources.replica.local().outcome_bytes() as u64),
     ),
-    counter("tenure_raft_reads_total", "Linearizable reads served by this node.", |seen| {
-        one(seen.raft.reads.get())
-    }),
+    counter(
+        "tenure_raft_reads_total",
+        "Linearizable reads at this node. On the leader, the quorum rounds that followers ask for count \
+         too.",
+        |seen| one(seen.raft.reads.get()),
+    ),
     counter(
         "tenure_raft_reads_failed_total",
-        "Reads at this node that timed out without a quorum round.",
+        "Reads at this node that found no quorum within 3 s.",
         |seen| one(seen.raft.reads_failed.get()),
     ),
     counter(
         "tenure_raft_read_rounds_total",
-        "Quorum rounds for reads that this node made as leader.",
+        "Quorum rounds for reads that this node made as leader. One round serves many reads.",
         |seen| one(seen.raft.read_rounds.get()),
     ),
     counter("tenure_raft_snapshots_built_total", "Snapshots that this node wrote.", |seen| {
@@ -253,7 +292,8 @@ const RAFT: &[Instrument] = &[
     }),
     counter(
         "tenure_raft_snapshots_installed_total",
-        "Snapshots that this node installed from a leader.",
+        "Snapshots that this node installed from a leader, because its log was too far behind. Redis \
+         subscribers of the node are disconnected then.",
         |seen| one(seen.raft.snapshots_installed.get()),
     ),
     counter("tenure_raft_snapshots_sent_total", "Snapshots that this node sent to followers.", |seen| {
@@ -261,12 +301,16 @@ const RAFT: &[Instrument] = &[
     }),
     counter(
         "tenure_raft_peer_requests_refused_total",
-        "Requests of peers that were rejected: corrupt, or addressed to another cluster or node.",
+        "Requests of peers that were rejected: corrupt, or addressed to another cluster or node. The log of \
+         the node has the reason.",
         |seen| one(seen.raft.peer_requests_refused.get()),
     ),
 ];
 
-/// Every node applies every command and so counts all of them. Never sum these metrics over nodes.
+/// Every node applies every command, and so counts all of them. Never sum these metrics over nodes: use `max`.
+///
+/// Grants, renewals, releases and refusals count `LEASE.*`, gRPC and HTTP requests. Locks that Redis clients take with `SET …
+/// NX` are in `tenure_resp_commands_total`.
 const LEASES: &[Instrument] = &[
     counter("tenure_lease_granted_total", "Leases granted, as applied on this node.", |seen| {
         one(seen.raft.leases_granted.get())
@@ -282,27 +326,37 @@ const LEASES: &[Instrument] = &[
     }),
     counter(
         "tenure_lease_rejected_total",
-        "Lease requests that were refused: the lease is held, is free, or has another token than the request.",
+        "Requests that were refused: the lease is held, is free, or has another token than the request. \
+         Bots that wait for a lease cause them all the time.",
         |seen| one(seen.raft.leases_refused.get()),
     ),
     gauge("tenure_lease_holders", "Leases held now. Counts all keys with an expiry time.", |seen| {
         one(seen.sources.replica.local().ending_count() as u64)
     }),
-    gauge("tenure_keys", "Keys in all databases, leases included.", |seen| {
-        one(seen.sources.replica.local().key_count() as u64)
-    }),
+    gauge(
+        "tenure_keys",
+        "Keys in all databases, leases included. At 100,000 new ones are refused.",
+        |seen| one(seen.sources.replica.local().key_count() as u64),
+    ),
 ];
 
 const DISK: &[Instrument] = &[
-    gauge("tenure_disk_used_ratio", "Used share of the file system with the data directory.", |seen| {
-        optional(machine::disk_used(&seen.sources.data))
-    }),
-    histogram("tenure_disk_wal_fsync_duration_seconds", "Duration of log syncs.", |seen| {
-        optional(Some(seen.wal.sync_time.0.read()))
-    }),
-    gauge("tenure_disk_low", "1 if the free space of the disk is below its reserve.", |seen| {
-        flag(seen.status.disk_low)
-    }),
+    gauge(
+        "tenure_disk_used_ratio",
+        "Used share of the file system with the data directory, as `df` shows it.",
+        |seen| optional(machine::disk_used(&seen.sources.data)),
+    ),
+    histogram(
+        "tenure_disk_wal_fsync_duration_seconds",
+        "Duration of log syncs. Each write waits for at least one.",
+        |seen| optional(Some(seen.wal.sync_time.0.read())),
+    ),
+    gauge(
+        "tenure_disk_low",
+        "1 if the free disk space is below `log.reserve`. New data is refused when a majority is low. See \
+         docs/operations.md#a-disk-is-full.",
+        |seen| flag(seen.status.disk_low),
+    ),
     gauge("tenure_disk_full", "1 while the log cannot be written because the disk is full.", |seen| {
         atomic(&seen.wal.waits_for_space)
     }),
@@ -335,13 +389,16 @@ const DISK: &[Instrument] = &[
     }),
 ];
 
+/// The state store is a copy of the applied state, which makes a restart fast. The history holds closed orders and audit
+/// records in sealed files.
 const STATE: &[Instrument] = &[
     counter("tenure_state_store_rows_written_total", "Rows written to the state store.", |seen| {
         one(seen.raft.state_rows_written.get())
     }),
     counter(
         "tenure_state_store_writes_put_off_total",
-        "Seconds in which writes to the state store were postponed because too much changed.",
+        "Seconds in which writes to the state store were postponed because too much changed. A restart then \
+         applies more of the log.",
         |seen| one(seen.raft.state_writes_put_off.get()),
     ),
     counter(
@@ -364,12 +421,16 @@ const STATE: &[Instrument] = &[
         "History files that this node fetched from a peer.",
         |seen| one(seen.raft.history_files_fetched.get()),
     ),
-    gauge("tenure_history_files_missing", "Sealed history files that are missing on this node.", |seen| {
-        one(seen.raft.history_files_missing.get())
-    }),
+    gauge(
+        "tenure_history_files_missing",
+        "Sealed history files that are missing on this node. It fetches them from a peer, with at most 1 \
+         minute between two attempts.",
+        |seen| one(seen.raft.history_files_missing.get()),
+    ),
     gauge(
         "tenure_history_files_unindexed",
-        "Sealed history files that are not indexed yet, so that queries do not find their orders.",
+        "Sealed history files that are not indexed yet. The orders of the last 64 files that were sealed \
+         since the start are in memory. Queries that need others are refused with `HISTORY_INCOMPLETE`.",
         |seen| one(seen.raft.history_files_unindexed.get()),
     ),
 ];
@@ -385,9 +446,12 @@ const PROCESS: &[Instrument] = &[
     gauge("process_resident_memory_bytes", "Resident memory size in bytes.", |seen| {
         optional(seen.process.resident_memory_bytes)
     }),
-    gauge("process_virtual_memory_bytes", "Virtual memory size in bytes.", |seen| {
-        optional(seen.process.virtual_memory_bytes)
-    }),
+    gauge(
+        "process_virtual_memory_bytes",
+        "Virtual memory size in bytes. It is reserved in pieces of 1 GiB, so watch the resident memory \
+         instead.",
+        |seen| optional(seen.process.virtual_memory_bytes),
+    ),
     gauge("process_threads", "Number of OS threads in the process.", |seen| optional(seen.process.threads)),
     gauge("process_open_fds", "Number of open file descriptors.", |seen| optional(seen.process.open_fds)),
     gauge("process_max_fds", "Maximum number of open file descriptors.", |seen| {

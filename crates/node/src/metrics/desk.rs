@@ -1,4 +1,4 @@
-//! Metrics of the desk: orders, accounts and exchanges. Nothing can fail here.
+//! Metrics of the desk: orders, accounts and exchanges.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -75,22 +75,34 @@ impl DeskData {
     }
 }
 
+/// Only the leader counts an order, so add the counters up with `sum`. An order passes these steps:
+///
+/// * `proposed`: an order of a gateway account goes to the log.
+/// * `authorized`: the log has authorised an order or a cancel, also of a direct account.
+/// * `sent`: the first byte of the order leaves the node.
+/// * `answered`: the exchange has answered, or there will be no answer.
+/// * `recorded`: the log has the answer.
 pub(super) const ORDERS: &[Instrument] = &[
-    counter("tenure_orders_total", "Orders that reached each status while this node led.", |seen| {
-        let statuses = |counts: &AccountCounts| {
-            labelled(
-                "status",
-                orders::Status::ALL.map(|it| (it.as_str().to_lowercase(), counts.statuses[it as usize])),
+    counter(
+        "tenure_orders_total",
+        "Orders that reached each status, such as `filled`, while this node led. `denied` includes refused \
+         orders that are not recorded.",
+        |seen| {
+            let statuses = |counts: &AccountCounts| {
+                labelled(
+                    "status",
+                    orders::Status::ALL.map(|it| (it.as_str().to_lowercase(), counts.statuses[it as usize])),
+                )
+            };
+            nested(
+                "account",
+                seen.desk.counts.accounts.iter().map(|(account, counts)| (account, statuses(counts))),
             )
-        };
-        nested(
-            "account",
-            seen.desk.counts.accounts.iter().map(|(account, counts)| (account, statuses(counts))),
-        )
-    }),
+        },
+    ),
     counter(
         "tenure_orders_denied_total",
-        "Orders that were refused while this node led, by their first reason.",
+        "Orders that were refused while this node led, by their first reason. See docs/reasons.md.",
         |seen| {
             labelled(
                 "reason",
@@ -100,7 +112,8 @@ pub(super) const ORDERS: &[Instrument] = &[
     ),
     counter(
         "tenure_orders_external_total",
-        "Orders at the exchange that were not placed through the cluster, found while this node led.",
+        "Orders at the exchange that were not placed through the cluster, such as a manual sale, found \
+         while this node led.",
         |seen| {
             labelled(
                 "account",
@@ -110,17 +123,19 @@ pub(super) const ORDERS: &[Instrument] = &[
     ),
     counter(
         "tenure_fenced_requests_total",
-        "Requests under a lost lease that were refused while this node led.",
+        "Orders, cancels, renewals and releases that were refused while this node led, because their client \
+         did not hold the lease.",
         |seen| one(seen.desk.counts.fenced),
     ),
     histogram(
         "tenure_order_duration_seconds",
-        "Time from the authorisation of an order to the answer of its exchange.",
+        "Time from the authorisation of an order to the answer of its exchange, or to the timeout.",
         |seen| by("venue", seen.sources.controller.order_durations()),
     ),
     counter(
         "tenure_orders_sent_steps_total",
-        "Orders of gateway accounts that reached each step on this node: proposed, authorized, sent, answered, recorded.",
+        "Orders that reached each step on this node: `proposed`, `authorized`, `sent`, `answered`, \
+         `recorded`.",
         |seen| labelled("step", seen.sources.steps.each()),
     ),
     gauge("tenure_strategy_held", "1 if the lease of this strategy has a holder.", |seen| {
@@ -134,15 +149,19 @@ pub(super) const ORDERS: &[Instrument] = &[
     }),
 ];
 
+/// While permissions are enforced, positions, profit and the use of limits are left out unless the caller has permission for
+/// that account.
 pub(super) const ACCOUNTS: &[Instrument] = &[
     gauge(
         "tenure_account_trading",
-        "0 if the verdict of this account is stopped, by an operator or by a fault.",
+        "0 if an operator or a fault has stopped this account, or this node reaches no leader. See \
+         docs/problems.md#can-an-account-trade.",
         |seen| labelled("account", seen.desk.trading.clone()),
     ),
     gauge(
         "tenure_account_available",
-        "0 if this account, or a symbol that it uses, has a stop that no operator ordered.",
+        "0 if this account, or a symbol that it uses, has a stop that no operator ordered, or this node \
+         reaches no leader. See docs/service-levels.md#stops-of-trading.",
         |seen| labelled("account", seen.desk.available.clone()),
     ),
     gauge("tenure_strategy_standbys", "Processes that wait for the lease of this strategy.", |seen| {
@@ -155,22 +174,26 @@ pub(super) const ACCOUNTS: &[Instrument] = &[
     ),
     gauge(
         "tenure_account_symbols_closed",
-        "Symbols of this gateway account that take no new orders.",
+        "Symbols of this gateway account that have a trading block and take no new orders. `tenure \
+         reconcile status` has the causes.",
         |seen| by_gateway(seen, |it| it.blocks.symbols.len()),
     ),
     gauge(
         "tenure_account_orders_unresolved",
-        "Orders of this gateway account with an unknown state at the exchange. 1000 means 1000 or more.",
+        "Orders of this gateway account with an unknown state at the exchange. 1000 means 1000 or more. \
+         Most are resolved within half a minute; `tenure order unresolved` lists the others.",
         |seen| by_gateway(seen, |it| it.unresolved),
     ),
     gauge(
         "tenure_account_findings",
-        "Assets of this account whose balance at the exchange differs from the log.",
+        "Assets of this gateway or watched account whose balance at the exchange differs from the log. \
+         `tenure reconcile findings` lists them.",
         |seen| labelled("account", seen.desk.findings.clone()),
     ),
     gauge(
         "tenure_account_events_connected",
-        "1 if the event stream of this account is connected. Leader only.",
+        "1 if the event stream of this account is connected. Without it the leader polls the exchange. \
+         Leader only.",
         |seen| {
             labelled(
                 "account",
@@ -189,17 +212,20 @@ pub(super) const ACCOUNTS: &[Instrument] = &[
     ),
     gauge(
         "tenure_position_quantity",
-        "The 100 positions of this account with the greatest value. Leader only.",
+        "Position after fees, for the 100 open positions of the greatest value in their quote asset. \
+         `tenure position list` has all. Leader only.",
         |seen| by_figures(seen, |it| by("symbol", it.largest())),
     ),
     gauge(
         "tenure_account_profit",
-        "Profit of all positions of this account, in their quote asset. Leader only.",
+        "Profit of all positions of this account with this quote asset, at the market price. Leader only.",
         |seen| by_figures(seen, |it| by("asset", it.profit.clone())),
     ),
     gauge(
         "tenure_limit_use_ratio",
-        "Greatest used share of each kind of limit in this account. Leader only.",
+        "Greatest used share of `position_max`, `open_orders_max`, `daily_notional_max` or \
+         `daily_loss_max`, among the limits of the account, its strategies and its symbols. Only limits \
+         that are set, from the first order on. Leader only.",
         |seen| by_figures(seen, |it| by("limit", it.limits.clone())),
     ),
 ];
@@ -207,22 +233,28 @@ pub(super) const ACCOUNTS: &[Instrument] = &[
 pub(super) const VENUES: &[Instrument] = &[
     gauge(
         "tenure_venue_breaker",
-        "0 if the circuit breaker of this exchange is closed and lets every order through, else 1.",
+        "0 if the circuit breaker of this exchange is closed and lets every order through, else 1. `tenure \
+         breaker list` has the reason.",
         |seen| labelled("venue", seen.desk.breakers.clone()),
     ),
-    gauge("tenure_venue_reachable", "1 if this node has a way to this exchange, else 0.", |seen| {
+    gauge("tenure_venue_reachable", "1 if this node has a route to this exchange, else 0.", |seen| {
         by_way(seen, |way| u32::from(way.fault.is_none()))
     }),
-    counter("tenure_venue_requests_total", "Requests of this node to this exchange, by result.", |seen| {
-        nested(
-            "venue",
-            seen.sources
-                .exchanges
-                .transports()
-                .into_iter()
-                .map(|(venue, transport)| (venue, by_result(&transport.requests))),
-        )
-    }),
+    counter(
+        "tenure_venue_requests_total",
+        "Requests of this node to this exchange, probes included. `ok`; `refused`: 4xx, such as a rejected \
+         order; `throttled`: 418 or 429; `failed`: 5xx, no answer or no connection.",
+        |seen| {
+            nested(
+                "venue",
+                seen.sources
+                    .exchanges
+                    .transports()
+                    .into_iter()
+                    .map(|(venue, transport)| (venue, by_result(&transport.requests))),
+            )
+        },
+    ),
     histogram(
         "tenure_venue_request_duration_seconds",
         "Duration of the requests of this node to this exchange.",

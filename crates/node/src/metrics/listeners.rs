@@ -1,7 +1,4 @@
 //! The metrics of the listeners: their connections, and the commands and requests of the Redis and HTTP ports.
-//!
-//! `catalogue.rs` lists them with all others, and its rules for names and labels hold here, too. A scrape only reads counters, so
-//! nothing can fail.
 
 use std::sync::atomic::AtomicU64;
 use std::sync::atomic::Ordering::Relaxed;
@@ -13,7 +10,7 @@ use super::instrument::{Instrument, Samples, atomic, by, counter, gauge, histogr
 use crate::admission::Admission;
 use crate::config::Listener;
 
-/// All five listeners, by the label `listener`.
+/// The label `listener` is `api`, `peer`, `redis`, `sentinel` or `http`. For their limits, see docs/guarantees.md#connections.
 pub(super) const CONNECTIONS: &[Instrument] = &[
     gauge("tenure_listener_connections", "Open connections, also those in a TLS handshake.", |seen| {
         by_listener(seen, |it| it.open() as u64)
@@ -23,7 +20,7 @@ pub(super) const CONNECTIONS: &[Instrument] = &[
     }),
     counter(
         "tenure_listener_connections_evicted_total",
-        "Connections without a request that were closed because the limit was reached.",
+        "Connections without a request that were closed at the limit. A client may be leaking them.",
         |seen| by_listener(seen, |it| it.evicted.load(Relaxed)),
     ),
     counter(
@@ -37,11 +34,12 @@ fn by_listener(seen: &ScrapeData<'_>, count: fn(&Admission) -> u64) -> Samples {
     labelled("listener", seen.sources.admissions.iter().map(|it| (it.listener, count(it))))
 }
 
-/// Both listeners of the Redis protocol, by the label `door`: `redis`, which serves the keys, and `sentinel`.
+/// The label `door` names the port: `redis` or `sentinel`. `CONFIG RESETSTAT` resets these counters.
 pub(super) const REDIS: &[Instrument] = &[
     counter(
         "tenure_resp_commands_total",
-        "Redis commands answered, by listener, command and result.",
+        "Redis commands answered. `done`; `mistake`: an error in the request; `unavailable`: not executed, \
+         and the client is not at fault; `unknown`: possibly executed.",
         |seen| {
             let of_door = |(door, metrics): (&'static str, &redis::Metrics)| {
                 let labels = |counted: redis::CommandCount| {
@@ -54,15 +52,17 @@ pub(super) const REDIS: &[Instrument] = &[
             seen.sources.doors.each().into_iter().flat_map(of_door).collect()
         },
     ),
-    counter("tenure_resp_unknown_commands_total", "Unknown Redis commands.", |seen| {
-        by_door(seen, |door| &door.unknown_commands)
-    }),
+    counter(
+        "tenure_resp_unknown_commands_total",
+        "Unknown Redis commands. See docs/redis-compatibility.md#commands.",
+        |seen| by_door(seen, |door| &door.unknown_commands),
+    ),
     gauge("tenure_resp_connections", "Open Redis connections.", |seen| {
         by_door(seen, |door| &door.connections_open)
     }),
     counter(
         "tenure_resp_connections_refused_total",
-        "Redis connections closed because the connection limit was reached.",
+        "Redis connections closed at the limit: 10,000, or fewer if the limit of open files is low.",
         |seen| by_door(seen, |door| &door.connections_rejected),
     ),
     counter(
@@ -75,12 +75,12 @@ pub(super) const REDIS: &[Instrument] = &[
     }),
     counter(
         "tenure_resp_authentication_failures_total",
-        "Failed Redis logins with a wrong password.",
+        "Failed Redis logins with a wrong user or password.",
         |seen| by_door(seen, |door| &door.authentication_failures),
     ),
     counter(
         "tenure_resp_scripts_total",
-        "Redis scripts called. recognised=yes: executed as one built-in action; no: run as a script.",
+        "Redis scripts called. `yes`: executed as one built-in action; `no`: run as a script.",
         |seen| {
             let recognised = [
                 ("yes", &seen.sources.doors.redis.scripts_recognised),
@@ -91,7 +91,7 @@ pub(super) const REDIS: &[Instrument] = &[
     ),
     counter(
         "tenure_resp_scripts_slow_total",
-        "Redis scripts that exceeded the time expected of a lock script.",
+        "Redis scripts and transactions that needed more than 5 ms of CPU time. They run one at a time.",
         |seen| atomic(&seen.sources.doors.redis.scripts_slow),
     ),
     gauge("tenure_resp_subscriptions", "Subscriptions to channels and patterns on this node.", |seen| {
@@ -104,7 +104,8 @@ pub(super) const REDIS: &[Instrument] = &[
     ),
     counter(
         "tenure_resp_subscribers_disconnected_total",
-        "Redis subscribers disconnected, by reason: slow (did not read), gap (messages were missing on this node).",
+        "Redis subscribers disconnected. `slow`: the client did not read; `gap`: messages were missing on \
+         this node.",
         |seen| {
             let reasons = |of: &redis::Metrics| {
                 labelled(
@@ -117,12 +118,14 @@ pub(super) const REDIS: &[Instrument] = &[
     ),
     counter(
         "tenure_resp_redlock_sightings_total",
-        "Refused locks that look like a Redlock client's, which uses the nodes as independent masters. Only a sample is checked.",
+        "Refused locks that look like a Redlock client's. Only a sample is checked. The node logs a warning \
+         after five in ten minutes. See docs/redis.md#redlock.",
         |seen| atomic(&seen.sources.doors.redis.redlock_sightings),
     ),
     counter(
         "tenure_resp_conflicts_total",
-        "Redis scripts and transactions that were retried because another client had changed the keys that they read.",
+        "Retries of a Redis `script` or `transaction` because another client had changed the keys that it \
+         read.",
         |seen| {
             let conflicts = [
                 ("script", &seen.sources.doors.redis.script_conflicts),
@@ -134,16 +137,21 @@ pub(super) const REDIS: &[Instrument] = &[
 ];
 
 pub(super) const HTTP: &[Instrument] = &[
-    counter("tenure_http_requests_total", "HTTP requests answered, by status class.", |seen| {
-        let count = |class: http::StatusClass| (class.name(), seen.sources.http.requests(class));
-        labelled("code", http::StatusClass::ALL.map(count))
-    }),
+    counter(
+        "tenure_http_requests_total",
+        "Requests answered, by status class: `2xx`, `4xx`, `5xx`. `/leader`, `/active` and `/readyz` answer \
+         503 by design, so alert on `tenure_requests_total`.",
+        |seen| {
+            let count = |class: http::StatusClass| (class.name(), seen.sources.http.requests(class));
+            labelled("code", http::StatusClass::ALL.map(count))
+        },
+    ),
     gauge("tenure_http_connections", "Open HTTP connections.", |seen| {
         atomic(&seen.sources.http.connections_open)
     }),
     counter(
         "tenure_http_connections_refused_total",
-        "HTTP connections closed because the connection limit was reached.",
+        "HTTP connections closed because the limit of 1,024 was reached.",
         |seen| {
             let http = seen.sources.admissions.iter().filter(|it| it.listener == Listener::Http.name());
             http.flat_map(|it| atomic(&it.refused)).collect()
@@ -151,17 +159,25 @@ pub(super) const HTTP: &[Instrument] = &[
     ),
 ];
 
+/// A request is `refused` for a mistake or a normal refusal, and `throttled` by a limit, overload or a low disk. It has
+/// `failed` if there is no quorum, its outcome is unknown, or the client gave up.
 pub(super) const REQUESTS: &[Instrument] = &[
     counter(
         "tenure_requests_total",
-        "Requests of clients, by protocol and result. Probes and scrapes are left out.",
+        "Requests of clients over `grpc`, `http` and `redis`, without probes and scrapes, by result: `ok`, \
+         `refused`, `throttled`, `failed`.",
         |seen| {
             nested("protocol", protocols(seen).map(|(protocol, requests)| (protocol, by_result(requests))))
         },
     ),
-    histogram("tenure_request_duration_seconds", "Duration of the requests of clients.", |seen| {
-        by("protocol", protocols(seen).map(|(protocol, requests)| (protocol, requests.durations.read())))
-    }),
+    histogram(
+        "tenure_request_duration_seconds",
+        "Duration of the requests of clients; of a stream until its first answer. It includes requests that \
+         block by design, such as `BLPOP`.",
+        |seen| {
+            by("protocol", protocols(seen).map(|(protocol, requests)| (protocol, requests.durations.read())))
+        },
+    ),
 ];
 
 fn protocols<'a>(seen: &ScrapeData<'a>) -> [(&'static str, &'a Requests); 3] {

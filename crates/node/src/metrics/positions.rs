@@ -1,6 +1,6 @@
 //! Positions, profit and use of limits of each account, in a number of series that does not grow with its symbols.
 //!
-//! The state is locked for a few symbols at a time, so that a large desk does not hold up the log. Nothing can fail here.
+//! The state is locked for a few symbols at a time, so that a large desk does not hold up the log.
 
 use std::collections::BTreeMap;
 

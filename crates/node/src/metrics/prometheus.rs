@@ -1,4 +1,4 @@
-//! The Prometheus text format, version 0.0.4. Nothing can fail here.
+//! The Prometheus text format, version 0.0.4.
 
 use std::fmt::Display;
 
