@@ -6,7 +6,7 @@ use anyhow::Result;
 
 use crate::profile::cargo_ci;
 use crate::run::{cargo, succeeds};
-use crate::{compatibility, cycles, documents, fuzz, linters, rules, tidy};
+use crate::{compatibility, cycles, documents, fuzz, linters, reference, rules, tidy};
 
 /// `cargo fmt --all` does not reach the fuzz targets.
 const FORMAT_FUZZ: [&str; 3] = ["fmt", "--manifest-path", fuzz::MANIFEST];
@@ -34,6 +34,7 @@ pub(crate) fn check() -> Result<bool> {
     step("cycles of imports", print_findings(cycles::too_large()?));
     step("tidiness", print_findings(tidy::untidy()?));
     step("completeness of the documents", print_findings(documents::incomplete()?));
+    step("reference tables", print_findings(reference::stale()?));
     step("compatibility page", compatibility::is_current()?);
     if wrong.is_empty() {
         println!("check: passed");
@@ -53,6 +54,7 @@ fn print_findings(findings: Vec<String>) -> bool {
 pub(crate) fn fix() -> Result<bool> {
     let lints = ["--quiet", "--all-targets", "--fix", "--allow-dirty", "--allow-staged"];
     Ok(compatibility::fix()?
+        & reference::fix()?
         & succeeds(cargo_ci("clippy").args(lints))?
         & succeeds(cargo().args(["fmt", "--all"]))?
         & succeeds(cargo().args(FORMAT_FUZZ))?)

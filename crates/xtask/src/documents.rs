@@ -1,147 +1,41 @@
-//! Checks that the documents know every route, metric, reason code and problem code, and that the terms of the glossary lead somewhere.
-//!
-//! The sources are read as text. A name that the code has and its page lacks fails `cargo xtask check`.
+//! Checks that the HTTP reference names every route, and that the links of the documents lead somewhere.
 
+use std::collections::BTreeSet;
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
 
 use crate::run::root;
 
-/// An interface whose names must all stand on a page.
-struct Interface {
-    what: &'static str,
-    source: &'static str,
-    /// Text in front of each name in the source. The name ends at the next quotation mark.
-    before: &'static str,
-    page: &'static str,
-}
+const ROUTER: &str = "crates/http/src/router.rs";
+const ROUTES_PAGE: &str = "docs/http-api.md";
 
-const INTERFACES: [Interface; 8] = [
-    Interface {
-        what: "route",
-        source: "crates/http/src/router.rs",
-        before: ".route(\"",
-        page: "docs/http-api.md",
-    },
-    Interface {
-        what: "metric",
-        source: "crates/node/src/metrics/catalogue.rs",
-        before: "\"tenure_",
-        page: "docs/metrics.md",
-    },
-    Interface {
-        what: "metric",
-        source: "crates/node/src/metrics/listeners.rs",
-        before: "\"tenure_",
-        page: "docs/metrics.md",
-    },
-    Interface {
-        what: "metric",
-        source: "crates/node/src/metrics/desk.rs",
-        before: "\"tenure_",
-        page: "docs/metrics.md",
-    },
-    Interface {
-        what: "reason",
-        source: "crates/tenure-proto/src/reason.rs",
-        before: " = \"",
-        page: "docs/reasons.md",
-    },
-    Interface {
-        what: "problem",
-        source: "crates/diagnosis/src/problem.rs",
-        before: " => \"",
-        page: "docs/problems.md",
-    },
-    Interface {
-        what: "problem",
-        source: "crates/controller/src/notes.rs",
-        before: " => \"",
-        page: "docs/problems.md",
-    },
-    Interface {
-        what: "problem",
-        source: "crates/api/src/risk/code.rs",
-        before: " => \"",
-        page: "docs/problems.md",
-    },
-];
-
-/// The glossary: a table of terms, meanings and files.
-const GLOSSARY: &str = "docs/glossary.md";
-
-/// Returns the names that their page lacks, and the terms that their file does not mention.
+/// Returns the routes that their page lacks.
 pub(crate) fn incomplete() -> Result<Vec<String>> {
-    let mut findings = Vec::new();
-    for Interface { what, source, before, page } in INTERFACES {
-        let (source_text, page_text) = (read(source)?, read(page)?);
-        let names = names(&source_text, before);
-        ensure!(
-            !names.is_empty(),
-            "{source} has no {what} after {before:?}: mend crates/xtask/src/documents.rs"
-        );
-        let missing = names.into_iter().filter(|name| !mentions(&page_text, name));
-        findings.extend(missing.map(|name| format!("{page}: the {what} {name} of {source} is missing")));
-    }
-    for (term, file) in terms(&read(GLOSSARY)?) {
-        let Ok(text) = read(&file) else {
-            findings.push(format!("{GLOSSARY}: {term} leads to {file}, which does not exist"));
-            continue;
-        };
-        if !header(&text).contains(&term.to_lowercase()) {
-            findings.push(format!(
-                "{file}: its header does not mention `{term}`, which {GLOSSARY} looks for there"
-            ));
-        }
-    }
-    Ok(findings)
+    let router = read(ROUTER)?;
+    let routes = routes(&router);
+    ensure!(!routes.is_empty(), "{ROUTER} has no route; correct {}", file!());
+
+    let page = read(ROUTES_PAGE)?;
+    let missing = routes.into_iter().filter(|route| !mentions(&page, route));
+    Ok(missing.map(|route| format!("{ROUTES_PAGE}: the route {route} of {ROUTER} is missing")).collect())
 }
 
-fn read(name: &str) -> Result<String> {
+/// Reads a file of the repository.
+pub(crate) fn read(name: &str) -> Result<String> {
     std::fs::read_to_string(root().join(name)).with_context(|| name.to_owned())
 }
 
-/// Returns the names in quotation marks after `before`, without those of the file's tests.
-fn names(source: &str, before: &str) -> Vec<String> {
+/// Returns the paths in the calls of `.route`, without those of the file's tests.
+fn routes(source: &str) -> BTreeSet<&str> {
     let source = source.split("#[cfg(test)]").next().unwrap_or_default();
-    // A prefix of the name itself, such as `tenure_`, belongs to it.
-    let prefix = before.rsplit('"').next().unwrap_or_default();
-    let mut names: Vec<String> = source
-        .split(before)
-        .skip(1)
-        .filter_map(|rest| rest.split_once('"'))
-        .map(|(name, _)| format!("{prefix}{name}"))
-        .collect();
-    names.sort();
-    names.dedup();
-    names
+    source.split(".route(\"").skip(1).filter_map(|rest| rest.split('"').next()).collect()
 }
 
-/// Whether a page has a name as a word of its own. A route may follow a port.
-fn mentions(page: &str, name: &str) -> bool {
+/// Whether a page has a route, and not only a longer one that begins with it.
+fn mentions(page: &str, route: &str) -> bool {
     let is_part = |character: char| character.is_alphanumeric() || matches!(character, '_' | '/');
-    page.match_indices(name).any(|(at, _)| {
-        let begins = name.starts_with('/') || !page[..at].ends_with(is_part);
-        begins && !page[at + name.len()..].starts_with(is_part)
-    })
-}
-
-/// Returns the terms of the glossary with their files. Example of a row: `| rate limit | … | [rate.rs](../crates/…/rate.rs) |`.
-fn terms(glossary: &str) -> Vec<(String, String)> {
-    let rows = glossary.lines().filter(|line| line.starts_with("| ") && line.contains("](../"));
-    rows.filter_map(|row| {
-        let term = row.trim_start_matches("| ").split(" |").next()?;
-        let (_, link) = row.rsplit_once("](../")?;
-        Some((term.to_owned(), link.split(')').next()?.to_owned()))
-    })
-    .collect()
-}
-
-/// Returns the `//!` header of a source file, in lower case and on one line.
-fn header(text: &str) -> String {
-    let lines = text.lines().map_while(|line| line.strip_prefix("//!"));
-    lines.flat_map(str::split_whitespace).collect::<Vec<_>>().join(" ").to_lowercase()
+    page.match_indices(route).any(|(at, _)| !page[at + route.len()..].starts_with(is_part))
 }
 
 /// Returns the links of a document that lead nowhere.
@@ -164,13 +58,15 @@ pub(crate) fn broken_links(name: &str, text: &str) -> Vec<String> {
         .collect()
 }
 
-/// Returns the anchors of a page's headings, as GitHub makes them.
 fn anchors(page: &str) -> impl Iterator<Item = String> {
-    page.lines().filter(|line| line.starts_with('#')).map(|line| {
-        let title = line.trim_start_matches('#').trim().to_lowercase();
-        let kept = title.chars().filter(|it| it.is_alphanumeric() || matches!(it, ' ' | '-' | '_'));
-        kept.map(|it| if it == ' ' { '-' } else { it }).collect()
-    })
+    page.lines().filter(|line| line.starts_with('#')).map(anchor)
+}
+
+/// Returns the anchor of a heading, as GitHub makes it.
+pub(crate) fn anchor(heading: &str) -> String {
+    let title = heading.trim_start_matches('#').trim().to_lowercase();
+    let kept = title.chars().filter(|letter| letter.is_alphanumeric() || matches!(letter, ' ' | '-' | '_'));
+    kept.map(|letter| if letter == ' ' { '-' } else { letter }).collect()
 }
 
 #[cfg(test)]
@@ -178,27 +74,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_read_with_their_prefix() {
-        assert_eq!(
-            names("gauge(\"tenure_active\", \"x\")\n#[cfg(test)]\n\"tenure_test\"", "\"tenure_"),
-            ["tenure_active"]
-        );
-        assert_eq!(names(".route(\"/livez\", get(live))", ".route(\""), ["/livez"]);
+    fn routes_of_tests_are_left_out() {
+        let source = ".route(\"/livez\", get(live))\n#[cfg(test)]\n.route(\"/test\", get(live))";
+        assert_eq!(routes(source), BTreeSet::from(["/livez"]));
     }
 
     #[test]
-    fn longer_name_is_not_the_name() {
-        assert!(mentions("| `FULL` |", "FULL"));
-        assert!(!mentions("| `FULL_DISK` |", "FULL"));
-        assert!(!mentions("| `KEY_EXPIRED` |", "EXPIRED"));
+    fn longer_route_is_not_the_route() {
+        assert!(mentions("curl 127.0.0.1:7180/api/v1/orders?limit=1", "/api/v1/orders"));
         assert!(!mentions("GET /api/v1/orders/watch", "/api/v1/orders"));
-    }
-
-    #[test]
-    fn glossary_row_gives_term_and_file() {
-        let row = "| rate limit | so many in a time | [rate.rs](../crates/domain/src/trading/rate.rs) |";
-        assert_eq!(terms(row), [("rate limit".to_owned(), "crates/domain/src/trading/rate.rs".to_owned())]);
-        assert_eq!(header("//! Rate\n//! limit.\n\nuse x;"), "rate limit.");
     }
 
     #[test]

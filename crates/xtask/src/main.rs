@@ -21,6 +21,7 @@ mod on_request;
 mod openapi;
 mod planted;
 mod profile;
+mod reference;
 mod risk;
 mod rules;
 mod run;
@@ -63,6 +64,7 @@ fn dispatch(task: Task) -> Result<bool> {
         Task::Test { filter, .. } => test::test(Extent::Standard, filter.as_deref()),
         Task::Clients => on_request::clients(),
         Task::Compatibility => compatibility::fix(),
+        Task::Reference => reference::fix(),
         Task::Suites { suite: None } => suites::all(),
         Task::Suites { suite: Some(Suite::RedisPy) } => suites::redis_py(),
         Task::Suites { suite: Some(Suite::Tcl) } => suites::tcl(),
