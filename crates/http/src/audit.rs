@@ -3,13 +3,14 @@
 //! `router.rs` calls it for these paths. The check reads all sealed files, so it takes POST: a web page cannot start it with a link.
 
 use axum::extract::State;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
+use tenure_json::audit::{AuditRecord, AuditsVerified};
+use tenure_json::request::Empty;
 use tonic::Request;
-use utoipa::{IntoParams, ToSchema};
+use utoipa::IntoParams;
 use wire::v1;
 
-use crate::input::{Empty, OptionalBody, Parameters};
-use crate::order::rfc3339;
+use crate::input::{OptionalBody, Parameters};
 use crate::refusal::Refusal;
 use crate::reply::{List, Paged, Reply, next_link};
 use crate::services::{Access, Config};
@@ -25,28 +26,6 @@ pub(crate) struct Page {
     before: u64,
     /// The page size. Default and maximum: 100.
     limit: Option<u32>,
-}
-
-/// An action of an operator or of the cluster itself.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct AuditRecord {
-    serial: u64,
-    at: Option<String>,
-    actor: String,
-    action: String,
-    /// The object of the action, such as a member or a venue.
-    subject: String,
-    reason: String,
-    term: u64,
-}
-
-/// The sealed files and records that match the hash chain.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct AuditsVerified {
-    files: u64,
-    records: u64,
-    /// The number of the first file that does not match. Null if all do.
-    broken_file: Option<u64>,
 }
 
 pub(crate) async fn list(
@@ -73,11 +52,4 @@ pub(crate) async fn verify(
     let v1::VerifyAuditsResponse { header, files, records, broken_file } =
         access.verify_audits(Request::new(v1::VerifyAuditsRequest {})).await?.into_inner();
     Ok(Reply::new(header, AuditsVerified { files, records, broken_file }))
-}
-
-impl From<v1::AuditRecord> for AuditRecord {
-    fn from(record: v1::AuditRecord) -> Self {
-        let v1::AuditRecord { serial, at_ms, actor, action, subject, reason, term } = record;
-        Self { serial, at: rfc3339(at_ms), actor, action, subject, reason, term }
-    }
 }

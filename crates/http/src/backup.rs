@@ -4,87 +4,15 @@
 //! `router.rs` calls it for this path. It works without a quorum.
 
 use axum::extract::State;
-use serde::Serialize;
+use tenure_json::backup::BackupSource;
 use tonic::Request;
-use utoipa::ToSchema;
 use wire::v1;
 
-use crate::order::rfc3339;
 use crate::refusal::Refusal;
 use crate::reply::Reply;
 use crate::services::Backups;
-use crate::status::MemberView;
-
-/// The data that a node has for a backup.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct BackupSource {
-    /// Null on a node without a cluster.
-    point: Option<BackupPoint>,
-    /// The first log entry that this node still has.
-    first_log_index: u64,
-    /// The last log entry in the latest snapshot. Null without one.
-    snapshot: Option<LogPosition>,
-    /// The ids of the clusters that this one replaced.
-    replaced: Vec<String>,
-    /// Whether this node believes that it leads. No quorum round has confirmed it.
-    presumes_to_lead: bool,
-    out_of_service: bool,
-    members: Vec<MemberView>,
-}
-
-/// The state at the last applied log entry.
-#[derive(Serialize, ToSchema)]
-struct BackupPoint {
-    term: u64,
-    index: u64,
-    serial: u64,
-    log_time_ms: u64,
-    /// The leader's wall-clock time at this log time. Without a quorum it can be too early.
-    at: Option<String>,
-    digest: String,
-    epoch: u32,
-    /// The feature level of the cluster.
-    level: u32,
-    /// The number of sealed history files.
-    history_files: u64,
-}
-
-#[derive(Serialize, ToSchema)]
-struct LogPosition {
-    term: u64,
-    index: u64,
-}
 
 pub(crate) async fn show(State(backups): State<Backups>) -> Result<Reply<BackupSource>, Refusal> {
-    let it = backups.describe_backup(Request::new(v1::DescribeBackupRequest {})).await?.into_inner();
-    let source = BackupSource {
-        point: it.point.map(BackupPoint::from),
-        first_log_index: it.first_log_index,
-        snapshot: it.snapshot.map(|v1::SnapshotId { term, index }| LogPosition { term, index }),
-        replaced: it.replaced,
-        presumes_to_lead: it.leads,
-        out_of_service: it.out_of_service,
-        members: it.members.into_iter().map(MemberView::from).collect(),
-    };
-    Ok(Reply::new(it.header, source))
-}
-
-impl From<v1::BackupPoint> for BackupPoint {
-    fn from(it: v1::BackupPoint) -> Self {
-        let v1::BackupPoint {
-            term,
-            index,
-            serial,
-            log_time_ns,
-            wall_ms,
-            digest,
-            epoch,
-            level,
-            history_files,
-        } = it;
-        let digest = digest.iter().map(|byte| format!("{byte:02x}")).collect();
-        // Nanoseconds exceed 2^53 after 104 days, and JavaScript would round them.
-        let log_time_ms = log_time_ns / 1_000_000;
-        Self { term, index, serial, log_time_ms, at: rfc3339(wall_ms), digest, epoch, level, history_files }
-    }
+    let mut reply = backups.describe_backup(Request::new(v1::DescribeBackupRequest {})).await?.into_inner();
+    Ok(Reply::new(reply.header.take(), reply.into()))
 }

@@ -5,73 +5,16 @@
 //! for a caller who is not an admin, who would lock itself out.
 
 use axum::extract::State;
-use serde::{Deserialize, Serialize};
+use tenure_json::enforcement::{DryRun, Enforce, Enforced, View, WouldBeRefused};
+use tenure_json::request::ChangeReason;
+use tenure_json::user::User;
 use tonic::Request;
-use utoipa::ToSchema;
 use wire::v1;
 
-use crate::input::{Body, ChangeReason};
-use crate::order::rfc3339;
+use crate::input::Body;
 use crate::refusal::Refusal;
 use crate::reply::Reply;
 use crate::services::Access;
-use crate::user::User;
-
-#[derive(Serialize, ToSchema)]
-#[schema(as = Login)]
-pub(crate) struct View {
-    /// Whether this node enforces rights.
-    enforced: bool,
-    /// The user as whom the caller is logged in, and how. Null without a login.
-    user: Option<User>,
-    proof: Option<String>,
-}
-
-#[derive(Serialize, ToSchema)]
-pub(crate) struct Enforced {
-    enforced: bool,
-    /// False if it was so already.
-    changed: bool,
-}
-
-/// Requests of one client that would have been refused.
-#[derive(Debug, Serialize, ToSchema)]
-pub struct WouldBeRefused {
-    /// Null if the client did not log in.
-    pub user: Option<String>,
-    pub address: String,
-    pub request: String,
-    pub reason: String,
-    pub count: u64,
-    /// Time of the last one.
-    pub last_at: Option<String>,
-}
-
-impl From<v1::WouldBeRefused> for WouldBeRefused {
-    fn from(row: v1::WouldBeRefused) -> Self {
-        let v1::WouldBeRefused { user, address, call, reason, count, last_ms } = row;
-        let user = Some(user).filter(|user| !user.is_empty());
-        Self { user, address, request: call, reason, count, last_at: rfc3339(last_ms) }
-    }
-}
-
-#[derive(Serialize, ToSchema)]
-pub(crate) struct DryRun {
-    refusals: Vec<WouldBeRefused>,
-    /// More kinds of requests were refused than are listed.
-    truncated: bool,
-}
-
-#[derive(Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct Enforce {
-    enforced: bool,
-    #[serde(default)]
-    actor: String,
-    #[serde(default)]
-    reason: String,
-    request_id: Option<String>,
-}
 
 pub(crate) async fn show(State(access): State<Access>) -> Result<Reply<View>, Refusal> {
     let v1::WhoAmIResponse { header, user, proof, enforced } =

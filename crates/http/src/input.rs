@@ -11,11 +11,10 @@ use axum::extract::rejection::JsonRejection;
 use axum::extract::{FromRequest, FromRequestParts, Path, Query, Request};
 use axum::http::request::Parts;
 use axum::http::{StatusCode, header};
-use serde::Deserialize;
 use serde::de::DeserializeOwned;
+use tenure_json::request::InvalidRequest;
 use tokio::time::timeout;
 use utoipa::{IntoParams, ToSchema};
-use wire::v1;
 
 use crate::limits::{BODY_BYTES_MAX, BODY_TIMEOUT};
 use crate::openapi::{Describe, Operation};
@@ -107,29 +106,6 @@ impl<T: ToSchema> Describe for OptionalBody<T> {
     }
 }
 
-/// The body of a request without fields.
-#[derive(Default, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct Empty {}
-
-/// Author and reason of a change, for the audit history, and its request id. The whole body of a request that needs nothing else.
-#[derive(Default, Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct ChangeReason {
-    #[serde(default)]
-    pub(crate) actor: String,
-    #[serde(default)]
-    pub(crate) reason: String,
-    pub(crate) request_id: Option<String>,
-}
-
-impl ChangeReason {
-    pub(crate) fn into_wire(self) -> Result<(Option<v1::Reason>, Bytes), Refusal> {
-        let Self { actor, reason, request_id } = self;
-        Ok((Some(v1::Reason { actor, text: reason }), parse_request_id(request_id.as_deref())?))
-    }
-}
-
 async fn read<S: Send + Sync>(request: Request, state: &S) -> Result<Bytes, Refusal> {
     let body = timeout(BODY_TIMEOUT, Bytes::from_request(request, state)).await.map_err(|_| {
         let message =
@@ -177,17 +153,9 @@ pub(crate) fn invalid_request(message: impl Into<String>) -> Refusal {
     Refusal::invalid(StatusCode::BAD_REQUEST, message, CORRECT)
 }
 
-/// Parses a request id: 32 hexadecimal digits, with or without the hyphens of a UUID. Returns an empty one for none.
-pub(crate) fn parse_request_id(text: Option<&str>) -> Result<Bytes, Refusal> {
-    let Some(text) = text else { return Ok(Bytes::new()) };
-    let hyphens: Vec<usize> = text.match_indices('-').map(|(at, _)| at).collect();
-    let digits = text.replace('-', "");
-    let shaped = hyphens.is_empty() || hyphens == [8, 13, 18, 23];
-    // Check each digit: the parser below would also accept a sign.
-    let hexadecimal = digits.len() == 32 && digits.bytes().all(|digit| digit.is_ascii_hexdigit());
-    match u128::from_str_radix(&digits, 16) {
-        Ok(id) if shaped && hexadecimal => Ok(Bytes::copy_from_slice(&id.to_be_bytes())),
-        _ => Err(invalid_request("request_id: must be a UUID, or 32 hexadecimal digits")),
+impl From<InvalidRequest> for Refusal {
+    fn from(InvalidRequest(message): InvalidRequest) -> Self {
+        invalid_request(message)
     }
 }
 
@@ -196,30 +164,5 @@ fn cause(error: &dyn Error) -> String {
     match error.source() {
         Some(source) => cause(source),
         None => error.to_string(),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn request_id_is_uuid_or_hex_digits() {
-        let id = |text| parse_request_id(Some(text)).ok();
-        let bytes = Bytes::copy_from_slice(&0x0190_0000_0000_7000_8000_0000_0000_00ff_u128.to_be_bytes());
-        assert_eq!(id("019000000000700080000000000000ff"), Some(bytes.clone()));
-        assert_eq!(id("01900000-0000-7000-8000-0000000000FF"), Some(bytes));
-        for wrong in [
-            "",
-            "ff",
-            "01900000000070008000000000000 0ff",
-            "+19000000000700080000000000000ff",
-            "0190-00000000-7000-8000-0000000000ff",
-            "019000000000700080000000000000fg",
-            "01900000000070008000000000000000ff",
-        ] {
-            assert_eq!(id(wrong), None, "{wrong:?}");
-        }
-        assert_eq!(parse_request_id(None).ok(), Some(Bytes::new()));
     }
 }

@@ -8,24 +8,12 @@ use axum::extract::State;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use consensus::{ReadError, Reading, Replica};
-use serde::Serialize;
+use tenure_json::leadership::View;
 use tokio::time::timeout;
-use utoipa::ToSchema;
 
 use crate::limits::PROOF_TIMEOUT;
 use crate::openapi::{Describe, Operation};
 use crate::reply::JSON;
-
-/// The leader, as a quorum round has just confirmed it. Null if none could.
-#[derive(Debug, Default, Serialize, ToSchema)]
-#[schema(as = Leadership)]
-struct View {
-    /// Id of the node that answers.
-    node: u64,
-    term: Option<u64>,
-    leader: Option<u64>,
-    active: Option<u64>,
-}
 
 /// The leader, and whether this node has the role that the path names.
 pub(crate) struct Verdict {

@@ -10,64 +10,20 @@ use axum::extract::State;
 use axum::http::{HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use futures_util::TryStreamExt;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
 use serde_json::json;
+use tenure_json::lease::{Acquire, Release, Renew, Standby, View};
+use tenure_json::request::parse_request_id;
 use tonic::Request;
-use utoipa::{IntoParams, ToSchema};
+use utoipa::IntoParams;
 use wire::v1;
 
 use crate::events::{EventData, Events};
-use crate::input::{Body, Name, Parameters, parse_request_id};
+use crate::input::{Body, Name, Parameters};
 use crate::openapi::{Describe, Operation};
 use crate::refusal::Refusal;
 use crate::reply::{JSON, List, Paged, Reply, next_link};
 use crate::services::Leases;
-
-/// A lease as scripts read it. The holder is null if the lease is free.
-#[derive(Serialize, ToSchema)]
-#[schema(as = Lease)]
-pub(crate) struct View {
-    name: String,
-    holder: Option<String>,
-    /// The fencing token of the grant. Below 2^53.
-    token: Option<u64>,
-    /// The duration of the last grant or renewal. Null if the lease does not expire.
-    ttl_ms: Option<u64>,
-    /// Time until the lease expires.
-    remaining_ms: Option<u64>,
-    /// The clients that wait for the lease. Only where a lease is read or listed.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    standbys: Option<Vec<Standby>>,
-    /// Only in the reply to an acquire: whether the caller got the lease.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    acquired: Option<bool>,
-}
-
-/// A client that waits for a lease.
-#[derive(Deserialize, Serialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct Standby {
-    /// The name under which it would hold the lease.
-    #[schema(min_length = 1, examples("bot-2"))]
-    holder: String,
-}
-
-impl View {
-    /// Creates the view without standbys. A missing lease counts as free, although the service always returns one.
-    fn new(name: String, lease: Option<v1::Lease>) -> Self {
-        let v1::Lease { holder, token, ttl_ms, remaining_ms, .. } = lease.unwrap_or_default();
-        Self { name, holder, token, ttl_ms, remaining_ms, standbys: None, acquired: None }
-    }
-}
-
-impl From<v1::Lease> for View {
-    fn from(lease: v1::Lease) -> Self {
-        let standbys = lease.standbys.iter().map(|it| Standby { holder: it.holder.clone() }).collect();
-        Self { standbys: Some(standbys), ..Self::new(lease.name.clone(), Some(lease)) }
-    }
-}
 
 /// The lease after an attempt to acquire it, with 200 or 409.
 pub(crate) struct Acquired(StatusCode, Reply<View>);
@@ -102,47 +58,6 @@ pub(crate) struct Page {
     after: String,
     /// The page size. Default and maximum: 1000.
     limit: Option<u32>,
-}
-
-#[derive(Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-#[schema(as = AcquireLease)]
-pub(crate) struct Acquire {
-    /// Identifies the client. 1 to 65536 bytes.
-    #[schema(min_length = 1, examples("bot-1"))]
-    holder: String,
-    /// Time to live: 1 to 2^40.
-    #[schema(minimum = 1, examples(10000))]
-    ttl_ms: u64,
-    /// Acquires the lease although this holder has it, under a new token that fences the old one.
-    #[serde(default)]
-    take_over: bool,
-    request_id: Option<String>,
-}
-
-#[derive(Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-#[schema(as = RenewLease)]
-pub(crate) struct Renew {
-    holder: String,
-    /// The token of the grant.
-    token: u64,
-    /// Time to live. Default: as before.
-    ttl_ms: Option<u64>,
-    request_id: Option<String>,
-}
-
-#[derive(Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-#[schema(as = ReleaseLease)]
-pub(crate) struct Release {
-    holder: String,
-    /// The token of the grant.
-    token: u64,
-    /// The holder's program has failed. A short grant then does not restart `cancel_after_lease_loss_ms`.
-    #[serde(default)]
-    failed: bool,
-    request_id: Option<String>,
 }
 
 /// Returns a lease. The status is 200 for a free one, too.

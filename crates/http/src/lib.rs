@@ -1,12 +1,12 @@
 //! HTTP API: health checks, metrics and the gRPC services as JSON, for load balancers, Prometheus, curl and bots without stubs.
 //!
 //! The services are passed in behind the traits of `wire`, and all decisions are made there. This crate converts JSON to their
-//! requests, and their answers to JSON with an HTTP status.
+//! requests, and their answers to JSON with an HTTP status. The JSON types are in the crate `tenure-json`.
 //!
 //! In reading order:
 //! * [`limits`]: all limits with their reasons;
 //! * `server`: connections; `router`: the table of routes; `routes`: logins, permissions and deadlines; `services`;
-//! * `health` (`/livez`, `/readyz`), `leadership` (`/leader`, `/active`), `status`, `upgrade`, `lease`, `order`, `config`, `account`;
+//! * `health` (`/livez`, `/readyz`), `leadership` (`/leader`, `/active`), `status`, `upgrade`, `lease`, `order`, `config`, `switch`, `account`;
 //! * `cluster`: members, leaders, the view of a node and the diagnosis; `audit`, `venue`, `backup`;
 //! * `user`, `token` and `enforcement`: users, their rights and their access tokens;
 //! * `pages`: the console, whose scripts are in `console/`, and the status page;
@@ -17,7 +17,7 @@
 //! Architecture invariant: an answer says "leader" or "active" only after a quorum round for that very request, and `/livez`
 //! never makes one. There are no cookies and no CORS headers, so no web page of another origin can read an answer or post JSON.
 
-pub mod account;
+mod account;
 mod audit;
 mod backup;
 mod browser;
@@ -32,7 +32,7 @@ mod lease;
 pub mod limits;
 mod metrics;
 mod openapi;
-pub mod order;
+mod order;
 mod pages;
 mod refusal;
 mod reply;
@@ -41,16 +41,12 @@ mod routes;
 mod server;
 mod services;
 mod status;
+mod switch;
 mod token;
-pub mod upgrade;
-pub mod user;
+mod upgrade;
+mod user;
 mod venue;
 
-pub use cluster::availability::{AccountAvailability, TradingStop};
-pub use cluster::diagnosis::{Diagnosis, Node, Problem};
-pub use cluster::trading::GatewayAccount;
-pub use config::{Applied, Desk, Shown, switch};
-pub use enforcement::WouldBeRefused;
 pub use metrics::{Metrics, StatusClass};
 pub use refusal::status_of;
 pub use server::{Options, serve};

@@ -8,11 +8,10 @@ use std::time::Duration;
 use axum::Json;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use serde::Serialize;
 use serde_json::{Value, json};
+use tenure_json::error::{OneReason, View};
 use tonic::Code;
 use tonic_types::StatusExt;
-use utoipa::ToSchema;
 use wire::{Reason, reason_of};
 
 use crate::limits::RETRY_AFTER_S;
@@ -33,35 +32,6 @@ pub(crate) struct Refusal {
     reasons: Vec<OneReason>,
     /// Time until a retry can succeed, if known.
     retry_after: Option<Duration>,
-}
-
-/// One reason of a refusal that has several.
-#[derive(Debug, Serialize, ToSchema)]
-#[schema(as = ErrorReason)]
-struct OneReason {
-    reason: String,
-    message: String,
-}
-
-/// The body of an error response.
-#[derive(Serialize, ToSchema)]
-#[schema(as = Error)]
-struct View<'a> {
-    /// The HTTP status.
-    code: u16,
-    /// The reason code for programs, such as `FENCED`. docs/reasons.md lists them.
-    reason: &'a str,
-    /// The cause, for people.
-    message: &'a str,
-    /// The next step.
-    next: &'a str,
-    /// Everything that is wrong with an order.
-    #[serde(skip_serializing_if = "<[OneReason]>::is_empty")]
-    reasons: &'a [OneReason],
-    /// Time until a retry can succeed, if it is known.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schema(nullable = false)]
-    retry_after_ms: Option<u64>,
 }
 
 impl Refusal {

@@ -120,11 +120,6 @@ fn headers(header: Option<v1::ReplyHeader>) -> HeaderMap {
     headers
 }
 
-/// Returns a value of a protobuf enum as JSON has it: `CAUSE_CRASH` without the prefix `CAUSE_` is `crash`.
-pub(crate) fn lower_case(name: &str, prefix: &str) -> String {
-    name.trim_start_matches(prefix).to_ascii_lowercase()
-}
-
 /// Returns the `Link` header to the next page (RFC 8288).
 pub(crate) fn next_link<'a>(
     path: &str,

@@ -20,7 +20,6 @@ use wire::Method;
 
 use crate::browser::{BrowserGuard, refuse_foreign_host};
 use crate::cluster::{self, diagnosis, node};
-use crate::config::switch;
 use crate::limits::BODY_BYTES_MAX;
 use crate::metrics::Metrics;
 use crate::refusal::Refusal;
@@ -29,7 +28,7 @@ use crate::server::Options;
 use crate::services::{Services, Shared};
 use crate::{
     account, audit, backup, config, enforcement, health, leadership, lease, metrics, order, pages, status,
-    token, upgrade, user, venue,
+    switch, token, upgrade, user, venue,
 };
 
 pub(crate) fn router(replica: Replica, services: Services, options: Options) -> Router {

@@ -6,64 +6,10 @@
 use axum::Json;
 use axum::extract::State;
 use consensus::{Member, Replica};
-use serde::Serialize;
-use utoipa::ToSchema;
-use wire::v1;
+use tenure_json::member::MemberView;
+use tenure_json::status::{Node, View};
 
 use crate::leadership::confirm_leader;
-
-#[derive(Serialize, ToSchema)]
-#[schema(as = Status)]
-pub(crate) struct View {
-    cluster_id: Option<String>,
-    term: u64,
-    /// The leader that the quorum round confirmed, else null.
-    leader: Option<u64>,
-    active: Option<u64>,
-    quorum: bool,
-    /// The feature level of the cluster, as this node has applied it.
-    level: u32,
-    node: Node,
-    members: Vec<MemberView>,
-}
-
-/// State of the node that answers.
-#[derive(Serialize, ToSchema)]
-#[schema(as = NodeStatus)]
-struct Node {
-    id: u64,
-    name: String,
-    /// `leader`, `follower`, `learner` or `candidate`.
-    role: &'static str,
-    voter: bool,
-    last_log: u64,
-    committed: u64,
-    applied: u64,
-    digest: Option<String>,
-    digest_index: Option<u64>,
-    snapshot_index: u64,
-    purged_index: u64,
-    log_bytes: u64,
-    commands_waiting: usize,
-    draining: bool,
-    out_of_service: bool,
-    disk_low: bool,
-    version: String,
-    pid: u32,
-}
-
-#[derive(Serialize, ToSchema)]
-#[schema(as = Member)]
-pub(crate) struct MemberView {
-    id: u64,
-    name: String,
-    voter: bool,
-    api: String,
-    peer: String,
-    redis: String,
-    sentinel: String,
-    http: String,
-}
 
 pub(crate) async fn show(State(replica): State<Replica>) -> Json<View> {
     let proven = confirm_leader(&replica).await.ok();
@@ -103,10 +49,4 @@ pub(crate) async fn show(State(replica): State<Replica>) -> Json<View> {
 fn view_member(member: Member) -> MemberView {
     let Member { id, name, peer, api, redis, sentinel, http, voter } = member;
     MemberView { id: id.0, name, voter, api, peer, redis, sentinel, http }
-}
-
-impl From<v1::Member> for MemberView {
-    fn from(v1::Member { id, name, api, peer, redis, http, voter, sentinel }: v1::Member) -> Self {
-        Self { id, name, voter, api, peer, redis, sentinel, http }
-    }
 }

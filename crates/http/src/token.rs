@@ -4,63 +4,17 @@
 //! hash. So a repeated request cannot return another token, and no proxy sees one.
 
 use axum::extract::State;
-use serde::{Deserialize, Serialize};
+use tenure_json::request::ChangeReason;
+use tenure_json::rfc3339;
+use tenure_json::token::{Issued, NewToken, Revoked, Token};
 use tonic::Request;
-use utoipa::ToSchema;
 use wire::v1;
 
-use crate::input::{Body, ChangeReason, Name, OptionalBody, invalid_request};
-use crate::order::rfc3339;
+use crate::input::{Body, Name, OptionalBody, invalid_request};
 use crate::refusal::Refusal;
 use crate::reply::{List, Reply};
 use crate::services::Access;
 use crate::user::refusal;
-
-#[derive(Serialize, ToSchema)]
-pub(crate) struct Token {
-    id: u64,
-    user: String,
-    issued_at: Option<String>,
-    /// Null: the token does not expire.
-    expires_at: Option<String>,
-}
-
-impl From<v1::AccessToken> for Token {
-    fn from(token: v1::AccessToken) -> Self {
-        let v1::AccessToken { id, user, issued_ms, expires_ms } = token;
-        Self { id, user, issued_at: rfc3339(issued_ms), expires_at: expires_ms.and_then(rfc3339) }
-    }
-}
-
-#[derive(Serialize, ToSchema)]
-pub(crate) struct Issued {
-    id: u64,
-    user: String,
-    expires_at: Option<String>,
-}
-
-#[derive(Serialize, ToSchema)]
-pub(crate) struct Revoked {
-    id: u64,
-    revoked: bool,
-}
-
-#[derive(Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct NewToken {
-    #[schema(examples("bot-1"))]
-    user: String,
-    /// The SHA-256 of the token in hexadecimal digits.
-    #[schema(pattern = "^[0-9a-fA-F]{64}$")]
-    hash: String,
-    /// The time of expiry in milliseconds since 1970. Default: never.
-    expires_ms: Option<i64>,
-    #[serde(default)]
-    actor: String,
-    #[serde(default)]
-    reason: String,
-    request_id: Option<String>,
-}
 
 pub(crate) async fn list(State(access): State<Access>) -> Result<List<Token>, Refusal> {
     let listed = access.list_tokens(Request::new(v1::ListTokensRequest {})).await?.into_inner();

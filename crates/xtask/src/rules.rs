@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::run::{cargo, output};
 
 /// Each crate with the workspace crates that it may use. Crates of the same level never use each other.
-const OURS: [(&str, &[&str]); 29] = [
+const OURS: [(&str, &[&str]); 30] = [
     // Below all others; it leaves nothing in the product.
     ("planted", &[]),
     ("domain", &["planted"]),
@@ -24,6 +24,7 @@ const OURS: [(&str, &[&str]); 29] = [
     ("backup", &["domain", "wire", "store"]),
     ("access", &["domain", "text", "wire", "consensus"]),
     ("diagnosis", &["domain", "wire", "consensus"]),
+    ("tenure-json", &["text", "wire", "consensus", "diagnosis"]),
     ("venue", &["domain", "observe", "planted"]),
     ("controller", &["domain", "observe", "consensus", "venue", "planted"]),
     // A client of the cluster. It takes only the connections for market data from `venue`.
@@ -37,7 +38,7 @@ const OURS: [(&str, &[&str]); 29] = [
     ("api", &["domain", "observe", "wire", "consensus", "access", "diagnosis"]),
     // Only tests use it: no crate lists it here.
     ("testing", &["domain", "store", "consensus"]),
-    ("tenure-http", &["domain", "text", "observe", "wire", "consensus", "access", "diagnosis"]),
+    ("tenure-http", &["domain", "observe", "wire", "consensus", "access", "tenure-json"]),
     (
         "tenure-node",
         &[
@@ -70,7 +71,7 @@ const OURS: [(&str, &[&str]); 29] = [
             "venue",
             "access",
             "api",
-            "tenure-http",
+            "tenure-json",
             "tenure-client",
             "exchange-port",
             "text",

@@ -4,126 +4,29 @@
 //! `router.rs` calls it for these paths. These changes take no `request_id`: after an unknown outcome the caller reads the members.
 
 use axum::extract::State;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
+use tenure_json::member::{
+    ClusterChange, Founded, Founder, InitCluster, LeaderChange, MemberChange, MemberChanged, MemberView,
+    TransferLeader, VotersAccepted,
+};
 use tonic::{Request, Status};
-use utoipa::{IntoParams, ToSchema};
+use utoipa::IntoParams;
 use wire::{Reason, reason_of, v1};
 
 use crate::input::{Body, Name, Parameters, invalid_request};
-use crate::order::rfc3339;
 use crate::refusal::Refusal;
-use crate::reply::{List, Reply, lower_case};
+use crate::reply::{List, Reply};
 use crate::services::Cluster;
-use crate::status::MemberView;
 
 pub(crate) mod availability;
 pub(crate) mod diagnosis;
 pub(crate) mod node;
-pub(crate) mod trading;
-mod view;
-
-/// Author and reason of a change of the cluster.
-#[derive(Default, Deserialize, ToSchema)]
-#[serde(default, deny_unknown_fields)]
-pub(crate) struct ClusterChange {
-    actor: String,
-    reason: String,
-}
-
-/// The name and the addresses of a member. An address is HOST:PORT, as others reach it.
-#[derive(Default, Deserialize, ToSchema)]
-#[serde(default, deny_unknown_fields)]
-pub(crate) struct MemberChange {
-    name: String,
-    /// gRPC between nodes. Required for a new member.
-    peer: String,
-    /// gRPC for clients. Required for a new member.
-    api: String,
-    redis: String,
-    sentinel: String,
-    http: String,
-    actor: String,
-    reason: String,
-}
-
-#[derive(Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-pub(crate) struct InitCluster {
-    /// All founding members, with the ids 1 to N. The node that answers must be among them.
-    members: Vec<Founder>,
-    /// Makes all fencing tokens greater than this one: the greatest token of a lost cluster that this one replaces.
-    tokens_above: Option<u64>,
-}
-
-/// A founding member. An address is HOST:PORT, as others reach it.
-#[derive(Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
-struct Founder {
-    id: u64,
-    name: String,
-    peer: String,
-    api: String,
-    #[serde(default)]
-    redis: String,
-    #[serde(default)]
-    sentinel: String,
-    #[serde(default)]
-    http: String,
-}
-
-#[derive(Default, Deserialize, ToSchema)]
-#[serde(default, deny_unknown_fields)]
-pub(crate) struct TransferLeader {
-    /// The id of the new leader. Default: the voter whose log is most up to date.
-    to: Option<u64>,
-    actor: String,
-    reason: String,
-}
 
 #[derive(Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Since {
     /// Only changes at or after this time, in milliseconds since 1970.
     from_ms: Option<i64>,
-}
-
-/// A change of the cluster that took place.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct MemberChanged {
-    /// The id of the node concerned: for `added` the new member, for `leader` the new leader.
-    node: u64,
-    /// `added`, `promoted`, `updated`, `removed`, `draining`, `no longer draining` or `leader`.
-    done: &'static str,
-}
-
-#[derive(Serialize, ToSchema)]
-pub(crate) struct VotersAccepted {
-    voters: u32,
-    /// False if there was nothing to accept.
-    changed: bool,
-}
-
-#[derive(Serialize, ToSchema)]
-pub(crate) struct Founded {
-    cluster_id: String,
-}
-
-/// A change of leader. The `_ms` fields are milliseconds since the last sign of life of the old leader.
-#[derive(Serialize, ToSchema)]
-pub(crate) struct LeaderChange {
-    term: u64,
-    /// The old leader. Null for the first one of the cluster.
-    from: Option<u64>,
-    to: u64,
-    /// `start`, `crash`, `timeout`, `transfer` or `drain`.
-    cause: String,
-    detected_ms: u64,
-    elected_ms: u64,
-    applied_ms: u64,
-    reconciled_ms: u64,
-    active_ms: u64,
-    total_ms: u64,
-    at: Option<String>,
 }
 
 type Changed = Result<Reply<MemberChanged>, Refusal>;
@@ -256,36 +159,4 @@ fn refusal(refused: Status) -> Refusal {
         _ => return refused.into(),
     };
     Refusal::from(refused).with_next(next)
-}
-
-impl ClusterChange {
-    fn into_wire(self) -> Option<v1::Reason> {
-        Some(v1::Reason { actor: self.actor, text: self.reason })
-    }
-}
-
-impl MemberChange {
-    fn into_wire(self, id: u64) -> (Option<v1::Member>, Option<v1::Reason>) {
-        let Self { name, peer, api, redis, sentinel, http, actor, reason } = self;
-        let member = v1::Member { id, name, peer, api, redis, sentinel, http, voter: false };
-        (Some(member), ClusterChange { actor, reason }.into_wire())
-    }
-}
-
-impl From<v1::Tenure> for LeaderChange {
-    fn from(it: v1::Tenure) -> Self {
-        Self {
-            term: it.term,
-            from: it.from,
-            to: it.to,
-            cause: lower_case(it.cause().as_str_name(), "CAUSE_"),
-            detected_ms: it.detected_ms,
-            elected_ms: it.elected_ms,
-            applied_ms: it.applied_ms,
-            reconciled_ms: it.reconciled_ms,
-            active_ms: it.active_ms,
-            total_ms: it.active_ms,
-            at: rfc3339(it.at_unix_ms),
-        }
-    }
 }

@@ -4,12 +4,13 @@
 
 use axum::extract::State;
 use futures_util::TryStreamExt;
+use tenure_json::node::{Certificate, NodeView};
+use tenure_json::request::Empty;
 use tonic::Request;
 use wire::v1;
 
-use super::view::{Certificate, NodeView};
 use crate::events::{EventData, Events};
-use crate::input::{Empty, OptionalBody};
+use crate::input::OptionalBody;
 use crate::limits::PROOF_TIMEOUT;
 use crate::refusal::Refusal;
 use crate::reply::{List, Reply};

@@ -2,12 +2,10 @@
 //! signatures of their handlers, so a route cannot be missing from it.
 //!
 //! * `operation`: one route, and the trait with which extractors and replies describe themselves;
-//! * `schemas`: the JSON types, whose schemas and descriptions utoipa derives;
-//! * `words`: schemas of strings from a closed list.
+//! * `schemas`: the JSON types, whose schemas and descriptions utoipa derives.
 
 mod operation;
 mod schemas;
-pub(crate) mod words;
 
 use serde_json::{Value, json};
 

@@ -6,12 +6,12 @@
 use access::Sight;
 use axum::extract::State;
 use consensus::Replica;
+use tenure_json::rfc3339;
 use tonic::Request;
 use wire::v1;
 
 use super::condition::{self, Condition};
 use super::{HTML, Page};
-use crate::order::rfc3339;
 use crate::refusal::Refusal;
 use crate::services::Cluster;
 

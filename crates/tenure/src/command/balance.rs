@@ -2,8 +2,8 @@
 
 use anyhow::Result;
 use clap::Subcommand;
-use http::account::{Balance, Transfer};
 use tenure_client::Client;
+use tenure_json::account::{Balance, Transfer};
 use wire::v1;
 
 use crate::output::{Format, Table, or_dash};

@@ -11,9 +11,9 @@ use ::backup::Timestamp;
 use anyhow::Result;
 use clap::Subcommand;
 use diagnosis::security::severity;
-use http::{Diagnosis, Node, Problem};
 use serde::Serialize;
 use tenure_client::Client;
+use tenure_json::diagnosis::{Diagnosis, Node, Problem};
 use tonic::Status;
 use wire::v1::Severity;
 

@@ -8,10 +8,11 @@ use std::path::PathBuf;
 use anyhow::Result;
 use api::Reason;
 use clap::{Args, Subcommand};
-use http::switch::TradingDay;
-use http::{Applied, Desk, Shown};
 use serde::Serialize;
 use tenure_client::{Client, request_id};
+use tenure_json::config::{Applied, Shown};
+use tenure_json::desk::Desk;
+use tenure_json::switch::TradingDay;
 use tonic::Response;
 use wire::v1;
 

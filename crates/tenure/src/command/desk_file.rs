@@ -8,7 +8,8 @@ use std::path::Path;
 
 use api::Reason;
 use domain::trading::Revision;
-use http::{Desk, Shown};
+use tenure_json::config::Shown;
+use tenure_json::desk::Desk;
 use toml::de::{DeTable, DeValue};
 use wire::v1;
 

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use anyhow::Result;
 use domain::trading::mass_cancel::Stage;
-use http::switch::{KillSwitch, MassCancel, SwitchedKillSwitch};
 use tenure_client::Client;
+use tenure_json::switch::{KillSwitch, MassCancel, SwitchedKillSwitch};
 use tokio::time::{Instant, sleep, timeout};
 use wire::switch::Scope;
 use wire::v1;

@@ -4,8 +4,8 @@
 
 use anyhow::Result;
 use clap::{Subcommand, ValueEnum};
-use http::account::Position;
 use tenure_client::{Client, request_id};
+use tenure_json::account::Position;
 use wire::v1;
 
 use super::confirmed;

@@ -4,11 +4,11 @@
 
 use anyhow::Result;
 use clap::Subcommand;
-use http::GatewayAccount;
-use http::account::{Accepted, Finding, Report};
-use http::order::View;
 use serde::Serialize;
 use tenure_client::{Client, request_id};
+use tenure_json::account::{Accepted, Finding, Report};
+use tenure_json::order::View;
+use tenure_json::trading::GatewayAccount;
 use wire::v1;
 
 use super::balance::{self, AccountFilter};

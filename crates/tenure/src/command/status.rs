@@ -7,9 +7,9 @@ use std::time::Duration;
 use anyhow::Result;
 use diagnosis::Survey;
 use diagnosis::limits::QUORUM_WAIT;
-use http::{Diagnosis, Problem};
 use node::world;
 use tenure_client::Client;
+use tenure_json::diagnosis::{Diagnosis, Problem};
 use wire::v1;
 
 use crate::failure::{Exit, Failure};

@@ -11,10 +11,11 @@ use std::collections::BTreeSet;
 use anyhow::Result;
 use api::Reason;
 use clap::Subcommand;
-use http::switch::{Breaker, KillSwitch, Note, TradingMode};
-use http::switch::{SwitchedBreaker, SwitchedKillSwitch, SwitchedMode};
 use serde::Serialize;
 use tenure_client::{Client, request_id};
+use tenure_json::switch::{
+    Breaker, KillSwitch, Note, SwitchedBreaker, SwitchedKillSwitch, SwitchedMode, TradingMode,
+};
 use wire::switch::{self, Scope};
 use wire::v1;
 

@@ -11,18 +11,17 @@ use anyhow::Result;
 use clap::Subcommand;
 use consensus::{Build, Contact};
 use domain::{FeatureLevel, NodeId};
-use http::upgrade::{Finished, Upgrade};
-use http::{Diagnosis, Node};
 use tenure_client::Client;
+use tenure_json::diagnosis::{Diagnosis, Node};
+use tenure_json::upgrade::{Finished, Upgrade};
 use wire::v1;
 
+use self::plan::Plan;
 use super::confirmed;
 use super::status::diagnose;
 use crate::args::Why;
 use crate::failure::{Exit, Failure};
 use crate::output::{Format, Table, or_dash};
-
-use self::plan::Plan;
 
 #[derive(Subcommand, Debug)]
 pub enum UpgradeCommand {

@@ -10,10 +10,10 @@ use std::time::Duration;
 use anyhow::Result;
 use clap::{Subcommand, ValueEnum};
 use futures_util::future::join_all;
-use http::WouldBeRefused;
-use http::user::{Done, User};
 use serde::Serialize;
 use tenure_client::{Client, request_id};
+use tenure_json::enforcement::WouldBeRefused;
+use tenure_json::user::{Done, User};
 use tokio::time::{Instant, sleep, timeout};
 use wire::v1;
 

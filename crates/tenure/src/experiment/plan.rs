@@ -220,7 +220,7 @@ impl Bot {
 /// Checks the format of a desk file. The cluster checks its values.
 fn check_desk(path: PathBuf) -> Result<PathBuf, String> {
     let text = text::file::read(&path).map_err(|error| format!("desk {path:?} cannot be read: {error}"))?;
-    toml::from_str::<http::Desk>(&text)
+    toml::from_str::<tenure_json::desk::Desk>(&text)
         .map_err(|error| format!("desk {path:?}: {}", error.to_string().trim_end()))?;
     Ok(path)
 }

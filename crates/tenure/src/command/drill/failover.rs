@@ -8,9 +8,9 @@
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
-use http::{Diagnosis, Node};
 use serde::Serialize;
 use tenure_client::Client;
+use tenure_json::diagnosis::{Diagnosis, Node};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use wire::v1::{self, JobKind};

@@ -4,8 +4,8 @@ use std::time::{Duration, Instant};
 
 use diagnosis::Code;
 use domain::trading::BlockCause;
-use http::{Diagnosis, Node, Problem};
 use tenure_client::Client;
+use tenure_json::diagnosis::{Diagnosis, Node, Problem};
 use tokio::time::sleep;
 use wire::v1::JobKind;
 

@@ -5,9 +5,9 @@ use std::time::Instant;
 use anyhow::Result;
 use domain::level::RELIABILITY;
 use domain::limits::JOB_SUMMARY_BYTES_MAX;
-use http::Diagnosis;
 use serde::Serialize;
 use tenure_client::{Client, request_id};
+use tenure_json::diagnosis::Diagnosis;
 use wire::v1::{self, JobKind, UserRole};
 
 use super::health;

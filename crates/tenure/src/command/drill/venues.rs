@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use api::Reason;
 use futures_util::future::join_all;
-use http::{Diagnosis, Node};
 use tenure_client::Client;
+use tenure_json::diagnosis::{Diagnosis, Node};
 use tonic::Status;
 use wire::v1;
 

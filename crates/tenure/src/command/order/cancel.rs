@@ -4,9 +4,10 @@
 //! it has printed the canceled orders.
 
 use anyhow::Result;
-use http::order::Canceled;
 use tenure_client::{Client, request_id};
-use wire::v1::{self, OrderStatus, cancel_request::Which};
+use tenure_json::order::Canceled;
+use wire::v1::cancel_request::Which;
+use wire::v1::{self, OrderStatus};
 
 use super::read::{self, Pages};
 use super::table;

@@ -4,7 +4,7 @@
 //! Columns are an interface for scripts: never moved or renamed, and new ones are added at the end. Every field of an order is
 //! named here, so that a new one does not compile until it has its column.
 
-use http::order::View;
+use tenure_json::order::View;
 use wire::v1;
 
 /// Returns the name and the value of each column. Unknown values are empty, flags are separated by spaces. Fills have rows of

@@ -8,10 +8,10 @@
 use std::io::{self, BufWriter, Write};
 
 use anyhow::Result;
-use http::order::{Fill, View};
 use serde::Serialize;
 use serde_json::Value;
 use tenure_client::Client;
+use tenure_json::order::{Fill, View};
 
 use super::columns::{order_column_names, order_columns};
 use super::read::{Pages, request};

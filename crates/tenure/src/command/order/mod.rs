@@ -8,8 +8,8 @@ use std::io;
 
 use anyhow::Result;
 use api::Reason;
-use http::order::{Denial, Replaced, Submitted, View};
 use tenure_client::{Client, request_id};
+use tenure_json::order::{Denial, Replaced, Submitted, View};
 use wire::v1;
 
 use super::lease::millis;

@@ -5,9 +5,10 @@
 //! the earlier pages are printed by then.
 
 use anyhow::Result;
-use http::order::View;
 use tenure_client::Client;
-use wire::v1::{self, get_order_request::Which};
+use tenure_json::order::View;
+use wire::v1;
+use wire::v1::get_order_request::Which;
 
 use super::table;
 use crate::command::order::args::{Filter, OrderName};

@@ -1,7 +1,7 @@
 //! Tables of orders for people. `order/mod.rs` and the files beside it print with them unless the output is JSON. Nothing can
 //! fail here.
 
-use http::order::{Canceled, Fill, Replaced, View};
+use tenure_json::order::{Canceled, Fill, Replaced, View};
 
 use super::columns::order_columns;
 use crate::output::{Table, or_dash};

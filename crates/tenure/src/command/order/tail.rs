@@ -9,8 +9,8 @@
 use std::time::Duration;
 
 use anyhow::Result;
-use http::order::{Submitted, View};
 use tenure_client::{Client, OrderWatch};
+use tenure_json::order::{Submitted, View};
 use tokio::time::timeout;
 
 use super::{settle, table};

@@ -1,8 +1,8 @@
 //! `tenure report reliability`: the report of one period. Its fields are the JSON that scripts read.
 
-use http::AccountAvailability;
-use http::account::Finding;
 use serde::Serialize;
+use tenure_json::account::Finding;
+use tenure_json::availability::AccountAvailability;
 use wire::v1;
 
 use super::document::{Document, duration};

@@ -1,7 +1,7 @@
 //! The sections of the reports for people. `reliability.rs` and `incident.rs` choose among them.
 
 use domain::trading::StopCause;
-use http::{AccountAvailability, TradingStop};
+use tenure_json::availability::{AccountAvailability, TradingStop};
 
 use super::document::{Document, duration, percent};
 use super::plot;

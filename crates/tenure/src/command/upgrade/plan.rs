@@ -3,9 +3,9 @@
 //! `upgrade.rs` calls it with the status of the cluster. The order is that of `docs/upgrading.md`: one node at a time, the leader
 //! last, so that leadership moves once. Nothing is changed here.
 
-use http::upgrade::Upgrade;
-use http::{Diagnosis, Node};
 use serde::Serialize;
+use tenure_json::diagnosis::{Diagnosis, Node};
+use tenure_json::upgrade::Upgrade;
 
 use crate::output::Table;
 

@@ -5,7 +5,7 @@ use utoipa::ToSchema;
 use wire::switch::breaker_word;
 use wire::v1;
 
-use crate::reply::lower_case;
+use crate::convert::lower_case;
 
 /// The answer to the question whether an account can trade. The limits of single orders are no part of it.
 #[derive(Serialize, ToSchema)]

@@ -2,16 +2,13 @@
 //! order in an answer. Nothing can fail here.
 
 use std::collections::BTreeMap;
-use std::time::{Duration, UNIX_EPOCH};
 
 use serde::Serialize;
 use utoipa::ToSchema;
 use wire::v1;
 
-use crate::openapi::words::{OrderStatus, OrderType, Side, TimeInForce};
-
-/// First timestamp with a five-digit year, which RFC 3339 cannot express, in milliseconds since 1970.
-const END_OF_TIME_MS: i64 = 253_402_300_800_000;
+use crate::convert::rfc3339;
+use crate::words::{OrderStatus, OrderType, Side, TimeInForce};
 
 /// An order. Decimals are strings, times are RFC 3339 in UTC, and unknown values are null.
 #[derive(Serialize, ToSchema)]
@@ -272,24 +269,4 @@ fn some(text: String) -> Option<String> {
 /// Returns the word of an enum without its prefix, or `None` if it is unspecified.
 fn word(name: &'static str, list: &str) -> Option<&'static str> {
     name.strip_prefix(list).filter(|word| *word != "UNSPECIFIED")
-}
-
-/// Formats a time as RFC 3339, or returns `None` if it is out of range.
-pub(crate) fn rfc3339(ms: i64) -> Option<String> {
-    let ms = u64::try_from(ms).ok().filter(|_| ms < END_OF_TIME_MS)?;
-    Some(humantime::format_rfc3339_millis(UNIX_EPOCH + Duration::from_millis(ms)).to_string())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn time_is_formatted_as_rfc3339() {
-        assert_eq!(rfc3339(1_790_000_000_123).as_deref(), Some("2026-09-21T14:13:20.123Z"));
-        assert_eq!(rfc3339(END_OF_TIME_MS - 1).as_deref(), Some("9999-12-31T23:59:59.999Z"));
-        for beyond in [-1, END_OF_TIME_MS, i64::MIN, i64::MAX] {
-            assert_eq!(rfc3339(beyond), None);
-        }
-    }
 }

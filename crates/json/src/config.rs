@@ -1,22 +1,10 @@
-//! `/api/v1/config`: the desk's configuration as JSON. Bodies have the format of `tenure desk … -o json`.
+//! The configuration of the desk with its revision, and the request that replaces it.
 
-use axum::extract::State;
 use serde::{Deserialize, Serialize};
-use tonic::Request;
 use utoipa::ToSchema;
 use wire::v1;
 
-use crate::input::{Body, parse_request_id};
-use crate::refusal::Refusal;
-use crate::reply::Reply;
-use crate::services::Config;
-
-mod desk;
-mod strict;
-pub mod switch;
-
-pub use desk::Desk;
-pub(crate) use desk::Instrument;
+use crate::desk::Desk;
 
 /// The current configuration and its revision.
 #[derive(Debug, Serialize, ToSchema)]
@@ -57,34 +45,16 @@ impl Applied {
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 #[schema(as = ApplyConfiguration)]
-pub(crate) struct Apply {
-    configuration: Desk,
+pub struct Apply {
+    pub configuration: Desk,
     /// Only checks the configuration and lists the changes.
     #[serde(default)]
-    dry_run: bool,
+    pub dry_run: bool,
     /// Apply only if this is the current revision.
-    expected: Option<String>,
+    pub expected: Option<String>,
     #[serde(default)]
-    actor: String,
+    pub actor: String,
     #[serde(default)]
-    reason: String,
-    request_id: Option<String>,
-}
-
-pub(crate) async fn show(State(config): State<Config>) -> Result<Reply<Shown>, Refusal> {
-    let shown = config.show(Request::new(v1::ShowRequest {})).await?.into_inner();
-    Ok(Reply::new(shown.header.clone(), Shown::from(shown)))
-}
-
-/// Replaces the whole configuration. Removes everything that is not in the body.
-pub(crate) async fn apply(
-    State(config): State<Config>,
-    Body(body): Body<Apply>,
-) -> Result<Reply<Applied>, Refusal> {
-    let Apply { configuration, dry_run, expected, actor, reason, request_id } = body;
-    let request_id = parse_request_id(request_id.as_deref())?;
-    let (configuration, reason) = (Some(configuration.into()), Some(v1::Reason { actor, text: reason }));
-    let request = v1::ApplyRequest { configuration, dry_run, reason, request_id, expected };
-    let response = config.apply(Request::new(request)).await?.into_inner();
-    Ok(Reply::new(response.header.clone(), Applied::new(response, dry_run)))
+    pub reason: String,
+    pub request_id: Option<String>,
 }

@@ -11,13 +11,13 @@ use utoipa::ToSchema;
 /// Records by name. Rejects a duplicate name, which a plain map would accept.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(transparent)]
-pub(super) struct RecordsByName<T>(BTreeMap<String, T>);
+pub(crate) struct RecordsByName<T>(BTreeMap<String, T>);
 
 /// A decimal as a string, so that it is never parsed as binary floating point.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(transparent)]
 #[schema(as = Decimal)]
-pub(super) struct Number(pub(super) String);
+pub(crate) struct Number(pub(crate) String);
 
 impl<T> Default for RecordsByName<T> {
     fn default() -> Self {
@@ -26,15 +26,15 @@ impl<T> Default for RecordsByName<T> {
 }
 
 impl<T> RecordsByName<T> {
-    pub(super) fn is_empty(&self) -> bool {
+    pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    pub(super) fn into_wire<W>(self, record: impl Fn(String, T) -> W) -> Vec<W> {
+    pub(crate) fn into_wire<W>(self, record: impl Fn(String, T) -> W) -> Vec<W> {
         self.0.into_iter().map(|(name, it)| record(name, it)).collect()
     }
 
-    pub(super) fn from_wire<W>(records: Vec<W>, record: impl Fn(W) -> (String, T)) -> Self {
+    pub(crate) fn from_wire<W>(records: Vec<W>, record: impl Fn(W) -> (String, T)) -> Self {
         Self(records.into_iter().map(record).collect())
     }
 }

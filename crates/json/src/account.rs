@@ -3,11 +3,11 @@
 
 use std::collections::BTreeMap;
 
-use serde::Serialize;
+use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::v1;
 
-use crate::order::rfc3339;
+use crate::convert::rfc3339;
 
 #[derive(Debug, Serialize, ToSchema)]
 pub struct Position {
@@ -152,3 +152,37 @@ impl From<v1::AccountReport> for Report {
         }
     }
 }
+
+#[derive(Default, Deserialize, ToSchema)]
+#[serde(default, deny_unknown_fields)]
+#[schema(as = AdjustPosition)]
+pub struct Adjust {
+    #[schema(required, examples("main"))]
+    pub account: String,
+    /// Required unless `from` is set.
+    #[schema(examples("manual"))]
+    pub strategy: String,
+    #[schema(required, examples("BTCUSDT"))]
+    pub symbol: String,
+    /// A decimal that is added to the position. Negative to subtract.
+    #[schema(required, examples("0.5"))]
+    pub by: String,
+    pub from: Option<Source>,
+    /// The cost of one unit. Default: the market price.
+    pub price: Option<String>,
+    pub actor: String,
+    #[schema(required, examples("opening stock"))]
+    pub reason: String,
+    pub request_id: Option<String>,
+}
+
+/// The origin of a quantity: trades by hand, or orders found after a restore.
+#[derive(Serialize, Deserialize, ToSchema)]
+#[serde(remote = "Self", rename_all = "kebab-case")]
+#[schema(as = PositionSource)]
+pub enum Source {
+    ByHand,
+    Restored,
+}
+
+text::any_case!(Source and Serialize);

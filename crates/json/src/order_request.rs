@@ -3,20 +3,19 @@
 //!
 //! `mod.rs` parses each body with it. An unknown field or an unknown value of an enum gets 400, and the service is not called.
 
-use axum::body::Bytes;
+use bytes::Bytes;
 use serde::{Deserialize, Deserializer, Serialize};
 use utoipa::ToSchema;
 use utoipa::openapi::schema::{Object, SchemaType, Type};
 use utoipa::openapi::{RefOr, Schema};
 use wire::v1;
 
-use crate::input::{invalid_request, parse_request_id};
-use crate::openapi::words::{OrderType, Side, TimeInForce};
-use crate::refusal::Refusal;
+use crate::request::{InvalidRequest, parse_request_id};
+use crate::words::{OrderType, Side, TimeInForce};
 
 #[derive(Default, Deserialize, ToSchema)]
 #[serde(default, deny_unknown_fields)]
-pub(crate) struct NewOrder {
+pub struct NewOrder {
     /// The idempotency key, unique in the strategy: the time in milliseconds, `-`, and any suffix.
     #[schema(required, examples("1798088894946-1"))]
     key: String,
@@ -61,7 +60,7 @@ pub(crate) struct NewOrder {
 
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Batch {
+pub struct Batch {
     #[schema(min_items = 1, max_items = 20)]
     orders: Vec<NewOrder>,
     request_id: Option<String>,
@@ -70,15 +69,15 @@ pub(crate) struct Batch {
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 #[schema(as = CancelOrder)]
-pub(crate) struct Cancel {
-    pub(crate) lease: String,
-    pub(crate) token: u64,
-    pub(crate) request_id: Option<String>,
+pub struct Cancel {
+    pub lease: String,
+    pub token: u64,
+    pub request_id: Option<String>,
 }
 
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Reports {
+pub struct Reports {
     #[schema(min_items = 1, max_items = 20)]
     reports: Vec<Report>,
     request_id: Option<String>,
@@ -137,7 +136,7 @@ struct Fill {
 }
 
 impl NewOrder {
-    pub(crate) fn into_wire(self) -> Result<(v1::NewOrder, Bytes), Refusal> {
+    pub fn into_wire(self) -> Result<(v1::NewOrder, Bytes), InvalidRequest> {
         let request_id = parse_request_id(self.request_id.as_deref())?;
         let side = word("side", &self.side, |word| v1::Side::from_str_name(&format!("SIDE_{word}")))?;
         let order_type =
@@ -187,11 +186,13 @@ impl NewOrder {
 }
 
 impl Batch {
-    pub(crate) fn into_wire(self) -> Result<v1::SubmitBatchRequest, Refusal> {
+    pub fn into_wire(self) -> Result<v1::SubmitBatchRequest, InvalidRequest> {
         let Self { orders, request_id } = self;
         let request_id = parse_request_id(request_id.as_deref())?;
         if orders.iter().any(|order| order.request_id.is_some()) {
-            return Err(invalid_request("request_id: set it once for the whole batch, next to `orders`"));
+            return Err(InvalidRequest(
+                "request_id: set it once for the whole batch, next to `orders`".into(),
+            ));
         }
         let orders = orders.into_iter().map(|order| order.into_wire().map(|(order, _)| order));
         Ok(v1::SubmitBatchRequest { orders: orders.collect::<Result<_, _>>()?, request_id })
@@ -199,7 +200,7 @@ impl Batch {
 }
 
 impl Reports {
-    pub(crate) fn into_wire(self) -> Result<v1::ReportRequest, Refusal> {
+    pub fn into_wire(self) -> Result<v1::ReportRequest, InvalidRequest> {
         let Self { reports, request_id } = self;
         let request_id = parse_request_id(request_id.as_deref())?;
         let reports = reports.into_iter().map(Report::into_wire).collect::<Result<_, _>>()?;
@@ -208,10 +209,10 @@ impl Reports {
 }
 
 impl Report {
-    fn into_wire(self) -> Result<v1::OrderReport, Refusal> {
+    fn into_wire(self) -> Result<v1::OrderReport, InvalidRequest> {
         use v1::order_report::Which;
         if self.order_id.is_some() && self.client_order_id.is_some() {
-            return Err(invalid_request("set either order_id or client_order_id, not both"));
+            return Err(InvalidRequest("set either order_id or client_order_id, not both".into()));
         }
         let client = self.client_order_id.map(Which::ClientOrderId);
         let ended = word("ended", &self.ended, |word| {
@@ -298,11 +299,11 @@ fn word<E: Into<i32>>(
     field: &str,
     text: &str,
     named: impl FnOnce(String) -> Option<E>,
-) -> Result<i32, Refusal> {
+) -> Result<i32, InvalidRequest> {
     if text.is_empty() {
         return Ok(0);
     }
     named(text.to_ascii_uppercase())
         .map(E::into)
-        .ok_or_else(|| invalid_request(format!("{field}: unknown value {text:?}")))
+        .ok_or_else(|| InvalidRequest(format!("{field}: unknown value {text:?}")))
 }

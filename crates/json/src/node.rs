@@ -5,16 +5,15 @@ use serde::Serialize;
 use utoipa::ToSchema;
 use wire::v1;
 
-use super::trading::{GatewayAccount, OpenBreaker, TradingNote};
 use crate::account::Finding;
-use crate::config::switch::{KillSwitch, TradingMode};
-use crate::order::rfc3339;
-use crate::reply::lower_case;
-use crate::status::MemberView;
+use crate::convert::{each, lower_case, rfc3339};
+use crate::member::MemberView;
+use crate::switch::{KillSwitch, TradingMode};
+use crate::trading::{GatewayAccount, OpenBreaker, TradingNote};
 
 /// A node's view. It shows the log as this node has applied it, so only `proven` is certain to be current.
 #[derive(Serialize, ToSchema)]
-pub(crate) struct NodeView {
+pub struct NodeView {
     node: NodeState,
     /// The result of a quorum round. Null without a quorum, and in events.
     proven: Option<Proven>,
@@ -125,7 +124,7 @@ struct KeyFault {
 
 /// A TLS certificate that the node uses: its own, or that of an authority.
 #[derive(Serialize, ToSchema)]
-pub(crate) struct Certificate {
+pub struct Certificate {
     file: String,
     subject: String,
     ends_at: Option<String>,
@@ -226,8 +225,4 @@ impl From<v1::Certificate> for Certificate {
     fn from(v1::Certificate { file, subject, ends_unix_ms }: v1::Certificate) -> Self {
         Self { file, subject, ends_at: rfc3339(ends_unix_ms) }
     }
-}
-
-pub(super) fn each<W, T>(rows: Vec<W>, view: impl FnMut(W) -> T) -> Vec<T> {
-    rows.into_iter().map(view).collect()
 }

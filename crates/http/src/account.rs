@@ -5,20 +5,18 @@
 
 use axum::extract::{FromRequestParts, State};
 use axum::http::request::Parts;
-use serde::{Deserialize, Serialize};
+use serde::Deserialize;
+use tenure_json::account::{Accepted, Adjust, Balance, Finding, Position, Report, Source, Transfer};
+use tenure_json::request::ChangeReason;
 use tonic::{Code, Request};
-use utoipa::{IntoParams, ToSchema};
+use utoipa::IntoParams;
 use wire::v1;
 
-use crate::input::{Body, ChangeReason, Name, Parameters, invalid_request};
+use crate::input::{Body, Name, Parameters, invalid_request};
 use crate::openapi::{Describe, Operation};
 use crate::refusal::Refusal;
 use crate::reply::{List, Reply};
 use crate::services::{Accounts, Shared};
-
-mod view;
-
-pub use view::{Accepted, Balance, Discrepancy, Finding, LimitUsage, Position, Report, Transfer};
 
 #[derive(Default, Deserialize, IntoParams)]
 #[serde(default, deny_unknown_fields)]
@@ -33,40 +31,6 @@ pub(crate) struct PositionFilter {
 pub(crate) struct AccountFilter {
     account: String,
 }
-
-#[derive(Default, Deserialize, ToSchema)]
-#[serde(default, deny_unknown_fields)]
-#[schema(as = AdjustPosition)]
-pub(crate) struct Adjust {
-    #[schema(required, examples("main"))]
-    account: String,
-    /// Required unless `from` is set.
-    #[schema(examples("manual"))]
-    strategy: String,
-    #[schema(required, examples("BTCUSDT"))]
-    symbol: String,
-    /// A decimal that is added to the position. Negative to subtract.
-    #[schema(required, examples("0.5"))]
-    by: String,
-    from: Option<Source>,
-    /// The cost of one unit. Default: the market price.
-    price: Option<String>,
-    actor: String,
-    #[schema(required, examples("opening stock"))]
-    reason: String,
-    request_id: Option<String>,
-}
-
-/// The origin of a quantity: trades by hand, or orders found after a restore.
-#[derive(Serialize, Deserialize, ToSchema)]
-#[serde(remote = "Self", rename_all = "kebab-case")]
-#[schema(as = PositionSource)]
-enum Source {
-    ByHand,
-    Restored,
-}
-
-text::any_case!(Source and Serialize);
 
 pub(crate) async fn positions(
     State(accounts): State<Accounts>,

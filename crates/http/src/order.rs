@@ -5,22 +5,18 @@
 use axum::extract::State;
 use futures_util::TryStreamExt;
 use serde::Deserialize;
+use tenure_json::order::{BatchResult, Canceled, Replaced, Submitted, View};
+use tenure_json::order_request::{Batch, Cancel, NewOrder, Reports};
+use tenure_json::request::{ChangeReason, parse_request_id};
 use tonic::Request;
 use utoipa::IntoParams;
 use wire::v1;
 
 use crate::events::{EventData, Events, LastEventId};
-use crate::input::{Body, ChangeReason, Name, Parameters, invalid_request, parse_request_id};
-use crate::order::body::{Batch, Cancel, NewOrder, Reports};
+use crate::input::{Body, Name, Parameters, invalid_request};
 use crate::refusal::Refusal;
 use crate::reply::{List, Paged, Reply, next_link};
 use crate::services::Orders;
-
-mod body;
-mod view;
-
-pub(crate) use view::rfc3339;
-pub use view::{BatchResult, Canceled, Denial, Fill, Replaced, Submitted, View};
 
 #[derive(Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]

@@ -1,27 +1,14 @@
-//! `/api/v1/kill-switches`, `/api/v1/modes` and `/api/v1/breakers`: shows and sets the switches that stop trading. Bodies have
-//! the format of `tenure kill-switch`, `mode` and `breaker … -o json`.
-//!
-//! A change that resumes trading needs a reason.
-//!
-//! `router.rs` calls it for these paths, and `tenure` prints switches with its types. An unknown scope or mode gets 400.
-//! `refusal.rs` converts the refusals of the service.
+//! The switches that stop trading: kill switches, trading modes and circuit breakers.
 
 use std::collections::BTreeMap;
-use std::str::FromStr;
 
-use axum::extract::State;
 use serde::{Deserialize, Serialize};
-use tonic::Request;
 use utoipa::openapi::{RefOr, Schema};
 use utoipa::{PartialSchema, ToSchema};
 use wire::switch::{Mode, Scope, breaker_word, scope_of};
 use wire::v1;
 
-use crate::input::{Body, ChangeReason, Name, OptionalBody, invalid_request};
-use crate::order::rfc3339;
-use crate::refusal::Refusal;
-use crate::reply::{List, Reply};
-use crate::services::Config;
+use crate::convert::rfc3339;
 
 /// Actor, reason and time of a switch's last change. Null if it has its default state.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
@@ -257,73 +244,26 @@ impl SwitchedBreaker {
 
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct SetMode {
+pub struct SetMode {
     #[schema(pattern = "^(normal|reduce-only|cancel-only|halted)$")]
-    mode: String,
+    pub mode: String,
     #[serde(default)]
-    actor: String,
+    pub actor: String,
     #[serde(default)]
-    reason: String,
-    request_id: Option<String>,
+    pub reason: String,
+    pub request_id: Option<String>,
 }
 
 #[derive(Default, Deserialize, ToSchema)]
 #[serde(default, deny_unknown_fields)]
-pub(crate) struct Engage {
+pub struct Engage {
     /// Also cancels the open orders of the scope.
-    cancel: bool,
+    pub cancel: bool,
     /// Only with `cancel`: protective stops stay.
-    keep_stops: bool,
-    actor: String,
-    reason: String,
-    request_id: Option<String>,
-}
-
-async fn switches(config: &Config) -> Result<v1::SwitchesResponse, Refusal> {
-    Ok(config.switches(Request::new(v1::SwitchesRequest {})).await?.into_inner())
-}
-
-fn parsed<T: FromStr<Err = String>>(field: &str, text: &str) -> Result<T, Refusal> {
-    text.parse().map_err(|error| invalid_request(format!("{field}: {error}")))
-}
-
-pub(crate) async fn kill_switches(State(config): State<Config>) -> Result<List<KillSwitch>, Refusal> {
-    let switches = switches(&config).await?;
-    Ok(List::new(switches.header.clone(), KillSwitch::engaged(switches)))
-}
-
-pub(crate) async fn engage(
-    State(config): State<Config>,
-    Name(scope): Name,
-    OptionalBody(Engage { cancel, keep_stops, actor, reason, request_id }): OptionalBody<Engage>,
-) -> Result<Reply<SwitchedKillSwitch>, Refusal> {
-    let cancel_except_stops = cancel && keep_stops;
-    let request =
-        v1::SetKillSwitchRequest { engaged: true, cancel, cancel_except_stops, ..Default::default() };
-    set_kill_switch(&config, &scope, request, ChangeReason { actor, reason, request_id }).await
-}
-
-/// Releases a kill switch. Needs a reason.
-pub(crate) async fn release(
-    State(config): State<Config>,
-    Name(scope): Name,
-    Body(why): Body<ChangeReason>,
-) -> Result<Reply<SwitchedKillSwitch>, Refusal> {
-    set_kill_switch(&config, &scope, v1::SetKillSwitchRequest::default(), why).await
-}
-
-async fn set_kill_switch(
-    config: &Config,
-    scope: &str,
-    request: v1::SetKillSwitchRequest,
-    why: ChangeReason,
-) -> Result<Reply<SwitchedKillSwitch>, Refusal> {
-    let scope: Scope = parsed("scope", scope)?;
-    let (reason, request_id) = why.into_wire()?;
-    let subject = Some(scope.0.clone());
-    let request = v1::SetKillSwitchRequest { subject, reason, request_id, ..request };
-    let response = config.set_kill_switch(Request::new(request.clone())).await?.into_inner();
-    Ok(Reply::new(response.header.clone(), SwitchedKillSwitch::new(&scope, &request, response)))
+    pub keep_stops: bool,
+    pub actor: String,
+    pub reason: String,
+    pub request_id: Option<String>,
 }
 
 /// The trading day after `desk set-day`.
@@ -332,74 +272,4 @@ pub struct TradingDay {
     pub day: String,
     /// False if the trading day was not ahead.
     pub changed: bool,
-}
-
-/// Sets the trading day back to the present one. Needs a reason.
-pub(crate) async fn set_day(
-    State(config): State<Config>,
-    Body(why): Body<ChangeReason>,
-) -> Result<Reply<TradingDay>, Refusal> {
-    let (reason, request_id) = why.into_wire()?;
-    let response = config.set_day(Request::new(v1::SetDayRequest { reason, request_id })).await?;
-    let v1::SetDayResponse { header, day, changed } = response.into_inner();
-    Ok(Reply::new(header, TradingDay { day, changed }))
-}
-
-pub(crate) async fn modes(State(config): State<Config>) -> Result<List<TradingMode>, Refusal> {
-    let switches = switches(&config).await?;
-    Ok(List::new(switches.header.clone(), TradingMode::set(switches)))
-}
-
-/// Sets the mode. `normal` needs a reason.
-pub(crate) async fn set_mode(
-    State(config): State<Config>,
-    Name(scope): Name,
-    Body(body): Body<SetMode>,
-) -> Result<Reply<SwitchedMode>, Refusal> {
-    let SetMode { mode, actor, reason, request_id } = body;
-    let (scope, mode): (Scope, Mode) = (parsed("scope", &scope)?, parsed("mode", &mode)?);
-    let (reason, request_id) = ChangeReason { actor, reason, request_id }.into_wire()?;
-    let subject = Some(scope.0.clone());
-    let request = v1::SetModeRequest { subject, mode: mode.0.into(), reason, request_id };
-    let v1::SetModeResponse { header, changed } = config.set_mode(Request::new(request)).await?.into_inner();
-    let switched = SwitchedMode { scope: scope.to_string(), mode: mode.to_string(), changed };
-    Ok(Reply::new(header, switched))
-}
-
-pub(crate) async fn breakers(State(config): State<Config>) -> Result<List<Breaker>, Refusal> {
-    let shown = config.show(Request::new(v1::ShowRequest {})).await?.into_inner();
-    let switches = switches(&config).await?;
-    let header = switches.header.clone();
-    let breakers = Breaker::all(shown.configuration.unwrap_or_default(), switches);
-    Ok(List::new(header, breakers))
-}
-
-pub(crate) async fn trip(
-    State(config): State<Config>,
-    Name(venue): Name,
-    OptionalBody(why): OptionalBody<ChangeReason>,
-) -> Result<Reply<SwitchedBreaker>, Refusal> {
-    set_breaker(&config, venue, true, why).await
-}
-
-/// Closes a breaker, whether an operator or the cluster has opened it, except during a ban by the venue. Needs a reason.
-pub(crate) async fn reset(
-    State(config): State<Config>,
-    Name(venue): Name,
-    Body(why): Body<ChangeReason>,
-) -> Result<Reply<SwitchedBreaker>, Refusal> {
-    set_breaker(&config, venue, false, why).await
-}
-
-async fn set_breaker(
-    config: &Config,
-    venue: String,
-    forced_open: bool,
-    why: ChangeReason,
-) -> Result<Reply<SwitchedBreaker>, Refusal> {
-    let (reason, request_id) = why.into_wire()?;
-    let request = v1::SetBreakerRequest { venue: venue.clone(), forced_open, reason, request_id };
-    let response = config.set_breaker(Request::new(request)).await?.into_inner();
-    let switched = SwitchedBreaker::new(venue, forced_open, &response);
-    Ok(Reply::new(response.header, switched))
 }

@@ -9,8 +9,8 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::v1;
 
-use super::strict::{Number, RecordsByName};
-use crate::openapi::words::OrderType as OrderTypeWord;
+use crate::strict::{Number, RecordsByName};
+use crate::words::OrderType as OrderTypeWord;
 
 /// The whole configuration of a desk.
 ///
@@ -40,7 +40,7 @@ struct Venue {
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Instrument {
+pub struct Instrument {
     #[serde(default)]
     base: String,
     #[serde(default)]

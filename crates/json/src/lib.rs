@@ -1,0 +1,42 @@
+//! The JSON of Tenure: the bodies of the HTTP API, which `tenure … -o json` prints too, and the desk file. Each type converts from or
+//! to its gRPC message, and derives its part of the OpenAPI document.
+//!
+//! In reading order:
+//! * leases and orders: [`lease`], [`order`], [`order_request`], [`account`];
+//! * the desk: [`desk`] (the file), [`config`], [`switch`], [`venue`], [`trading`];
+//! * the cluster: [`diagnosis`](mod@crate::diagnosis), [`node`], [`status`], [`leadership`], [`member`], [`upgrade`], [`availability`], [`backup`];
+//! * access: [`user`], [`token`], [`enforcement`], [`audit`];
+//! * shared parts: [`request`], [`error`], `convert` (times and words), `strict` (values of the desk file), `words` (schemas of closed lists).
+//!
+//! Names of fields and of schemas are an interface. Doc comments of types and fields are the descriptions in the OpenAPI document.
+//!
+//! Architecture invariant: this crate does no I/O and knows no HTTP server.
+
+pub mod account;
+pub mod audit;
+pub mod availability;
+pub mod backup;
+pub mod config;
+mod convert;
+pub mod desk;
+pub mod diagnosis;
+pub mod enforcement;
+pub mod error;
+pub mod leadership;
+pub mod lease;
+pub mod member;
+pub mod node;
+pub mod order;
+pub mod order_request;
+pub mod request;
+pub mod status;
+mod strict;
+pub mod switch;
+pub mod token;
+pub mod trading;
+pub mod upgrade;
+pub mod user;
+pub mod venue;
+mod words;
+
+pub use convert::rfc3339;

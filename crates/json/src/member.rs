@@ -1,0 +1,155 @@
+//! Members of the cluster, their changes, and the changes of leader.
+
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+use wire::v1;
+
+use crate::convert::{lower_case, rfc3339};
+
+#[derive(Serialize, ToSchema)]
+#[schema(as = Member)]
+pub struct MemberView {
+    pub id: u64,
+    pub name: String,
+    pub voter: bool,
+    pub api: String,
+    pub peer: String,
+    pub redis: String,
+    pub sentinel: String,
+    pub http: String,
+}
+
+impl From<v1::Member> for MemberView {
+    fn from(v1::Member { id, name, api, peer, redis, http, voter, sentinel }: v1::Member) -> Self {
+        Self { id, name, voter, api, peer, redis, sentinel, http }
+    }
+}
+
+/// Author and reason of a change of the cluster.
+#[derive(Default, Deserialize, ToSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct ClusterChange {
+    pub actor: String,
+    pub reason: String,
+}
+
+/// The name and the addresses of a member. An address is HOST:PORT, as others reach it.
+#[derive(Default, Deserialize, ToSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct MemberChange {
+    name: String,
+    /// gRPC between nodes. Required for a new member.
+    peer: String,
+    /// gRPC for clients. Required for a new member.
+    api: String,
+    redis: String,
+    sentinel: String,
+    http: String,
+    actor: String,
+    reason: String,
+}
+
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct InitCluster {
+    /// All founding members, with the ids 1 to N. The node that answers must be among them.
+    pub members: Vec<Founder>,
+    /// Makes all fencing tokens greater than this one: the greatest token of a lost cluster that this one replaces.
+    pub tokens_above: Option<u64>,
+}
+
+/// A founding member. An address is HOST:PORT, as others reach it.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct Founder {
+    pub id: u64,
+    pub name: String,
+    pub peer: String,
+    pub api: String,
+    #[serde(default)]
+    pub redis: String,
+    #[serde(default)]
+    pub sentinel: String,
+    #[serde(default)]
+    pub http: String,
+}
+
+#[derive(Default, Deserialize, ToSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct TransferLeader {
+    /// The id of the new leader. Default: the voter whose log is most up to date.
+    pub to: Option<u64>,
+    pub actor: String,
+    pub reason: String,
+}
+
+/// A change of the cluster that took place.
+#[derive(Serialize, ToSchema)]
+pub struct MemberChanged {
+    /// The id of the node concerned: for `added` the new member, for `leader` the new leader.
+    pub node: u64,
+    /// `added`, `promoted`, `updated`, `removed`, `draining`, `no longer draining` or `leader`.
+    pub done: &'static str,
+}
+
+#[derive(Serialize, ToSchema)]
+pub struct VotersAccepted {
+    pub voters: u32,
+    /// False if there was nothing to accept.
+    pub changed: bool,
+}
+
+#[derive(Serialize, ToSchema)]
+pub struct Founded {
+    pub cluster_id: String,
+}
+
+/// A change of leader. The `_ms` fields are milliseconds since the last sign of life of the old leader.
+#[derive(Serialize, ToSchema)]
+pub struct LeaderChange {
+    term: u64,
+    /// The old leader. Null for the first one of the cluster.
+    from: Option<u64>,
+    to: u64,
+    /// `start`, `crash`, `timeout`, `transfer` or `drain`.
+    cause: String,
+    detected_ms: u64,
+    elected_ms: u64,
+    applied_ms: u64,
+    reconciled_ms: u64,
+    active_ms: u64,
+    total_ms: u64,
+    at: Option<String>,
+}
+
+impl ClusterChange {
+    pub fn into_wire(self) -> Option<v1::Reason> {
+        Some(v1::Reason { actor: self.actor, text: self.reason })
+    }
+}
+
+impl MemberChange {
+    pub fn into_wire(self, id: u64) -> (Option<v1::Member>, Option<v1::Reason>) {
+        let Self { name, peer, api, redis, sentinel, http, actor, reason } = self;
+        let member = v1::Member { id, name, peer, api, redis, sentinel, http, voter: false };
+        (Some(member), ClusterChange { actor, reason }.into_wire())
+    }
+}
+
+impl From<v1::Tenure> for LeaderChange {
+    fn from(it: v1::Tenure) -> Self {
+        Self {
+            term: it.term,
+            from: it.from,
+            to: it.to,
+            cause: lower_case(it.cause().as_str_name(), "CAUSE_"),
+            detected_ms: it.detected_ms,
+            elected_ms: it.elected_ms,
+            applied_ms: it.applied_ms,
+            reconciled_ms: it.reconciled_ms,
+            active_ms: it.active_ms,
+            total_ms: it.active_ms,
+            at: rfc3339(it.at_unix_ms),
+        }
+    }
+}
