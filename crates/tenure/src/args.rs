@@ -8,37 +8,34 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::{Parser, Subcommand};
+use cli_common::connection::{GLOBAL, TlsFlags};
+use cli_common::output::Format;
+use experiment::ExperimentCommand;
+use lease_exec::Guard;
+use redis_doctor::Doctor;
 
-use crate::command::audits::AuditCommand;
-use crate::command::backup::BackupCommand;
-use crate::command::balance::BalanceCommand;
-use crate::command::bench::Bench;
-use crate::command::cert::CertCommand;
-use crate::command::check::Check;
-use crate::command::cluster::{Leader, Member};
-use crate::command::desk::{Config, DeskCommand};
-use crate::command::drill::DrillCommand;
-use crate::command::lease::Lease;
-use crate::command::order::args::Order;
-use crate::command::position::PositionCommand;
-use crate::command::reconcile::ReconcileCommand;
-use crate::command::report::ReportCommand;
-use crate::command::role::RoleCommand;
-use crate::command::switch::{BreakerCommand, KillSwitchCommand, ModeCommand};
-use crate::command::token::TokenCommand;
-use crate::command::upgrade::UpgradeCommand;
-use crate::command::user::UserCommand;
-use crate::command::venue::VenueCommand;
+use crate::access::audits::AuditCommand;
+use crate::access::cert::CertCommand;
+use crate::access::role::RoleCommand;
+use crate::access::token::TokenCommand;
+use crate::access::user::UserCommand;
+use crate::cluster::backup::BackupCommand;
+use crate::cluster::bench::Bench;
+use crate::cluster::check::Check;
+use crate::cluster::drill::DrillCommand;
+use crate::cluster::lease::Lease;
+use crate::cluster::members::{Leader, Member};
+use crate::cluster::report::ReportCommand;
+use crate::cluster::upgrade::UpgradeCommand;
 use crate::dev::Dev;
-use crate::doctor::Doctor;
-use crate::exec::Guard;
-use crate::experiment::ExperimentCommand;
-use crate::output::Format;
-use crate::transport::TlsFlags;
+use crate::trading::balance::BalanceCommand;
+use crate::trading::desk::{Config, DeskCommand};
+use crate::trading::order::args::Order;
+use crate::trading::position::PositionCommand;
+use crate::trading::reconcile::ReconcileCommand;
+use crate::trading::switch::{BreakerCommand, KillSwitchCommand, ModeCommand};
+use crate::trading::venue::VenueCommand;
 use crate::venue_sim::VenueSim;
-
-/// Heading of the options that every command has. Without one they would stand between those of the command.
-pub const GLOBAL: &str = "Global options";
 
 /// Leader election with leases and fencing tokens, and an order gateway for trading desks.
 #[derive(Parser, Debug)]

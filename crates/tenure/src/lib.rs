@@ -1,36 +1,36 @@
-//! The command line of `tenure`: its definition (`args`), the operator's commands (`command`), a local cluster (`dev`), programs under
-//! a lease (`exec`), the check of a Redis server (`doctor`) and the simulated exchange (`venue_sim`). The node is a crate of its own.
+//! The program `tenure`: its command line and the operator's commands.
 //!
-//! [`run`] parses the arguments, runs one command and turns its error into an exit code (`failure.rs`).
+//! [`run`] parses the arguments, runs one command and turns its error into an exit code. In reading order:
+//! * `args`: the definition of the command line; `slips`: warnings of probable typing errors; `command`: the dispatch;
+//! * `cluster`, `trading` and `access`: the operator's commands, by subject;
+//! * `dev`: a cluster on this machine; `venue_sim`: the simulated exchange.
+//!
+//! The node, `lease exec`, `experiment` and `redis doctor` are crates of their own. `cli-common` has exit codes and output.
 
 #![allow(unreachable_pub, reason = "in a program `pub` says what a module offers to the others")]
 
+mod access;
 mod args;
+mod cluster;
 mod command;
 mod dev;
-mod doctor;
 #[cfg(test)]
 mod documented;
-mod exec;
-mod experiment;
-mod failure;
-mod local;
-mod output;
 #[cfg(test)]
 mod reference;
 mod slips;
-mod transport;
+mod trading;
 mod venue_sim;
 
 use std::path::Path;
 use std::process::ExitCode;
 
 use clap::{CommandFactory, FromArgMatches};
+use cli_common::failure::{Exit, Failure};
 use node::{logging, world};
 
 use crate::args::{Args, Command, Node};
-use crate::command::lease::Lease;
-use crate::failure::{Exit, Failure};
+use crate::cluster::lease::Lease;
 
 /// Runs the command that the arguments of this process name.
 pub fn run() -> ExitCode {
@@ -54,21 +54,29 @@ pub fn run() -> ExitCode {
             .tls
             .load()
             .map_err(Into::into)
-            .and_then(|options| exec::run(exec, &args.endpoints, options, format)),
+            .and_then(|options| lease_exec::run(exec, &args.endpoints, options, format)),
         Command::Experiment(command) => experiment::run(command, format),
-        Command::LeaseGuard(guard) => exec::run_guard(guard, format),
+        Command::LeaseGuard(guard) => lease_exec::run_guard(guard, format),
         _ => command::run(args, &slips::Names::of(&matches)).map(done),
     };
     let error = match result {
         Ok(code) => return code,
         Err(error) => error,
     };
-    let failure = Failure::wrap(error).downcast::<Failure>().unwrap_or_else(|error| {
-        let message = format!("{error:#}");
-        Failure::new(Exit::Error, "ERROR", message, "tenure --help")
-    });
+    let failure = failure_of(error);
     failure.print(format.is_json());
     ExitCode::from(failure.exit as u8)
+}
+
+/// Gives an error its exit code and its next step.
+fn failure_of(error: anyhow::Error) -> Failure {
+    if let Some(node::Misconfigured { message, next }) = error.downcast_ref() {
+        return Failure::new(Exit::Configuration, "CONFIGURATION", message, next);
+    }
+    Failure::wrap(error).downcast::<Failure>().unwrap_or_else(|error| {
+        let message = format!("{error:#}");
+        Failure::new(Exit::Error, "ERROR", message, "tenure --help")
+    })
 }
 
 /// Prints a usage error, the help or the version. Help and version go to standard output, errors to standard error: as JSON if

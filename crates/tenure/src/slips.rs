@@ -7,14 +7,12 @@ use std::time::Duration;
 
 use anyhow::Result;
 use clap::ArgMatches;
+use cli_common::failure::{Exit, Failure};
+use cli_common::{output, requests};
 use tenure_client::Client;
 use tokio::time::timeout;
 use wire::switch::Scope;
 use wire::v1;
-
-use crate::command::desk;
-use crate::failure::{Exit, Failure};
-use crate::output;
 
 /// Timeout for the list of known names. Without it there is no warning.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(2);
@@ -111,7 +109,7 @@ async fn known(client: &Client, kind: &str) -> Option<Vec<String>> {
         return Some(users.await.ok()?.users.into_iter().map(|user| user.name).collect());
     }
     let v1::Configuration { venues, accounts, strategies, .. } =
-        desk::shown(client).await.ok()?.configuration?;
+        requests::shown(client).await.ok()?.configuration?;
     Some(match kind {
         "account" => accounts.into_iter().map(|it| it.id).collect(),
         "strategy" => strategies.into_iter().map(|it| it.id).collect(),

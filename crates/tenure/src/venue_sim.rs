@@ -10,6 +10,7 @@ use std::sync::Arc;
 
 use anyhow::{Context, Result};
 use clap::{Args, value_parser};
+use cli_common::output::say;
 use futures_util::stream::{self, BoxStream, Stream, StreamExt};
 use node::world;
 use store::{Disk, DiskFile, OpenMode, RealDisk};
@@ -19,8 +20,6 @@ use venue_sim::engine::Symbol;
 use venue_sim::identity::{self, ACCOUNT, API_KEY, SECRET};
 use venue_sim::limits::ACCOUNTS_MAX;
 use venue_sim::{Connection, Journal, Network, Options, Quoting, Storage, Venue};
-
-use crate::output::say;
 
 /// Run a simulated exchange with the wire format of Binance Spot and USD-M futures.
 #[derive(Args, Debug)]

@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::run::{cargo, output};
 
 /// Each crate with the workspace crates that it may use. Crates of the same level never use each other.
-const OURS: [(&str, &[&str]); 30] = [
+const OURS: [(&str, &[&str]); 35] = [
     // Below all others; it leaves nothing in the product.
     ("planted", &[]),
     ("domain", &["planted"]),
@@ -58,9 +58,33 @@ const OURS: [(&str, &[&str]); 30] = [
             "tls",
         ],
     ),
+    ("cli-common", &["text", "tls", "wire", "tenure-client"]),
+    ("local-cluster", &["cli-common", "tenure-node", "tenure-client", "tenure-json", "venue-sim", "wire"]),
+    ("lease-exec", &["cli-common", "tenure-node", "tenure-client", "domain", "exchange-port", "venue"]),
+    ("redis-doctor", &["cli-common", "text", "tls"]),
+    (
+        "experiment",
+        &[
+            "cli-common",
+            "lease-exec",
+            "local-cluster",
+            "tenure-node",
+            "tenure-client",
+            "tenure-json",
+            "domain",
+            "text",
+            "venue-sim",
+            "wire",
+        ],
+    ),
     (
         "tenure",
         &[
+            "cli-common",
+            "experiment",
+            "lease-exec",
+            "local-cluster",
+            "redis-doctor",
             "tenure-node",
             "domain",
             "wire",
@@ -73,7 +97,6 @@ const OURS: [(&str, &[&str]); 30] = [
             "api",
             "tenure-json",
             "tenure-client",
-            "exchange-port",
             "text",
             "tls",
             "venue-sim",
@@ -113,7 +136,7 @@ const THEIRS: [(&str, &[&str]); 13] = [
     ("mlua", &["lua"]),
     ("axum", &["tenure-http", "venue-sim"]),
     ("rcgen", &["tls"]),
-    ("clap", &["tenure", "bench", "xtask"]),
+    ("clap", &["tenure", "cli-common", "experiment", "lease-exec", "redis-doctor", "bench", "xtask"]),
     ("opentelemetry", &["observe", "tenure-node"]),
     ("tracing-subscriber", &["tenure-node", "simulation"]),
     ("prost", &["tenure-proto", "wire", "consensus", "tenure-node", "bench"]),
@@ -127,13 +150,31 @@ const THEIRS: [(&str, &[&str]); 13] = [
             "api",
             "tenure-http",
             "tenure",
+            "cli-common",
+            "experiment",
+            "local-cluster",
             "tenure-node",
             "tests",
             "bench",
             "simulation",
         ],
     ),
-    ("anyhow", &["tenure", "tenure-node", "tests", "bench", "xtask", "simulation"]),
+    (
+        "anyhow",
+        &[
+            "tenure",
+            "cli-common",
+            "experiment",
+            "lease-exec",
+            "local-cluster",
+            "redis-doctor",
+            "tenure-node",
+            "tests",
+            "bench",
+            "xtask",
+            "simulation",
+        ],
+    ),
 ];
 
 /// Returns the violations of the rules.

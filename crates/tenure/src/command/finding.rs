@@ -1,10 +1,9 @@
 //! Results of checks, one a line, as `tenure node check --peers` and `tenure venue check` print them.
 
 use anyhow::Result;
+use cli_common::failure::{Exit, Failure};
+use cli_common::output::{Format, Table};
 use serde::Serialize;
-
-use crate::failure::{Exit, Failure};
-use crate::output::{Format, Table};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]

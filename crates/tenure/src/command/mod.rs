@@ -1,51 +1,28 @@
-//! The operator's commands. Each sends requests to the nodes and prints the answer.
+//! Runs one of the operator's commands: connects to the nodes if it needs them, and asks for confirmation of a change.
 
-pub mod audits;
-pub mod backup;
-pub mod balance;
-pub mod bench;
-mod break_glass;
-pub mod cert;
-pub mod check;
-pub mod cluster;
-pub mod desk;
-mod desk_file;
-mod desk_symbols;
-pub mod drill;
-mod finding;
-pub mod history;
-pub mod lease;
-mod mass_cancel;
-mod node_check;
-pub mod order;
-pub mod position;
-pub mod reconcile;
-mod recover;
-pub mod report;
-pub mod role;
-mod status;
-pub mod stopped;
-pub mod switch;
+pub mod finding;
 mod tls_only;
-pub mod token;
-pub mod upgrade;
-pub mod user;
-pub mod venue;
 
 use std::io::{IsTerminal, Write};
 
 use anyhow::Result;
 use clap::CommandFactory;
+use cli_common::audit::audit_reason;
+use cli_common::failure::Failure;
+use cli_common::output::Format;
 use tenure_client::Client;
-
-use self::cert::CertCommand;
-use self::desk::{Config, DeskCommand};
-use self::order::args::Order;
-use crate::args::{Args, Command, Node, NodeCommand, Redis, Why};
-use crate::failure::Failure;
-use crate::output::Format;
-use crate::slips::Names;
 use wire::v1;
+
+use crate::access::cert::{self, CertCommand};
+use crate::access::{audits, role, token, user};
+use crate::args::{Args, Command, Node, NodeCommand, Redis, Why};
+use crate::cluster::{
+    backup, bench, check, drill, history, lease, members, node_check, recover, report, status, upgrade,
+};
+use crate::slips::Names;
+use crate::trading::desk::{self, Config, DeskCommand};
+use crate::trading::order::args::Order;
+use crate::trading::{balance, order, position, reconcile, switch, venue};
 
 pub fn run(args: Args, names: &Names) -> Result<()> {
     match &args.command {
@@ -86,7 +63,7 @@ async fn run_remote(args: Args, names: &Names) -> Result<()> {
     let Args { endpoints, tls, output: format, command } = args;
     if let Command::Redis(Redis::Doctor(doctor)) = command {
         // It connects to a Redis server, and needs no access token.
-        return crate::doctor::run(doctor, tls.client()?, format).await;
+        return redis_doctor::run(doctor, tls.client()?, format).await;
     }
     if let Command::Node(Node { command: Some(NodeCommand::Check { file, .. }), .. }) = command {
         return node_check::run_with_peers(&file, &endpoints, &tls, format).await;
@@ -103,10 +80,10 @@ async fn run_remote(args: Args, names: &Names) -> Result<()> {
 async fn ask_cluster(client: &Client, command: Command, format: Format) -> Result<()> {
     match command {
         Command::Cert(_) => cert::reload(client, format).await,
-        Command::Init { tokens_above } => cluster::init(client, tokens_above, format).await,
-        Command::Member(member) => cluster::member(client, member, format).await,
-        Command::Leader(leader) => cluster::leader(client, leader, format).await,
-        Command::Drain { node, undo, why } => cluster::drain(client, node, undo, why, format).await,
+        Command::Init { tokens_above } => members::init(client, tokens_above, format).await,
+        Command::Member(member) => members::member(client, member, format).await,
+        Command::Leader(leader) => members::leader(client, leader, format).await,
+        Command::Drain { node, undo, why } => members::drain(client, node, undo, why, format).await,
         Command::Drill(command) => drill::run(client, command, format).await,
         Command::Status => status::run(client, format).await,
         Command::Backup(command) => backup::run(client, command, format).await,
@@ -148,7 +125,7 @@ async fn ask_cluster(client: &Client, command: Command, format: Format) -> Resul
 
 /// Asks for confirmation unless `--yes` is set, and returns the reason for the audit history. Without a terminal `--yes` is
 /// required.
-fn confirmed(why: Why, question: &str) -> Result<v1::Reason, Failure> {
+pub fn confirmed(why: Why, question: &str) -> Result<v1::Reason, Failure> {
     if !why.yes {
         if !std::io::stdin().is_terminal() {
             return Err(Failure::usage(format!("{question} Pass --yes to confirm")));
@@ -165,21 +142,6 @@ fn confirmed(why: Why, question: &str) -> Result<v1::Reason, Failure> {
 }
 
 /// Returns the reason for the audit history.
-fn reason(why: Why) -> v1::Reason {
+pub fn reason(why: Why) -> v1::Reason {
     audit_reason(why.reason)
-}
-
-/// Returns the reason for the audit history, for a command that needs no confirmation.
-pub fn audit_reason(text: String) -> v1::Reason {
-    v1::Reason { actor: actor(), text }
-}
-
-/// Returns the user name for the audit history, or `unknown`.
-fn actor() -> String {
-    user().unwrap_or_else(|| "unknown".into())
-}
-
-/// Returns the user name, if `$USER` is set.
-pub fn user() -> Option<String> {
-    std::env::var("USER").ok()
 }

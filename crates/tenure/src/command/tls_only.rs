@@ -8,9 +8,8 @@ use std::os::unix::net::UnixStream;
 use std::time::Duration;
 
 use anyhow::Error;
+use cli_common::failure::{Exit, Failure};
 use tenure_client::UNIX;
-
-use crate::failure::{Exit, Failure};
 
 /// Timeout for the connection to a node and for its first byte.
 const ANSWER_TIMEOUT: Duration = Duration::from_millis(300);

@@ -8,7 +8,7 @@ use std::time::SystemTime;
 use anyhow::Result;
 use tls::Owner;
 
-use crate::command::cert;
+use crate::access::cert;
 
 /// Validity of the certificates. Every start renews them.
 const CERTIFICATE_DAYS: u32 = 365;

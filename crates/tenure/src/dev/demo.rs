@@ -7,11 +7,11 @@ use std::convert::Infallible;
 use std::time::{Duration, Instant};
 
 use anyhow::Result;
+use cli_common::audit::audit_reason;
+use cli_common::requests;
 use tenure_client::{Client, Error, LeaseGuard, LeaseOptions, order_key, request_id};
 use tokio::time::sleep;
 use wire::v1::{self, OrderStatus, OrderType, Side};
-
-use crate::command::{audit_reason, desk};
 
 /// The name of the strategy and of its lease.
 const NAME: &str = "demo";
@@ -31,7 +31,7 @@ const HALF_SPREAD: f64 = 0.0005;
 
 /// Adds the strategy of the bots to the desk, unless it is there.
 pub async fn add_strategy(client: &Client) -> Result<()> {
-    let shown = desk::shown(client).await?;
+    let shown = requests::shown(client).await?;
     let mut configuration = shown.configuration.unwrap_or_default();
     if configuration.strategies.iter().any(|strategy| strategy.id == NAME) {
         return Ok(());

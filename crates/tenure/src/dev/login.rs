@@ -1,11 +1,10 @@
 //! The reminder of `tenure dev` that the data of an earlier run enforces rights.
 
 use api::Reason;
+use cli_common::failure::Failure;
+use cli_common::output::say;
 use tenure_client::Client;
 use wire::v1;
-
-use crate::failure::Failure;
-use crate::output::say;
 
 /// Says how to log in if rights are enforced. Returns the client that may change the desk: the sockets if `TENURE_TOKEN` is that of a
 /// user with too few rights.

@@ -16,14 +16,14 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
 use clap::Args;
+use cli_common::connection::TlsFlags;
+use cli_common::output::say;
+use local_cluster::{Environment, Layout, Ports, Process};
 use node::config::Listener;
 use tenure_client::Client;
 use tokio::signal::unix::{SignalKind, signal};
 
-use crate::command;
-use crate::local::{self, Environment, Layout, Ports, Process};
-use crate::output::say;
-use crate::transport::TlsFlags;
+use crate::cluster::stopped;
 use crate::venue_sim::announcement;
 
 #[derive(Args, Debug)]
@@ -116,7 +116,7 @@ async fn supervise(args: &Dev, layout: &Layout) -> Result<()> {
     let mut processes = nodes.chain(layout.exchange().map(Ok)).collect::<Result<Vec<_>>>()?;
     if has_moved {
         let files: Vec<PathBuf> = (1..=args.nodes).map(|id| layout.file_of(id)).collect();
-        command::stopped::move_group(&files).await?;
+        stopped::move_group(&files).await?;
     }
     for process in &mut processes {
         process.start()?;
@@ -138,19 +138,20 @@ async fn supervise(args: &Dev, layout: &Layout) -> Result<()> {
             }
         }
     }
-    local::stop(&mut processes).await
+    local_cluster::stop(&mut processes).await
 }
 
 /// Creates the cluster and its desk, so that all the printed commands work. Then runs the bots, if any.
 async fn operate(ports: &Client, args: &Dev, layout: &Layout) -> Result<Infallible> {
-    let sockets =
-        local::login::sockets(args.nodes, &layout.data).map(|sockets| ports.at(sockets)).transpose()?;
+    let sockets = local_cluster::login::sockets(args.nodes, &layout.data)
+        .map(|sockets| ports.at(sockets))
+        .transpose()?;
     let exchange = layout.ports.exchange().map(|[listen, _]| listen);
-    let (leader, client) = local::found(ports, sockets.as_ref(), exchange).await?;
+    let (leader, client) = local_cluster::found(ports, sockets.as_ref(), exchange).await?;
     let client = login::remind(client, sockets.as_ref()).await;
     if !args.no_desk {
-        command::desk::set_up_example(client).await?;
-        local::wait_reconciled(client).await;
+        local_cluster::set_up_example(client).await?;
+        local_cluster::wait_reconciled(client).await;
     }
     if args.demo {
         demo::add_strategy(client).await.context("--demo needs the example desk; use another --data")?;

@@ -1,0 +1,60 @@
+//! The TLS flags of the operator's commands and of `lease exec`, and the options of their client.
+//!
+//! The certificates and the access token are loaded before a command runs, so that a wrong file is reported at once. Handshakes use
+//! the crate `tls`, as those of nodes do: its errors name the file and the setting to correct.
+
+use std::path::PathBuf;
+
+use tenure_client::ConnectOptions;
+use tls::Protocol;
+
+use crate::failure::{Exit, Failure};
+
+/// Heading of the options that every command has. Without one they would stand between those of the command.
+pub const GLOBAL: &str = "Global options";
+
+/// Flags that every command has.
+#[derive(clap::Args, Debug, Clone, Default)]
+pub struct TlsFlags {
+    /// Connect with TLS, and only to nodes whose certificate this authority has signed (PEM file).
+    #[arg(long, global = true, help_heading = GLOBAL, env = "TENURE_TLS_AUTHORITY", value_name = "FILE")]
+    pub tls_authority: Option<PathBuf>,
+    /// Certificate to show to the nodes (PEM file).
+    #[arg(long, global = true, help_heading = GLOBAL, env = "TENURE_TLS_CERTIFICATE", value_name = "FILE")]
+    pub tls_certificate: Option<PathBuf>,
+    /// Private key of that certificate (PEM file).
+    #[arg(long, global = true, help_heading = GLOBAL, env = "TENURE_TLS_KEY", value_name = "FILE")]
+    pub tls_key: Option<PathBuf>,
+}
+
+impl TlsFlags {
+    /// Reads the certificates and the access token.
+    pub fn load(&self) -> Result<ConnectOptions, Failure> {
+        let options = ConnectOptions::from_env()?;
+        let Some(client) = self.client()? else { return Ok(options) };
+        Ok(options.with_connector(move |address| {
+            let client = client.clone();
+            async move { client.connect(Protocol::Grpc, &address).await }
+        }))
+    }
+
+    /// Reads the certificates. Returns none for connections without TLS.
+    pub fn client(&self) -> Result<Option<tls::Client>, Failure> {
+        let own = match (&self.tls_certificate, &self.tls_key) {
+            (Some(certificate), Some(key)) => Some((certificate.as_path(), key.as_path())),
+            (None, None) => None,
+            _ => return Err(Failure::usage("--tls-certificate and --tls-key need each other".into())),
+        };
+        let Some(authority) = &self.tls_authority else {
+            return match own {
+                Some(_) => Err(Failure::usage("--tls-certificate needs --tls-authority".into())),
+                None => Ok(None),
+            };
+        };
+        let client = tls::Client::load(authority, own).map_err(|error| {
+            let message = format!("{:#}", anyhow::Error::from(error));
+            Failure::new(Exit::Usage, "CERTIFICATE", message, "tenure cert status FILE")
+        })?;
+        Ok(Some(client))
+    }
+}

@@ -1,0 +1,29 @@
+//! Requests to the cluster that several commands send.
+
+use tenure_client::Client;
+use wire::v1;
+
+use crate::failure::Failure;
+
+/// Creates the cluster from the nodes that answered, through the first of them.
+pub async fn create(
+    client: &Client,
+    statuses: &[&v1::StatusResponse],
+    tokens_above: Option<u64>,
+) -> Result<(), Failure> {
+    let mut members: Vec<v1::Member> = statuses
+        .iter()
+        .filter_map(|status| status.node.as_ref()?.member.clone())
+        .map(|member| v1::Member { voter: true, ..member })
+        .collect();
+    members.sort_by_key(|member| member.id);
+    let Some(first) = members.first() else { return Err(Failure::usage("no node answers".into())) };
+    let request = v1::InitRequest { members: members.clone(), tokens_above };
+    let node = client.at(vec![first.api.clone()])?;
+    let created = node.call(async |c| Client::cluster(c).init(request.clone()).await).await;
+    created.map(drop).map_err(Failure::from_status_of)
+}
+
+pub async fn shown(client: &Client) -> Result<v1::ShowResponse, Failure> {
+    Ok(client.call_any(|c| async { Client::config(c).show(v1::ShowRequest {}).await }).await?)
+}

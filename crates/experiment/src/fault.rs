@@ -1,0 +1,195 @@
+//! A `[[fault]]` of the file: its keys, and the check that they name one fault that the run can inject.
+
+use std::fmt;
+use std::time::Duration;
+
+use node::config::Span;
+use serde::Deserialize;
+use serde_json::Value;
+
+use crate::party::{Party, Target};
+
+/// Longest delay of a link. For more, cut it.
+const DELAY_MAX: Duration = Duration::from_secs(60);
+
+pub(crate) struct Fault {
+    /// Time from the steady state to the fault.
+    pub at: Duration,
+    /// `None`: until the end of the run.
+    pub lasts: Option<Duration>,
+    pub action: Action,
+}
+
+pub(crate) enum Action {
+    Kill(Target),
+    Freeze(Target),
+    Link([Target; 2], Impairment),
+    Exchange(Control),
+}
+
+/// The effect of a fault on each direction of a link.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Impairment {
+    Cut,
+    Delay(Duration),
+    /// Bytes per second.
+    Narrow(u32),
+}
+
+/// A POST to the control API of the simulated exchange.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Control {
+    pub path: String,
+    pub body: Body,
+    /// The body that ends the fault.
+    pub undo: Option<Body>,
+}
+
+/// A JSON object, written as a table or as text. Only text can contain `null`.
+#[derive(Deserialize)]
+#[serde(try_from = "Value")]
+pub(crate) struct Body(pub Value);
+
+impl TryFrom<Value> for Body {
+    type Error = String;
+
+    fn try_from(written: Value) -> Result<Self, String> {
+        let body = match written {
+            Value::String(text) => {
+                serde_json::from_str(&text).map_err(|error| format!("not JSON: {error}"))?
+            }
+            table => table,
+        };
+        body.is_object().then_some(Self(body)).ok_or("expected a table, or a JSON object as text".into())
+    }
+}
+
+impl Control {
+    /// Whether it adds scripted faults, which wait for a matching request or event.
+    pub(crate) fn is_script(&self) -> bool {
+        self.path == "/faults"
+    }
+}
+
+/// The keys of a fault as the file has them.
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Written {
+    at: Span,
+    #[serde(rename = "for")]
+    lasts: Option<Span>,
+    kill: Option<Target>,
+    freeze: Option<Target>,
+    cut: Option<Vec<Target>>,
+    delay: Option<Delay>,
+    narrow: Option<Narrow>,
+    exchange: Option<Control>,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Delay {
+    between: Vec<Target>,
+    by: Span,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Narrow {
+    between: Vec<Target>,
+    bytes_per_second: u32,
+}
+
+impl Written {
+    /// Returns the fault, or the reason why a run with this number of bots cannot inject it.
+    pub(crate) fn check(self, copies: u16) -> Result<Fault, String> {
+        let actions = [
+            self.kill.map(|target| process(target, copies).map(Action::Kill)),
+            self.freeze.map(|target| process(target, copies).map(Action::Freeze)),
+            self.cut.map(|ends| link(&ends, Impairment::Cut, copies)),
+            self.delay.map(|it| link(&it.between, Impairment::Delay(it.by.0), copies)),
+            self.narrow.map(|it| link(&it.between, Impairment::Narrow(it.bytes_per_second), copies)),
+            self.exchange.map(|it| control(it, self.lasts.is_some())),
+        ];
+        let mut actions = actions.into_iter().flatten();
+        let (Some(action), None) = (actions.next(), actions.next()) else {
+            return Err("set exactly one of kill, freeze, cut, delay, narrow and exchange".into());
+        };
+        if self.lasts.is_some_and(|lasts| lasts.0.is_zero()) {
+            return Err("`for` must be above 0s; leave it out for a fault that never ends".into());
+        }
+        Ok(Fault { at: self.at.0, lasts: self.lasts.map(|lasts| lasts.0), action: action? })
+    }
+}
+
+fn process(target: Target, copies: u16) -> Result<Target, String> {
+    if target == Target::One(Party::Exchange) {
+        return Err(
+            "the exchange keeps the evidence and must run; use `cut`, or `exchange` with /firewall".into()
+        );
+    }
+    existing(target, copies)
+}
+
+fn existing(target: Target, copies: u16) -> Result<Target, String> {
+    let needed = match target {
+        Target::One(Party::Bot(copy)) => copy,
+        Target::StandbyBot => 2,
+        _ => 1,
+    };
+    if needed > copies {
+        return Err(format!("there is no {target}: bot.copies is {copies}"));
+    }
+    Ok(target)
+}
+
+fn link(ends: &[Target], impairment: Impairment, copies: u16) -> Result<Action, String> {
+    let &[one, other] = ends else {
+        return Err(format!(
+            "a link has 2 ends, not {}; write for example [\"leader\", \"followers\"]",
+            ends.len()
+        ));
+    };
+    let is_group = matches!(one, Target::Nodes | Target::Followers);
+    if (one.is_bot() && other.is_bot()) || (one == other && !is_group) {
+        return Err(format!("there is no link between {one} and {other}"));
+    }
+    match impairment {
+        Impairment::Delay(by) if by.is_zero() || by > DELAY_MAX => {
+            Err(format!("delay.by is {by:?}; it must be above 0s and at most {DELAY_MAX:?}"))
+        }
+        Impairment::Narrow(0) => Err("narrow.bytes_per_second must be at least 1; use `cut` for 0".into()),
+        _ => Ok(Action::Link([existing(one, copies)?, existing(other, copies)?], impairment)),
+    }
+}
+
+fn control(control: Control, ends: bool) -> Result<Action, String> {
+    let is_path = |name: &str| name.bytes().all(|byte| byte.is_ascii_lowercase() || byte == b'-');
+    if !control.path.strip_prefix('/').is_some_and(is_path) {
+        return Err(format!("exchange.path {:?} is not a path such as \"/firewall\"", control.path));
+    }
+    match (control.is_script(), ends, control.undo.is_some()) {
+        (true, _, true) => Err("/faults takes no exchange.undo: `for` removes the faults".into()),
+        (false, true, false) => Err("`for` needs exchange.undo, the body that ends the fault".into()),
+        (false, false, true) => Err("exchange.undo needs `for`, the time after which it is sent".into()),
+        _ => Ok(Action::Exchange(control)),
+    }
+}
+
+impl fmt::Display for Action {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Kill(target) => write!(f, "kill {target}"),
+            Self::Freeze(target) => write!(f, "freeze {target}"),
+            Self::Link([one, other], Impairment::Cut) => write!(f, "cut between {one} and {other}"),
+            Self::Link([one, other], Impairment::Delay(by)) => {
+                write!(f, "delay by {by:?} between {one} and {other}")
+            }
+            Self::Link([one, other], Impairment::Narrow(rate)) => {
+                write!(f, "narrow to {rate} bytes/s between {one} and {other}")
+            }
+            Self::Exchange(control) => write!(f, "exchange {} {}", control.path, control.body.0),
+        }
+    }
+}

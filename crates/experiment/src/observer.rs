@@ -1,0 +1,266 @@
+//! Collects the evidence in the background: the holders of the lease, the exchange's ledger and the nodes' count of fenced
+//! requests. Times are milliseconds since 1970 on this machine.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::SocketAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use futures_util::future::{join_all, select_ok};
+use node::config::Listener;
+use node::world::wall_ms;
+use tenure_client::{Channel, Client};
+use tokio::sync::{Mutex, watch};
+use tokio::time::{Instant, sleep, timeout};
+use tonic::Status;
+use wire::v1;
+
+use crate::exchange::{self, Exchange, Ledger};
+use crate::network::Network;
+use crate::plan::Plan;
+use crate::site::Site;
+
+/// Pause between two reads of the lease, and least pause between two of the ledger.
+const POLL: Duration = Duration::from_millis(200);
+
+/// Pause between two reads of the nodes' metrics.
+const SCRAPE_EVERY: Duration = Duration::from_secs(1);
+
+/// Timeout of a request to a node, which may be frozen or cut off.
+const ANSWER_WITHIN: Duration = Duration::from_secs(2);
+
+const FENCED_METRIC: &str = "tenure_fenced_requests_total";
+
+/// One grant of the lease.
+#[derive(Clone)]
+pub(crate) struct Tenure {
+    pub token: u64,
+    pub holder: String,
+    /// `None` if no copy or several have used the holder's name.
+    pub copy: Option<u16>,
+    /// The grant is not earlier than this, and its end not later than `until_ms`.
+    pub from_ms: i64,
+    pub until_ms: Option<i64>,
+}
+
+#[derive(Default)]
+pub(crate) struct Evidence {
+    pub tenures: Vec<Tenure>,
+    /// Start and end of each time in which no node confirmed a holder.
+    pub vacancies: Vec<(i64, Option<i64>)>,
+    /// Start of the last read of the lease that was answered.
+    pub lease_read_ms: i64,
+    /// The ledger, with the times of requests on this machine's clock.
+    pub ledger: Ledger,
+    pub ledger_read_ms: i64,
+    /// The skew of the exchange's clock for the requests after each number.
+    pub skews_ms: BTreeMap<u64, i64>,
+    /// Client order ids of the orders that faults have placed.
+    pub by_hand: BTreeSet<String>,
+    /// Fenced requests by node and number of its process. A counter begins at 0 in each process.
+    pub fenced: BTreeMap<(u16, u32), u64>,
+    pub kills: BTreeMap<u16, u32>,
+    pub bot_exits: Vec<String>,
+}
+
+impl Evidence {
+    /// Returns the present tenure, if the last read confirmed it.
+    pub(crate) fn holder(&self) -> Option<&Tenure> {
+        self.tenures.last().filter(|_| self.vacancies.last().is_none_or(|(_, end)| end.is_some()))
+    }
+
+    /// Records a read of the lease. `lease` is `None` without an answer.
+    fn saw_lease(&mut self, lease: Option<v1::Lease>, asked_ms: i64, now_ms: i64) {
+        let token = lease.as_ref().and_then(|lease| lease.token);
+        match (self.vacancies.last_mut().filter(|(_, end)| end.is_none()), token) {
+            (Some((_, end)), Some(_)) => *end = Some(now_ms),
+            (None, None) => self.vacancies.push((asked_ms, None)),
+            _ => {}
+        }
+        let Some(lease) = lease else { return };
+        let from_ms = std::mem::replace(&mut self.lease_read_ms, asked_ms);
+        if let Some(last) = self.tenures.last_mut().filter(|last| last.until_ms.is_none()) {
+            if Some(last.token) == token {
+                return;
+            }
+            last.until_ms = Some(now_ms);
+        }
+        let holder = lease.holder.unwrap_or_default();
+        self.tenures.extend(token.map(|token| Tenure { token, holder, copy: None, from_ms, until_ms: None }));
+    }
+}
+
+pub(crate) struct Observer {
+    pub evidence: watch::Sender<Evidence>,
+    /// Held while the ledger is read or the exchange's clock changes.
+    ledger_lock: Mutex<()>,
+    client: Client,
+    exchange: Exchange,
+    network: Arc<Network>,
+    metrics: Vec<(u16, SocketAddr)>,
+    lease: String,
+    copies: u16,
+}
+
+impl Observer {
+    pub(crate) fn new(plan: &Plan, site: &Site) -> Observer {
+        let ports = &site.layout.ports;
+        Observer {
+            evidence: watch::Sender::default(),
+            ledger_lock: Mutex::default(),
+            client: site.client.clone(),
+            exchange: site.exchange,
+            network: site.network.clone(),
+            metrics: ports.ids().map(|id| (id, ports.node(id, Listener::Http))).collect(),
+            lease: plan.bot.lease.clone(),
+            copies: plan.bot.copies,
+        }
+    }
+
+    /// Observes until the ledger cannot be read.
+    pub(crate) async fn run(&self) -> anyhow::Error {
+        let lease = async {
+            loop {
+                self.read_lease().await;
+                sleep(POLL).await;
+            }
+        };
+        let metrics = async {
+            loop {
+                self.read_metrics().await;
+                sleep(SCRAPE_EVERY).await;
+            }
+        };
+        let ledger = async {
+            loop {
+                let started = Instant::now();
+                if let Err(error) = self.read_ledger().await {
+                    return error;
+                }
+                // The exchange sends the whole ledger, and serves no order during that time.
+                sleep(POLL.max(10 * started.elapsed())).await;
+            }
+        };
+        tokio::select! {
+            error = ledger => error,
+            never = lease => never,
+            never = metrics => never,
+        }
+    }
+
+    pub(crate) async fn read_lease(&self) {
+        let asked_ms = wall_ms();
+        let get =
+            async |channel| Client::leases(channel).get(v1::GetRequest { name: self.lease.clone() }).await;
+        let lease = self.first_answer(get).await.and_then(|answer| answer.into_inner().lease);
+        self.evidence.send_modify(|evidence| {
+            // Two reads can overlap.
+            if asked_ms >= evidence.lease_read_ms {
+                evidence.saw_lease(lease, asked_ms, wall_ms());
+            }
+            if let Some(tenure) = evidence.tenures.last_mut().filter(|tenure| tenure.copy.is_none()) {
+                tenure.copy =
+                    if self.copies == 1 { Some(1) } else { self.network.copy_named(&tenure.holder) };
+            }
+        });
+    }
+
+    pub(crate) async fn read_ledger(&self) -> Result<()> {
+        let _lock = self.ledger_lock.lock().await;
+        let (asked_ms, mut ledger) = (wall_ms(), self.exchange.ledger().await?);
+        self.evidence.send_modify(|evidence| {
+            for request in &mut ledger.requests {
+                request.arrived_ms -=
+                    evidence.skews_ms.range(..request.number).next_back().map_or(0, |it| *it.1);
+            }
+            (evidence.ledger, evidence.ledger_read_ms) = (ledger, asked_ms);
+        });
+        Ok(())
+    }
+
+    /// Posts to the exchange's control API, and records the effects that measurements must allow for.
+    pub(crate) async fn control(&self, path: &str, body: serde_json::Value) -> Result<serde_json::Value> {
+        let _lock = self.ledger_lock.lock().await;
+        let skew_ms = body["clock_skew_ms"].as_i64();
+        let before_ms = wall_ms() + self.evidence.borrow().skews_ms.values().last().unwrap_or(&0);
+        let answer = self.exchange.post(path, body).await?;
+        if let Some(skew_ms) = skew_ms {
+            // Requests since the change are nearer to the new clock than to the old one.
+            let (after_ms, requests) = (wall_ms() + skew_ms, self.exchange.ledger().await?.requests);
+            let is_new = |at_ms: i64| at_ms.abs_diff(after_ms) < at_ms.abs_diff(before_ms);
+            let known = self.evidence.borrow().ledger.requests.last().map_or(0, |it| it.number);
+            let last_old = requests.iter().rev().find(|it| it.number <= known || !is_new(it.arrived_ms));
+            self.evidence
+                .send_modify(|it| it.skews_ms.extend([(last_old.map_or(0, |it| it.number), skew_ms)]));
+        }
+        if let ("/orders", Some(id)) = (path, answer["clientOrderId"].as_str()) {
+            self.evidence.send_modify(|evidence| evidence.by_hand.extend([id.to_owned()]));
+        }
+        Ok(answer)
+    }
+
+    pub(crate) async fn read_metrics(&self) {
+        let read = async |&(id, address): &(u16, SocketAddr)| {
+            let process = self.evidence.borrow().kills.get(&id).copied().unwrap_or(0);
+            let text = exchange::http(address, "GET", "/metrics", "", ANSWER_WITHIN).await.ok()?;
+            let line = text.lines().find(|line| line.starts_with(FENCED_METRIC))?;
+            let count: u64 = line.rsplit(' ').next()?.parse().ok()?;
+            self.evidence.send_modify(|evidence| {
+                let known = evidence.fenced.entry((id, process)).or_default();
+                *known = count.max(*known);
+            });
+            Some(())
+        };
+        join_all(self.metrics.iter().map(read)).await;
+    }
+
+    /// Returns the leader that a quorum confirms.
+    pub(crate) async fn leader(&self) -> Option<u16> {
+        let ask = async |channel| {
+            let status = Client::cluster(channel).status(v1::StatusRequest { quorum_wait_ms: 1000 }).await?;
+            status.into_inner().proven_leader.ok_or(Status::unavailable("no leader"))
+        };
+        self.first_answer(ask).await.and_then(|id| id.try_into().ok())
+    }
+
+    /// Returns all orders of the log.
+    pub(crate) async fn orders(&self) -> Result<Vec<v1::Order>> {
+        let (mut orders, mut before) = (Vec::new(), 0);
+        loop {
+            let request = v1::ListOrdersRequest { before, limit: 1000, ..Default::default() };
+            let page =
+                self.client.call_any(async |node| Client::orders(node).list(request.clone()).await).await;
+            let page = page.context("the orders of the log cannot be listed")?;
+            orders.extend(page.orders);
+            before = page.next_before;
+            if before == 0 {
+                return Ok(orders);
+            }
+        }
+    }
+
+    /// Asks all nodes at once, so that one that hangs delays nothing.
+    async fn first_answer<T>(&self, ask: impl AsyncFn(Channel) -> Result<T, Status>) -> Option<T> {
+        let calls = self.client.channels().map(|(_, channel)| Box::pin(ask(channel.clone())));
+        Some(timeout(ANSWER_WITHIN, select_ok(calls)).await.ok()?.ok()?.0)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn unanswered_read_ends_no_tenure() {
+        let mut evidence = Evidence::default();
+        let lease = |token| Some(v1::Lease { token, ..Default::default() });
+        for (at_ms, lease) in [(10, lease(None)), (20, lease(Some(7))), (30, None), (40, lease(Some(9)))] {
+            evidence.saw_lease(lease, at_ms, at_ms + 1);
+            assert_eq!(evidence.holder().is_some(), at_ms % 20 == 0);
+        }
+        let spans: Vec<_> = evidence.tenures.iter().map(|it| (it.token, it.from_ms, it.until_ms)).collect();
+        assert_eq!(spans, [(7, 10, Some(41)), (9, 20, None)]);
+        assert_eq!(evidence.vacancies, [(10, Some(21)), (30, Some(41))]);
+    }
+}

@@ -1,0 +1,236 @@
+//! The processes of a run and the relays between them. Dropping a [`Site`] ends them all.
+//!
+//! Nodes and exchange listen on ports that only the runner knows. Relays listen on the ports that `tenure dev` would have for a
+//! free base port, and the nodes advertise those.
+
+use std::net::SocketAddr;
+use std::ops::Range;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::{Context, Result, bail, ensure};
+use cli_common::failure::{Exit, Failure};
+use cli_common::requests;
+use local_cluster::{Environment, Layout, Ports, Process};
+use node::config::Listener;
+use rustix::process::Signal;
+use tenure_client::{Client, ConnectOptions};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::task::JoinSet;
+use venue_sim::identity::{ACCOUNT, API_KEY, SECRET};
+
+use crate::bot::BotCopy;
+use crate::exchange::Exchange;
+use crate::network::Network;
+use crate::party::{NODES, Party};
+use crate::plan::Plan;
+use crate::relay::Relay;
+
+/// Base ports of relays: above the ports that Linux gives to outgoing connections.
+const BASE_PORTS: Range<u16> = 61_000..64_600;
+
+/// Number of random base ports that are tried.
+const BASE_PORT_ATTEMPTS: usize = 100;
+
+/// Timeout until a new process listens.
+const LISTENS_WITHIN: Duration = Duration::from_secs(60);
+
+pub(crate) struct Site {
+    // In the order in which they end.
+    bots: Vec<BotCopy>,
+    nodes: Vec<Process>,
+    venue: Process,
+    relays: JoinSet<std::io::Result<()>>,
+    pub layout: Layout,
+    pub network: Arc<Network>,
+    /// It reaches the nodes directly, so faults of links do not hide the evidence.
+    pub client: Client,
+    pub exchange: Exchange,
+}
+
+impl Site {
+    /// Starts the cluster with its desk and the exchange, and prepares the bots.
+    pub(crate) async fn open(plan: &Plan, directory: &Path) -> Result<Site> {
+        let layout = Layout {
+            data: directory.to_owned(),
+            ports: Ports::free(NODES)?,
+            environment: Environment::Cleared,
+        };
+        let (base_port, listeners) = bind_relays().await?;
+        let relayed = Ports::from_base(base_port, NODES);
+        let [listen, control] = layout.ports.exchange().context("no port for the exchange")?;
+        let nodes = layout.ports.ids().map(|id| layout.node(id, [settings(plan, directory, &relayed, id)?]));
+        let bots = (1..=plan.bot.copies).map(|number| BotCopy::new(plan, number, base_port, directory));
+        let mut site = Site {
+            bots: bots.collect::<Result<_>>()?,
+            nodes: nodes.collect::<Result<_>>()?,
+            venue: layout.exchange().context("no port for the exchange")?,
+            relays: JoinSet::new(),
+            network: Arc::default(),
+            client: Client::new(layout.ports.endpoints(), ConnectOptions::default())?,
+            exchange: Exchange(control),
+            layout,
+        };
+        site.venue.start()?;
+        (1..=NODES).try_for_each(|id| site.start(Party::Node(id)))?;
+        for ((server, upstream), listener) in servers(&site.layout.ports).into_iter().zip(listeners) {
+            site.wait_listening(upstream).await?;
+            site.relays.spawn(Relay { network: site.network.clone(), server, upstream }.serve(listener));
+        }
+        local_cluster::found(&site.client, None, Some(listen)).await?;
+        match &plan.desk {
+            Some(file) => site.apply_desk(file).await?,
+            None => local_cluster::set_up_example(&site.client).await?,
+        }
+        let shown = requests::shown(&site.client).await?.configuration.unwrap_or_default();
+        if shown.accounts.iter().any(|account| account.mode() == wire::v1::AccountMode::Gateway) {
+            local_cluster::wait_reconciled(&site.client).await;
+        }
+        Ok(site)
+    }
+
+    async fn wait_listening(&mut self, address: SocketAddr) -> Result<()> {
+        let deadline = tokio::time::Instant::now() + LISTENS_WITHIN;
+        while TcpStream::connect(address).await.is_err() {
+            self.exits()?;
+            ensure!(
+                tokio::time::Instant::now() < deadline,
+                "nothing listens on {address} after {LISTENS_WITHIN:?}"
+            );
+            tokio::time::sleep(Duration::from_millis(20)).await;
+        }
+        Ok(())
+    }
+
+    /// Runs `tenure desk apply`, whose errors name their lines.
+    async fn apply_desk(&self, file: &Path) -> Result<()> {
+        let mut apply = tokio::process::Command::new(std::env::current_exe()?);
+        apply.env_clear().env("TENURE_ENDPOINTS", self.layout.ports.endpoints().join(",")).kill_on_drop(true);
+        let output = apply
+            .args(["desk", "apply", "--reason", "experiment", "-o", "json", "--"])
+            .arg(file)
+            .output()
+            .await?;
+        if output.status.success() {
+            return Ok(());
+        }
+        let error = String::from_utf8_lossy(&output.stderr);
+        let json: serde_json::Value =
+            serde_json::from_str(error.lines().last().unwrap_or("")).unwrap_or_default();
+        let message = json["message"].as_str().unwrap_or(&error);
+        ensure!(json["reason"] == "INVALID", "the desk cannot be applied: {message}");
+        Err(Failure::new(Exit::Usage, "INVALID", message, "tenure desk schema").into())
+    }
+
+    pub(crate) fn is_running(&self, party: Party) -> bool {
+        self.pid(party).is_some()
+    }
+
+    fn pid(&self, party: Party) -> Option<rustix::process::Pid> {
+        match party {
+            Party::Node(id) => self.nodes[index(id)].pid(),
+            Party::Bot(copy) => self.bots[index(copy)].pid(),
+            Party::Exchange => self.venue.pid(),
+        }
+    }
+
+    /// Starts a node or a bot unless it runs.
+    pub(crate) fn start(&mut self, party: Party) -> Result<()> {
+        match party {
+            _ if self.is_running(party) => return Ok(()),
+            Party::Node(id) => self.nodes[index(id)].start()?,
+            Party::Bot(copy) => self.bots[index(copy)].start()?,
+            Party::Exchange => {}
+        }
+        self.network.register(party, self.pid(party));
+        Ok(())
+    }
+
+    pub(crate) fn kill(&mut self, party: Party) {
+        self.network.register(party, None);
+        match party {
+            Party::Node(id) => self.nodes[index(id)].kill(),
+            Party::Bot(copy) => self.bots[index(copy)].kill(),
+            Party::Exchange => {}
+        }
+    }
+
+    pub(crate) fn signal(&self, party: Party, signal: Signal) {
+        match party {
+            Party::Node(id) => self.nodes[index(id)].signal(signal),
+            Party::Bot(copy) => self.bots[index(copy)].signal(signal),
+            Party::Exchange => {}
+        }
+    }
+
+    /// Returns the bots that have exited by themselves since the last call, each with a message. Fails if another process has.
+    pub(crate) fn exits(&mut self) -> Result<Vec<(Party, String)>> {
+        for process in self.nodes.iter_mut().chain([&mut self.venue]) {
+            if let Some(exit) = process.exited()? {
+                bail!(exit);
+            }
+        }
+        let mut exits = Vec::new();
+        for (copy, party) in self.bots.iter_mut().zip((1..).map(Party::Bot)) {
+            if let Some(exit) = copy.exited()? {
+                self.network.register(party, None);
+                exits.push((party, format!("{party} {exit}")));
+            }
+        }
+        Ok(exits)
+    }
+}
+
+impl Drop for Site {
+    /// Removes the data of the nodes, which is large. Logs stay.
+    fn drop(&mut self) {
+        self.bots.clear();
+        self.nodes.clear();
+        self.venue.kill();
+        for id in self.layout.ports.ids() {
+            // A directory that remains harms nothing.
+            let _ = std::fs::remove_dir_all(self.layout.directory_of(id));
+        }
+    }
+}
+
+fn index(number: u16) -> usize {
+    usize::from(number - 1)
+}
+
+/// Returns every listener of a cluster, with the party that it belongs to.
+fn servers(ports: &Ports) -> Vec<(Party, SocketAddr)> {
+    let of_nodes = ports.ids().flat_map(|id| Listener::ALL.map(|it| (Party::Node(id), ports.node(id, it))));
+    of_nodes.chain(ports.exchange().into_iter().flatten().map(|address| (Party::Exchange, address))).collect()
+}
+
+/// Returns a base port, and a listener for each of its [`servers`].
+async fn bind_relays() -> Result<(u16, Vec<TcpListener>)> {
+    for _ in 0..BASE_PORT_ATTEMPTS {
+        let base_port = rand::random_range(BASE_PORTS);
+        let addresses = servers(&Ports::from_base(base_port, NODES)).into_iter().map(|(_, address)| address);
+        if let Ok(listeners) = futures_util::future::try_join_all(addresses.map(TcpListener::bind)).await {
+            return Ok((base_port, listeners));
+        }
+    }
+    bail!("no free base port in {BASE_PORTS:?} after {BASE_PORT_ATTEMPTS} attempts")
+}
+
+/// Returns the settings that lead all connections of a node through the relays.
+fn settings(plan: &Plan, directory: &Path, relayed: &Ports, id: u16) -> Result<toml::Table> {
+    let advertised =
+        Listener::ALL.map(|it| format!("{} = \"{}\"\n", it.name(), relayed.node(id, it))).concat();
+    let [exchange, _] = relayed.exchange().context("no port for the exchange")?;
+    let mut text = format!("[advertise]\n{advertised}[venues.sim]\nurl = \"http://{exchange}\"\n");
+    // The user's desk may watch the account, or trade on it through the gateway.
+    if plan.desk.is_some() {
+        let (key, secret) = (directory.join("sim.key"), directory.join("sim.secret"));
+        std::fs::write(&key, API_KEY)?;
+        std::fs::write(&secret, SECRET)?;
+        text += &format!(
+            "[accounts.{ACCOUNT}]\nvenue = \"sim\"\napi_key.file = {key:?}\nsecret.file = {secret:?}\n"
+        );
+    }
+    Ok(toml::from_str(&text)?)
+}

@@ -1,0 +1,175 @@
+//! The guard process of `lease exec`: starts the program once the lease is held, and stops it before the lease expires, even if
+//! the keeper dies or hangs. It contacts no node and depends only on the keeper's messages, its clock and the program.
+//!
+//! `keeper.rs` starts it after the lease was acquired. If the program cannot be executed, `lease exec` exits with 126 or 127. If
+//! the guard itself fails, it exits, and the keeper kills the program.
+
+use std::ffi::OsString;
+use std::io::{self, IsTerminal};
+use std::os::fd::{AsFd, OwnedFd};
+use std::os::unix::net::UnixStream;
+use std::os::unix::process::CommandExt;
+use std::process::{Command, ExitCode, Stdio};
+
+use anyhow::{Context, Result};
+use cli_common::failure::{Exit, Failure};
+use cli_common::output::Format;
+use node::world;
+use rustix::process::{Pid, Signal};
+use tenure_client::BootTime;
+use tokio::signal::unix::{SignalKind, signal};
+
+use crate::boot_clock::BootTimer;
+use crate::guard_link::{ExitReport, GuardCommand, GuardLink, receive_file, send_file};
+use crate::stop_signals::StopSignals;
+use crate::supervision::{Supervision, Termination};
+use crate::{Guard, process_tree};
+
+/// This binary, even if its file was replaced while the keeper waited for the lease.
+const SELF: &str = "/proc/self/exe";
+
+/// The hidden subcommand of the guard.
+const VERB: &str = "lease-guard";
+
+/// Starts a guard and returns the connection to it. The program gets the keeper's standard input, and its environment
+/// without the `hidden` variables.
+pub(crate) fn start(
+    command: &[OsString],
+    format: Format,
+    environment: &[(String, String)],
+    hidden: &[&str],
+) -> io::Result<GuardLink> {
+    let (ours, theirs) = UnixStream::pair()?;
+    let mut guard = Command::new(SELF);
+    guard.arg0("tenure").args(["--output", if format.is_json() { "json" } else { "table" }]).arg(VERB);
+    guard.arg("--").args(command).envs(environment.iter().map(|(name, value)| (name, value)));
+    for name in hidden {
+        guard.env_remove(name);
+    }
+    // Its own process group: the keeper decides what to do with signals from the terminal.
+    guard.stdin(OwnedFd::from(theirs)).process_group(0);
+    guard.spawn()?;
+    // A copy of the guard's end here would keep the connection open after its death.
+    drop(guard);
+    let stdin = io::stdin();
+    if stdin.is_terminal() {
+        // The kernel stops a background program that reads from a terminal.
+        send_file(&ours, std::fs::File::open("/dev/null")?.as_fd())?;
+    } else {
+        send_file(&ours, stdin.as_fd())?;
+    }
+    GuardLink::over(ours)
+}
+
+pub fn run(guard: &Guard, format: Format) -> Result<ExitCode> {
+    if let Some(parent) = guard.end_with {
+        world::end_with_parent(parent)?;
+        return Err(become_program(&guard.command).into());
+    }
+    // Otherwise the process would have the name of the link `exe`.
+    rustix::thread::set_name(c"tenure")?;
+    // One thread: the program dies with the thread that started it.
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    runtime.block_on(watch(&guard.command, format))?;
+    Ok(ExitCode::SUCCESS)
+}
+
+/// Replaces this process by the program. Returns only on failure.
+fn become_program(command: &[OsString]) -> Failure {
+    let program = &command[0];
+    let error = Command::new(program).args(&command[1..]).exec();
+    let exit = if error.kind() == io::ErrorKind::NotFound { Exit::NoSuchProgram } else { Exit::CannotBeRun };
+    let message = format!("{} cannot be executed: {error}", program.to_string_lossy());
+    Failure::new(
+        exit,
+        "COMMAND",
+        message,
+        "pass the path of the program: tenure lease exec NAME -- /path/to/bot",
+    )
+}
+
+async fn watch(command: &[OsString], format: Format) -> Result<()> {
+    // A service manager signals every process of a service, but the keeper decides which signals reach the program. Catch them
+    // instead of ignoring them, because a program inherits ignored signals.
+    let _deaf = StopSignals::listen()?;
+    let mut ended = signal(SignalKind::child())?;
+    process_tree::adopt_orphans()?;
+    let alarm = BootTimer::new()?;
+    let socket = UnixStream::from(io::stdin().as_fd().try_clone_to_owned()?);
+    let stdin = receive_file(&socket).context("this command is only for `tenure lease exec`")?;
+    let mut line = GuardLink::over(socket)?;
+
+    // Do not start the program if the keeper has exited, or if its deadline has passed because a process was stopped for too long.
+    let Some(GuardCommand::Hold(leash)) = line.next().await else { return Ok(()) };
+    let mut custody = Supervision::under(leash);
+    if custody.due(BootTime::now()).is_some() {
+        return Ok(line.tell(&ExitReport { code: 0, overdue: true })?);
+    }
+    let program = spawn(command, stdin, format)?;
+    let mut overdue = false;
+    let mut has_keeper = true;
+    loop {
+        if let Some(at) = custody.wakes_at() {
+            alarm.set(at)?;
+        }
+        let deed = tokio::select! {
+            biased;
+            rang = alarm.expired() => {
+                rang?;
+                let deed = custody.due(BootTime::now());
+                overdue |= deed.is_some();
+                deed
+            }
+            _ = ended.recv() => {
+                if process_tree::has_ended(program)? {
+                    break;
+                }
+                process_tree::reap_adopted(program)?;
+                None
+            }
+            order = line.next(), if has_keeper => match order {
+                Some(GuardCommand::Hold(leash)) => {
+                    custody.renewed(leash);
+                    None
+                }
+                Some(GuardCommand::Signal(number)) => {
+                    if let Some(signal) = Signal::from_named_raw(number) {
+                        process_tree::signal_group(program, signal)?;
+                    }
+                    None
+                }
+                Some(GuardCommand::Stop) => custody.stop(BootTime::now()),
+                Some(GuardCommand::Kill) => custody.kill(),
+                None => {
+                    has_keeper = false;
+                    custody.stop(BootTime::now())
+                }
+            },
+        };
+        match deed {
+            None => {}
+            Some(Termination::Stop) => {
+                process_tree::signal_group(program, Signal::TERM)?;
+                // A stopped process handles SIGTERM only after SIGCONT.
+                process_tree::signal_group(program, Signal::CONT)?;
+            }
+            Some(Termination::Kill) => break,
+        }
+    }
+    let status = process_tree::end_all(Some(program))?
+        .context("another process has already waited for the program")?;
+    if has_keeper {
+        // The keeper may have exited.
+        let _ = line.tell(&ExitReport { code: process_tree::code_of(status), overdue });
+    }
+    Ok(())
+}
+
+/// Starts the program in its own process group, through a process that dies with this one.
+fn spawn(command: &[OsString], stdin: OwnedFd, format: Format) -> Result<Pid> {
+    let mut program = Command::new(SELF);
+    program.arg0("tenure").args(["--output", if format.is_json() { "json" } else { "table" }]).arg(VERB);
+    program.args(["--end-with", &std::process::id().to_string()]).arg("--").args(command);
+    let child = program.stdin(Stdio::from(stdin)).process_group(0).spawn()?;
+    Pid::from_raw(i32::try_from(child.id())?).context("no process has the id 0")
+}

@@ -1,0 +1,36 @@
+//! `tenure lease exec`: runs a program only while a lease is held. The program itself need not know about leases.
+//!
+//! There are three processes, all started from this binary:
+//!
+//! ```text
+//! keeper ── acquires and renews the lease, forwards signals, releases the lease
+//!   └─ guard ── has its own clock and deadline, stops the program before the lease expires
+//!        └─ COMMAND ── runs in its own process group, dies with the guard
+//! ```
+//!
+//! The keeper sends the guard the deadline of each renewal, and the guard trusts nothing else. If the keeper is killed or
+//! stopped, or no renewal succeeds, the guard stops the program. If the guard is killed or stopped, the keeper does.
+//! Only if both are stopped at once can the program outlive its lease. Then the fencing token protects the resource.
+//!
+//! Invariants:
+//! - The program runs only between a grant and `kill_at` of the last successful renewal (`terms`).
+//! - It is never started after a request to stop.
+//! - A renewal with an unknown outcome counts neither as success nor as loss.
+//! - The lease is released only after every process of the program has exited ([`process_tree`]).
+//!
+//! Read in this order: `args`, `terms` and `supervision` (deadlines, without I/O), `keeper`, `guard`, `port`, then the helpers.
+
+mod args;
+mod boot_clock;
+mod guard;
+mod guard_link;
+mod keeper;
+mod port;
+pub mod process_tree;
+pub mod stop_signals;
+mod supervision;
+mod terms;
+
+pub use args::{Exec, Guard};
+pub use guard::run as run_guard;
+pub use keeper::run;

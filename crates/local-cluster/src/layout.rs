@@ -1,0 +1,84 @@
+//! [`Layout`]: the files of a local cluster, and the command lines of its processes.
+
+use std::ffi::OsString;
+use std::path::PathBuf;
+
+use anyhow::Result;
+use node::config::Listener;
+use venue_sim::identity::{self, Identity};
+
+use crate::ports::Ports;
+use crate::process::{Environment, Process};
+
+/// Files, ports and environment of a local cluster. Node ids begin at 1.
+pub struct Layout {
+    /// Directory for the data, the configuration files and the logs of all processes.
+    pub data: PathBuf,
+    pub ports: Ports,
+    pub environment: Environment,
+}
+
+impl Layout {
+    /// Returns the path of a node's configuration file.
+    pub fn file_of(&self, id: u16) -> PathBuf {
+        self.data.join(format!("node{id}.toml"))
+    }
+
+    /// Returns the data directory of a node.
+    pub fn directory_of(&self, id: u16) -> PathBuf {
+        self.data.join(format!("node{id}"))
+    }
+
+    /// Writes a node's configuration file, and returns its process, not yet started. `overrides` are merged into the file in order.
+    /// If the ports have no exchange, the file has no venue and no API key.
+    pub fn node(&self, id: u16, overrides: impl IntoIterator<Item = toml::Table>) -> Result<Process> {
+        let directory = self.directory_of(id);
+        std::fs::create_dir_all(&directory)?;
+        let address =
+            |listener: Listener| format!("{} = \"{}\"\n", listener.name(), self.ports.node(id, listener));
+        let mut settings: toml::Table = toml::from_str(&format!(
+            "[node]\nid = {id}\ndata = {directory:?}\n[listen]\n{}[log]\nsegment = \"16MiB\"\nreserve = \"64MiB\"\n{}",
+            Listener::ALL.map(address).concat(),
+            self.trading()?,
+        ))?;
+        for more in overrides {
+            merge(&mut settings, more);
+        }
+        let file = self.file_of(id);
+        std::fs::write(&file, toml::to_string(&settings)?)?;
+        let arguments = vec!["node".into(), "--config".into(), file.into_os_string()];
+        let log = self.data.join(format!("node{id}.log"));
+        Ok(Process::new(format!("node {id}"), arguments, log, self.environment))
+    }
+
+    /// Returns the process of the simulated exchange, not yet started, if the ports have one.
+    pub fn exchange(&self) -> Option<Process> {
+        let [listen, control] = self.ports.exchange()?.map(|address| address.to_string());
+        let mut arguments =
+            ["venue-sim", "--listen", &listen, "--control", &control, "--data"].map(OsString::from).to_vec();
+        arguments.push(self.data.join("exchange").into());
+        Some(Process::new("the exchange".into(), arguments, self.data.join("exchange.log"), self.environment))
+    }
+
+    /// Returns the settings for the exchange and its gateway account, and writes the files with the account's key.
+    fn trading(&self) -> Result<String> {
+        let Some([listen, _]) = self.ports.exchange() else { return Ok(String::new()) };
+        let [_, Identity { account, api_key, secret, .. }] = identity::ACCOUNTS;
+        let (key_file, secret_file) = (self.data.join("exchange.key"), self.data.join("exchange.secret"));
+        std::fs::write(&key_file, api_key)?;
+        std::fs::write(&secret_file, secret)?;
+        Ok(format!(
+            "[venues.sim]\nurl = \"http://{listen}\"\n[accounts.{account}]\nvenue = \"sim\"\n\
+         api_key = {{ file = {key_file:?} }}\nsecret = {{ file = {secret_file:?} }}\n"
+        ))
+    }
+}
+
+fn merge(into: &mut toml::Table, more: toml::Table) {
+    for (key, value) in more {
+        match (into.get_mut(&key), value) {
+            (Some(toml::Value::Table(into)), toml::Value::Table(more)) => merge(into, more),
+            (_, value) => drop(into.insert(key, value)),
+        }
+    }
+}

@@ -1,0 +1,73 @@
+//! Creation of a local cluster from new nodes, and the wait until it works.
+
+use std::net::SocketAddr;
+use std::time::{Duration, Instant};
+
+use anyhow::{Result, bail};
+use cli_common::requests;
+use tenure_client::Client;
+use tokio::net::TcpStream;
+use wire::v1;
+
+use crate::login;
+
+/// Timeout until the cluster has an active leader.
+const READY_WITHIN: Duration = Duration::from_secs(60);
+
+/// Timeout until the gateway accounts are reconciled with the exchange. It takes well under a second if the exchange runs.
+const RECONCILED_WITHIN: Duration = Duration::from_secs(10);
+
+/// Creates the cluster if it is new. Waits for an active leader and for the exchange, if any. Returns the leader, and the client that the
+/// nodes accept.
+pub async fn found<'a>(
+    ports: &'a Client,
+    sockets: Option<&'a Client>,
+    exchange: Option<SocketAddr>,
+) -> Result<(u64, &'a Client)> {
+    let deadline = Instant::now() + READY_WITHIN;
+    loop {
+        let (client, answers) = login::ask(ports, sockets).await;
+        let statuses: Vec<&v1::StatusResponse> =
+            answers.iter().filter_map(|(_, status)| status.as_ref().ok()).collect();
+        let leader = statuses.iter().find_map(|status| status.proven_active);
+        if let Some(leader) = leader
+            && is_open(exchange).await
+        {
+            return Ok((leader, client));
+        }
+        let fresh = |status: &&v1::StatusResponse| {
+            status.header.as_ref().is_some_and(|header| header.cluster_id.is_empty())
+        };
+        if statuses.len() == answers.len() && statuses.iter().all(fresh) {
+            requests::create(client, &statuses, None).await?;
+        }
+        if Instant::now() > deadline {
+            if login::is_required(&answers) {
+                bail!("rights are enforced in this data; set TENURE_TOKEN to the access token of an admin");
+            }
+            let missing = if leader.is_some() { "exchange" } else { "active leader" };
+            bail!("no {missing} after {READY_WITHIN:?}; see the logs");
+        }
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+}
+
+async fn is_open(exchange: Option<SocketAddr>) -> bool {
+    let Some(exchange) = exchange else { return true };
+    TcpStream::connect(exchange).await.is_ok()
+}
+
+/// Waits until the cluster takes orders for its accounts. Gives up after a while: without trading everything else still works.
+pub async fn wait_reconciled(client: &Client) {
+    let deadline = Instant::now() + RECONCILED_WITHIN;
+    while Instant::now() < deadline {
+        let statuses = client.statuses(Duration::from_millis(500)).await;
+        let mut accounts =
+            statuses.iter().filter_map(|(_, status)| status.as_ref().ok()).map(|it| &it.accounts);
+        if accounts.any(|accounts| !accounts.is_empty() && accounts.iter().all(|account| account.reconciled))
+        {
+            return;
+        }
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+}

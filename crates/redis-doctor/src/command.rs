@@ -1,0 +1,113 @@
+//! The command line of `tenure redis doctor`, and one run over all its servers. The doc comments are the texts of `--help`.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::{Context, Result};
+use clap::Args;
+use cli_common::failure::{Exit, Failure};
+use cli_common::output::Format;
+
+use crate::catalogue::{self, Library};
+use crate::report::{Endpoint, Report};
+use crate::resp::{Login, ServerError};
+use crate::{examination, server};
+
+/// Timeout of a connection attempt, and of one answer. Requests of the catalogue wait one second at most.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(5);
+
+/// Arguments of `tenure redis doctor`.
+#[derive(Args, Debug)]
+pub struct Doctor {
+    /// Server to test. Pass several to check whether they are one and the same.
+    #[arg(required = true, value_name = "HOST:PORT")]
+    servers: Vec<String>,
+    /// Test only libraries whose name contains one of these words (`redis-py,redlock`).
+    #[arg(long, value_delimiter = ',')]
+    only: Vec<String>,
+    /// User name for AUTH.
+    #[arg(long, env = "TENURE_REDIS_USER")]
+    user: Option<String>,
+    /// File with the password on its first line.
+    #[arg(long, env = "TENURE_REDIS_PASSWORD_FILE")]
+    password_file: Option<PathBuf>,
+}
+
+/// Tests the servers, with TLS if there is a client for it, and prints the report. Exit code 0: everything works. 1: something does
+/// not, as the report shows. 4: the password is wrong or missing. 5: a server is unreachable.
+pub async fn run(doctor: Doctor, tls: Option<tls::Client>, format: Format) -> Result<()> {
+    let libraries = chosen(&doctor.only)?;
+    let login = Login { user: doctor.user.clone(), password: password(&doctor)?, tls };
+    let mut endpoints = Vec::new();
+    for address in &doctor.servers {
+        endpoints.push(look(address, &login, &libraries).await?);
+    }
+    let mut warnings: Vec<_> =
+        endpoints.iter_mut().flat_map(|endpoint| endpoint.warnings.drain(..)).collect();
+    warnings.extend(server::same_server_warning(&doctor.servers, &login).await?);
+    let report = Report::new(endpoints, warnings);
+    format.one(&report, Report::table)?;
+    if report.works {
+        return Ok(());
+    }
+    let next = "run tenure redis doctor HOST:PORT -o json to see each request and answer";
+    let message = "this server failed the test: a library does not work with it, or a warning is critical";
+    Err(Failure::new(Exit::Error, "INCOMPATIBLE", message, next).into())
+}
+
+fn chosen(only: &[String]) -> Result<Vec<Library>, Failure> {
+    let wanted = |name: &str| {
+        let name = name.to_lowercase();
+        only.is_empty() || only.iter().any(|word| name.contains(&word.to_lowercase()))
+    };
+    let chosen: Vec<_> = catalogue::all().into_iter().filter(|library| wanted(library.name)).collect();
+    if chosen.is_empty() {
+        return Err(Failure::usage(format!("no library in the catalogue matches {only:?}")));
+    }
+    Ok(chosen)
+}
+
+fn password(doctor: &Doctor) -> Result<Option<String>> {
+    let Some(file) = &doctor.password_file else { return Ok(None) };
+    let text = text::file::read(file).with_context(|| file.display().to_string())?;
+    Ok(Some(text.trim_end_matches(['\r', '\n']).to_owned()))
+}
+
+async fn look(address: &str, login: &Login, libraries: &[Library]) -> Result<Endpoint, Failure> {
+    let failed = |trouble| unreachable(address, trouble);
+    let (server, mut warnings) = server::look(address, login).await.map_err(failed)?;
+    let mut findings = Vec::new();
+    // A Sentinel has no keys to lock, and the report already warns about it.
+    if server.mode != "sentinel" {
+        if libraries.iter().any(Library::locks) {
+            server::check_rights(address, login, &server).await.map_err(failed)?;
+        }
+        for library in libraries {
+            findings.push(examination::examine(address, login, library).await.map_err(failed)?);
+        }
+    }
+    warnings.extend(server::flush_warning(address, login, &server).await.map_err(failed)?);
+    Ok(Endpoint { server, findings, warnings })
+}
+
+pub(crate) fn unreachable(address: &str, trouble: ServerError) -> Failure {
+    match trouble {
+        ServerError::Io(error) => {
+            let next = "check the address, that the server runs, and whether it speaks TLS: then set --tls-authority";
+            Failure::new(Exit::NoQuorum, "UNREACHABLE", format!("{address}: {error}"), next)
+        }
+        ServerError::Tls(error) => {
+            let next = "check the authority, and that the certificate covers the host; if the server speaks no TLS, leave out \
+                        --tls-authority and unset TENURE_TLS_AUTHORITY";
+            Failure::new(Exit::NoQuorum, "UNREACHABLE", format!("{address}: TLS: {error}"), next)
+        }
+        ServerError::NotPermitted(said) => {
+            let next = "tenure redis doctor HOST:PORT [--user NAME] --password-file FILE";
+            Failure::new(Exit::NotPermitted, "NOT_PERMITTED", format!("{address}: {said}"), next)
+        }
+        ServerError::TooFewRights(said) => {
+            let next = "tenure user grant NAME --role trader --lease-prefix tenure-doctor:";
+            Failure::new(Exit::NotPermitted, "NOT_PERMITTED", format!("{address}: {said}"), next)
+        }
+    }
+}

@@ -1,0 +1,222 @@
+//! Information about a server, and warnings for those who want to use it for locks.
+//!
+//! `mod.rs` calls it before and after it tests the libraries. If the server cannot be reached or refuses the login, the command
+//! ends. A server without `INFO` is tested all the same.
+
+use std::collections::BTreeMap;
+
+use cli_common::failure::Failure;
+use serde::Serialize;
+
+use crate::command::unreachable;
+use crate::report::Warning;
+use crate::resp::{Connection, Login, ServerError, Value};
+
+/// A server, as it describes itself.
+#[derive(Clone, Serialize)]
+pub(crate) struct Server {
+    pub address: String,
+    /// redis, valkey or tenure.
+    pub server: String,
+    pub version: String,
+    /// standalone, cluster or sentinel.
+    pub mode: String,
+    pub role: String,
+    pub resp3: bool,
+}
+
+/// Reads the server's information and its warnings. Changes nothing.
+pub(crate) async fn look(address: &str, login: &Login) -> Result<(Server, Vec<Warning>), ServerError> {
+    let mut connection = Connection::open(address, login).await?;
+    let info = match connection.call(&["INFO"]).await? {
+        Value::Text(text) => fields(&text),
+        Value::Error(error) if is_refusal(&error) => return Err(ServerError::NotPermitted(error)),
+        // A server without INFO can still be good for locks.
+        _ => BTreeMap::new(),
+    };
+    let field = |name: &str| info.get(name).cloned();
+    let name = field("server_name").unwrap_or_else(|| "redis".into());
+    let version = field(&format!("{name}_version")).or_else(|| field("redis_version"));
+    let server = Server {
+        address: address.into(),
+        version: version.unwrap_or_else(|| "-".into()),
+        server: name,
+        mode: field("redis_mode").unwrap_or_else(|| "standalone".into()),
+        role: field("role").unwrap_or_else(|| "-".into()),
+        resp3: matches!(connection.call(&["HELLO", "3"]).await?, Value::Map(_)),
+    };
+    let warnings = warnings(&server, &info);
+    Ok((server, warnings))
+}
+
+fn is_refusal(error: &str) -> bool {
+    ["NOAUTH", "NOPERM", "WRONGPASS", "DENIED"].iter().any(|code| error.starts_with(code))
+}
+
+fn fields(text: &str) -> BTreeMap<String, String> {
+    let field = |line: &str| line.split_once(':').map(|(name, value)| (name.to_owned(), value.to_owned()));
+    text.lines().filter_map(field).collect()
+}
+
+fn warnings(server: &Server, info: &BTreeMap<String, String>) -> Vec<Warning> {
+    let at = &server.address;
+    let is = |name: &str, value: &str| info.get(name).is_some_and(|said| said == value);
+    let mut warnings = Vec::new();
+    let mut warn = |severity, what: &str, next: &str| warnings.push(Warning::new(severity, at, what, next));
+    if server.mode == "sentinel" {
+        warn(
+            "critical",
+            "this is a Sentinel: it stores no keys",
+            "ask it for the address of the master, and test that server",
+        );
+        return warnings;
+    }
+    if server.mode == "cluster" {
+        let what = "this is a node of a Redis Cluster: it redirects clients to other nodes (MOVED)";
+        warn("warning", what, "use clients in cluster mode, or another server for locks");
+    }
+    if server.role == "slave" {
+        warn("critical", "this is a replica: it accepts no writes", "test its master");
+    }
+    if !server.resp3 {
+        let what =
+            "it does not support RESP3: redis-py 8 and node-redis 6 cannot connect with their defaults";
+        warn("warning", what, "set protocol=2 (redis-py) or RESP: 2 (node-redis), or use a newer server");
+    }
+    if info.get("connected_slaves").is_some_and(|count| count != "0") {
+        let what = "it replicates asynchronously: after a failover a lock that is held may be granted again";
+        warn(
+            "warning",
+            what,
+            "use fencing tokens, so that the protected resource rejects the older of two holders",
+        );
+    }
+    if is("aof_enabled", "0") {
+        let what = "it does not persist its writes (appendonly no): after a restart a lock that is held may be granted again";
+        warn(
+            "warning",
+            what,
+            "set appendonly yes and appendfsync always, or wait for the longest lease after each start",
+        );
+    }
+    let evicts = info.get("maxmemory_policy").is_some_and(|policy| policy != "noeviction");
+    if evicts && !is("maxmemory", "0") {
+        warn("warning", "it may evict locks when memory is low", "set maxmemory-policy noeviction");
+    }
+    warnings
+}
+
+/// Checks that the user may lock the keys of the test on a node that enforces rights. Otherwise every library would seem to fail.
+pub(crate) async fn check_rights(address: &str, login: &Login, server: &Server) -> Result<(), ServerError> {
+    if server.server != "tenure" {
+        return Ok(());
+    }
+    let key = format!("tenure-doctor:{}:rights", uuid::Uuid::now_v7().simple());
+    let mut connection = Connection::open(address, login).await?;
+    match connection.call(&["DEL", &key]).await? {
+        Value::Error(said) if is_refusal(&said) => Err(ServerError::TooFewRights(said)),
+        _ => Ok(()),
+    }
+}
+
+/// Returns a warning if the user may run `FLUSHALL`, which would release every lock. It is not executed.
+pub(crate) async fn flush_warning(
+    address: &str,
+    login: &Login,
+    server: &Server,
+) -> Result<Option<Warning>, ServerError> {
+    if server.mode == "sentinel" {
+        return Ok(None);
+    }
+    let mut connection = Connection::open(address, login).await?;
+    if server.server == "tenure" {
+        let said = connection.call(&["CONFIG", "GET", "tenure-allow-flush"]).await?;
+        let is_off = matches!(&said, Value::Array(pair) if pair.last() == Some(&Value::Text("no".into())));
+        return Ok(
+            (!is_off).then(|| flush_allowed(address, "set redis.allow_flush = false in each node's file"))
+        );
+    }
+    let known = connection.call(&["COMMAND", "INFO", "FLUSHALL"]).await?;
+    if !matches!(&known, Value::Array(commands) if matches!(commands.first(), Some(Value::Array(_)))) {
+        return Ok(None);
+    }
+    let user = login.user.as_deref().unwrap_or("default");
+    // Redis 7 and later answer whether the command would be allowed, without executing it.
+    let denied = match connection.call(&["ACL", "DRYRUN", user, "FLUSHALL"]).await? {
+        Value::Text(said) => said.contains("no permissions"),
+        _ => false,
+    };
+    let next = "forbid it for the users that lock: ACL SETUSER NAME -flushall -flushdb";
+    Ok((!denied).then(|| flush_allowed(address, next)))
+}
+
+fn flush_allowed(address: &str, next: &str) -> Warning {
+    Warning::new("warning", address, "FLUSHALL is allowed: one typing error releases every lock", next)
+}
+
+/// Returns a warning if several addresses show the same keys. They are then one server, not several masters for Redlock.
+pub(crate) async fn same_server_warning(
+    addresses: &[String],
+    login: &Login,
+) -> Result<Option<Warning>, Failure> {
+    let [first, others @ ..] = addresses else { return Ok(None) };
+    let key = format!("tenure-doctor:{}:one", uuid::Uuid::now_v7().simple());
+    let mut same = vec![first.as_str()];
+    if !others.is_empty() {
+        ask(first, login, &["SET", &key, "here", "PX", "10000"]).await?;
+    }
+    for other in others {
+        if ask(other, login, &["GET", &key]).await? == Value::Text("here".into()) {
+            same.push(other);
+        }
+    }
+    if !others.is_empty() {
+        ask(first, login, &["DEL", &key]).await?;
+    }
+    if same.len() == 1 {
+        return Ok(None);
+    }
+    let what = "these addresses show the same keys: they are one server, not independent masters for Redlock, which would \
+                never get a majority from them";
+    let next = "configure a Redlock client with one of them, or a client with failover with all of them";
+    Ok(Some(Warning::new("warning", &same.join(","), what, next)))
+}
+
+async fn ask(address: &str, login: &Login, request: &[&str]) -> Result<Value, Failure> {
+    let asked = async { Ok(Connection::open(address, login).await?.call(request).await?) };
+    asked.await.map_err(|trouble| unreachable(address, trouble))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn said(mode: &str, role: &str, resp3: bool, info: &str) -> Vec<String> {
+        let server = Server {
+            address: "h:1".into(),
+            server: "redis".into(),
+            version: "7.0.15".into(),
+            mode: mode.into(),
+            role: role.into(),
+            resp3,
+        };
+        warnings(&server, &fields(info)).into_iter().map(|warning| warning.what).collect()
+    }
+
+    #[test]
+    fn risks_for_locks_are_reported() {
+        let well = "maxmemory:0\r\nmaxmemory_policy:allkeys-lru\r\naof_enabled:1\r\nconnected_slaves:0\r\n";
+        assert_eq!(said("standalone", "master", true, well), Vec::<String>::new());
+        let tells = |mode, role, resp3, info, word: &str| {
+            let said = said(mode, role, resp3, info);
+            assert!(said.len() == 1 && said[0].contains(word), "{word}: {said:?}");
+        };
+        tells("sentinel", "-", false, "aof_enabled:0", "Sentinel");
+        tells("cluster", "master", true, well, "MOVED");
+        tells("standalone", "slave", true, well, "replica");
+        tells("standalone", "master", false, well, "RESP3");
+        tells("standalone", "master", true, "connected_slaves:2", "failover");
+        tells("standalone", "master", true, "aof_enabled:0", "restart");
+        tells("standalone", "master", true, "maxmemory:1\nmaxmemory_policy:allkeys-lru", "evict");
+    }
+}

@@ -1,0 +1,248 @@
+//! `tenure cert`: certificates for a cluster without an authority of its own, when they end, and their replacement in running nodes.
+//!
+//! All but `reload` runs on an operator's machine: the authority's key must never lie on a node. `dev --tls` issues the certificates of its nodes
+//! here, too. Existing keys of an authority are never overwritten; a node's or a user's certificate is, because that renews it.
+
+use std::collections::BTreeSet;
+use std::fs::{self, OpenOptions};
+use std::io::Write;
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+
+use anyhow::{Context, Result, bail};
+use clap::Subcommand;
+use cli_common::failure::Failure;
+use cli_common::output::{Format, Table};
+use node::config::{Config, Listener, host};
+use serde::Serialize;
+use tenure_client::Client;
+use tls::authority::{self, Pair, Request};
+use tls::{CertificateInfo, Owner};
+use wire::v1;
+
+const DAY: Duration = Duration::from_secs(24 * 60 * 60);
+
+/// Validity of a new authority. All certificates must be replaced before it ends.
+const AUTHORITY_DAYS: u32 = 3650;
+
+const AUTHORITY: [&str; 2] = ["authority.crt", "authority.key"];
+
+#[derive(Subcommand, Debug)]
+pub enum CertCommand {
+    /// Create an authority: a directory with its certificate and its key. Keep it off the nodes.
+    Init {
+        /// Directory to create.
+        directory: PathBuf,
+        /// Name of the authority, shown in its certificate.
+        #[arg(long, default_value = "Tenure authority")]
+        name: String,
+    },
+    /// Issue or renew the certificate of a node or of a user. Writes it below the directory of the authority.
+    Issue {
+        /// Directory of the authority.
+        directory: PathBuf,
+        /// Configuration file of the node. The certificate covers all its addresses.
+        #[arg(long, value_name = "FILE", required_unless_present = "user")]
+        node: Option<PathBuf>,
+        /// Name of the user.
+        #[arg(long, conflicts_with = "node")]
+        user: Option<String>,
+        /// Further host names or addresses by which clients reach the node.
+        #[arg(long = "host", value_name = "HOST", requires = "node")]
+        hosts: Vec<String>,
+        /// Days until the certificate ends.
+        #[arg(long, default_value_t = 365, value_parser = clap::value_parser!(u32).range(1..=AUTHORITY_DAYS as i64))]
+        days: u32,
+    },
+    /// Let nodes load their certificates again at once, and show when those end. Asks each of the endpoints.
+    Reload,
+    /// Show when certificates end.
+    Status {
+        /// PEM files with certificates.
+        #[arg(required = true)]
+        files: Vec<PathBuf>,
+    },
+}
+
+#[derive(Serialize)]
+struct Issued {
+    owner: String,
+    certificate: PathBuf,
+    key: PathBuf,
+    ends_at: String,
+}
+
+#[derive(Serialize)]
+struct CertificateView {
+    file: PathBuf,
+    subject: String,
+    ends_at: String,
+    /// Whole days that are left; 0 if it has expired.
+    days_left: u64,
+}
+
+pub fn run(command: &CertCommand, format: Format) -> Result<()> {
+    let now = SystemTime::now();
+    match command {
+        CertCommand::Init { directory, name } => {
+            init(directory, name, now)?;
+            let [certificate, key] = AUTHORITY.map(|file| directory.join(file));
+            show(format, Issued { owner: name.clone(), certificate, key, ends_at: end(now, AUTHORITY_DAYS) })
+        }
+        CertCommand::Issue { directory, node, user, hosts, days } => {
+            let (owner, hosts) = match (node, user) {
+                (Some(file), _) => {
+                    let config = Config::load(file)?;
+                    (Owner::Node(config.node.id), hosts_of(&config, hosts))
+                }
+                (None, Some(user)) if !user.is_empty() => (Owner::User(user.clone()), Vec::new()),
+                _ => return Err(Failure::usage("--user is empty; pass the name of the user".into()).into()),
+            };
+            let (certificate, key) = issue(directory, &owner, &hosts, now, *days)?;
+            show(format, Issued { owner: owner.to_string(), certificate, key, ends_at: end(now, *days) })
+        }
+        CertCommand::Reload => unreachable!("it needs connections to the nodes"),
+        CertCommand::Status { files } => {
+            let mut found = Vec::new();
+            for file in files {
+                found.extend(CertificateInfo::read(file)?.into_iter().map(|info| view(info, now)));
+            }
+            Ok(format.many(&found, table)?)
+        }
+    }
+}
+
+/// Lets each node at the endpoints load its certificates. Fails after the last one if some have none or wrong ones.
+pub async fn reload(client: &Client, format: Format) -> Result<()> {
+    let now = SystemTime::now();
+    let (mut certificates, mut failures) = (Vec::new(), Vec::new());
+    for (address, channel) in client.channels() {
+        match Client::cluster(channel.clone()).reload_certificates(v1::ReloadCertificatesRequest {}).await {
+            Ok(loaded) => certificates.extend(loaded.into_inner().certificates.into_iter().map(|it| {
+                let ends_at = UNIX_EPOCH + Duration::from_millis(it.ends_unix_ms.try_into().unwrap_or(0));
+                view(CertificateInfo { file: it.file.into(), subject: it.subject, ends_at }, now)
+            })),
+            Err(status) => failures.push((format!("{address}: {}", status.message()), status)),
+        }
+    }
+    let (messages, statuses): (Vec<_>, Vec<_>) = failures.into_iter().unzip();
+    match statuses.into_iter().next() {
+        Some(first) => Err(Failure { message: messages.join("\n"), ..Failure::from_status(first) }.into()),
+        None => Ok(format.many(&certificates, table)?),
+    }
+}
+
+/// Creates the directory of an authority.
+pub fn init(directory: &Path, name: &str, now: SystemTime) -> Result<()> {
+    let [certificate, key] = AUTHORITY.map(|file| directory.join(file));
+    if certificate.exists() || key.exists() {
+        bail!("{directory:?} already has an authority; a second one needs another directory");
+    }
+    fs::create_dir_all(directory).with_context(|| format!("{directory:?} cannot be created"))?;
+    write_pair(&authority::create(name, now, DAY * AUTHORITY_DAYS)?, &certificate, &key)
+}
+
+/// Signs a certificate, and writes it and its key below the directory of the authority. Returns both files.
+pub fn issue(
+    directory: &Path,
+    owner: &Owner,
+    hosts: &[String],
+    now: SystemTime,
+    days: u32,
+) -> Result<(PathBuf, PathBuf)> {
+    let [certificate, key] = AUTHORITY.map(|file| {
+        let file = directory.join(file);
+        text::file::read(&file)
+            .with_context(|| format!("{file:?}: create the authority with `tenure cert init`"))
+    });
+    let authority = Pair { certificate: certificate?, key: key? };
+    let pair = authority::issue(&authority, &Request { owner, hosts, now, valid_for: DAY * days })?;
+    let (below, name) = match owner {
+        Owner::Node(id) => (directory.join(format!("node{id}")), "node"),
+        Owner::User(user) if user.contains(['/', '\0']) || user.starts_with('.') => {
+            bail!("the name {user:?} cannot be a file name; use letters, digits and \".-_@\"")
+        }
+        Owner::User(user) => (directory.join("users"), user.as_str()),
+    };
+    fs::create_dir_all(&below).with_context(|| format!("{below:?} cannot be created"))?;
+    let (certificate, key) = (below.join(format!("{name}.crt")), below.join(format!("{name}.key")));
+    write_pair(&pair, &certificate, &key)?;
+    if let Owner::Node(_) = owner {
+        // The node's directory then has all three files that it needs.
+        write(&below.join(AUTHORITY[0]), &authority.certificate, 0o644)?;
+    }
+    Ok((certificate, key))
+}
+
+/// Returns every name and address of a node: those that it advertises, those that it listens on, and those of this machine.
+fn hosts_of(config: &Config, more: &[String]) -> Vec<String> {
+    let mut hosts: BTreeSet<String> = more.iter().cloned().collect();
+    hosts.extend(["localhost".into(), "127.0.0.1".into()]);
+    for door in Listener::ALL {
+        for address in [config.advertise(door), config.listen(door)] {
+            let host = host(&address);
+            if !matches!(host, "0.0.0.0" | "::") {
+                hosts.insert(host.to_owned());
+            }
+        }
+    }
+    hosts.into_iter().collect()
+}
+
+fn write_pair(pair: &Pair, certificate: &Path, key: &Path) -> Result<()> {
+    // A node that finds the new key beside the old certificate keeps using the old pair.
+    write(key, &pair.key, 0o600)?;
+    write(certificate, &pair.certificate, 0o644)
+}
+
+/// Replaces a file in one step. Its mode is set before it has any content.
+fn write(file: &Path, text: &str, mode: u32) -> Result<()> {
+    let written = (|| {
+        let new = file.with_extension("new");
+        let _ = fs::remove_file(&new);
+        let mut open = OpenOptions::new().write(true).create_new(true).mode(mode).open(&new)?;
+        open.write_all(text.as_bytes())?;
+        open.sync_all()?;
+        fs::rename(&new, file)
+    })();
+    written.with_context(|| format!("{file:?} cannot be written"))
+}
+
+fn show(format: Format, issued: Issued) -> Result<()> {
+    Ok(format.one(&issued, |issued| {
+        let mut table = Table::default();
+        table.row(["owner", &issued.owner]);
+        table.row(["certificate", &issued.certificate.display().to_string()]);
+        table.row(["key", &issued.key.display().to_string()]);
+        table.row(["ends at", &issued.ends_at]);
+        table
+    })?)
+}
+
+fn view(info: CertificateInfo, now: SystemTime) -> CertificateView {
+    let CertificateInfo { file, subject, ends_at } = info;
+    let days_left = days_left(ends_at, now);
+    CertificateView { file, subject, ends_at: rfc3339(ends_at), days_left }
+}
+
+/// Returns the whole days until a certificate expires; 0 if it has.
+pub fn days_left(ends_at: SystemTime, now: SystemTime) -> u64 {
+    ends_at.duration_since(now).unwrap_or_default().as_secs() / DAY.as_secs()
+}
+
+fn table(certificates: &[CertificateView]) -> Table {
+    let mut table = Table::with_head(&["file", "subject", "ends_at", "days_left"]);
+    for CertificateView { file, subject, ends_at, days_left } in certificates {
+        table.row([file.display().to_string(), subject.clone(), ends_at.clone(), days_left.to_string()]);
+    }
+    table
+}
+
+fn end(now: SystemTime, days: u32) -> String {
+    rfc3339(now + DAY * days)
+}
+
+fn rfc3339(at: SystemTime) -> String {
+    humantime::format_rfc3339_seconds(at).to_string()
+}

@@ -1,0 +1,7 @@
+//! The commands that control access to the cluster: [`user`], [`role`], [`token`] and [`cert`]. [`audits`] shows the audit history.
+
+pub mod audits;
+pub mod cert;
+pub mod role;
+pub mod token;
+pub mod user;

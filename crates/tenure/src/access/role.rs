@@ -1,0 +1,54 @@
+//! `tenure role list`: the roles, and the requests that each of them may send. Asks no node.
+
+use anyhow::Result;
+use clap::Subcommand;
+use cli_common::output::{Format, Table};
+use domain::{Permission, Role};
+use serde::Serialize;
+use wire::Method;
+
+#[derive(Subcommand, Debug)]
+pub enum RoleCommand {
+    /// Show the table of roles. Each role includes the rights of those above it.
+    List,
+}
+
+#[derive(Serialize)]
+struct RoleView {
+    role: &'static str,
+    meaning: &'static str,
+    /// gRPC methods that this role may call and the one before may not. HTTP routes follow their method.
+    methods: Vec<&'static str>,
+}
+
+pub fn run(command: &RoleCommand, format: Format) -> Result<()> {
+    let RoleCommand::List = command;
+    let roles =
+        Role::ALL.map(|role| RoleView { role: role.name(), meaning: meaning(role), methods: methods(role) });
+    Ok(format.many(&roles, |roles| {
+        let mut table = Table::with_head(&["role", "may also", "requests"]);
+        for RoleView { role, meaning, methods } in roles {
+            table.row([*role, meaning, methods.first().unwrap_or(&"")]);
+            methods.iter().skip(1).for_each(|method| table.row(["", "", method]));
+        }
+        table
+    })?)
+}
+
+fn meaning(role: Role) -> &'static str {
+    match role {
+        Role::Viewer => "read leases, keys, orders and the state of the cluster",
+        Role::Trader => "acquire leases, write keys, submit and cancel orders",
+        Role::Operator => "stop and resume trading, drain nodes, read the audit history",
+        Role::Admin => "change the desk, the members, the users and the feature level",
+    }
+}
+
+fn methods(role: Role) -> Vec<&'static str> {
+    let is_first = |method: &Method| match access::permission(*method) {
+        Permission::Open => false,
+        Permission::Connect => role == Role::Viewer,
+        permission => permission.least_role() == Some(role),
+    };
+    Method::ALL.into_iter().filter(is_first).map(Method::name).collect()
+}

@@ -1,0 +1,124 @@
+//! `tenure token`: issues, lists and revokes access tokens, with which programs log in.
+//!
+//! `command/mod.rs` runs it. The secret is made here, printed once, and sent to the cluster only as a hash.
+
+use std::time::Duration;
+
+use anyhow::Result;
+use clap::Subcommand;
+use cli_common::audit::audit_reason;
+use cli_common::output::{Format, Table, or_dash, rfc3339};
+use node::world::wall_ms;
+use serde::Serialize;
+use tenure_client::{Client, request_id};
+use wire::v1;
+
+use crate::cluster::lease::millis;
+
+#[derive(Subcommand, Debug)]
+pub enum TokenCommand {
+    /// Issue an access token for a user, and print it. It is never shown again.
+    Issue {
+        /// Name of the user.
+        name: String,
+        /// Time until the token expires, such as 90d. Default: it does not expire.
+        #[arg(long, value_parser = humantime::parse_duration)]
+        expires: Option<Duration>,
+        /// Reason for the token, kept in the audit history.
+        #[arg(long, default_value = "")]
+        reason: String,
+    },
+    /// List all access tokens, without their secrets.
+    List,
+    /// Revoke an access token. Sessions that use it end.
+    Revoke {
+        /// Id of the token.
+        id: u64,
+        /// Reason for the change, kept in the audit history.
+        #[arg(long, default_value = "")]
+        reason: String,
+    },
+}
+
+#[derive(Serialize)]
+struct Issued {
+    id: u64,
+    user: String,
+    token: String,
+    expires_at: Option<String>,
+}
+
+#[derive(Serialize)]
+struct TokenView {
+    id: u64,
+    user: String,
+    issued_at: String,
+    expires_at: Option<String>,
+    is_expired: bool,
+}
+
+#[derive(Serialize)]
+struct Revoked {
+    id: u64,
+    revoked: bool,
+}
+
+pub async fn run(client: &Client, command: TokenCommand, format: Format) -> Result<()> {
+    match command {
+        TokenCommand::Issue { name, expires, reason } => issue(client, name, expires, reason, format).await,
+        TokenCommand::List => list(client, format).await,
+        TokenCommand::Revoke { id, reason } => {
+            let reason = Some(audit_reason(reason));
+            let request = v1::RevokeTokenRequest { id, reason, request_id: request_id() };
+            client.call_repeatable(async |c| Client::access(c).revoke_token(request.clone()).await).await?;
+            Ok(format.one(&Revoked { id, revoked: true }, |_| format!("token {id} is revoked"))?)
+        }
+    }
+}
+
+async fn issue(
+    client: &Client,
+    user: String,
+    expires: Option<Duration>,
+    reason: String,
+    format: Format,
+) -> Result<()> {
+    let token = access::token::text_of(rand::random());
+    let expires_ms = expires.map(|expires| wall_ms().saturating_add_unsigned(millis(expires)));
+    let request = v1::IssueTokenRequest {
+        user: user.clone(),
+        hash: access::token::hash_of(&token).0.to_vec().into(),
+        expires_ms,
+        reason: Some(audit_reason(reason)),
+        request_id: request_id(),
+    };
+    let id = client.call_repeatable(async |c| Client::access(c).issue_token(request.clone()).await).await?.id;
+    let issued = Issued { id, user, token, expires_at: expires_ms.map(rfc3339) };
+    if !format.is_json() {
+        eprintln!("token {id} of {}; store it now, it is not shown again", issued.user);
+    }
+    Ok(format.one(&issued, |issued| issued.token.clone())?)
+}
+
+async fn list(client: &Client, format: Format) -> Result<()> {
+    let listed =
+        client.call_any(async |c| Client::access(c).list_tokens(v1::ListTokensRequest {}).await).await?;
+    let now_ms = wall_ms();
+    let view = |v1::AccessToken { id, user, issued_ms, expires_ms }| TokenView {
+        id,
+        user,
+        issued_at: rfc3339(issued_ms),
+        expires_at: expires_ms.map(rfc3339),
+        is_expired: expires_ms.is_some_and(|end| end <= now_ms),
+    };
+    let tokens: Vec<TokenView> = listed.tokens.into_iter().map(view).collect();
+    Ok(format.many(&tokens, |tokens| {
+        let mut table = Table::with_head(&["id", "user", "issued", "expires", "state"]);
+        for TokenView { id, user, issued_at, expires_at, is_expired } in tokens {
+            let state = if *is_expired { "expired" } else { "valid" };
+            let expires = or_dash(expires_at.as_ref());
+            table.row([id.to_string(), user.clone(), issued_at.clone(), expires, state.to_owned()]);
+        }
+        table
+    })?)
+}

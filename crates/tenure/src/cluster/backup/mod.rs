@@ -1,0 +1,255 @@
+//! `tenure backup`: copies of a cluster in a directory, and a new cluster from them.
+//!
+//! The crate `backup` has the repository on disk; the files here fetch the data from a node (`run.rs`), send it to new nodes
+//! (`restore.rs`), and print the rest. `command/mod.rs` runs them. `list`, `verify` and `prune` need no node. A fault in the
+//! repository names the file, and the exit code is 1.
+
+mod restore;
+mod run;
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use anyhow::Result;
+use backup::{Cluster, Error, Gap, Keep, Point, Pruned, Repository, Timestamp, Verified};
+use clap::Subcommand;
+use cli_common::failure::{Exit, Failure};
+use cli_common::output::{Format, Table, or_dash, warn};
+use node::world;
+use serde::Serialize;
+use store::RealDisk;
+use tenure_client::Client;
+
+pub use self::restore::{Restore, rehearse};
+
+#[derive(Subcommand, Debug)]
+pub enum BackupCommand {
+    /// Back up the cluster to a directory. Copies only what the last run has not.
+    Run {
+        #[command(flatten)]
+        directory: Directory,
+        /// Do nothing if the last backup is younger than this. For timers on several machines with one directory.
+        #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration)]
+        if_older_than: Option<Duration>,
+    },
+    /// List the restore points. Any serial and any time between two of them can be restored, too.
+    List {
+        #[command(flatten)]
+        directory: Directory,
+    },
+    /// Read every byte, replay the log, and compare the state with that of the cluster.
+    Verify {
+        #[command(flatten)]
+        directory: Directory,
+    },
+    /// Remove old restore points.
+    Prune {
+        #[command(flatten)]
+        directory: Directory,
+        /// Keep the restore points of this time, such as 30d.
+        #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration)]
+        keep_for: Duration,
+        /// Keep at least this many of each cluster.
+        #[arg(long, value_name = "NUMBER", default_value_t = 10)]
+        keep: usize,
+        /// Show what would be removed, and remove nothing.
+        #[arg(long)]
+        dry_run: bool,
+    },
+    /// Create a new cluster from a backup. The nodes at the endpoints must have empty data directories.
+    Restore(Restore),
+}
+
+#[derive(clap::Args, Debug, Clone)]
+pub struct Directory {
+    /// Directory of the backups of one cluster.
+    #[arg(value_name = "DIR", env = "TENURE_BACKUP_DIR")]
+    pub dir: PathBuf,
+}
+
+pub async fn run(client: &Client, command: BackupCommand, format: Format) -> Result<()> {
+    match command {
+        BackupCommand::Run { directory, if_older_than } => {
+            run::run(client, &directory.dir, if_older_than, format).await
+        }
+        BackupCommand::List { directory } => list(&directory.dir, format),
+        BackupCommand::Verify { directory } => verify(&directory.dir, format),
+        BackupCommand::Prune { directory, keep_for, keep, dry_run } => {
+            let keep = Keep { younger_than: keep_for, at_least: keep };
+            prune(&directory.dir, keep, dry_run, format)
+        }
+        BackupCommand::Restore(restore) => restore::run(client, restore, format).await,
+    }
+}
+
+/// Returns the repository in a directory, which need not exist.
+pub fn repository(directory: &Path) -> Repository {
+    Repository::new(Arc::new(RealDisk::shared(directory)), Timestamp(world::wall_ms()), rand::random())
+}
+
+/// A restore point as `list` and `run` show it.
+#[derive(Serialize)]
+struct PointView {
+    cluster_id: String,
+    time: String,
+    serial: u64,
+    index: u64,
+    /// Every serial from this one to `serial` can be restored. Null: only `serial` itself.
+    since_serial: Option<u64>,
+    /// Size of the snapshot and the log from which this point is restored.
+    bytes: u64,
+    /// Log entries before this point that were never archived.
+    gap: Option<Gap>,
+    /// False if no quorum confirmed that it has every write that was acknowledged before its run.
+    proven: bool,
+    /// A file that its restore needs is damaged or missing.
+    damage: Option<String>,
+}
+
+impl PointView {
+    fn new(point: &Point, before: Option<&Point>) -> Self {
+        Self {
+            cluster_id: point.cluster_id.to_string(),
+            time: point.time.to_string(),
+            serial: point.serial,
+            index: point.index,
+            since_serial: before.filter(|_| point.gap.is_none()).map(|before| before.serial),
+            bytes: point.bytes(),
+            gap: point.gap,
+            proven: !point.unproven,
+            damage: None,
+        }
+    }
+}
+
+fn list(directory: &Path, format: Format) -> Result<()> {
+    let repository = repository(directory);
+    let clusters = repository.clusters().map_err(failure)?;
+    repository.unreadable().map_err(failure)?.into_iter().for_each(warn);
+    let views = |cluster: &Cluster| {
+        let before = std::iter::once(None).chain(cluster.points.iter().map(Some));
+        let views = cluster.points.iter().zip(before).map(|(point, before)| PointView::new(point, before));
+        let damage =
+            repository.faults(&cluster.points).into_iter().map(|fault| fault.map(|it| it.to_string()));
+        views.zip(damage).map(|(view, damage)| PointView { damage, ..view }).collect::<Vec<_>>()
+    };
+    let points: Vec<PointView> = clusters.iter().flat_map(views).collect();
+    Ok(format.many(&points, |points| {
+        let mut table =
+            Table::with_head(&["time", "since_serial", "serial", "index", "size", "log", "cluster_id"]);
+        for point in points {
+            let log = match (&point.damage, point.gap) {
+                (Some(damage), _) => damage.clone(),
+                (None, Some(gap)) => format!("gap: {} to {}", gap.first, gap.last),
+                (None, None) => if point.proven { "whole" } else { "not proven" }.into(),
+            };
+            table.row([
+                point.time.clone(),
+                or_dash(point.since_serial),
+                point.serial.to_string(),
+                point.index.to_string(),
+                size(point.bytes),
+                log,
+                point.cluster_id.clone(),
+            ]);
+        }
+        table
+    })?)
+}
+
+fn verify(directory: &Path, format: Format) -> Result<()> {
+    #[derive(Serialize)]
+    struct View {
+        points: u64,
+        entries: u64,
+        history_files: u64,
+        gaps: u64,
+        unused_files: u64,
+    }
+    let verified = repository(directory).verify().map_err(failure)?;
+    let Verified { points, entries, history_files, gaps, unused_files } = verified;
+    Ok(format.one(&View { points, entries, history_files, gaps, unused_files }, |_| {
+        let mut table = Table::default();
+        table.row([format!(
+            "sound: {points} restore points, {entries} log entries replayed, {history_files} history files"
+        )]);
+        if gaps > 0 {
+            table.row([format!("{gaps} gaps in the log: see `tenure backup list`")]);
+        }
+        if unused_files > 0 {
+            table.row([format!("{unused_files} files of interrupted runs, which nothing needs")]);
+        }
+        table
+    })?)
+}
+
+fn prune(directory: &Path, keep: Keep, is_dry: bool, format: Format) -> Result<()> {
+    #[derive(Serialize)]
+    struct View {
+        removed: Vec<String>,
+        files: u64,
+        bytes: u64,
+        dry_run: bool,
+    }
+    let Pruned { points, files, bytes } = repository(directory).prune(keep, is_dry).map_err(failure)?;
+    let removed: Vec<String> = points.iter().map(|point| point.time.to_string()).collect();
+    Ok(format.one(&View { removed, files, bytes, dry_run: is_dry }, |view| {
+        let (verb, count, size) =
+            (if is_dry { "would remove" } else { "removed" }, view.removed.len(), size(bytes));
+        let mut table = Table::default();
+        table.row([format!("{verb} {count} restore points and {files} files ({size})")]);
+        table
+    })?)
+}
+
+/// Returns a size with a binary unit: `12.3 MiB`.
+pub fn size(bytes: u64) -> String {
+    let units = ["B", "KiB", "MiB", "GiB", "TiB"];
+    let (mut size, mut unit) = (bytes as f64, 0);
+    while size >= 1024.0 && unit + 1 < units.len() {
+        size /= 1024.0;
+        unit += 1;
+    }
+    if unit == 0 { format!("{bytes} B") } else { format!("{size:.1} {}", units[unit]) }
+}
+
+/// Returns the exit code, the reason code and the next command for an error of a repository.
+pub fn failure(error: Error) -> Failure {
+    let (exit, reason, next) = match &error {
+        Error::Damaged { .. } | Error::Missing { .. } | Error::OtherDigest { .. } => (
+            Exit::Error,
+            "BACKUP_DAMAGED",
+            "restore another point (tenure backup list), or use a copy of the directory; tenure backup run makes a sound one",
+        ),
+        Error::LastDamaged { .. } => {
+            (Exit::Error, "BACKUP_DAMAGED", "pass that serial as --to-serial, or use a copy of the directory")
+        }
+        Error::NewerFormat { .. } => (Exit::Error, "BACKUP_DAMAGED", "install the version that wrote it"),
+        Error::Empty { .. } => {
+            (Exit::NotFound, "NO_BACKUP", "check the directory; tenure backup run DIR makes a backup")
+        }
+        Error::OtherCluster { .. } => (Exit::Conflict, "OTHER_CLUSTER", "tenure backup run OTHER_DIR"),
+        Error::OutOfRange { .. } | Error::InGap { .. } => {
+            (Exit::NotFound, "NOT_IN_BACKUP", "tenure backup list DIR")
+        }
+        Error::NoEpochLeft => {
+            (Exit::Refused, "REFUSED", "found a cluster at new exchange accounts: tenure init")
+        }
+        Error::NoSpace { .. } => {
+            (Exit::Refused, "DISK_LOW", "free some space: tenure backup prune DIR --keep-for 30d")
+        }
+        Error::NotContiguous { .. } | Error::Io(_) => (Exit::Error, "ERROR", "run the command again"),
+    };
+    Failure::new(exit, reason, error.to_string(), next)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn size_has_a_binary_unit() {
+        assert_eq!([0, 1023, 1024, 1_572_864].map(size), ["0 B", "1023 B", "1.0 KiB", "1.5 MiB"]);
+    }
+}

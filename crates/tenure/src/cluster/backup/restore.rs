@@ -1,0 +1,404 @@
+//! `tenure backup restore`: founds a new cluster from a backup, on the nodes at the endpoints.
+//!
+//! It computes the wanted state on this machine and sends it to one node, which founds the cluster with the others
+//! (`consensus/src/admin/restoring.rs`). Nothing is changed before the operator has confirmed. The token epoch of the new cluster is
+//! durable in the directory of the backups before any node gets the state. A restore that was interrupted can be repeated.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::time::{Duration, Instant};
+
+use anyhow::Result;
+use backup::{Beginning, ClusterId, Replayed, Repository, Target, Timestamp};
+use cli_common::failure::{Exit, Failure};
+use cli_common::output::{Format, Table, warn};
+use domain::{Access, Serial, Token, User, UserName};
+use node::world;
+use serde::Serialize;
+use tenure_client::Client;
+use tokio::net::TcpStream;
+use tokio::sync::mpsc;
+use tokio::time::timeout;
+use tokio_stream::wrappers::ReceiverStream;
+use wire::v1::backup_service_client::BackupServiceClient;
+use wire::v1::restore_request::Part;
+use wire::v1::{self, StatusResponse};
+
+use super::{Directory, failure, repository};
+use crate::args::Why;
+use crate::command::confirmed;
+use crate::trading::order::args::instant;
+
+/// Timeout of a connection attempt to a member of the lost cluster.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Pieces of a history file, well below the size of a request.
+const PIECE_BYTES: usize = 256 * 1024;
+
+/// Parts that wait to be sent. They limit the memory of the transfer.
+const PARTS_WAITING_MAX: usize = 16;
+
+#[derive(clap::Args, Debug, Clone)]
+pub struct Restore {
+    #[command(flatten)]
+    pub directory: Directory,
+    /// Restore the state after this serial. Default: the last restore point.
+    #[arg(long, value_name = "SERIAL", conflicts_with = "to_time")]
+    pub to_serial: Option<u64>,
+    /// Restore the state at this time, such as 2026-12-24T08:30:00Z or 2026-12-24T09:30+01:00.
+    #[arg(long, value_name = "TIME", value_parser = instant)]
+    pub to_time: Option<i64>,
+    /// The greatest fencing token that was ever seen. Every new token will be greater. Required if DIR cannot be written.
+    #[arg(long, value_name = "TOKEN")]
+    pub tokens_above: Option<u64>,
+    #[command(flatten)]
+    pub why: Why,
+}
+
+#[derive(Serialize)]
+struct Restored {
+    cluster_id: String,
+    nodes: usize,
+    leader: u64,
+    /// The restored position: everything after it is lost.
+    serial: u64,
+    time: String,
+    /// Digest of the state at that position.
+    digest: String,
+    /// Every new fencing token and every new order id is greater than these.
+    tokens_above: u64,
+    order_ids_above: u64,
+    /// Sealed history files that are damaged or missing in the backup.
+    history_files_missing: u64,
+    /// Users, passwords and access tokens that were revoked after the restored position, and stay so.
+    kept_out: Vec<String>,
+    /// The users of the new cluster.
+    logins: Vec<Login>,
+    rights_enforced: bool,
+    took_ms: u64,
+}
+
+#[derive(Serialize)]
+struct Login {
+    user: String,
+    role: String,
+    has_password: bool,
+    /// Ids of its access tokens that have not expired.
+    tokens: Vec<u64>,
+}
+
+pub async fn run(client: &Client, restore: Restore, format: Format) -> Result<()> {
+    let started = Instant::now();
+    let Restore { directory, to_serial, to_time, tokens_above, why } = restore;
+    if why.reason.trim().is_empty() {
+        return Err(Failure::usage("--reason is required: it is kept in the audit history".into()).into());
+    }
+    let above = tokens_above.map(|token| {
+        let wrong = || Failure::usage(format!("--tokens-above: {token} is not a fencing token"));
+        Token::from_u64(token).ok_or_else(wrong)
+    });
+    let above = above.transpose()?;
+    let target = match (to_serial, to_time) {
+        (Some(serial), _) => Target::Serial(serial),
+        (None, Some(time)) => Target::Time(Timestamp(time)),
+        (None, None) => Target::Latest,
+    };
+    let repository = repository(&directory.dir);
+    let founders = empty_nodes(client).await?;
+    refuse_if_used(&repository, &founders)?;
+    let source = repository.clone();
+    let replay = move || {
+        let mut replayed = source.replay(target)?;
+        let digest = replayed.state.digest().to_string();
+        source.keep_out_revoked(&mut replayed).map(|kept_out| (replayed, digest, kept_out))
+    };
+    let (replayed, digest, kept_out) = tokio::task::spawn_blocking(replay).await?.map_err(failure)?;
+    refuse_if_alive(client, &repository, &replayed).await?;
+    let (serial, time) = (replayed.state.serial(), replayed.time);
+    let age = Timestamp(world::wall_ms()).since(time);
+    let question = format!(
+        "Create a new cluster of {} nodes from serial {serial} of {time}? All that happened in the {} since then is lost.",
+        founders.members.len(),
+        humantime::format_duration(Duration::from_secs(age.as_secs())),
+    );
+    for cause in &kept_out.unknown {
+        warn(format_args!("{cause}; so logins that were revoked after serial {serial} can work again"));
+    }
+    let reason = confirmed(why, &question)?;
+
+    let id = founders.cluster_id.unwrap_or_else(|| ClusterId(rand::random()));
+    let beginning = begin(&repository, &directory.dir, id, &replayed, above)?;
+    let nodes = founders.members.len();
+    let head = head(id, founders, &replayed, beginning, reason);
+    let access = replayed.state.access().clone();
+    let response = send(client, head, repository, replayed).await?;
+    let restored = Restored {
+        cluster_id: id.to_string(),
+        nodes,
+        leader: response.leader,
+        serial: serial.0,
+        time: time.to_string(),
+        digest,
+        tokens_above: Token::new(beginning.epoch, Serial(0)).as_u64(),
+        order_ids_above: response.serial,
+        history_files_missing: response.history_files_missing,
+        kept_out: kept_out.changes,
+        logins: logins(&access),
+        rights_enforced: access.enforced,
+        took_ms: u64::try_from(started.elapsed().as_millis()).unwrap_or(u64::MAX),
+    };
+    Ok(format.one(&restored, table)?)
+}
+
+/// Restores a state to throw-away nodes for a drill. Unlike [`run`] it reserves no token epoch in the repository, and contacts no
+/// member of the backup. So the new cluster must never serve a bot.
+pub async fn rehearse(
+    client: &Client,
+    repository: Repository,
+    replayed: Replayed,
+    reason: v1::Reason,
+) -> Result<v1::RestoreResponse, Failure> {
+    let beginning = repository.next_beginning(None).map_err(failure)?;
+    let head = head(ClusterId(rand::random()), empty_nodes(client).await?, &replayed, beginning, reason);
+    send(client, head, repository, replayed).await
+}
+
+fn logins(access: &Access) -> Vec<Login> {
+    let now_ms = world::wall_ms();
+    let login = |(name, user): (&UserName, &User)| {
+        let valid = access.tokens.values().filter(|token| token.user == *name && !token.is_expired(now_ms));
+        let tokens = BTreeSet::from_iter(valid.map(|token| token.id.0)).into_iter().collect();
+        Login {
+            user: name.to_string(),
+            role: user.rights.role.to_string(),
+            has_password: user.password.is_some(),
+            tokens,
+        }
+    };
+    access.users.iter().map(login).collect()
+}
+
+fn table(restored: &Restored) -> Table {
+    let Restored { serial, time, cluster_id, nodes, history_files_missing, .. } = restored;
+    let mut table = Table::default();
+    table
+        .row([format!("restored: serial {serial} of {time} is now cluster {cluster_id} with {nodes} nodes")]);
+    if *history_files_missing > 0 {
+        table.row([format!(
+            "{history_files_missing} history files are missing: some closed orders cannot be read"
+        )]);
+    }
+    restored.kept_out.iter().for_each(|change| table.row([change]));
+    if !restored.logins.is_empty() {
+        let state = if restored.rights_enforced { "enforced" } else { "not enforced" };
+        table.row([format!(
+            "rights are {state}; these logins work, also if they were revoked after the last backup:"
+        )]);
+    }
+    for Login { user, role, has_password, tokens } in &restored.logins {
+        let password = has_password.then(|| "password".to_owned());
+        let proofs =
+            Vec::from_iter(password.into_iter().chain(tokens.iter().map(|id| format!("token {id}"))));
+        let proofs = if proofs.is_empty() { "only a client certificate".into() } else { proofs.join(", ") };
+        table.row([format!("  {user} ({role}): {proofs}")]);
+    }
+    table.row(["next: check `tenure reconcile report`; then resume trading:"]);
+    table.row(["      tenure kill-switch release --reason TEXT"]);
+    table
+}
+
+/// Nodes without data, in the order of their ids.
+struct Founders {
+    members: Vec<v1::Member>,
+    /// The cluster that an interrupted restore has given them.
+    cluster_id: Option<ClusterId>,
+}
+
+/// Returns the nodes at the endpoints. Every one must answer and have no data.
+async fn empty_nodes(client: &Client) -> Result<Founders, Failure> {
+    let mut founders = Founders { members: Vec::new(), cluster_id: None };
+    for (address, status) in client.statuses(Duration::ZERO).await {
+        let status = status.map_err(|status| {
+            let message = format!("{address} does not answer: {}", status.message());
+            Failure::new(
+                Exit::NoQuorum,
+                "UNREACHABLE",
+                message,
+                "start all new nodes, then run the command again",
+            )
+        })?;
+        let StatusResponse { header, node, members, .. } = status;
+        let node = node.unwrap_or_default();
+        let member = node.member.unwrap_or_default();
+        if !members.is_empty() || node.last_log > 0 {
+            let message = format!("node {} at {address} has data; nothing was changed", member.id);
+            let next = "restore to nodes with empty data directories; `tenure status` shows the cluster that this one belongs to";
+            return Err(Failure::new(Exit::Conflict, "NODE_HAS_DATA", message, next));
+        }
+        let known = header.and_then(|header| header.cluster_id.parse().ok());
+        if let (Some(one), Some(other)) = (founders.cluster_id, known)
+            && one != other
+        {
+            let message =
+                format!("node {} belongs to another attempt than the others; nothing was changed", member.id);
+            return Err(Failure::new(
+                Exit::Conflict,
+                "NODE_HAS_DATA",
+                message,
+                "empty its data directory and start it again",
+            ));
+        }
+        founders.cluster_id = founders.cluster_id.or(known);
+        founders.members.push(v1::Member { voter: true, ..member });
+    }
+    founders.members.sort_by_key(|member| member.id);
+    if founders.members.is_empty() {
+        Err(Failure::usage("no endpoints: set --endpoints".into()))
+    } else {
+        Ok(founders)
+    }
+}
+
+/// Refuses an id that an interrupted restore has given to the nodes, if a cluster with this id has run after all: no two clusters
+/// may have one id.
+fn refuse_if_used(repository: &Repository, founders: &Founders) -> Result<(), Failure> {
+    let Some(id) = founders.cluster_id else { return Ok(()) };
+    if repository.points(id).map_err(failure)?.is_empty() {
+        return Ok(());
+    }
+    let message =
+        format!("a node belongs to cluster {id}, which has backups of its own; nothing was changed");
+    Err(Failure::new(
+        Exit::Conflict,
+        "NODE_HAS_DATA",
+        message,
+        "empty the data directories of the new nodes and start them again",
+    ))
+}
+
+/// Refuses if a member of the lost cluster still runs, or one of a cluster that followed it: both could grant a lease and trade. A
+/// node that accepts a connection but refuses this client may be one, because the old cluster can have other certificates and users.
+async fn refuse_if_alive(
+    client: &Client,
+    repository: &Repository,
+    replayed: &Replayed,
+) -> Result<(), Failure> {
+    let clusters = repository.clusters().map_err(failure)?;
+    let last = clusters.iter().filter_map(|cluster| cluster.points.last());
+    let mut members: Vec<String> = last.flat_map(|point| point.members.clone()).collect();
+    members.extend(replayed.members.iter().cloned());
+    members.sort_unstable();
+    members.dedup();
+    for (address, status) in client.at(members)?.statuses(Duration::ZERO).await {
+        let is_alive = match status {
+            // The new nodes may have the old addresses.
+            Ok(status) => !status.members.is_empty(),
+            Err(_) => matches!(timeout(CONNECT_TIMEOUT, TcpStream::connect(&address)).await, Ok(Ok(_))),
+        };
+        if is_alive {
+            return Err(Failure::new(
+                Exit::Conflict,
+                "NODE_ALIVE",
+                format!("a node of a cluster in these backups is alive at {address}; nothing was changed"),
+                "stop the nodes of that cluster first; to rehearse a restore, run `tenure drill restore DIR`",
+            ));
+        }
+    }
+    Ok(())
+}
+
+/// Makes the first token and the first order id of the new cluster durable in the directory of the backups.
+fn begin(
+    repository: &Repository,
+    directory: &Path,
+    id: ClusterId,
+    replayed: &Replayed,
+    above: Option<Token>,
+) -> Result<Beginning, Failure> {
+    let restored = (replayed.cluster_id, replayed.state.serial());
+    match repository.begin(id, restored, above) {
+        Err(error @ (backup::Error::Io(_) | backup::Error::NoSpace { .. })) => {
+            if above.is_some() {
+                return repository.next_beginning(above).map_err(failure);
+            }
+            let message = format!(
+                "{} cannot be written, so it cannot record which fencing tokens this restore grants ({error})",
+                directory.display()
+            );
+            let next = "make the directory writable; or pass --tokens-above with the greatest token that any bot or service has seen";
+            Err(Failure::new(Exit::Usage, "USAGE", message, next))
+        }
+        begun => begun.map_err(failure),
+    }
+}
+
+fn head(
+    id: ClusterId,
+    founders: Founders,
+    replayed: &Replayed,
+    beginning: Beginning,
+    reason: v1::Reason,
+) -> v1::RestoreHead {
+    v1::RestoreHead {
+        cluster_id: id.0.to_vec().into(),
+        members: founders.members,
+        term: replayed.term,
+        index: replayed.index,
+        epoch: beginning.epoch.get().into(),
+        serials_above: beginning.serials_above.0,
+        subject: format!("serial {} of cluster {}", replayed.state.serial(), replayed.cluster_id),
+        reason: Some(reason),
+    }
+}
+
+/// Sends the backup to the first of the members, which founds the cluster.
+async fn send(
+    client: &Client,
+    head: v1::RestoreHead,
+    repository: Repository,
+    replayed: Replayed,
+) -> Result<v1::RestoreResponse, Failure> {
+    let node = client.at(vec![head.members[0].api.clone()])?;
+    let (parts, waiting) = mpsc::channel(PARTS_WAITING_MAX);
+    // If the node refuses, the channel closes and this ends.
+    tokio::task::spawn_blocking(move || {
+        let _ = produce(head, &repository, &replayed, |part| {
+            parts.blocking_send(v1::RestoreRequest { part: Some(part) })
+        });
+    });
+    let (_, channel) = node.channels().next().expect("the client has one endpoint");
+    let mut node = BackupServiceClient::new(channel.clone());
+    match node.restore(ReceiverStream::new(waiting)).await {
+        Ok(response) => Ok(response.into_inner()),
+        Err(status) => Err(Failure::from_status(status)),
+    }
+}
+
+/// Produces the parts of a backup in their order. Ends at the first one that cannot be sent.
+fn produce<E>(
+    head: v1::RestoreHead,
+    repository: &Repository,
+    replayed: &Replayed,
+    send: impl Fn(Part) -> Result<(), E>,
+) -> Result<(), E> {
+    send(Part::Head(head))?;
+    for file in repository.history(replayed.cluster_id, &replayed.state) {
+        match file {
+            Ok(backup::HistoryFile { previous, bytes: file }) => {
+                let pieces = file.chunks(PIECE_BYTES).count();
+                for (at, piece) in file.chunks(PIECE_BYTES).enumerate() {
+                    let previous = previous.to_be_bytes().to_vec().into();
+                    let bytes = piece.to_vec().into();
+                    send(Part::History(v1::HistoryFile { previous, bytes, last: at + 1 == pieces }))?;
+                }
+            }
+            // The state matters more: the response counts the files that are missing.
+            Err(error) => warn(error),
+        }
+    }
+    let image = replayed.state.image();
+    for block in wire::encode_state(&image, replayed.state.digest()) {
+        send(Part::State(block))?;
+    }
+    send(Part::End(v1::RestoreEnd {}))
+}

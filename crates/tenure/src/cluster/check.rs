@@ -1,0 +1,246 @@
+//! `tenure check …`: checks for monitoring systems, with one line of output and an exit code.
+//!
+//! `command/mod.rs` runs it, whenever the monitoring system asks. If no node answers, the result is critical (2), or unknown (3)
+//! for a lease. The check of a backup asks no node.
+
+use std::cmp::Reverse;
+use std::path::Path;
+use std::time::Duration;
+
+use ::backup::Timestamp;
+use anyhow::Result;
+use clap::Subcommand;
+use cli_common::failure::Failure;
+use cli_common::output::{Format, Table};
+use diagnosis::security::severity;
+use serde::Serialize;
+use tenure_client::Client;
+use tenure_json::diagnosis::{Diagnosis, Node, Problem};
+use tonic::Status;
+use wire::v1::Severity;
+
+use super::backup::Directory;
+
+/// Maximum number of problems in the line of `check health`. Monitoring systems cut long lines; `tenure status` lists all.
+const PROBLEMS_NAMED_MAX: usize = 20;
+
+#[derive(Subcommand, Debug)]
+pub enum Check {
+    /// Check that every node answers, applies the log and agrees with the others.
+    Health,
+    /// Check that a majority answers, and show how many more nodes may fail.
+    Quorum,
+    /// Check that no TLS certificate is refused or ends soon: warning 30 days before, critical 7 days before.
+    Cert,
+    /// Check that a lease is held, and show its holder.
+    Lease {
+        /// Name of the lease.
+        name: String,
+        /// Critical unless this holder has it.
+        #[arg(long)]
+        holder: Option<String>,
+    },
+    /// Check that a recent backup exists, with all its files and without a gap.
+    Backup {
+        #[command(flatten)]
+        directory: Directory,
+        /// Critical if the last backup is older than this.
+        #[arg(long, value_name = "DURATION", value_parser = humantime::parse_duration, default_value = "2h")]
+        max_age: Duration,
+    },
+}
+
+/// Result levels of monitoring systems. The numbers are the exit codes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
+#[serde(rename_all = "lowercase")]
+enum Level {
+    Ok = 0,
+    Warning = 1,
+    Critical = 2,
+    Unknown = 3,
+}
+
+#[derive(Serialize)]
+struct Answer {
+    check: &'static str,
+    status: Level,
+    message: String,
+}
+
+/// Runs the check, prints its answer and returns the exit code.
+pub async fn run(client: &Client, check: Check, format: Format) -> Result<i32> {
+    let answer = match check {
+        Check::Health => health(client).await,
+        Check::Quorum => quorum(client).await,
+        Check::Cert => cert(client).await,
+        Check::Lease { name, holder } => lease(client, name, holder).await,
+        Check::Backup { directory, max_age } => backup(&directory.dir, max_age),
+    };
+    format.one(&answer, |answer| {
+        let mut table = Table::default();
+        let level = format!("{:?}", answer.status).to_uppercase();
+        table.row([format!("{} {level}: {}", answer.check.to_uppercase(), answer.message)]);
+        table
+    })?;
+    Ok(answer.status as i32)
+}
+
+async fn health(client: &Client) -> Answer {
+    let check = "health";
+    let cluster = match super::status::diagnose(client).await {
+        Ok(cluster) => cluster,
+        Err(error) => return Answer { check, status: Level::Critical, message: error.to_string() },
+    };
+    match cluster.problems.is_empty() {
+        true => Answer {
+            check,
+            status: Level::Ok,
+            message: format!("no problems on {} nodes", cluster.nodes.len()),
+        },
+        false => summary(cluster.problems),
+    }
+}
+
+/// Returns the answer of `check health` for these problems: the critical ones first, and causes before their consequences.
+fn summary(mut problems: Vec<Problem>) -> Answer {
+    let level =
+        |problem: &Problem| if problem.severity == "critical" { Level::Critical } else { Level::Warning };
+    problems.sort_by_key(|problem| (Reverse(level(problem)), problem.caused_by.is_some()));
+    let status = problems.first().map_or(Level::Ok, level);
+    let more = problems.len().saturating_sub(PROBLEMS_NAMED_MAX);
+    let named = problems.into_iter().take(PROBLEMS_NAMED_MAX).map(|problem| problem.what);
+    let rest = (more > 0).then(|| format!("{more} more, see tenure status"));
+    Answer { check: "health", status, message: Vec::from_iter(named.chain(rest)).join("; ") }
+}
+
+async fn quorum(client: &Client) -> Answer {
+    let check = "quorum";
+    match super::status::diagnose(client).await {
+        Ok(cluster) if !cluster.quorum => Answer {
+            check,
+            status: Level::Critical,
+            message: "no quorum: no majority of the nodes answers".into(),
+        },
+        Ok(cluster) => {
+            let status = if cluster.failure_tolerance == 0 { Level::Warning } else { Level::Ok };
+            Answer { check, status, message: format!("failure tolerance {}", cluster.failure_tolerance) }
+        }
+        Err(error) => Answer { check, status: Level::Critical, message: error.to_string() },
+    }
+}
+
+/// Checks the age and the files of the last restore point, and whether log was lost before it. Reads no data: `tenure backup verify` does.
+fn backup(directory: &Path, max_age: Duration) -> Answer {
+    let check = "backup";
+    let answer = |status, message| Answer { check, status, message };
+    let repository = super::backup::repository(directory);
+    let last = repository.last_point().and_then(|last| Ok((repository.history_files_missing(&last)?, last)));
+    let (missing, last) = match last {
+        Ok(last) => last,
+        Err(error @ ::backup::Error::Io(_)) => return answer(Level::Unknown, error.to_string()),
+        Err(error) => return answer(Level::Critical, error.to_string()),
+    };
+    let age = Timestamp(node::world::wall_ms()).since(last.time);
+    let said =
+        |duration: Duration| humantime::format_duration(Duration::from_secs(duration.as_secs())).to_string();
+    let message = format!("the last backup is {} old", said(age));
+    match last.gap {
+        _ if age > max_age => answer(Level::Critical, format!("{message}, more than {}", said(max_age))),
+        Some(gap) => {
+            let lost = format!("log entries {} to {} before it were never archived", gap.first, gap.last);
+            answer(Level::Warning, format!("{message}; {lost}: run backups more often"))
+        }
+        None if missing > 0 => {
+            answer(Level::Warning, format!("{message}; {missing} of its history files are missing"))
+        }
+        None if last.unproven => {
+            answer(Level::Warning, format!("{message}; it was made without a quorum, and can lack writes"))
+        }
+        None => answer(Level::Ok, message),
+    }
+}
+
+async fn cert(client: &Client) -> Answer {
+    let check = "cert";
+    let cluster = match super::status::diagnose(client).await {
+        Ok(cluster) => cluster,
+        Err(error) => return Answer { check, status: Level::Critical, message: error.to_string() },
+    };
+    let mut findings = silent_nodes(client, &cluster).await;
+    let refused = cluster
+        .problems
+        .iter()
+        .filter(|it| it.code == "certificate_unusable" || it.code == "peer_connection_failed");
+    findings.extend(
+        refused.filter(|_| !cluster.certificates.is_empty()).map(|it| (Level::Warning, it.what.clone())),
+    );
+    findings.push(match cluster.certificates.iter().min_by_key(|it| it.days_left) {
+        None => (Level::Ok, "the nodes that answer use no certificates".into()),
+        Some(first) => {
+            let level = match severity(first.days_left) {
+                None => Level::Ok,
+                Some(Severity::Warning) => Level::Warning,
+                Some(_) => Level::Critical,
+            };
+            (level, format!("{} of {} ends in {} days", first.file, first.node, first.days_left))
+        }
+    });
+    findings.sort_by_key(|(level, _)| Reverse(*level));
+    let status = findings.first().map_or(Level::Ok, |(level, _)| *level);
+    let messages: Vec<String> = findings.into_iter().map(|(_, message)| message).collect();
+    Answer { check, status, message: messages.join("; ") }
+}
+
+/// Asks each member that did not answer once more, for the reason. After its certificate has expired, the handshake names that.
+async fn silent_nodes(client: &Client, cluster: &Diagnosis) -> Vec<(Level, String)> {
+    let silent = || cluster.nodes.iter().filter(|node| node.member && !node.reachable);
+    let asked = match client.at(silent().map(|node| node.api.clone()).collect()) {
+        Ok(client) => client.statuses(Duration::ZERO).await,
+        Err(error) => return vec![(Level::Warning, error.to_string())],
+    };
+    let finding = |(node, (_, answer)): (&Node, (String, Result<_, Status>))| {
+        let why = answer.err().map_or_else(|| "it answered too late".into(), |it| it.message().to_owned());
+        let level = if why.contains("has expired") { Level::Critical } else { Level::Warning };
+        (level, format!("the certificate of {} cannot be checked: {why}", node.name))
+    };
+    silent().zip(asked).map(finding).collect()
+}
+
+async fn lease(client: &Client, name: String, wanted: Option<String>) -> Answer {
+    let check = "lease";
+    let got = client.get_lease(&name).await.map_err(Failure::from);
+    let answer = |status, message| Answer { check, status, message };
+    match got {
+        Err(Failure { message, .. }) => answer(Level::Unknown, message),
+        Ok(lease) => match lease.holder {
+            None => answer(Level::Critical, format!("{name} is free")),
+            Some(holder) if wanted.as_ref().is_some_and(|wanted| *wanted != holder) => {
+                answer(Level::Critical, format!("{name} is held by {holder}"))
+            }
+            Some(holder) => answer(Level::Ok, format!("{name} is held by {holder}")),
+        },
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn long_line_keeps_critical_problems() {
+        let problem = |severity: Severity, what: &str| {
+            wire::v1::Problem { severity: severity.into(), what: what.into(), ..Default::default() }.into()
+        };
+        for (warnings, end) in
+            [(PROBLEMS_NAMED_MAX - 1, "; minor"), (PROBLEMS_NAMED_MAX, "; 1 more, see tenure status")]
+        {
+            let minor = (0..warnings).map(|_| problem(Severity::Warning, "minor"));
+            let Answer { status, message, .. } =
+                summary(minor.chain([problem(Severity::Critical, "major")]).collect());
+            assert!(
+                status == Level::Critical && message.starts_with("major; ") && message.ends_with(end),
+                "{message}"
+            );
+        }
+    }
+}

@@ -1,0 +1,174 @@
+//! Decides which problems of `tenure status` refuse a drill, and whether a leader trades. An unknown problem refuses.
+
+use std::time::{Duration, Instant};
+
+use cli_common::failure::{Exit, Failure};
+use diagnosis::Code;
+use domain::trading::BlockCause;
+use tenure_client::Client;
+use tenure_json::diagnosis::{Diagnosis, Node, Problem};
+use tokio::time::sleep;
+use wire::v1::JobKind;
+
+use super::limits::{HEALTHY_WITHIN, POLL_INTERVAL};
+use super::steps::{failed, failure_of};
+use crate::cluster::status::diagnose;
+
+/// The meaning of a problem for a drill.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Effect {
+    /// A change of leader neither depends on it nor makes it worse.
+    Harmless,
+    /// A node could not trade if it led. The failover drill exists to find that, so it fails.
+    UnfitNode,
+    /// Trading is disturbed already, and a change of leader would prolong that. Refuses the failover drill.
+    Trading,
+    /// Refuses every drill.
+    Cluster,
+}
+
+pub fn effect(cluster: &Diagnosis, problem: &Problem) -> Effect {
+    // A problem names its node only in its text.
+    let is_about = |node: &Node| problem.what.starts_with(&format!("{} ", node.name));
+    let is_of_voter = || cluster.nodes.iter().any(|node| node.voter && is_about(node));
+    let is_of_learner = || cluster.nodes.iter().any(is_about) && !is_of_voter();
+    let Some(code) = Code::from_name(&problem.code) else { return Effect::Cluster };
+    match code {
+        _ if problem.severity == "critical" => Effect::Cluster,
+        Code::UpgradeUnfinished
+        | Code::CertificateExpiring
+        | Code::TlsOptional
+        | Code::RestartUnsafe
+        | Code::KillSwitchEngaged
+        | Code::ModeRestricted
+        | Code::SymbolsClosed
+        | Code::BalanceDiffers
+        | Code::ExchangeClockSkew
+        | Code::LossLimitReached
+        | Code::OrdersRestored
+        | Code::OrdersAbandoned
+        | Code::ExitRefused
+        | Code::PriceIgnored
+        | Code::StopCanceled
+        | Code::TradesUnassigned
+        | Code::CoinsMissing
+        | Code::PositionStranded
+        | Code::DayAhead
+        | Code::EventsInterrupted
+        | Code::AssetsDiffer
+        | Code::LeaderSlow
+        | Code::TooFewVoters
+        | Code::OrderStoreFull
+        | Code::StandbysMissing
+        // It comes with one of the next for each node.
+        | Code::ExchangeDown
+        | Code::VenueKindUnknown => Effect::Harmless,
+        Code::ApiKeyUnusable | Code::ExchangeUnreachable if is_of_learner() => Effect::Harmless,
+        Code::ApiKeyUnusable | Code::ExchangeUnreachable => Effect::UnfitNode,
+        Code::AccountClosed | Code::OrdersUnresolved | Code::BreakerOpen | Code::OrdersNotSent | Code::ComparisonFailed => {
+            Effect::Trading
+        }
+        _ => Effect::Cluster,
+    }
+}
+
+/// Returns the state of a cluster that is healthy enough for this drill, or the refusal.
+pub async fn require(client: &Client, kind: JobKind) -> Result<Diagnosis, Failure> {
+    let check = |cluster: &Diagnosis| {
+        none_of(cluster, &[Effect::Cluster])?;
+        let leader = cluster.leader.ok_or_else(|| failed("there is no leader", "tenure status"))?;
+        // An unfit node can be the cause of the disturbance. The drill then fails before leadership moves.
+        if kind == JobKind::FailoverDrill && none_of(cluster, &[Effect::UnfitNode]).is_ok() {
+            none_of(cluster, &[Effect::Trading])?;
+            trades(cluster, leader)?;
+        }
+        Ok(())
+    };
+    wait(client, Instant::now(), HEALTHY_WITHIN, check).await.map_err(|Failure { message, next, .. }| {
+        let message =
+            format!("the cluster is not healthy enough for a drill: {message}; nothing was changed");
+        Failure::new(Exit::Refused, "UNHEALTHY", message, &next)
+    })
+}
+
+/// Returns the first state of the cluster that passes the check, or the last failure once `limit` has passed.
+pub async fn wait(
+    client: &Client,
+    since: Instant,
+    limit: Duration,
+    check: impl Fn(&Diagnosis) -> Result<(), Failure>,
+) -> Result<Diagnosis, Failure> {
+    loop {
+        match diagnose(client).await.map_err(failure_of).and_then(|it| check(&it).map(|()| it)) {
+            Err(_) if since.elapsed() < limit => sleep(POLL_INTERVAL).await,
+            result => return result,
+        }
+    }
+}
+
+/// Fails with the first problem that has one of these effects.
+pub fn none_of(cluster: &Diagnosis, effects: &[Effect]) -> Result<(), Failure> {
+    let found = cluster.problems.iter().find(|problem| effects.contains(&effect(cluster, problem)));
+    found.map_or(Ok(()), |problem| Err(failed(&problem.what, &problem.next)))
+}
+
+/// Fails unless this node is the active leader, and has reconciled every gateway account with all its symbols.
+pub fn trades(cluster: &Diagnosis, node: u64) -> Result<(), Failure> {
+    if cluster.active != Some(node) {
+        return Err(failed(format!("node {node} is not the active leader"), "tenure history"));
+    }
+    // The other causes, such as a halt at the exchange, are the same under every leader.
+    let of_failover = [BlockCause::Unread, BlockCause::UnresolvedOrder].map(|cause| cause.to_string());
+    for account in &cluster.accounts {
+        let mut symbols = account.closed_symbols.iter().map(|symbol| &symbol.closure);
+        if let Some(closure) = account.closed.as_ref().or(symbols.find(|it| of_failover.contains(&it.code))) {
+            return Err(failed(format!("account {}: {}", account.account, closure.cause), &closure.next));
+        }
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use wire::v1::{self, Severity};
+
+    use super::*;
+
+    #[test]
+    fn unknown_and_critical_problems_refuse() {
+        let of = |code: &str, severity: Severity| {
+            let problem = v1::Problem { code: code.into(), severity: severity.into(), ..Default::default() };
+            effect(&v1::Diagnosis::default().into(), &problem.into())
+        };
+        assert_eq!(of("certificate_expiring", Severity::Warning), Effect::Harmless);
+        assert_eq!(of("certificate_expiring", Severity::Critical), Effect::Cluster);
+        assert_eq!(of("of_a_later_version", Severity::Warning), Effect::Cluster);
+    }
+
+    #[test]
+    fn learner_needs_no_key() {
+        let node = |name: &str, voter| v1::DiagnosedNode {
+            member: Some(v1::Member { name: name.into(), voter, ..Default::default() }),
+            ..Default::default()
+        };
+        let nodes = vec![node("node1", true), node("node12", false)];
+        let cluster = v1::Diagnosis { nodes, ..Default::default() }.into();
+        let of = |name| {
+            let (code, what) = ("api_key_unusable".into(), format!("{name} could not trade"));
+            effect(&cluster, &v1::Problem { code, what, ..Default::default() }.into())
+        };
+        assert_eq!(["node1", "node12"].map(of), [Effect::UnfitNode, Effect::Harmless]);
+    }
+
+    #[test]
+    fn unread_symbol_delays_trading() {
+        let trades_with = |cause: BlockCause| {
+            let closure = Some(v1::Closure { code: cause.to_string(), ..Default::default() });
+            let closed_symbols = vec![v1::ClosedSymbols { closure, symbols: vec!["BTCUSDT".into()] }];
+            let accounts =
+                vec![v1::GatewayAccount { reconciled: true, closed_symbols, ..Default::default() }];
+            trades(&v1::Diagnosis { active: Some(1), accounts, ..Default::default() }.into(), 1).is_ok()
+        };
+        assert_eq!([BlockCause::Unread, BlockCause::Halted].map(trades_with), [false, true]);
+    }
+}

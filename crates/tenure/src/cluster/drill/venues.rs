@@ -1,0 +1,97 @@
+//! `venue check` at every voter, before the failover drill moves leadership. It places no order.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use api::Reason;
+use cli_common::failure::{Exit, Failure};
+use futures_util::future::join_all;
+use tenure_client::Client;
+use tenure_json::diagnosis::{Diagnosis, Node};
+use tonic::Status;
+use wire::v1;
+
+use super::health::{Effect, effect};
+use super::steps::Steps;
+use crate::command::finding::{Finding, Level};
+use crate::trading::venue::ask_node;
+
+type Answer = Result<v1::CheckVenueResponse, Status>;
+
+/// Returns the answer of each node. Refuses the drill if there are gateway accounts and this client cannot ask a node: that is no
+/// fault of the node.
+pub async fn ask(client: &Client, cluster: &Diagnosis, nodes: &[&Node]) -> Result<Vec<Answer>, Failure> {
+    // An endpoint is known to work from here. The address of a member may not: behind a tunnel, or beside the admin socket.
+    let statuses = client.statuses(Duration::ZERO).await.into_iter();
+    let endpoints: BTreeMap<u64, String> =
+        statuses.filter_map(|(address, status)| Some((status.ok()?.header?.node, address))).collect();
+    let addresses = nodes.iter().map(|node| endpoints.get(&node.id).unwrap_or(&node.api).clone());
+    let voters = client.at(addresses.collect())?.with_keepalive();
+    let answers = join_all(voters.channels().map(|(_, channel)| ask_node(channel, None))).await;
+    for (node, answer) in nodes.iter().zip(&answers) {
+        if let Err(status) = answer
+            && !is_about_node(status)
+            && !cluster.accounts.is_empty()
+        {
+            let Node { name, api, .. } = node;
+            let message = format!(
+                "{name} at {api} cannot be asked for its venue check: {}; nothing was changed",
+                status.message()
+            );
+            let next = "name all voters in --endpoints, with TLS and a login if they need them; each must run 0.3.0 or later";
+            return Err(Failure::new(Exit::NoQuorum, "UNREACHABLE", message, next));
+        }
+    }
+    Ok(answers)
+}
+
+/// Adds a step for each fault of a node, or one that it has none.
+pub fn judge(steps: &mut Steps, cluster: &Diagnosis, nodes: &[&Node], answers: Vec<Answer>) {
+    for (node, answer) in nodes.iter().zip(answers) {
+        let name = format!("venues {}", node.name);
+        match answer {
+            Ok(answer) => {
+                let count = answer.findings.len();
+                let findings = answer.findings.into_iter().map(Finding::from);
+                let faults = Vec::from_iter(findings.filter(|finding| finding.status != Level::Ok));
+                if faults.is_empty() {
+                    steps.judge(&name, Ok(format!("{count} checks passed")));
+                }
+                for Finding { check, subject, status, message, next, node: _ } in faults {
+                    steps.add(
+                        &name,
+                        status,
+                        format!("{check} {}: {message}", subject.unwrap_or_default()),
+                        next,
+                    );
+                }
+            }
+            Err(status) if !cluster.accounts.is_empty() => {
+                steps.add(&name, Level::Critical, status.message(), "tenure venue check");
+            }
+            Err(status) if api::reason_of(&status) == Some(Reason::UnknownName) => {
+                steps.judge(&name, Ok("its file has no venue, and the desk has no gateway account".into()));
+            }
+            Err(status) => {
+                steps.add(
+                    &name,
+                    Level::Warning,
+                    format!("not checked: {}", status.message()),
+                    "tenure venue check",
+                );
+            }
+        }
+    }
+    // A node can know of a fault that the check has missed, such as a way that comes and goes.
+    if steps.first_failed().is_none() {
+        for problem in cluster.problems.iter().filter(|problem| effect(cluster, problem) == Effect::UnfitNode)
+        {
+            steps.add("status", Level::Critical, &problem.what, &problem.next);
+        }
+    }
+}
+
+/// Whether the node has begun the check, so that the error is about its file or its exchange.
+fn is_about_node(status: &Status) -> bool {
+    matches!(api::reason_of(status), Some(Reason::UnknownName | Reason::Refused | Reason::BreakerOpen))
+}

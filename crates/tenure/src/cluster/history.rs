@@ -1,0 +1,118 @@
+//! `tenure history`: every change of leader, with the duration of each phase of the failover.
+//!
+//! `command/mod.rs` runs it. If no node answers, or the audit history cannot be read, it fails and prints nothing. `audits.rs`
+//! and `lease exec` format their times with `rfc3339`.
+
+use std::time::Duration;
+
+use anyhow::Result;
+use cli_common::output::{Format, Table, or_dash, rfc3339};
+use node::world::wall_ms;
+use serde::Serialize;
+use tenure_client::Client;
+use wire::v1;
+
+use crate::access::audits::{self, Reconciled};
+
+#[derive(Serialize)]
+struct Change {
+    term: u64,
+    from: Option<u64>,
+    to: u64,
+    cause: &'static str,
+    detected_ms: u64,
+    elected_ms: u64,
+    applied_ms: u64,
+    reconciled_ms: u64,
+    active_ms: u64,
+    total_ms: u64,
+    at: String,
+    /// The gateway accounts, and when each took orders again.
+    accounts: Vec<Reconciled>,
+}
+
+impl Change {
+    fn new(tenure: v1::Tenure, reconciled: &[Reconciled]) -> Self {
+        let cause = match tenure.cause() {
+            v1::Cause::Start | v1::Cause::Unspecified => "start",
+            v1::Cause::Crash => "crash",
+            v1::Cause::Timeout => "timeout",
+            v1::Cause::Transfer => "transfer",
+            v1::Cause::Drain => "drain",
+        };
+        Self {
+            term: tenure.term,
+            from: tenure.from,
+            to: tenure.to,
+            cause,
+            detected_ms: tenure.detected_ms,
+            elected_ms: tenure.elected_ms,
+            applied_ms: tenure.applied_ms,
+            reconciled_ms: tenure.reconciled_ms,
+            active_ms: tenure.active_ms,
+            total_ms: tenure.active_ms,
+            at: rfc3339(tenure.at_unix_ms),
+            accounts: reconciled.iter().rev().filter(|it| it.term == tenure.term).cloned().collect(),
+        }
+    }
+}
+
+pub async fn run(client: &Client, since: Duration, format: Format) -> Result<()> {
+    let since_unix_ms = wall_ms().saturating_sub(i64::try_from(since.as_millis()).unwrap_or(i64::MAX));
+    let request = v1::HistoryRequest { since_unix_ms };
+    let response = client.call(|c| async { Client::cluster(c).history(request).await }).await?;
+    let first = response.tenures.first().map(|tenure| tenure.term);
+    let reconciled = match first {
+        Some(first) => match audits::reconciled(client, first).await {
+            // A node of version 0.1.0 reconciles no accounts.
+            Err(failure) if failure.reason == "UNIMPLEMENTED" => Vec::new(),
+            reconciled => reconciled?,
+        },
+        None => Vec::new(),
+    };
+    let changes: Vec<Change> =
+        response.tenures.into_iter().map(|tenure| Change::new(tenure, &reconciled)).collect();
+    Ok(format.many(&changes, |changes| {
+        let head = [
+            "at",
+            "term",
+            "from",
+            "to",
+            "cause",
+            "detected_ms",
+            "elected_ms",
+            "applied_ms",
+            "active_ms",
+            "accounts open",
+        ];
+        let mut table = Table::with_head(&head);
+        for change in changes {
+            let accounts = change.accounts.iter().map(|it| format!("{} at {}", it.account, it.at));
+            let accounts = accounts.collect::<Vec<_>>().join(", ");
+            table.row([
+                change.at.clone(),
+                change.term.to_string(),
+                or_dash(change.from),
+                change.to.to_string(),
+                change.cause.into(),
+                change.detected_ms.to_string(),
+                change.elected_ms.to_string(),
+                change.applied_ms.to_string(),
+                change.active_ms.to_string(),
+                or_dash((!accounts.is_empty()).then_some(accounts)),
+            ]);
+        }
+        table
+    })?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_time_has_a_text() {
+        assert_eq!(rfc3339(i64::MIN), "1970-01-01T00:00:00.000Z");
+        assert_eq!(rfc3339(i64::MAX), "9999-12-31T23:59:59.999Z");
+    }
+}

@@ -1,0 +1,21 @@
+//! The commands that set up, watch, maintain and repair a cluster, and those for its leases.
+//!
+//! * set up: [`node_check`], [`members`];
+//! * watch: [`status`], [`check`], [`history`], [`report`];
+//! * maintain: [`upgrade`], [`backup`], [`drill`], [`bench`](mod@bench);
+//! * repair: [`recover`], [`stopped`];
+//! * leases: [`lease`].
+
+pub mod backup;
+pub mod bench;
+pub mod check;
+pub mod drill;
+pub mod history;
+pub mod lease;
+pub mod members;
+pub mod node_check;
+pub mod recover;
+pub mod report;
+pub mod status;
+pub mod stopped;
+pub mod upgrade;

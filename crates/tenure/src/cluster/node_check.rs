@@ -1,0 +1,127 @@
+//! `tenure node check`: checks a node's configuration file, and what it refers to, without starting the node. With `--peers` it
+//! also checks the disk and tries every listener of the nodes at the endpoints.
+//!
+//! The first cause for which the node would not start, or for which others would refuse its certificate, ends it with exit code 1. Files
+//! that the node's user may not be able to read or write cause only warnings.
+//!
+//! `--file-only` and the older `config check` fail only on the text of the file, so they work on any machine.
+
+mod disk;
+mod peers;
+
+use std::path::Path;
+use std::time::SystemTime;
+
+use anyhow::{Result, ensure};
+use cli_common::connection::TlsFlags;
+use cli_common::failure::{Exit, Failure};
+use cli_common::output::{self, Format};
+use node::config::{ClientCertificates, Config, ConfigError};
+use node::preflight;
+use node::security::Security;
+use tls::CertificateInfo;
+use wire::v1::Severity;
+
+use crate::access::cert::days_left;
+use crate::command::finding::{self, Finding, Level};
+use crate::trading::desk_file::DeskFile;
+
+pub fn run(file: &Path) -> Result<()> {
+    let (config, warnings) = load(file)?;
+    check_certificates(&config).map_err(|error| fault_of_machine(file, &error))?;
+    print_ok(file, &config, warnings);
+    Ok(())
+}
+
+pub fn run_file_only(file: &Path) -> Result<()> {
+    let config = load_text(file)?;
+
+    // The node may run on this machine after all, so a missing password or data directory is still worth a warning.
+    let mut warnings = Vec::from_iter(config.check_data().err());
+    warnings.extend(config.access_warnings(file));
+    print_ok(file, &config, warnings);
+    Ok(())
+}
+
+fn print_ok(file: &Path, config: &Config, warnings: Vec<String>) {
+    warnings.into_iter().for_each(output::warn);
+    println!("{}: ok, node {} ({})", file.display(), config.node.id, config.name());
+}
+
+/// Returns the configuration and warnings, or the first cause for which the node would not start on this machine.
+fn load(file: &Path) -> Result<(Config, Vec<String>)> {
+    // After the text has passed, any other fault is one of this machine.
+    load_text(file)?;
+    check_machine(file).map_err(|error| fault_of_machine(file, &error))
+}
+
+fn load_text(file: &Path) -> Result<Config> {
+    Config::load_unresolved(file).map_err(|error| match DeskFile::read(file) {
+        Ok(_) => {
+            let message = format!("{}: this file configures a desk, not a node", file.display());
+            let next = format!("tenure desk apply {} --dry-run", file.display());
+            anyhow::Error::from(Failure::new(Exit::Error, "ERROR", message, &next))
+        }
+        Err(_) => error.into(),
+    })
+}
+
+fn check_machine(file: &Path) -> Result<(Config, Vec<String>)> {
+    let config = Config::load(file)?;
+    let wrong = |why| ConfigError::Wrong { file: file.to_owned(), why };
+    let warnings = [preflight::check_start(&config).map_err(wrong)?, config.access_warnings(file)].concat();
+    Ok((config, warnings))
+}
+
+fn check_certificates(config: &Config) -> Result<()> {
+    if !config.has_tls_credentials() {
+        let faults = Security::open(config)?.faults();
+        ensure!(faults.is_empty(), "{}", faults.join("\n"));
+    }
+    Ok(())
+}
+
+/// Returns the failure for a valid file with which a node would not start here.
+fn fault_of_machine(file: &Path, error: &anyhow::Error) -> anyhow::Error {
+    let next = format!(
+        "correct it; for the file of another machine: tenure node check {} --file-only",
+        file.display()
+    );
+    Failure::new(Exit::Error, "ERROR", format!("{error:#}"), &next).into()
+}
+
+/// Checks this machine and the nodes at the endpoints, and prints all findings. Fails if one of them is critical.
+pub async fn run_with_peers(file: &Path, endpoints: &[String], tls: &TlsFlags, format: Format) -> Result<()> {
+    let (config, warnings) = load(file)?;
+    peers::check_endpoints(&config, endpoints)?;
+    let name = config.name();
+    let mut findings =
+        vec![Finding::ok(&name, "file", format!("{}: node {}", file.display(), config.node.id))];
+    if warnings.is_empty() {
+        findings.push(Finding::ok(&name, "rights", "the node can read its files and write its data"));
+    }
+    findings.extend(warnings.into_iter().map(|text| Finding::new(&name, "rights", Level::Warning, text, "")));
+    findings.push(disk::check(&config));
+    let mut security = Security::open(&config)?;
+    // Where a certificate is required and the operator has none, that of the node can serve.
+    if tls.tls_certificate.is_some() || config.tls.client_certificates == ClientCertificates::Optional {
+        security.operator = tls.client()?;
+    }
+    findings.extend(security.certificates().iter().map(|it| check_certificate(&name, it)));
+    let refused = |fault| Finding::new(&name, "certificate", Level::Critical, fault, "see docs/tls.md");
+    findings.extend(security.faults().into_iter().map(refused));
+    findings.extend(peers::check(&config, security, endpoints).await?);
+    finding::report(&findings, format)
+}
+
+fn check_certificate(name: &str, certificate: &CertificateInfo) -> Finding {
+    let days = days_left(certificate.ends_at, SystemTime::now());
+    let message = format!("{}: {} ends in {days} days", certificate.file.display(), certificate.subject);
+    let renew = "renew it: tenure cert issue";
+    let (level, next) = match diagnosis::security::severity(days) {
+        None => (Level::Ok, ""),
+        Some(Severity::Warning) => (Level::Warning, renew),
+        Some(_) => (Level::Critical, renew),
+    };
+    Finding::new(name, "certificate", level, message, next)
+}

@@ -1,0 +1,227 @@
+//! `tenure report incident`: the draft of a post-mortem. It has the facts of a period, and questions where people must judge.
+//!
+//! It is blameless: the timeline names roles and no persons. Each audit record has its serial, for `tenure audit export`.
+
+use cli_common::failure::{Exit, Failure};
+use cli_common::output::rfc3339;
+use domain::trading::StopCause;
+use serde::Serialize;
+use tenure_client::Client;
+use wire::v1;
+
+use super::document::{Document, duration};
+use super::records::{self, Records};
+use super::reliability::{Reliability, is_planned};
+use super::{plot, sections};
+
+/// Time before and after an outage that its draft covers.
+const MARGIN_MS: i64 = 15 * 60_000;
+
+/// Maximum number of audit records in a timeline. The earliest are kept, because they are nearest to the cause.
+pub(super) const TIMELINE_AUDITS_MAX: usize = 500;
+
+/// Maximum length of an audit record in a timeline, in characters. A change of the desk has thousands.
+pub(super) const EVENT_CHARS_MAX: usize = 300;
+
+/// The sections that people write, each with its question.
+const QUESTIONS: [(&str, &str); 5] = [
+    (
+        "Root cause",
+        "Which conditions of the system allowed this? Describe systems and procedures, not persons.",
+    ),
+    ("Detection", "Which alert or person noticed it, and when? What would have shown it sooner?"),
+    ("Effect on trading", "Which orders were missed or left open, and what did that cost?"),
+    ("Lessons", "What went well, what went badly, and where did luck help?"),
+    ("Action items", "For each: what will change, who owns it, and by when?"),
+];
+
+#[derive(Serialize)]
+pub(super) struct Incident {
+    pub(super) summary: String,
+    #[serde(flatten)]
+    impact: Reliability,
+    pub(super) timeline: Vec<Event>,
+    /// Number of audit records beyond [`TIMELINE_AUDITS_MAX`].
+    pub(super) timeline_omitted: usize,
+}
+
+#[derive(Serialize)]
+pub(super) struct Event {
+    at: String,
+    /// `leases`, `trading`, `leader`, `cluster` or `operator`.
+    pub(super) source: &'static str,
+    pub(super) what: String,
+    /// The serial of its audit record.
+    serial: Option<u64>,
+}
+
+/// Returns the period around the latest outage, restore or stop of trading before `until_ms`. A planned one counts only if there is
+/// no other.
+pub(super) async fn latest_period(
+    client: &Client,
+    until_ms: Option<i64>,
+) -> Result<(i64, Option<i64>), Failure> {
+    let (_, period) = records::availability(client, 0, until_ms).await?;
+    let Some((start_ms, duration_ms)) = latest_incident(&period) else {
+        let next = "name a period: tenure report incident --since 2h";
+        return Err(Failure::new(Exit::NotFound, "NOT_FOUND", "no outage is recorded", next));
+    };
+
+    let end_ms = start_ms.saturating_add_unsigned(duration_ms).saturating_add(MARGIN_MS);
+    Ok((start_ms.saturating_sub(MARGIN_MS), Some(end_ms.min(until_ms.unwrap_or(i64::MAX)))))
+}
+
+/// Returns the start and the duration of the incident that ended last.
+fn latest_incident(period: &v1::AvailabilityResponse) -> Option<(i64, u64)> {
+    // Without a quorum, the outage that matters has no record yet.
+    let is_incident =
+        |it: &&v1::Outage| it.cause == "restore" || (it.cause == "unconfirmed" && !period.quorum);
+    let outages = period.outages.iter().chain(period.unknown.iter().filter(is_incident));
+    let outages = outages.map(|it| (is_planned(it), it.at_unix_ms, it.duration_ms));
+    let stops =
+        period.trading.iter().flat_map(|it| &it.stops).map(|it| (it.planned, it.at_unix_ms, it.duration_ms));
+
+    let rank = |(is_planned, at_ms, duration_ms): &(bool, i64, u64)| {
+        (!is_planned, at_ms.saturating_add_unsigned(*duration_ms))
+    };
+    outages.chain(stops).max_by_key(rank).map(|(_, at_ms, duration_ms)| (at_ms, duration_ms))
+}
+
+impl Incident {
+    pub(super) fn new(records: &Records) -> Self {
+        let impact = Reliability::new(records);
+        let timeline_omitted = records.audits_of("").count().saturating_sub(TIMELINE_AUDITS_MAX);
+        Self { summary: summary(&impact), impact, timeline: timeline(records), timeline_omitted }
+    }
+
+    pub(super) fn document(&self, records: &Records) -> Document {
+        let mut document = Document::new("Post-mortem (draft)");
+        sections::introduction(&mut document, &self.impact);
+        document.heading("Summary");
+        document.text(self.summary.clone());
+        document.heading("Impact");
+        sections::availability(&mut document, &self.impact);
+        document.plot(plot::states(&records.leases));
+        sections::outages(&mut document, &self.impact);
+        sections::trading(&mut document, &self.impact);
+        sections::breakers(&mut document, &self.impact);
+        sections::findings(&mut document, &self.impact);
+        document.heading("Timeline");
+        let row = |it: &Event| {
+            [
+                it.at.clone(),
+                it.source.into(),
+                it.what.clone(),
+                it.serial.map(|it| it.to_string()).unwrap_or_default(),
+            ]
+        };
+        document.table(["at", "source", "event", "audit serial"], self.timeline.iter().map(row));
+        if self.timeline_omitted > 0 {
+            let omitted = self.timeline_omitted;
+            document.text(format!("{omitted} later audit records are left out: choose a shorter period."));
+        }
+        for (heading, question) in QUESTIONS {
+            document.heading(heading);
+            document.text(format!("To be written. {question}"));
+        }
+        document
+    }
+}
+
+fn summary(impact: &Reliability) -> String {
+    let mut sentences = Vec::new();
+    if let Some(longest) = impact.outages.iter().max_by_key(|outage| outage.duration_ms) {
+        let (length, cause) = (duration(longest.duration_ms), sections::explanation(&longest.cause));
+        sentences.push(format!("Leases were unavailable for {length} from {}: {cause}.", longest.at));
+        match longest.recovered_ms {
+            _ if longest.trading.is_empty() => {}
+            Some(ms) => {
+                sentences.push(format!("All accounts took orders again {} after that start.", duration(ms)))
+            }
+            None => sentences.push("An account still takes no orders.".into()),
+        }
+        if impact.outages.len() > 1 {
+            let (count, total) = (impact.outages.len(), duration(impact.downtime_ms));
+            sentences
+                .push(format!("That was the longest of {count} outages, which lasted {total} together."));
+        }
+    } else {
+        sentences.push("No outage of leases is recorded in this period.".into());
+    }
+    for unknown in impact.unknown.iter().filter(|it| it.cause != "unrecorded") {
+        let (length, cause) = (duration(unknown.duration_ms), sections::explanation(&unknown.cause));
+        sentences.push(format!("Nothing is known of {length} from {}: {cause}.", unknown.at));
+    }
+    let own_stops = sections::stops(impact).filter(|(_, stop)| !stop.planned && is_own_cause(&stop.cause));
+    if let Some((account, stop)) = own_stops.max_by_key(|(_, stop)| stop.duration_ms) {
+        let (scope, length) = (sections::scope(account, stop.symbol.as_deref()), duration(stop.duration_ms));
+        let (at, cause) = (stop.at.as_deref().unwrap_or_default(), sections::explanation(&stop.cause));
+        sentences.push(format!("The longest stop of trading was {length} from {at}, for {scope}: {cause}."));
+    }
+    if let Some(first) = impact.breaker_openings.iter().flatten().next() {
+        sentences.push(format!("The circuit breaker of {} opened at {}.", first.venue, first.at));
+    }
+    sentences.join(" ")
+}
+
+/// Returns whether a stop has a cause of its own, and is not an outage of leases that the draft names already.
+fn is_own_cause(cause: &str) -> bool {
+    StopCause::from_name(cause).is_some()
+}
+
+fn timeline(records: &Records) -> Vec<Event> {
+    let mut events: Vec<(i64, &str, String, Option<u64>)> = Vec::new();
+    for tenure in records.tenures.iter().filter(|it| records.contains(it.at_unix_ms)) {
+        let v1::Tenure { term, to, detected_ms, elected_ms, active_ms, .. } = tenure;
+        let from = tenure.from.map(|from| format!(" after node {from}")).unwrap_or_default();
+        let phases = format!(
+            "detected after {detected_ms} ms, elected after {elected_ms} ms, active after {active_ms} ms"
+        );
+        events.push((
+            tenure.at_unix_ms,
+            "leader",
+            format!("node {to} leads in term {term}{from}; {phases}"),
+            None,
+        ));
+    }
+    for (periods, begins, ends) in [
+        (&records.leases.outages, "unavailable", "available again after"),
+        (&records.leases.unknown, "unknown", "records begin after"),
+    ] {
+        for v1::Outage { at_unix_ms, duration_ms, cause, .. } in periods {
+            events.push((*at_unix_ms, "leases", format!("{begins}: {}", sections::explanation(cause)), None));
+            let end_ms = at_unix_ms.saturating_add_unsigned(*duration_ms);
+            if end_ms < records.leases.to_unix_ms {
+                events.push((end_ms, "leases", format!("{ends} {}", duration(*duration_ms)), None));
+            }
+        }
+    }
+    for v1::AccountAvailability { account, stops, .. } in &records.leases.trading {
+        for stop in stops.iter().filter(|stop| is_own_cause(&stop.cause)) {
+            let scope = sections::scope(account, stop.symbol.as_deref());
+            let what = format!("{scope} stopped: {}", sections::explanation(&stop.cause));
+            events.push((stop.at_unix_ms, "trading", what, None));
+
+            let end_ms = stop.at_unix_ms.saturating_add_unsigned(stop.duration_ms);
+            if end_ms < records.leases.to_unix_ms {
+                let what = format!("the stop of {scope} ended after {}", duration(stop.duration_ms));
+                events.push((end_ms, "trading", what, None));
+            }
+        }
+    }
+    for record in records.audits_of("").take(TIMELINE_AUDITS_MAX) {
+        let v1::AuditRecord { serial, at_ms, actor, action, subject, reason, .. } = record;
+        let is_node = actor.strip_prefix("node ").is_some_and(|id| id.parse::<u64>().is_ok());
+        let parts = [action, subject, reason].into_iter().filter(|part| !part.is_empty());
+        let mut what = parts.map(|part| part.replace('\n', "; ")).collect::<Vec<_>>().join(": ");
+        if let Some((cut, _)) = what.char_indices().nth(EVENT_CHARS_MAX) {
+            what.replace_range(cut.., "…");
+        }
+        events.push((*at_ms, if is_node { "cluster" } else { "operator" }, what, Some(*serial)));
+    }
+    events.sort_by_key(|(at_ms, ..)| *at_ms);
+    events
+        .into_iter()
+        .map(|(at_ms, source, what, serial)| Event { at: rfc3339(at_ms), source, what, serial })
+        .collect()
+}

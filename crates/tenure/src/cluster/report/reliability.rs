@@ -1,0 +1,224 @@
+//! `tenure report reliability`: the report of one period. Its fields are the JSON that scripts read.
+
+use cli_common::output::rfc3339;
+use serde::Serialize;
+use tenure_json::account::Finding;
+use tenure_json::availability::AccountAvailability;
+use wire::v1;
+
+use super::document::{Document, duration};
+use super::objectives::{self, Objective};
+use super::records::Records;
+use super::trading::{self, BreakerOpening, RECONCILED, Recovery};
+use super::{plot, sections};
+
+const ACCEPTED: &str = "reconcile accept";
+
+/// Whether the report needs the audit records of an action.
+pub(super) fn needs(action: &str) -> bool {
+    [RECONCILED, ACCEPTED, "breaker ", "drill "].iter().any(|prefix| action.starts_with(prefix))
+}
+
+/// The lists that come from the audit history are `None` if it cannot be read.
+#[derive(Serialize)]
+pub(super) struct Reliability {
+    pub(super) cluster_id: String,
+    pub(super) from: String,
+    pub(super) to: String,
+    /// The share of the time with records in which leases were available; `None` without records.
+    pub(super) availability: Option<f64>,
+    pub(super) up_ms: u64,
+    pub(super) downtime_ms: u64,
+    pub(super) unknown_ms: u64,
+    pub(super) error_budget_ms: u64,
+    pub(super) error_budget_left_ms: i64,
+    pub(super) outages: Vec<Outage>,
+    pub(super) unknown: Vec<Unknown>,
+    pub(super) trading: Vec<AccountAvailability>,
+    /// Counts only the outages that were not planned.
+    pub(super) time_to_recover: TimeToRecover,
+    pub(super) breaker_openings: Option<Vec<BreakerOpening>>,
+    /// The findings that are open now.
+    pub(super) findings: Vec<Finding>,
+    pub(super) findings_accepted: Option<Vec<AcceptedFinding>>,
+    pub(super) drills: Option<Vec<Drill>>,
+    pub(super) objectives: Vec<Objective>,
+    /// Sentences on what the report lacks.
+    pub(super) gaps: Vec<String>,
+}
+
+#[derive(Serialize)]
+pub(super) struct Outage {
+    pub(super) at: String,
+    #[serde(skip)]
+    pub(super) at_ms: i64,
+    pub(super) duration_ms: u64,
+    pub(super) cause: String,
+    pub(super) planned: bool,
+    /// The term in which it ended.
+    pub(super) term: u64,
+    /// Time until leases, all accounts and their symbols in use were back; `None` while one is closed.
+    pub(super) recovered_ms: Option<u64>,
+    pub(super) trading: Vec<Recovery>,
+}
+
+#[derive(Serialize)]
+pub(super) struct Unknown {
+    pub(super) at: String,
+    pub(super) duration_ms: u64,
+    pub(super) cause: String,
+}
+
+#[derive(Serialize)]
+pub(super) struct TimeToRecover {
+    /// `None` without a failure.
+    pub(super) leases: Option<Durations>,
+    pub(super) accounts: Vec<AccountDurations>,
+}
+
+#[derive(Serialize)]
+pub(super) struct Durations {
+    pub(super) count: u64,
+    pub(super) mean_ms: u64,
+    pub(super) max_ms: u64,
+}
+
+#[derive(Serialize)]
+pub(super) struct AccountDurations {
+    pub(super) account: String,
+    #[serde(flatten)]
+    pub(super) durations: Durations,
+}
+
+#[derive(Serialize)]
+pub(super) struct AcceptedFinding {
+    pub(super) at: String,
+    pub(super) finding: String,
+    pub(super) reason: String,
+}
+
+#[derive(Serialize)]
+pub(super) struct Drill {
+    pub(super) at: String,
+    /// `failover` or `restore`.
+    pub(super) drill: String,
+    pub(super) passed: bool,
+    pub(super) summary: String,
+}
+
+impl Reliability {
+    pub(super) fn new(records: &Records) -> Self {
+        let leases = &records.leases;
+        let outages: Vec<Outage> = leases.outages.iter().map(|it| Outage::new(records, it)).collect();
+        let has_audits = records.audits.is_some();
+        let unknown = |it: &v1::Outage| Unknown {
+            at: rfc3339(it.at_unix_ms),
+            duration_ms: it.duration_ms,
+            cause: it.cause.clone(),
+        };
+        let accepted = |it: &v1::AuditRecord| AcceptedFinding {
+            at: rfc3339(it.at_ms),
+            finding: it.subject.clone(),
+            reason: it.reason.clone(),
+        };
+        let drill = |it: &v1::AuditRecord| Drill {
+            at: rfc3339(it.at_ms),
+            drill: it.action.trim_start_matches("drill ").to_owned(),
+            passed: it.subject == "passed",
+            summary: it.reason.clone(),
+        };
+        let findings = records.findings.iter().filter(|it| it.since_ms <= leases.to_unix_ms);
+        Self {
+            cluster_id: leases.header.clone().unwrap_or_default().cluster_id,
+            from: rfc3339(leases.from_unix_ms),
+            to: rfc3339(leases.to_unix_ms),
+            availability: leases.availability,
+            up_ms: leases.up_ms,
+            downtime_ms: leases.downtime_ms,
+            unknown_ms: leases.unknown_ms,
+            error_budget_ms: leases.error_budget_ms,
+            error_budget_left_ms: leases.error_budget_left_ms,
+            unknown: leases.unknown.iter().map(unknown).collect(),
+            trading: leases.trading.iter().cloned().map(Into::into).collect(),
+            time_to_recover: TimeToRecover::new(&outages),
+            breaker_openings: has_audits.then(|| trading::breaker_openings(records)),
+            findings: findings.cloned().map(Finding::from).collect(),
+            findings_accepted: has_audits.then(|| records.audits_of(ACCEPTED).map(accepted).collect()),
+            drills: has_audits.then(|| records.audits_of("drill ").map(drill).collect()),
+            objectives: objectives::judge(records, &outages),
+            outages,
+            gaps: records.gaps.clone(),
+        }
+    }
+
+    pub(super) fn document(&self, records: &Records) -> Document {
+        let mut document = Document::new("Reliability report");
+        sections::introduction(&mut document, self);
+        sections::objectives(&mut document, self);
+        document.heading("Availability of leases");
+        sections::availability(&mut document, self);
+        let left = duration(self.error_budget_left_ms.unsigned_abs());
+        let budget = duration(self.error_budget_ms);
+        document.text(match self.error_budget_left_ms {
+            0.. => format!("The error budget of the period is {budget}, and {left} of it is left."),
+            _ => format!("The error budget of the period is {budget}. It is exceeded by {left}."),
+        });
+        document.plot(plot::states(&records.leases));
+        document.plot(plot::error_budget(&records.leases));
+        sections::trading(&mut document, self);
+        document.heading("Outages");
+        sections::outages(&mut document, self);
+        sections::time_to_recover(&mut document, self);
+        sections::unknown_time(&mut document, self);
+        sections::breakers(&mut document, self);
+        sections::findings(&mut document, self);
+        sections::drills(&mut document, self);
+        document
+    }
+}
+
+impl Outage {
+    fn new(records: &Records, outage: &v1::Outage) -> Self {
+        let trading = trading::recoveries(records, outage);
+        Self {
+            at: rfc3339(outage.at_unix_ms),
+            at_ms: outage.at_unix_ms,
+            duration_ms: outage.duration_ms,
+            cause: outage.cause.clone(),
+            planned: is_planned(outage),
+            term: outage.term,
+            recovered_ms: trading
+                .iter()
+                .try_fold(outage.duration_ms, |ms, it| Some(it.recovered_ms?.max(ms))),
+            trading,
+        }
+    }
+}
+
+pub(super) fn is_planned(outage: &v1::Outage) -> bool {
+    matches!(outage.cause.as_str(), "transfer" | "drain")
+}
+
+impl TimeToRecover {
+    fn new(outages: &[Outage]) -> Self {
+        let failures = || outages.iter().filter(|outage| !outage.planned);
+        let mut accounts = std::collections::BTreeMap::<&str, Vec<u64>>::new();
+        for recovery in failures().flat_map(|outage| &outage.trading) {
+            accounts.entry(&recovery.account).or_default().extend(recovery.recovered_ms);
+        }
+        let of_account = |(account, all_ms): (&str, Vec<u64>)| {
+            Some(AccountDurations { account: account.to_owned(), durations: Durations::new(&all_ms)? })
+        };
+        Self {
+            leases: Durations::new(&failures().map(|outage| outage.duration_ms).collect::<Vec<_>>()),
+            accounts: accounts.into_iter().filter_map(of_account).collect(),
+        }
+    }
+}
+
+impl Durations {
+    fn new(all_ms: &[u64]) -> Option<Self> {
+        let (count, max_ms) = (all_ms.len() as u64, *all_ms.iter().max()?);
+        Some(Self { count, mean_ms: all_ms.iter().sum::<u64>() / count, max_ms })
+    }
+}

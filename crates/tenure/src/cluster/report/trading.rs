@@ -1,0 +1,125 @@
+//! Trading in the audit history: when each account took orders again after an outage, and when circuit breakers were open.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use cli_common::output::rfc3339;
+use domain::limits::STOP_PRECISION_MS;
+use domain::trading::StopCause;
+use serde::Serialize;
+use wire::v1;
+
+use super::records::Records;
+
+/// Action of the audit record with which a leader opens an account.
+pub(super) const RECONCILED: &str = "account reconciled";
+
+/// The recovery of one gateway account from an outage.
+#[derive(Serialize)]
+pub(super) struct Recovery {
+    pub(super) account: String,
+    /// Time from the start of the outage until the account took orders again in each symbol that it uses; `None` if it still
+    /// does not.
+    pub(super) recovered_ms: Option<u64>,
+}
+
+/// Returns the recovery of each account that had been open before the outage.
+pub(super) fn recoveries(records: &Records, outage: &v1::Outage) -> Vec<Recovery> {
+    let reconciled = || records.audits.iter().flatten().filter(|it| it.action == RECONCILED);
+    let has_new_leader = records.tenure_after(outage).is_some();
+    let is_earlier =
+        |it: &&v1::AuditRecord| it.term < outage.term || (!has_new_leader && it.at_ms <= outage.at_unix_ms);
+    let mut accounts: BTreeSet<&str> =
+        reconciled().filter(is_earlier).map(|it| it.subject.as_str()).collect();
+    if !has_new_leader {
+        // Accounts stay open while their leader stays. Their reconciliation may be older than the records that were read.
+        let is_older = |account: &&str| !reconciled().any(|it| it.subject == *account);
+        accounts.extend(
+            records.accounts.iter().filter(|it| it.reconciled).map(|it| it.account.as_str()).filter(is_older),
+        );
+    }
+    let recovery = |account: &str| {
+        let opened = reconciled().find(|it| it.subject == account && it.term >= outage.term);
+        let now = records.accounts.iter().find(|it| it.account == account);
+        let recovered_ms = match (opened, now) {
+            (Some(opened), _) => Some(
+                u64::try_from(opened.at_ms.saturating_sub(outage.at_unix_ms))
+                    .unwrap_or(0)
+                    .max(outage.duration_ms),
+            ),
+            (None, Some(now)) if !now.reconciled => None,
+            (None, Some(_)) if !has_new_leader => Some(outage.duration_ms),
+            // The account was removed, or its record was lost.
+            (None, _) => return None,
+        };
+        let recovered_ms =
+            recovered_ms.and_then(|ms| until_last_symbol(records, account, outage.at_unix_ms, ms));
+        Some(Recovery { account: account.to_owned(), recovered_ms })
+    };
+    accounts.into_iter().filter_map(recovery).collect()
+}
+
+/// Extends the time in which an account recovered by that in which a symbol still waited for the same failover.
+fn until_last_symbol(records: &Records, account: &str, from_ms: i64, mut recovered_ms: u64) -> Option<u64> {
+    let stops = records.leases.trading.iter().filter(|it| it.account == account).flat_map(|it| &it.stops);
+    let is_of_failover =
+        |stop: &&v1::TradingStop| StopCause::from_name(&stop.cause).is_some_and(StopCause::is_of_failover);
+
+    for stop in stops.filter(is_of_failover).filter(|stop| stop.at_unix_ms >= from_ms) {
+        let after_ms = stop.at_unix_ms.abs_diff(from_ms);
+        if after_ms > recovered_ms + STOP_PRECISION_MS {
+            break;
+        }
+        if stop.ongoing {
+            return None;
+        }
+        recovered_ms = recovered_ms.max(after_ms + stop.duration_ms);
+    }
+    Some(recovered_ms)
+}
+
+/// One period in which the circuit breaker of an exchange was not closed.
+#[derive(Serialize)]
+pub(super) struct BreakerOpening {
+    pub(super) at: String,
+    pub(super) venue: String,
+    /// The first state: `open`, `throttled`, `banned`, `authentication_failed`, or `trip` by an operator.
+    pub(super) state: String,
+    pub(super) reason: String,
+    /// `None` while it lasts.
+    pub(super) duration_ms: Option<u64>,
+}
+
+/// Returns the openings that began in the period. Failed probes belong to the opening before them.
+pub(super) fn breaker_openings(records: &Records) -> Vec<BreakerOpening> {
+    let mut openings: Vec<(&v1::AuditRecord, &str, Option<i64>)> = Vec::new();
+    // The openings that last, by venue and by whether an operator forced them. Only a reset ends a forced one.
+    let mut lasting: BTreeMap<(&str, bool), usize> = BTreeMap::new();
+    for record in records.audits.iter().flatten() {
+        let Some(state) = record.action.strip_prefix("breaker ") else { continue };
+        let ended: &[bool] = match state {
+            "closed" => &[false],
+            "reset" => &[false, true],
+            "half_open" => &[],
+            _ => {
+                lasting.entry((&record.subject, state == "trip")).or_insert_with(|| {
+                    openings.push((record, state, None));
+                    openings.len() - 1
+                });
+                &[]
+            }
+        };
+        for index in
+            ended.iter().filter_map(|is_forced| lasting.remove(&(record.subject.as_str(), *is_forced)))
+        {
+            openings[index].2 = Some(record.at_ms);
+        }
+    }
+    let opening = |(first, state, end_ms): (&v1::AuditRecord, &str, Option<i64>)| BreakerOpening {
+        at: rfc3339(first.at_ms),
+        venue: first.subject.clone(),
+        state: state.to_owned(),
+        reason: first.reason.clone(),
+        duration_ms: end_ms.map(|end_ms| end_ms.max(first.at_ms).abs_diff(first.at_ms)),
+    };
+    openings.into_iter().filter(|(first, ..)| records.contains(first.at_ms)).map(opening).collect()
+}

@@ -1,0 +1,138 @@
+//! `tenure upgrade`: shows the version of each member, and raises the feature level, after which there is no downgrade.
+//!
+//! `command/mod.rs` runs it. `finish` is refused, and nothing changes, while a member does not answer or cannot read the new
+//! level.
+
+mod plan;
+
+use std::time::Duration;
+
+use anyhow::Result;
+use clap::Subcommand;
+use cli_common::failure::{Exit, Failure};
+use cli_common::output::{Format, Table, or_dash};
+use consensus::{Build, Contact};
+use domain::{FeatureLevel, NodeId};
+use tenure_client::Client;
+use tenure_json::diagnosis::{Diagnosis, Node};
+use tenure_json::upgrade::{Finished, Upgrade};
+use wire::v1;
+
+use self::plan::Plan;
+use super::status::diagnose;
+use crate::args::Why;
+use crate::command::confirmed;
+
+#[derive(Subcommand, Debug)]
+pub enum UpgradeCommand {
+    /// Show the version of each member and what to do next.
+    Status,
+    /// Show all steps of an upgrade, the next one, its reason, and how to go back.
+    Plan {
+        /// The new version. Default: that of this program.
+        #[arg(long, value_name = "VERSION", default_value = env!("CARGO_PKG_VERSION"))]
+        to: String,
+    },
+    /// Raise the feature level of the cluster, once all nodes run the new version. Older versions cannot open its data then.
+    Finish {
+        /// Reason for the upgrade, kept in the audit history.
+        #[arg(long)]
+        reason: String,
+        /// Do not ask for confirmation.
+        #[arg(long)]
+        yes: bool,
+    },
+}
+
+pub async fn run(client: &Client, command: UpgradeCommand, format: Format) -> Result<()> {
+    match command {
+        UpgradeCommand::Status => Ok(format.one(&status(client).await?, table)?),
+        UpgradeCommand::Plan { to } => {
+            let plan = Plan::new(&diagnose(client).await?, &status(client).await?, &to);
+            let plan = Plan { effects: effects(client).await, ..plan };
+            Ok(format.one(&plan, plan::table)?)
+        }
+        UpgradeCommand::Finish { reason: text, yes } => {
+            finish(client, Why { reason: text, yes }, format).await
+        }
+    }
+}
+
+async fn status(client: &Client) -> Result<Upgrade> {
+    let ask = async |channel| Client::cluster(channel).upgrade_status(v1::UpgradeStatusRequest {}).await;
+    match client.call(ask).await.map_err(Failure::from) {
+        Ok(upgrade) => Ok(upgrade.into()),
+        Err(failure) if is_unsupported(&failure) => Ok(from_versions(&diagnose(client).await?)),
+        Err(failure) => Err(failure.into()),
+    }
+}
+
+/// Returns what finishing the upgrade changes for the desk. Only a node of the new version knows it.
+async fn effects(client: &Client) -> Vec<String> {
+    let statuses = client.statuses(Duration::ZERO).await.into_iter().filter_map(|(_, status)| status.ok());
+    statuses.map(|status| status.upgrade_effects).find(|effects| !effects.is_empty()).unwrap_or_default()
+}
+
+/// Whether all endpoints run version 0.1.0, which does not support the calls of this file.
+fn is_unsupported(failure: &Failure) -> bool {
+    failure.reason == "UNIMPLEMENTED"
+}
+
+/// Returns the progress of the upgrade from the versions that the nodes report themselves.
+fn from_versions(cluster: &Diagnosis) -> Upgrade {
+    let member = |node: &Node| {
+        let contact = Contact { name: node.name.clone(), ..Contact::default() };
+        let build = |(version, newest): (&String, u32)| Build {
+            version: version.clone(),
+            newest_level: FeatureLevel(newest),
+        };
+        (contact.member(NodeId(node.id), node.voter), node.version.as_ref().zip(node.newest_level).map(build))
+    };
+    let members = cluster.nodes.iter().filter(|node| node.member).map(member).collect();
+    consensus::Upgrade { level: FeatureLevel(cluster.level), members }.into()
+}
+
+async fn finish(client: &Client, why: Why, format: Format) -> Result<()> {
+    let question = "Raise the feature level? Older versions cannot open the data of any node after that.";
+    let reason = confirmed(why, question)?;
+    let request = v1::FinishUpgradeRequest { reason: Some(reason) };
+    let ask = async |channel| Client::cluster(channel).finish_upgrade(request.clone()).await;
+    let answer =
+        client.call(ask).await.map_err(Failure::from).map_err(|failure| match is_unsupported(&failure) {
+            true => {
+                let message = "the nodes at the endpoints run version 0.1.0, which cannot finish an upgrade";
+                Failure::new(Exit::Conflict, "REFUSED", message, "tenure upgrade plan")
+            }
+            false => failure,
+        });
+    let finished = Finished { level: answer?.level };
+    Ok(format.one(&finished, |finished| {
+        let mut table = Table::default();
+        table.row([format!("the cluster has feature level {}", finished.level)]);
+        table
+    })?)
+}
+
+fn table(upgrade: &Upgrade) -> Table {
+    let mut members = Table::with_head(&["id", "name", "version", "newest_level"]);
+    for member in &upgrade.members {
+        let version = member.version.clone().unwrap_or_else(|| "(no answer)".into());
+        members.row([member.id.to_string(), member.name.clone(), version, or_dash(member.newest_level)]);
+    }
+    let mut text = format!("cluster: feature level {}\n\n{members}\n", upgrade.level);
+    text += &match (&upgrade.blocked, &upgrade.next) {
+        (Some(blocked), Some(next)) => format!("{blocked}\nnext: {next}\n"),
+        (_, Some(next)) => {
+            format!("all members can read feature level {}\nnext: {next}\n", upgrade.newest_level)
+        }
+        (_, None) if upgrade.newest_level < FeatureLevel::NEWEST.0 => {
+            format!("no member runs version {} yet\nnext: tenure upgrade plan\n", env!("CARGO_PKG_VERSION"))
+        }
+        (_, None) => "the upgrade is finished\n".into(),
+    };
+    let mut all = Table::default();
+    for line in text.lines() {
+        all.row([line]);
+    }
+    all
+}

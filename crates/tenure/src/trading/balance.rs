@@ -1,0 +1,71 @@
+//! `tenure balance`: lists the balances and the transfers of gateway accounts and watched ones. `command/mod.rs` runs it.
+
+use anyhow::Result;
+use clap::Subcommand;
+use cli_common::output::{Format, Table, or_dash};
+use tenure_client::Client;
+use tenure_json::account::{Balance, Transfer};
+use wire::v1;
+
+#[derive(Subcommand, Debug)]
+pub enum BalanceCommand {
+    /// Show for each asset what the log expects, what the exchange has last answered, and the parts of the expected balance.
+    List(AccountFilter),
+    /// Show the last 100 deposits and withdrawals that the exchange has reported for each account.
+    Transfers(AccountFilter),
+}
+
+#[derive(clap::Args, Debug)]
+pub struct AccountFilter {
+    /// Only this account.
+    #[arg(long)]
+    pub account: Option<String>,
+}
+
+pub async fn run(client: &Client, command: BalanceCommand, format: Format) -> Result<()> {
+    match command {
+        BalanceCommand::List(filter) => {
+            let balances = read(client, filter).await?.balances.into_iter().map(Balance::from);
+            Ok(format.many(&Vec::from_iter(balances), balance_table)?)
+        }
+        BalanceCommand::Transfers(filter) => {
+            let transfers = read(client, filter).await?.transfers.into_iter().map(Transfer::from);
+            Ok(format.many(&Vec::from_iter(transfers), transfer_table)?)
+        }
+    }
+}
+
+pub(super) async fn read(client: &Client, filter: AccountFilter) -> Result<v1::BalancesResponse> {
+    let request = v1::BalancesRequest { account: filter.account.unwrap_or_default() };
+    Ok(client.call_any(|c| async { Client::accounts(c).balances(request.clone()).await }).await?)
+}
+
+fn balance_table(balances: &[Balance]) -> Table {
+    let head = [
+        "account",
+        "asset",
+        "expected",
+        "actual",
+        "state",
+        "opening",
+        "fills",
+        "fees",
+        "transfers",
+        "adjustments",
+    ];
+    let mut table = Table::with_head(&head);
+    for Balance { account, asset, expected, actual, state, opening, fills, fees, transfers, adjustments } in
+        balances
+    {
+        table.row([account, asset, expected, actual, state, opening, fills, fees, transfers, adjustments]);
+    }
+    table
+}
+
+fn transfer_table(transfers: &[Transfer]) -> Table {
+    let mut table = Table::with_head(&["account", "asset", "amount", "at"]);
+    for Transfer { account, asset, amount, at } in transfers {
+        table.row([account, asset, amount, &or_dash(at.as_ref())]);
+    }
+    table
+}

@@ -1,0 +1,198 @@
+//! `tenure desk …`: shows and changes the desk's configuration, which is replicated. `tenure config …` is its older name.
+//!
+//! `command/mod.rs` runs it, and `dev/mod.rs` applies the example through it. `apply` begins with a dry run. If the file has errors,
+//! or the revision has changed since, the command fails and nothing is applied.
+
+use std::path::PathBuf;
+
+use anyhow::Result;
+use api::Reason;
+use clap::{Args, Subcommand};
+use cli_common::audit::audit_reason;
+use cli_common::failure::Failure;
+use cli_common::output::{self, Format, Table};
+use cli_common::requests::shown;
+use local_cluster::{EXAMPLE, example};
+use serde::Serialize;
+use tenure_client::{Client, request_id};
+use tenure_json::config::{Applied, Shown};
+use tenure_json::desk::Desk;
+use tenure_json::switch::TradingDay;
+use tonic::Response;
+use wire::v1;
+
+use super::desk_file::{self, DeskFile};
+use super::desk_symbols::{self, Symbols};
+use crate::args::Why;
+use crate::command::confirmed;
+
+#[derive(Subcommand, Debug)]
+pub enum DeskCommand {
+    /// Set the whole desk from a file: venues, accounts, strategies and limits. Removes everything that is not in the file.
+    Apply(Apply),
+    /// Show the desk in the format that `apply` reads.
+    Show,
+    /// Print an annotated example with every key. It works with `tenure dev`.
+    Schema,
+    /// Print the trading rules that an exchange publishes for its symbols, as tables for the desk file.
+    Symbols(Symbols),
+    /// Set the trading day back to today, after the clocks of the nodes were ahead. The counters of the day stay.
+    SetDay {
+        /// Reason for the change, kept in the audit history.
+        #[arg(long)]
+        reason: String,
+    },
+}
+
+/// The older names of `tenure desk …` and `tenure node check --file-only`.
+#[derive(Subcommand, Debug)]
+pub enum Config {
+    #[command(flatten)]
+    Desk(DeskCommand),
+    /// Check the text of a node's configuration file.
+    Check { file: PathBuf },
+}
+
+#[derive(Args, Debug)]
+pub struct Apply {
+    /// TOML file in the format of `tenure desk schema`, or `-` for standard input.
+    file: PathBuf,
+    /// Show what would change, without applying it.
+    #[arg(long)]
+    dry_run: bool,
+    /// Apply only if this is still the current revision, as `desk show` prints it. Default: the revision that `desk show` wrote
+    /// into the file; without one, the revision at the start of the command.
+    #[arg(long, value_name = "REVISION")]
+    expected: Option<String>,
+    /// Reason for the change, kept in the audit history.
+    #[arg(long, required_unless_present = "dry_run", default_value_if("dry_run", "true", ""))]
+    reason: Option<String>,
+    /// Do not ask for confirmation before something is removed.
+    #[arg(long)]
+    yes: bool,
+}
+
+/// The body of an HTTP request that sets the desk.
+#[derive(Serialize)]
+struct Example {
+    configuration: Desk,
+}
+
+pub async fn run(client: &Client, command: DeskCommand, format: Format) -> Result<()> {
+    match command {
+        DeskCommand::Apply(arguments) => apply(client, arguments, format).await,
+        DeskCommand::Show => show(client, format).await,
+        DeskCommand::Symbols(arguments) => desk_symbols::run(client, arguments, format).await,
+        DeskCommand::SetDay { reason } => set_day(client, reason, format).await,
+        DeskCommand::Schema => unreachable!("it asks no node"),
+    }
+}
+
+/// Prints an annotated example rather than a JSON schema, because the next step is to copy and change it. With JSON output it is
+/// the same desk.
+pub fn schema(format: Format) -> Result<()> {
+    Ok(format.one(&Example { configuration: example() }, |_| EXAMPLE)?)
+}
+
+async fn show(client: &Client, format: Format) -> Result<()> {
+    Ok(format.one(&Shown::from(shown(client).await?), desk_file::render)?)
+}
+
+async fn set_day(client: &Client, reason: String, format: Format) -> Result<()> {
+    let request = v1::SetDayRequest { reason: Some(audit_reason(reason)), request_id: request_id() };
+    let v1::SetDayResponse { header: _, day, changed } =
+        client.call(|c| async { Client::config(c).set_day(request.clone()).await }).await?;
+
+    let state = if changed { "was set back to" } else { "is not ahead, and stays" };
+    Ok(format.one(&TradingDay { day, changed }, |set| format!("the trading day {state} {}", set.day))?)
+}
+
+/// Applies a file to the desk. A dry run comes first, to show the changes and ask about removals. The change itself is applied
+/// only if the revision is still the one that the dry run compared with.
+async fn apply(client: &Client, arguments: Apply, format: Format) -> Result<()> {
+    let Apply { file, dry_run, expected, reason, yes } = arguments;
+    let file = DeskFile::read(&file)?;
+    let of_file = file.revision().filter(|_| expected.is_none());
+    let expected = match expected.or_else(|| of_file.map(|(revision, _)| revision.to_string())) {
+        Some(expected) => expected,
+        None => shown(client).await?.revision,
+    };
+    let mut request = v1::ApplyRequest {
+        configuration: Some(file.desk.clone().into()),
+        dry_run: true,
+        reason: None,
+        request_id: request_id(),
+        expected: Some(expected),
+    };
+    let outdated = |failure: Failure| match of_file {
+        Some((_, line)) if failure.reason == Reason::StaleRevision.name() => file.outdated(line),
+        _ => failure,
+    };
+    let tried = send(client, &file, &request).await.map_err(outdated)?;
+    file.warnings()
+        .into_iter()
+        .chain(tried.warnings.iter().map(|it| file.located(it)))
+        .for_each(output::warn);
+    if dry_run {
+        return print(format, &Applied::new(tried, true));
+    }
+    let mut gone: Vec<&str> =
+        tried.changes.iter().map(String::as_str).filter(|it| it.starts_with("- ")).collect();
+    // The example needs no confirmation: nobody wrote it, and `tenure desk schema` prints it again.
+    if !gone.is_empty() && is_example(client, request.expected.clone()).await {
+        gone.clear();
+    }
+    let why = Why { reason: reason.unwrap_or_default(), yes };
+    request.reason = Some(match gone.is_empty() {
+        true => crate::command::reason(why),
+        false => {
+            confirmed(why, &format!("{}\nThese entries are not in the file. Remove them?", gone.join("\n")))?
+        }
+    });
+    request.dry_run = false;
+    let response = send(client, &file, &request).await.map_err(outdated)?;
+    print(format, &Applied::new(response, false))
+}
+
+/// Whether the desk with this revision is the example. Only a node knows the defaults that the example leaves out.
+async fn is_example(client: &Client, revision: Option<String>) -> bool {
+    let request =
+        v1::ApplyRequest { configuration: Some(example().into()), dry_run: true, ..Default::default() };
+    let tried = client.call_any(|c| async { Client::config(c).apply(request.clone()).await }).await;
+    tried.is_ok_and(|tried| Some(tried.revision) == revision)
+}
+
+async fn send(
+    client: &Client,
+    file: &DeskFile,
+    request: &v1::ApplyRequest,
+) -> Result<v1::ApplyResponse, Failure> {
+    let call = async |channel| {
+        match Client::config(channel).apply(request.clone()).await {
+            // Errors in the file are reported with their line numbers.
+            Err(status) if api::reason_of(&status) == Some(Reason::Invalid) => Ok(Response::new(Err(status))),
+            answered => answered.map(|response| response.map(Ok)),
+        }
+    };
+    let answered = if request.dry_run { client.call_any(call).await? } else { client.call(call).await? };
+    answered.map_err(|status| {
+        let all: Vec<String> = api::all_reasons(&status).into_iter().map(|(_, message)| message).collect();
+        if all.is_empty() { Failure::from_status(status) } else { file.wrong(&all) }
+    })
+}
+
+fn print(format: Format, applied: &Applied) -> Result<()> {
+    Ok(format.one(applied, |applied| {
+        let mut table = Table::default();
+        for line in &applied.changes {
+            table.row([line.clone()]);
+        }
+        match (applied.repeated, applied.changes.is_empty()) {
+            (true, _) => table.row(["already applied by an earlier request"]),
+            (false, true) => table.row(["no changes"]),
+            (false, false) if applied.dry_run => table.row(["dry run: nothing was applied"]),
+            (false, false) => table.row([format!("applied; revision {}", applied.revision)]),
+        }
+        table
+    })?)
+}

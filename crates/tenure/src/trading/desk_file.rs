@@ -1,0 +1,275 @@
+//! The desk's configuration file, as TOML. Parses and renders it, and reports each error with its line.
+//!
+//! `desk.rs` uses it for `apply`, `show` and `schema`. `node_check.rs` recognises with it a desk file that was passed by mistake.
+//! A file with errors ends the command with exit code 2, and nothing is applied.
+
+use std::io;
+use std::path::Path;
+
+use api::Reason;
+use cli_common::failure::{Exit, Failure};
+use domain::trading::Revision;
+use tenure_json::config::Shown;
+use tenure_json::desk::Desk;
+use toml::de::{DeTable, DeValue};
+use wire::v1;
+
+const NEXT: &str = "tenure desk schema";
+
+/// Venue kinds that have an adapter. The cluster accepts others, so that a desk can be configured before the adapter is
+/// installed.
+const KINDS: [&str; 1] = [domain::VenueKind::BINANCE_SPOT];
+
+/// Prefix of the first line that `tenure desk show` prints.
+const REVISION: &str = "# revision ";
+
+pub struct DeskFile {
+    name: String,
+    text: String,
+    pub desk: Desk,
+}
+
+impl DeskFile {
+    /// Reads a file, or standard input for `-`.
+    pub fn read(file: &Path) -> Result<Self, Failure> {
+        let (name, text) = if file == Path::new("-") {
+            ("standard input".to_owned(), text::file::read_from(io::stdin()))
+        } else {
+            (file.display().to_string(), text::file::read(file))
+        };
+        let text = text.map_err(|error| wrong(format!("{name}: cannot be read: {error}")))?;
+        let desk = toml::from_str(&text)
+            .map_err(|error| wrong(format!("{name}: {}", error.to_string().trim_end())))?;
+        Ok(Self { name, text, desk })
+    }
+
+    /// Returns the revision that `tenure desk show` has written into the file, with the number of its line.
+    pub fn revision(&self) -> Option<(Revision, usize)> {
+        let revision =
+            |line: &str| line.trim().strip_prefix(REVISION)?.split_whitespace().next()?.parse().ok();
+        self.text.lines().zip(1..).find_map(|(line, number)| Some((revision(line)?, number)))
+    }
+
+    /// Returns the error for a file that was made from an older revision.
+    pub fn outdated(&self, line: usize) -> Failure {
+        let message = format!(
+            "{}:{line}: revision conflict: the configuration has changed since this revision; nothing was applied. Merge the \
+             changes into the file, or delete this line to overwrite them",
+            self.name
+        );
+        Failure::new(Exit::Conflict, Reason::StaleRevision.name(), message, "tenure desk show")
+    }
+
+    /// Returns warnings about settings that are valid but probably typing errors.
+    pub fn warnings(&self) -> Vec<String> {
+        let desk: v1::Configuration = self.desk.clone().into();
+        let unknown = desk
+            .venues
+            .iter()
+            .filter(|venue| !KINDS.iter().any(|kind| kind.eq_ignore_ascii_case(&venue.kind)));
+        let warning = |venue: &v1::Venue| {
+            let known = KINDS.join(", ");
+            let kind = &venue.kind;
+            self.located(&format!("venues.{}.kind: no adapter for {kind:?}; supported: {known}", venue.id))
+        };
+        unknown.map(warning).collect()
+    }
+
+    /// Returns the errors that the service found, each with its line in the file.
+    pub fn wrong(&self, problems: &[String]) -> Failure {
+        wrong(problems.iter().map(|problem| self.located(problem)).collect::<Vec<_>>().join("\n"))
+    }
+
+    /// Puts the file and the line before a message that begins with the path of a setting.
+    pub fn located(&self, problem: &str) -> String {
+        match line_of(&self.text, problem) {
+            Some(line) => format!("{}:{line}: {problem}", self.name),
+            None => format!("{}: {problem}", self.name),
+        }
+    }
+}
+
+fn wrong(message: String) -> Failure {
+    Failure::new(Exit::Usage, "INVALID", message, NEXT)
+}
+
+/// Formats a desk so that [`DeskFile::read`] can parse it.
+pub fn render(shown: &Shown) -> String {
+    let desk = toml::to_string(&shown.configuration).expect("strings, numbers and tables of them");
+    format!("{REVISION}{}\n{desk}", shown.revision)
+}
+
+/// Returns the line, from 1, that a problem such as `venues.sim.symbols.BTCUSDT.tick: must be above zero` refers to. For a
+/// missing key it is the line of its table.
+fn line_of(text: &str, problem: &str) -> Option<usize> {
+    let (mut path, _) = problem.split_once(": ")?;
+    let root = DeTable::parse(text).ok()?.into_inner();
+    let (mut table, mut found) = (&root, None);
+    loop {
+        // A name may itself contain dots, so the longest matching key wins.
+        let keys = table.iter().filter(|(key, _)| begins_with(path, key.get_ref()));
+        let Some((key, value)) = keys.max_by_key(|(key, _)| key.get_ref().len()) else { break };
+        found = Some(key.span().start);
+        path = path[key.get_ref().len()..].trim_start_matches('.');
+        match value.get_ref() {
+            DeValue::Table(inner) if !path.is_empty() => table = inner,
+            _ => break,
+        }
+    }
+    found.map(|start| 1 + text[..start].matches('\n').count())
+}
+
+fn begins_with(path: &str, key: &str) -> bool {
+    path.strip_prefix(key).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeSet;
+
+    use local_cluster::EXAMPLE;
+
+    use super::*;
+
+    #[test]
+    fn problem_has_line_of_its_setting() {
+        let text = "[venues.sim]\nkind = \"x\"\n[venues.sim.symbols.\"B.T\"]\ntick = \"0\"\n\n[accounts.\"a.b\"]\n\
+                    limits.message_rate = { count = 1, per_ms = 2 }\n[strategies]\n";
+        for (problem, line) in [
+            ("venues.sim.symbols.B.T.tick: must be above zero", Some(4)),
+            ("venues.sim.symbols.B.T.step: missing", Some(3)),
+            ("venues.sim: is defined twice; rename or remove one", Some(1)),
+            ("accounts.a.b.limits.message_rate.count: must be from 2 to 3", Some(7)),
+            ("accounts.a.b.venue: there is no venue x", Some(6)),
+            ("strategies.mm.accounts: must name at least one account", Some(8)),
+            ("day_offset_minutes: must be from 1 to 2", None),
+            ("and 3 more", None),
+        ] {
+            assert_eq!(line_of(text, problem), line, "{problem}");
+        }
+    }
+
+    #[test]
+    fn unknown_venue_kind_warns() {
+        let file = |text: &str| DeskFile {
+            name: "desk.toml".into(),
+            text: text.into(),
+            desk: toml::from_str(text).unwrap(),
+        };
+        assert_eq!(file(EXAMPLE).warnings(), Vec::<String>::new());
+        let slip =
+            "day_offset_minutes = 0\naccounts = {}\nstrategies = {}\n[venues.sim]\nkind = \"binance-sopt\"\n";
+        let [warning] = &file(slip).warnings()[..] else { panic!("one") };
+        assert!(warning.starts_with("desk.toml:5: venues.sim.kind: no adapter for"), "{warning}");
+    }
+
+    fn keys(value: &toml::Value, all: &mut BTreeSet<String>) {
+        if let toml::Value::Table(table) = value {
+            for (key, value) in table {
+                all.insert(key.clone());
+                keys(value, all);
+            }
+        }
+    }
+
+    /// Returns the example with every `# key = …` uncommented.
+    fn uncommented() -> String {
+        let line = |line: &str| {
+            let bare = line.strip_prefix("# ").unwrap_or(line);
+            let is_setting = bare.split_once(" = ").is_some_and(|(key, _)| !key.contains(' '));
+            format!("{}\n", if is_setting || bare.starts_with('[') { bare } else { line })
+        };
+        EXAMPLE.lines().map(line).collect()
+    }
+
+    #[test]
+    fn example_has_every_key() {
+        let whole = uncommented();
+        let desk: Desk = toml::from_str(&whole).unwrap_or_else(|error| panic!("{error}"));
+        let mut found = BTreeSet::new();
+        keys(&toml::Value::try_from(&desk).unwrap(), &mut found);
+        for key in [
+            "day_offset_minutes",
+            "kind",
+            "base",
+            "quote",
+            "tick",
+            "step",
+            "quantity_min",
+            "quantity_max",
+            "notional_min",
+            "order_types",
+            "reference_price",
+            "contract_size",
+            "venue",
+            "mode",
+            "lease",
+            "window_ms",
+            "trust_bot_reports",
+            "reconciliation",
+            "watch",
+            "on_difference",
+            "cancel_after_lease_loss_ms",
+            "keep_stops",
+            "close_on_unknown",
+            "standbys_min",
+            "daily_loss_max",
+            "limit_exits",
+            "long_only",
+            "limits",
+            "symbol_limits",
+            "accounts",
+            "symbols",
+            "price_collar_bps",
+            "notional_max",
+            "position_max",
+            "open_orders_max",
+            "message_rate",
+            "count",
+            "per_ms",
+            "daily_notional_max",
+            "duplicate_window_ms",
+        ] {
+            assert!(found.contains(key), "{key}");
+        }
+    }
+
+    #[test]
+    fn rendered_desk_parses_again() {
+        for text in
+            [EXAMPLE, &uncommented(), "day_offset_minutes = 0\nvenues = {}\naccounts = {}\nstrategies = {}\n"]
+        {
+            let configuration: Desk = toml::from_str(text).unwrap();
+            let revision = Revision(7).to_string();
+            let shown = render(&Shown { revision, configuration: configuration.clone() });
+            assert_eq!(toml::from_str::<Desk>(&shown).unwrap(), configuration, "{shown}");
+            let file = |text| DeskFile { name: "desk.toml".into(), text, desk: configuration.clone() };
+            assert_eq!(file(format!("# my desk\r\n\r\n{shown}")).revision(), Some((Revision(7), 3)));
+            assert_eq!(file(shown).revision(), Some((Revision(7), 1)));
+            assert_eq!(file(text.to_owned()).revision(), None);
+        }
+    }
+
+    /// Compares the example with the filters that the simulated exchange announces.
+    #[test]
+    fn example_matches_simulated_exchange() {
+        let desk: toml::Table = toml::from_str(EXAMPLE).unwrap();
+        assert!(desk["accounts"].get(venue_sim::identity::ACCOUNT).is_some());
+        let symbols = desk["venues"]["sim"]["symbols"].as_table().unwrap();
+        let listed = venue_sim::Options::default().spot.symbols;
+        assert_eq!(symbols.len(), listed.len());
+        for symbol in listed {
+            let is = |key: &str, number: String| {
+                assert_eq!(symbols[&symbol.name][key].as_str(), Some(&*number), "{key}")
+            };
+            is("base", symbol.base.clone());
+            is("quote", symbol.quote.clone());
+            is("tick", symbol.price.step.to_string());
+            is("step", symbol.lot.step.to_string());
+            is("quantity_min", symbol.lot.min.to_string());
+            is("quantity_max", symbol.lot.max.to_string());
+            is("notional_min", symbol.notional_min.to_string());
+            is("reference_price", symbol.opening_price.to_string());
+        }
+    }
+}

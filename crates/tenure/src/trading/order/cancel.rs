@@ -1,0 +1,95 @@
+//! `tenure order cancel`: one order, or every order of a strategy.
+//!
+//! `order/mod.rs` runs it. With `--all`, an order that was closed meanwhile is skipped. Any other refusal ends the command, after
+//! it has printed the canceled orders.
+
+use anyhow::Result;
+use cli_common::failure::Failure;
+use cli_common::output::{Format, warn};
+use tenure_client::{Client, request_id};
+use tenure_json::order::Canceled;
+use wire::v1::cancel_request::Which;
+use wire::v1::{self, OrderStatus};
+
+use super::args::{Authority, Filter, OrderName};
+use super::read::{self, Pages};
+use super::table;
+
+/// Statuses of open orders without a pending cancel.
+const CANCELABLE: [OrderStatus; 5] = [
+    OrderStatus::Intent,
+    OrderStatus::Submitting,
+    OrderStatus::SubmitUnknown,
+    OrderStatus::Open,
+    OrderStatus::PartiallyFilled,
+];
+
+/// Authorises the cancel of one order.
+pub(super) async fn one(client: &Client, id: OrderName, authority: Authority, format: Format) -> Result<()> {
+    let canceled = cancel(client, id.which(Which::OrderId, Which::ClientOrderId), &authority).await?;
+    Ok(format.one(&canceled, table::canceled)?)
+}
+
+/// Authorises a cancel for each open order of the strategy.
+///
+/// The exchange's own "cancel all" is not used: it would also cancel orders that people placed by hand. Stops at the first order
+/// that is refused, after printing the canceled ones.
+pub(super) async fn all(client: &Client, filter: Filter, authority: Authority, format: Format) -> Result<()> {
+    let statuses = CANCELABLE.map(i32::from).into();
+    let request = v1::ListOrdersRequest { statuses, ..read::request(filter, None, None) };
+    if let Ok(stops @ 1..) = count_protective_stops(client, request.clone(), |_| true).await {
+        warn(format!("this cancels {stops} protective stops: their positions are unprotected afterwards"));
+    }
+
+    let mut canceled = Vec::new();
+    let result = cancel_each(client, request, &authority, &mut canceled).await;
+    format.many(&canceled, |canceled| table::many(canceled.iter().map(|canceled| &canceled.order)))?;
+    result.map_err(|failure| {
+        let message = format!("canceling {} orders, then failed: {}", canceled.len(), failure.message);
+        Failure { message, ..failure }.into()
+    })
+}
+
+/// Counts the protective stops among the open orders that a request lists and a cancel covers.
+pub(in crate::trading) async fn count_protective_stops(
+    client: &Client,
+    request: v1::ListOrdersRequest,
+    is_covered: impl Fn(&v1::Order) -> bool,
+) -> Result<usize, Failure> {
+    let request = v1::ListOrdersRequest { statuses: CANCELABLE.map(i32::from).into(), ..request };
+    let mut pages = Pages::new(client, request, None);
+
+    let mut count = 0;
+    while let Some(page) = pages.next().await? {
+        let stops = page.iter().filter(|order| order.flags.iter().any(|flag| flag == "protective_stop"));
+        count += stops.filter(|order| is_covered(order)).count();
+    }
+    Ok(count)
+}
+
+async fn cancel_each(
+    client: &Client,
+    request: v1::ListOrdersRequest,
+    authority: &Authority,
+    canceled: &mut Vec<Canceled>,
+) -> Result<(), Failure> {
+    let mut pages = Pages::new(client, request, None);
+    while let Some(page) = pages.next().await? {
+        for order in page {
+            match cancel(client, Which::OrderId(order.order_id), authority).await {
+                Ok(order) => canceled.push(order),
+                // The order was closed after the list was made.
+                Err(failure) if ["ORDER_STATE", "UNKNOWN_ORDER"].contains(&failure.reason.as_str()) => {}
+                Err(failure) => return Err(failure),
+            }
+        }
+    }
+    Ok(())
+}
+
+async fn cancel(client: &Client, which: Which, authority: &Authority) -> Result<Canceled, Failure> {
+    let Authority { lease, token } = authority.clone();
+    let request = v1::CancelRequest { which: Some(which), lease, token, request_id: request_id() };
+    let reply = client.cancel(request).await?;
+    Ok(reply.into())
+}

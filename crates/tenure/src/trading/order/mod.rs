@@ -1,0 +1,245 @@
+//! `tenure order …`: submits, authorises, replaces and reports orders. `cancel`, `read`, `tail` and `export` have the other
+//! commands.
+//!
+//! The nodes make all decisions. An order that is held or was denied is printed, but the command fails, so that a script does
+//! not take it for an authorisation to send.
+
+use std::io;
+
+use anyhow::Result;
+use api::Reason;
+use cli_common::audit::user;
+use cli_common::failure::{Exit, Failure};
+use cli_common::output::Format;
+use tenure_client::{Client, request_id};
+use tenure_json::order::{Denial, Replaced, Submitted, View};
+use wire::v1;
+
+use super::order::args::{Authority, Filter, NewOrder, Order, Replace, Report, Wait};
+use crate::cluster::lease::millis;
+
+pub mod args;
+mod cancel;
+mod columns;
+mod export;
+mod read;
+mod table;
+mod tail;
+
+pub(super) use cancel::count_protective_stops;
+
+pub async fn run(client: &Client, order: Order, format: Format) -> Result<()> {
+    let done = match order {
+        Order::Submit { order, wait, wait_timeout } => {
+            let submitted = submit(client, order).await?;
+            match wait {
+                Wait::Committed => settle(&submitted, format),
+                Wait::Acknowledged => tail::until_acknowledged(client, submitted, wait_timeout, format).await,
+            }
+        }
+        Order::Authorize(order) => settle(&authorize(client, order).await?, format),
+        Order::Report(told) => report(client, told, format).await,
+        Order::Cancel { id: Some(id), authority, .. } => cancel::one(client, id, authority, format).await,
+        Order::Cancel { id: None, strategy, account, symbol, authority, .. } => {
+            let strategy = strategy.expect("the arguments ask for it beside --all");
+            let filter = Filter { account, strategy, symbol, status: Vec::new() };
+            cancel::all(client, filter, authority, format).await
+        }
+        Order::Replace(new) => replace(client, new, format).await,
+        Order::Get { id, key, strategy } => {
+            let which = read::which(id, strategy.zip(key));
+            Ok(print(&read::get(client, which).await?.into(), format)?)
+        }
+        Order::List { filter, since, until, limit } => {
+            let request = read::request(filter, since, until);
+            read::list(client, request, limit, format).await
+        }
+        Order::Unresolved { filter } => {
+            let request = v1::ListOrdersRequest { unresolved: true, ..read::request(filter, None, None) };
+            read::list(client, request, None, format).await
+        }
+        Order::Tail { account, strategy, after } => tail::run(client, account, strategy, after, format).await,
+        Order::Export(asked) => export::run(client, asked).await,
+    };
+    match done {
+        // The reader, such as `head`, has closed the pipe: no error.
+        Err(error) if is_unread(&error) => Ok(()),
+        done => done,
+    }
+}
+
+fn is_unread(error: &anyhow::Error) -> bool {
+    error.downcast_ref::<io::Error>().is_some_and(|error| error.kind() == io::ErrorKind::BrokenPipe)
+}
+
+fn print(order: &View, format: Format) -> io::Result<()> {
+    format.one(order, table::one)
+}
+
+async fn submit(client: &Client, order: NewOrder) -> Result<Submitted, Failure> {
+    let order = new_order(order);
+    let again = again(&order);
+    Ok(client.submit(order).await.map_err(again)?.into())
+}
+
+async fn authorize(client: &Client, order: NewOrder) -> Result<Submitted, Failure> {
+    let order = new_order(order);
+    let again = again(&order);
+    Ok(client.authorize(order).await.map_err(again)?.into())
+}
+
+/// Adds the command that shows the order, if the outcome of its request is unknown.
+fn again(order: &v1::NewOrder) -> impl FnOnce(tenure_client::Error) -> Failure + use<> {
+    let next = format!("tenure order get --strategy {} --key {}", order.strategy, order.key);
+    move |error| match Failure::from(error) {
+        failure if failure.exit == Exit::Unknown => Failure { next, ..failure },
+        failure => failure,
+    }
+}
+
+/// Prints a submitted order. Fails if it is held or was denied.
+fn settle(submitted: &Submitted, format: Format) -> Result<()> {
+    format.one(submitted, |submitted| table::one(&submitted.order))?;
+    Ok(stands(submitted)?)
+}
+
+fn stands(Submitted { order, waits_for, .. }: &Submitted) -> Result<(), Failure> {
+    let View { order_id, status, reason, .. } = order;
+    match status {
+        Some("INTENT") => {
+            let reasons: Vec<(String, String)> = waits_for
+                .iter()
+                .map(|Denial { reason, message }| (reason.clone(), message.clone()))
+                .collect();
+            let why = reasons.iter().map(|(_, message)| message.as_str()).collect::<Vec<_>>().join("; ");
+            let reason = reasons.first().map_or("REFUSED", |(reason, _)| reason.as_str()).to_owned();
+            let message = format!("order {order_id} is held and not authorised yet: {why}");
+            let next = "repeat the command to try again, or withdraw the order with tenure order cancel";
+            Err(Failure { reasons, ..Failure::new(Exit::Refused, &reason, message, next) })
+        }
+        Some("DENIED") => {
+            let why = reason.as_deref().unwrap_or("it was never sent");
+            let message = format!("order {order_id} was denied: {why}");
+            Err(Failure::new(Exit::Refused, "DENIED", message, "use a new idempotency key for a new attempt"))
+        }
+        _ => Ok(()),
+    }
+}
+
+fn new_order(order: NewOrder) -> v1::NewOrder {
+    let NewOrder {
+        account,
+        strategy,
+        symbol,
+        side,
+        r#type,
+        quantity,
+        price,
+        stop_price,
+        tif,
+        reduce_only,
+        key,
+        authority,
+        algorithm,
+        trader,
+        hold,
+    } = order;
+    let Authority { lease, token } = authority;
+    v1::NewOrder {
+        key,
+        account,
+        strategy,
+        algorithm,
+        // An order without a responsible person is refused.
+        trader: trader.or_else(user).unwrap_or_default(),
+        symbol,
+        side: side.into(),
+        r#type: r#type.into(),
+        time_in_force: tif.unwrap_or_default().into(),
+        quantity,
+        price,
+        stop_price,
+        reduce_only,
+        lease,
+        token,
+        hold_ms: millis(hold),
+    }
+}
+
+/// Replaces an order. Omitted values are those of the old order.
+async fn replace(client: &Client, new: Replace, format: Format) -> Result<()> {
+    use v1::replace_request::Which;
+    let Replace { id, key, quantity, price, stop_price, authority, algorithm, trader } = new;
+    let old = read::get(client, read::which(Some(id.clone()), None)).await?;
+    let Authority { lease, token } = authority;
+    let order = v1::NewOrder {
+        key,
+        side: old.side,
+        r#type: old.r#type,
+        time_in_force: old.time_in_force,
+        account: old.account,
+        strategy: old.strategy,
+        algorithm: algorithm.unwrap_or(old.algorithm),
+        trader: trader.unwrap_or(old.trader),
+        symbol: old.symbol,
+        quantity: quantity.unwrap_or(old.quantity),
+        price: price.or(old.price),
+        stop_price: stop_price.or(old.stop_price),
+        reduce_only: old.reduce_only,
+        lease,
+        token,
+        hold_ms: 0,
+    };
+    let again = again(&order);
+    let which = Some(id.which(Which::OrderId, Which::ClientOrderId));
+    let request = v1::ReplaceRequest { which, order: Some(order), request_id: request_id() };
+    let reply = client.replace(request).await;
+    Ok(format.one(&Replaced::from(reply.map_err(again)?), table::replaced)?)
+}
+
+async fn report(client: &Client, told: Report, format: Format) -> Result<()> {
+    use v1::order_report::Which;
+    let Report {
+        id,
+        acknowledged,
+        venue_order_id,
+        filled,
+        fill,
+        ended,
+        code,
+        reason,
+        unknown,
+        not_sent,
+        cancel,
+    } = told;
+    let report = v1::OrderReport {
+        which: Some(id.which(Which::OrderId, Which::ClientOrderId)),
+        acknowledged,
+        venue_order_id,
+        cumulative_quantity: filled,
+        fills: fill.into_iter().map(|fill| fill.0).collect(),
+        ended: ended.unwrap_or_default().into(),
+        code,
+        reason,
+        unknown: unknown.unwrap_or_default().into(),
+        not_sent,
+        cancel: cancel.unwrap_or_default().into(),
+        time_ms: 0,
+    };
+    let request = v1::ReportRequest { reports: vec![report], request_id: request_id() };
+    let reply = client.report(request).await?;
+    let result = reply.results.into_iter().next().unwrap_or_default();
+    match result.order {
+        Some(order) => Ok(print(&order.into(), format)?),
+        None => Err(refused_report(&result.denials).into()),
+    }
+}
+
+/// Returns the failure for a report that was not recorded. Without a reason, the order moved to the history before it arrived.
+fn refused_report(denials: &[v1::Denial]) -> Failure {
+    let named = |denial: &v1::Denial| Reason::ALL.into_iter().find(|reason| reason.name() == denial.reason);
+    let reason = denials.iter().find_map(named).unwrap_or(Reason::UnknownOrder);
+    let messages: Vec<&str> = denials.iter().map(|denial| denial.message.as_str()).collect();
+
+    Failure::from_status(reason.status(messages.join("; ")))
+}

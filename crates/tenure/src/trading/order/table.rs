@@ -1,0 +1,106 @@
+//! Tables of orders for people. `order/mod.rs` and the files beside it print with them unless the output is JSON. Nothing can
+//! fail here.
+
+use cli_common::output::{Table, or_dash};
+use tenure_json::order::{Canceled, Fill, Replaced, View};
+
+use super::columns::order_columns;
+
+const HEAD: [&str; 12] = [
+    "order_id",
+    "account",
+    "strategy",
+    "symbol",
+    "side",
+    "type",
+    "quantity",
+    "price",
+    "filled",
+    "status",
+    "key",
+    "updated_at",
+];
+
+/// Returns a table with one row for each order.
+pub(super) fn many<'a>(orders: impl IntoIterator<Item = &'a View>) -> Table {
+    let mut table = Table::with_head(&HEAD);
+    for order in orders {
+        table.row(cells(order));
+    }
+    table
+}
+
+/// Returns a single row for `tail`, which begins with the sequence number.
+pub(super) fn line(order: &View) -> Table {
+    let mut table = Table::default();
+    table.row([order.serial.to_string()].into_iter().chain(cells(order)));
+    table
+}
+
+fn cells(order: &View) -> [String; 12] {
+    let View { account, strategy, symbol, side, quantity, price, status, key, updated_at, flags, .. } = order;
+    let status =
+        [&[status.unwrap_or("-")], &flags.iter().map(String::as_str).collect::<Vec<_>>()[..]].concat();
+    [
+        order.order_id.to_string(),
+        or_dash(account.as_ref()),
+        or_dash(strategy.as_ref()),
+        or_dash(symbol.as_ref()),
+        or_dash(*side),
+        or_dash(order.r#type),
+        or_dash(quantity.as_ref()),
+        or_dash(price.as_ref()),
+        order.filled_quantity.clone(),
+        status.join(","),
+        or_dash(key.as_ref()),
+        or_dash(updated_at.as_ref()),
+    ]
+}
+
+/// Returns all fields of one order, one a row.
+pub(super) fn one(order: &View) -> Table {
+    let mut table = Table::default();
+    describe(order, &mut table);
+    table
+}
+
+pub(super) fn canceled(canceled: &Canceled) -> Table {
+    let Canceled { order, timestamp_ms, window_ms } = canceled;
+    let mut table = one(order);
+    if let Some((timestamp_ms, window_ms)) = timestamp_ms.zip(*window_ms) {
+        table.row(["sign the cancel at".to_owned(), format!("{timestamp_ms} ms, for {window_ms} ms")]);
+    }
+    table
+}
+
+/// Returns the new order, followed by the one that it replaces.
+pub(super) fn replaced(replaced: &Replaced) -> Table {
+    let mut table = one(&replaced.order);
+    table.row(["", ""]);
+    table.row(["replaces", ""]);
+    describe(&replaced.canceled, &mut table);
+    table
+}
+
+/// Adds all columns that have a value, with the state of the order first. The time and the window to sign are one row at the end.
+fn describe(order: &View, table: &mut Table) {
+    const FIRST: [&str; 4] = ["order_id", "status", "flags", "reason"];
+    let is_shown = |(name, value): &(&str, String)| match *name {
+        "reduce_only" => order.reduce_only,
+        "timestamp_ms" | "window_ms" => false,
+        _ => !value.is_empty(),
+    };
+    let columns = order_columns(order).into_iter().filter(is_shown);
+    let (first, rest): (Vec<_>, Vec<_>) = columns.partition(|(name, _)| FIRST.contains(name));
+    for (name, value) in first.into_iter().chain(rest) {
+        table.row([name.to_owned(), value]);
+    }
+    if let Some((timestamp_ms, window_ms)) = order.timestamp_ms.zip(order.window_ms) {
+        table.row(["sign at".to_owned(), format!("{timestamp_ms} ms, for {window_ms} ms")]);
+    }
+    for Fill { trade_id, quantity, price, at, bust, .. } in &order.fills {
+        let what = if *bust { "bust" } else { "fill" };
+        let at = at.as_ref().map(|at| format!(" at {at}")).unwrap_or_default();
+        table.row([what.to_owned(), format!("{trade_id}: {quantity} for {price}{at}")]);
+    }
+}

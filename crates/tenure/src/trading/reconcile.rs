@@ -1,0 +1,173 @@
+//! `tenure reconcile`: shows which accounts agree with their exchange, and ends the differences that only a person can decide.
+//!
+//! `command/mod.rs` runs it. The nodes refuse to close an order whose state at the exchange is known. The exit code is then 6.
+
+use anyhow::Result;
+use clap::Subcommand;
+use cli_common::failure::{Exit, Failure};
+use cli_common::output::{Format, Table, or_dash};
+use serde::Serialize;
+use tenure_client::{Client, request_id};
+use tenure_json::account::{Accepted, Finding, Report};
+use tenure_json::order::View;
+use tenure_json::trading::GatewayAccount;
+use wire::v1;
+
+use super::balance::{self, AccountFilter};
+use crate::args::Why;
+use crate::cluster::status;
+use crate::command::confirmed;
+
+/// Maximum number of orders listed for each account. `tenure order unresolved` lists all.
+const ORDERS_NAMED_MAX: u32 = 10;
+
+#[derive(Subcommand, Debug)]
+pub enum ReconcileCommand {
+    /// Show for each account whether it takes orders, which symbols are closed and why, and which of its orders have an unknown outcome.
+    Status,
+    /// Resolve an order after you have checked it at the exchange. An unknown or forgotten order is closed, the quantity of
+    /// missing fills is booked, and a quarantine ends.
+    Resolve {
+        /// Order id, as `tenure order unresolved` shows it.
+        order: u64,
+        #[command(flatten)]
+        why: Why,
+    },
+    /// Show the balances that differ from the log, and that no trade or transfer explains.
+    Findings(AccountFilter),
+    /// Accept a finding after you have checked it at the exchange: its amount is booked as an adjustment. Needs --reason.
+    Accept {
+        /// Id of the finding, as `tenure reconcile findings` shows it.
+        id: u64,
+        #[command(flatten)]
+        why: Why,
+    },
+    /// Show everything in which each account does not agree with its exchange, with the next step.
+    Report(AccountFilter),
+}
+
+#[derive(Serialize)]
+struct Account {
+    #[serde(flatten)]
+    account: GatewayAccount,
+    /// The first unresolved orders.
+    orders: Vec<u64>,
+    findings: Vec<Finding>,
+}
+
+pub async fn run(client: &Client, command: ReconcileCommand, format: Format) -> Result<()> {
+    match command {
+        ReconcileCommand::Status => show(client, format).await,
+        ReconcileCommand::Findings(filter) => findings(client, filter, format).await,
+        ReconcileCommand::Accept { id, why } => accept(client, id, why, format).await,
+        ReconcileCommand::Report(filter) => report(client, filter, format).await,
+        ReconcileCommand::Resolve { order, why } => {
+            let question = format!(
+                "Resolve order {order}? If it is unknown or forgotten, the exchange must not have it."
+            );
+            let reason = Some(confirmed(why, &question)?);
+            let request = v1::ResolveRequest { order_id: order, reason, request_id: request_id() };
+            let call = async |channel| Client::orders(channel).resolve(request.clone()).await;
+            let resolved: View = client.call(call).await?.order.unwrap_or_default().into();
+            Ok(format.one(&resolved, |order| {
+                format!("order {}: {}", order.order_id, order.status.unwrap_or("unknown"))
+            })?)
+        }
+    }
+}
+
+async fn show(client: &Client, format: Format) -> Result<()> {
+    let mut cluster = status::diagnose(client).await?;
+    let mut accounts = Vec::new();
+    for account in cluster.accounts {
+        let findings = cluster.findings.extract_if(.., |it| it.account == account.account).collect();
+        let orders =
+            if account.unresolved == 0 { Vec::new() } else { unresolved(client, &account.account).await? };
+        accounts.push(Account { account, orders, findings });
+    }
+    Ok(format.many(&accounts, |accounts| {
+        let mut table = Table::with_head(&["account", "takes_orders", "unresolved", "orders", "closed"]);
+        for Account { account, orders, findings } in accounts {
+            let takes_orders = if account.reconciled { "yes" } else { "no" };
+            let orders: Vec<String> = orders.iter().map(ToString::to_string).collect();
+            let unresolved = account.unresolved.to_string();
+            let whole = account.closed.iter().map(|it| it.cause.clone());
+            let symbols =
+                account.closed_symbols.iter().map(|it| format!("{}: {}", it.symbol, it.closure.cause));
+            let restricting = findings.iter().filter(|it| it.effect == "reduce-only");
+            let findings =
+                restricting.map(|it| format!("only reducing orders pass: finding {} in {}", it.id, it.asset));
+            let mut closed = whole.chain(findings).chain(symbols);
+            let first = closed.next().unwrap_or_default();
+            table.row([
+                account.account.clone(),
+                takes_orders.to_owned(),
+                unresolved,
+                orders.join(" "),
+                first,
+            ]);
+            for further in closed {
+                table.row(["", "", "", "", &further]);
+            }
+        }
+        table
+    })?)
+}
+
+async fn findings(client: &Client, filter: AccountFilter, format: Format) -> Result<()> {
+    let findings = balance::read(client, filter).await?.findings.into_iter().map(Finding::from);
+    Ok(format.many(&Vec::from_iter(findings), |findings| {
+        let mut table =
+            Table::with_head(&["id", "account", "asset", "expected", "actual", "since", "effect"]);
+        for Finding { id, account, asset, expected, actual, since, effect } in findings {
+            table.row([&id.to_string(), account, asset, expected, actual, &or_dash(since.as_ref()), effect]);
+        }
+        table
+    })?)
+}
+
+async fn accept(client: &Client, id: u64, why: Why, format: Format) -> Result<()> {
+    let question = if why.yes { String::new() } else { question_to_accept(client, id).await? };
+    let reason = Some(confirmed(why, &question)?);
+    let request = v1::AcceptFindingRequest { id, reason, request_id: request_id() };
+    let call = async |channel| Client::accounts(channel).accept_finding(request.clone()).await;
+    client.call(call).await.map_err(Failure::from).map_err(|failure| match failure.exit {
+        Exit::NotFound | Exit::Unknown => Failure { next: "tenure reconcile findings".into(), ..failure },
+        _ => failure,
+    })?;
+    Ok(format.one(&Accepted { id, accepted: true }, |_| format!("finding {id}: accepted"))?)
+}
+
+async fn question_to_accept(client: &Client, id: u64) -> Result<String> {
+    let findings = balance::read(client, AccountFilter { account: None }).await?.findings;
+    let Some(v1::Finding { account, asset, expected, actual, .. }) = findings.iter().find(|it| it.id == id)
+    else {
+        let message =
+            format!("there is no finding {id}: it has ended, or its amount and its id have changed");
+        return Err(Failure::new(Exit::NotFound, "NOT_FOUND", message, "tenure reconcile findings").into());
+    };
+    Ok(format!("Accept finding {id}? Account {account} then has {actual} {asset} instead of {expected}."))
+}
+
+async fn report(client: &Client, filter: AccountFilter, format: Format) -> Result<()> {
+    let request = v1::ReconciliationRequest { account: filter.account.unwrap_or_default() };
+    let shown = client.call_any(|c| async { Client::accounts(c).report(request.clone()).await }).await?;
+    Ok(format.many(&Vec::from_iter(shown.accounts.into_iter().map(Report::from)), |reports| {
+        let mut table = Table::with_head(&["account", "what", "next"]);
+        for Report { account, agrees, discrepancies } in reports {
+            if *agrees {
+                table.row([account, "agrees with its exchange"]);
+            }
+            discrepancies.iter().for_each(|it| table.row([account, &it.what, &it.next]));
+        }
+        table
+    })?)
+}
+
+async fn unresolved(client: &Client, account: &str) -> Result<Vec<u64>> {
+    let account = account.to_owned();
+    let request =
+        v1::ListOrdersRequest { account, unresolved: true, limit: ORDERS_NAMED_MAX, ..Default::default() };
+    let page = client.call_any(|c| async { Client::orders(c).list(request.clone()).await }).await?;
+    Ok(page.orders.iter().map(|order| order.order_id).collect())
+}

@@ -1,0 +1,112 @@
+//! `tenure venue check`: lets each node at the endpoints try its exchanges, or tries them from a node's file. It places no order.
+//!
+//! `inspector/mod.rs` makes the checks. A critical finding ends the command with exit code 1.
+
+use std::path::PathBuf;
+
+use anyhow::Result;
+use api::venue::LocalVenues;
+use clap::Subcommand;
+use cli_common::failure::Failure;
+use cli_common::output::Format;
+use domain::VenueId;
+use futures_util::future::join_all;
+use node::inspector::{CHECK_TIMEOUT, Inspector};
+use tenure_client::{CALL_TIMEOUT, Channel, Client, is_unreachable};
+use tokio::time::timeout;
+use tonic::{Response, Status};
+use wire::v1;
+use wire::v1::venue_service_client::VenueServiceClient;
+
+use super::break_glass::{self, CancelAll};
+use crate::command::finding::{self, Finding, Level};
+
+#[derive(Subcommand, Debug)]
+pub enum VenueCommand {
+    /// Let each node at the endpoints try its ways to the exchanges, their clocks, its API keys and the event streams. Places no
+    /// order. Exit code 1 if a node could not trade.
+    Check {
+        /// Name of the venue. Default: all in the node's file.
+        venue: Option<VenueId>,
+        /// Check from this machine with a node's configuration file, without a cluster.
+        #[arg(long, value_name = "FILE")]
+        config: Option<PathBuf>,
+    },
+    /// Cancel the cluster's orders at the exchanges with one node's file, when there is no cluster to ask. Orders that were placed by
+    /// hand stay.
+    CancelAll(CancelAll),
+}
+
+pub async fn run(client: &Client, command: VenueCommand, format: Format) -> Result<()> {
+    let (venue, config) = match command {
+        VenueCommand::Check { venue, config } => (venue, config),
+        VenueCommand::CancelAll(command) => return break_glass::run(command, format).await,
+    };
+    let findings = match config {
+        Some(file) => {
+            let checked = Inspector::of_file(&file)?.check(venue, Box::new(|_| true)).await;
+            checked.map_err(failure)?.into_iter().map(Finding::from).collect()
+        }
+        None => ask_nodes(client, venue).await?,
+    };
+    finding::report(&findings, format)
+}
+
+/// Returns the findings of all nodes, and a critical one for each node that made no check. Fails if none made one.
+async fn ask_nodes(client: &Client, venue: Option<VenueId>) -> Result<Vec<Finding>, Failure> {
+    let ask = async |(_, channel): &(String, Channel)| ask_node(channel, venue.as_ref()).await;
+    let answers = join_all(client.with_keepalive().channels().map(ask)).await;
+    let none_checked = answers.iter().all(Result::is_err);
+    let mut findings = Vec::new();
+    for ((address, _), answer) in client.channels().zip(answers) {
+        match answer {
+            Ok(answer) => findings.extend(answer.findings.into_iter().map(Finding::from)),
+            Err(status) if none_checked && is_unreachable(&status) => {
+                return Err(Failure::unreachable(address, &status));
+            }
+            Err(status) if none_checked => return Err(failure(status)),
+            Err(status) => {
+                let Failure { message, next, .. } = failure(status);
+                findings.push(Finding::new(address, "node", Level::Critical, message, next));
+            }
+        }
+    }
+    Ok(findings)
+}
+
+/// Lets one node check a venue, or all of its venues.
+pub async fn ask_node(channel: &Channel, venue: Option<&VenueId>) -> Result<v1::CheckVenueResponse, Status> {
+    let mut node = VenueServiceClient::new(channel.clone());
+    let request = v1::CheckVenueRequest { venue: venue.map(ToString::to_string) };
+    let answer = timeout(CHECK_TIMEOUT + CALL_TIMEOUT, node.check(request)).await;
+    answer.unwrap_or_else(|_| Err(Status::deadline_exceeded("timeout: no answer"))).map(Response::into_inner)
+}
+
+fn failure(status: Status) -> Failure {
+    with_remedy(Failure::from_status(status))
+}
+
+/// Corrects the remedy for a refusal of `VenueService`, whose names come from a node's file and not from the desk.
+pub(super) fn with_remedy(failure: Failure) -> Failure {
+    match failure.reason.as_str() {
+        "UNKNOWN_NAME" => Failure { next: "correct the name, or the node's file".into(), ..failure },
+        "REFUSED" => Failure { next: "tenure venue check".into(), ..failure },
+        "UNIMPLEMENTED" => {
+            let message = "the node runs a version before 0.3.0".into();
+            Failure { message, next: "upgrade it, or pass its file with --config".into(), ..failure }
+        }
+        _ => failure,
+    }
+}
+
+impl From<v1::VenueFinding> for Finding {
+    fn from(finding: v1::VenueFinding) -> Self {
+        let status = match finding.level() {
+            v1::FindingLevel::Ok => Level::Ok,
+            v1::FindingLevel::Warning => Level::Warning,
+            v1::FindingLevel::Critical | v1::FindingLevel::Unspecified => Level::Critical,
+        };
+        let v1::VenueFinding { node, check, subject, message, next, level: _ } = finding;
+        Self { node, check, subject: Some(subject), status, message, next }
+    }
+}
