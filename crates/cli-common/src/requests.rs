@@ -6,7 +6,7 @@ use wire::v1;
 use crate::failure::Failure;
 
 /// Creates the cluster from the nodes that answered, through the first of them.
-pub async fn create(
+pub async fn create_cluster(
     client: &Client,
     statuses: &[&v1::StatusResponse],
     tokens_above: Option<u64>,
@@ -24,6 +24,7 @@ pub async fn create(
     created.map(drop).map_err(Failure::from_status_of)
 }
 
-pub async fn shown(client: &Client) -> Result<v1::ShowResponse, Failure> {
+/// Returns the configuration of the desk with its revision, from any node that answers.
+pub async fn show_desk(client: &Client) -> Result<v1::ShowResponse, Failure> {
     Ok(client.call_any(|c| async { Client::config(c).show(v1::ShowRequest {}).await }).await?)
 }

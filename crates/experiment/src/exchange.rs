@@ -102,8 +102,11 @@ pub(crate) async fn rehearse(control: &Control) -> Result<(), String> {
         let error = error.to_string();
         let answer =
             error.split_once("\r\n\r\n").and_then(|(_, body)| serde_json::from_str::<Value>(body).ok());
-        let problem =
-            answer.as_ref().and_then(|it| it["error"].as_str()).or(error.lines().next()).unwrap_or("");
+        let problem = answer
+            .as_ref()
+            .and_then(|answer| answer["error"].as_str())
+            .or(error.lines().next())
+            .unwrap_or("");
         // The order exists only in the run.
         if !problem.starts_with("no such open order") {
             return Err(format!("the exchange refuses exchange.{key} for {}: {problem}", control.path));
@@ -142,8 +145,9 @@ impl Exchange {
             let ledger = self.ledger().await?;
             let market = if body["product"] == "futures" { ledger.futures } else { ledger.spot };
             let account = body["account"].as_str().unwrap_or(ACCOUNT);
-            let open = market.orders.iter().filter(|it| it.is_open() && it.account == account);
-            let newest = open.filter(|it| body["symbol"] == it.symbol).map(|it| it.order_id).max();
+            let open = market.orders.iter().filter(|order| order.is_open() && order.account == account);
+            let newest =
+                open.filter(|order| body["symbol"] == order.symbol).map(|order| order.order_id).max();
             body["order_id"] = json!(newest.context("the account has no open order in this symbol")?);
         }
         Ok(serde_json::from_str(&http(self.0, "POST", path, &body.to_string(), ANSWER_WITHIN).await?)?)
@@ -166,7 +170,7 @@ pub(crate) async fn http(
         let mut answer = String::new();
         socket.read_to_string(&mut answer).await.map(|_| answer)
     };
-    let answer = tokio::time::timeout(limit, exchange).await.map_err(Into::into).and_then(|it| it);
+    let answer = tokio::time::timeout(limit, exchange).await.map_err(Into::into).and_then(|result| result);
     let answer = answer.with_context(|| format!("{method} {path} at {to} got no answer"))?;
     let (head, body) = answer.split_once("\r\n\r\n").unwrap_or_default();
     ensure!(head.split(' ').nth(1) == Some("200"), "{method} {path} was refused: {body}");

@@ -108,9 +108,10 @@ impl Written {
             self.kill.map(|target| process(target, copies).map(Action::Kill)),
             self.freeze.map(|target| process(target, copies).map(Action::Freeze)),
             self.cut.map(|ends| link(&ends, Impairment::Cut, copies)),
-            self.delay.map(|it| link(&it.between, Impairment::Delay(it.by.0), copies)),
-            self.narrow.map(|it| link(&it.between, Impairment::Narrow(it.bytes_per_second), copies)),
-            self.exchange.map(|it| control(it, self.lasts.is_some())),
+            self.delay.map(|delay| link(&delay.between, Impairment::Delay(delay.by.0), copies)),
+            self.narrow
+                .map(|narrow| link(&narrow.between, Impairment::Narrow(narrow.bytes_per_second), copies)),
+            self.exchange.map(|fault| control(fault, self.lasts.is_some())),
         ];
         let mut actions = actions.into_iter().flatten();
         let (Some(action), None) = (actions.next(), actions.next()) else {

@@ -12,7 +12,7 @@ use crate::fault::{Action, Control};
 use crate::observer::Observer;
 use crate::party::{NODES, Party, Target};
 use crate::plan::Plan;
-use crate::site::Site;
+use crate::testbed::Testbed;
 
 /// Time that a fault waits for its target, such as for the end of an election. The other faults go on.
 const ROLE_WITHIN: Duration = Duration::from_secs(15);
@@ -51,18 +51,18 @@ impl<'a> Injector<'a> {
     }
 
     /// Ends or begins one fault if it is due. Returns the line for the timeline.
-    pub(crate) async fn step(&mut self, site: &mut Site, steady: Instant) -> Result<Option<String>> {
+    pub(crate) async fn step(&mut self, testbed: &mut Testbed, steady: Instant) -> Result<Option<String>> {
         let (faults, now) = (&self.plan.faults, Instant::now());
         let due = self.active.iter().find(|(_, active)| active.ends.is_some_and(|ends| ends <= now));
         if let Some(number) = due.map(|(number, _)| *number) {
             let action = &faults[number].action;
-            let detail = self.end(site, number).await.with_context(|| action.to_string())?;
+            let detail = self.end(testbed, number).await.with_context(|| action.to_string())?;
             return Ok(Some(format!("end of {action}{detail}")));
         }
         for number in self.pending.clone().into_iter().filter(|number| steady + faults[*number].at <= now) {
             let (action, may_wait) = (&faults[number].action, now < steady + faults[number].at + ROLE_WITHIN);
             if let Some(detail) =
-                self.begin(site, number, may_wait).await.with_context(|| action.to_string())?
+                self.begin(testbed, number, may_wait).await.with_context(|| action.to_string())?
             {
                 return Ok(Some(format!("{action}{detail}")));
             }
@@ -71,40 +71,51 @@ impl<'a> Injector<'a> {
     }
 
     /// Checks that the scripted faults without an end have taken place.
-    pub(crate) async fn confirm(&self, site: &Site) -> Result<()> {
+    pub(crate) async fn confirm(&self, testbed: &Testbed) -> Result<()> {
         for number in self.active.keys() {
             if let Action::Exchange(control) = &self.plan.faults[*number].action
                 && control.is_script()
             {
-                hits(site, *number).await.with_context(|| format!("exchange /faults {}", control.body.0))?;
+                hits(testbed, *number)
+                    .await
+                    .with_context(|| format!("exchange /faults {}", control.body.0))?;
             }
         }
         Ok(())
     }
 
     /// Returns `None` if the fault still waits for its target.
-    async fn begin(&mut self, site: &mut Site, number: usize, may_wait: bool) -> Result<Option<String>> {
+    async fn begin(
+        &mut self,
+        testbed: &mut Testbed,
+        number: usize,
+        may_wait: bool,
+    ) -> Result<Option<String>> {
         let (fault, mut victims) = (&self.plan.faults[number], Vec::new());
         let detail = match &fault.action {
             Action::Kill(target) | Action::Freeze(target) => {
-                let Some([parties]) = self.resolve(site, [*target], may_wait).await? else { return Ok(None) };
-                victims.extend(parties.into_iter().filter(|party| site.is_running(*party)));
+                let Some([parties]) = self.resolve(testbed, [*target], may_wait).await? else {
+                    return Ok(None);
+                };
+                victims.extend(parties.into_iter().filter(|party| testbed.is_running(*party)));
                 if victims.is_empty() {
                     ensure!(may_wait, "it does not run after {ROLE_WITHIN:?}");
                     return Ok(None);
                 }
                 if matches!(fault.action, Action::Kill(_)) {
-                    self.kill(site, &victims).await;
+                    self.kill(testbed, &victims).await;
                 } else {
-                    victims.iter().for_each(|party| site.signal(*party, Signal::STOP));
+                    victims.iter().for_each(|party| testbed.signal(*party, Signal::STOP));
                 }
                 format!(": {}", list(&victims))
             }
             Action::Link(ends, impairment) => {
-                let Some([one, other]) = self.resolve(site, *ends, may_wait).await? else { return Ok(None) };
+                let Some([one, other]) = self.resolve(testbed, *ends, may_wait).await? else {
+                    return Ok(None);
+                };
                 ensure!(one.len() > 1 || one != other, "both ends are {}", list(&one));
                 let detail = format!(": {} | {}", list(&one), list(&other));
-                site.network.impair(number, [one, other], *impairment);
+                testbed.network.impair(number, [one, other], *impairment);
                 detail
             }
             Action::Exchange(control) => {
@@ -117,38 +128,38 @@ impl<'a> Injector<'a> {
         Ok(Some(detail))
     }
 
-    async fn kill(&self, site: &mut Site, victims: &[Party]) {
+    async fn kill(&self, testbed: &mut Testbed, victims: &[Party]) {
         // The counters of a node die with it.
         if victims.iter().any(|party| matches!(party, Party::Node(_))) {
             // Each answer counts as it arrives.
             let _ = timeout(ASK_WITHIN, self.observer.read_metrics()).await;
         }
         for party in victims {
-            site.kill(*party);
+            testbed.kill(*party);
             if let Party::Node(id) = party {
                 self.observer.evidence.send_modify(|evidence| *evidence.kills.entry(*id).or_default() += 1);
             }
         }
     }
 
-    async fn end(&mut self, site: &mut Site, number: usize) -> Result<String> {
+    async fn end(&mut self, testbed: &mut Testbed, number: usize) -> Result<String> {
         let mut victims = self.active.remove(&number).map(|active| active.victims).unwrap_or_default();
         victims.retain(|party| !self.holds(*party));
         match &self.plan.faults[number].action {
             // After overlapping faults a frozen process can be dead.
             Action::Kill(_) | Action::Freeze(_) => {
                 for party in victims {
-                    site.signal(party, Signal::CONT);
-                    site.start(party)?;
+                    testbed.signal(party, Signal::CONT);
+                    testbed.start(party)?;
                 }
             }
-            Action::Link(..) => site.network.repair(number),
+            Action::Link(..) => testbed.network.repair(number),
             Action::Exchange(Control { path, undo: Some(undo), .. }) => {
                 self.observer.control(path, undo.0.clone()).await?;
             }
             Action::Exchange(_) => {
-                let hits = hits(site, number).await?;
-                site.exchange.call("DELETE", &format!("/faults?name={}", name(number))).await?;
+                let hits = hits(testbed, number).await?;
+                testbed.exchange.call("DELETE", &format!("/faults?name={}", name(number))).await?;
                 return Ok(format!(": hits {hits}"));
             }
         }
@@ -158,19 +169,20 @@ impl<'a> Injector<'a> {
     /// Returns the parties of each target, all from one view of the roles; `None` while a role is not taken.
     async fn resolve<const N: usize>(
         &self,
-        site: &Site,
+        testbed: &Testbed,
         targets: [Target; N],
         may_wait: bool,
     ) -> Result<Option<[Vec<Party>; N]>> {
-        let needs_leader =
-            targets.iter().any(|it| matches!(it, Target::Leader | Target::Follower | Target::Followers));
+        let needs_leader = targets
+            .iter()
+            .any(|target| matches!(target, Target::Leader | Target::Follower | Target::Followers));
         let leader = if needs_leader {
             timeout(ASK_WITHIN, self.observer.leader()).await.ok().flatten()
         } else {
             None
         };
         let active = self.observer.evidence.borrow().holder().and_then(|tenure| tenure.copy).map(Party::Bot);
-        let parties = targets.map(|target| self.parties(site, target, leader.map(Party::Node), active));
+        let parties = targets.map(|target| self.parties(testbed, target, leader.map(Party::Node), active));
         let Some(missing) = parties.iter().position(Vec::is_empty) else { return Ok(Some(parties)) };
         let hint = if targets[missing].is_bot() { "; each copy needs a holder name of its own" } else { "" };
         ensure!(may_wait, "no {} is known after {ROLE_WITHIN:?}{hint}", targets[missing]);
@@ -179,13 +191,13 @@ impl<'a> Injector<'a> {
 
     fn parties(
         &self,
-        site: &Site,
+        testbed: &Testbed,
         target: Target,
         leader: Option<Party>,
         active: Option<Party>,
     ) -> Vec<Party> {
         let (nodes, bots) = ((1..=NODES).map(Party::Node), (1..=self.plan.bot.copies).map(Party::Bot));
-        let works = |party: &Party| site.is_running(*party) && !self.holds(*party);
+        let works = |party: &Party| testbed.is_running(*party) && !self.holds(*party);
         let mut followers = nodes.clone().filter(|node| leader.is_some_and(|leader| leader != *node));
         let mut standbys = bots.clone().filter(|bot| active.is_some_and(|active| active != *bot));
         match target {
@@ -196,7 +208,7 @@ impl<'a> Injector<'a> {
             Target::Followers => followers.collect(),
             Target::Follower => Vec::from_iter(followers.find(works)),
             // A dead holder keeps its lease until it expires.
-            Target::ActiveBot => Vec::from_iter(active.filter(|bot| site.is_running(*bot))),
+            Target::ActiveBot => Vec::from_iter(active.filter(|bot| testbed.is_running(*bot))),
             Target::StandbyBot => Vec::from_iter(standbys.find(works)),
         }
     }
@@ -217,8 +229,8 @@ fn named(control: &Control, number: usize) -> serde_json::Value {
 }
 
 /// Returns the number of requests and events that scripted faults have affected. Fails if it is 0.
-async fn hits(site: &Site, number: usize) -> Result<u64> {
-    let listed = site.exchange.call("GET", "/faults").await?;
+async fn hits(testbed: &Testbed, number: usize) -> Result<u64> {
+    let listed = testbed.exchange.call("GET", "/faults").await?;
     let own = listed["faults"].as_array().into_iter().flatten().filter(|fault| fault["name"] == name(number));
     let hits = own.filter_map(|fault| fault["met"].as_u64()).sum();
     ensure!(hits > 0, "it affected no request and no event; check `match`, or give it more time");

@@ -11,7 +11,7 @@
 //! - A run passes only if every fault took place and every limit was measured.
 //! - No process outlives the runner, even after `kill -9`.
 //!
-//! Read in this order: `command`, `plan`, `fault` and `party` (the file), `trial` (the phases), `site`, `bot` and `keeper` (the
+//! Read in this order: `command`, `plan`, `fault` and `party` (the file), `trial` (the phases), `testbed`, `bot` and `keeper` (the
 //! processes), `injector`, `network` and `relay` (the faults), `observer`, `exchange`, `measure` and `verdict`.
 
 mod bot;
@@ -26,7 +26,7 @@ mod observer;
 mod party;
 mod plan;
 mod relay;
-mod site;
+mod testbed;
 mod trial;
 mod verdict;
 

@@ -36,7 +36,7 @@ pub(crate) struct Check {
 impl Check {
     fn new(name: &str, unit: &'static str, value: Option<Decimal>, limit: Option<Decimal>) -> Check {
         let passed = limit.is_none_or(|limit| value.is_some_and(|value| value <= limit));
-        let [value, limit] = [value, limit].map(|it| it.map(|it| it.to_string()));
+        let [value, limit] = [value, limit].map(|figure| figure.map(|number| number.to_string()));
         Check { name: name.into(), value, limit, unit, passed, evidence: Vec::new() }
     }
 
@@ -79,7 +79,9 @@ impl Run<'_> {
         let zero = defaults.then_some(0);
         let is_whole = ledger.requests_forgotten == 0;
         let compared = |part: fn(&Comparison) -> &BTreeMap<String, String>| {
-            self.comparison.filter(|_| is_whole).map(|it| part(it).values().cloned().collect())
+            self.comparison
+                .filter(|_| is_whole)
+                .map(|comparison| part(comparison).values().cloned().collect())
         };
         let without_lease = self.log.filter(|_| is_whole).map(|log| self.without_lease(log));
         let mut checks = vec![
@@ -92,12 +94,17 @@ impl Run<'_> {
                 is_whole.then(|| self.duplicates()),
                 limits.duplicate_orders_max.or(zero),
             ),
-            Check::count("mismatches", compared(|it| &it.mismatches), limits.mismatches_max),
-            Check::count("unknown_orders", compared(|it| &it.unknown), limits.unknown_orders_max),
+            Check::count("mismatches", compared(|comparison| &comparison.mismatches), limits.mismatches_max),
+            Check::count(
+                "unknown_orders",
+                compared(|comparison| &comparison.unknown),
+                limits.unknown_orders_max,
+            ),
             Check::count("bot_exits", Some(bot_exits.clone()), limits.bot_exits_max),
         ];
         for symbol in exchange::symbols() {
-            let limit = limits.position_max.iter().find(|(it, _)| it.0 == symbol).map(|(_, limit)| limit.0);
+            let limit =
+                limits.position_max.iter().find(|(name, _)| name.0 == symbol).map(|(_, limit)| limit.0);
             let peak = peak(&ledger.spot, &symbol).max(peak(&ledger.futures, &symbol));
             if limit.is_some() || !peak.is_zero() {
                 checks.push(Check::new(&format!("position.{symbol}"), "", is_whole.then_some(peak), limit));
@@ -143,8 +150,9 @@ impl Run<'_> {
     /// Returns the orders that a copy placed with neither an authorisation for their window nor the lease.
     fn without_lease(&self, log: &Log) -> Vec<String> {
         let authorized = log.orders.iter().filter(|order| order.authorized_serial.is_some());
-        let deadlines: BTreeMap<&str, i64> =
-            authorized.map(|it| (&*it.client_order_id, it.timestamp_ms() + it.window_ms() as i64)).collect();
+        let deadlines: BTreeMap<&str, i64> = authorized
+            .map(|order| (&*order.client_order_id, order.timestamp_ms() + order.window_ms() as i64))
+            .collect();
         let tenures = &self.evidence.tenures;
         let judge = |request: &Request| {
             let address = request.address.parse::<std::net::Ipv4Addr>().ok()?;
@@ -159,20 +167,22 @@ impl Run<'_> {
             let number = |text: &Option<String>| text.as_ref()?.parse::<i64>().ok();
             let signed_until = number(&request.timestamp).zip(number(&request.receive_window));
             let signed_until = signed_until.map(|(at_ms, window_ms)| at_ms.saturating_add(window_ms));
-            if deadlines.get(id).is_some_and(|end| at_ms <= *end || signed_until.is_some_and(|it| it <= *end))
+            if deadlines
+                .get(id)
+                .is_some_and(|end| at_ms <= *end || signed_until.is_some_and(|until| until <= *end))
             {
                 return None;
             }
-            let mut holders = tenures.iter().filter(|it| {
-                it.from_ms <= at_ms && it.until_ms.is_none_or(|until| at_ms <= until + IN_FLIGHT_MS)
+            let mut holders = tenures.iter().filter(|tenure| {
+                tenure.from_ms <= at_ms && tenure.until_ms.is_none_or(|until| at_ms <= until + IN_FLIGHT_MS)
             });
             // An order after the last reads is judged later.
             if at_ms > self.evidence.lease_read_ms.min(log.read_ms)
-                || holders.clone().any(|it| copy.is_some() && it.copy == copy)
+                || holders.clone().any(|tenure| copy.is_some() && tenure.copy == copy)
             {
                 return None;
             }
-            let state = match holders.next_back().map(|it| (it.copy, &it.holder)) {
+            let state = match holders.next_back().map(|tenure| (tenure.copy, &tenure.holder)) {
                 None => "the lease was free".to_owned(),
                 Some((Some(copy), _)) => format!("bot {copy} held the lease"),
                 Some((None, holder)) => format!("the holder was {holder:?}, whose copy is unknown"),
@@ -226,22 +236,23 @@ fn decimal(text: &str) -> Decimal {
 pub(crate) fn compare(log: &[v1::Order], evidence: &Evidence) -> Comparison {
     use OrderStatus::*;
     let placed = || evidence.ledger.spot.orders.iter().chain(&evidence.ledger.futures.orders);
-    let by_name: BTreeMap<_, _> = placed().map(|it| (&it.client_order_id, it)).collect();
+    let by_name: BTreeMap<_, _> = placed().map(|order| (&order.client_order_id, order)).collect();
     // An amendment changes the client order id.
     let by_id: BTreeMap<_, _> =
-        evidence.ledger.spot.orders.iter().map(|it| ((&it.symbol, it.order_id), it)).collect();
+        evidence.ledger.spot.orders.iter().map(|order| ((&order.symbol, order.order_id), order)).collect();
     let (mut comparison, mut matched) = (Comparison::default(), BTreeSet::new());
     for order in log.iter().filter(|order| !matches!(order.status(), Intent | Denied)) {
         let found =
             order.venue_order_id.as_ref().and_then(|id| by_id.get(&(&order.symbol, id.parse().ok()?)));
         let found = by_name.get(&order.client_order_id).or(found);
-        matched.extend(found.map(|it| &it.client_order_id));
+        matched.extend(found.map(|order| &order.client_order_id));
         let is_open = matches!(order.status(), Open | PartiallyFilled | PendingCancel);
         let agrees = match found {
             None => matches!(order.status(), Rejected | NeverPlaced),
             Some(_) if matches!(order.status(), Rejected | NeverPlaced) => false,
-            Some(it) => {
-                it.is_open() == is_open && decimal(&it.executed_qty) == decimal(&order.filled_quantity)
+            Some(at_exchange) => {
+                at_exchange.is_open() == is_open
+                    && decimal(&at_exchange.executed_qty) == decimal(&order.filled_quantity)
             }
         };
         let list = match order.status() {
@@ -251,8 +262,9 @@ pub(crate) fn compare(log: &[v1::Order], evidence: &Evidence) -> Comparison {
         };
         let (id, status) =
             (&order.client_order_id, order.status().as_str_name().trim_start_matches("ORDER_STATUS_"));
-        let there = found
-            .map_or("missing".into(), |it| format!("{} (filled {})", it.status, decimal(&it.executed_qty)));
+        let there = found.map_or("missing".into(), |order| {
+            format!("{} (filled {})", order.status, decimal(&order.executed_qty))
+        });
         let text = format!(
             "order {id} is {status} (filled {}) in the log, {there} at the exchange",
             order.filled_quantity

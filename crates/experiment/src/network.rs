@@ -108,7 +108,7 @@ impl Network {
         let has_socket = |pid: Pid| {
             let files = std::fs::read_dir(format!("/proc/{}/fd", pid.as_raw_nonzero()));
             let mut targets =
-                files.into_iter().flatten().flatten().flat_map(|it| std::fs::read_link(it.path()));
+                files.into_iter().flatten().flatten().flat_map(|file| std::fs::read_link(file.path()));
             targets.any(|target| target.as_os_str() == socket.as_str())
         };
         let processes = self.processes.borrow().clone();

@@ -19,7 +19,7 @@ use wire::v1;
 use crate::exchange::{self, Exchange, Ledger};
 use crate::network::Network;
 use crate::plan::Plan;
-use crate::site::Site;
+use crate::testbed::Testbed;
 
 /// Pause between two reads of the lease, and least pause between two of the ledger.
 const POLL: Duration = Duration::from_millis(200);
@@ -104,14 +104,14 @@ pub(crate) struct Observer {
 }
 
 impl Observer {
-    pub(crate) fn new(plan: &Plan, site: &Site) -> Observer {
-        let ports = &site.layout.ports;
+    pub(crate) fn new(plan: &Plan, testbed: &Testbed) -> Observer {
+        let ports = &testbed.layout.ports;
         Observer {
             evidence: watch::Sender::default(),
             ledger_lock: Mutex::default(),
-            client: site.client.clone(),
-            exchange: site.exchange,
-            network: site.network.clone(),
+            client: testbed.client.clone(),
+            exchange: testbed.exchange,
+            network: testbed.network.clone(),
             metrics: ports.ids().map(|id| (id, ports.node(id, Listener::Http))).collect(),
             lease: plan.bot.lease.clone(),
             copies: plan.bot.copies,
@@ -172,7 +172,7 @@ impl Observer {
         self.evidence.send_modify(|evidence| {
             for request in &mut ledger.requests {
                 request.arrived_ms -=
-                    evidence.skews_ms.range(..request.number).next_back().map_or(0, |it| *it.1);
+                    evidence.skews_ms.range(..request.number).next_back().map_or(0, |skew| *skew.1);
             }
             (evidence.ledger, evidence.ledger_read_ms) = (ledger, asked_ms);
         });
@@ -189,10 +189,12 @@ impl Observer {
             // Requests since the change are nearer to the new clock than to the old one.
             let (after_ms, requests) = (wall_ms() + skew_ms, self.exchange.ledger().await?.requests);
             let is_new = |at_ms: i64| at_ms.abs_diff(after_ms) < at_ms.abs_diff(before_ms);
-            let known = self.evidence.borrow().ledger.requests.last().map_or(0, |it| it.number);
-            let last_old = requests.iter().rev().find(|it| it.number <= known || !is_new(it.arrived_ms));
-            self.evidence
-                .send_modify(|it| it.skews_ms.extend([(last_old.map_or(0, |it| it.number), skew_ms)]));
+            let known = self.evidence.borrow().ledger.requests.last().map_or(0, |request| request.number);
+            let last_old =
+                requests.iter().rev().find(|request| request.number <= known || !is_new(request.arrived_ms));
+            self.evidence.send_modify(|evidence| {
+                evidence.skews_ms.extend([(last_old.map_or(0, |request| request.number), skew_ms)])
+            });
         }
         if let ("/orders", Some(id)) = (path, answer["clientOrderId"].as_str()) {
             self.evidence.send_modify(|evidence| evidence.by_hand.extend([id.to_owned()]));
@@ -259,7 +261,8 @@ mod tests {
             evidence.saw_lease(lease, at_ms, at_ms + 1);
             assert_eq!(evidence.holder().is_some(), at_ms % 20 == 0);
         }
-        let spans: Vec<_> = evidence.tenures.iter().map(|it| (it.token, it.from_ms, it.until_ms)).collect();
+        let spans: Vec<_> =
+            evidence.tenures.iter().map(|tenure| (tenure.token, tenure.from_ms, tenure.until_ms)).collect();
         assert_eq!(spans, [(7, 10, Some(41)), (9, 20, None)]);
         assert_eq!(evidence.vacancies, [(10, Some(21)), (30, Some(41))]);
     }

@@ -134,7 +134,8 @@ impl TryFrom<toml::Value> for Quantity {
     type Error = &'static str;
 
     fn try_from(value: toml::Value) -> Result<Self, Self::Error> {
-        let quantity = value.as_str().and_then(|text| text.parse().ok()).filter(|it| *it >= Decimal::ZERO);
+        let quantity =
+            value.as_str().and_then(|text| text.parse().ok()).filter(|quantity| *quantity >= Decimal::ZERO);
         quantity.map(Self).ok_or("expected a quantity of at least 0, in quotes, such as \"0.05\"")
     }
 }
@@ -177,8 +178,9 @@ impl Plan {
                 "mismatches_max and unknown_orders_max are measured at the end; move them to [expect]";
             return Err((abort.span(), problem.into()));
         }
-        let desk =
-            file.desk.map(|desk| check_desk(directory.join(desk.get_ref())).map_err(|it| (desk.span(), it)));
+        let desk = file
+            .desk
+            .map(|desk| check_desk(directory.join(desk.get_ref())).map_err(|message| (desk.span(), message)));
         Ok(Plan {
             hypothesis: file.hypothesis.into_inner().trim().to_owned(),
             desk: desk.transpose()?,
@@ -213,7 +215,7 @@ impl Bot {
         self.command
             .iter()
             .chain(self.environment.values())
-            .try_for_each(|it| bot::expand(it, &variables).map(drop))
+            .try_for_each(|text| bot::expand(text, &variables).map(drop))
     }
 }
 

@@ -17,7 +17,7 @@ use crate::measure::{self, Check, Comparison, Log, Run};
 use crate::observer::Observer;
 use crate::party::Party;
 use crate::plan::{Limits, Plan};
-use crate::site::Site;
+use crate::testbed::Testbed;
 use crate::verdict::{Event, Outcome, Verdict};
 
 /// Pause between two looks at the processes and the schedule.
@@ -39,7 +39,7 @@ struct Stop(Outcome, String);
 
 struct Trial<'a> {
     plan: &'a Plan,
-    site: Site,
+    testbed: Testbed,
     observer: &'a Observer,
     injector: Injector<'a>,
     format: Format,
@@ -66,19 +66,19 @@ pub(crate) async fn run(plan: &Plan, directory: &Path, format: Format) -> Result
     let opened = tokio::select! {
         biased;
         _ = signals.next() => Err(interrupted()),
-        site = Site::open(plan, directory) => site,
+        testbed = Testbed::open(plan, directory) => testbed,
     };
-    let site = match opened {
-        Ok(site) => site,
-        Err(error) if error.downcast_ref::<Failure>().is_some_and(|it| it.reason == "INVALID") => {
+    let testbed = match opened {
+        Ok(testbed) => testbed,
+        Err(error) if error.downcast_ref::<Failure>().is_some_and(|failure| failure.reason == "INVALID") => {
             return Err(error);
         }
         Err(error) => return Ok(verdict(plan, directory, Err(error), Vec::new(), Vec::new())),
     };
-    let observer = Observer::new(plan, &site);
+    let observer = Observer::new(plan, &testbed);
     let mut trial = Trial {
         plan,
-        site,
+        testbed,
         observer: &observer,
         injector: Injector::new(plan, &observer),
         format,
@@ -100,7 +100,7 @@ pub(crate) async fn run(plan: &Plan, directory: &Path, format: Format) -> Result
     // Ctrl-C also reaches the nodes, whose exit can be noticed first.
     let ended = if signals.arrived().await.is_some() { Err(interrupted()) } else { ended };
     let checks = trial.checks(&plan.expect, true, trial.log.as_ref());
-    if let Ok(ledger) = trial.site.exchange.ledger_text().await {
+    if let Ok(ledger) = trial.testbed.exchange.ledger_text().await {
         std::fs::write(directory.join("ledger.json"), ledger)?;
     }
     let origin_ms = trial.steady_ms.or(trial.timeline.first().map(|event| event.at_ms)).unwrap_or_default();
@@ -112,7 +112,7 @@ fn verdict(plan: &Plan, logs: &Path, ended: Result<()>, checks: Vec<Check>, time
     let unmeasured = checks.iter().find(|check| !check.passed);
     let Stop(outcome, reason) = match (ended, exceeded(&checks), unmeasured) {
         (Err(error), ..) => {
-            error.downcast().unwrap_or_else(|it| Stop(Outcome::Inconclusive, format!("{it:#}")))
+            error.downcast().unwrap_or_else(|other| Stop(Outcome::Inconclusive, format!("{other:#}")))
         }
         (Ok(()), Some(exceeded), _) => Stop(Outcome::Failed, exceeded),
         (Ok(()), None, Some(check)) => {
@@ -142,7 +142,7 @@ fn progress(format: Format, line: &str) {
 impl Trial<'_> {
     async fn conduct(&mut self) -> Result<()> {
         let within = self.plan.steady_state.within.0;
-        self.bots().try_for_each(|bot| self.site.start(bot))?;
+        self.bots().try_for_each(|bot| self.testbed.start(bot))?;
         self.note(format!("bot started, copies {}", self.plan.bot.copies));
         if let Some(lack) = self.wait_steady().await? {
             anyhow::bail!("no steady state after {within:?}, so no fault was injected: {lack}");
@@ -160,7 +160,7 @@ impl Trial<'_> {
             return Err(Stop(Outcome::Failed, reason).into());
         }
         settled?;
-        self.injector.confirm(&self.site).await
+        self.injector.confirm(&self.testbed).await
     }
 
     fn bots(&self) -> impl Iterator<Item = Party> + use<> {
@@ -185,7 +185,7 @@ impl Trial<'_> {
     }
 
     fn lack(&self, since_ms: i64) -> Option<String> {
-        let stranger = (1..=self.plan.bot.copies).find(|copy| !self.site.network.has_connected(*copy));
+        let stranger = (1..=self.plan.bot.copies).find(|copy| !self.testbed.network.has_connected(*copy));
         if let (Some(copy), None) = (stranger, self.steady_ms) {
             return Some(format!(
                 "bot {copy} has not connected to this cluster; it must take its addresses from TENURE_BASE_PORT, \
@@ -196,8 +196,10 @@ impl Trial<'_> {
         let Some(holder) = evidence.holder() else {
             return Some(format!("the lease {lease:?} has no confirmed holder"));
         };
-        if let Some(bot) =
-            holder.copy.map(Party::Bot).filter(|it| !self.site.is_running(*it) || self.injector.holds(*it))
+        if let Some(bot) = holder
+            .copy
+            .map(Party::Bot)
+            .filter(|bot| !self.testbed.is_running(*bot) || self.injector.holds(*bot))
         {
             return Some(format!("{bot} holds the lease {lease:?}, and does not run"));
         }
@@ -205,7 +207,7 @@ impl Trial<'_> {
             .ledger
             .requests
             .iter()
-            .filter(|it| it.arrived_ms >= since_ms && it.placed_order())
+            .filter(|request| request.arrived_ms >= since_ms && request.placed_order())
             .count();
         let needed = self.plan.steady_state.orders;
         (orders < needed).then(|| format!("the exchange accepted {orders} of {needed} new orders"))
@@ -215,7 +217,7 @@ impl Trial<'_> {
         let steady = Instant::now();
         let mut last = steady;
         while !self.injector.is_done() || last.elapsed() < self.plan.observe_for {
-            while let Some(event) = self.injector.step(&mut self.site, steady).await? {
+            while let Some(event) = self.injector.step(&mut self.testbed, steady).await? {
                 self.note(event);
                 last = Instant::now();
             }
@@ -227,7 +229,7 @@ impl Trial<'_> {
     /// Waits a moment. Then records what has happened, restarts bots and checks the abort conditions.
     async fn tick(&mut self) -> Result<()> {
         sleep(TICK).await;
-        for (bot, exit) in self.site.exits()? {
+        for (bot, exit) in self.testbed.exits()? {
             self.note(exit.clone());
             ensure!(self.steady_ms.is_some(), "no fault was injected: {exit}");
             self.observer.evidence.send_modify(|evidence| evidence.bot_exits.push(exit));
@@ -236,7 +238,7 @@ impl Trial<'_> {
         for bot in self.bots() {
             if self.restarts.get(&bot).is_some_and(|at| *at <= Instant::now()) {
                 self.restarts.remove(&bot);
-                self.site.start(bot)?;
+                self.testbed.start(bot)?;
                 self.note(format!("{bot} restarted"));
             }
         }
@@ -292,7 +294,7 @@ impl Trial<'_> {
             self.tick().await?;
         }
         // The bots add no order that the last reads would miss.
-        self.bots().for_each(|bot| self.site.signal(bot, Signal::STOP));
+        self.bots().for_each(|bot| self.testbed.signal(bot, Signal::STOP));
         self.observer.read_metrics().await;
         self.observer.read_ledger().await?;
         self.observer.read_lease().await;

@@ -52,7 +52,8 @@ impl fmt::Display for Verdict {
         }
         let mut checks = Table::with_head(&["check", "value", "limit", "result", "evidence"]);
         for Check { name, value, limit, unit, passed, evidence } in &self.checks {
-            let [value, shown_limit] = [value, limit].map(|it| it.as_ref().map(|it| format!("{it}{unit}")));
+            let [value, shown_limit] =
+                [value, limit].map(|figure| figure.as_ref().map(|number| format!("{number}{unit}")));
             let failure = if value.is_some() { "FAILED" } else { "not measured" };
             let result = limit.as_ref().map(|_| if *passed { "ok" } else { failure });
             let value = value.unwrap_or("unknown".into());

@@ -1,7 +1,5 @@
 //! `/api/v1/positions`, `balances`, `transfers`, `findings` and `reconciliation`. Bodies have the format of `tenure position`,
 //! `balance` and `reconcile … -o json`.
-//!
-//! `router.rs` calls it for these paths. `refusal.rs` converts the refusals of the service.
 
 use axum::extract::{FromRequestParts, State};
 use axum::http::request::Parts;

@@ -1,6 +1,6 @@
 //! `/api/v1/audits`: the audit history, and the check of its hash chain on this node.
 //!
-//! `router.rs` calls it for these paths. The check reads all sealed files, so it takes POST: a web page cannot start it with a link.
+//! The check reads all sealed files, so it takes POST: a web page cannot start it with a link.
 
 use axum::extract::State;
 use serde::Deserialize;

@@ -1,7 +1,7 @@
 //! `/api/v1/backup`: the position of this node in the log, and the data that it has for a backup. The data itself is copied only
 //! over gRPC, by `tenure backup`.
 //!
-//! `router.rs` calls it for this path. It works without a quorum.
+//! It works without a quorum.
 
 use axum::extract::State;
 use tenure_json::backup::BackupSource;

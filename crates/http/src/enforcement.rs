@@ -1,8 +1,7 @@
 //! `/api/v1/access`: shows the caller's login and whether rights are enforced, enforces them, and lists the requests that this node
 //! would refuse.
 //!
-//! `router.rs` calls it for these paths, and `tenure` prints refused requests with its type. The service refuses to enforce rights
-//! for a caller who is not an admin, who would lock itself out.
+//! The service refuses to enforce rights for a caller who is not an admin, who would lock itself out.
 
 use axum::extract::State;
 use tenure_json::enforcement::{DryRun, Enforce, Enforced, View, WouldBeRefused};

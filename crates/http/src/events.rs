@@ -1,6 +1,6 @@
 //! [`Events`]: the answers of a streaming method as server-sent events.
 //!
-//! The handlers of watches return it. If the service ends the stream, the last event is `error`, with the body of an error response.
+//! If the service ends the stream, the last event is `error`, with the body of an error response.
 
 use std::convert::Infallible;
 use std::marker::PhantomData;

@@ -4,8 +4,7 @@
 //! Liveness means that this process works. It never depends on other nodes: otherwise a supervisor would restart a node that is
 //! merely isolated. Readiness means that clients of this node are served.
 //!
-//! Supervisors and load balancers call it at their own intervals. If a check fails, the answer is 503 with the result of each
-//! check.
+//! If a check fails, the answer is 503 with the result of each check.
 
 use std::sync::atomic::Ordering;
 

@@ -3,8 +3,7 @@
 //! Headers that begin with `tenure-` name the origin of an answer: cluster, node, term, log index, sequence number, and whether
 //! the request had already run. Bodies have the format of `tenure lease … -o json`.
 //!
-//! `router.rs` calls it for these paths. A lease that is already held gets 409 with its holder. `refusal.rs` converts the
-//! refusals of the service.
+//! A lease that is already held gets 409 with its holder.
 
 use axum::extract::State;
 use axum::http::{HeaderValue, StatusCode};

@@ -1,7 +1,6 @@
 //! Limits of the HTTP server, each with its reason.
 //!
-//! The other files of this crate apply them, and none can be configured. A request beyond a limit gets an error response, or its
-//! connection is closed.
+//! None can be configured. A request beyond a limit gets an error response, or its connection is closed.
 
 use std::time::Duration;
 

@@ -1,5 +1,4 @@
-//! Counters of the HTTP server. The metrics exporter of the process reads them. `router.rs` counts each response, and `server.rs`
-//! the connections. `/metrics` returns the text of that exporter. Nothing can fail here.
+//! Counters of the HTTP server. `/metrics` returns the text of the exporter of the process, which includes them.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 

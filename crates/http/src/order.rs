@@ -221,11 +221,11 @@ impl Page {
         let Self { account, strategy, symbol, status, from_ms, to_ms, before: _, limit, unresolved } = self;
         let texts = [("account", account), ("strategy", strategy), ("symbol", symbol), ("status", status)];
         let numbers = [
-            ("from_ms", from_ms.map(|it| it.to_string())),
-            ("to_ms", to_ms.map(|it| it.to_string())),
+            ("from_ms", from_ms.map(|ms| ms.to_string())),
+            ("to_ms", to_ms.map(|ms| ms.to_string())),
             ("unresolved", unresolved.then(|| "true".to_owned())),
             ("before", Some(before.to_string())),
-            ("limit", limit.map(|it| it.to_string())),
+            ("limit", limit.map(|limit| limit.to_string())),
         ];
         let texts = texts.into_iter().filter(|(_, text)| !text.is_empty());
         texts.chain(numbers.into_iter().filter_map(|(name, number)| Some((name, number?))))

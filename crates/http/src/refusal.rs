@@ -1,7 +1,6 @@
 //! Error responses: `{"code","reason","message","next"}` with an HTTP status. Converts refusals of the services.
 //!
-//! All handlers return their errors with it. Nothing can fail here. If an error does not show that nothing was executed, the
-//! client gets 504, because the outcome is unknown.
+//! If an error does not show that nothing was executed, the client gets 504, because the outcome is unknown.
 
 use std::time::Duration;
 

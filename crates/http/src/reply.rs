@@ -1,6 +1,6 @@
 //! Responses with a JSON body, and their headers: the origin of an answer (`tenure-…`), and the link to the next page.
 //!
-//! Handlers return these types, so that their signatures name the body for the OpenAPI document. Nothing can fail here.
+//! Handlers return these types, so that their signatures name the body for the OpenAPI document.
 
 use std::fmt::Write;
 use std::marker::PhantomData;

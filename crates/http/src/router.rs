@@ -1,7 +1,7 @@
 //! The table of all routes, each with its permission, its handler and its summary, and the middleware for all of them: body limit,
 //! request metrics and security headers.
 //!
-//! `server.rs` creates the router once, and each request passes through it. The OpenAPI document is made from the same table.
+//! The OpenAPI document is made from the same table.
 
 use std::sync::{Arc, LazyLock};
 

@@ -1,8 +1,8 @@
 //! [`Routes`]: a table of routes, from which both the router and the OpenAPI document are made. Each route has a handler, a summary,
 //! and the gRPC method whose permission it needs or the [`Endpoint`] that it is. There is no way to add one without.
 //!
-//! `router.rs` lists them. Before a handler runs, the request is logged in by its access token or its TLS certificate, and refused
-//! with 401 or 403 if the role is too low. The services behind the handlers then check the leases and accounts in it.
+//! Before a handler runs, the request is logged in by its access token or its TLS certificate, and refused with 401 or 403 if the
+//! role is too low. The services behind the handlers then check the leases and accounts in it.
 //!
 //! If the deadline passes without an answer, the client gets 504. The outcome of a request that changes something is then unknown.
 

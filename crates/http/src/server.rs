@@ -1,7 +1,6 @@
 //! HTTP/1.1 server: accepts connections from a stream, limits their age, and drains them when it stops.
 //!
-//! The crate `node` starts it with the node, on a thread of its own, and limits the number of connections. An
-//! error on a connection ends only that connection.
+//! The caller limits the number of connections. An error on a connection ends only that connection.
 
 use std::io;
 use std::pin::pin;

@@ -1,5 +1,4 @@
-//! `/api/v1/status`: this node's view in the format of `tenure status -o json`, and the result of a quorum round. `router.rs`
-//! calls it for each request.
+//! `/api/v1/status`: this node's view in the format of `tenure status -o json`, and the result of a quorum round.
 //!
 //! It works without a quorum, too: the status is then 200, `quorum` is false, and `leader` and `active` are null.
 

@@ -3,8 +3,7 @@
 //!
 //! A change that resumes trading needs a reason.
 //!
-//! `router.rs` calls it for these paths, and `tenure` prints switches with its types. An unknown scope or mode gets 400.
-//! `refusal.rs` converts the refusals of the service.
+//! An unknown scope or mode gets 400.
 
 use std::str::FromStr;
 

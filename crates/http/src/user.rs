@@ -1,7 +1,6 @@
 //! `/api/v1/users`: shows and changes users and their rights. Bodies have the format of `tenure user … -o json`.
 //!
-//! `router.rs` calls it for these paths, and `tenure` prints users with its types. A password never reaches a node: the client
-//! hashes it.
+//! A password never reaches a node: the client hashes it.
 
 use axum::extract::State;
 use tenure_json::request::ChangeReason;

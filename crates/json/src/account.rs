@@ -1,5 +1,5 @@
 //! JSON format of positions, balances, findings, transfers and reconciliation reports. `tenure … -o json` prints the same. The
-//! fields are described in `proto/tenure/v1/account.proto`. Nothing can fail here.
+//! fields are described in `proto/tenure/v1/account.proto`.
 
 use std::collections::BTreeMap;
 
@@ -96,7 +96,7 @@ pub struct Discrepancy {
 }
 
 impl From<v1::Position> for Position {
-    fn from(it: v1::Position) -> Self {
+    fn from(position: v1::Position) -> Self {
         let usage = |v1::LimitUsage { limit, scope, used, allowed, share }| LimitUsage {
             limit,
             scope,
@@ -105,27 +105,27 @@ impl From<v1::Position> for Position {
             share,
         };
         Self {
-            account: it.account,
-            strategy: it.strategy,
-            symbol: it.symbol,
-            quantity: it.quantity,
-            by_hand: it.by_hand,
-            restored: it.restored,
-            open_buy: it.open_buy,
-            open_sell: it.open_sell,
-            cost: it.cost,
-            price: it.price,
-            profit: it.profit,
-            fees: it.fees.into_iter().collect(),
-            limits: it.limits.into_iter().map(usage).collect(),
+            account: position.account,
+            strategy: position.strategy,
+            symbol: position.symbol,
+            quantity: position.quantity,
+            by_hand: position.by_hand,
+            restored: position.restored,
+            open_buy: position.open_buy,
+            open_sell: position.open_sell,
+            cost: position.cost,
+            price: position.price,
+            profit: position.profit,
+            fees: position.fees.into_iter().collect(),
+            limits: position.limits.into_iter().map(usage).collect(),
         }
     }
 }
 
 impl From<v1::Balance> for Balance {
-    fn from(it: v1::Balance) -> Self {
-        let v1::Balance { account, asset, expected, actual, state, .. } = it;
-        let v1::Balance { opening, fills, fees, transfers, adjustments, .. } = it;
+    fn from(balance: v1::Balance) -> Self {
+        let v1::Balance { account, asset, expected, actual, state, .. } = balance;
+        let v1::Balance { opening, fills, fees, transfers, adjustments, .. } = balance;
         Self { account, asset, expected, actual, state, opening, fills, fees, transfers, adjustments }
     }
 }

@@ -113,40 +113,40 @@ pub struct JobRecorded {
 }
 
 impl From<v1::AvailabilityResponse> for Availability {
-    fn from(it: v1::AvailabilityResponse) -> Self {
+    fn from(outage: v1::AvailabilityResponse) -> Self {
         Self {
-            from: rfc3339(it.from_unix_ms),
-            to: rfc3339(it.to_unix_ms),
-            availability: it.availability,
-            objective: it.objective,
-            up_ms: it.up_ms,
-            downtime_ms: it.downtime_ms,
-            unknown_ms: it.unknown_ms,
-            error_budget_ms: it.error_budget_ms,
-            error_budget_left_ms: it.error_budget_left_ms,
-            outages: it.outages.into_iter().map(Into::into).collect(),
-            unknown: it.unknown.into_iter().map(Into::into).collect(),
-            quorum: it.quorum,
-            jobs: it.jobs.into_iter().map(Into::into).collect(),
-            trading: it.trading.into_iter().map(Into::into).collect(),
+            from: rfc3339(outage.from_unix_ms),
+            to: rfc3339(outage.to_unix_ms),
+            availability: outage.availability,
+            objective: outage.objective,
+            up_ms: outage.up_ms,
+            downtime_ms: outage.downtime_ms,
+            unknown_ms: outage.unknown_ms,
+            error_budget_ms: outage.error_budget_ms,
+            error_budget_left_ms: outage.error_budget_left_ms,
+            outages: outage.outages.into_iter().map(Into::into).collect(),
+            unknown: outage.unknown.into_iter().map(Into::into).collect(),
+            quorum: outage.quorum,
+            jobs: outage.jobs.into_iter().map(Into::into).collect(),
+            trading: outage.trading.into_iter().map(Into::into).collect(),
         }
     }
 }
 
 impl From<v1::Outage> for Outage {
-    fn from(it: v1::Outage) -> Self {
-        Self { at: rfc3339(it.at_unix_ms), duration_ms: it.duration_ms, cause: it.cause }
+    fn from(source: v1::Outage) -> Self {
+        Self { at: rfc3339(source.at_unix_ms), duration_ms: source.duration_ms, cause: source.cause }
     }
 }
 
 impl From<v1::AccountAvailability> for AccountAvailability {
-    fn from(it: v1::AccountAvailability) -> Self {
+    fn from(reply: v1::AccountAvailability) -> Self {
         let stop = |v1::TradingStop { at_unix_ms, duration_ms, cause, symbol, planned, ongoing }| {
             TradingStop { at: rfc3339(at_unix_ms), duration_ms, cause, symbol, planned, ongoing }
         };
         let v1::AccountAvailability {
             account, availability, downtime_ms, exchange_downtime_ms, stops, ..
-        } = it;
+        } = reply;
         let stops = stops.into_iter().map(stop).collect();
         Self { account, availability, downtime_ms, exchange_downtime_ms, stops }
     }

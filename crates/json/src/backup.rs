@@ -48,21 +48,21 @@ pub struct LogPosition {
 }
 
 impl From<v1::DescribeBackupResponse> for BackupSource {
-    fn from(it: v1::DescribeBackupResponse) -> Self {
+    fn from(point: v1::DescribeBackupResponse) -> Self {
         Self {
-            point: it.point.map(BackupPoint::from),
-            first_log_index: it.first_log_index,
-            snapshot: it.snapshot.map(|v1::SnapshotId { term, index }| LogPosition { term, index }),
-            replaced: it.replaced,
-            presumes_to_lead: it.leads,
-            out_of_service: it.out_of_service,
-            members: it.members.into_iter().map(MemberView::from).collect(),
+            point: point.point.map(BackupPoint::from),
+            first_log_index: point.first_log_index,
+            snapshot: point.snapshot.map(|v1::SnapshotId { term, index }| LogPosition { term, index }),
+            replaced: point.replaced,
+            presumes_to_lead: point.leads,
+            out_of_service: point.out_of_service,
+            members: point.members.into_iter().map(MemberView::from).collect(),
         }
     }
 }
 
 impl From<v1::BackupPoint> for BackupPoint {
-    fn from(it: v1::BackupPoint) -> Self {
+    fn from(reply: v1::BackupPoint) -> Self {
         let v1::BackupPoint {
             term,
             index,
@@ -73,7 +73,7 @@ impl From<v1::BackupPoint> for BackupPoint {
             epoch,
             level,
             history_files,
-        } = it;
+        } = reply;
         let digest = digest.iter().map(|byte| format!("{byte:02x}")).collect();
         // Nanoseconds exceed 2^53 after 104 days, and JavaScript would round them.
         let log_time_ms = log_time_ns / 1_000_000;

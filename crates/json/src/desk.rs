@@ -2,8 +2,6 @@
 //! field names (`venues.sim.symbols.BTCUSDT.tick`).
 //!
 //! Only types and field names are checked here. The service checks the values, so that it can report all errors at once.
-//!
-//! `mod.rs` parses the bodies of requests with it, and `tenure desk` its files. After an error here the service is not called.
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -215,99 +213,100 @@ impl From<v1::Configuration> for Desk {
 }
 
 impl Instrument {
-    fn into_wire(symbol: String, it: Self) -> v1::Instrument {
-        let order_types = it.order_types.into_iter().map(|it| v1::OrderType::from(it).into());
+    fn into_wire(symbol: String, rules: Self) -> v1::Instrument {
+        let order_types =
+            rules.order_types.into_iter().map(|order_type| v1::OrderType::from(order_type).into());
         v1::Instrument {
             symbol,
-            base: it.base,
-            quote: it.quote,
-            tick: it.tick.0,
-            step: it.step.0,
-            quantity_min: it.quantity_min.0,
-            quantity_max: it.quantity_max.0,
-            notional_min: it.notional_min.0,
+            base: rules.base,
+            quote: rules.quote,
+            tick: rules.tick.0,
+            step: rules.step.0,
+            quantity_min: rules.quantity_min.0,
+            quantity_max: rules.quantity_max.0,
+            notional_min: rules.notional_min.0,
             order_types: order_types.collect(),
-            reference_price: digits(it.reference_price),
-            contract_size: digits(it.contract_size),
+            reference_price: digits(rules.reference_price),
+            contract_size: digits(rules.contract_size),
         }
     }
 
-    pub(crate) fn from_wire(it: v1::Instrument) -> (String, Self) {
-        let order_types = it.order_types().filter_map(OrderType::from_wire).collect();
+    pub(crate) fn from_wire(listed: v1::Instrument) -> (String, Self) {
+        let order_types = listed.order_types().filter_map(OrderType::from_wire).collect();
         let instrument = Self {
-            base: it.base,
-            quote: it.quote,
-            tick: Number(it.tick),
-            step: Number(it.step),
-            quantity_min: Number(it.quantity_min),
-            quantity_max: Number(it.quantity_max),
-            notional_min: Number(it.notional_min),
+            base: listed.base,
+            quote: listed.quote,
+            tick: Number(listed.tick),
+            step: Number(listed.step),
+            quantity_min: Number(listed.quantity_min),
+            quantity_max: Number(listed.quantity_max),
+            notional_min: Number(listed.notional_min),
             order_types,
-            reference_price: it.reference_price.map(Number),
-            contract_size: it.contract_size.map(Number),
+            reference_price: listed.reference_price.map(Number),
+            contract_size: listed.contract_size.map(Number),
         };
-        (it.symbol, instrument)
+        (listed.symbol, instrument)
     }
 }
 
 impl Account {
-    fn into_wire(id: String, it: Self) -> v1::Account {
-        let mode = match it.mode {
+    fn into_wire(id: String, account: Self) -> v1::Account {
+        let mode = match account.mode {
             None => v1::AccountMode::Unspecified,
             Some(AccountMode::Gateway) => v1::AccountMode::Gateway,
             Some(AccountMode::Direct) => v1::AccountMode::Direct,
         };
-        let on_difference = match it.on_difference {
+        let on_difference = match account.on_difference {
             None | Some(OnDifference::Warn) => v1::OnDifference::Unspecified,
             Some(OnDifference::ReduceOnly) => v1::OnDifference::ReduceOnly,
             Some(OnDifference::CancelOnly) => v1::OnDifference::CancelOnly,
         };
         v1::Account {
             id,
-            venue: it.venue,
+            venue: account.venue,
             mode: mode.into(),
-            lease: it.lease,
-            window_ms: it.window_ms,
-            trust_bot_reports: it.trust_bot_reports,
-            reconciliation: it.reconciliation,
-            watch: it.watch,
-            close_on_unknown: it.close_on_unknown,
+            lease: account.lease,
+            window_ms: account.window_ms,
+            trust_bot_reports: account.trust_bot_reports,
+            reconciliation: account.reconciliation,
+            watch: account.watch,
+            close_on_unknown: account.close_on_unknown,
             on_difference: on_difference.into(),
-            limits: Some(it.limits.into()),
-            symbol_limits: symbol_limits(it.symbol_limits),
+            limits: Some(account.limits.into()),
+            symbol_limits: symbol_limits(account.symbol_limits),
         }
     }
 
-    fn from_wire(it: v1::Account) -> (String, Self) {
-        let mode = match it.mode() {
+    fn from_wire(stored: v1::Account) -> (String, Self) {
+        let mode = match stored.mode() {
             v1::AccountMode::Unspecified => None,
             v1::AccountMode::Gateway => Some(AccountMode::Gateway),
             v1::AccountMode::Direct => Some(AccountMode::Direct),
         };
-        let on_difference = match it.on_difference() {
+        let on_difference = match stored.on_difference() {
             v1::OnDifference::Unspecified => None,
             v1::OnDifference::ReduceOnly => Some(OnDifference::ReduceOnly),
             v1::OnDifference::CancelOnly => Some(OnDifference::CancelOnly),
         };
         let account = Self {
-            venue: it.venue,
+            venue: stored.venue,
             mode,
-            lease: it.lease,
-            window_ms: it.window_ms,
-            trust_bot_reports: it.trust_bot_reports,
-            reconciliation: it.reconciliation,
-            watch: it.watch,
-            close_on_unknown: it.close_on_unknown,
+            lease: stored.lease,
+            window_ms: stored.window_ms,
+            trust_bot_reports: stored.trust_bot_reports,
+            reconciliation: stored.reconciliation,
+            watch: stored.watch,
+            close_on_unknown: stored.close_on_unknown,
             on_difference,
-            limits: it.limits.unwrap_or_default().into(),
-            symbol_limits: symbol_limits_from_wire(it.symbol_limits),
+            limits: stored.limits.unwrap_or_default().into(),
+            symbol_limits: symbol_limits_from_wire(stored.symbol_limits),
         };
-        (it.id, account)
+        (stored.id, account)
     }
 }
 
 impl Strategy {
-    fn into_wire(id: String, it: Self) -> v1::Strategy {
+    fn into_wire(id: String, strategy: Self) -> v1::Strategy {
         let Self {
             accounts,
             lease,
@@ -317,7 +316,7 @@ impl Strategy {
             standbys_min,
             limits,
             symbol_limits: by_symbol,
-        } = it;
+        } = strategy;
         let (limits, symbol_limits) = (Some(limits.into()), symbol_limits(by_symbol));
         v1::Strategy {
             id,
@@ -332,7 +331,7 @@ impl Strategy {
         }
     }
 
-    fn from_wire(it: v1::Strategy) -> (String, Self) {
+    fn from_wire(strategy: v1::Strategy) -> (String, Self) {
         let v1::Strategy {
             id,
             accounts,
@@ -343,7 +342,7 @@ impl Strategy {
             standbys_min,
             limits,
             symbol_limits,
-        } = it;
+        } = strategy;
         let limits = limits.unwrap_or_default().into();
         let symbol_limits = symbol_limits_from_wire(symbol_limits);
         let standbys_min = Some(standbys_min).filter(|count| *count > 0);
@@ -393,41 +392,41 @@ impl OrderType {
 }
 
 impl From<Limits> for v1::Limits {
-    fn from(it: Limits) -> Self {
+    fn from(limits: Limits) -> Self {
         Self {
-            price_collar_bps: it.price_collar_bps,
-            quantity_max: digits(it.quantity_max),
-            notional_max: digits(it.notional_max),
-            position_max: digits(it.position_max),
-            open_orders_max: it.open_orders_max,
-            message_rate: it
+            price_collar_bps: limits.price_collar_bps,
+            quantity_max: digits(limits.quantity_max),
+            notional_max: digits(limits.notional_max),
+            position_max: digits(limits.position_max),
+            open_orders_max: limits.open_orders_max,
+            message_rate: limits
                 .message_rate
                 .map(|MessageRate { count, per_ms }| v1::MessageRate { count, per_ms }),
-            daily_notional_max: digits(it.daily_notional_max),
-            daily_loss_max: digits(it.daily_loss_max),
-            limit_exits: it.limit_exits,
-            long_only: it.long_only,
-            duplicate_window_ms: it.duplicate_window_ms,
+            daily_notional_max: digits(limits.daily_notional_max),
+            daily_loss_max: digits(limits.daily_loss_max),
+            limit_exits: limits.limit_exits,
+            long_only: limits.long_only,
+            duplicate_window_ms: limits.duplicate_window_ms,
         }
     }
 }
 
 impl From<v1::Limits> for Limits {
-    fn from(it: v1::Limits) -> Self {
+    fn from(limits: v1::Limits) -> Self {
         Self {
-            price_collar_bps: it.price_collar_bps,
-            quantity_max: it.quantity_max.map(Number),
-            notional_max: it.notional_max.map(Number),
-            position_max: it.position_max.map(Number),
-            open_orders_max: it.open_orders_max,
-            message_rate: it
+            price_collar_bps: limits.price_collar_bps,
+            quantity_max: limits.quantity_max.map(Number),
+            notional_max: limits.notional_max.map(Number),
+            position_max: limits.position_max.map(Number),
+            open_orders_max: limits.open_orders_max,
+            message_rate: limits
                 .message_rate
                 .map(|v1::MessageRate { count, per_ms }| MessageRate { count, per_ms }),
-            daily_notional_max: it.daily_notional_max.map(Number),
-            daily_loss_max: it.daily_loss_max.map(Number),
-            limit_exits: it.limit_exits,
-            long_only: it.long_only,
-            duplicate_window_ms: it.duplicate_window_ms,
+            daily_notional_max: limits.daily_notional_max.map(Number),
+            daily_loss_max: limits.daily_loss_max.map(Number),
+            limit_exits: limits.limit_exits,
+            long_only: limits.long_only,
+            duplicate_window_ms: limits.duplicate_window_ms,
         }
     }
 }
@@ -441,5 +440,5 @@ fn symbol_limits(by_symbol: RecordsByName<Limits>) -> Vec<v1::SymbolLimits> {
 }
 
 fn symbol_limits_from_wire(by_symbol: Vec<v1::SymbolLimits>) -> RecordsByName<Limits> {
-    RecordsByName::from_wire(by_symbol, |it| (it.symbol, it.limits.unwrap_or_default().into()))
+    RecordsByName::from_wire(by_symbol, |entry| (entry.symbol, entry.limits.unwrap_or_default().into()))
 }

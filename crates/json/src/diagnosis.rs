@@ -141,7 +141,7 @@ pub struct NodeCertificate {
 }
 
 impl From<v1::Diagnosis> for Diagnosis {
-    fn from(it: v1::Diagnosis) -> Self {
+    fn from(answer: v1::Diagnosis) -> Self {
         let clock = |node, v1::ExchangeClock { venue, ahead_ms }| NodeClock { venue, node, ahead_ms };
         let key_fault = |node, v1::KeyFault { account, fault }| NodeKeyFault { node, account, fault };
         let way = |node, v1::Way { venue, address, fault, weight_used, weight_per_minute, .. }| NodeWay {
@@ -153,30 +153,30 @@ impl From<v1::Diagnosis> for Diagnosis {
             weight_per_minute,
         };
         let certificate = |node, v1::Certificate { file, subject, ends_unix_ms }| {
-            let (ends_at, days_left) = (rfc3339(ends_unix_ms), days_left(ends_unix_ms, it.at_unix_ms));
+            let (ends_at, days_left) = (rfc3339(ends_unix_ms), days_left(ends_unix_ms, answer.at_unix_ms));
             NodeCertificate { node, file, subject, ends_at, days_left }
         };
         Self {
-            cluster_id: Some(it.cluster_id).filter(|id| !id.is_empty()),
-            term: it.term,
-            leader: it.leader,
-            active: it.active,
-            quorum: it.leader.is_some(),
-            level: it.level,
-            failure_tolerance: it.failure_tolerance,
-            problems: each(it.problems, Into::into),
-            verdicts: each(it.verdicts, Into::into),
-            accounts: each(it.accounts, Into::into),
-            findings: each(it.findings, Into::into),
-            breakers: each(it.breakers, Into::into),
-            kill_switches: each(it.kill_switches, Into::into),
-            modes: each(it.modes, Into::into),
-            exchange_clocks: of_all(&it.nodes, |node| &node.exchange_clocks, clock),
-            key_faults: of_all(&it.nodes, |node| &node.key_faults, key_fault),
-            ways: of_all(&it.nodes, |node| &node.ways, way),
-            notes: it.notes.into_iter().filter(|note| !note.is_warning).map(Into::into).collect(),
-            certificates: of_all(&it.nodes, |node| &node.certificates, certificate),
-            nodes: each(it.nodes, Into::into),
+            cluster_id: Some(answer.cluster_id).filter(|id| !id.is_empty()),
+            term: answer.term,
+            leader: answer.leader,
+            active: answer.active,
+            quorum: answer.leader.is_some(),
+            level: answer.level,
+            failure_tolerance: answer.failure_tolerance,
+            problems: each(answer.problems, Into::into),
+            verdicts: each(answer.verdicts, Into::into),
+            accounts: each(answer.accounts, Into::into),
+            findings: each(answer.findings, Into::into),
+            breakers: each(answer.breakers, Into::into),
+            kill_switches: each(answer.kill_switches, Into::into),
+            modes: each(answer.modes, Into::into),
+            exchange_clocks: of_all(&answer.nodes, |node| &node.exchange_clocks, clock),
+            key_faults: of_all(&answer.nodes, |node| &node.key_faults, key_fault),
+            ways: of_all(&answer.nodes, |node| &node.ways, way),
+            notes: answer.notes.into_iter().filter(|note| !note.is_warning).map(Into::into).collect(),
+            certificates: of_all(&answer.nodes, |node| &node.certificates, certificate),
+            nodes: each(answer.nodes, Into::into),
         }
     }
 }
@@ -196,32 +196,33 @@ fn of_all<W: Clone, T>(
 }
 
 impl From<v1::Problem> for Problem {
-    fn from(it: v1::Problem) -> Self {
-        let severity = lower_case(it.severity().as_str_name(), "SEVERITY_");
+    fn from(problem: v1::Problem) -> Self {
+        let severity = lower_case(problem.severity().as_str_name(), "SEVERITY_");
         Self {
-            code: it.code,
+            code: problem.code,
             severity,
-            what: it.what,
-            since: it.since_unix_ms.and_then(rfc3339),
-            next: it.next,
-            caused_by: it.caused_by,
+            what: problem.what,
+            since: problem.since_unix_ms.and_then(rfc3339),
+            next: problem.next,
+            caused_by: problem.caused_by,
         }
     }
 }
 
 impl From<v1::DiagnosedNode> for Node {
-    fn from(it: v1::DiagnosedNode) -> Self {
-        let v1::Member { id, name, api, peer, redis, sentinel, http, voter } = it.member.unwrap_or_default();
-        let status = it.status.as_ref();
+    fn from(node: v1::DiagnosedNode) -> Self {
+        let v1::Member { id, name, api, peer, redis, sentinel, http, voter } =
+            node.member.unwrap_or_default();
+        let status = node.status.as_ref();
         Self {
             id,
             name,
             role: status.map(|status| lower_case(status.role().as_str_name(), "ROLE_")),
-            reachable: it.version.is_some(),
+            reachable: node.version.is_some(),
             voter,
-            member: !it.removed,
-            up: it.up,
-            clock_ahead_ms: it.clock_ahead_ms,
+            member: !node.removed,
+            up: node.up,
+            clock_ahead_ms: node.clock_ahead_ms,
             api,
             peer,
             redis,
@@ -230,15 +231,15 @@ impl From<v1::DiagnosedNode> for Node {
             last_log: status.map(|status| status.last_log),
             committed: status.map(|status| status.committed),
             applied: status.map(|status| status.applied),
-            lag: it.lag,
+            lag: node.lag,
             digest: status.map(|status| status.digest.clone()).filter(|digest| !digest.is_empty()),
             digest_index: status.map(|status| status.digest_index).filter(|index| *index > 0),
             draining: status.map(|status| status.draining),
             out_of_service: status.map(|status| status.out_of_service),
             fault: status.map(|status| status.fault.clone()).filter(|fault| !fault.is_empty()),
             disk_low: status.map(|status| status.disk_low),
-            version: it.version,
-            newest_level: it.newest_level,
+            version: node.version,
+            newest_level: node.newest_level,
             pid: status.map(|status| status.pid),
         }
     }

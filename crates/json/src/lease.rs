@@ -45,7 +45,8 @@ impl View {
 
 impl From<v1::Lease> for View {
     fn from(lease: v1::Lease) -> Self {
-        let standbys = lease.standbys.iter().map(|it| Standby { holder: it.holder.clone() }).collect();
+        let standbys =
+            lease.standbys.iter().map(|standby| Standby { holder: standby.holder.clone() }).collect();
         Self { standbys: Some(standbys), ..Self::new(lease.name.clone(), Some(lease)) }
     }
 }

@@ -137,19 +137,19 @@ impl MemberChange {
 }
 
 impl From<v1::Tenure> for LeaderChange {
-    fn from(it: v1::Tenure) -> Self {
+    fn from(tenure: v1::Tenure) -> Self {
         Self {
-            term: it.term,
-            from: it.from,
-            to: it.to,
-            cause: lower_case(it.cause().as_str_name(), "CAUSE_"),
-            detected_ms: it.detected_ms,
-            elected_ms: it.elected_ms,
-            applied_ms: it.applied_ms,
-            reconciled_ms: it.reconciled_ms,
-            active_ms: it.active_ms,
-            total_ms: it.active_ms,
-            at: rfc3339(it.at_unix_ms),
+            term: tenure.term,
+            from: tenure.from,
+            to: tenure.to,
+            cause: lower_case(tenure.cause().as_str_name(), "CAUSE_"),
+            detected_ms: tenure.detected_ms,
+            elected_ms: tenure.elected_ms,
+            applied_ms: tenure.applied_ms,
+            reconciled_ms: tenure.reconciled_ms,
+            active_ms: tenure.active_ms,
+            total_ms: tenure.active_ms,
+            at: rfc3339(tenure.at_unix_ms),
         }
     }
 }

@@ -1,5 +1,5 @@
 //! JSON format of a node's view of itself, of the cluster and of trading: everything in `StatusResponse` of
-//! `proto/tenure/v1/cluster.proto`. `node.rs` returns it. Nothing can fail here.
+//! `proto/tenure/v1/cluster.proto`.
 
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -169,48 +169,48 @@ impl From<v1::StatusResponse> for NodeView {
             kill_switches: each(kill_switches, Into::into),
             modes: each(modes, Into::into),
             ways: each(ways, Into::into),
-            exchange_clocks: each(exchange_clocks, |it| ExchangeClock {
-                venue: it.venue,
-                ahead_ms: it.ahead_ms,
+            exchange_clocks: each(exchange_clocks, |clock| ExchangeClock {
+                venue: clock.venue,
+                ahead_ms: clock.ahead_ms,
             }),
             key_faults: each(key_faults, |v1::KeyFault { account, fault }| KeyFault { account, fault }),
             notes: each([notes, risk_notes].concat(), Into::into),
             certificates: each(certificates, Into::into),
             optional_tls,
-            latent_faults: each(latent_faults, |it| LatentFault {
-                kind: lower_case(it.kind().as_str_name(), "LATENT_FAULT_KIND_"),
-                what: it.what,
-                peer: it.peer,
+            latent_faults: each(latent_faults, |fault| LatentFault {
+                kind: lower_case(fault.kind().as_str_name(), "LATENT_FAULT_KIND_"),
+                what: fault.what,
+                peer: fault.peer,
             }),
         }
     }
 }
 
 impl From<v1::NodeStatus> for NodeState {
-    fn from(it: v1::NodeStatus) -> Self {
-        let has_digest = !it.digest.is_empty();
+    fn from(status: v1::NodeStatus) -> Self {
+        let has_digest = !status.digest.is_empty();
         Self {
-            role: lower_case(it.role().as_str_name(), "ROLE_"),
-            member: it.member.unwrap_or_default().into(),
-            term: it.term,
-            presumed_leader: it.leader,
-            last_log: it.last_log,
-            committed: it.committed,
-            applied: it.applied,
-            digest: has_digest.then_some(it.digest),
-            digest_index: has_digest.then_some(it.digest_index),
-            snapshot_index: it.snapshot_index,
-            purged_index: it.purged_index,
-            log_bytes: it.log_bytes,
-            draining: it.draining,
-            out_of_service: it.out_of_service,
-            fault: Some(it.fault).filter(|fault| !fault.is_empty()),
-            disk_low: it.disk_low,
-            version: it.version,
-            level: it.level,
-            newest_level: it.newest_level,
-            pid: it.pid,
-            uptime_ms: it.uptime_ms,
+            role: lower_case(status.role().as_str_name(), "ROLE_"),
+            member: status.member.unwrap_or_default().into(),
+            term: status.term,
+            presumed_leader: status.leader,
+            last_log: status.last_log,
+            committed: status.committed,
+            applied: status.applied,
+            digest: has_digest.then_some(status.digest),
+            digest_index: has_digest.then_some(status.digest_index),
+            snapshot_index: status.snapshot_index,
+            purged_index: status.purged_index,
+            log_bytes: status.log_bytes,
+            draining: status.draining,
+            out_of_service: status.out_of_service,
+            fault: Some(status.fault).filter(|fault| !fault.is_empty()),
+            disk_low: status.disk_low,
+            version: status.version,
+            level: status.level,
+            newest_level: status.newest_level,
+            pid: status.pid,
+            uptime_ms: status.uptime_ms,
         }
     }
 }

@@ -1,5 +1,4 @@
-//! JSON format of orders and of results of order requests. `tenure order … -o json` prints the same. `mod.rs` calls it for each
-//! order in an answer. Nothing can fail here.
+//! JSON format of orders and of results of order requests. `tenure order … -o json` prints the same.
 
 use std::collections::BTreeMap;
 

@@ -1,7 +1,7 @@
 //! JSON bodies of order requests. Missing fields are accepted here, because the service reports them together with all other
 //! errors.
 //!
-//! `mod.rs` parses each body with it. An unknown field or an unknown value of an enum gets 400, and the service is not called.
+//! An unknown field or an unknown value of an enum gets 400, and the service is not called.
 
 use bytes::Bytes;
 use serde::{Deserialize, Deserializer, Serialize};

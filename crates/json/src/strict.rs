@@ -31,7 +31,7 @@ impl<T> RecordsByName<T> {
     }
 
     pub(crate) fn into_wire<W>(self, record: impl Fn(String, T) -> W) -> Vec<W> {
-        self.0.into_iter().map(|(name, it)| record(name, it)).collect()
+        self.0.into_iter().map(|(name, value)| record(name, value)).collect()
     }
 
     pub(crate) fn from_wire<W>(records: Vec<W>, record: impl Fn(W) -> (String, T)) -> Self {

@@ -71,7 +71,7 @@ impl PartialSchema for Progress {
 }
 
 impl From<v1::MassCancel> for MassCancel {
-    fn from(it: v1::MassCancel) -> Self {
+    fn from(progress: v1::MassCancel) -> Self {
         let v1::MassCancel {
             stage,
             canceled,
@@ -83,7 +83,7 @@ impl From<v1::MassCancel> for MassCancel {
             not_canceled_orders,
             stops_kept,
             stops_canceled,
-        } = it;
+        } = progress;
         Self {
             stage,
             canceled,
@@ -165,10 +165,9 @@ impl Breaker {
         };
         let venues = configuration.venues.into_iter().map(|venue| (venue.id.clone(), untouched(venue.id)));
         let mut all: BTreeMap<String, Self> = venues.collect();
-        let turned = switches
-            .turned_breakers
-            .into_iter()
-            .map(|it| (it.turn.clone().unwrap_or_default(), it.state(), it.retry_after_ms));
+        let turned = switches.turned_breakers.into_iter().map(|breaker| {
+            (breaker.turn.clone().unwrap_or_default(), breaker.state(), breaker.retry_after_ms)
+        });
         let forced = switches.breakers.into_iter().map(|switch| (switch, v1::BreakerState::ForcedOpen, None));
         // A forced opening overrides the automatic state.
         for (switch, state, retry_after_ms) in turned.chain(forced) {

@@ -1,4 +1,4 @@
-//! JSON format of the state of trading, in a node's view and in a diagnosis. Nothing can fail here.
+//! JSON format of the state of trading, in a node's view and in a diagnosis.
 
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -80,18 +80,22 @@ pub struct TradingNote {
 }
 
 impl From<v1::Verdict> for Verdict {
-    fn from(it: v1::Verdict) -> Self {
+    fn from(verdict: v1::Verdict) -> Self {
         let obstacle = |v1::Obstacle { code, symbols, strategy, trader, stops, planned, what, next }| {
             Obstacle { code, symbols, strategy, trader, stops, planned, what, next }
         };
-        let state = lower_case(it.state().as_str_name(), "TRADING_STATE_");
-        Self { account: it.account, state, obstacles: it.obstacles.into_iter().map(obstacle).collect() }
+        let state = lower_case(verdict.state().as_str_name(), "TRADING_STATE_");
+        Self {
+            account: verdict.account,
+            state,
+            obstacles: verdict.obstacles.into_iter().map(obstacle).collect(),
+        }
     }
 }
 
 impl From<v1::GatewayAccount> for GatewayAccount {
-    fn from(it: v1::GatewayAccount) -> Self {
-        let v1::GatewayAccount { account, reconciled, unresolved, closure, closed_symbols } = it;
+    fn from(gateway: v1::GatewayAccount) -> Self {
+        let v1::GatewayAccount { account, reconciled, unresolved, closure, closed_symbols } = gateway;
         let closed_symbols = closed_symbols.into_iter().flat_map(|v1::ClosedSymbols { closure, symbols }| {
             let closure = Closure::from(closure.unwrap_or_default());
             symbols.into_iter().map(move |symbol| ClosedSymbol { symbol, closure: closure.clone() })
@@ -108,8 +112,8 @@ impl From<v1::Closure> for Closure {
 }
 
 impl From<v1::StandingBreaker> for OpenBreaker {
-    fn from(it: v1::StandingBreaker) -> Self {
-        Self { state: breaker_word(it.state()), venue: it.venue, reason: it.reason }
+    fn from(breaker: v1::StandingBreaker) -> Self {
+        Self { state: breaker_word(breaker.state()), venue: breaker.venue, reason: breaker.reason }
     }
 }
 

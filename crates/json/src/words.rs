@@ -17,7 +17,7 @@ macro_rules! words {
         impl PartialSchema for $name {
             fn schema() -> RefOr<Schema> {
                 // 0 is the unspecified value, and the others follow without a gap.
-                let names = (1..).map_while(|number| v1::$name::try_from(number).ok()).map(|it| it.as_str_name());
+                let names = (1..).map_while(|number| v1::$name::try_from(number).ok()).map(|value| value.as_str_name());
                 schema($about, names.map(|name| name.trim_start_matches($prefix)).collect())
             }
         }

@@ -1,7 +1,6 @@
 //! A timer on CLOCK_BOOTTIME, the clock of `BootTime`. It continues in suspend, as the lease does.
 //!
-//! `keeper.rs` and `guard.rs` wait for their next deadline with a `BootTimer`. If the kernel refuses a
-//! timer, `lease exec` ends with an error, and the program with it.
+//! If the kernel refuses a timer, `lease exec` ends with an error, and the program with it.
 
 use std::io;
 use std::os::fd::OwnedFd;

@@ -1,8 +1,8 @@
 //! The guard process of `lease exec`: starts the program once the lease is held, and stops it before the lease expires, even if
 //! the keeper dies or hangs. It contacts no node and depends only on the keeper's messages, its clock and the program.
 //!
-//! `keeper.rs` starts it after the lease was acquired. If the program cannot be executed, `lease exec` exits with 126 or 127. If
-//! the guard itself fails, it exits, and the keeper kills the program.
+//! It starts after the lease was acquired. If the program cannot be executed, `lease exec` exits with 126 or 127. If the guard
+//! itself fails, it exits, and the keeper kills the program.
 
 use std::ffi::OsString;
 use std::io::{self, IsTerminal};

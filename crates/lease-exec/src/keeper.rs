@@ -3,8 +3,8 @@
 //!
 //! Each wait also reacts to signals, and the last check for one comes immediately before the program is started.
 //!
-//! `main.rs` runs it for `tenure lease exec`. Its exit code is that of the program, or 75 if the lease was not acquired in time,
-//! or 76 if the lease was lost and the program stopped. If the guard is killed, the keeper kills the program and exits with 1.
+//! The exit code is that of the program, or 75 if the lease was not acquired in time, or 76 if the lease was lost and the program
+//! stopped. If the guard is killed, the keeper kills the program and exits with 1.
 
 use std::io;
 use std::pin::pin;

@@ -3,9 +3,7 @@
 //! A process that adopts orphans ([`adopt_orphans`]) has no descendants left once its own children are gone. So the end of the
 //! program is not assumed after a signal but waited for.
 //!
-//! `guard.rs` signals, kills and reaps the program through it. `keeper.rs` kills through it the processes that a dead guard has
-//! left. An error of the kernel ends the process that gets it. If that is the guard, the keeper kills the rest. Experiments
-//! use it for the bot.
+//! An error of the kernel ends the process that gets it. If that is the guard, the keeper kills the rest.
 
 use std::io;
 

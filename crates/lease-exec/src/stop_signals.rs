@@ -1,7 +1,7 @@
 //! Signals to stop or reload, from a supervisor or a terminal.
 //!
-//! `keeper.rs` waits for them from its start on. Before the program runs they end `lease exec` with exit code 75, and later they
-//! are forwarded to the program. `guard.rs` catches and ignores them. If a handler cannot be installed, the program is not
+//! The keeper waits for them from its start on. Before the program runs they end `lease exec` with exit code 75, and later they
+//! are forwarded to the program. The guard catches and ignores them. If a handler cannot be installed, the program is not
 //! started.
 
 use std::io;

@@ -2,8 +2,8 @@
 //!
 //! Example with a TTL of 10 s, counted from the time at which the request was sent: SIGTERM after 6.98 s, SIGKILL after 8.98 s.
 //!
-//! `keeper.rs` computes them after the grant and after each renewal, and sends them to the guard. Nothing can fail here. If no
-//! renewal succeeds before SIGTERM is due, the lease counts as lost, and the keeper stops the program.
+//! The keeper computes them after the grant and after each renewal, and sends them to the guard. If no renewal succeeds before
+//! SIGTERM is due, the lease counts as lost, and the keeper stops the program.
 
 use std::time::Duration;
 

@@ -2,7 +2,7 @@
 
 use anyhow::Result;
 use cli_common::audit::audit_reason;
-use cli_common::requests::shown;
+use cli_common::requests::show_desk;
 use tenure_client::{Client, request_id};
 use tenure_json::desk::Desk;
 use wire::v1;
@@ -12,8 +12,8 @@ pub const EXAMPLE: &str = include_str!("../../../cluster/desk.toml");
 
 /// Applies the example to a new cluster. Keeps a desk that exists.
 pub async fn set_up_example(client: &Client) -> Result<()> {
-    let standing = shown(client).await?;
-    let is_new = standing.configuration.as_ref().is_none_or(|desk| desk.accounts.is_empty());
+    let current = show_desk(client).await?;
+    let is_new = current.configuration.as_ref().is_none_or(|desk| desk.accounts.is_empty());
     if !is_new {
         return Ok(());
     }
@@ -22,7 +22,7 @@ pub async fn set_up_example(client: &Client) -> Result<()> {
         dry_run: false,
         reason: Some(audit_reason("example of tenure dev".into())),
         request_id: request_id(),
-        expected: Some(standing.revision),
+        expected: Some(current.revision),
     };
     client.call(|c| async { Client::config(c).apply(request.clone()).await }).await?;
     Ok(())

@@ -1,7 +1,7 @@
 //! A cluster on loopback whose nodes, and optionally the simulated exchange, are child processes of this one.
 //!
-//! `tenure dev`, experiments and the restore drill use it. A caller chooses [`Ports`], gets a [`Process`] for each node from a
-//! [`Layout`] and starts it. The nodes belong to no cluster until the caller runs [`found`], or restores a backup into them.
+//! A caller chooses [`Ports`], gets a [`Process`] for each node from a [`Layout`] and starts it. The nodes belong to no cluster
+//! until the caller runs [`found`], or restores a backup into them.
 //!
 //! The kernel kills a child when the thread that started it exits, also after `kill -9`. So start processes from the main thread:
 //! directly in `block_on`, never in a spawned task of a runtime with worker threads.

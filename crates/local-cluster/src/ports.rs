@@ -60,7 +60,8 @@ impl Ports {
     }
 
     pub fn node(&self, id: u16, listener: Listener) -> SocketAddr {
-        let index = Listener::ALL.iter().position(|it| *it == listener).expect("the list has all listeners");
+        let index =
+            Listener::ALL.iter().position(|known| *known == listener).expect("the list has all listeners");
         loopback(self.nodes[usize::from(id - 1)][index])
     }
 

@@ -39,7 +39,7 @@ pub async fn found<'a>(
             status.header.as_ref().is_some_and(|header| header.cluster_id.is_empty())
         };
         if statuses.len() == answers.len() && statuses.iter().all(fresh) {
-            requests::create(client, &statuses, None).await?;
+            requests::create_cluster(client, &statuses, None).await?;
         }
         if Instant::now() > deadline {
             if login::is_required(&answers) {
@@ -63,7 +63,7 @@ pub async fn wait_reconciled(client: &Client) {
     while Instant::now() < deadline {
         let statuses = client.statuses(Duration::from_millis(500)).await;
         let mut accounts =
-            statuses.iter().filter_map(|(_, status)| status.as_ref().ok()).map(|it| &it.accounts);
+            statuses.iter().filter_map(|(_, status)| status.as_ref().ok()).map(|status| &status.accounts);
         if accounts.any(|accounts| !accounts.is_empty() && accounts.iter().all(|account| account.reconciled))
         {
             return;

@@ -1,7 +1,6 @@
 //! Catalogue of clients and lock libraries with their requests and scripts. Its text files are embedded in the binary.
 //!
-//! `mod.rs` reads it when the command starts, and `examination.rs` takes the scripts from it. An error in these files is a panic,
-//! which a unit test finds first.
+//! An error in these files is a panic, which a unit test finds first.
 
 const CLIENTS: &str = include_str!("catalogue/clients.txt");
 const LOCKS: &str = include_str!("catalogue/locks.txt");

@@ -1,8 +1,8 @@
 //! Test of one library against one server: sends the requests of the catalogue in order, until an answer is not accepted.
 //!
-//! `mod.rs` calls it for each library. An answer that the library does not accept, a timeout and a closed connection are findings
-//! in the report, and the next library follows. The command ends only if the server cannot be reached, refuses the login, or does
-//! not answer when the test's keys are deleted.
+//! An answer that the library does not accept, a timeout and a closed connection are findings in the report, and the next library
+//! follows. The command ends only if the server cannot be reached, refuses the login, or does not answer when the test's keys are
+//! deleted.
 
 use std::fmt::Write as _;
 

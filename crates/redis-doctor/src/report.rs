@@ -1,7 +1,6 @@
 //! The doctor's report, as a table and as JSON.
 //!
-//! `mod.rs` creates and prints it after all tests. Nothing can fail here. If a library does not work, or a warning is critical,
-//! the command exits with 1.
+//! If a library does not work, or a warning is critical, the command exits with 1.
 
 use cli_common::output::Table;
 use serde::Serialize;

@@ -1,7 +1,7 @@
 //! Minimal Redis client for RESP2 and RESP3. It is small, so that it is certain which bytes it sends.
 //!
-//! `examination.rs` and `server.rs` send their requests through it. They get an error if there is no answer within 5 s, if the
-//! server closes the connection, or if the answer is not RESP. Nothing is retried here.
+//! A request fails if there is no answer within 5 s, if the server closes the connection, or if the answer is not RESP. Nothing
+//! is retried here.
 
 use std::io;
 

@@ -1,7 +1,6 @@
 //! Information about a server, and warnings for those who want to use it for locks.
 //!
-//! `mod.rs` calls it before and after it tests the libraries. If the server cannot be reached or refuses the login, the command
-//! ends. A server without `INFO` is tested all the same.
+//! If the server cannot be reached or refuses the login, the command ends. A server without `INFO` is tested all the same.
 
 use std::collections::BTreeMap;
 

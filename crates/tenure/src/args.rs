@@ -1,8 +1,7 @@
 //! The command line: every command of `tenure`, and the flags that they share. The arguments of a command stand in its file.
 //! The doc comments are the texts of `--help`.
 //!
-//! `lib.rs` parses it at the start of every process. An invalid command line ends the process with exit code 2 before a command
-//! runs.
+//! An invalid command line ends the process with exit code 2 before a command runs.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -245,7 +244,7 @@ mod tests {
     fn closed_lists_ignore_case() {
         let mut commands = vec![Args::command()];
         while let Some(command) = commands.pop() {
-            for argument in command.get_arguments().filter(|it| it.get_action().takes_values()) {
+            for argument in command.get_arguments().filter(|argument| argument.get_action().takes_values()) {
                 let is_closed = !argument.get_possible_values().is_empty();
                 assert!(!is_closed || argument.is_ignore_case_set(), "{command} {}", argument.get_id());
             }

@@ -17,8 +17,9 @@ const PLACEHOLDERS: [(&str, &str); 6] =
 fn pages() -> Vec<(String, String)> {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let docs = std::fs::read_dir(root.join("docs")).unwrap().map(|entry| entry.unwrap().path());
-    let pages =
-        docs.chain([root.join("README.md")]).filter(|page| page.extension().is_some_and(|it| it == "md"));
+    let pages = docs
+        .chain([root.join("README.md")])
+        .filter(|page| page.extension().is_some_and(|extension| extension == "md"));
     pages.map(|page| (page.display().to_string(), std::fs::read_to_string(&page).unwrap())).collect()
 }
 

@@ -36,7 +36,7 @@ use crate::cluster::lease::Lease;
 pub fn run() -> ExitCode {
     consensus::abort_on_panic();
     let matches = Args::command().try_get_matches();
-    let (args, matches) = match matches.and_then(|it| Ok((Args::from_arg_matches(&it)?, it))) {
+    let (args, matches) = match matches.and_then(|matches| Ok((Args::from_arg_matches(&matches)?, matches))) {
         Ok(parsed) => parsed,
         Err(error) => return usage(&error),
     };

@@ -94,7 +94,7 @@ fn row(argument: &Arg) -> String {
     let help = argument.get_long_help().or(argument.get_help()).map(ToString::to_string);
     let mut meaning = sentence(&help.unwrap_or_default()).replace('\n', " ").replace('|', "\\|");
     let choices: Vec<_> =
-        argument.get_possible_values().iter().map(|it| format!("`{}`", it.get_name())).collect();
+        argument.get_possible_values().iter().map(|choice| format!("`{}`", choice.get_name())).collect();
     if takes_value && !choices.is_empty() {
         meaning += &format!(" One of {}.", choices.join(", "));
     }

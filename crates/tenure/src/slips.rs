@@ -1,7 +1,7 @@
 //! Warns of arguments that are valid but probably not meant: names that match nothing, and durations in months.
 //!
-//! `lib.rs` collects them from the command line of every command. A warning changes neither the effect nor the exit code. Names are
-//! looked up after the command has run, so that no order and no kill switch waits for it.
+//! A warning changes neither the effect nor the exit code. Names are looked up after the command has run, so that no order and no
+//! kill switch waits for it.
 
 use std::time::Duration;
 
@@ -109,12 +109,14 @@ async fn known(client: &Client, kind: &str) -> Option<Vec<String>> {
         return Some(users.await.ok()?.users.into_iter().map(|user| user.name).collect());
     }
     let v1::Configuration { venues, accounts, strategies, .. } =
-        requests::shown(client).await.ok()?.configuration?;
+        requests::show_desk(client).await.ok()?.configuration?;
     Some(match kind {
-        "account" => accounts.into_iter().map(|it| it.id).collect(),
-        "strategy" => strategies.into_iter().map(|it| it.id).collect(),
-        "venue" => venues.into_iter().map(|it| it.id).collect(),
-        "symbol" => venues.into_iter().flat_map(|it| it.symbols).map(|it| it.symbol).collect(),
+        "account" => accounts.into_iter().map(|account| account.id).collect(),
+        "strategy" => strategies.into_iter().map(|strategy| strategy.id).collect(),
+        "venue" => venues.into_iter().map(|venue| venue.id).collect(),
+        "symbol" => {
+            venues.into_iter().flat_map(|venue| venue.symbols).map(|instrument| instrument.symbol).collect()
+        }
         _ => return None,
     })
 }

@@ -1,7 +1,6 @@
 //! `tenure venue-sim`: runs the simulated exchange as a program, with an optional journal on disk.
 //!
-//! `main.rs` runs it; `tenure dev` starts it as a process of its own. It ends with an error if a port is in use, or if the
-//! journal cannot be read or written. `tenure dev` then restarts it.
+//! It ends with an error if a port is in use, or if the journal cannot be read or written.
 
 use std::future::pending;
 use std::io;

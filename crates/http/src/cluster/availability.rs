@@ -1,6 +1,6 @@
 //! `/api/v1/availability` and `jobs`: the availability of leases and of trading, and the records of backups and drills.
 //!
-//! `router.rs` calls it for these paths. The availability needs no quorum.
+//! The availability needs no quorum.
 
 use axum::extract::State;
 use serde::Deserialize;

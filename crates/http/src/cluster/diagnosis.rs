@@ -1,6 +1,6 @@
 //! `/api/v1/cluster`: the diagnosis of the cluster. `tenure status -o json` prints the same types.
 //!
-//! `router.rs` calls it for each request. It works without a quorum, too: the status is then 200, and `quorum` is false.
+//! It works without a quorum, too: the status is then 200, and `quorum` is false.
 
 use axum::extract::State;
 use tenure_json::diagnosis::Diagnosis;

@@ -1,7 +1,6 @@
-//! `/api/v1/members`, `leader`, `cluster/init` and `history`: the members of the cluster and its leaders. `node.rs` has the routes
-//! that concern only the node that answers.
+//! `/api/v1/members`, `leader`, `cluster/init` and `history`: the members of the cluster and its leaders.
 //!
-//! `router.rs` calls it for these paths. These changes take no `request_id`: after an unknown outcome the caller reads the members.
+//! These changes take no `request_id`: after an unknown outcome the caller reads the members.
 
 use axum::extract::State;
 use serde::Deserialize;

@@ -1,6 +1,6 @@
 //! `/api/v1/node`, `events` and `certificates`: the whole view of the node that answers, its changes, and its TLS certificates.
 //!
-//! `router.rs` calls it for these paths. Nothing is forwarded to the leader, and all of them work without a quorum.
+//! Nothing is forwarded to the leader, and all of them work without a quorum.
 
 use axum::extract::State;
 use futures_util::TryStreamExt;

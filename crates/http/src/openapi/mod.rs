@@ -73,6 +73,7 @@ fn widen_unsigned(value: &mut Value) {
 
 /// Returns the name for generated clients, such as `post_leases_name_acquire`. It changes only if the route does.
 fn operation_id(verb: &str, path: &str) -> String {
-    let words = path.trim_start_matches("/api/v1").split(|it: char| !it.is_ascii_alphanumeric());
+    let words =
+        path.trim_start_matches("/api/v1").split(|character: char| !character.is_ascii_alphanumeric());
     [verb].into_iter().chain(words.filter(|word| !word.is_empty())).collect::<Vec<_>>().join("_")
 }

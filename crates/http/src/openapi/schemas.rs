@@ -1,6 +1,6 @@
 //! [`Schemas`]: the schemas of the JSON types, as utoipa derives them, completed with the conventions of this API.
 //!
-//! A type needs a name that no other has: `#[schema(as = Name)]`. Two types under one name fail the tests of `router.rs`.
+//! A type needs a name that no other has: `#[schema(as = Name)]`. Two types under one name are a panic, which a test finds first.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -69,7 +69,7 @@ fn complete_request(schema: &mut Value) {
     for (name, field) in fields {
         let Some(field) = field.as_object_mut() else { continue };
         let is_empty = field.get("default").is_some_and(|default| default.is_null() || default == "");
-        if is_empty || required.iter().any(|it| it == name) {
+        if is_empty || required.iter().any(|required_name| required_name == name) {
             field.remove("default");
         }
         if let Some((_, about)) = COMMON_FIELDS.iter().find(|(common, _)| common == name) {
@@ -89,14 +89,15 @@ fn require_nullable_fields(schema: &mut Value) {
     }
     let Some(fields) = schema["properties"].as_object() else { return };
     let listed = schema["required"].as_array().cloned().unwrap_or_default();
-    let required =
-        fields.iter().filter(|(name, field)| is_nullable(field) || listed.iter().any(|it| it == *name));
+    let required = fields
+        .iter()
+        .filter(|(name, field)| is_nullable(field) || listed.iter().any(|listed_name| listed_name == *name));
     schema["required"] = required.map(|(name, _)| name.as_str()).collect();
 }
 
 fn is_nullable(field: &Value) -> bool {
     let any = |key: &str, is_null: fn(&Value) -> bool| {
-        field[key].as_array().is_some_and(|it| it.iter().any(is_null))
+        field[key].as_array().is_some_and(|types| types.iter().any(is_null))
     };
-    any("type", |it| it == "null") || any("oneOf", |it| it["type"] == "null")
+    any("type", |kind| kind == "null") || any("oneOf", |schema| schema["type"] == "null")
 }

@@ -28,9 +28,11 @@ pub(super) fn trading(diagnosis: &v1::Diagnosis) -> Condition {
 
 /// Returns the condition of an exchange by its circuit breaker and the leader's way to it. Without such a way it is unknown.
 pub(super) fn exchange(diagnosis: &v1::Diagnosis, venue: &str) -> Condition {
-    let is_leader = |node: &&v1::DiagnosedNode| node.member.as_ref().map(|it| it.id) == diagnosis.leader;
+    let is_leader =
+        |node: &&v1::DiagnosedNode| node.member.as_ref().map(|member| member.id) == diagnosis.leader;
     let Some(leader) = diagnosis.nodes.iter().find(is_leader) else { return Condition::Unknown };
-    let breaker = diagnosis.breakers.iter().find(|it| it.venue == venue).map(v1::StandingBreaker::state);
+    let breaker =
+        diagnosis.breakers.iter().find(|breaker| breaker.venue == venue).map(v1::StandingBreaker::state);
     match (breaker, leader.ways.iter().find(|way| way.venue == venue)) {
         (Some(BreakerState::HalfOpen), _) => Condition::Limited,
         (Some(_), _) | (None, Some(v1::Way { fault: Some(_), .. })) => Condition::Down,
@@ -73,10 +75,16 @@ mod tests {
         let breaker = |state: BreakerState| {
             let open =
                 v1::StandingBreaker { venue: "sim".into(), state: state.into(), reason: String::new() };
-            exchange_after(|it| it.breakers.push(open))
+            exchange_after(|diagnosis| diagnosis.breakers.push(open))
         };
         assert_eq!([BreakerState::Open, BreakerState::HalfOpen].map(breaker), [Down, Limited]);
-        assert_eq!(exchange_after(|it| it.nodes[0].ways[0].fault = Some("refused".into())), Down);
-        assert_eq!([exchange_after(|it| it.leader = None), exchange(&healthy(), "y")], [Unknown, Unknown]);
+        assert_eq!(
+            exchange_after(|diagnosis| diagnosis.nodes[0].ways[0].fault = Some("refused".into())),
+            Down
+        );
+        assert_eq!(
+            [exchange_after(|diagnosis| diagnosis.leader = None), exchange(&healthy(), "y")],
+            [Unknown, Unknown]
+        );
     }
 }

@@ -110,8 +110,12 @@ fn days(period: &v1::AvailabilityResponse) -> String {
 }
 
 fn overlap_ms(periods: &[v1::Outage], from_ms: i64, to_ms: i64) -> u64 {
-    let end_ms = |it: &v1::Outage| it.at_unix_ms.saturating_add_unsigned(it.duration_ms).min(to_ms);
-    periods.iter().map(|it| u64::try_from(end_ms(it) - it.at_unix_ms.max(from_ms)).unwrap_or(0)).sum()
+    let end_ms =
+        |outage: &v1::Outage| outage.at_unix_ms.saturating_add_unsigned(outage.duration_ms).min(to_ms);
+    periods
+        .iter()
+        .map(|outage| u64::try_from(end_ms(outage) - outage.at_unix_ms.max(from_ms)).unwrap_or(0))
+        .sum()
 }
 
 fn seconds(ms: u64) -> String {

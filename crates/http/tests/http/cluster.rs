@@ -4,7 +4,7 @@ use serde_json::json;
 use store::FaultyDisk;
 
 use crate::client::EventStream;
-use crate::world::{Network, pair, single, start};
+use crate::nodes::{Network, pair, single, start};
 
 const MEMBERS: &str = "/api/v1/members";
 

@@ -1,6 +1,6 @@
 use serde_json::{Value, json};
 
-use crate::world::{Node, pair, single};
+use crate::nodes::{Node, pair, single};
 
 const PATH: &str = "/api/v1/config";
 

@@ -5,7 +5,7 @@ use store::FaultyDisk;
 use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream};
 
 use crate::client::parse;
-use crate::world::{Network, Node, start};
+use crate::nodes::{Network, Node, start};
 
 /// Sends a keep-alive request, and reads its answer, whose body is `ok`.
 async fn ask(socket: &mut DuplexStream) -> u16 {

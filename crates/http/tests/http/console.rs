@@ -3,7 +3,7 @@ use domain::Access;
 use store::FaultyDisk;
 
 use crate::health::gate;
-use crate::world::{Network, Node, start_guarded};
+use crate::nodes::{Network, Node, start_guarded};
 
 async fn node(gate: Gate) -> Node {
     start_guarded(1, &Network::default(), &FaultyDisk::new(1), gate).await

@@ -5,7 +5,7 @@ use access::{Endpoint, Gate, token};
 use domain::{Access, AccessToken, Rights, Role, Serial, User, UserName};
 use store::FaultyDisk;
 
-use crate::world::{Network, pair, single, start, start_guarded};
+use crate::nodes::{Network, pair, single, start, start_guarded};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn member_with_quorum_is_ready() {

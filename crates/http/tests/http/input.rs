@@ -1,6 +1,6 @@
 use store::FaultyDisk;
 
-use crate::world::{Network, Node, single, start};
+use crate::nodes::{Network, Node, single, start};
 
 /// Starts a node without a cluster. Malformed requests are refused without a leader.
 async fn unfounded() -> Node {

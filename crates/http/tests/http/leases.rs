@@ -2,7 +2,7 @@ use serde_json::{Value, json};
 use store::FaultyDisk;
 
 use crate::client::EventStream;
-use crate::world::{Network, pair, single, start};
+use crate::nodes::{Network, pair, single, start};
 
 #[track_caller]
 fn without_remaining(mut lease: Value) -> Value {

@@ -1,6 +1,6 @@
 use serde_json::json;
 
-use crate::world::{Network, pair, single, start};
+use crate::nodes::{Network, pair, single, start};
 use store::FaultyDisk;
 
 #[tokio::test(flavor = "multi_thread")]

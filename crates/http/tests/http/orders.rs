@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use testing::desk::{audit, name};
 
 use crate::client::EventStream;
-use crate::world::{Node, single};
+use crate::nodes::{Node, single};
 
 async fn trading(node: &Node, action: TradingAction) {
     let outcome = node.replica.propose(vec![Action::Trading(Box::new(action))]).await.pop().unwrap();
@@ -175,7 +175,7 @@ async fn refusal_lists_all_reasons() {
     let refused = node.post("/api/v1/orders", &order("k1", "desk", token).to_string()).await;
     refused.assert_refused(409, "KILLED", "kill switch of all is engaged");
     let reasons: Vec<_> =
-        refused.json()["reasons"].as_array().unwrap().iter().map(|it| it["reason"].clone()).collect();
+        refused.json()["reasons"].as_array().unwrap().iter().map(|reason| reason["reason"].clone()).collect();
     assert_eq!(reasons, ["KILLED", "BREAKER_OPEN"]);
     let mut held = order("k1", "desk", token);
     held["hold_ms"] = json!(60_000);

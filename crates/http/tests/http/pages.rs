@@ -1,7 +1,7 @@
 use serde_json::json;
 use store::FaultyDisk;
 
-use crate::world::{Network, start};
+use crate::nodes::{Network, start};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn metrics_text_is_returned() {

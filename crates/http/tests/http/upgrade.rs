@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use crate::world::single;
+use crate::nodes::single;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn upgrade_shows_builds_and_finishes_once() {

@@ -1,6 +1,6 @@
 use serde_json::json;
 
-use crate::world::single;
+use crate::nodes::single;
 
 const USERS: &str = "/api/v1/users";
 const TOKENS: &str = "/api/v1/tokens";

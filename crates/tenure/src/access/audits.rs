@@ -1,7 +1,6 @@
 //! `tenure audit` and `breaker history`: changes by operators and by the cluster itself, from the audit history.
 //!
-//! `command/mod.rs` runs it for `audit list`, and `switch.rs` for `breaker history`. `history.rs` gets the times of
-//! reconciliations from it. If a node cannot answer, the next one is asked. If none can, the command fails and prints nothing.
+//! If a node cannot answer, the next one is asked. If none can, the command fails and prints nothing.
 
 use anyhow::Result;
 use clap::Subcommand;

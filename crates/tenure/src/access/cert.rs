@@ -119,10 +119,20 @@ pub async fn reload(client: &Client, format: Format) -> Result<()> {
     let (mut certificates, mut failures) = (Vec::new(), Vec::new());
     for (address, channel) in client.channels() {
         match Client::cluster(channel.clone()).reload_certificates(v1::ReloadCertificatesRequest {}).await {
-            Ok(loaded) => certificates.extend(loaded.into_inner().certificates.into_iter().map(|it| {
-                let ends_at = UNIX_EPOCH + Duration::from_millis(it.ends_unix_ms.try_into().unwrap_or(0));
-                view(CertificateInfo { file: it.file.into(), subject: it.subject, ends_at }, now)
-            })),
+            Ok(loaded) => {
+                certificates.extend(loaded.into_inner().certificates.into_iter().map(|certificate| {
+                    let ends_at =
+                        UNIX_EPOCH + Duration::from_millis(certificate.ends_unix_ms.try_into().unwrap_or(0));
+                    view(
+                        CertificateInfo {
+                            file: certificate.file.into(),
+                            subject: certificate.subject,
+                            ends_at,
+                        },
+                        now,
+                    )
+                }))
+            }
             Err(status) => failures.push((format!("{address}: {}", status.message()), status)),
         }
     }

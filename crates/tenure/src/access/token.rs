@@ -1,6 +1,6 @@
 //! `tenure token`: issues, lists and revokes access tokens, with which programs log in.
 //!
-//! `command/mod.rs` runs it. The secret is made here, printed once, and sent to the cluster only as a hash.
+//! The secret is made here, printed once, and sent to the cluster only as a hash.
 
 use std::time::Duration;
 

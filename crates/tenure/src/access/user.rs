@@ -1,7 +1,7 @@
 //! `tenure user`: shows and changes users and their rights, and enforces them.
 //!
-//! `command/mod.rs` runs it. A password is hashed here, so that it never leaves this process. `enforce` asks every member of the
-//! cluster, and returns when all that can be reached have applied the change.
+//! A password is hashed here, so that it never leaves this process. `enforce` asks every member of the cluster, and returns when
+//! all that can be reached have applied the change.
 
 use std::collections::BTreeMap;
 use std::io::{BufRead, IsTerminal};
@@ -341,13 +341,13 @@ async fn enforce(client: &Client, enforced: bool, reason: String, format: Format
         }
     }
     let enforced = Enforced { enforced, changed, nodes, unreachable };
-    Ok(format.one(&enforced, |it| {
-        let state = if it.enforced { "enforced" } else { "not enforced" };
-        let mut text = format!("rights are {state} on {}", it.nodes.join(", "));
-        if !it.unreachable.is_empty() {
+    Ok(format.one(&enforced, |outcome| {
+        let state = if outcome.enforced { "enforced" } else { "not enforced" };
+        let mut text = format!("rights are {state} on {}", outcome.nodes.join(", "));
+        if !outcome.unreachable.is_empty() {
             text += &format!(
                 "\nno answer from {}: it applies this before it serves clients",
-                it.unreachable.join(", ")
+                outcome.unreachable.join(", ")
             );
         }
         text

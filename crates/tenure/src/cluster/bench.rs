@@ -3,7 +3,7 @@
 //! With `--rate` the load is an open loop: latency counts from the time at which a request was due, not from when it was sent, so
 //! a stall of the cluster shows in every request that it delayed. Without it the loop is closed.
 //!
-//! `command/mod.rs` runs it. A failed request is counted, and the benchmark goes on. At the end it prints one of the errors.
+//! A failed request is counted, and the benchmark goes on. At the end it prints one of the errors.
 
 use std::time::{Duration, Instant};
 

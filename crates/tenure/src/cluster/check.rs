@@ -1,7 +1,6 @@
 //! `tenure check …`: checks for monitoring systems, with one line of output and an exit code.
 //!
-//! `command/mod.rs` runs it, whenever the monitoring system asks. If no node answers, the result is critical (2), or unknown (3)
-//! for a lease. The check of a backup asks no node.
+//! If no node answers, the result is critical (2), or unknown (3) for a lease. The check of a backup asks no node.
 
 use std::cmp::Reverse;
 use std::path::Path;
@@ -166,15 +165,17 @@ async fn cert(client: &Client) -> Answer {
         Ok(cluster) => cluster,
         Err(error) => return Answer { check, status: Level::Critical, message: error.to_string() },
     };
-    let mut findings = silent_nodes(client, &cluster).await;
+    let mut results = silent_nodes(client, &cluster).await;
     let refused = cluster
         .problems
         .iter()
-        .filter(|it| it.code == "certificate_unusable" || it.code == "peer_connection_failed");
-    findings.extend(
-        refused.filter(|_| !cluster.certificates.is_empty()).map(|it| (Level::Warning, it.what.clone())),
+        .filter(|problem| problem.code == "certificate_unusable" || problem.code == "peer_connection_failed");
+    results.extend(
+        refused
+            .filter(|_| !cluster.certificates.is_empty())
+            .map(|problem| (Level::Warning, problem.what.clone())),
     );
-    findings.push(match cluster.certificates.iter().min_by_key(|it| it.days_left) {
+    results.push(match cluster.certificates.iter().min_by_key(|certificate| certificate.days_left) {
         None => (Level::Ok, "the nodes that answer use no certificates".into()),
         Some(first) => {
             let level = match severity(first.days_left) {
@@ -185,9 +186,9 @@ async fn cert(client: &Client) -> Answer {
             (level, format!("{} of {} ends in {} days", first.file, first.node, first.days_left))
         }
     });
-    findings.sort_by_key(|(level, _)| Reverse(*level));
-    let status = findings.first().map_or(Level::Ok, |(level, _)| *level);
-    let messages: Vec<String> = findings.into_iter().map(|(_, message)| message).collect();
+    results.sort_by_key(|(level, _)| Reverse(*level));
+    let status = results.first().map_or(Level::Ok, |(level, _)| *level);
+    let messages: Vec<String> = results.into_iter().map(|(_, message)| message).collect();
     Answer { check, status, message: messages.join("; ") }
 }
 
@@ -198,12 +199,13 @@ async fn silent_nodes(client: &Client, cluster: &Diagnosis) -> Vec<(Level, Strin
         Ok(client) => client.statuses(Duration::ZERO).await,
         Err(error) => return vec![(Level::Warning, error.to_string())],
     };
-    let finding = |(node, (_, answer)): (&Node, (String, Result<_, Status>))| {
-        let why = answer.err().map_or_else(|| "it answered too late".into(), |it| it.message().to_owned());
+    let result = |(node, (_, answer)): (&Node, (String, Result<_, Status>))| {
+        let why =
+            answer.err().map_or_else(|| "it answered too late".into(), |status| status.message().to_owned());
         let level = if why.contains("has expired") { Level::Critical } else { Level::Warning };
         (level, format!("the certificate of {} cannot be checked: {why}", node.name))
     };
-    silent().zip(asked).map(finding).collect()
+    silent().zip(asked).map(result).collect()
 }
 
 async fn lease(client: &Client, name: String, wanted: Option<String>) -> Answer {

@@ -1,7 +1,6 @@
 //! `tenure history`: every change of leader, with the duration of each phase of the failover.
 //!
-//! `command/mod.rs` runs it. If no node answers, or the audit history cannot be read, it fails and prints nothing. `audits.rs`
-//! and `lease exec` format their times with `rfc3339`.
+//! If no node answers, or the audit history cannot be read, it fails and prints nothing.
 
 use std::time::Duration;
 
@@ -52,7 +51,12 @@ impl Change {
             active_ms: tenure.active_ms,
             total_ms: tenure.active_ms,
             at: rfc3339(tenure.at_unix_ms),
-            accounts: reconciled.iter().rev().filter(|it| it.term == tenure.term).cloned().collect(),
+            accounts: reconciled
+                .iter()
+                .rev()
+                .filter(|account| account.term == tenure.term)
+                .cloned()
+                .collect(),
         }
     }
 }
@@ -87,7 +91,8 @@ pub async fn run(client: &Client, since: Duration, format: Format) -> Result<()>
         ];
         let mut table = Table::with_head(&head);
         for change in changes {
-            let accounts = change.accounts.iter().map(|it| format!("{} at {}", it.account, it.at));
+            let accounts =
+                change.accounts.iter().map(|account| format!("{} at {}", account.account, account.at));
             let accounts = accounts.collect::<Vec<_>>().join(", ");
             table.row([
                 change.at.clone(),

@@ -1,7 +1,7 @@
 //! `tenure lease …`: acquires, renews, releases, lists and watches leases. `exec` is the crate `lease-exec`.
 //!
-//! `command/mod.rs` runs it. The exit code is 6 if another holder has the lease,
-//! and 3 if the lease to read or renew is free. A watch continues at another node when its node fails.
+//! The exit code is 6 if another holder has the lease, and 3 if the lease to read or renew is free. A watch continues at another
+//! node when its node fails.
 
 use std::time::{Duration, Instant};
 
@@ -99,7 +99,8 @@ struct Standby {
 
 impl View {
     fn with_standbys(lease: v1::Lease) -> Self {
-        let standbys = lease.standbys.iter().map(|it| Standby { holder: it.holder.clone() }).collect();
+        let standbys =
+            lease.standbys.iter().map(|standby| Standby { holder: standby.holder.clone() }).collect();
         Self { standbys: Some(standbys), ..lease.into() }
     }
 }
@@ -112,7 +113,8 @@ impl From<v1::Lease> for View {
 }
 
 fn table(leases: &[View]) -> Table {
-    let standbys = |lease: &View| Vec::from_iter(lease.standbys.iter().flatten().map(|it| it.holder.clone()));
+    let standbys =
+        |lease: &View| Vec::from_iter(lease.standbys.iter().flatten().map(|standby| standby.holder.clone()));
     let head = ["name", "holder", "token", "ttl_ms", "remaining_ms", "standbys"];
     let has_standbys = leases.iter().any(|lease| !standbys(lease).is_empty());
     let columns = if has_standbys { head.len() } else { head.len() - 1 };

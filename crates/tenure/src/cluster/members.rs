@@ -1,7 +1,7 @@
 //! `tenure init`, `member`, `leader` and `drain`: creates the cluster and changes its members.
 //!
-//! `command/mod.rs` runs it. `init` changes nothing unless every endpoint answers. Any other change goes to the first node that
-//! accepts it. If the connection breaks before the answer, the exit code is 7: the change may have been made.
+//! `init` changes nothing unless every endpoint answers. Any other change goes to the first node that accepts it. If the
+//! connection breaks before the answer, the exit code is 7: the change may have been made.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use anyhow::Result;
 use clap::Subcommand;
 use cli_common::failure::{Exit, Failure};
 use cli_common::output::{Format, Table};
-use cli_common::requests::create;
+use cli_common::requests::create_cluster;
 use serde::Serialize;
 use tenure_client::Client;
 use wire::v1;
@@ -170,7 +170,7 @@ pub async fn init(client: &Client, tokens_above: Option<u64>, format: Format) ->
             }
         }
     }
-    create(client, &found.iter().collect::<Vec<_>>(), tokens_above).await?;
+    create_cluster(client, &found.iter().collect::<Vec<_>>(), tokens_above).await?;
     let count = found.len() as u64;
     print_as(
         format,

@@ -23,7 +23,7 @@ use tls::CertificateInfo;
 use wire::v1::Severity;
 
 use crate::access::cert::days_left;
-use crate::command::finding::{self, Finding, Level};
+use crate::command::check_result::{self, CheckResult, Level};
 use crate::trading::desk_file::DeskFile;
 
 pub fn run(file: &Path) -> Result<()> {
@@ -90,31 +90,32 @@ fn fault_of_machine(file: &Path, error: &anyhow::Error) -> anyhow::Error {
     Failure::new(Exit::Error, "ERROR", format!("{error:#}"), &next).into()
 }
 
-/// Checks this machine and the nodes at the endpoints, and prints all findings. Fails if one of them is critical.
+/// Checks this machine and the nodes at the endpoints, and prints all results. Fails if one of them is critical.
 pub async fn run_with_peers(file: &Path, endpoints: &[String], tls: &TlsFlags, format: Format) -> Result<()> {
     let (config, warnings) = load(file)?;
     peers::check_endpoints(&config, endpoints)?;
     let name = config.name();
-    let mut findings =
-        vec![Finding::ok(&name, "file", format!("{}: node {}", file.display(), config.node.id))];
+    let mut results =
+        vec![CheckResult::ok(&name, "file", format!("{}: node {}", file.display(), config.node.id))];
     if warnings.is_empty() {
-        findings.push(Finding::ok(&name, "rights", "the node can read its files and write its data"));
+        results.push(CheckResult::ok(&name, "rights", "the node can read its files and write its data"));
     }
-    findings.extend(warnings.into_iter().map(|text| Finding::new(&name, "rights", Level::Warning, text, "")));
-    findings.push(disk::check(&config));
+    results
+        .extend(warnings.into_iter().map(|text| CheckResult::new(&name, "rights", Level::Warning, text, "")));
+    results.push(disk::check(&config));
     let mut security = Security::open(&config)?;
     // Where a certificate is required and the operator has none, that of the node can serve.
     if tls.tls_certificate.is_some() || config.tls.client_certificates == ClientCertificates::Optional {
         security.operator = tls.client()?;
     }
-    findings.extend(security.certificates().iter().map(|it| check_certificate(&name, it)));
-    let refused = |fault| Finding::new(&name, "certificate", Level::Critical, fault, "see docs/tls.md");
-    findings.extend(security.faults().into_iter().map(refused));
-    findings.extend(peers::check(&config, security, endpoints).await?);
-    finding::report(&findings, format)
+    results.extend(security.certificates().iter().map(|certificate| check_certificate(&name, certificate)));
+    let refused = |fault| CheckResult::new(&name, "certificate", Level::Critical, fault, "see docs/tls.md");
+    results.extend(security.faults().into_iter().map(refused));
+    results.extend(peers::check(&config, security, endpoints).await?);
+    check_result::report(&results, format)
 }
 
-fn check_certificate(name: &str, certificate: &CertificateInfo) -> Finding {
+fn check_certificate(name: &str, certificate: &CertificateInfo) -> CheckResult {
     let days = days_left(certificate.ends_at, SystemTime::now());
     let message = format!("{}: {} ends in {days} days", certificate.file.display(), certificate.subject);
     let renew = "renew it: tenure cert issue";
@@ -123,5 +124,5 @@ fn check_certificate(name: &str, certificate: &CertificateInfo) -> Finding {
         Some(Severity::Warning) => (Level::Warning, renew),
         Some(_) => (Level::Critical, renew),
     };
-    Finding::new(name, "certificate", level, message, next)
+    CheckResult::new(name, "certificate", level, message, next)
 }

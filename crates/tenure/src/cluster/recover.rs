@@ -3,8 +3,8 @@
 //! The operator may be wrong about the other nodes. So the command first tries to connect to each, and refuses if one accepts,
 //! even with `--yes`.
 //!
-//! `command/mod.rs` runs it on the machine of that node. No entry is written before the operator has confirmed. If the command
-//! fails after that, the operator can run it again.
+//! It runs on the machine of that node. No entry is written before the operator has confirmed. If the command fails after that,
+//! the operator can run it again.
 
 use std::path::Path;
 use std::time::{Duration, SystemTime};

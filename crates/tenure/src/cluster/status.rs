@@ -45,8 +45,11 @@ pub async fn diagnose(client: &Client) -> Result<Diagnosis> {
     }
     // A silent endpoint is not asked a second time as a member: that would double the wait.
     let is_endpoint = |api: &String| client.channels().any(|(address, _)| address == api);
-    let others: Vec<String> =
-        survey.silent_members().map(|it| it.api.clone()).filter(|it| !is_endpoint(it)).collect();
+    let others: Vec<String> = survey
+        .silent_members()
+        .map(|member| member.api.clone())
+        .filter(|address| !is_endpoint(address))
+        .collect();
     if !others.is_empty() {
         let others = client.at(others)?.statuses(SECOND_QUORUM_WAIT).await;
         survey.answers.extend(others.into_iter().filter_map(|(_, status)| status.ok()));

@@ -1,5 +1,4 @@
-//! Changes to the data directory of a stopped node, given its configuration file. `recover`, `member update --config` and `dev`
-//! use it.
+//! Changes to the data directory of a stopped node, given its configuration file.
 //!
 //! The store is locked meanwhile, so a running node is never changed. For a running node the command fails, and also if the
 //! directory belongs to another node.

@@ -1,7 +1,6 @@
 //! `tenure upgrade`: shows the version of each member, and raises the feature level, after which there is no downgrade.
 //!
-//! `command/mod.rs` runs it. `finish` is refused, and nothing changes, while a member does not answer or cannot read the new
-//! level.
+//! `finish` is refused, and nothing changes, while a member does not answer or cannot read the new level.
 
 mod plan;
 

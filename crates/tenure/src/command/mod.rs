@@ -1,6 +1,6 @@
 //! Runs one of the operator's commands: connects to the nodes if it needs them, and asks for confirmation of a change.
 
-pub mod finding;
+pub mod check_result;
 mod tls_only;
 
 use std::io::{IsTerminal, Write};

@@ -1,6 +1,6 @@
 //! Names the cause when a command without TLS fails at nodes that accept only TLS. The broken connection itself does not show it.
 //!
-//! `command/mod.rs` calls it after a failure. It changes the texts of the error, never its exit code or reason code.
+//! It changes the texts of the error, never its exit code or reason code.
 
 use std::io::{self, Read, Write};
 use std::net::{TcpStream, ToSocketAddrs};

@@ -1,6 +1,6 @@
 //! Certificates for `tenure dev --tls`: an authority in the data directory, and a certificate for each node.
 //!
-//! `dev/mod.rs` calls it before it starts the nodes. The authority stays the same for as long as the data directory is kept.
+//! The authority stays the same for as long as the data directory is kept.
 
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;

@@ -31,7 +31,7 @@ const HALF_SPREAD: f64 = 0.0005;
 
 /// Adds the strategy of the bots to the desk, unless it is there.
 pub async fn add_strategy(client: &Client) -> Result<()> {
-    let shown = requests::shown(client).await?;
+    let shown = requests::show_desk(client).await?;
     let mut configuration = shown.configuration.unwrap_or_default();
     if configuration.strategies.iter().any(|strategy| strategy.id == NAME) {
         return Ok(());

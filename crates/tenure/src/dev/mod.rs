@@ -3,7 +3,7 @@
 //! Through `local` it starts one process for each node and one for the exchange, creates the cluster, and restarts processes that die. All of
 //! them stop when it stops.
 //!
-//! `main.rs` runs it. It ends with an error if a port is in use, or if there is no active leader after 60 s.
+//! It ends with an error if a port is in use, or if there is no active leader after 60 s.
 
 mod certificates;
 mod demo;

@@ -1,4 +1,4 @@
-//! `tenure balance`: lists the balances and the transfers of gateway accounts and watched ones. `command/mod.rs` runs it.
+//! `tenure balance`: lists the balances and the transfers of gateway accounts and watched ones.
 
 use anyhow::Result;
 use clap::Subcommand;

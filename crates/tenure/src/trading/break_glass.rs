@@ -131,7 +131,7 @@ async fn open_orders(
 ) -> Result<BTreeMap<Option<Tag>, Vec<OrderRef>>> {
     let mut by_tag: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for report in
-        exchange.open_orders().await?.into_iter().filter(|it| matches!(it.fact, Fact::Status { .. }))
+        exchange.open_orders().await?.into_iter().filter(|report| matches!(report.fact, Fact::Status { .. }))
     {
         let client_order_id = if let OrderName::Client(id) = report.order { Some(id) } else { None };
         let order =
@@ -161,7 +161,7 @@ fn table(results: &[Canceled]) -> Table {
     for Canceled { account, canceled, stops_canceled, open, by_hand, other_clusters, error } in results {
         let others: Vec<_> =
             other_clusters.iter().map(|(tag, count)| format!("{count} with tag {tag}")).collect();
-        let others = Some(others.join(", ")).filter(|it| !it.is_empty());
+        let others = Some(others.join(", ")).filter(|list| !list.is_empty());
         let counts = [canceled, open, by_hand].map(usize::to_string);
         let texts = [others, error.clone()].map(or_dash);
         table.row(
@@ -173,7 +173,7 @@ fn table(results: &[Canceled]) -> Table {
 
 /// Fails if orders of the cluster may be left. A restored cluster keeps its old tag, which its data directory does not show.
 fn verdict(results: &[Canceled]) -> Result<(), Failure> {
-    if results.iter().any(|it| it.error.is_some() || it.open > 0) {
+    if results.iter().any(|result| result.error.is_some() || result.open > 0) {
         let message = "orders of the cluster may still be open at the exchange";
         return Err(Failure::new(
             Exit::Unknown,
@@ -182,8 +182,8 @@ fn verdict(results: &[Canceled]) -> Result<(), Failure> {
             "run this again, or cancel them at the exchange",
         ));
     }
-    match results.iter().find_map(|it| it.other_clusters.keys().next()) {
-        Some(tag) if results.iter().all(|it| it.canceled == 0) => {
+    match results.iter().find_map(|result| result.other_clusters.keys().next()) {
+        Some(tag) if results.iter().all(|result| result.canceled == 0) => {
             let next = format!("if they are of this cluster, as after a restore, add --tag {tag}");
             Err(Failure::new(
                 Exit::NotFound,

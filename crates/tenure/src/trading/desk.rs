@@ -1,7 +1,7 @@
 //! `tenure desk …`: shows and changes the desk's configuration, which is replicated. `tenure config …` is its older name.
 //!
-//! `command/mod.rs` runs it, and `dev/mod.rs` applies the example through it. `apply` begins with a dry run. If the file has errors,
-//! or the revision has changed since, the command fails and nothing is applied.
+//! `apply` begins with a dry run. If the file has errors, or the revision has changed since, the command fails and nothing is
+//! applied.
 
 use std::path::PathBuf;
 
@@ -11,7 +11,7 @@ use clap::{Args, Subcommand};
 use cli_common::audit::audit_reason;
 use cli_common::failure::Failure;
 use cli_common::output::{self, Format, Table};
-use cli_common::requests::shown;
+use cli_common::requests::show_desk;
 use local_cluster::{EXAMPLE, example};
 use serde::Serialize;
 use tenure_client::{Client, request_id};
@@ -95,7 +95,7 @@ pub fn schema(format: Format) -> Result<()> {
 }
 
 async fn show(client: &Client, format: Format) -> Result<()> {
-    Ok(format.one(&Shown::from(shown(client).await?), desk_file::render)?)
+    Ok(format.one(&Shown::from(show_desk(client).await?), desk_file::render)?)
 }
 
 async fn set_day(client: &Client, reason: String, format: Format) -> Result<()> {
@@ -115,7 +115,7 @@ async fn apply(client: &Client, arguments: Apply, format: Format) -> Result<()> 
     let of_file = file.revision().filter(|_| expected.is_none());
     let expected = match expected.or_else(|| of_file.map(|(revision, _)| revision.to_string())) {
         Some(expected) => expected,
-        None => shown(client).await?.revision,
+        None => show_desk(client).await?.revision,
     };
     let mut request = v1::ApplyRequest {
         configuration: Some(file.desk.clone().into()),
@@ -131,13 +131,13 @@ async fn apply(client: &Client, arguments: Apply, format: Format) -> Result<()> 
     let tried = send(client, &file, &request).await.map_err(outdated)?;
     file.warnings()
         .into_iter()
-        .chain(tried.warnings.iter().map(|it| file.located(it)))
+        .chain(tried.warnings.iter().map(|warning| file.located(warning)))
         .for_each(output::warn);
     if dry_run {
         return print(format, &Applied::new(tried, true));
     }
     let mut gone: Vec<&str> =
-        tried.changes.iter().map(String::as_str).filter(|it| it.starts_with("- ")).collect();
+        tried.changes.iter().map(String::as_str).filter(|change| change.starts_with("- ")).collect();
     // The example needs no confirmation: nobody wrote it, and `tenure desk schema` prints it again.
     if !gone.is_empty() && is_example(client, request.expected.clone()).await {
         gone.clear();

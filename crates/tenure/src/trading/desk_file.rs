@@ -1,6 +1,5 @@
 //! The desk's configuration file, as TOML. Parses and renders it, and reports each error with its line.
 //!
-//! `desk.rs` uses it for `apply`, `show` and `schema`. `node_check.rs` recognises with it a desk file that was passed by mistake.
 //! A file with errors ends the command with exit code 2, and nothing is applied.
 
 use std::io;

@@ -68,7 +68,7 @@ pub async fn run(client: &Client, arguments: Symbols, format: Format) -> Result<
         }
     };
     let listed: Vec<Listed> = listed.map_err(with_remedy)?.into_iter().map(Listed::from).collect();
-    for Listed { symbol, .. } in listed.iter().filter(|it| !it.trading) {
+    for Listed { symbol, .. } in listed.iter().filter(|entry| !entry.trading) {
         output::warn(format_args!("{venue} takes no orders for {symbol} now"));
     }
     match format {
@@ -82,7 +82,7 @@ fn render(venue: &VenueId, listed: &[Listed]) -> String {
     fn below<T>(key: &str, value: T) -> BTreeMap<&str, T> {
         BTreeMap::from([(key, value)])
     }
-    let symbols: BTreeMap<_, _> = listed.iter().map(|it| (&it.symbol, &it.rules)).collect();
+    let symbols: BTreeMap<_, _> = listed.iter().map(|entry| (&entry.symbol, &entry.rules)).collect();
     toml::to_string(&below("venues", below(venue.as_str(), below("symbols", symbols))))
         .expect("strings and tables of them")
 }
@@ -90,8 +90,10 @@ fn render(venue: &VenueId, listed: &[Listed]) -> String {
 impl From<v1::ListedSymbol> for Listed {
     fn from(listed: v1::ListedSymbol) -> Self {
         let instrument = listed.instrument.unwrap_or_default();
-        let order_types =
-            instrument.order_types().map(|it| it.as_str_name().trim_start_matches("ORDER_TYPE_")).collect();
+        let order_types = instrument
+            .order_types()
+            .map(|order_type| order_type.as_str_name().trim_start_matches("ORDER_TYPE_"))
+            .collect();
         let v1::Instrument {
             symbol, base, quote, tick, step, quantity_min, quantity_max, notional_min, ..
         } = instrument;

@@ -1,7 +1,6 @@
 //! `tenure kill-switch engage --cancel`: follows the cancels through failovers, and reports their counts.
 //!
-//! `switch.rs` calls it once the kill switch is engaged. The cluster goes on if this command ends. Progress goes to standard
-//! error.
+//! It begins once the kill switch is engaged. The cluster goes on if this command ends. Progress goes to standard error.
 
 use std::time::Duration;
 
@@ -84,8 +83,8 @@ async fn wait(client: &Client, scope: &str, progress: &mut MassCancel) -> Result
         let Ok(switches) = switches(client).await else { continue };
         let now = KillSwitch::engaged(switches)
             .into_iter()
-            .find(|it| it.scope == scope)
-            .and_then(|it| it.mass_cancel);
+            .find(|switch| switch.scope == scope)
+            .and_then(|switch| switch.mass_cancel);
         let released = || {
             Failure::new(
                 Exit::Conflict,
@@ -124,15 +123,17 @@ fn all_canceled(MassCancel { not_canceled, not_canceled_orders, .. }: &MassCance
 }
 
 /// Returns the counts for people. The rare ones are left out while they are zero.
-pub(super) fn counts(it: &MassCancel) -> String {
+pub(super) fn counts(progress: &MassCancel) -> String {
     let rare = [
-        (it.open, "still open"),
-        (it.never_placed, "never placed"),
-        (it.not_canceled, "of direct accounts not canceled"),
-        (it.stops_canceled, "protective stops among them"),
-        (it.stops_kept, "protective stops kept"),
+        (progress.open, "still open"),
+        (progress.never_placed, "never placed"),
+        (progress.not_canceled, "of direct accounts not canceled"),
+        (progress.stops_canceled, "protective stops among them"),
+        (progress.stops_kept, "protective stops kept"),
     ];
-    let counts = [(it.canceled, "canceled"), (it.filled, "filled"), (it.unknown, "unknown")].into_iter();
+    let counts =
+        [(progress.canceled, "canceled"), (progress.filled, "filled"), (progress.unknown, "unknown")]
+            .into_iter();
     let counts = counts.chain(rare.into_iter().filter(|(count, _)| *count > 0));
     counts.map(|(count, what)| format!("{count} {what}")).collect::<Vec<_>>().join(", ")
 }

@@ -1,6 +1,6 @@
 //! `tenure position`: lists positions, and assigns quantities to strategies.
 //!
-//! `command/mod.rs` runs it. An adjustment whose source does not hold the quantity is refused with exit code 6.
+//! An adjustment whose source does not hold the quantity is refused with exit code 6.
 
 use anyhow::Result;
 use clap::{Subcommand, ValueEnum};
@@ -72,8 +72,9 @@ pub async fn run(client: &Client, command: PositionCommand, format: Format) -> R
                 .positions
         }
         PositionCommand::Adjust { account, strategy, symbol, by, from, price, why } => {
-            let target =
-                strategy.as_ref().map_or_else(|| "the holdings".to_owned(), |it| format!("strategy {it}"));
+            let target = strategy
+                .as_ref()
+                .map_or_else(|| "the holdings".to_owned(), |name| format!("strategy {name}"));
             let reason =
                 Some(confirmed(why, &format!("Assign {by} in {symbol} on account {account} to {target}?"))?);
             let from = match from {
@@ -114,22 +115,31 @@ fn table(positions: &[Position]) -> Table {
         "limits",
     ];
     let mut table = Table::with_head(&head);
-    for it in positions {
-        let fees = it.fees.iter().map(|(asset, fee)| format!("{fee} {asset}"));
-        let limits = it.limits.iter().map(|it| format!("{} {:.0} %", it.limit, it.share * 100.0));
+    for position in positions {
+        let fees = position.fees.iter().map(|(asset, fee)| format!("{fee} {asset}"));
+        let limits =
+            position.limits.iter().map(|usage| format!("{} {:.0} %", usage.limit, usage.share * 100.0));
         let [fees, limits] = [Vec::from_iter(fees), Vec::from_iter(limits)]
-            .map(|all| Some(all.join(", ")).filter(|it| !it.is_empty()));
-        let strategy = it.strategy.as_deref().unwrap_or("(all)");
-        let known =
-            [&it.account, strategy, &it.symbol, &it.quantity, &it.open_buy, &it.open_sell].map(str::to_owned);
+            .map(|all| Some(all.join(", ")).filter(|list| !list.is_empty()));
+        let strategy = position.strategy.as_deref().unwrap_or("(all)");
+        let known = [
+            &position.account,
+            strategy,
+            &position.symbol,
+            &position.quantity,
+            &position.open_buy,
+            &position.open_sell,
+        ]
+        .map(str::to_owned);
         table.row(
-            known
-                .into_iter()
-                .chain([&it.cost, &it.price, &it.profit, &fees, &limits].map(|it| or_dash(it.as_ref()))),
+            known.into_iter().chain(
+                [&position.cost, &position.price, &position.profit, &fees, &limits]
+                    .map(|cell| or_dash(cell.as_ref())),
+            ),
         );
-        for (holder, quantity) in [("(by hand)", &it.by_hand), ("(restored)", &it.restored)] {
+        for (holder, quantity) in [("(by hand)", &position.by_hand), ("(restored)", &position.restored)] {
             if quantity != "0" {
-                table.row([&it.account, holder, &it.symbol, quantity]);
+                table.row([&position.account, holder, &position.symbol, quantity]);
             }
         }
     }

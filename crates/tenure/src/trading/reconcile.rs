@@ -1,6 +1,6 @@
 //! `tenure reconcile`: shows which accounts agree with their exchange, and ends the differences that only a person can decide.
 //!
-//! `command/mod.rs` runs it. The nodes refuse to close an order whose state at the exchange is known. The exit code is then 6.
+//! The nodes refuse to close an order whose state at the exchange is known. The exit code is then 6.
 
 use anyhow::Result;
 use clap::Subcommand;
@@ -80,7 +80,8 @@ async fn show(client: &Client, format: Format) -> Result<()> {
     let mut cluster = status::diagnose(client).await?;
     let mut accounts = Vec::new();
     for account in cluster.accounts {
-        let findings = cluster.findings.extract_if(.., |it| it.account == account.account).collect();
+        let findings =
+            cluster.findings.extract_if(.., |finding| finding.account == account.account).collect();
         let orders =
             if account.unresolved == 0 { Vec::new() } else { unresolved(client, &account.account).await? };
         accounts.push(Account { account, orders, findings });
@@ -91,12 +92,15 @@ async fn show(client: &Client, format: Format) -> Result<()> {
             let takes_orders = if account.reconciled { "yes" } else { "no" };
             let orders: Vec<String> = orders.iter().map(ToString::to_string).collect();
             let unresolved = account.unresolved.to_string();
-            let whole = account.closed.iter().map(|it| it.cause.clone());
-            let symbols =
-                account.closed_symbols.iter().map(|it| format!("{}: {}", it.symbol, it.closure.cause));
-            let restricting = findings.iter().filter(|it| it.effect == "reduce-only");
-            let findings =
-                restricting.map(|it| format!("only reducing orders pass: finding {} in {}", it.id, it.asset));
+            let whole = account.closed.iter().map(|block| block.cause.clone());
+            let symbols = account
+                .closed_symbols
+                .iter()
+                .map(|closed| format!("{}: {}", closed.symbol, closed.closure.cause));
+            let restricting = findings.iter().filter(|finding| finding.effect == "reduce-only");
+            let findings = restricting.map(|finding| {
+                format!("only reducing orders pass: finding {} in {}", finding.id, finding.asset)
+            });
             let mut closed = whole.chain(findings).chain(symbols);
             let first = closed.next().unwrap_or_default();
             table.row([
@@ -140,7 +144,8 @@ async fn accept(client: &Client, id: u64, why: Why, format: Format) -> Result<()
 
 async fn question_to_accept(client: &Client, id: u64) -> Result<String> {
     let findings = balance::read(client, AccountFilter { account: None }).await?.findings;
-    let Some(v1::Finding { account, asset, expected, actual, .. }) = findings.iter().find(|it| it.id == id)
+    let Some(v1::Finding { account, asset, expected, actual, .. }) =
+        findings.iter().find(|finding| finding.id == id)
     else {
         let message =
             format!("there is no finding {id}: it has ended, or its amount and its id have changed");
@@ -158,7 +163,9 @@ async fn report(client: &Client, filter: AccountFilter, format: Format) -> Resul
             if *agrees {
                 table.row([account, "agrees with its exchange"]);
             }
-            discrepancies.iter().for_each(|it| table.row([account, &it.what, &it.next]));
+            discrepancies
+                .iter()
+                .for_each(|discrepancy| table.row([account, &discrepancy.what, &discrepancy.next]));
         }
         table
     })?)

@@ -2,9 +2,8 @@
 //!
 //! Commands that stop trading only ask for confirmation. Commands that resume it need a reason, which the nodes enforce.
 //!
-//! `command/mod.rs` runs it. `engage`, `trip` and the mode `halted` also go to the next node if the first does not answer within
-//! 1 s. Every other change goes to another node only if the first certainly did nothing. If the outcome is unknown, the exit code
-//! is 7.
+//! `engage`, `trip` and the mode `halted` also go to the next node if the first does not answer within 1 s. Every other change
+//! goes to another node only if the first certainly did nothing. If the outcome is unknown, the exit code is 7.
 
 use std::collections::BTreeSet;
 
@@ -236,18 +235,21 @@ async fn show_kill_switches(
 ) -> Result<()> {
     let engaged = KillSwitch::engaged(switches(client).await?);
     let table = |all: &[&KillSwitch]| {
-        let row = |it: &&KillSwitch| {
-            let state = if it.engaged { "engaged" } else { "released" };
-            let counts = it.mass_cancel.as_ref().map(|it| format!("; {}", mass_cancel::counts(it)));
-            (it.scope.clone(), state.to_owned() + &counts.unwrap_or_default(), it.note.clone())
+        let row = |switch: &&KillSwitch| {
+            let state = if switch.engaged { "engaged" } else { "released" };
+            let counts =
+                switch.mass_cancel.as_ref().map(|progress| format!("; {}", mass_cancel::counts(progress)));
+            (switch.scope.clone(), state.to_owned() + &counts.unwrap_or_default(), switch.note.clone())
         };
         table(["scope", "kill_switch"], all.iter().map(row))
     };
     match scope {
         None => Ok(format.many(&engaged, |all| table(&Vec::from_iter(all)))?),
         Some(scope) => {
-            let standing = standing(client, &scope, engaged, KillSwitch::released, |it| &it.scope).await?;
-            Ok(format.one(&standing, |standing| table(&standing.all()))?)
+            let effective =
+                effective_switch(client, &scope, engaged, KillSwitch::released, |switch| &switch.scope)
+                    .await?;
+            Ok(format.one(&effective, |effective| table(&effective.all()))?)
         }
     }
 }
@@ -255,14 +257,15 @@ async fn show_kill_switches(
 async fn show_modes(client: &Client, ScopeFilter { scope }: ScopeFilter, format: Format) -> Result<()> {
     let set = TradingMode::set(switches(client).await?);
     let table = |all: &[&TradingMode]| {
-        let row = |it: &&TradingMode| (it.scope.clone(), it.mode.clone(), it.note.clone());
+        let row = |switch: &&TradingMode| (switch.scope.clone(), switch.mode.clone(), switch.note.clone());
         table(["scope", "mode"], all.iter().map(row))
     };
     match scope {
         None => Ok(format.many(&set, |all| table(&Vec::from_iter(all)))?),
         Some(scope) => {
-            let standing = standing(client, &scope, set, TradingMode::normal, |it| &it.scope).await?;
-            Ok(format.one(&standing, |standing| table(&standing.all()))?)
+            let effective =
+                effective_switch(client, &scope, set, TradingMode::normal, |switch| &switch.scope).await?;
+            Ok(format.one(&effective, |effective| table(&effective.all()))?)
         }
     }
 }
@@ -284,16 +287,16 @@ impl<T> EffectiveSwitch<T> {
 }
 
 /// Returns the switch of a scope, or its default state if it was never set. Fails if the desk has nothing of that name.
-async fn standing<T>(
+async fn effective_switch<T>(
     client: &Client,
     scope: &Scope,
     switched: Vec<T>,
     default: impl FnOnce(String) -> T,
     scope_of: impl Fn(&T) -> &String,
 ) -> Result<EffectiveSwitch<T>> {
-    let desk = requests::shown(client).await?.configuration.unwrap_or_default();
+    let desk = requests::show_desk(client).await?.configuration.unwrap_or_default();
     let text = scope.to_string();
-    let (own, others): (Vec<T>, Vec<T>) = switched.into_iter().partition(|it| *scope_of(it) == text);
+    let (own, others): (Vec<T>, Vec<T>) = switched.into_iter().partition(|switch| *scope_of(switch) == text);
     let own = match own.into_iter().next() {
         Some(own) => own,
         None if is_there(&desk, &scope.0) => default(text),
@@ -305,7 +308,7 @@ async fn standing<T>(
         }
     };
     let wider = wider(&desk, &scope.0);
-    let covered_by = others.into_iter().filter(|it| wider.contains(scope_of(it))).collect();
+    let covered_by = others.into_iter().filter(|switch| wider.contains(scope_of(switch))).collect();
     Ok(EffectiveSwitch { own, covered_by })
 }
 
@@ -314,24 +317,26 @@ fn is_there(desk: &v1::Configuration, subject: &v1::Subject) -> bool {
     match subject.scope() {
         // Every name is a possible trader.
         v1::Scope::All | v1::Scope::Trader => true,
-        v1::Scope::Venue => desk.venues.iter().any(|it| it.id == *name),
-        v1::Scope::Account => desk.accounts.iter().any(|it| it.id == *name),
-        v1::Scope::Strategy => desk.strategies.iter().any(|it| it.id == *name),
-        v1::Scope::Symbol => desk.venues.iter().flat_map(|it| &it.symbols).any(|it| it.symbol == *name),
+        v1::Scope::Venue => desk.venues.iter().any(|venue| venue.id == *name),
+        v1::Scope::Account => desk.accounts.iter().any(|account| account.id == *name),
+        v1::Scope::Strategy => desk.strategies.iter().any(|strategy| strategy.id == *name),
+        v1::Scope::Symbol => {
+            desk.venues.iter().flat_map(|venue| &venue.symbols).any(|instrument| instrument.symbol == *name)
+        }
         v1::Scope::Unspecified => false,
     }
 }
 
 /// Returns the wider scopes that cover this one or a part of it.
 fn wider(desk: &v1::Configuration, subject: &v1::Subject) -> BTreeSet<String> {
-    let account_of = |id: &String| desk.accounts.iter().find(|it| it.id == *id);
-    let venue_of = |id: &String| account_of(id).map(|it| format!("venue:{}", it.venue));
-    let strategy = || desk.strategies.iter().find(|it| it.id == subject.name);
+    let account_of = |id: &String| desk.accounts.iter().find(|account| account.id == *id);
+    let venue_of = |id: &String| account_of(id).map(|account| format!("venue:{}", account.venue));
+    let strategy = || desk.strategies.iter().find(|strategy| strategy.id == subject.name);
     let mut wider: BTreeSet<String> = match subject.scope() {
         v1::Scope::All => return BTreeSet::new(),
         v1::Scope::Account => venue_of(&subject.name).into_iter().collect(),
         v1::Scope::Strategy => {
-            let accounts = strategy().into_iter().flat_map(|it| &it.accounts);
+            let accounts = strategy().into_iter().flat_map(|strategy| &strategy.accounts);
             accounts.flat_map(|id| [Some(format!("account:{id}")), venue_of(id)]).flatten().collect()
         }
         v1::Scope::Venue | v1::Scope::Trader | v1::Scope::Symbol | v1::Scope::Unspecified => BTreeSet::new(),
@@ -341,7 +346,7 @@ fn wider(desk: &v1::Configuration, subject: &v1::Subject) -> BTreeSet<String> {
 }
 
 async fn list_breakers(client: &Client, format: Format) -> Result<()> {
-    let shown = requests::shown(client).await?;
+    let shown = requests::show_desk(client).await?;
     let breakers = Breaker::all(shown.configuration.unwrap_or_default(), switches(client).await?);
     Ok(format.many(&breakers, |all| {
         let mut table = Table::with_head(&["venue", "breaker", "again_in", "actor", "reason", "at"]);

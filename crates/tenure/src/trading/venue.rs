@@ -1,6 +1,6 @@
 //! `tenure venue check`: lets each node at the endpoints try its exchanges, or tries them from a node's file. It places no order.
 //!
-//! `inspector/mod.rs` makes the checks. A critical finding ends the command with exit code 1.
+//! A critical result ends the command with exit code 1.
 
 use std::path::PathBuf;
 
@@ -19,7 +19,7 @@ use wire::v1;
 use wire::v1::venue_service_client::VenueServiceClient;
 
 use super::break_glass::{self, CancelAll};
-use crate::command::finding::{self, Finding, Level};
+use crate::command::check_result::{self, CheckResult, Level};
 
 #[derive(Subcommand, Debug)]
 pub enum VenueCommand {
@@ -42,36 +42,36 @@ pub async fn run(client: &Client, command: VenueCommand, format: Format) -> Resu
         VenueCommand::Check { venue, config } => (venue, config),
         VenueCommand::CancelAll(command) => return break_glass::run(command, format).await,
     };
-    let findings = match config {
+    let results = match config {
         Some(file) => {
             let checked = Inspector::of_file(&file)?.check(venue, Box::new(|_| true)).await;
-            checked.map_err(failure)?.into_iter().map(Finding::from).collect()
+            checked.map_err(failure)?.into_iter().map(CheckResult::from).collect()
         }
         None => ask_nodes(client, venue).await?,
     };
-    finding::report(&findings, format)
+    check_result::report(&results, format)
 }
 
-/// Returns the findings of all nodes, and a critical one for each node that made no check. Fails if none made one.
-async fn ask_nodes(client: &Client, venue: Option<VenueId>) -> Result<Vec<Finding>, Failure> {
+/// Returns the results of all nodes, and a critical one for each node that made no check. Fails if none made one.
+async fn ask_nodes(client: &Client, venue: Option<VenueId>) -> Result<Vec<CheckResult>, Failure> {
     let ask = async |(_, channel): &(String, Channel)| ask_node(channel, venue.as_ref()).await;
     let answers = join_all(client.with_keepalive().channels().map(ask)).await;
     let none_checked = answers.iter().all(Result::is_err);
-    let mut findings = Vec::new();
+    let mut results = Vec::new();
     for ((address, _), answer) in client.channels().zip(answers) {
         match answer {
-            Ok(answer) => findings.extend(answer.findings.into_iter().map(Finding::from)),
+            Ok(answer) => results.extend(answer.findings.into_iter().map(CheckResult::from)),
             Err(status) if none_checked && is_unreachable(&status) => {
                 return Err(Failure::unreachable(address, &status));
             }
             Err(status) if none_checked => return Err(failure(status)),
             Err(status) => {
                 let Failure { message, next, .. } = failure(status);
-                findings.push(Finding::new(address, "node", Level::Critical, message, next));
+                results.push(CheckResult::new(address, "node", Level::Critical, message, next));
             }
         }
     }
-    Ok(findings)
+    Ok(results)
 }
 
 /// Lets one node check a venue, or all of its venues.
@@ -99,14 +99,14 @@ pub(super) fn with_remedy(failure: Failure) -> Failure {
     }
 }
 
-impl From<v1::VenueFinding> for Finding {
-    fn from(finding: v1::VenueFinding) -> Self {
-        let status = match finding.level() {
+impl From<v1::VenueFinding> for CheckResult {
+    fn from(result: v1::VenueFinding) -> Self {
+        let status = match result.level() {
             v1::FindingLevel::Ok => Level::Ok,
             v1::FindingLevel::Warning => Level::Warning,
             v1::FindingLevel::Critical | v1::FindingLevel::Unspecified => Level::Critical,
         };
-        let v1::VenueFinding { node, check, subject, message, next, level: _ } = finding;
+        let v1::VenueFinding { node, check, subject, message, next, level: _ } = result;
         Self { node, check, subject: Some(subject), status, message, next }
     }
 }

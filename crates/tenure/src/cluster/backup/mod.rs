@@ -1,8 +1,7 @@
 //! `tenure backup`: copies of a cluster in a directory, and a new cluster from them.
 //!
-//! The crate `backup` has the repository on disk; the files here fetch the data from a node (`run.rs`), send it to new nodes
-//! (`restore.rs`), and print the rest. `command/mod.rs` runs them. `list`, `verify` and `prune` need no node. A fault in the
-//! repository names the file, and the exit code is 1.
+//! The crate `backup` has the repository on disk; `run` fetches the data from a node, and `restore` sends it to new nodes.
+//! `list`, `verify` and `prune` need no node. A fault in the repository names the file, and the exit code is 1.
 
 mod restore;
 mod run;
@@ -131,7 +130,7 @@ fn list(directory: &Path, format: Format) -> Result<()> {
         let before = std::iter::once(None).chain(cluster.points.iter().map(Some));
         let views = cluster.points.iter().zip(before).map(|(point, before)| PointView::new(point, before));
         let damage =
-            repository.faults(&cluster.points).into_iter().map(|fault| fault.map(|it| it.to_string()));
+            repository.faults(&cluster.points).into_iter().map(|fault| fault.map(|fault| fault.to_string()));
         views.zip(damage).map(|(view, damage)| PointView { damage, ..view }).collect::<Vec<_>>()
     };
     let points: Vec<PointView> = clusters.iter().flat_map(views).collect();

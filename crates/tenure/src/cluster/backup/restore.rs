@@ -1,8 +1,8 @@
 //! `tenure backup restore`: founds a new cluster from a backup, on the nodes at the endpoints.
 //!
-//! It computes the wanted state on this machine and sends it to one node, which founds the cluster with the others
-//! (`consensus/src/admin/restoring.rs`). Nothing is changed before the operator has confirmed. The token epoch of the new cluster is
-//! durable in the directory of the backups before any node gets the state. A restore that was interrupted can be repeated.
+//! It computes the wanted state on this machine and sends it to one node, which founds the cluster with the others. Nothing is
+//! changed before the operator has confirmed. The token epoch of the new cluster is durable in the directory of the backups
+//! before any node gets the state. A restore that was interrupted can be repeated.
 
 use std::collections::BTreeSet;
 use std::path::Path;

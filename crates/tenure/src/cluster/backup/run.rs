@@ -156,24 +156,29 @@ struct Candidate {
 /// Asks the endpoints, and the other members if no endpoint has a quorum. `next` is the index of the log entry after the last backup.
 async fn sources(client: &Client, next: u64) -> Result<Sources, Failure> {
     let mut found = candidates(client).await?;
-    if !found.iter().any(|it| it.is_proven) {
+    if !found.iter().any(|candidate| candidate.is_proven) {
         let members = found[0].described.members.iter().map(|member| member.api.clone());
         let others = members.filter(|api| client.channels().all(|(address, _)| address != api)).collect();
         if let Ok(others) = client.at(others) {
-            let cluster_id =
-                |it: &Candidate| it.described.header.as_ref().map(|header| header.cluster_id.clone());
+            let cluster_id = |candidate: &Candidate| {
+                candidate.described.header.as_ref().map(|header| header.cluster_id.clone())
+            };
             let (ours, others) = (cluster_id(&found[0]), candidates(&others).await.unwrap_or_default());
-            found.extend(others.into_iter().filter(|it| cluster_id(it) == ours));
+            found.extend(others.into_iter().filter(|candidate| cluster_id(candidate) == ours));
         }
     }
-    let replaced = found.iter().flat_map(|it| it.described.replaced.clone()).collect();
-    let are_proven = found.iter().any(|it| it.is_proven);
-    found.retain(|it| it.is_proven == are_proven);
+    let replaced = found.iter().flat_map(|candidate| candidate.described.replaced.clone()).collect();
+    let are_proven = found.iter().any(|candidate| candidate.is_proven);
+    found.retain(|candidate| candidate.is_proven == are_proven);
     found.sort_by_key(|Candidate { described, .. }| {
         let index = described.point.as_ref().filter(|_| !are_proven).map(|point| point.index);
         (Reverse(index), described.first_log_index > next, described.leads)
     });
-    Ok(Sources { nodes: found.into_iter().map(|it| (it.address, it.node)).collect(), are_proven, replaced })
+    Ok(Sources {
+        nodes: found.into_iter().map(|candidate| (candidate.address, candidate.node)).collect(),
+        are_proven,
+        replaced,
+    })
 }
 
 /// Returns the nodes at the endpoints that have data of a cluster. Fails if there is none.

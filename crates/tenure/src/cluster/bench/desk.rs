@@ -3,8 +3,7 @@
 //! A desk's configuration is replaced as a whole. So the benchmark creates one only in a cluster without any, and never changes
 //! an existing desk.
 //!
-//! `orders.rs` calls it once, before the first order. An unknown name, or an account whose orders could not be closed afterwards,
-//! ends the benchmark with an error.
+//! An unknown name, or an account whose orders could not be closed afterwards, ends the benchmark with an error.
 
 use cli_common::audit::actor;
 use cli_common::failure::{Exit, Failure};
@@ -21,7 +20,7 @@ const PRICE: &str = "100";
 const QUANTITY: &str = "1";
 
 /// The order that every request submits, without key and token, and the lease that authorises it.
-pub(super) struct Desk {
+pub(super) struct OrderTemplate {
     pub(super) lease: String,
     pub(super) order: v1::NewOrder,
 }
@@ -42,7 +41,7 @@ fn own() -> Named {
     Named { account, strategy, symbol, quantity, price }
 }
 
-pub(super) async fn find_or_set_up(client: &Client, asked: BenchOrders) -> Result<Desk, Failure> {
+pub(super) async fn find_or_set_up(client: &Client, asked: BenchOrders) -> Result<OrderTemplate, Failure> {
     let show = client.call(|c| async { ConfigServiceClient::new(c).show(v1::ShowRequest {}).await });
     let shown = show.await?;
     let now = shown.configuration.unwrap_or_default();
@@ -75,7 +74,7 @@ pub(super) async fn find_or_set_up(client: &Client, asked: BenchOrders) -> Resul
 }
 
 /// Returns the order for a configured account. Rejects an account whose orders the benchmark could not close afterwards.
-fn find(now: &v1::Configuration, named: Named) -> Result<Desk, Failure> {
+fn find(now: &v1::Configuration, named: Named) -> Result<OrderTemplate, Failure> {
     let Named { account, strategy, symbol, quantity, price } = named;
     let unknown = |what: &str, name: &str| {
         Failure::new(
@@ -85,9 +84,13 @@ fn find(now: &v1::Configuration, named: Named) -> Result<Desk, Failure> {
             "tenure desk show",
         )
     };
-    let on = now.accounts.iter().find(|it| it.id == account).ok_or_else(|| unknown("account", &account))?;
-    let by =
-        now.strategies.iter().find(|it| it.id == strategy).ok_or_else(|| unknown("strategy", &strategy))?;
+    let on =
+        now.accounts.iter().find(|known| known.id == account).ok_or_else(|| unknown("account", &account))?;
+    let by = now
+        .strategies
+        .iter()
+        .find(|known| known.id == strategy)
+        .ok_or_else(|| unknown("strategy", &strategy))?;
     if on.mode() != v1::AccountMode::Direct || !on.trust_bot_reports {
         let message = format!(
             "{account} is not a direct account with trust_bot_reports: the orders of the benchmark would stay open"
@@ -107,7 +110,7 @@ fn find(now: &v1::Configuration, named: Named) -> Result<Desk, Failure> {
         lease: on.lease.clone().unwrap_or_else(|| by.lease.clone()),
         ..v1::NewOrder::default()
     };
-    Ok(Desk { lease: order.lease.clone(), order })
+    Ok(OrderTemplate { lease: order.lease.clone(), order })
 }
 
 /// Returns the smallest desk that the benchmark works with. It has no limits.
@@ -154,8 +157,10 @@ mod tests {
     #[test]
     fn account_without_trusted_reports_is_refused() {
         assert_eq!(find(&configuration(), own()).unwrap().lease, "bench-orders");
-        let changes: [fn(&mut v1::Account); 2] =
-            [|it| it.trust_bot_reports = false, |it| it.mode = v1::AccountMode::Gateway.into()];
+        let changes: [fn(&mut v1::Account); 2] = [
+            |account| account.trust_bot_reports = false,
+            |account| account.mode = v1::AccountMode::Gateway.into(),
+        ];
         for change in changes {
             let mut desk = configuration();
             change(&mut desk.accounts[0]);

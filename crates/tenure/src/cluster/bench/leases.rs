@@ -1,7 +1,6 @@
 //! Lease benchmarks: acquires and releases, reads, or renews.
 //!
-//! `bench.rs` creates the clients before it measures, and releases their leases afterwards. `orders.rs` measures renewals with
-//! them. If a lease cannot be acquired at the start, the benchmark ends with the error. Later errors are counted.
+//! If a lease cannot be acquired at the start, the benchmark ends with the error. Later errors are counted.
 
 use cli_common::failure::Failure;
 use tenure_client::{Channel, Client, request_id};

@@ -3,8 +3,8 @@
 //! Nothing is sent to a venue. After each round the authorised orders are reported as not sent, so that none stays open or needs
 //! attention. The rounds alternate because the speed of a machine changes from minute to minute.
 //!
-//! `bench.rs` runs it. A failed authorisation is counted. If another holder has the lease, or the orders cannot be reported as
-//! not sent, the benchmark ends with the error.
+//! A failed authorisation is counted. If another holder has the lease, or the orders cannot be reported as not sent, the
+//! benchmark ends with the error.
 
 use std::time::Duration;
 
@@ -17,7 +17,7 @@ use tonic::Status;
 use wire::v1;
 use wire::v1::order_service_client::OrderServiceClient;
 
-use super::desk::{self, Desk};
+use super::desk::{self, OrderTemplate};
 use super::leases::{self, Kind, TTL_MS, holder};
 use super::{BenchOrders, COLUMNS, Load, Report, Tally, Work, cells, connect, drive};
 
@@ -50,10 +50,10 @@ struct Compared {
 pub(super) async fn run(client: &Client, asked: BenchOrders, format: Format) -> Result<()> {
     let load = asked.load.clone();
     let channels = connect(client, &load).await?;
-    let desk = desk::find_or_set_up(client, asked).await?;
-    let token = acquire(client, &desk.lease).await?;
-    let ran = rounds(client, &desk, token, &channels, &load).await;
-    release(client, &desk.lease, token).await;
+    let template = desk::find_or_set_up(client, asked).await?;
+    let token = acquire(client, &template.lease).await?;
+    let ran = rounds(client, &template, token, &channels, &load).await;
+    release(client, &template.lease, token).await;
     let (orders, leases) = ran?;
     orders.complain("orders");
     leases.complain("leases");
@@ -66,12 +66,12 @@ pub(super) async fn run(client: &Client, asked: BenchOrders, format: Format) -> 
 
 async fn rounds(
     client: &Client,
-    desk: &Desk,
+    template: &OrderTemplate,
     token: u64,
     channels: &[Channel],
     load: &Load,
 ) -> Result<(Tally, Tally)> {
-    let order = v1::NewOrder { token, ..desk.order.clone() };
+    let order = v1::NewOrder { token, ..template.order.clone() };
     let work = channels.iter().cycle().take(load.clients).map(|channel| {
         let orders = Client::orders(channel.clone());
         let work = OrderWork { orders, order: order.clone(), authorized: Vec::new(), uncertain: Vec::new() };
@@ -92,7 +92,7 @@ async fn rounds(
             total.add(tally)?;
         }
         take_back(&mut orders).await?;
-        renew(client, &desk.lease, token).await?;
+        renew(client, &template.lease, token).await?;
     }
     leases::end(leases).await;
     Ok((of_orders, of_leases))

@@ -25,8 +25,8 @@ use super::steps::{failed, millis, spoken};
 use super::venues;
 use crate::args::Why;
 use crate::cluster::status::diagnose;
+use crate::command::check_result::Level;
 use crate::command::confirmed;
-use crate::command::finding::Level;
 
 #[derive(clap::Args, Debug)]
 pub struct Failover {
@@ -129,7 +129,7 @@ async fn lead(
             let took = take_over(client, node, started, failover.max_failover_time).await?;
             // The next renewal may have begun under the old leader.
             let count = renewals.borrow().count;
-            drop(renewals.subscribe().wait_for(|it| it.count >= count + 2).await);
+            drop(renewals.subscribe().wait_for(|renewed| renewed.count >= count + 2).await);
             keep_leading(client, node, failover.lead_for).await?;
             Ok(Turn { node, failover_ms: millis(took), lease_pause_ms: millis(renewals.borrow().longest) })
         };

@@ -99,7 +99,8 @@ pub async fn wait(
     check: impl Fn(&Diagnosis) -> Result<(), Failure>,
 ) -> Result<Diagnosis, Failure> {
     loop {
-        match diagnose(client).await.map_err(failure_of).and_then(|it| check(&it).map(|()| it)) {
+        match diagnose(client).await.map_err(failure_of).and_then(|cluster| check(&cluster).map(|()| cluster))
+        {
             Err(_) if since.elapsed() < limit => sleep(POLL_INTERVAL).await,
             result => return result,
         }
@@ -121,7 +122,9 @@ pub fn trades(cluster: &Diagnosis, node: u64) -> Result<(), Failure> {
     let of_failover = [BlockCause::Unread, BlockCause::UnresolvedOrder].map(|cause| cause.to_string());
     for account in &cluster.accounts {
         let mut symbols = account.closed_symbols.iter().map(|symbol| &symbol.closure);
-        if let Some(closure) = account.closed.as_ref().or(symbols.find(|it| of_failover.contains(&it.code))) {
+        if let Some(closure) =
+            account.closed.as_ref().or(symbols.find(|block| of_failover.contains(&block.code)))
+        {
             return Err(failed(format!("account {}: {}", account.account, closure.cause), &closure.next));
         }
     }

@@ -89,8 +89,11 @@ impl Lock {
                 {
                     Ok(_) => {
                         since = None;
-                        renewals.send_modify(|it| {
-                            *it = Renewals { count: it.count + 1, longest: it.longest.max(first.elapsed()) };
+                        renewals.send_modify(|tally| {
+                            *tally = Renewals {
+                                count: tally.count + 1,
+                                longest: tally.longest.max(first.elapsed()),
+                            };
                         });
                     }
                     Err(error) if error.is_lease_lost() => return lost(&Failure::from(error).message),

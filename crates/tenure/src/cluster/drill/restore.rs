@@ -25,7 +25,7 @@ use super::restored;
 use super::scratch::Scratch;
 use super::steps::{Steps, failed, failure_of, millis, spoken};
 use crate::cluster::backup::{Directory, failure, rehearse, repository};
-use crate::command::finding::Level;
+use crate::command::check_result::Level;
 
 #[derive(clap::Args, Debug)]
 pub struct Restore {
@@ -119,7 +119,8 @@ async fn prepare(
     let source = repository.clone();
     let (point, bytes) = in_background(move || {
         let point = source.last_point();
-        let bytes = point.as_ref().map_or(0, |it| it.bytes().saturating_add(source.history_bytes(it)));
+        let bytes =
+            point.as_ref().map_or(0, |point| point.bytes().saturating_add(source.history_bytes(point)));
         (point, bytes)
     })
     .await?;

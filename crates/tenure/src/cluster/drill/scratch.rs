@@ -150,7 +150,7 @@ fn remove_abandoned(parent: &Path) {
     for entry in fs::read_dir(parent).into_iter().flatten().flatten() {
         let path = entry.path();
         if entry.file_name().to_string_lossy().starts_with(PREFIX)
-            && entry.metadata().is_ok_and(|it| it.is_dir() && it.uid() == user)
+            && entry.metadata().is_ok_and(|metadata| metadata.is_dir() && metadata.uid() == user)
             && path.join(MARK).exists()
             && File::open(&path).is_ok_and(|directory| directory.try_lock().is_ok())
         {
@@ -172,6 +172,9 @@ mod tests {
         fs::create_dir(&abandoned).unwrap();
         File::create(abandoned.join(MARK)).unwrap();
         remove_abandoned(parent.path());
-        assert_eq!([&abandoned, &foreign, &running.layout.data].map(|it| it.exists()), [false, true, true]);
+        assert_eq!(
+            [&abandoned, &foreign, &running.layout.data].map(|path| path.exists()),
+            [false, true, true]
+        );
     }
 }

@@ -6,7 +6,7 @@ use cli_common::failure::{Exit, Failure};
 use cli_common::output::{Format, say};
 use serde::Serialize;
 
-use crate::command::finding::Level;
+use crate::command::check_result::Level;
 
 #[derive(Serialize)]
 pub struct Step {

@@ -13,7 +13,7 @@ use wire::v1;
 
 use super::health::{Effect, effect};
 use super::steps::Steps;
-use crate::command::finding::{Finding, Level};
+use crate::command::check_result::{CheckResult, Level};
 use crate::trading::venue::ask_node;
 
 type Answer = Result<v1::CheckVenueResponse, Status>;
@@ -52,12 +52,12 @@ pub fn judge(steps: &mut Steps, cluster: &Diagnosis, nodes: &[&Node], answers: V
         match answer {
             Ok(answer) => {
                 let count = answer.findings.len();
-                let findings = answer.findings.into_iter().map(Finding::from);
-                let faults = Vec::from_iter(findings.filter(|finding| finding.status != Level::Ok));
+                let results = answer.findings.into_iter().map(CheckResult::from);
+                let faults = Vec::from_iter(results.filter(|result| result.status != Level::Ok));
                 if faults.is_empty() {
                     steps.judge(&name, Ok(format!("{count} checks passed")));
                 }
-                for Finding { check, subject, status, message, next, node: _ } in faults {
+                for CheckResult { check, subject, status, message, next, node: _ } in faults {
                     steps.add(
                         &name,
                         status,

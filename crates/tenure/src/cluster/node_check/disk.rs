@@ -1,6 +1,6 @@
 //! Measures how long the disk of the data directory takes to sync. Every write of the cluster waits for that on a majority.
 //!
-//! `node_check.rs` calls it before the node starts, or while it runs. The file has no name, so nothing is left behind.
+//! It works before the node starts, and while it runs. Its test file has no name, so nothing is left behind.
 
 use std::io::{self, Write};
 use std::path::Path;
@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use node::config::Config;
 
-use super::{Finding, Level};
+use super::{CheckResult, Level};
 
 /// Number of syncs, and the time after which no further one begins.
 const SYNCS: usize = 200;
@@ -20,7 +20,7 @@ const BLOCK: [u8; 4096] = [0x5a; 4096];
 /// Time that 99 of 100 syncs must not exceed. Slower disks delay every write, and can cost a busy leader its place.
 const SYNC_P99_MAX: Duration = Duration::from_millis(10);
 
-pub(super) fn check(config: &Config) -> Finding {
+pub(super) fn check(config: &Config) -> CheckResult {
     let (name, data) = (config.name(), &config.node.data);
     // systemd creates the directory at the first start; until then the disk above it counts.
     let place = data.ancestors().find(|path| path.is_dir()).unwrap_or(Path::new("."));
@@ -28,7 +28,7 @@ pub(super) fn check(config: &Config) -> Finding {
         Ok(times) => times,
         Err(error) => {
             let message = format!("{} cannot be written: {error}", place.display());
-            return Finding::new(
+            return CheckResult::new(
                 &name,
                 "disk",
                 Level::Critical,
@@ -42,11 +42,11 @@ pub(super) fn check(config: &Config) -> Finding {
     let ms = |time: Duration| time.as_secs_f64() * 1000.0;
     let message = format!("{}: a sync takes {:.1} ms, p99 {:.1} ms", place.display(), ms(median), ms(p99));
     if p99 <= SYNC_P99_MAX {
-        return Finding::ok(&name, "disk", message);
+        return CheckResult::ok(&name, "disk", message);
     }
     let next =
         format!("use a disk that syncs within {} ms, and nothing else beside it", SYNC_P99_MAX.as_millis());
-    Finding::new(&name, "disk", Level::Warning, message, next)
+    CheckResult::new(&name, "disk", Level::Warning, message, next)
 }
 
 /// Returns the duration of each sync; at least one.

@@ -1,7 +1,7 @@
 //! Tries every listener of the nodes at the endpoints, and compares their clocks, ids, versions and passwords.
 //!
-//! `node_check.rs` calls it on each machine before `tenure init`: the nodes run and answer, but belong to no cluster yet. It works
-//! on a running cluster too, and changes nothing. The gRPC listener of a node names the addresses of the others.
+//! It is meant for each machine before `tenure init`: the nodes run and answer, but belong to no cluster yet. It works on a
+//! running cluster too, and changes nothing. The gRPC listener of a node names the addresses of the others.
 
 use std::collections::BTreeMap;
 use std::io;
@@ -21,7 +21,7 @@ use wire::peer::DescribeReadinessRequest;
 use wire::peer::peer_service_client::PeerServiceClient;
 use wire::v1;
 
-use super::{Finding, Level};
+use super::{CheckResult, Level};
 
 /// Time for an answer, connection included.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
@@ -54,22 +54,22 @@ pub(super) fn check_endpoints(config: &Config, endpoints: &[String]) -> Result<(
     Ok(())
 }
 
-/// Checks all nodes at the same time. The findings are in the order of the endpoints.
+/// Checks all nodes at the same time. The results are in the order of the endpoints.
 pub(super) async fn check(
     config: &Config,
     security: Security,
     endpoints: &[String],
-) -> Result<Vec<Finding>, Failure> {
+) -> Result<Vec<CheckResult>, Failure> {
     let login = ConnectOptions::from_env()?;
     let checked =
         join_all(endpoints.iter().map(|endpoint| check_node(config, &security, &login, endpoint))).await;
-    let (mut findings, mut peers) = (Vec::new(), Vec::new());
+    let (mut results, mut peers) = (Vec::new(), Vec::new());
     for (found, peer) in checked {
-        findings.extend(found);
+        results.extend(found);
         peers.extend(peer);
     }
-    findings.extend(compare(config, &peers));
-    Ok(findings)
+    results.extend(compare(config, &peers));
+    Ok(results)
 }
 
 async fn check_node(
@@ -77,18 +77,18 @@ async fn check_node(
     security: &Security,
     login: &ConnectOptions,
     endpoint: &str,
-) -> (Vec<Finding>, Option<Peer>) {
+) -> (Vec<CheckResult>, Option<Peer>) {
     let peer = match identify(security, login, endpoint).await {
         Ok(peer) => peer,
         Err(why) if why.kind() == io::ErrorKind::PermissionDenied => {
             let next = "set TENURE_TOKEN; `tenure token issue NAME` makes a token";
-            return (vec![Finding::new(endpoint, "api", Level::Critical, why.to_string(), next)], None);
+            return (vec![CheckResult::new(endpoint, "api", Level::Critical, why.to_string(), next)], None);
         }
         Err(why) => return (vec![unreachable(endpoint, Listener::Api, endpoint, &why)], None),
     };
     let name = &peer.member.name;
     let identity = format!("{endpoint} is node {}, version {}", peer.member.id, peer.version);
-    let mut findings = vec![Finding::ok(name, "node", identity)];
+    let mut results = vec![CheckResult::ok(name, "node", identity)];
     let v1::Member { api, peer: peers, redis, sentinel, http, .. } = &peer.member;
     let (by_api, by_peers, tls_error, by_redis, by_sentinel, clock) = tokio::join!(
         identify(security, login, api),
@@ -111,26 +111,26 @@ async fn check_node(
         (Listener::Sentinel, sentinel, by_sentinel),
         (Listener::Http, http, by_http),
     ] {
-        findings.push(match result {
+        results.push(match result {
             _ if leads_here(address, endpoint) => {
                 let message = format!("{address} is the address of this machine, not of that node");
                 let next =
                     format!("set advertise.{} in its file to an address that others reach", listener.name());
-                Finding::new(name, listener.name(), Level::Critical, message, next)
+                CheckResult::new(name, listener.name(), Level::Critical, message, next)
             }
             Ok(()) => match tls_error.as_ref().filter(|_| listener == Listener::Peer) {
-                None => Finding::ok(name, listener.name(), address.as_str()),
+                None => CheckResult::ok(name, listener.name(), address.as_str()),
                 Some(why) => {
                     let message = format!("{address}: connected without TLS, because TLS fails: {why}");
                     let next = "correct [tls] in the files of both nodes before you require TLS";
-                    Finding::new(name, listener.name(), Level::Warning, message, next)
+                    CheckResult::new(name, listener.name(), Level::Warning, message, next)
                 }
             },
             Err(why) => unreachable(name, listener, address, &why),
         });
     }
-    findings.extend(clock.ok().map(|ahead_ms| compare_clock(name, ahead_ms)));
-    (findings, Some(peer))
+    results.extend(clock.ok().map(|ahead_ms| compare_clock(name, ahead_ms)));
+    (results, Some(peer))
 }
 
 /// Returns a gRPC channel to a listener. `node` counts only for the connections between nodes.
@@ -270,19 +270,19 @@ fn unix_ms(time: SystemTime) -> i64 {
     i64::try_from(since.as_millis()).unwrap_or(i64::MAX)
 }
 
-fn compare_clock(name: &str, ahead_ms: i64) -> Finding {
+fn compare_clock(name: &str, ahead_ms: i64) -> CheckResult {
     let direction = if ahead_ms < 0 { "behind" } else { "ahead of" };
     let message = format!("{} ms {direction} this machine", ahead_ms.abs());
     if ahead_ms.unsigned_abs() <= CLOCK_DIFFERENCE_MAX_MS {
-        return Finding::ok(name, "clock", message);
+        return CheckResult::ok(name, "clock", message);
     }
     let next = "check the time service (NTP) of both machines";
-    Finding::new(name, "clock", Level::Critical, message, next)
+    CheckResult::new(name, "clock", Level::Critical, message, next)
 }
 
 /// Finds what is wrong only in comparison: ids that occur twice, and nodes of different clusters or versions.
-fn compare(config: &Config, peers: &[Peer]) -> Vec<Finding> {
-    let mut findings = Vec::new();
+fn compare(config: &Config, peers: &[Peer]) -> Vec<CheckResult> {
+    let mut results = Vec::new();
     let own = (config.node.id, (config.name(), config.advertise(Listener::Api)));
     let mut owners = BTreeMap::from([own]);
     for Peer { member, endpoint, .. } in peers {
@@ -290,7 +290,7 @@ fn compare(config: &Config, peers: &[Peer]) -> Vec<Finding> {
             owners.entry(member.id).or_insert_with(|| (member.name.clone(), member.api.clone()));
         if *api != member.api {
             let message = format!("node.id = {} is also that of {other} ({api})", member.id);
-            findings.push(Finding::new(
+            results.push(CheckResult::new(
                 endpoint,
                 "id",
                 Level::Critical,
@@ -310,18 +310,24 @@ fn compare(config: &Config, peers: &[Peer]) -> Vec<Finding> {
                 peer.cluster_id, other.member.name, other.cluster_id
             );
             let next = "start the wrong one with an empty data directory";
-            findings.push(Finding::new(name, "cluster", Level::Critical, message, next));
+            results.push(CheckResult::new(name, "cluster", Level::Critical, message, next));
         }
         if peer.version != env!("CARGO_PKG_VERSION") {
             let message =
                 format!("it runs version {}, this program is {}", peer.version, env!("CARGO_PKG_VERSION"));
-            findings.push(Finding::new(name, "version", Level::Warning, message, "install the same version"));
+            results.push(CheckResult::new(
+                name,
+                "version",
+                Level::Warning,
+                message,
+                "install the same version",
+            ));
         }
     }
-    findings
+    results
 }
 
-fn unreachable(node: &str, listener: Listener, address: &str, why: &io::Error) -> Finding {
+fn unreachable(node: &str, listener: Listener, address: &str, why: &io::Error) -> CheckResult {
     let name = listener.name();
     let next = match why.kind() {
         io::ErrorKind::ConnectionRefused => format!("start the node, or correct listen.{name} in its file"),
@@ -332,7 +338,7 @@ fn unreachable(node: &str, listener: Listener, address: &str, why: &io::Error) -
         _ => format!("correct advertise.{name} in its file"),
     };
     let address = if address.is_empty() { "no address" } else { address };
-    Finding::new(node, name, Level::Critical, format!("{address}: {why}"), next)
+    CheckResult::new(node, name, Level::Critical, format!("{address}: {why}"), next)
 }
 
 /// Whether a node advertises an address that leads to this machine, although it runs on another one.

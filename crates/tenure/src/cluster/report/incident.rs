@@ -75,11 +75,14 @@ pub(super) async fn latest_period(
 fn latest_incident(period: &v1::AvailabilityResponse) -> Option<(i64, u64)> {
     // Without a quorum, the outage that matters has no record yet.
     let is_incident =
-        |it: &&v1::Outage| it.cause == "restore" || (it.cause == "unconfirmed" && !period.quorum);
+        |gap: &&v1::Outage| gap.cause == "restore" || (gap.cause == "unconfirmed" && !period.quorum);
     let outages = period.outages.iter().chain(period.unknown.iter().filter(is_incident));
-    let outages = outages.map(|it| (is_planned(it), it.at_unix_ms, it.duration_ms));
-    let stops =
-        period.trading.iter().flat_map(|it| &it.stops).map(|it| (it.planned, it.at_unix_ms, it.duration_ms));
+    let outages = outages.map(|outage| (is_planned(outage), outage.at_unix_ms, outage.duration_ms));
+    let stops = period
+        .trading
+        .iter()
+        .flat_map(|account| &account.stops)
+        .map(|stop| (stop.planned, stop.at_unix_ms, stop.duration_ms));
 
     let rank = |(is_planned, at_ms, duration_ms): &(bool, i64, u64)| {
         (!is_planned, at_ms.saturating_add_unsigned(*duration_ms))
@@ -107,12 +110,12 @@ impl Incident {
         sections::breakers(&mut document, &self.impact);
         sections::findings(&mut document, &self.impact);
         document.heading("Timeline");
-        let row = |it: &Event| {
+        let row = |event: &Event| {
             [
-                it.at.clone(),
-                it.source.into(),
-                it.what.clone(),
-                it.serial.map(|it| it.to_string()).unwrap_or_default(),
+                event.at.clone(),
+                event.source.into(),
+                event.what.clone(),
+                event.serial.map(|serial| serial.to_string()).unwrap_or_default(),
             ]
         };
         document.table(["at", "source", "event", "audit serial"], self.timeline.iter().map(row));
@@ -148,7 +151,7 @@ fn summary(impact: &Reliability) -> String {
     } else {
         sentences.push("No outage of leases is recorded in this period.".into());
     }
-    for unknown in impact.unknown.iter().filter(|it| it.cause != "unrecorded") {
+    for unknown in impact.unknown.iter().filter(|gap| gap.cause != "unrecorded") {
         let (length, cause) = (duration(unknown.duration_ms), sections::explanation(&unknown.cause));
         sentences.push(format!("Nothing is known of {length} from {}: {cause}.", unknown.at));
     }
@@ -171,7 +174,7 @@ fn is_own_cause(cause: &str) -> bool {
 
 fn timeline(records: &Records) -> Vec<Event> {
     let mut events: Vec<(i64, &str, String, Option<u64>)> = Vec::new();
-    for tenure in records.tenures.iter().filter(|it| records.contains(it.at_unix_ms)) {
+    for tenure in records.tenures.iter().filter(|tenure| records.contains(tenure.at_unix_ms)) {
         let v1::Tenure { term, to, detected_ms, elected_ms, active_ms, .. } = tenure;
         let from = tenure.from.map(|from| format!(" after node {from}")).unwrap_or_default();
         let phases = format!(

@@ -1,7 +1,7 @@
 //! `tenure report`: reliability reports and drafts of post-mortems, from the history of the cluster alone.
 //!
-//! `command/mod.rs` runs it. It only reads, and works without a quorum. If the audit history cannot be read, the report lacks what
-//! comes from there, and says so. The exit code does not depend on the objectives.
+//! It only reads, and works without a quorum. If the audit history cannot be read, the report lacks what comes from there, and
+//! says so. The exit code does not depend on the objectives.
 //!
 //! In reading order: `records` (read from the nodes), `trading` (recovery of accounts, breaker openings), `objectives`, the reports
 //! `reliability` and `incident`, and their output: `sections`, `document`, `plot`.

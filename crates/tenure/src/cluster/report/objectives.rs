@@ -55,7 +55,7 @@ pub(super) fn judge(records: &Records, outages: &[Outage]) -> Vec<Objective> {
 
 /// Nobody restores a cluster that works, so a period with a restore meets no objective of availability.
 fn restore(records: &Records) -> Option<Verdict> {
-    let restore = records.leases.unknown.iter().find(|it| it.cause == "restore")?;
+    let restore = records.leases.unknown.iter().find(|gap| gap.cause == "restore")?;
     Some((
         Some(false),
         format!("the cluster was restored, and nothing is known of {}", duration(restore.duration_ms)),
@@ -64,7 +64,7 @@ fn restore(records: &Records) -> Option<Verdict> {
 
 /// Returns `None` if no account has records of its stops.
 fn worst_account(period: &v1::AvailabilityResponse) -> Option<Verdict> {
-    let recorded = period.trading.iter().filter_map(|it| Some((it.availability?, it)));
+    let recorded = period.trading.iter().filter_map(|account| Some((account.availability?, account)));
     let (availability, worst) = recorded.min_by(|(one, _), (other, _)| one.total_cmp(other))?;
 
     let (share, down) = (percent(availability), duration(worst.downtime_ms));
@@ -106,18 +106,20 @@ fn closures_by_outages(records: &Records, outages: &[Outage]) -> Verdict {
 fn failover_time(records: &Records, outages: &[Outage]) -> Verdict {
     let failures = || outages.iter().filter(|outage| !outage.planned);
     // An account that is still closed has taken at least the time until the end of the period.
-    let least_ms = |it: &Outage| it.recovered_ms.unwrap_or(records.leases.to_unix_ms.abs_diff(it.at_ms));
+    let least_ms =
+        |outage: &Outage| outage.recovered_ms.unwrap_or(records.leases.to_unix_ms.abs_diff(outage.at_ms));
     // An outage can still go on, or lie partly outside the period.
     let is_whole =
-        !records.cuts_outage() && records.leases.unknown.iter().all(|it| it.cause != "unconfirmed");
+        !records.cuts_outage() && records.leases.unknown.iter().all(|gap| gap.cause != "unconfirmed");
     let Some(longest_ms) = failures().map(least_ms).max() else {
         return (
             records.leases.availability.filter(|_| is_whole).map(|_| true),
             "no failure is recorded".into(),
         );
     };
-    let late = failures().filter(|it| least_ms(it) > RECOVERY_MS_MAX).count();
-    let is_complete = is_whole && records.audits.is_some() && failures().all(|it| it.recovered_ms.is_some());
+    let late = failures().filter(|outage| least_ms(outage) > RECOVERY_MS_MAX).count();
+    let is_complete =
+        is_whole && records.audits.is_some() && failures().all(|outage| outage.recovered_ms.is_some());
     let (count, longest) = (failures().count(), duration(longest_ms));
     let at_least = if is_complete { "" } else { "at least " };
     let measured = format!("{late} of {count} failures took longer; the longest took {at_least}{longest}");

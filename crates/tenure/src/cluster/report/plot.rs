@@ -28,7 +28,7 @@ pub(super) fn states(leases: &v1::AvailabilityResponse) -> Option<Plot> {
     let axis = TimeAxis::of(leases)?;
     let mut shapes = label(LEFT - 8.0, 24.0, "end", "leases") + &bar([LEFT, 4.0, WIDTH, 30.0], UP, "up");
     for (periods, colour, state) in [(&leases.unknown, UNKNOWN, "unknown"), (&leases.outages, DOWN, "down")] {
-        for period in periods.iter().filter(|it| it.at_unix_ms >= axis.from_ms) {
+        for period in periods.iter().filter(|period| period.at_unix_ms >= axis.from_ms) {
             let (left, right) = (axis.x(period.at_unix_ms), axis.x(end_ms(period)));
             let title =
                 format!("{state} for {} from {}", duration(period.duration_ms), rfc3339(period.at_unix_ms));
@@ -94,7 +94,7 @@ struct TimeAxis {
 
 impl TimeAxis {
     fn of(leases: &v1::AvailabilityResponse) -> Option<Self> {
-        let unrecorded = leases.unknown.first().filter(|it| it.cause == "unrecorded");
+        let unrecorded = leases.unknown.first().filter(|gap| gap.cause == "unrecorded");
         let (from_ms, to_ms) = (unrecorded.map_or(leases.from_unix_ms, end_ms), leases.to_unix_ms);
         (from_ms < to_ms).then_some(Self { from_ms, to_ms })
     }

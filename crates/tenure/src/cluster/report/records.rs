@@ -38,9 +38,9 @@ impl Records {
     /// Returns whether only a part of an outage lies in the period.
     pub(super) fn cuts_outage(&self) -> bool {
         let v1::AvailabilityResponse { from_unix_ms, to_unix_ms, outages, .. } = &self.leases;
-        outages.iter().any(|it| {
-            it.at_unix_ms <= *from_unix_ms
-                || it.at_unix_ms.saturating_add_unsigned(it.duration_ms) >= *to_unix_ms
+        outages.iter().any(|outage| {
+            outage.at_unix_ms <= *from_unix_ms
+                || outage.at_unix_ms.saturating_add_unsigned(outage.duration_ms) >= *to_unix_ms
         })
     }
 
@@ -53,12 +53,14 @@ impl Records {
         self.audits
             .iter()
             .flatten()
-            .filter(move |it| it.action.starts_with(prefix) && self.contains(it.at_ms))
+            .filter(move |record| record.action.starts_with(prefix) && self.contains(record.at_ms))
     }
 
     /// Returns the change of leader that ended an outage; `None` if the same leader went on.
     pub(super) fn tenure_after(&self, outage: &v1::Outage) -> Option<&v1::Tenure> {
-        self.tenures.iter().find(|it| it.term == outage.term && it.at_unix_ms >= outage.at_unix_ms)
+        self.tenures
+            .iter()
+            .find(|tenure| tenure.term == outage.term && tenure.at_unix_ms >= outage.at_unix_ms)
     }
 }
 
@@ -134,7 +136,8 @@ pub(super) async fn availability(
     }
     // A refusal says more than a node that is down.
     let failure = failures.into_iter().min_by_key(|failure| failure.exit == Exit::NoQuorum);
-    let best = unproven.into_iter().max_by_key(|(_, answer)| answer.header.as_ref().map(|it| it.log_index));
+    let best =
+        unproven.into_iter().max_by_key(|(_, answer)| answer.header.as_ref().map(|header| header.log_index));
     best.ok_or_else(|| failure.unwrap_or_else(|| Failure::usage("no endpoints: set --endpoints".into())))
 }
 
@@ -146,10 +149,11 @@ async fn audits(
     needs: fn(&str) -> bool,
 ) -> Result<Vec<v1::AuditRecord>, Failure> {
     let from_ms = records.leases.from_unix_ms;
-    let first_term = records.tenures.iter().rfind(|it| it.at_unix_ms < from_ms).map_or(0, |it| it.term);
-    let has_changed = records.tenures.iter().any(|it| records.contains(it.at_unix_ms));
+    let first_term =
+        records.tenures.iter().rfind(|tenure| tenure.at_unix_ms < from_ms).map_or(0, |tenure| tenure.term);
+    let has_changed = records.tenures.iter().any(|tenure| records.contains(tenure.at_unix_ms));
     let mut sought: BTreeSet<&str> =
-        records.accounts.iter().filter(|_| has_changed).map(|it| it.account.as_str()).collect();
+        records.accounts.iter().filter(|_| has_changed).map(|account| account.account.as_str()).collect();
     let (mut request, mut found, mut is_before) = (v1::AuditsRequest::default(), Vec::new(), false);
     loop {
         let page = client.call_any(|c| async { Client::config(c).audits(request.clone()).await }).await?;

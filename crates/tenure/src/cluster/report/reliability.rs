@@ -109,25 +109,25 @@ pub(super) struct Drill {
 impl Reliability {
     pub(super) fn new(records: &Records) -> Self {
         let leases = &records.leases;
-        let outages: Vec<Outage> = leases.outages.iter().map(|it| Outage::new(records, it)).collect();
+        let outages: Vec<Outage> = leases.outages.iter().map(|outage| Outage::new(records, outage)).collect();
         let has_audits = records.audits.is_some();
-        let unknown = |it: &v1::Outage| Unknown {
-            at: rfc3339(it.at_unix_ms),
-            duration_ms: it.duration_ms,
-            cause: it.cause.clone(),
+        let unknown = |gap: &v1::Outage| Unknown {
+            at: rfc3339(gap.at_unix_ms),
+            duration_ms: gap.duration_ms,
+            cause: gap.cause.clone(),
         };
-        let accepted = |it: &v1::AuditRecord| AcceptedFinding {
-            at: rfc3339(it.at_ms),
-            finding: it.subject.clone(),
-            reason: it.reason.clone(),
+        let accepted = |record: &v1::AuditRecord| AcceptedFinding {
+            at: rfc3339(record.at_ms),
+            finding: record.subject.clone(),
+            reason: record.reason.clone(),
         };
-        let drill = |it: &v1::AuditRecord| Drill {
-            at: rfc3339(it.at_ms),
-            drill: it.action.trim_start_matches("drill ").to_owned(),
-            passed: it.subject == "passed",
-            summary: it.reason.clone(),
+        let drill = |record: &v1::AuditRecord| Drill {
+            at: rfc3339(record.at_ms),
+            drill: record.action.trim_start_matches("drill ").to_owned(),
+            passed: record.subject == "passed",
+            summary: record.reason.clone(),
         };
-        let findings = records.findings.iter().filter(|it| it.since_ms <= leases.to_unix_ms);
+        let findings = records.findings.iter().filter(|finding| finding.since_ms <= leases.to_unix_ms);
         Self {
             cluster_id: leases.header.clone().unwrap_or_default().cluster_id,
             from: rfc3339(leases.from_unix_ms),
@@ -189,7 +189,7 @@ impl Outage {
             term: outage.term,
             recovered_ms: trading
                 .iter()
-                .try_fold(outage.duration_ms, |ms, it| Some(it.recovered_ms?.max(ms))),
+                .try_fold(outage.duration_ms, |ms, recovery| Some(recovery.recovered_ms?.max(ms))),
             trading,
         }
     }

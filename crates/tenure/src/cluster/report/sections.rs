@@ -1,4 +1,4 @@
-//! The sections of the reports for people. `reliability.rs` and `incident.rs` choose among them.
+//! The sections of the reports for people.
 
 use domain::trading::StopCause;
 use tenure_json::availability::{AccountAvailability, TradingStop};
@@ -38,9 +38,9 @@ pub(super) fn introduction(document: &mut Document, report: &Reliability) {
 
 pub(super) fn objectives(document: &mut Document, report: &Reliability) {
     document.heading("Objectives");
-    let rows = report.objectives.iter().map(|it| {
-        let verdict = it.met.map_or("not judged", |met| if met { "met" } else { "MISSED" });
-        [it.objective.into(), verdict.into(), it.measured.clone()]
+    let rows = report.objectives.iter().map(|objective| {
+        let verdict = objective.met.map_or("not judged", |met| if met { "met" } else { "MISSED" });
+        [objective.objective.into(), verdict.into(), objective.measured.clone()]
     });
     document.table(["objective", "verdict", "measured"], rows);
 }
@@ -53,9 +53,14 @@ pub(super) fn availability(document: &mut Document, report: &Reliability) {
 
 pub(super) fn trading(document: &mut Document, report: &Reliability) {
     document.heading("Availability of trading");
-    let row = |it: &AccountAvailability| {
-        let share = it.availability.map_or_else(|| "unknown".into(), percent);
-        [it.account.clone(), share, duration(it.downtime_ms), duration(it.exchange_downtime_ms)]
+    let row = |account: &AccountAvailability| {
+        let share = account.availability.map_or_else(|| "unknown".into(), percent);
+        [
+            account.account.clone(),
+            share,
+            duration(account.downtime_ms),
+            duration(account.exchange_downtime_ms),
+        ]
     };
     document.table(
         ["account", "availability", "down", "of that by the exchange"],
@@ -82,7 +87,10 @@ pub(super) fn trading(document: &mut Document, report: &Reliability) {
 
 /// Returns the stops of all accounts, each with the name of its account.
 pub(super) fn stops(report: &Reliability) -> impl Iterator<Item = (&str, &TradingStop)> {
-    report.trading.iter().flat_map(|it| it.stops.iter().map(|stop| (it.account.as_str(), stop)))
+    report
+        .trading
+        .iter()
+        .flat_map(|account| account.stops.iter().map(|stop| (account.account.as_str(), stop)))
 }
 
 pub(super) fn scope(account: &str, symbol: Option<&str>) -> String {
@@ -91,8 +99,12 @@ pub(super) fn scope(account: &str, symbol: Option<&str>) -> String {
 
 pub(super) fn outages(document: &mut Document, report: &Reliability) {
     let row = |outage: &Outage| {
-        let accounts = outage.trading.iter().map(|it| {
-            format!("{}: {}", it.account, it.recovered_ms.map_or_else(|| "still closed".into(), duration))
+        let accounts = outage.trading.iter().map(|recovery| {
+            format!(
+                "{}: {}",
+                recovery.account,
+                recovery.recovered_ms.map_or_else(|| "still closed".into(), duration)
+            )
         });
         let cause = format!("{}: {}", outage.cause, explanation(&outage.cause));
         [outage.at.clone(), duration(outage.duration_ms), cause, accounts.collect::<Vec<_>>().join(", ")]
@@ -104,14 +116,14 @@ pub(super) fn outages(document: &mut Document, report: &Reliability) {
 pub(super) fn time_to_recover(document: &mut Document, report: &Reliability) {
     let Some(leases) = &report.time_to_recover.leases else { return };
     document.heading("Time to recover from failures");
-    let row = |what: String, it: &Durations| {
-        [what, it.count.to_string(), duration(it.mean_ms), duration(it.max_ms)]
+    let row = |what: String, durations: &Durations| {
+        [what, durations.count.to_string(), duration(durations.mean_ms), duration(durations.max_ms)]
     };
     let accounts = report
         .time_to_recover
         .accounts
         .iter()
-        .map(|it| row(format!("account {}", it.account), &it.durations));
+        .map(|recovery| row(format!("account {}", recovery.account), &recovery.durations));
     document.table(
         ["of", "failures", "mean", "longest"],
         [row("leases".into(), leases)].into_iter().chain(accounts),
@@ -120,8 +132,8 @@ pub(super) fn time_to_recover(document: &mut Document, report: &Reliability) {
 
 pub(super) fn unknown_time(document: &mut Document, report: &Reliability) {
     document.heading("Unknown time");
-    let rows = report.unknown.iter().map(|it| {
-        [it.at.clone(), duration(it.duration_ms), format!("{}: {}", it.cause, explanation(&it.cause))]
+    let rows = report.unknown.iter().map(|gap| {
+        [gap.at.clone(), duration(gap.duration_ms), format!("{}: {}", gap.cause, explanation(&gap.cause))]
     });
     document.table(["start", "duration", "cause"], rows);
 }
@@ -129,36 +141,38 @@ pub(super) fn unknown_time(document: &mut Document, report: &Reliability) {
 pub(super) fn breakers(document: &mut Document, report: &Reliability) {
     document.heading("Circuit breaker openings");
     let Some(openings) = &report.breaker_openings else { return document.text(WITHOUT_AUDITS.into()) };
-    let rows = openings.iter().map(|it| {
-        let length = it.duration_ms.map_or_else(|| "still open".into(), duration);
-        [it.at.clone(), it.venue.clone(), it.state.clone(), length, it.reason.clone()]
+    let rows = openings.iter().map(|opening| {
+        let length = opening.duration_ms.map_or_else(|| "still open".into(), duration);
+        [opening.at.clone(), opening.venue.clone(), opening.state.clone(), length, opening.reason.clone()]
     });
     document.table(["start", "venue", "state", "duration", "reason"], rows);
 }
 
 pub(super) fn findings(document: &mut Document, report: &Reliability) {
     document.heading("Findings");
-    let open = report.findings.iter().map(|it| {
-        let finding = format!(
+    let open = report.findings.iter().map(|finding| {
+        let text = format!(
             "finding {}: {} of account {}, expected {}, actual {}",
-            it.id, it.asset, it.account, it.expected, it.actual
+            finding.id, finding.asset, finding.account, finding.expected, finding.actual
         );
-        [it.since.clone().unwrap_or_default(), finding, "open".into()]
+        [finding.since.clone().unwrap_or_default(), text, "open".into()]
     });
     let accepted = report.findings_accepted.iter().flatten();
-    let accepted = accepted.map(|it| [it.at.clone(), it.finding.clone(), format!("accepted: {}", it.reason)]);
+    let accepted = accepted.map(|finding| {
+        [finding.at.clone(), finding.finding.clone(), format!("accepted: {}", finding.reason)]
+    });
     document.table(["since", "finding", "state"], accepted.chain(open));
 }
 
 pub(super) fn drills(document: &mut Document, report: &Reliability) {
     document.heading("Drills");
     let Some(drills) = &report.drills else { return document.text(WITHOUT_AUDITS.into()) };
-    let rows = drills.iter().map(|it| {
+    let rows = drills.iter().map(|drill| {
         [
-            it.at.clone(),
-            it.drill.clone(),
-            if it.passed { "passed" } else { "FAILED" }.into(),
-            it.summary.clone(),
+            drill.at.clone(),
+            drill.drill.clone(),
+            if drill.passed { "passed" } else { "FAILED" }.into(),
+            drill.summary.clone(),
         ]
     });
     document.table(["at", "drill", "result", "summary"], rows);

@@ -29,7 +29,7 @@ fn day(outages: &[(i64, u64, &str, u64)], audits: Vec<v1::AuditRecord>) -> Recor
         cause: cause.into(),
         term,
     };
-    let downtime_ms = outages.iter().map(|it| it.1).sum();
+    let downtime_ms = outages.iter().map(|outage| outage.1).sum();
     let up_ms = DAY_MS.cast_unsigned() - downtime_ms;
     let leases = v1::AvailabilityResponse {
         to_unix_ms: DAY_MS,
@@ -62,7 +62,12 @@ fn report(records: &Records) -> Value {
 }
 
 fn met(records: &Records, name: &str) -> Option<bool> {
-    Reliability::new(records).objectives.iter().find(|it| it.name == name).expect("it exists").met
+    Reliability::new(records)
+        .objectives
+        .iter()
+        .find(|objective| objective.name == name)
+        .expect("it exists")
+        .met
 }
 
 #[test]
@@ -113,7 +118,7 @@ fn failover_objective_ends_at_30_seconds() {
 
 #[test]
 fn objectives_without_records_have_no_verdict() {
-    assert!(Reliability::new(&Records::default()).objectives.iter().all(|it| it.met.is_none()));
+    assert!(Reliability::new(&Records::default()).objectives.iter().all(|objective| objective.met.is_none()));
     assert_eq!(met(&day(&[(0, 8_640, "quorum", 1)], vec![]), "lease_availability"), Some(true));
     assert_eq!(met(&day(&[(0, 8_641, "quorum", 1)], vec![]), "lease_availability"), Some(false));
     for (age_ms, verdict) in [(7_200_000, Some(true)), (7_200_001, Some(false)), (-1, None)] {
@@ -129,7 +134,8 @@ fn failed_probes_belong_to_one_opening() {
     let turns = ["open", "half_open", "open", "trip", "closed", "reset", "banned"];
     let audits = (0..).zip(turns).map(|(at, turn)| audit(at * 100, 1, &format!("breaker {turn}"), "sim"));
     let openings = Reliability::new(&day(&[], audits.collect())).breaker_openings.expect("there are audits");
-    let openings: Vec<_> = openings.iter().map(|it| (it.state.as_str(), it.duration_ms)).collect();
+    let openings: Vec<_> =
+        openings.iter().map(|opening| (opening.state.as_str(), opening.duration_ms)).collect();
     assert_eq!(openings, [("open", Some(400)), ("trip", Some(200)), ("banned", None)]);
 }
 

@@ -24,22 +24,28 @@ pub(super) struct Recovery {
 
 /// Returns the recovery of each account that had been open before the outage.
 pub(super) fn recoveries(records: &Records, outage: &v1::Outage) -> Vec<Recovery> {
-    let reconciled = || records.audits.iter().flatten().filter(|it| it.action == RECONCILED);
+    let reconciled = || records.audits.iter().flatten().filter(|record| record.action == RECONCILED);
     let has_new_leader = records.tenure_after(outage).is_some();
-    let is_earlier =
-        |it: &&v1::AuditRecord| it.term < outage.term || (!has_new_leader && it.at_ms <= outage.at_unix_ms);
+    let is_earlier = |record: &&v1::AuditRecord| {
+        record.term < outage.term || (!has_new_leader && record.at_ms <= outage.at_unix_ms)
+    };
     let mut accounts: BTreeSet<&str> =
-        reconciled().filter(is_earlier).map(|it| it.subject.as_str()).collect();
+        reconciled().filter(is_earlier).map(|record| record.subject.as_str()).collect();
     if !has_new_leader {
         // Accounts stay open while their leader stays. Their reconciliation may be older than the records that were read.
-        let is_older = |account: &&str| !reconciled().any(|it| it.subject == *account);
+        let is_older = |account: &&str| !reconciled().any(|record| record.subject == *account);
         accounts.extend(
-            records.accounts.iter().filter(|it| it.reconciled).map(|it| it.account.as_str()).filter(is_older),
+            records
+                .accounts
+                .iter()
+                .filter(|gateway| gateway.reconciled)
+                .map(|gateway| gateway.account.as_str())
+                .filter(is_older),
         );
     }
     let recovery = |account: &str| {
-        let opened = reconciled().find(|it| it.subject == account && it.term >= outage.term);
-        let now = records.accounts.iter().find(|it| it.account == account);
+        let opened = reconciled().find(|record| record.subject == account && record.term >= outage.term);
+        let now = records.accounts.iter().find(|gateway| gateway.account == account);
         let recovered_ms = match (opened, now) {
             (Some(opened), _) => Some(
                 u64::try_from(opened.at_ms.saturating_sub(outage.at_unix_ms))
@@ -60,7 +66,12 @@ pub(super) fn recoveries(records: &Records, outage: &v1::Outage) -> Vec<Recovery
 
 /// Extends the time in which an account recovered by that in which a symbol still waited for the same failover.
 fn until_last_symbol(records: &Records, account: &str, from_ms: i64, mut recovered_ms: u64) -> Option<u64> {
-    let stops = records.leases.trading.iter().filter(|it| it.account == account).flat_map(|it| &it.stops);
+    let stops = records
+        .leases
+        .trading
+        .iter()
+        .filter(|trading| trading.account == account)
+        .flat_map(|trading| &trading.stops);
     let is_of_failover =
         |stop: &&v1::TradingStop| StopCause::from_name(&stop.cause).is_some_and(StopCause::is_of_failover);
 

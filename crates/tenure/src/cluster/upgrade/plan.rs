@@ -1,7 +1,7 @@
 //! `tenure upgrade plan`: the steps from the versions that the nodes run now to the new one, and the next of them with its reason.
 //!
-//! `upgrade.rs` calls it with the status of the cluster. The order is that of `docs/upgrading.md`: one node at a time, the leader
-//! last, so that leadership moves once. Nothing is changed here.
+//! The order is that of `docs/upgrading.md`: one node at a time, the leader last, so that leadership moves once. Nothing is
+//! changed here.
 
 use cli_common::output::Table;
 use serde::Serialize;

@@ -1,7 +1,6 @@
 //! The command line of `tenure order`. The doc comments are the texts of `--help`.
 //!
-//! `args/mod.rs` includes it, and `command/order` gets the result. An invalid argument ends the process with exit code 2 before a
-//! node is asked.
+//! An invalid argument ends the process with exit code 2 before a node is asked.
 
 use std::str::FromStr;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};

@@ -1,7 +1,7 @@
 //! `tenure order cancel`: one order, or every order of a strategy.
 //!
-//! `order/mod.rs` runs it. With `--all`, an order that was closed meanwhile is skipped. Any other refusal ends the command, after
-//! it has printed the canceled orders.
+//! With `--all`, an order that was closed meanwhile is skipped. Any other refusal ends the command, after it has printed the
+//! canceled orders.
 
 use anyhow::Result;
 use cli_common::failure::Failure;

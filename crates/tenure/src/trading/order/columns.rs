@@ -1,5 +1,4 @@
-//! The columns of an order: one table for the header and the rows of `export`, and for the detail view. `export.rs` and
-//! `table.rs` call it for each order. Nothing can fail here.
+//! The columns of an order: one table for the header and the rows of `export`, and for the detail view.
 //!
 //! Columns are an interface for scripts: never moved or renamed, and new ones are added at the end. Every field of an order is
 //! named here, so that a new one does not compile until it has its column.

@@ -3,7 +3,7 @@
 //! Columns are never moved or renamed; new ones are added at the end. Decimals keep all their digits. Unknown values are empty in
 //! CSV and null in JSON. In CSV an apostrophe precedes text that would be a formula. Only one page is in memory at a time.
 //!
-//! `order/mod.rs` runs it. If a page cannot be fetched, the command fails, and the output ends after the page before.
+//! If a page cannot be fetched, the command fails, and the output ends after the page before.
 
 use std::io::{self, BufWriter, Write};
 

@@ -33,11 +33,11 @@ pub async fn run(client: &Client, order: Order, format: Format) -> Result<()> {
         Order::Submit { order, wait, wait_timeout } => {
             let submitted = submit(client, order).await?;
             match wait {
-                Wait::Committed => settle(&submitted, format),
+                Wait::Committed => print_submitted(&submitted, format),
                 Wait::Acknowledged => tail::until_acknowledged(client, submitted, wait_timeout, format).await,
             }
         }
-        Order::Authorize(order) => settle(&authorize(client, order).await?, format),
+        Order::Authorize(order) => print_submitted(&authorize(client, order).await?, format),
         Order::Report(told) => report(client, told, format).await,
         Order::Cancel { id: Some(id), authority, .. } => cancel::one(client, id, authority, format).await,
         Order::Cancel { id: None, strategy, account, symbol, authority, .. } => {
@@ -63,12 +63,12 @@ pub async fn run(client: &Client, order: Order, format: Format) -> Result<()> {
     };
     match done {
         // The reader, such as `head`, has closed the pipe: no error.
-        Err(error) if is_unread(&error) => Ok(()),
+        Err(error) if is_broken_pipe(&error) => Ok(()),
         done => done,
     }
 }
 
-fn is_unread(error: &anyhow::Error) -> bool {
+fn is_broken_pipe(error: &anyhow::Error) -> bool {
     error.downcast_ref::<io::Error>().is_some_and(|error| error.kind() == io::ErrorKind::BrokenPipe)
 }
 
@@ -78,18 +78,18 @@ fn print(order: &View, format: Format) -> io::Result<()> {
 
 async fn submit(client: &Client, order: NewOrder) -> Result<Submitted, Failure> {
     let order = new_order(order);
-    let again = again(&order);
-    Ok(client.submit(order).await.map_err(again)?.into())
+    let into_failure = failure_with_lookup(&order);
+    Ok(client.submit(order).await.map_err(into_failure)?.into())
 }
 
 async fn authorize(client: &Client, order: NewOrder) -> Result<Submitted, Failure> {
     let order = new_order(order);
-    let again = again(&order);
-    Ok(client.authorize(order).await.map_err(again)?.into())
+    let into_failure = failure_with_lookup(&order);
+    Ok(client.authorize(order).await.map_err(into_failure)?.into())
 }
 
 /// Adds the command that shows the order, if the outcome of its request is unknown.
-fn again(order: &v1::NewOrder) -> impl FnOnce(tenure_client::Error) -> Failure + use<> {
+fn failure_with_lookup(order: &v1::NewOrder) -> impl FnOnce(tenure_client::Error) -> Failure + use<> {
     let next = format!("tenure order get --strategy {} --key {}", order.strategy, order.key);
     move |error| match Failure::from(error) {
         failure if failure.exit == Exit::Unknown => Failure { next, ..failure },
@@ -98,12 +98,13 @@ fn again(order: &v1::NewOrder) -> impl FnOnce(tenure_client::Error) -> Failure +
 }
 
 /// Prints a submitted order. Fails if it is held or was denied.
-fn settle(submitted: &Submitted, format: Format) -> Result<()> {
+fn print_submitted(submitted: &Submitted, format: Format) -> Result<()> {
     format.one(submitted, |submitted| table::one(&submitted.order))?;
-    Ok(stands(submitted)?)
+    Ok(ensure_authorized(submitted)?)
 }
 
-fn stands(Submitted { order, waits_for, .. }: &Submitted) -> Result<(), Failure> {
+/// Fails if the order is held or was denied, so that a script does not send it.
+fn ensure_authorized(Submitted { order, waits_for, .. }: &Submitted) -> Result<(), Failure> {
     let View { order_id, status, reason, .. } = order;
     match status {
         Some("INTENT") => {
@@ -190,11 +191,11 @@ async fn replace(client: &Client, new: Replace, format: Format) -> Result<()> {
         token,
         hold_ms: 0,
     };
-    let again = again(&order);
+    let into_failure = failure_with_lookup(&order);
     let which = Some(id.which(Which::OrderId, Which::ClientOrderId));
     let request = v1::ReplaceRequest { which, order: Some(order), request_id: request_id() };
     let reply = client.replace(request).await;
-    Ok(format.one(&Replaced::from(reply.map_err(again)?), table::replaced)?)
+    Ok(format.one(&Replaced::from(reply.map_err(into_failure)?), table::replaced)?)
 }
 
 async fn report(client: &Client, told: Report, format: Format) -> Result<()> {

@@ -1,5 +1,4 @@
-//! Tables of orders for people. `order/mod.rs` and the files beside it print with them unless the output is JSON. Nothing can
-//! fail here.
+//! Tables of orders for people.
 
 use cli_common::output::{Table, or_dash};
 use tenure_json::order::{Canceled, Fill, Replaced, View};

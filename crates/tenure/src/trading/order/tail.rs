@@ -3,8 +3,8 @@
 //! The watch of `tenure-client` survives failures of nodes, and returns no change twice. An order that changes twice quickly is shown
 //! only in its newest state.
 //!
-//! `order/mod.rs` runs it. If no node accepts the first watch, the command fails. Later it reports that once on standard error,
-//! and tries again every 0.5 s. A refused request ends it.
+//! If no node accepts the first watch, the command fails. Later it reports that once on standard error, and tries again every 0.5
+//! s. A refused request ends it.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ use tenure_client::{Client, OrderWatch};
 use tenure_json::order::{Submitted, View};
 use tokio::time::timeout;
 
-use super::{settle, table};
+use super::{print_submitted, table};
 use crate::cluster::lease::report_outage;
 
 pub(super) async fn run(
@@ -45,7 +45,7 @@ pub(super) async fn until_acknowledged(
 ) -> Result<()> {
     // After a timeout the status below shows that the order is not acknowledged.
     let waited = timeout(within, follow(client, &mut submitted.order)).await.unwrap_or(Ok(()));
-    settle(&submitted, format)?;
+    print_submitted(&submitted, format)?;
     waited?;
     let View { order_id, status, reason, .. } = &submitted.order;
     let next = format!("tenure order get {order_id}");

@@ -1,4 +1,4 @@
-//! The processes of a run and the relays between them. Dropping a [`Site`] ends them all.
+//! The processes of a run and the relays between them. Dropping a [`Testbed`] ends them all.
 //!
 //! Nodes and exchange listen on ports that only the runner knows. Relays listen on the ports that `tenure dev` would have for a
 //! free base port, and the nodes advertise those.
@@ -36,7 +36,7 @@ const BASE_PORT_ATTEMPTS: usize = 100;
 /// Timeout until a new process listens.
 const LISTENS_WITHIN: Duration = Duration::from_secs(60);
 
-pub(crate) struct Site {
+pub(crate) struct Testbed {
     // In the order in which they end.
     bots: Vec<BotCopy>,
     nodes: Vec<Process>,
@@ -49,9 +49,9 @@ pub(crate) struct Site {
     pub exchange: Exchange,
 }
 
-impl Site {
+impl Testbed {
     /// Starts the cluster with its desk and the exchange, and prepares the bots.
-    pub(crate) async fn open(plan: &Plan, directory: &Path) -> Result<Site> {
+    pub(crate) async fn open(plan: &Plan, directory: &Path) -> Result<Testbed> {
         let layout = Layout {
             data: directory.to_owned(),
             ports: Ports::free(NODES)?,
@@ -62,7 +62,7 @@ impl Site {
         let [listen, control] = layout.ports.exchange().context("no port for the exchange")?;
         let nodes = layout.ports.ids().map(|id| layout.node(id, [settings(plan, directory, &relayed, id)?]));
         let bots = (1..=plan.bot.copies).map(|number| BotCopy::new(plan, number, base_port, directory));
-        let mut site = Site {
+        let mut testbed = Testbed {
             bots: bots.collect::<Result<_>>()?,
             nodes: nodes.collect::<Result<_>>()?,
             venue: layout.exchange().context("no port for the exchange")?,
@@ -72,22 +72,24 @@ impl Site {
             exchange: Exchange(control),
             layout,
         };
-        site.venue.start()?;
-        (1..=NODES).try_for_each(|id| site.start(Party::Node(id)))?;
-        for ((server, upstream), listener) in servers(&site.layout.ports).into_iter().zip(listeners) {
-            site.wait_listening(upstream).await?;
-            site.relays.spawn(Relay { network: site.network.clone(), server, upstream }.serve(listener));
+        testbed.venue.start()?;
+        (1..=NODES).try_for_each(|id| testbed.start(Party::Node(id)))?;
+        for ((server, upstream), listener) in servers(&testbed.layout.ports).into_iter().zip(listeners) {
+            testbed.wait_listening(upstream).await?;
+            testbed
+                .relays
+                .spawn(Relay { network: testbed.network.clone(), server, upstream }.serve(listener));
         }
-        local_cluster::found(&site.client, None, Some(listen)).await?;
+        local_cluster::found(&testbed.client, None, Some(listen)).await?;
         match &plan.desk {
-            Some(file) => site.apply_desk(file).await?,
-            None => local_cluster::set_up_example(&site.client).await?,
+            Some(file) => testbed.apply_desk(file).await?,
+            None => local_cluster::set_up_example(&testbed.client).await?,
         }
-        let shown = requests::shown(&site.client).await?.configuration.unwrap_or_default();
+        let shown = requests::show_desk(&testbed.client).await?.configuration.unwrap_or_default();
         if shown.accounts.iter().any(|account| account.mode() == wire::v1::AccountMode::Gateway) {
-            local_cluster::wait_reconciled(&site.client).await;
+            local_cluster::wait_reconciled(&testbed.client).await;
         }
-        Ok(site)
+        Ok(testbed)
     }
 
     async fn wait_listening(&mut self, address: SocketAddr) -> Result<()> {
@@ -182,7 +184,7 @@ impl Site {
     }
 }
 
-impl Drop for Site {
+impl Drop for Testbed {
     /// Removes the data of the nodes, which is large. Logs stay.
     fn drop(&mut self) {
         self.bots.clear();
@@ -201,7 +203,8 @@ fn index(number: u16) -> usize {
 
 /// Returns every listener of a cluster, with the party that it belongs to.
 fn servers(ports: &Ports) -> Vec<(Party, SocketAddr)> {
-    let of_nodes = ports.ids().flat_map(|id| Listener::ALL.map(|it| (Party::Node(id), ports.node(id, it))));
+    let of_nodes =
+        ports.ids().flat_map(|id| Listener::ALL.map(|listener| (Party::Node(id), ports.node(id, listener))));
     of_nodes.chain(ports.exchange().into_iter().flatten().map(|address| (Party::Exchange, address))).collect()
 }
 
@@ -219,8 +222,9 @@ async fn bind_relays() -> Result<(u16, Vec<TcpListener>)> {
 
 /// Returns the settings that lead all connections of a node through the relays.
 fn settings(plan: &Plan, directory: &Path, relayed: &Ports, id: u16) -> Result<toml::Table> {
-    let advertised =
-        Listener::ALL.map(|it| format!("{} = \"{}\"\n", it.name(), relayed.node(id, it))).concat();
+    let advertised = Listener::ALL
+        .map(|listener| format!("{} = \"{}\"\n", listener.name(), relayed.node(id, listener)))
+        .concat();
     let [exchange, _] = relayed.exchange().context("no port for the exchange")?;
     let mut text = format!("[advertise]\n{advertised}[venues.sim]\nurl = \"http://{exchange}\"\n");
     // The user's desk may watch the account, or trade on it through the gateway.

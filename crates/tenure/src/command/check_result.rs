@@ -16,7 +16,7 @@ pub enum Level {
 
 /// The result of one check.
 #[derive(Debug, Serialize)]
-pub struct Finding {
+pub struct CheckResult {
     /// The name of the node, or its address if it does not answer.
     pub node: String,
     pub check: String,
@@ -29,7 +29,7 @@ pub struct Finding {
     pub next: String,
 }
 
-impl Finding {
+impl CheckResult {
     pub fn ok(node: &str, check: &str, message: impl Into<String>) -> Self {
         Self::new(node, check, Level::Ok, message, "")
     }
@@ -46,12 +46,12 @@ impl Finding {
     }
 }
 
-/// Prints all findings. Fails if one of them is critical.
-pub fn report(findings: &[Finding], format: Format) -> Result<()> {
-    format.many(findings, table)?;
-    let failed = findings.iter().filter(|finding| finding.status == Level::Critical).count();
+/// Prints all results. Fails if one of them is critical.
+pub fn report(results: &[CheckResult], format: Format) -> Result<()> {
+    format.many(results, table)?;
+    let failed = results.iter().filter(|result| result.status == Level::Critical).count();
     if failed > 0 {
-        let message = format!("{failed} of {} checks failed", findings.len());
+        let message = format!("{failed} of {} checks failed", results.len());
         return Err(
             Failure::new(Exit::Error, "CHECK_FAILED", message, "correct them, and run this again").into()
         );
@@ -59,9 +59,9 @@ pub fn report(findings: &[Finding], format: Format) -> Result<()> {
     Ok(())
 }
 
-fn table(findings: &[Finding]) -> Table {
+fn table(results: &[CheckResult]) -> Table {
     let mut table = Table::with_head(&["node", "check", "status", "message"]);
-    for Finding { node, check, subject, status, message, next } in findings {
+    for CheckResult { node, check, subject, status, message, next } in results {
         let check = subject.as_ref().map_or_else(|| check.clone(), |subject| format!("{check} {subject}"));
         let status = format!("{status:?}").to_lowercase();
         let text = if next.is_empty() {
