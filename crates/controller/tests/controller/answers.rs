@@ -6,7 +6,7 @@ use domain::orders::Status;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::desk::Desk;
+use crate::harness::Harness;
 use crate::symbols::within;
 
 /// Returns faults that lose the answer to a new order, each with whether the order was executed.
@@ -33,15 +33,15 @@ enum Sender {
 
 /// Loses the answer to one order for each fault, then puts the node that sent them into the state `sender`.
 async fn lose_answers(sender: Sender) {
-    let mut desk = Desk::open().await;
-    desk.operate("POST", "/settings", json!({"memory_lag_ms": 3_000, "database_lag_ms": 8_000})).await;
+    let mut harness = Harness::open().await;
+    harness.operate("POST", "/settings", json!({"memory_lag_ms": 3_000, "database_lag_ms": 8_000})).await;
     let mut orders = Vec::new();
     for (act, is_executed) in lost_answers() {
-        desk.fault("POST", &act).await;
-        let order = desk.buy().await;
+        harness.fault("POST", &act).await;
+        let order = harness.buy().await;
         // Before the request has arrived there is no answer to lose.
         let arrived = async {
-            while desk.truth(order).await.0 == 0 {
+            while harness.truth(order).await.0 == 0 {
                 sleep(Duration::from_millis(1)).await;
             }
         };
@@ -50,24 +50,24 @@ async fn lose_answers(sender: Sender) {
     }
     match sender {
         Sender::Alive => {}
-        Sender::Killed => _ = desk.kill_leader().await,
+        Sender::Killed => _ = harness.kill_leader().await,
         Sender::CutOff => {
-            desk.world.isolate(desk.world.leader().await);
+            harness.world.isolate(harness.world.leader().await);
             sleep(Duration::from_secs(15)).await;
-            desk.world.heal();
+            harness.world.heal();
         }
     }
     let begun = Instant::now();
     for (order, act, is_executed) in &orders {
         let expected = if *is_executed { Status::Open } else { Status::NeverPlaced };
-        desk.until(*order, &[expected]).await;
-        let (requests, status) = desk.truth(*order).await;
+        harness.until(*order, &[expected]).await;
+        let (requests, status) = harness.truth(*order).await;
         assert_eq!(requests, 1, "{act} {sender:?}");
         assert_eq!(status.is_some(), *is_executed, "{act} {sender:?}: {status:?}");
     }
     assert!(begun.elapsed() < Duration::from_secs(30), "{sender:?}: {:?}", begun.elapsed());
-    within(1, "the symbol opens", async || desk.is_all_open().await).await;
-    desk.buy().await;
+    within(1, "the symbol opens", async || harness.is_all_open().await).await;
+    harness.buy().await;
 }
 
 #[tokio::test(start_paused = true)]

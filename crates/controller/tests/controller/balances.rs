@@ -12,11 +12,11 @@ use domain::{Action, Asset};
 use serde_json::json;
 use tokio::time::sleep;
 
-use crate::desk::{Desk, name};
+use crate::harness::{Harness, name};
 use crate::symbols::{symbol, within};
 use crate::world::audit;
 
-impl Desk {
+impl Harness {
     pub(crate) async fn balances(&self) -> Balances {
         self.leading().await.local().trading().balances.get(&name("main")).cloned().unwrap_or_default()
     }
@@ -45,10 +45,10 @@ impl Desk {
 
 #[tokio::test(start_paused = true)]
 async fn reported_transfer_is_no_finding() {
-    let desk = Desk::with_slow_heartbeat(json!({}), 1).await;
-    desk.deposit("USDT", "-250.5").await;
+    let harness = Harness::with_slow_heartbeat(json!({}), 1).await;
+    harness.deposit("USDT", "-250.5").await;
     sleep(Duration::from_secs(90)).await;
-    let balances = desk.balances().await;
+    let balances = harness.balances().await;
     let usdt = balances.of(&name("USDT"));
     assert_eq!((usdt.transfers, usdt.expected()), (name("-250.5"), usdt.actual));
     assert_eq!((balances.transfers.len(), balances.findings.len()), (1, 0));
@@ -56,69 +56,71 @@ async fn reported_transfer_is_no_finding() {
 
 #[tokio::test(start_paused = true)]
 async fn finding_follows_soon_after_read_lag() {
-    let mut desk = Desk::with_slow_heartbeat(json!({}), 5).await;
-    desk.lose_events().await;
-    desk.deposit("USDT", "-9").await;
-    desk.kill_leader().await;
-    desk.reconciled().await;
-    within(15, "it is found", async || !desk.findings().await.is_empty()).await;
+    let mut harness = Harness::with_slow_heartbeat(json!({}), 5).await;
+    harness.lose_events().await;
+    harness.deposit("USDT", "-9").await;
+    harness.kill_leader().await;
+    harness.reconciled().await;
+    within(15, "it is found", async || !harness.findings().await.is_empty()).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn finding_stops_account_until_accepted() {
-    let mut desk = Desk::with_slow_heartbeat(json!({}), 5).await;
-    desk.configure(|draft| draft.accounts[0].on_difference = OnDifference::CancelOnly).await;
-    desk.lose_events().await;
-    desk.deposit("USDT", "-900").await;
-    within(90, "the finding", async || desk.findings().await == [(name("USDT"), name("-900"))].into()).await;
-    desk.kill_leader().await;
-    desk.reconciled().await;
-    assert_eq!(desk.refusal(&symbol(3), Side::Buy, "1").await, BlockCause::Difference);
+    let mut harness = Harness::with_slow_heartbeat(json!({}), 5).await;
+    harness.configure(|draft| draft.accounts[0].on_difference = OnDifference::CancelOnly).await;
+    harness.lose_events().await;
+    harness.deposit("USDT", "-900").await;
+    within(90, "the finding", async || harness.findings().await == [(name("USDT"), name("-900"))].into())
+        .await;
+    harness.kill_leader().await;
+    harness.reconciled().await;
+    assert_eq!(harness.refusal(&symbol(3), Side::Buy, "1").await, BlockCause::Difference);
 
-    desk.accept_findings().await;
-    desk.rest_in(&symbol(3)).await;
+    harness.accept_findings().await;
+    harness.rest_in(&symbol(3)).await;
     sleep(Duration::from_secs(90)).await;
-    assert_eq!(desk.findings().await, [].into());
+    assert_eq!(harness.findings().await, [].into());
 }
 
 #[tokio::test(start_paused = true)]
 async fn finding_ends_when_balance_returns() {
-    let desk = Desk::with_slow_heartbeat(json!({}), 1).await;
-    desk.lose_events().await;
-    desk.deposit("BTC", "0.00000001").await;
-    within(90, "the finding", async || desk.findings().await.len() == 1).await;
-    desk.deposit("BTC", "-0.00000001").await;
-    within(90, "its end", async || desk.findings().await.is_empty()).await;
+    let harness = Harness::with_slow_heartbeat(json!({}), 1).await;
+    harness.lose_events().await;
+    harness.deposit("BTC", "0.00000001").await;
+    within(90, "the finding", async || harness.findings().await.len() == 1).await;
+    harness.deposit("BTC", "-0.00000001").await;
+    within(90, "its end", async || harness.findings().await.is_empty()).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn finding_is_exact_amid_equal_fills() {
-    let desk =
-        Desk::with_slow_heartbeat(json!({"memory_lag_ms": 10_000, "database_lag_ms": 10_000}), 5).await;
+    let harness =
+        Harness::with_slow_heartbeat(json!({"memory_lag_ms": 10_000, "database_lag_ms": 10_000}), 5).await;
     let lose = json!({"on": "event", "do": "lose"});
     for second in 0..90 {
         if second == 15 {
-            desk.operate("POST", "/faults", json!({ "faults": [lose] })).await;
-            desk.deposit("USDT", "-123.45").await;
+            harness.operate("POST", "/faults", json!({ "faults": [lose] })).await;
+            harness.deposit("USDT", "-123.45").await;
         }
-        desk.trade_by_hand(&symbol(3), false).await;
+        harness.trade_by_hand(&symbol(3), false).await;
         sleep(Duration::from_secs(1)).await;
     }
-    assert_eq!(desk.findings().await, [(name("USDT"), name("-123.45"))].into());
+    assert_eq!(harness.findings().await, [(name("USDT"), name("-123.45"))].into());
 }
 
 #[tokio::test(start_paused = true)]
 async fn only_watched_direct_account_is_followed() {
-    let desk = Desk::with_slow_heartbeat(json!({}), 5).await;
+    let harness = Harness::with_slow_heartbeat(json!({}), 5).await;
     for (watch, position) in [(false, "0"), (true, "1")] {
-        desk.configure(|draft| {
-            (draft.accounts[0].mode, draft.accounts[0].watch) = (AccountMode::Direct, watch)
-        })
-        .await;
+        harness
+            .configure(|draft| {
+                (draft.accounts[0].mode, draft.accounts[0].watch) = (AccountMode::Direct, watch)
+            })
+            .await;
         sleep(Duration::from_secs(5)).await;
-        desk.trade_by_hand(&symbol(3), false).await;
+        harness.trade_by_hand(&symbol(3), false).await;
         sleep(Duration::from_secs(90)).await;
-        assert_eq!(desk.position(&symbol(3)).await, name(position));
+        assert_eq!(harness.position(&symbol(3)).await, name(position));
     }
-    assert_eq!(desk.findings().await, [].into());
+    assert_eq!(harness.findings().await, [].into());
 }

@@ -10,7 +10,7 @@ use tokio::io::copy_bidirectional;
 use tokio::net::TcpListener;
 use tokio::process::Command;
 
-use crate::desk::{Desk, name};
+use crate::harness::{Harness, name};
 
 /// Variable with the path of a Python that has ccxt. `cargo xtask test` sets it.
 pub(crate) const PYTHON: &str = "TENURE_VENUE_PYTHON";
@@ -20,7 +20,7 @@ const PROGRAM: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/clients/
 /// Symbol, trade id, quantity and price.
 type Trade = (String, String, Decimal, Decimal);
 
-impl Desk {
+impl Harness {
     /// Fails unless ccxt reads the balances and trades of the log. Time runs by the real clock afterwards.
     pub(crate) async fn compare_with_ccxt(&self, python: &OsStr) {
         tokio::time::resume();

@@ -18,7 +18,7 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use crate::ccxt;
-use crate::desk::{Desk, name};
+use crate::harness::{Harness, name};
 use crate::lines::Line;
 use crate::symbols::{symbol, within};
 
@@ -33,7 +33,7 @@ const FOUND_WITHIN: Duration = Duration::from_secs(90);
 const ASSETS: [&str; 4] = ["USDT", "BTC", "A0003", "A0004"];
 
 struct Run {
-    desk: Desk,
+    harness: Harness,
     random: StdRng,
     resting: Vec<(String, OrderId)>,
     /// Transfers without an event and their times, by asset.
@@ -60,37 +60,38 @@ fn ccxt_agrees_after_seeded_divergences() {
         return eprintln!("SKIPPED ccxt: {why}");
     };
     for seed in 0..SEEDS_WITH_CCXT {
-        run(seed, async |desk| desk.compare_with_ccxt(&python).await);
+        run(seed, async |harness| harness.compare_with_ccxt(&python).await);
     }
 }
 
 /// Runs one seed, and then a further check.
-fn run(seed: u64, check: impl AsyncFnOnce(&Desk)) {
+fn run(seed: u64, check: impl AsyncFnOnce(&Harness)) {
     println!("seed {seed}");
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build();
     runtime.expect("a runtime").block_on(async {
         let mut run = Run::new(seed).await;
         run.diverge_and_agree().await;
-        check(&run.desk).await;
+        check(&run.harness).await;
     });
 }
 
 impl Run {
     async fn new(seed: u64) -> Self {
         let mut random = StdRng::seed_from_u64(seed);
-        let desk = Desk::with_slow_heartbeat(json!({}), 5).await;
+        let harness = Harness::with_slow_heartbeat(json!({}), 5).await;
         for asset in &ASSETS[2..] {
-            desk.deposit(asset, "100").await;
+            harness.deposit(asset, "100").await;
         }
         let lag_ms = [0, 1_000, 10_000][random.random_range(0..3)];
         let fee_asset = if random.random_ratio(1, 3) { "BTC" } else { "" };
-        desk.operate(
-            "POST",
-            "/settings",
-            json!({"memory_lag_ms": lag_ms, "database_lag_ms": lag_ms, "fee_asset": fee_asset}),
-        )
-        .await;
-        Self { desk, random, resting: Vec::new(), unexplained: BTreeMap::new() }
+        harness
+            .operate(
+                "POST",
+                "/settings",
+                json!({"memory_lag_ms": lag_ms, "database_lag_ms": lag_ms, "fee_asset": fee_asset}),
+            )
+            .await;
+        Self { harness, random, resting: Vec::new(), unexplained: BTreeMap::new() }
     }
 
     async fn diverge_and_agree(&mut self) {
@@ -100,9 +101,9 @@ impl Run {
             self.watch(Duration::from_millis(pause_ms)).await;
         }
         self.watch(FOUND_WITHIN).await;
-        assert_eq!(self.desk.findings().await.len(), self.unexplained.len());
-        self.desk.accept_findings().await;
-        within(1, "the findings end", async || self.desk.findings().await.is_empty()).await;
+        assert_eq!(self.harness.findings().await.len(), self.unexplained.len());
+        self.harness.accept_findings().await;
+        within(1, "the findings end", async || self.harness.findings().await.is_empty()).await;
         self.compare_with_ledger().await;
     }
 
@@ -110,7 +111,7 @@ impl Run {
     async fn watch(&self, time: Duration) {
         for _ in 0..=time.as_secs() {
             sleep(time / (time.as_secs() as u32 + 1)).await;
-            let findings = self.desk.findings().await;
+            let findings = self.harness.findings().await;
             for (asset, found) in &findings {
                 let amount = self.unexplained.get(asset).map(|(amount, _)| amount);
                 assert_eq!(amount, Some(found), "a false finding in {asset}");
@@ -129,34 +130,34 @@ impl Run {
             0..=2 => self.place().await,
             3 | 4 => self.trade().await,
             5 => {
-                self.desk.fault("POST", &json!("drop_response")).await;
+                self.harness.fault("POST", &json!("drop_response")).await;
                 self.place().await;
             }
             6 => self.transfer().await,
             7 => {
-                self.desk.lose_events().await;
+                self.harness.lose_events().await;
                 self.trade().await;
                 self.hidden_transfer().await;
-                self.desk.operate("DELETE", "/faults", Value::Null).await;
+                self.harness.operate("DELETE", "/faults", Value::Null).await;
             }
             8 => {
-                self.desk.set_lines(1..=3, Line::Refuses).await;
+                self.harness.set_lines(1..=3, Line::Refuses).await;
                 self.trade().await;
                 self.trade().await;
                 self.watch(Duration::from_secs(3)).await;
-                self.desk.set_lines(1..=3, Line::Works).await;
+                self.harness.set_lines(1..=3, Line::Works).await;
             }
             _ => {
-                let killed = self.desk.kill_leader().await;
+                let killed = self.harness.kill_leader().await;
                 self.trade().await;
-                self.desk.restart(killed).await;
+                self.harness.restart(killed).await;
             }
         }
     }
 
     async fn place(&mut self) {
         let (symbol, side) = self.symbol_and_side();
-        if let Answer::Order(answer) = self.desk.submit(&symbol, side, "1.234").await
+        if let Answer::Order(answer) = self.harness.submit(&symbol, side, "1.234").await
             && let OrderAnswer::Authorized { order, .. } = *answer
         {
             self.resting.push((symbol, order));
@@ -171,10 +172,10 @@ impl Run {
     async fn trade(&mut self) {
         let quantity = format!("0.{:03}", self.random.random_range(100..999));
         if let Some((symbol, order)) = self.resting.pop()
-            && self.desk.truth(order).await.1.as_deref() == Some("NEW")
+            && self.harness.truth(order).await.1.as_deref() == Some("NEW")
         {
-            let id = self.desk.client_order_id(order);
-            self.desk
+            let id = self.harness.client_order_id(order);
+            self.harness
                 .operate(
                     "POST",
                     "/fill",
@@ -186,8 +187,8 @@ impl Run {
         let (symbol, side) = self.symbol_and_side();
         let (side, price) = if side == Side::Buy { ("BUY", "98.37") } else { ("SELL", "102.41") };
         let order = json!({"symbol": symbol, "side": side, "type": "LIMIT", "timeInForce": "GTC", "quantity": quantity, "price": price});
-        let placed = self.desk.operate("POST", "/orders", order).await;
-        self.desk.operate("POST", "/fill", json!({"symbol": symbol, "order_id": placed["orderId"]})).await;
+        let placed = self.harness.operate("POST", "/orders", order).await;
+        self.harness.operate("POST", "/fill", json!({"symbol": symbol, "order_id": placed["orderId"]})).await;
     }
 
     fn asset_and_amount(&mut self) -> (&'static str, String) {
@@ -202,9 +203,9 @@ impl Run {
     async fn transfer(&mut self) {
         self.watch(Duration::from_secs(15)).await;
         let (asset, amount) = self.asset_and_amount();
-        self.desk.deposit(asset, &amount).await;
+        self.harness.deposit(asset, &amount).await;
         let is_logged =
-            async || self.desk.balances().await.transfers.iter().any(|it| it.amount == name(&amount));
+            async || self.harness.balances().await.transfers.iter().any(|it| it.amount == name(&amount));
         within(5, "the transfer is logged", is_logged).await;
     }
 
@@ -212,15 +213,15 @@ impl Run {
     async fn hidden_transfer(&mut self) {
         let (asset, amount) = self.asset_and_amount();
         if !self.unexplained.contains_key(&name(asset)) {
-            self.desk.deposit(asset, &amount).await;
+            self.harness.deposit(asset, &amount).await;
             self.unexplained.insert(name(asset), (name(&amount), Instant::now()));
         }
     }
 
     async fn compare_with_ledger(&self) {
-        let ledger = self.desk.operate("GET", "/ledger", Value::Null).await;
+        let ledger = self.harness.operate("GET", "/ledger", Value::Null).await;
         let total = |value: &Value| name::<Total>(value.as_str().expect("a decimal"));
-        let balances = self.desk.balances().await;
+        let balances = self.harness.balances().await;
         let held =
             ledger["balances"].as_object().and_then(|it| it.values().next()?.as_object()).expect("balances");
         for (asset, it) in held {
@@ -237,7 +238,7 @@ impl Run {
                 *sum = sum.minus(total(&trade["commission"]));
             }
         }
-        let positions = self.desk.leading().await.local().desk().positions(|_, _| true);
+        let positions = self.harness.leading().await.local().desk().positions(|_, _| true);
         let of_account = positions.iter().filter(|it| it.strategy.is_none() && !it.quantity.is_zero());
         traded.retain(|_, sum| !sum.is_zero());
         assert_eq!(BTreeMap::from_iter(of_account.map(|it| (it.symbol.to_string(), it.quantity))), traded);

@@ -5,94 +5,95 @@ use std::time::Duration;
 use domain::orders::Status;
 use serde_json::json;
 
-use crate::desk::Desk;
+use crate::harness::Harness;
 use crate::symbols::within;
 
 #[tokio::test(start_paused = true)]
 async fn account_opens_soon_after_failover() {
-    let mut desk = Desk::open().await;
-    let order = desk.buy().await;
-    desk.until(order, &[Status::Open]).await;
-    desk.kill_leader().await;
-    let took = desk.reconciled().await;
+    let mut harness = Harness::open().await;
+    let order = harness.buy().await;
+    harness.until(order, &[Status::Open]).await;
+    harness.kill_leader().await;
+    let took = harness.reconciled().await;
     assert!(took < Duration::from_secs(3), "{took:?}");
-    assert_eq!(desk.status(order).await, Status::Open);
-    desk.buy().await;
+    assert_eq!(harness.status(order).await, Status::Open);
+    harness.buy().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn open_orders_survive_kill_of_all() {
-    let mut desk = Desk::open().await;
+    let mut harness = Harness::open().await;
     let mut orders = Vec::new();
     for _ in 0..20 {
-        orders.push(desk.buy().await);
+        orders.push(harness.buy().await);
     }
     for order in &orders {
-        desk.until(*order, &[Status::Open]).await;
+        harness.until(*order, &[Status::Open]).await;
     }
     for node in 1..=3 {
-        desk.world.kill(node).await;
+        harness.world.kill(node).await;
     }
     // A single node decides nothing, but knows the names of the orders.
-    desk.restart(1).await;
+    harness.restart(1).await;
     let (filled, open) = orders.split_at(5);
     for order in filled {
-        desk.fill(*order).await;
+        harness.fill(*order).await;
     }
-    desk.restart(2).await;
-    desk.restart(3).await;
-    let took = desk.reconciled().await;
+    harness.restart(2).await;
+    harness.restart(3).await;
+    let took = harness.reconciled().await;
     assert!(took < Duration::from_secs(30), "{took:?}");
     for order in filled {
-        assert_eq!(desk.status(*order).await, Status::Filled);
+        assert_eq!(harness.status(*order).await, Status::Filled);
     }
     for order in open {
-        assert_eq!(desk.status(*order).await, Status::Open);
+        assert_eq!(harness.status(*order).await, Status::Open);
     }
     for order in &orders {
-        assert_eq!(desk.truth(*order).await.0, 1, "no order is sent again");
+        assert_eq!(harness.truth(*order).await.0, 1, "no order is sent again");
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn next_leader_repeats_lost_cancel() {
-    let mut desk = Desk::open().await;
-    let order = desk.buy().await;
-    desk.until(order, &[Status::Open]).await;
-    desk.fault("DELETE", &json!("drop_request")).await;
-    desk.cancel(order).await;
-    desk.kill_leader().await;
-    desk.until(order, &[Status::Canceled]).await;
-    assert_eq!(desk.truth(order).await.1.as_deref(), Some("CANCELED"));
+    let mut harness = Harness::open().await;
+    let order = harness.buy().await;
+    harness.until(order, &[Status::Open]).await;
+    harness.fault("DELETE", &json!("drop_request")).await;
+    harness.cancel(order).await;
+    harness.kill_leader().await;
+    harness.until(order, &[Status::Canceled]).await;
+    assert_eq!(harness.truth(order).await.1.as_deref(), Some("CANCELED"));
 }
 
 #[tokio::test(start_paused = true)]
 async fn leader_resolves_200_unknown_orders() {
-    let mut desk = Desk::open().await;
+    let mut harness = Harness::open().await;
     let settings =
         json!({"memory_lag_ms": 10_000, "database_lag_ms": 10_000, "orders_per_10_seconds": 1_000});
-    desk.operate("POST", "/settings", settings).await;
+    harness.operate("POST", "/settings", settings).await;
     let lost = json!({"on": "request", "match": {"method": "GET"}, "count": null, "chance": "0.1", "do": "drop_response"});
     // Without this, events would resolve the orders before the node is killed.
     let untold = json!({"on": "event", "count": null, "do": "lose"});
-    desk.operate("POST", "/faults", json!({"faults": [lost, untold]})).await;
+    harness.operate("POST", "/faults", json!({"faults": [lost, untold]})).await;
     for _ in 0..100 {
         // So few failures leave the circuit breaker closed.
         let unknown = json!({"answer": {"signal": "backend_timeout", "executed": true}});
         for fault in [None, None, None, Some(&unknown), Some(&unknown)] {
             if let Some(act) = fault {
-                desk.fault("POST", act).await;
+                harness.fault("POST", act).await;
             }
-            let order = desk.buy().await;
-            desk.until(order, &[Status::Open, Status::SubmitUnknown]).await;
+            let order = harness.buy().await;
+            harness.until(order, &[Status::Open, Status::SubmitUnknown]).await;
             if fault.is_none() {
                 // An account may have at most 200 open orders.
-                desk.cancel(order).await;
-                desk.until(order, &[Status::Canceled]).await;
+                harness.cancel(order).await;
+                harness.until(order, &[Status::Canceled]).await;
             }
         }
     }
-    assert_eq!(desk.unresolved().await, 200);
-    desk.kill_leader().await;
-    within(30, "the symbol opens", async || desk.is_all_open().await && desk.unresolved().await == 0).await;
+    assert_eq!(harness.unresolved().await, 200);
+    harness.kill_leader().await;
+    within(30, "the symbol opens", async || harness.is_all_open().await && harness.unresolved().await == 0)
+        .await;
 }

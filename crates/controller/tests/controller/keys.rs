@@ -11,18 +11,18 @@ use tokio::time::sleep;
 use venue::binance::{Account, ApiKey};
 use venue_sim::identity::{ACCOUNTS, Identity};
 
-use crate::desk::{Desk, Gateway, name};
+use crate::harness::{Gateway, Harness, name};
 
 /// Longer than the time to the first check.
 const CHECKED: Duration = Duration::from_secs(6);
 
 /// Starts a follower again with the key of `identity`, and lets it check the key.
-async fn follower_with(desk: &mut Desk, identity: Identity) -> (u64, Keys) {
-    let follower = 1 + desk.world.leader().await % 3;
-    desk.identity = identity;
-    desk.world.kill(follower).await;
-    desk.restart(follower).await;
-    let keys = Keys::watch(desk.gateways[&follower].controller.clone());
+async fn follower_with(harness: &mut Harness, identity: Identity) -> (u64, Keys) {
+    let follower = 1 + harness.world.leader().await % 3;
+    harness.identity = identity;
+    harness.world.kill(follower).await;
+    harness.restart(follower).await;
+    let keys = Keys::watch(harness.gateways[&follower].controller.clone());
     sleep(CHECKED).await;
     (follower, keys)
 }
@@ -46,54 +46,54 @@ async fn invalid_key_is_reported_until_replaced() {
     let (unreadable, wrong) =
         (Identity { secret: "", ..ACCOUNTS[0] }, Identity { secret: "x", ..ACCOUNTS[0] });
     for (identity, cause) in [(unreadable, "no key"), (wrong, "-1022"), (ACCOUNTS[1], "belongs to account")] {
-        let mut desk = Desk::open().await;
-        let (follower, keys) = follower_with(&mut desk, identity).await;
+        let mut harness = Harness::open().await;
+        let (follower, keys) = follower_with(&mut harness, identity).await;
         assert!(fault(&keys).contains(cause), "{}", fault(&keys));
-        assert!(offer(&keys, &desk.gateways[&follower], ACCOUNTS[0]).await);
+        assert!(offer(&keys, &harness.gateways[&follower], ACCOUNTS[0]).await);
         assert_eq!(fault(&keys), "");
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn read_only_key_is_reported() {
-    let mut desk = Desk::open().await;
-    desk.operate("POST", "/keys", json!({"permission": "read_only"})).await;
-    let (_, keys) = follower_with(&mut desk, ACCOUNTS[0]).await;
+    let mut harness = Harness::open().await;
+    harness.operate("POST", "/keys", json!({"permission": "read_only"})).await;
+    let (_, keys) = follower_with(&mut harness, ACCOUNTS[0]).await;
     assert!(fault(&keys).contains("-2015"), "{}", fault(&keys));
-    desk.operate("POST", "/keys", json!({"permission": "trade"})).await;
+    harness.operate("POST", "/keys", json!({"permission": "trade"})).await;
     sleep(KEY_INTERVAL_REFUSED).await;
     assert_eq!(fault(&keys), "");
 }
 
 #[tokio::test(start_paused = true)]
 async fn invalid_new_key_is_never_used() {
-    let mut desk = Desk::open().await;
-    let leader = desk.world.leader().await;
-    let keys = Keys::watch(desk.gateways[&leader].controller.clone());
+    let mut harness = Harness::open().await;
+    let leader = harness.world.leader().await;
+    let keys = Keys::watch(harness.gateways[&leader].controller.clone());
     for identity in [ACCOUNTS[1], Identity { secret: "x", ..ACCOUNTS[0] }] {
-        assert!(!offer(&keys, &desk.gateways[&leader], identity).await);
+        assert!(!offer(&keys, &harness.gateways[&leader], identity).await);
         assert!(fault(&keys).contains("new key is not used"), "{}", fault(&keys));
-        desk.rest().await;
+        harness.rest().await;
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn new_key_ends_failed_authentication() {
-    let mut desk = Desk::open_at_level(4).await;
-    let gateway = &desk.gateways[&desk.world.leader().await];
+    let mut harness = Harness::open_at_level(4).await;
+    let gateway = &harness.gateways[&harness.world.leader().await];
     gateway.key.set(ApiKey::new("revoked", "x").expect("a key"));
-    desk.until_phase(Phase::Unauthorized).await;
+    harness.until_phase(Phase::Unauthorized).await;
     assert!(offer(&Keys::watch(gateway.controller.clone()), gateway, ACCOUNTS[0]).await);
-    desk.reconciled().await;
-    desk.rest().await;
+    harness.reconciled().await;
+    harness.rest().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn idle_checks_use_little_weight() {
-    let desk = Desk::open().await;
-    desk.gateways.values().for_each(|gateway| drop(Keys::watch(gateway.controller.clone())));
+    let harness = Harness::open().await;
+    harness.gateways.values().for_each(|gateway| drop(Keys::watch(gateway.controller.clone())));
     sleep(Duration::from_secs(20)).await;
-    let usage = desk.operate("GET", "/usage", json!(null)).await;
+    let usage = harness.operate("GET", "/usage", json!(null)).await;
     let count = |request: &str| usage["requests"][request].as_u64().expect("it was sent");
     let weight = count("GET /api/v3/time") + count("POST /api/v3/order/test");
     assert!((12..20).contains(&weight), "{usage}");
@@ -101,13 +101,13 @@ async fn idle_checks_use_little_weight() {
 
 #[tokio::test(start_paused = true)]
 async fn key_check_waits_for_request_weight() {
-    let mut desk = Desk::open().await;
+    let mut harness = Harness::open().await;
     // Each weighs 80. Beyond two thirds of the limit the leader does not compare either.
     for _ in 0..50 {
-        desk.ask_beside("/api/v3/ticker/24hr").await;
+        harness.request_from_same_address("/api/v3/ticker/24hr").await;
     }
-    let before = desk.queries("account").await;
-    follower_with(&mut desk, ACCOUNTS[0]).await;
+    let before = harness.queries("account").await;
+    follower_with(&mut harness, ACCOUNTS[0]).await;
     sleep(CHECKED).await;
-    assert_eq!(desk.queries("account").await, before);
+    assert_eq!(harness.queries("account").await, before);
 }

@@ -6,10 +6,10 @@ mod balances;
 mod blocks;
 mod breaker;
 mod ccxt;
-mod desk;
 mod divergences;
 mod events;
 mod failover;
+mod harness;
 mod keys;
 mod ledger;
 #[path = "../../../venue/tests/venue/lines.rs"]
@@ -17,13 +17,13 @@ mod lines;
 mod mass_cancel;
 mod pauses;
 mod prices;
+mod reachability;
 mod replace;
 mod rules;
 mod standby;
 mod stops;
 mod symbols;
 mod take_over;
-mod ways;
 #[allow(dead_code, unreachable_pub, reason = "the same world as in the tests of `consensus`")]
 #[path = "../../../consensus/tests/cluster/world.rs"]
 mod world;

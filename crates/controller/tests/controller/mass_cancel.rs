@@ -11,7 +11,7 @@ use domain::trading::mass_cancel::{MassCancel, Stage};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use crate::desk::{Desk, authorized};
+use crate::harness::{Harness, authorized};
 use crate::symbols::{symbol, within};
 use crate::world::{audit, key};
 
@@ -21,7 +21,7 @@ const IN_FLIGHT: usize = 20;
 /// More orders than a mass cancel has in flight.
 const FAILING: usize = 40;
 
-impl Desk {
+impl Harness {
     async fn mass_cancel(&self) -> MassCancel {
         self.leading().await.local().trading().switches.mass_cancels[&Subject::All].clone()
     }
@@ -73,18 +73,18 @@ impl Desk {
 #[tokio::test(start_paused = true)]
 async fn kill_switch_empties_book_across_failovers() {
     let settings = json!({"orders_per_10_seconds": 100_000, "round_trip_ms": 20});
-    let mut desk = Desk::with_slow_heartbeat(settings, 25).await;
+    let mut harness = Harness::with_slow_heartbeat(settings, 25).await;
     let mut resting = Vec::new();
     while resting.len() < RESTING {
-        resting.extend(desk.submit_many(IN_FLIGHT).await);
-        desk.until(resting[resting.len() - 1], &[Status::Open]).await;
+        resting.extend(harness.submit_many(IN_FLIGHT).await);
+        harness.until(resting[resting.len() - 1], &[Status::Open]).await;
     }
     let by_hand = json!({"symbol": symbol(3), "side": "BUY", "type": "LIMIT", "timeInForce": "GTC", "quantity": "1", "price": "98"});
-    desk.operate("POST", "/orders", by_hand).await;
-    desk.fault("POST", &json!("drop_response")).await;
-    desk.fault("POST", &json!("drop_request")).await;
-    desk.submit_many(IN_FLIGHT).await;
-    desk.engage_and_cancel().await;
+    harness.operate("POST", "/orders", by_hand).await;
+    harness.fault("POST", &json!("drop_response")).await;
+    harness.fault("POST", &json!("drop_request")).await;
+    harness.submit_many(IN_FLIGHT).await;
+    harness.engage_and_cancel().await;
 
     let moments: [fn(&MassCancel) -> bool; 3] = [
         |it| it.stage == Stage::Engaged,
@@ -92,99 +92,103 @@ async fn kill_switch_empties_book_across_failovers() {
         |it| it.stage == Stage::Canceled,
     ];
     for (number, is_reached) in moments.into_iter().enumerate() {
-        within(120, "the next stage", async || is_reached(&desk.mass_cancel().await)).await;
-        let killed = desk.kill_leader().await;
+        within(120, "the next stage", async || is_reached(&harness.mass_cancel().await)).await;
+        let killed = harness.kill_leader().await;
         if number == 1 {
-            desk.end("/fill", &symbol(22), resting[RESTING - 1]).await;
+            harness.end("/fill", &symbol(22), resting[RESTING - 1]).await;
         }
-        desk.restart(killed).await;
+        harness.restart(killed).await;
     }
-    let MassCancel { stage, canceled, filled, never_placed, .. } = desk.mass_cancel().await;
-    assert_eq!(desk.orders_at_exchange("NEW").await, 1, "only the order by hand rests");
-    assert_eq!((stage, canceled, filled), (Stage::Canceled, desk.orders_at_exchange("CANCELED").await, 1));
+    let MassCancel { stage, canceled, filled, never_placed, .. } = harness.mass_cancel().await;
+    assert_eq!(harness.orders_at_exchange("NEW").await, 1, "only the order by hand rests");
+    assert_eq!((stage, canceled, filled), (Stage::Canceled, harness.orders_at_exchange("CANCELED").await, 1));
     assert_eq!(canceled + filled + never_placed, (RESTING + IN_FLIGHT) as u64);
 }
 
 #[tokio::test(start_paused = true)]
 async fn kill_switch_cancels_late_order() {
-    let mut desk = Desk::open().await;
-    desk.fault("POST", &json!({"engine_delay": {"ms": 8_000, "answer": {"signal": "backend_timeout"}}}))
+    let mut harness = Harness::open().await;
+    harness
+        .fault("POST", &json!({"engine_delay": {"ms": 8_000, "answer": {"signal": "backend_timeout"}}}))
         .await;
-    let late = desk.buy().await;
-    desk.until(late, &[Status::SubmitUnknown]).await;
-    desk.engage_and_cancel().await;
-    within(60, "the end", async || desk.mass_cancel().await.stage == Stage::Canceled).await;
-    assert_eq!(desk.truth(late).await, (1, Some("CANCELED".to_owned())));
+    let late = harness.buy().await;
+    harness.until(late, &[Status::SubmitUnknown]).await;
+    harness.engage_and_cancel().await;
+    within(60, "the end", async || harness.mass_cancel().await.stage == Stage::Canceled).await;
+    assert_eq!(harness.truth(late).await, (1, Some("CANCELED".to_owned())));
 }
 
 #[tokio::test(start_paused = true)]
 async fn failing_symbol_delays_no_other() {
     let unknown = json!({"answer": {"signal": "backend_timeout", "executed": false}});
     for fault in [unknown, json!("drop_request")] {
-        let mut desk = Desk::with_symbols(5).await;
-        let other = desk.rest_behind_failing_symbol(fault).await;
+        let mut harness = Harness::with_symbols(5).await;
+        let other = harness.rest_behind_failing_symbol(fault).await;
 
-        desk.engage_and_cancel().await;
-        let waited = desk.until(other, &[Status::Canceled]).await;
+        harness.engage_and_cancel().await;
+        let waited = harness.until(other, &[Status::Canceled]).await;
         assert!(waited < Duration::from_millis(500), "{waited:?}");
 
-        within(60, "a repeated cancel", async || desk.cancels_at_exchange().await.len() > FAILING + 1).await;
-        let cancels = desk.cancels_at_exchange().await;
+        within(60, "a repeated cancel", async || harness.cancels_at_exchange().await.len() > FAILING + 1)
+            .await;
+        let cancels = harness.cancels_at_exchange().await;
         assert_eq!(BTreeSet::from_iter(&cancels[..=FAILING]).len(), FAILING + 1, "{cancels:?}");
 
-        desk.operate("DELETE", "/faults", Value::Null).await;
-        within(120, "the end", async || desk.mass_cancel().await.stage == Stage::Canceled).await;
+        harness.operate("DELETE", "/faults", Value::Null).await;
+        within(120, "the end", async || harness.mass_cancel().await.stage == Stage::Canceled).await;
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn lease_loss_passes_failing_symbol() {
-    let mut desk = Desk::with_symbols(5).await;
-    desk.configure(|draft| draft.strategies[0].cancel_after_lease_loss_ms = Some(1_000)).await;
+    let mut harness = Harness::with_symbols(5).await;
+    harness.configure(|draft| draft.strategies[0].cancel_after_lease_loss_ms = Some(1_000)).await;
     let unknown = json!({"answer": {"signal": "backend_timeout", "executed": false}});
-    let other = desk.rest_behind_failing_symbol(unknown).await;
+    let other = harness.rest_behind_failing_symbol(unknown).await;
 
-    desk.propose(Action::Release {
-        key: key("desk"),
-        holder: (*b"bot").into(),
-        token: None,
-        is_failure: false,
-    })
-    .await;
-    let waited = desk.until(other, &[Status::Canceled]).await;
+    harness
+        .propose(Action::Release {
+            key: key("desk"),
+            holder: (*b"bot").into(),
+            token: None,
+            is_failure: false,
+        })
+        .await;
+    let waited = harness.until(other, &[Status::Canceled]).await;
     assert!(waited < Duration::from_secs(2), "{waited:?}");
 }
 
 #[tokio::test(start_paused = true)]
 async fn lease_loss_cancels_after_its_delay() {
-    let mut desk = Desk::open().await;
-    desk.configure(|draft| draft.strategies[0].cancel_after_lease_loss_ms = Some(5_000)).await;
-    let order = desk.rest().await;
-    let killed = desk.kill_leader().await;
-    desk.restart(killed).await;
+    let mut harness = Harness::open().await;
+    harness.configure(|draft| draft.strategies[0].cancel_after_lease_loss_ms = Some(5_000)).await;
+    let order = harness.rest().await;
+    let killed = harness.kill_leader().await;
+    harness.restart(killed).await;
     sleep(Duration::from_secs(30)).await;
-    assert_eq!(desk.status(order).await, Status::Open, "a failover fires nothing");
+    assert_eq!(harness.status(order).await, Status::Open, "a failover fires nothing");
 
-    desk.propose(Action::Release {
-        key: key("desk"),
-        holder: (*b"bot").into(),
-        token: None,
-        is_failure: false,
-    })
-    .await;
-    let waited = desk.until(order, &[Status::Canceled]).await;
+    harness
+        .propose(Action::Release {
+            key: key("desk"),
+            holder: (*b"bot").into(),
+            token: None,
+            is_failure: false,
+        })
+        .await;
+    let waited = harness.until(order, &[Status::Canceled]).await;
     assert!((5_000..6_000).contains(&waited.as_millis()), "{waited:?}");
 }
 
 #[tokio::test(start_paused = true)]
 async fn removed_account_is_still_canceled() {
-    let mut desk = Desk::open().await;
-    let order = desk.rest().await;
-    desk.configure(|draft| (draft.accounts, draft.strategies) = (Vec::new(), Vec::new())).await;
-    let killed = desk.kill_leader().await;
-    desk.restart(killed).await;
+    let mut harness = Harness::open().await;
+    let order = harness.rest().await;
+    harness.configure(|draft| (draft.accounts, draft.strategies) = (Vec::new(), Vec::new())).await;
+    let killed = harness.kill_leader().await;
+    harness.restart(killed).await;
 
-    desk.engage_and_cancel().await;
-    desk.until(order, &[Status::Canceled]).await;
-    assert_eq!(desk.truth(order).await, (1, Some("CANCELED".to_owned())));
+    harness.engage_and_cancel().await;
+    harness.until(order, &[Status::Canceled]).await;
+    assert_eq!(harness.truth(order).await, (1, Some("CANCELED".to_owned())));
 }

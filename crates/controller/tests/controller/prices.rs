@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 use venue_sim::identity::ACCOUNTS;
 
-use crate::desk::{Desk, authorized, name, refused};
+use crate::harness::{Harness, authorized, name, refused};
 
 const COLLAR: Limits = Limits {
     price_collar_bps: Some(500),
@@ -30,59 +30,59 @@ const COLLAR: Limits = Limits {
 };
 
 /// Returns the price in the log.
-async fn recorded(desk: &Desk) -> Option<MarketPrice> {
-    let replica = desk.world.replica(desk.world.leader().await);
+async fn recorded(harness: &Harness) -> Option<MarketPrice> {
+    let replica = harness.world.replica(harness.world.leader().await);
     replica.local().trading().market_prices.0.values().next().copied()
 }
 
-async fn until_recorded(desk: &Desk, price: &str) -> Duration {
+async fn until_recorded(harness: &Harness, price: &str) -> Duration {
     let begun = Instant::now();
-    while recorded(desk).await.map(|it| it.price) != Some(name(price)) {
-        assert!(begun.elapsed() < Duration::from_secs(20), "{:?} is recorded", recorded(desk).await);
+    while recorded(harness).await.map(|it| it.price) != Some(name(price)) {
+        assert!(begun.elapsed() < Duration::from_secs(20), "{:?} is recorded", recorded(harness).await);
         sleep(Duration::from_millis(50)).await;
     }
     begun.elapsed()
 }
 
 /// Makes others trade at this price at the exchange.
-async fn trade_at(desk: &Desk, price: &str) {
+async fn trade_at(harness: &Harness, price: &str) {
     let account = ACCOUNTS[1].account;
     let order = json!({"account": account, "symbol": "BTCUSDT", "side": "BUY", "type": "LIMIT", "timeInForce": "GTC", "quantity": "0.001", "price": price});
-    let placed = desk.operate("POST", "/orders", order).await;
+    let placed = harness.operate("POST", "/orders", order).await;
     let fill = json!({"account": account, "symbol": "BTCUSDT", "order_id": placed["orderId"]});
-    desk.operate("POST", "/fill", fill).await;
+    harness.operate("POST", "/fill", fill).await;
 }
 
 /// Sets the answer to all requests for prices from now on.
-async fn answer_prices(desk: &Desk, act: &Value) {
+async fn answer_prices(harness: &Harness, act: &Value) {
     let of_prices = json!({"path": "/api/v3/ticker/price"});
     let fault = json!({"on": "request", "match": of_prices, "count": null, "do": act});
-    desk.operate("POST", "/faults", json!({"faults": [fault]})).await;
+    harness.operate("POST", "/faults", json!({"faults": [fault]})).await;
 }
 
 /// Submits a limit order at this price.
-async fn order_at(desk: &mut Desk, price: &str) -> Answer {
-    let mut action = desk.submission();
+async fn order_at(harness: &mut Harness, price: &str) -> Answer {
+    let mut action = harness.submission();
     let Action::Order(order) = &mut action else { panic!("it submits") };
     let OrderAction::Submit(submit) = &mut **order else { panic!("it submits") };
     submit.intent.price = Some(name(price));
-    desk.propose(action).await
+    harness.propose(action).await
 }
 
 #[tokio::test(start_paused = true)]
 async fn collar_follows_the_market() {
-    let mut desk = Desk::open().await;
-    desk.configure(|draft| draft.accounts[0].limits = COLLAR).await;
-    until_recorded(&desk, "60000").await;
-    let order = authorized(&order_at(&mut desk, "60000").await);
-    desk.until(order, &[Status::Open]).await;
-    desk.fill(order).await;
-    desk.until(order, &[Status::Filled]).await;
+    let mut harness = Harness::open().await;
+    harness.configure(|draft| draft.accounts[0].limits = COLLAR).await;
+    until_recorded(&harness, "60000").await;
+    let order = authorized(&order_at(&mut harness, "60000").await);
+    harness.until(order, &[Status::Open]).await;
+    harness.fill(order).await;
+    harness.until(order, &[Status::Filled]).await;
 
-    trade_at(&desk, "66000").await;
-    assert!(until_recorded(&desk, "66000").await < Duration::from_secs(6));
-    authorized(&order_at(&mut desk, "66000").await);
-    let reasons = refused(&order_at(&mut desk, "60000").await);
+    trade_at(&harness, "66000").await;
+    assert!(until_recorded(&harness, "66000").await < Duration::from_secs(6));
+    authorized(&order_at(&mut harness, "66000").await);
+    let reasons = refused(&order_at(&mut harness, "60000").await);
     let [Reason::Collar { allowed, reference, .. }] = reasons[..] else { panic!("{reasons:?}") };
     assert_eq!(
         (allowed, reference.price, reference.source),
@@ -90,53 +90,54 @@ async fn collar_follows_the_market() {
     );
 
     // A new leader has the price from the log.
-    desk.kill_leader().await;
-    desk.reconciled().await;
-    authorized(&order_at(&mut desk, "66000").await);
+    harness.kill_leader().await;
+    harness.reconciled().await;
+    authorized(&order_at(&mut harness, "66000").await);
 }
 
 #[tokio::test(start_paused = true)]
 async fn price_is_recorded_for_direct_accounts() {
-    let desk = Desk::open().await;
-    desk.configure(|draft| {
-        let account = &mut draft.accounts[0];
-        (account.mode, account.reconciliation, account.limits) = (AccountMode::Direct, false, COLLAR);
-    })
-    .await;
-    until_recorded(&desk, "60000").await;
-    trade_at(&desk, "66000").await;
-    until_recorded(&desk, "66000").await;
+    let harness = Harness::open().await;
+    harness
+        .configure(|draft| {
+            let account = &mut draft.accounts[0];
+            (account.mode, account.reconciliation, account.limits) = (AccountMode::Direct, false, COLLAR);
+        })
+        .await;
+    until_recorded(&harness, "60000").await;
+    trade_at(&harness, "66000").await;
+    until_recorded(&harness, "66000").await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn small_price_moves_are_not_recorded() {
-    let desk = Desk::open().await;
-    desk.configure(|draft| draft.accounts[0].limits = COLLAR).await;
-    until_recorded(&desk, "60000").await;
-    let first = recorded(&desk).await;
-    trade_at(&desk, "60200").await;
+    let harness = Harness::open().await;
+    harness.configure(|draft| draft.accounts[0].limits = COLLAR).await;
+    until_recorded(&harness, "60000").await;
+    let first = recorded(&harness).await;
+    trade_at(&harness, "60200").await;
     sleep(Duration::from_secs(30)).await;
-    assert_eq!(recorded(&desk).await, first, "less than a tenth of the collar");
+    assert_eq!(recorded(&harness).await, first, "less than a tenth of the collar");
 }
 
 #[tokio::test(start_paused = true)]
 async fn no_price_is_recorded_without_limits() {
-    let desk = Desk::open().await;
+    let harness = Harness::open().await;
     sleep(Duration::from_secs(20)).await;
-    assert_eq!(recorded(&desk).await, None);
+    assert_eq!(recorded(&harness).await, None);
 }
 
 #[tokio::test(start_paused = true)]
 async fn last_price_counts_during_outage() {
-    let mut desk = Desk::open().await;
-    desk.configure(|draft| draft.accounts[0].limits = COLLAR).await;
-    until_recorded(&desk, "60000").await;
-    answer_prices(&desk, &json!({"answer": {"status": 503, "executed": false}})).await;
-    trade_at(&desk, "66000").await;
+    let mut harness = Harness::open().await;
+    harness.configure(|draft| draft.accounts[0].limits = COLLAR).await;
+    until_recorded(&harness, "60000").await;
+    answer_prices(&harness, &json!({"answer": {"status": 503, "executed": false}})).await;
+    trade_at(&harness, "66000").await;
     sleep(Duration::from_secs(40)).await;
-    assert!(matches!(desk.phase().await, None | Some(Phase::Closed)), "{:?}", desk.phase().await);
-    authorized(&order_at(&mut desk, "60000").await);
-    let reasons = refused(&order_at(&mut desk, "66000").await);
+    assert!(matches!(harness.phase().await, None | Some(Phase::Closed)), "{:?}", harness.phase().await);
+    authorized(&order_at(&mut harness, "60000").await);
+    let reasons = refused(&order_at(&mut harness, "66000").await);
     let [Reason::Collar { reference, .. }] = reasons[..] else { panic!("{reasons:?}") };
     assert_eq!(reference.price, name("60000"));
     assert!(reference.age_ms.is_some_and(|age_ms| age_ms >= 40_000), "{reference:?}");
@@ -144,16 +145,16 @@ async fn last_price_counts_during_outage() {
 
 #[tokio::test(start_paused = true)]
 async fn ban_stops_price_requests() {
-    let desk = Desk::open().await;
+    let harness = Harness::open().await;
     let ban = json!({"answer": {"signal": "banned", "retry_after_s": 60, "executed": false}});
-    answer_prices(&desk, &ban).await;
-    desk.configure(|draft| draft.accounts[0].limits = COLLAR).await;
-    desk.until_phase(Phase::Banned).await;
+    answer_prices(&harness, &ban).await;
+    harness.configure(|draft| draft.accounts[0].limits = COLLAR).await;
+    harness.until_phase(Phase::Banned).await;
     // These requests were in flight when the ban began.
-    let under_way = desk.requests_while_banned().await;
-    desk.operate("DELETE", "/faults", Value::Null).await;
+    let under_way = harness.requests_while_banned().await;
+    harness.operate("DELETE", "/faults", Value::Null).await;
     sleep(Duration::from_secs(50)).await;
-    assert_eq!((desk.requests_while_banned().await, recorded(&desk).await), (under_way, None));
+    assert_eq!((harness.requests_while_banned().await, recorded(&harness).await), (under_way, None));
     sleep(Duration::from_secs(15)).await;
-    until_recorded(&desk, "60000").await;
+    until_recorded(&harness, "60000").await;
 }

@@ -6,118 +6,118 @@ use domain::orders::{OrderId, Status};
 use serde_json::json;
 use tokio::time::sleep;
 
-use crate::desk::{Desk, name};
+use crate::harness::{Harness, name};
 
 const CANCEL_REPLACE: &str = "/api/v3/order/cancelReplace";
 
 #[tokio::test(start_paused = true)]
 async fn order_is_replaced_at_exchange() {
-    let mut desk = Desk::open().await;
-    let old = desk.buy().await;
-    desk.until(old, &[Status::Open]).await;
-    let new = desk.replace(old).await;
-    desk.until(new, &[Status::Open]).await;
-    desk.until(old, &[Status::Canceled]).await;
-    assert_eq!(desk.truth(new).await, (1, Some("NEW".into())));
-    assert_eq!(desk.truth(old).await, (1, Some("CANCELED".into())));
+    let mut harness = Harness::open().await;
+    let old = harness.buy().await;
+    harness.until(old, &[Status::Open]).await;
+    let new = harness.replace(old).await;
+    harness.until(new, &[Status::Open]).await;
+    harness.until(old, &[Status::Canceled]).await;
+    assert_eq!(harness.truth(new).await, (1, Some("NEW".into())));
+    assert_eq!(harness.truth(old).await, (1, Some("CANCELED".into())));
 }
 
 #[tokio::test(start_paused = true)]
 async fn filled_order_is_not_replaced() {
-    let mut desk = Desk::open().await;
-    let old = desk.buy().await;
-    desk.until(old, &[Status::Open]).await;
+    let mut harness = Harness::open().await;
+    let old = harness.buy().await;
+    harness.until(old, &[Status::Open]).await;
     let lose = json!({"on": "event", "match": {"execution": "TRADE"}, "do": "lose"});
-    desk.operate("POST", "/faults", json!({"faults": [lose]})).await;
-    desk.fill(old).await;
-    let new = desk.replace(old).await;
-    desk.until(new, &[Status::Denied]).await;
-    desk.until(old, &[Status::Filled]).await;
-    assert_eq!(desk.truth(new).await.1, None, "two fills where one was meant");
+    harness.operate("POST", "/faults", json!({"faults": [lose]})).await;
+    harness.fill(old).await;
+    let new = harness.replace(old).await;
+    harness.until(new, &[Status::Denied]).await;
+    harness.until(old, &[Status::Filled]).await;
+    assert_eq!(harness.truth(new).await.1, None, "two fills where one was meant");
 }
 
 #[tokio::test(start_paused = true)]
 async fn lost_replacement_answer_is_resolved() {
     for act in [json!("drop_request"), json!("drop_response")] {
-        let mut desk = Desk::open().await;
-        let old = desk.buy().await;
-        desk.until(old, &[Status::Open]).await;
+        let mut harness = Harness::open().await;
+        let old = harness.buy().await;
+        harness.until(old, &[Status::Open]).await;
         let fault = json!({"on": "request", "match": {"path": CANCEL_REPLACE}, "do": act});
-        desk.operate("POST", "/faults", json!({"faults": [fault]})).await;
-        let new = desk.replace(old).await;
-        desk.kill_leader().await;
-        desk.reconciled().await;
-        desk.until(old, &[Status::Canceled]).await;
+        harness.operate("POST", "/faults", json!({"faults": [fault]})).await;
+        let new = harness.replace(old).await;
+        harness.kill_leader().await;
+        harness.reconciled().await;
+        harness.until(old, &[Status::Canceled]).await;
         let placed = act == "drop_response";
-        desk.until(new, if placed { &[Status::Open] } else { &[Status::NeverPlaced] }).await;
-        assert_eq!(desk.truth(new).await.1.is_some(), placed);
+        harness.until(new, if placed { &[Status::Open] } else { &[Status::NeverPlaced] }).await;
+        assert_eq!(harness.truth(new).await.1.is_some(), placed);
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn rejected_replacement_still_cancels_old_order() {
-    let mut desk = Desk::open().await;
-    let old = desk.buy().await;
-    desk.until(old, &[Status::Open]).await;
+    let mut harness = Harness::open().await;
+    let old = harness.buy().await;
+    harness.until(old, &[Status::Open]).await;
     // The exchange's clock has moved, so the new order would come too late and is rejected.
     let refuse = json!({"answer": {"status": 400, "code": -1021, "msg": "too late", "executed": false}});
     let fault = json!({"on": "request", "match": {"path": CANCEL_REPLACE}, "do": refuse});
-    desk.operate("POST", "/faults", json!({"faults": [fault]})).await;
-    let new = desk.replace(old).await;
-    desk.until(new, &[Status::Rejected]).await;
-    desk.until(old, &[Status::Canceled]).await;
+    harness.operate("POST", "/faults", json!({"faults": [fault]})).await;
+    let new = harness.replace(old).await;
+    harness.until(new, &[Status::Rejected]).await;
+    harness.until(old, &[Status::Canceled]).await;
     sleep(Duration::from_secs(30)).await;
-    assert_eq!(desk.truth(new).await.1, None);
+    assert_eq!(harness.truth(new).await.1, None);
 }
 
-/// Returns a desk with a resting order of the size of `position_max`, so that only a conditional replacement passes.
-async fn desk_at_its_limit() -> (Desk, OrderId) {
-    let mut desk = Desk::open().await;
-    desk.configure(|draft| draft.strategies[0].limits.position_max = Some(name("0.01"))).await;
-    let old = desk.rest().await;
-    (desk, old)
+/// Returns a harness with a resting order of the size of `position_max`, so that only a conditional replacement passes.
+async fn harness_at_position_limit() -> (Harness, OrderId) {
+    let mut harness = Harness::open().await;
+    harness.configure(|draft| draft.strategies[0].limits.position_max = Some(name("0.01"))).await;
+    let old = harness.rest().await;
+    (harness, old)
 }
 
 #[tokio::test(start_paused = true)]
 async fn order_at_position_limit_is_replaced() {
-    let (mut desk, old) = desk_at_its_limit().await;
-    let new = desk.replace(old).await;
-    desk.until(new, &[Status::Open]).await;
-    assert_eq!(desk.truth(old).await, (1, Some("CANCELED".into())));
+    let (mut harness, old) = harness_at_position_limit().await;
+    let new = harness.replace(old).await;
+    harness.until(new, &[Status::Open]).await;
+    assert_eq!(harness.truth(old).await, (1, Some("CANCELED".into())));
 }
 
 #[tokio::test(start_paused = true)]
 async fn conditional_replacement_stops_at_unseen_fill() {
-    let (mut desk, old) = desk_at_its_limit().await;
+    let (mut harness, old) = harness_at_position_limit().await;
     let lose = json!({"on": "event", "match": {"execution": "TRADE"}, "do": "lose"});
-    desk.operate("POST", "/faults", json!({"faults": [lose]})).await;
+    harness.operate("POST", "/faults", json!({"faults": [lose]})).await;
     let fill =
-        json!({"symbol": "BTCUSDT", "client_order_id": desk.client_order_id(old), "quantity": "0.004"});
-    desk.operate("POST", "/fill", fill).await;
+        json!({"symbol": "BTCUSDT", "client_order_id": harness.client_order_id(old), "quantity": "0.004"});
+    harness.operate("POST", "/fill", fill).await;
 
-    let new = desk.replace(old).await;
-    desk.until(old, &[Status::PartiallyFilled]).await;
+    let new = harness.replace(old).await;
+    harness.until(old, &[Status::PartiallyFilled]).await;
     sleep(Duration::from_secs(120)).await;
 
-    assert!(desk.status(new).await.is_terminal());
-    assert_eq!(desk.truth(new).await, (1, None));
-    assert_eq!(desk.truth(old).await, (1, Some("PARTIALLY_FILLED".into())), "the cancel is not repeated");
+    assert!(harness.status(new).await.is_terminal());
+    assert_eq!(harness.truth(new).await, (1, None));
+    assert_eq!(harness.truth(old).await, (1, Some("PARTIALLY_FILLED".into())), "the cancel is not repeated");
 }
 
 #[tokio::test(start_paused = true)]
 async fn lost_conditional_replacement_keeps_old_order() {
-    let (mut desk, old) = desk_at_its_limit().await;
+    let (mut harness, old) = harness_at_position_limit().await;
     let drop =
         json!({"on": "request", "match": {"method": "POST", "path": CANCEL_REPLACE}, "do": "drop_request"});
-    desk.operate("POST", "/faults", json!({"faults": [drop]})).await;
+    harness.operate("POST", "/faults", json!({"faults": [drop]})).await;
 
-    let new = desk.replace(old).await;
-    desk.until(new, &[Status::SubmitUnknown]).await;
-    let killed = desk.kill_leader().await;
-    desk.restart(killed).await;
-    desk.until(new, &[Status::NeverPlaced]).await;
+    let new = harness.replace(old).await;
+    harness.until(new, &[Status::SubmitUnknown]).await;
+    let killed = harness.kill_leader().await;
+    harness.restart(killed).await;
+    harness.until(new, &[Status::NeverPlaced]).await;
     sleep(Duration::from_secs(120)).await;
 
-    assert_eq!(desk.status(old).await, Status::Open);
-    assert_eq!(desk.truth(old).await, (1, Some("NEW".into())));
+    assert_eq!(harness.status(old).await, Status::Open);
+    assert_eq!(harness.truth(old).await, (1, Some("NEW".into())));
 }

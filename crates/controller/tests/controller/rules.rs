@@ -12,62 +12,62 @@ use domain::trading::scope::Subject;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
-use crate::desk::{Desk, authorized};
+use crate::harness::{Harness, authorized};
 use crate::world::audit;
 
 #[tokio::test(start_paused = true)]
 async fn repeated_request_sends_one_order() {
-    let mut desk = Desk::open().await;
-    let action = desk.submission();
-    let leader = desk.world.leader().await;
+    let mut harness = Harness::open().await;
+    let action = harness.submission();
+    let leader = harness.world.leader().await;
     let mut outcomes = Vec::new();
     for node in [leader, leader % 3 + 1, leader] {
-        let outcome = desk.world.replica(node).propose_as([7; 16], action.clone()).await;
+        let outcome = harness.world.replica(node).propose_as([7; 16], action.clone()).await;
         outcomes.push(outcome.expect("an outcome"));
     }
     assert!(!outcomes[0].repeated && outcomes[1].repeated && outcomes[2].repeated);
     let order = authorized(&outcomes[0].answer);
-    desk.until(order, &[Status::Open]).await;
-    assert_eq!(desk.truth(order).await.0, 1);
+    harness.until(order, &[Status::Open]).await;
+    assert_eq!(harness.truth(order).await.0, 1);
 }
 
 #[tokio::test(start_paused = true)]
 async fn kill_switch_stops_authorised_order() {
-    let mut desk = Desk::open().await;
-    let order = desk.submission();
+    let mut harness = Harness::open().await;
+    let order = harness.submission();
     let audit = Box::new(audit());
     let switch = TradingAction::SetKillSwitch { subject: Subject::All, engaged: true, audit };
     // Both are in one entry of the log, so the switch is on before the first byte of the order can leave.
-    let leader = desk.world.replica(desk.world.leader().await).clone();
+    let leader = harness.world.replica(harness.world.leader().await).clone();
     let outcomes = leader.propose(vec![order, Action::Trading(Box::new(switch))]).await;
     let order = authorized(&outcomes[0].as_ref().expect("an outcome").answer);
-    desk.until(order, &[Status::Denied]).await;
-    assert_eq!(desk.truth(order).await, (0, None));
+    harness.until(order, &[Status::Denied]).await;
+    assert_eq!(harness.truth(order).await, (0, None));
 }
 
 #[tokio::test(start_paused = true)]
 async fn refused_cancel_shows_the_fill() {
-    let mut desk = Desk::open().await;
-    let order = desk.buy().await;
-    desk.until(order, &[Status::Open]).await;
-    desk.lose_events().await;
-    desk.fill(order).await;
-    desk.cancel(order).await;
-    let took = desk.until(order, &[Status::Filled]).await;
+    let mut harness = Harness::open().await;
+    let order = harness.buy().await;
+    harness.until(order, &[Status::Open]).await;
+    harness.lose_events().await;
+    harness.fill(order).await;
+    harness.cancel(order).await;
+    let took = harness.until(order, &[Status::Filled]).await;
     assert!(took < Duration::from_secs(2), "{took:?}");
-    assert_eq!(desk.truth(order).await.0, 1, "no second order");
+    assert_eq!(harness.truth(order).await.0, 1, "no second order");
 }
 
 #[tokio::test(start_paused = true)]
 async fn clock_jump_loses_at_most_one() {
-    let mut desk = Desk::open().await;
+    let mut harness = Harness::open().await;
     for skew_ms in [5_000, -5_000] {
-        desk.operate("POST", "/settings", json!({"clock_skew_ms": skew_ms})).await;
+        harness.operate("POST", "/settings", json!({"clock_skew_ms": skew_ms})).await;
         let mut lost = 0;
         for _ in 0..5 {
-            let order = desk.buy().await;
-            desk.until(order, &[Status::Open, Status::Rejected, Status::Denied]).await;
-            lost += usize::from(desk.status(order).await != Status::Open);
+            let order = harness.buy().await;
+            harness.until(order, &[Status::Open, Status::Rejected, Status::Denied]).await;
+            lost += usize::from(harness.status(order).await != Status::Open);
             sleep(Duration::from_secs(1)).await;
         }
         assert!(lost <= 1, "{lost} lost after a skew of {skew_ms} ms");
@@ -76,11 +76,11 @@ async fn clock_jump_loses_at_most_one() {
 
 #[tokio::test(start_paused = true)]
 async fn manual_order_can_be_canceled() {
-    let desk = Desk::open().await;
+    let harness = Harness::open().await;
     let order = json!({"symbol": "BTCUSDT", "side": "BUY", "type": "LIMIT", "timeInForce": "GTC", "quantity": "0.5", "price": "58000"});
-    desk.operate("POST", "/orders", order).await;
+    harness.operate("POST", "/orders", order).await;
     let external = || {
-        let state = desk.world.replica(desk.any_node()).local();
+        let state = harness.world.replica(harness.any_node()).local();
         state.orders().iter().find(|order| order.is_external()).map(|order| order.id)
     };
     let order = loop {
@@ -89,45 +89,45 @@ async fn manual_order_can_be_canceled() {
             None => sleep(Duration::from_millis(100)).await,
         }
     };
-    assert_eq!(desk.status(order).await, Status::Open);
+    assert_eq!(harness.status(order).await, Status::Open);
     let by = Authority::Operator(Box::new(audit()));
     let cancel = Cancel { order, sender: Sender::Cluster, by, wall_ms: None };
-    desk.propose(Action::Order(Box::new(OrderAction::Cancel(cancel)))).await;
-    desk.until(order, &[Status::Canceled]).await;
+    harness.propose(Action::Order(Box::new(OrderAction::Cancel(cancel)))).await;
+    harness.until(order, &[Status::Canceled]).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn clock_is_measured_after_a_suspension() {
-    let desk = Desk::open().await;
+    let harness = Harness::open().await;
     // This fault is harmless. It shows when a node next asks for the time.
     let ask = json!({"on": "request", "match": {"path": "/api/v3/time"}, "do": {"delay": {}}});
-    desk.operate("POST", "/faults", json!({"faults": [ask]})).await;
-    desk.suspend(Duration::from_secs(60));
+    harness.operate("POST", "/faults", json!({"faults": [ask]})).await;
+    harness.suspend(Duration::from_secs(60));
     let begun = Instant::now();
-    while desk.operate("GET", "/ledger", json!(null)).await["faults"][0]["met"] == 0 {
+    while harness.operate("GET", "/ledger", json!(null)).await["faults"][0]["met"] == 0 {
         assert!(begun.elapsed() < Duration::from_secs(1));
         sleep(Duration::from_millis(5)).await;
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn questions_respect_address_rate_limit() {
-    let mut desk = Desk::open().await;
+async fn queries_respect_address_rate_limit() {
+    let mut harness = Harness::open().await;
     let begun = Instant::now();
     for _ in 0..64 {
         // Each weighs 80 of the 6,000 that the address has in a minute.
-        desk.ask_beside("/api/v3/ticker/24hr").await;
+        harness.request_from_same_address("/api/v3/ticker/24hr").await;
     }
     let mut lost = Vec::new();
     for _ in 0..4 {
-        desk.fault("POST", &json!("drop_request")).await;
-        lost.push(desk.buy().await);
+        harness.fault("POST", &json!("drop_request")).await;
+        lost.push(harness.buy().await);
     }
     while begun.elapsed() < Duration::from_secs(50) {
-        assert_ne!(desk.phase().await, Some(Phase::Throttled), "after {:?}", begun.elapsed());
+        assert_ne!(harness.phase().await, Some(Phase::Throttled), "after {:?}", begun.elapsed());
         sleep(Duration::from_millis(100)).await;
     }
     for order in lost {
-        desk.until(order, &[Status::NeverPlaced]).await;
+        harness.until(order, &[Status::NeverPlaced]).await;
     }
 }

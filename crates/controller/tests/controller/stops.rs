@@ -9,21 +9,21 @@ use domain::trading::{BlockCause, Phase, StopCause};
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
-use crate::desk::{Desk, name};
+use crate::harness::{Harness, name};
 use crate::lines::Line;
 use crate::symbols::{symbol, within};
 use crate::world::audit;
 
-/// Returns a desk whose records have begun. They do with the first entry of the next tenth of a second.
-async fn desk_with_records() -> Desk {
-    let desk = Desk::open().await;
+/// Returns a harness whose records have begun. They do with the first entry of the next tenth of a second.
+async fn harness_with_records() -> Harness {
+    let harness = Harness::open().await;
     sleep(Duration::from_secs(1)).await;
-    desk
+    harness
 }
 
 /// Returns the cause, the symbol and the duration of each stop that has ended.
-async fn ended_stops(desk: &Desk) -> Vec<(StopCause, Option<String>, Duration)> {
-    let records = desk.leading().await.local().stops().0.remove(&name("main")).expect("it has been open");
+async fn ended_stops(harness: &Harness) -> Vec<(StopCause, Option<String>, Duration)> {
+    let records = harness.leading().await.local().stops().0.remove(&name("main")).expect("it has been open");
     assert!(records.ongoing.is_empty(), "{records:?}");
 
     let stops = records.ended.into_iter().map(|stop| {
@@ -35,110 +35,110 @@ async fn ended_stops(desk: &Desk) -> Vec<(StopCause, Option<String>, Duration)> 
 
 #[tokio::test(start_paused = true)]
 async fn silence_counts_from_first_unanswered_order() {
-    let mut desk = Desk::open().await;
-    desk.rest().await;
-    desk.set_lines(1..=3, Line::Silent).await;
+    let mut harness = Harness::open().await;
+    harness.rest().await;
+    harness.set_lines(1..=3, Line::Silent).await;
     let began = Instant::now();
-    desk.buy().await;
+    harness.buy().await;
 
-    desk.until_phase(Phase::Open).await;
+    harness.until_phase(Phase::Open).await;
     assert!((3..8).contains(&began.elapsed().as_secs()), "the breaker opens after {:?}", began.elapsed());
-    desk.set_lines(1..=3, Line::Works).await;
-    desk.until_phase(Phase::Closed).await;
+    harness.set_lines(1..=3, Line::Works).await;
+    harness.until_phase(Phase::Closed).await;
     let lasted = began.elapsed();
 
-    let stops = ended_stops(&desk).await;
+    let stops = ended_stops(&harness).await;
     let [(StopCause::ExchangeFailing, None, recorded)] = &stops[..] else { panic!("{stops:?}") };
     assert!(recorded.abs_diff(lasted) < Duration::from_millis(200), "{recorded:?} of {lasted:?}");
 }
 
 #[tokio::test(start_paused = true)]
 async fn only_symbols_in_use_have_stops() {
-    let mut desk = Desk::with_symbols(5).await;
+    let mut harness = Harness::with_symbols(5).await;
     let (used, idle) = (symbol(3), symbol(4));
-    desk.rest_in(&used).await;
+    harness.rest_in(&used).await;
 
     for status in ["HALT", "TRADING"] {
         for symbol in [&used, &idle] {
-            desk.operate("POST", "/halt", json!({"symbol": symbol, "status": status})).await;
+            harness.operate("POST", "/halt", json!({"symbol": symbol, "status": status})).await;
         }
         // A new leader reads the exchange's list of symbols.
-        let leader = desk.kill_leader().await;
-        desk.restart(leader).await;
-        desk.reconciled().await;
-        within(30, status, async || desk.closed(&idle).await.is_some() == (status == "HALT")).await;
+        let leader = harness.kill_leader().await;
+        harness.restart(leader).await;
+        harness.reconciled().await;
+        within(30, status, async || harness.closed(&idle).await.is_some() == (status == "HALT")).await;
         sleep(Duration::from_secs(2)).await;
     }
 
-    let stops = ended_stops(&desk).await;
+    let stops = ended_stops(&harness).await;
     let halted = stops.iter().filter(|(cause, ..)| *cause == StopCause::Halted).map(|(_, symbol, _)| symbol);
     assert_eq!(Vec::from_iter(halted), [&Some(used)]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn refused_order_reveals_a_halt() {
-    let mut desk = Desk::with_symbols(5).await;
+    let mut harness = Harness::with_symbols(5).await;
     sleep(Duration::from_secs(8)).await;
-    desk.operate("POST", "/halt", json!({"symbol": symbol(3)})).await;
+    harness.operate("POST", "/halt", json!({"symbol": symbol(3)})).await;
 
-    desk.submit(&symbol(3), Side::Buy, "1").await;
-    within(3, "the symbol closes", async || desk.closed(&symbol(3)).await.is_some()).await;
+    harness.submit(&symbol(3), Side::Buy, "1").await;
+    within(3, "the symbol closes", async || harness.closed(&symbol(3)).await.is_some()).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn late_orders_pause_the_account() {
-    let mut desk = Desk::open().await;
+    let mut harness = Harness::open().await;
     let late = json!({"answer": {"signal": "bad_timestamp", "executed": false}});
     for number in 1..=LATE_ORDERS_MAX {
-        assert!(desk.is_all_open().await, "before order {number}");
-        desk.fault("POST", &late).await;
-        let order = desk.buy().await;
-        desk.until(order, &[Status::Rejected]).await;
+        assert!(harness.is_all_open().await, "before order {number}");
+        harness.fault("POST", &late).await;
+        let order = harness.buy().await;
+        harness.until(order, &[Status::Rejected]).await;
         sleep(Duration::from_secs(1)).await;
     }
-    assert_eq!(desk.refusal("BTCUSDT", Side::Buy, "1").await, BlockCause::TooLate);
+    assert_eq!(harness.refusal("BTCUSDT", Side::Buy, "1").await, BlockCause::TooLate);
 
     sleep(LATE_ORDERS_PAUSE).await;
-    desk.rest().await;
-    assert_eq!(ended_stops(&desk).await[0].0, StopCause::TooLate);
+    harness.rest().await;
+    assert_eq!(ended_stops(&harness).await[0].0, StopCause::TooLate);
 }
 
 #[tokio::test(start_paused = true)]
 async fn earlier_rejection_does_not_start_outage() {
-    let mut desk = Desk::open().await;
-    desk.fault("POST", &json!({"answer": {"signal": "insufficient_balance", "executed": false}})).await;
-    desk.buy().await;
+    let mut harness = Harness::open().await;
+    harness.fault("POST", &json!({"answer": {"signal": "insufficient_balance", "executed": false}})).await;
+    harness.buy().await;
     sleep(Duration::from_secs(3)).await;
 
     let began = Instant::now();
-    desk.set_lines(1..=3, Line::Refuses).await;
-    desk.until_phase(Phase::Open).await;
-    desk.set_lines(1..=3, Line::Works).await;
-    desk.until_phase(Phase::Closed).await;
+    harness.set_lines(1..=3, Line::Refuses).await;
+    harness.until_phase(Phase::Open).await;
+    harness.set_lines(1..=3, Line::Works).await;
+    harness.until_phase(Phase::Closed).await;
 
-    let stops = ended_stops(&desk).await;
+    let stops = ended_stops(&harness).await;
     assert!(stops.iter().all(|(.., duration)| *duration <= began.elapsed()), "{stops:?}");
 }
 
 #[tokio::test(start_paused = true)]
 async fn long_hand_over_becomes_unplanned() {
-    let desk = desk_with_records().await;
+    let harness = harness_with_records().await;
     let fault = json!({"on": "request", "match": {"path": "/api/v3/account"}, "do": {"hang": {"ms": 4000, "executed": true}}});
-    desk.operate("POST", "/faults", json!({"faults": [fault]})).await;
-    desk.leading().await.change(Change::Transfer(None), audit()).await.expect("a follower takes over");
+    harness.operate("POST", "/faults", json!({"faults": [fault]})).await;
+    harness.leading().await.change(Change::Transfer(None), audit()).await.expect("a follower takes over");
     sleep(Duration::from_secs(15)).await;
 
-    let causes = Vec::from_iter(ended_stops(&desk).await.into_iter().map(|(cause, ..)| cause));
+    let causes = Vec::from_iter(ended_stops(&harness).await.into_iter().map(|(cause, ..)| cause));
     assert_eq!(causes, [StopCause::HandOver, StopCause::TakeOver]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn removed_account_keeps_its_records() {
-    let desk = desk_with_records().await;
-    desk.configure(|draft| (draft.accounts, draft.strategies) = Default::default()).await;
+    let harness = harness_with_records().await;
+    harness.configure(|draft| (draft.accounts, draft.strategies) = Default::default()).await;
     sleep(Duration::from_secs(3)).await;
-    desk.configure(|_| ()).await;
-    desk.reconciled().await;
+    harness.configure(|_| ()).await;
+    harness.reconciled().await;
 
-    assert_eq!(ended_stops(&desk).await[0].0, StopCause::Removed);
+    assert_eq!(ended_stops(&harness).await[0].0, StopCause::Removed);
 }

@@ -1,4 +1,4 @@
-//! Additions to the test desk for many symbols: orders in any of them, blocks, and the requests that the exchange has counted.
+//! Additions to the test harness for many symbols: orders in any of them, blocks, and the requests that the exchange has counted.
 
 use std::time::Duration;
 
@@ -12,7 +12,7 @@ use domain::{Action, Answer};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
-use crate::desk::{Desk, authorized, name, refused};
+use crate::harness::{Harness, authorized, name, refused};
 
 /// Returns the name of a generated symbol of the exchange. The first has the number 3.
 pub(crate) fn symbol(number: usize) -> String {
@@ -28,7 +28,7 @@ pub(crate) async fn within(seconds: u64, what: &str, holds: impl AsyncFn() -> bo
     }
 }
 
-impl Desk {
+impl Harness {
     /// Submits a limit order that rests.
     pub(crate) async fn submit(&mut self, symbol: &str, side: Side, quantity: &str) -> Answer {
         let mut action = self.submission();

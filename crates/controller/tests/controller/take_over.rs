@@ -9,117 +9,119 @@ use futures_util::future::join_all;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use crate::desk::{Desk, authorized, name, refused};
+use crate::harness::{Harness, authorized, name, refused};
 use crate::symbols::{symbol, within};
 use crate::world::audit;
 
 #[tokio::test(start_paused = true)]
 async fn unchanged_symbols_open_without_queries() {
-    let mut desk = Desk::with_symbols(domain::limits::INSTRUMENTS_MAX).await;
+    let mut harness = Harness::with_symbols(domain::limits::INSTRUMENTS_MAX).await;
     for number in 3..23 {
-        desk.rest_in(&symbol(number)).await;
+        harness.rest_in(&symbol(number)).await;
     }
-    desk.operate("POST", "/settings", json!({"round_trip_ms": 80})).await;
-    desk.kill_leader().await;
-    let before = desk.queries("myTrades").await;
-    within(3, "all symbols open", async || desk.is_all_open().await).await;
-    assert_eq!(desk.queries("myTrades").await, before);
-    desk.rest_in(&symbol(2048)).await;
+    harness.operate("POST", "/settings", json!({"round_trip_ms": 80})).await;
+    harness.kill_leader().await;
+    let before = harness.queries("myTrades").await;
+    within(3, "all symbols open", async || harness.is_all_open().await).await;
+    assert_eq!(harness.queries("myTrades").await, before);
+    harness.rest_in(&symbol(2048)).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn changed_symbols_are_read_by_pages() {
-    let mut desk = Desk::with_symbols(50).await;
+    let mut harness = Harness::with_symbols(50).await;
     let (busy, idle) = (symbol(3), symbol(40));
     let mut orders = Vec::new();
     for _ in 0..20 {
-        orders.push(desk.rest_in(&busy).await);
+        orders.push(harness.rest_in(&busy).await);
     }
-    desk.lose_events().await;
+    harness.lose_events().await;
     for (at, order) in orders.iter().enumerate() {
-        desk.end(if at < 8 { "/fill" } else { "/expire" }, &busy, *order).await;
+        harness.end(if at < 8 { "/fill" } else { "/expire" }, &busy, *order).await;
     }
     // More than a page, in a symbol that has no cursor yet.
     for _ in 0..1_010 {
-        desk.trade_by_hand(&idle, false).await;
+        harness.trade_by_hand(&idle, false).await;
     }
-    desk.kill_leader().await;
-    within(5, "all symbols open", async || desk.is_all_open().await).await;
-    assert_eq!((desk.position(&busy).await, desk.position(&idle).await), (name("8"), name("1010")));
-    assert_eq!(desk.status(orders[19]).await, Status::Expired);
-    assert_eq!((desk.queries("order").await, desk.queries("allOrders").await), (0, 3));
+    harness.kill_leader().await;
+    within(5, "all symbols open", async || harness.is_all_open().await).await;
+    assert_eq!((harness.position(&busy).await, harness.position(&idle).await), (name("8"), name("1010")));
+    assert_eq!(harness.status(orders[19]).await, Status::Expired);
+    assert_eq!((harness.queries("order").await, harness.queries("allOrders").await), (0, 3));
 }
 
 #[tokio::test(start_paused = true)]
 async fn lagging_trade_is_read_after_lag() {
-    let mut desk = Desk::with_symbols(50).await;
-    let order = desk.rest_in(&symbol(3)).await;
-    desk.operate("POST", "/settings", json!({"memory_lag_ms": 8_000, "database_lag_ms": 8_000})).await;
+    let mut harness = Harness::with_symbols(50).await;
+    let order = harness.rest_in(&symbol(3)).await;
+    harness.operate("POST", "/settings", json!({"memory_lag_ms": 8_000, "database_lag_ms": 8_000})).await;
     sleep(Duration::from_secs(12)).await;
-    desk.lose_events().await;
-    desk.end("/fill", &symbol(3), order).await;
-    desk.kill_leader().await;
-    within(15, "the fill is found", async || desk.position(&symbol(3)).await == name("1")).await;
+    harness.lose_events().await;
+    harness.end("/fill", &symbol(3), order).await;
+    harness.kill_leader().await;
+    within(15, "the fill is found", async || harness.position(&symbol(3)).await == name("1")).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn changed_balance_has_its_symbol_read() {
-    let mut desk = Desk::with_symbols(100).await;
-    desk.lose_events().await;
-    desk.trade_by_hand(&symbol(50), false).await;
-    within(31, "the trade is found", async || desk.position(&symbol(50)).await == name("1")).await;
+    let mut harness = Harness::with_symbols(100).await;
+    harness.lose_events().await;
+    harness.trade_by_hand(&symbol(50), false).await;
+    within(31, "the trade is found", async || harness.position(&symbol(50)).await == name("1")).await;
 
     sleep(Duration::from_secs(95)).await;
-    desk.kill_leader().await;
-    let before = desk.queries("myTrades").await;
-    within(3, "all symbols open", async || desk.is_all_open().await).await;
-    assert_eq!(desk.queries("myTrades").await, before);
+    harness.kill_leader().await;
+    let before = harness.queries("myTrades").await;
+    within(3, "all symbols open", async || harness.is_all_open().await).await;
+    assert_eq!(harness.queries("myTrades").await, before);
 }
 
 #[tokio::test(start_paused = true)]
 async fn symbol_without_balance_is_read_first() {
-    let mut desk = Desk::with_symbols(5).await;
+    let mut harness = Harness::with_symbols(5).await;
     let odd = symbol(4);
-    desk.configure(|draft| {
-        draft.venues[0].symbols.get_mut(&name(&odd)).expect("a symbol").base = name("UNLISTED")
-    })
-    .await;
-    desk.lose_events().await;
-    desk.trade_by_hand(&odd, false).await;
-    desk.kill_leader().await;
-    within(3, "all symbols open", async || desk.is_all_open().await).await;
-    assert_eq!(desk.position(&odd).await, name("1"));
+    harness
+        .configure(|draft| {
+            draft.venues[0].symbols.get_mut(&name(&odd)).expect("a symbol").base = name("UNLISTED")
+        })
+        .await;
+    harness.lose_events().await;
+    harness.trade_by_hand(&odd, false).await;
+    harness.kill_leader().await;
+    within(3, "all symbols open", async || harness.is_all_open().await).await;
+    assert_eq!(harness.position(&odd).await, name("1"));
 
-    desk.trade_by_hand(&odd, false).await;
-    within(15, "the read after the lag", async || desk.position(&odd).await == name("2")).await;
+    harness.trade_by_hand(&odd, false).await;
+    within(15, "the read after the lag", async || harness.position(&odd).await == name("2")).await;
     // From now on only the sweep reads it.
     sleep(Duration::from_secs(35)).await;
-    desk.trade_by_hand(&odd, false).await;
-    within(60, "the sweep", async || desk.position(&odd).await == name("3")).await;
+    harness.trade_by_hand(&odd, false).await;
+    within(60, "the sweep", async || harness.position(&odd).await == name("3")).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn mistyped_base_hides_no_trade() {
-    let mut desk = Desk::with_symbols(5).await;
+    let mut harness = Harness::with_symbols(5).await;
     let odd = symbol(3);
-    desk.operate("POST", "/deposit", json!({"asset": "A0004", "amount": "1"})).await;
-    desk.configure(|draft| {
-        draft.venues[0].symbols.get_mut(&name(&odd)).expect("a symbol").base = name("A0004")
-    })
-    .await;
+    harness.operate("POST", "/deposit", json!({"asset": "A0004", "amount": "1"})).await;
+    harness
+        .configure(|draft| {
+            draft.venues[0].symbols.get_mut(&name(&odd)).expect("a symbol").base = name("A0004")
+        })
+        .await;
     sleep(Duration::from_secs(30)).await;
-    desk.lose_events().await;
-    desk.trade_by_hand(&odd, false).await;
-    desk.kill_leader().await;
-    within(3, "all symbols open", async || desk.is_all_open().await).await;
-    assert_eq!(desk.position(&odd).await, name("1"));
+    harness.lose_events().await;
+    harness.trade_by_hand(&odd, false).await;
+    harness.kill_leader().await;
+    within(3, "all symbols open", async || harness.is_all_open().await).await;
+    assert_eq!(harness.position(&odd).await, name("1"));
 }
 
 #[tokio::test(start_paused = true)]
 async fn idle_desk_uses_little_weight() {
-    let desk = Desk::with_symbols(100).await;
+    let harness = Harness::with_symbols(100).await;
     let weight =
-        async || desk.operate("GET", "/usage", Value::Null).await["weight"].as_u64().expect("a number");
+        async || harness.operate("GET", "/usage", Value::Null).await["weight"].as_u64().expect("a number");
     let before = weight().await;
     sleep(Duration::from_secs(60)).await;
     let used = weight().await - before;
@@ -128,50 +130,51 @@ async fn idle_desk_uses_little_weight() {
 
 #[tokio::test(start_paused = true)]
 async fn take_over_uses_last_request_weight() {
-    let mut desk = Desk::with_symbols(5).await;
-    let order = desk.rest_in(&symbol(3)).await;
-    desk.lose_events().await;
-    desk.end("/fill", &symbol(3), order).await;
+    let mut harness = Harness::with_symbols(5).await;
+    let order = harness.rest_in(&symbol(3)).await;
+    harness.lose_events().await;
+    harness.end("/fill", &symbol(3), order).await;
     // Each weighs 80. With the first take-over, that is nine tenths of the limit.
     for _ in 0..67 {
-        desk.ask_beside("/api/v3/ticker/24hr").await;
+        harness.request_from_same_address("/api/v3/ticker/24hr").await;
     }
-    desk.kill_leader().await;
-    within(3, "all symbols open", async || desk.is_all_open().await).await;
-    assert_eq!(desk.fills(order).await, 1);
+    harness.kill_leader().await;
+    within(3, "all symbols open", async || harness.is_all_open().await).await;
+    assert_eq!(harness.fills(order).await, 1);
 }
 
 #[tokio::test(start_paused = true)]
 async fn unknown_order_counts_at_its_worst() {
-    let mut desk = Desk::with_symbols(5).await;
-    desk.configure(|draft| draft.accounts[0].limits.position_max = Some(name("3"))).await;
-    desk.fault("POST", &json!("drop_request")).await;
-    let lost = authorized(&desk.submit(&symbol(3), Side::Buy, "2").await);
-    desk.until(lost, &[Status::SubmitUnknown]).await;
+    let mut harness = Harness::with_symbols(5).await;
+    harness.configure(|draft| draft.accounts[0].limits.position_max = Some(name("3"))).await;
+    harness.fault("POST", &json!("drop_request")).await;
+    let lost = authorized(&harness.submit(&symbol(3), Side::Buy, "2").await);
+    harness.until(lost, &[Status::SubmitUnknown]).await;
 
-    desk.kill_leader().await;
-    within(1, "all symbols open", async || desk.is_all_open().await).await;
-    assert_eq!(desk.status(lost).await, Status::SubmitUnknown);
-    assert_eq!(refused(&desk.submit(&symbol(3), Side::Buy, "1.01").await).len(), 1);
-    desk.rest_in(&symbol(3)).await;
+    harness.kill_leader().await;
+    within(1, "all symbols open", async || harness.is_all_open().await).await;
+    assert_eq!(harness.status(lost).await, Status::SubmitUnknown);
+    assert_eq!(refused(&harness.submit(&symbol(3), Side::Buy, "1.01").await).len(), 1);
+    harness.rest_in(&symbol(3)).await;
 
-    desk.until(lost, &[Status::NeverPlaced]).await;
-    authorized(&desk.submit(&symbol(3), Side::Buy, "2").await);
+    harness.until(lost, &[Status::NeverPlaced]).await;
+    authorized(&harness.submit(&symbol(3), Side::Buy, "2").await);
 }
 
 #[tokio::test(start_paused = true)]
 async fn hand_over_refuses_no_order() {
-    let mut desk = Desk::open_at(json!({"round_trip_ms": 80})).await;
-    let submissions: Vec<_> = (0..50).map(|_| desk.submission()).collect();
-    let leader = desk.world.leader().await;
+    let mut harness = Harness::open_at(json!({"round_trip_ms": 80})).await;
+    let submissions: Vec<_> = (0..50).map(|_| harness.submission()).collect();
+    let leader = harness.world.leader().await;
 
     let orders = join_all((0..).zip(submissions).map(async |(number, action)| {
         sleep(Duration::from_millis(20 * number)).await;
-        authorized(&desk.world.propose(1 + number % 3, action).await.answer)
+        authorized(&harness.world.propose(1 + number % 3, action).await.answer)
     }));
     let hand_over = async {
         sleep(Duration::from_millis(210)).await;
-        desk.world
+        harness
+            .world
             .replica(leader)
             .change(Change::Transfer(None), audit())
             .await
@@ -179,10 +182,10 @@ async fn hand_over_refuses_no_order() {
     };
     let (orders, ()) = tokio::join!(orders, hand_over);
 
-    assert_ne!(desk.world.leader().await, leader);
+    assert_ne!(harness.world.leader().await, leader);
     for order in orders {
         assert!(
-            desk.until(order, &[Status::Open]).await < Duration::from_millis(200),
+            harness.until(order, &[Status::Open]).await < Duration::from_millis(200),
             "order {order} was unknown"
         );
     }
@@ -190,36 +193,36 @@ async fn hand_over_refuses_no_order() {
 
 #[tokio::test(start_paused = true)]
 async fn close_on_unknown_closes_one_symbol() {
-    let mut desk = Desk::with_symbols(5).await;
-    desk.configure(|draft| draft.accounts[0].close_on_unknown = true).await;
+    let mut harness = Harness::with_symbols(5).await;
+    harness.configure(|draft| draft.accounts[0].close_on_unknown = true).await;
     let (doubted, other) = (symbol(3), symbol(4));
-    let bought = desk.rest_in(&doubted).await;
-    desk.end("/fill", &doubted, bought).await;
-    desk.until(bought, &[Status::Filled]).await;
-    desk.fault("POST", &json!("drop_request")).await;
-    let lost = authorized(&desk.submit(&doubted, Side::Sell, "0.5").await);
-    desk.until(lost, &[Status::SubmitUnknown]).await;
-    desk.rest_in(&doubted).await;
+    let bought = harness.rest_in(&doubted).await;
+    harness.end("/fill", &doubted, bought).await;
+    harness.until(bought, &[Status::Filled]).await;
+    harness.fault("POST", &json!("drop_request")).await;
+    let lost = authorized(&harness.submit(&doubted, Side::Sell, "0.5").await);
+    harness.until(lost, &[Status::SubmitUnknown]).await;
+    harness.rest_in(&doubted).await;
 
-    desk.kill_leader().await;
-    assert!(desk.reconciled().await < Duration::from_secs(3));
-    desk.rest_in(&other).await;
-    assert_eq!(desk.refusal(&doubted, Side::Buy, "1").await, BlockCause::UnresolvedOrder);
-    assert_eq!(desk.refusal(&doubted, Side::Sell, "0.6").await, BlockCause::UnresolvedOrder);
-    let exit = authorized(&desk.submit(&doubted, Side::Sell, "0.5").await);
-    desk.until(exit, &[Status::Open]).await;
-    within(30, "all symbols open", async || desk.is_all_open().await).await;
-    assert_eq!(desk.status(lost).await, Status::NeverPlaced);
+    harness.kill_leader().await;
+    assert!(harness.reconciled().await < Duration::from_secs(3));
+    harness.rest_in(&other).await;
+    assert_eq!(harness.refusal(&doubted, Side::Buy, "1").await, BlockCause::UnresolvedOrder);
+    assert_eq!(harness.refusal(&doubted, Side::Sell, "0.6").await, BlockCause::UnresolvedOrder);
+    let exit = authorized(&harness.submit(&doubted, Side::Sell, "0.5").await);
+    harness.until(exit, &[Status::Open]).await;
+    within(30, "all symbols open", async || harness.is_all_open().await).await;
+    assert_eq!(harness.status(lost).await, Status::NeverPlaced);
 }
 
 #[tokio::test(start_paused = true)]
 async fn below_level_5_account_opens_whole() {
-    let mut desk = Desk::open_at_level(4).await;
-    assert_eq!(desk.queries("myTrades").await, 1);
-    desk.fault("POST", &json!("drop_request")).await;
-    let lost = desk.buy().await;
-    desk.until(lost, &[Status::SubmitUnknown]).await;
-    desk.kill_leader().await;
-    desk.reconciled().await;
-    assert_eq!(desk.status(lost).await, Status::NeverPlaced);
+    let mut harness = Harness::open_at_level(4).await;
+    assert_eq!(harness.queries("myTrades").await, 1);
+    harness.fault("POST", &json!("drop_request")).await;
+    let lost = harness.buy().await;
+    harness.until(lost, &[Status::SubmitUnknown]).await;
+    harness.kill_leader().await;
+    harness.reconciled().await;
+    assert_eq!(harness.status(lost).await, Status::NeverPlaced);
 }

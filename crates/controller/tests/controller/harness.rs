@@ -1,4 +1,4 @@
-//! Test desk: three nodes and one gateway account, at a simulated exchange on which nobody else trades.
+//! Test harness: three nodes and one gateway account, at a simulated exchange on which nobody else trades.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -38,7 +38,7 @@ const NOON_MS: i64 = 1_699_963_200_000;
 /// Longest time in which any failure may keep an outcome from the log.
 const RESOLVED_WITHIN: Duration = Duration::from_secs(60);
 
-pub(crate) struct Desk {
+pub(crate) struct Harness {
     pub(crate) world: World,
     pub(crate) exchange: Memory,
     pub(crate) lines: Arc<Lines>,
@@ -64,18 +64,18 @@ pub(crate) fn name<T: std::str::FromStr<Err: std::fmt::Debug>>(text: &str) -> T 
     text.parse().expect("a name or a number")
 }
 
-impl Desk {
-    /// Returns a desk that is open for orders.
+impl Harness {
+    /// Returns a harness that is open for orders.
     pub(crate) async fn open() -> Self {
         Self::open_at(json!({})).await
     }
 
-    /// Returns a desk that is open for orders, at an exchange with these settings.
+    /// Returns a harness that is open for orders, at an exchange with these settings.
     pub(crate) async fn open_at(settings: Value) -> Self {
         Self::open_in(World::founded(3).await, settings, 1).await
     }
 
-    /// Returns a desk that is open for orders, in a cluster at an older feature level.
+    /// Returns a harness that is open for orders, in a cluster at an older feature level.
     pub(crate) async fn open_at_level(level: u32) -> Self {
         let mut world = World::new();
         world.levels = (1..=3).map(|node| (node, domain::FeatureLevel(level))).collect();
@@ -83,12 +83,12 @@ impl Desk {
         Self::open_in(world, json!({}), 1).await
     }
 
-    /// Returns a desk that is open for orders in this many symbols.
+    /// Returns a harness that is open for orders in this many symbols.
     pub(crate) async fn with_symbols(count: usize) -> Self {
         Self::open_in(World::founded(3).await, json!({}), count).await
     }
 
-    /// Returns a desk for tests that last minutes. Heartbeats are most of their cost, so it has a tenth of them.
+    /// Returns a harness for tests that last minutes. Heartbeats are most of their cost, so it has a tenth of them.
     pub(crate) async fn with_slow_heartbeat(settings: Value, symbols: usize) -> Self {
         let mut world = World::new();
         world.timeouts = Timeouts::from_ms(500, 2_000, 4_000);
@@ -103,7 +103,7 @@ impl Desk {
         options.spot.symbols = Symbol::many(symbols.max(2));
         let (exchange, run) = Memory::new(options, clock);
         tokio::spawn(run);
-        let mut desk = Self {
+        let mut harness = Self {
             world,
             lines: Lines::new(exchange.clone()),
             gateways: BTreeMap::new(),
@@ -114,19 +114,19 @@ impl Desk {
             suspended_ms: Arc::default(),
             identity: ACCOUNTS[0],
         };
-        desk.operate("POST", "/settings", settings).await;
+        harness.operate("POST", "/settings", settings).await;
         for node in 1..=3 {
-            desk.control(node);
+            harness.control(node);
         }
-        desk.configure(|_| ()).await;
+        harness.configure(|_| ()).await;
         let holder = (*b"bot").into();
         let acquire = Action::Acquire { key: key("desk"), holder, ttl_ms: 3_600_000, take_over: true };
-        let Answer::Lease { lease: Some(lease), .. } = desk.propose(acquire).await else {
+        let Answer::Lease { lease: Some(lease), .. } = harness.propose(acquire).await else {
             panic!("no lease")
         };
-        desk.token = lease.token;
-        desk.reconciled().await;
-        desk
+        harness.token = lease.token;
+        harness.reconciled().await;
+        harness
     }
 
     /// Applies the initial configuration with this change.
@@ -331,7 +331,7 @@ impl Desk {
     }
 
     /// Sends a request without a signature, from the address of the nodes.
-    pub(crate) async fn ask_beside(&self, target: &str) {
+    pub(crate) async fn request_from_same_address(&self, target: &str) {
         let mut socket = self.exchange.connect("nodes");
         let request = format!("GET {target} HTTP/1.1\r\nhost: sim\r\nconnection: close\r\n\r\n");
         socket.write_all(request.as_bytes()).await.expect("the exchange reads");

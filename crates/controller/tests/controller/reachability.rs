@@ -1,0 +1,143 @@
+//! Nodes cannot reach the exchange: all of them, a follower, or the leader.
+
+use std::time::Duration;
+
+use consensus::limits::HAND_OVER_COOLDOWN;
+use controller::limits::{PROBE_INTERVAL, ROUND_TRIP_MAX};
+use domain::trading::Phase;
+use serde_json::json;
+use tokio::time::{Instant, sleep};
+
+use crate::harness::Harness;
+use crate::lines::Line;
+use crate::symbols::{symbol, within};
+
+/// Each kind of outage, with a word of its cause.
+const OUTAGES: [(Line, &str); 5] = [
+    (Line::Refuses, "refused"),
+    (Line::Silent, "timed out"),
+    (Line::Answers { status: 451, bytes: 0 }, "451"),
+    (Line::Answers { status: 200, bytes: 1 }, "cannot read"),
+    (Line::Answers { status: 403, bytes: 0 }, "403"),
+];
+
+fn fault(harness: &Harness, node: u64) -> Option<String> {
+    harness.gateways[&node].controller.ways().remove(0).fault
+}
+
+/// Waits until another node leads, and returns it.
+async fn successor(harness: &Harness, leader: u64) -> u64 {
+    for _ in 0..1_000 {
+        match harness.world.leader().await {
+            node if node == leader => sleep(Duration::from_millis(100)).await,
+            node => return node,
+        }
+    }
+    panic!("node {leader} does not hand over");
+}
+
+#[tokio::test(start_paused = true)]
+async fn short_outage_causes_no_pause() {
+    for outage_ms in [300, 500, 700, 900] {
+        let mut harness = Harness::with_symbols(20).await;
+        for number in 3..12 {
+            harness.rest_in(&symbol(number)).await;
+        }
+        harness.lose_events().await;
+        for number in 3..12 {
+            harness.trade_by_hand(&symbol(number), false).await;
+        }
+        let read = harness.queries("myTrades").await;
+        harness.operate("POST", "/settings", json!({"round_trip_ms": 100})).await;
+        harness.kill_leader().await;
+        within(5, "the reads begin", async || harness.queries("myTrades").await > read).await;
+        harness.set_lines(1..=3, Line::Refuses).await;
+        sleep(Duration::from_millis(outage_ms)).await;
+        harness.set_lines(1..=3, Line::Works).await;
+        sleep(Duration::from_secs(3)).await;
+        assert_ne!(harness.phase().await, Some(Phase::Open), "{outage_ms} ms");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn outage_opens_breaker_without_hand_over() {
+    for (line, cause) in &OUTAGES[..3] {
+        let mut harness = Harness::open().await;
+        let leader = harness.world.leader().await;
+        let term = harness.world.replica(leader).status().term;
+        harness.set_lines(1..=3, *line).await;
+        sleep(PROBE_INTERVAL * 4).await;
+        assert_eq!(harness.phase().await, Some(Phase::Open), "{line:?}");
+        assert!(
+            fault(&harness, leader).is_some_and(|it| it.contains(cause)),
+            "{:?}",
+            fault(&harness, leader)
+        );
+
+        harness.set_lines(1..=3, Line::Works).await;
+        let back = Instant::now();
+        harness.until_phase(Phase::Closed).await;
+        assert!(back.elapsed() < Duration::from_millis(2_500), "{line:?}: {:?}", back.elapsed());
+        harness.rest().await;
+        assert_eq!(harness.world.replica(leader).status().term, term, "{line:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn disconnected_follower_stops_no_trading() {
+    let mut harness = Harness::open().await;
+    let follower = 1 + harness.world.leader().await % 3;
+    for (line, cause) in OUTAGES {
+        harness.set_lines([follower], line).await;
+        sleep(PROBE_INTERVAL * 3).await;
+        assert!(fault(&harness, follower).is_some_and(|it| it.contains(cause)), "{line:?}");
+        assert_eq!(harness.phase().await, None, "{line:?}");
+        harness.rest().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn leader_hands_over_to_working_node() {
+    for (line, _) in OUTAGES {
+        let mut harness = Harness::open().await;
+        let leader = harness.world.leader().await;
+        let working = if leader == 3 { 2 } else { 3 };
+        harness.set_lines((1..=3).filter(|node| *node != working), line).await;
+        // This makes a probe due. A 403 to another request would first pause all nodes.
+        harness.suspend(PROBE_INTERVAL);
+        assert_eq!(successor(&harness, leader).await, working, "{line:?}");
+        harness.reconciled().await;
+        harness.until_phase(Phase::Closed).await;
+        harness.rest().await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn second_hand_over_waits_for_cooldown() {
+    let harness = Harness::open().await;
+    let first = harness.world.leader().await;
+    harness.set_lines([first], Line::Refuses).await;
+    let second = successor(&harness, first).await;
+    let begun = Instant::now();
+    harness.set_lines([second], Line::Refuses).await;
+    successor(&harness, second).await;
+    assert!(begun.elapsed().abs_diff(HAND_OVER_COOLDOWN) < Duration::from_secs(1), "{:?}", begun.elapsed());
+}
+
+#[tokio::test(start_paused = true)]
+async fn slow_exchange_names_the_leader() {
+    let harness = Harness::open().await;
+    let leader = harness.world.leader().await;
+    let is_named = || harness.gateways[&leader].controller.ways()[0].slow_round_trip.is_some();
+
+    harness.operate("POST", "/settings", json!({"round_trip_ms": ROUND_TRIP_MAX.as_millis() - 50})).await;
+    sleep(PROBE_INTERVAL * 4).await;
+    assert!(!is_named(), "a distant exchange is no problem");
+
+    harness.operate("POST", "/settings", json!({"round_trip_ms": ROUND_TRIP_MAX.as_millis()})).await;
+    within(20, "the leader is named", async || is_named()).await;
+    assert_eq!(harness.world.leader().await, leader, "no node is faster");
+
+    harness.operate("POST", "/settings", json!({"round_trip_ms": 0})).await;
+    within(3, "the problem ends", async || !is_named()).await;
+}
