@@ -1,16 +1,17 @@
 //! One account at this node: its adapter, its faults, and the signals between sending and reconciliation.
 //!
-//! A fault of an account stops its orders at this node at once (`gate.rs`). The reconciler then logs it, so that every node
-//! refuses them with the cause.
+//! A fault of an account stops its orders at this node at once. The reconciler then logs it as a [`TradingBlock`], so that every
+//! node refuses them with the cause. The *take-over* is the first reconciliation in a term or with a new key; no order may leave
+//! before it ends.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
-use domain::AccountId;
 use domain::orders::id::OrderId;
 use domain::trading::{BlockCause, TradingBlock};
+use domain::{AccountId, VenueId};
 use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 use tokio::time::timeout;
@@ -22,16 +23,16 @@ use crate::shared_exchange::SharedExchange;
 pub(crate) struct AccountHandle {
     pub(crate) account: AccountId,
     pub(crate) site: Arc<SharedExchange>,
-    pub(crate) exchange: Arc<dyn Exchange>,
+    pub(crate) adapter: Arc<dyn Exchange>,
     pub(crate) faults: Mutex<Faults>,
     /// Whether the event stream is connected.
     pub(crate) has_events: AtomicBool,
     /// Whether a mass cancel has orders that it has not tried yet. It repeats no cancel until then.
     pub(crate) has_untried_cancels: AtomicBool,
     /// Orders whose status at the exchange may differ from the one in the log.
-    pub(crate) suspects: Mutex<BTreeSet<OrderId>>,
+    pub(crate) orders_to_query: Mutex<BTreeSet<OrderId>>,
     /// The term in which the account was taken over with the present key; 0 during a take-over.
-    taken_over: AtomicU64,
+    taken_over_term: AtomicU64,
     key_replaced: Notify,
     wake: watch::Sender<()>,
 }
@@ -39,6 +40,7 @@ pub(crate) struct AccountHandle {
 /// Present faults of an account, as the leader sees them.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Faults {
+    /// The exchange's refusal of the API key.
     pub(crate) key: Option<TradingBlock>,
     /// A pause that is not in the log yet.
     pause: Option<TradingBlock>,
@@ -61,21 +63,28 @@ impl Rounds {
 }
 
 impl AccountHandle {
-    pub(crate) fn new(account: AccountId, site: Arc<SharedExchange>, exchange: Arc<dyn Exchange>) -> Self {
-        let (faults, has_events, suspects, taken_over, key_replaced, wake) = Default::default();
-        let has_untried_cancels = AtomicBool::new(false);
+    pub(crate) fn new(account: AccountId, exchange: Arc<SharedExchange>, adapter: Arc<dyn Exchange>) -> Self {
         Self {
             account,
-            site,
-            exchange,
-            faults,
-            has_events,
-            has_untried_cancels,
-            suspects,
-            taken_over,
-            key_replaced,
-            wake,
+            site: exchange,
+            adapter,
+            faults: Mutex::default(),
+            has_events: AtomicBool::new(false),
+            has_untried_cancels: AtomicBool::new(false),
+            orders_to_query: Mutex::default(),
+            taken_over_term: AtomicU64::new(0),
+            key_replaced: Notify::new(),
+            wake: watch::Sender::default(),
         }
+    }
+
+    /// Returns the exchange, which this account shares with the others of its venue.
+    pub(crate) fn exchange(&self) -> &SharedExchange {
+        &self.site
+    }
+
+    pub(crate) fn venue(&self) -> &VenueId {
+        &self.exchange().venue
     }
 
     pub(crate) fn rounds(&self) -> Rounds {
@@ -87,15 +96,15 @@ impl AccountHandle {
         self.wake.send_replace(());
     }
 
-    /// Makes the reconciler ask about an order at once.
-    pub(crate) fn suspect(&self, order: OrderId) {
-        self.suspects.lock().insert(order);
+    /// Makes the reconciler query an order at once.
+    pub(crate) fn request_query(&self, order: OrderId) {
+        self.orders_to_query.lock().insert(order);
         self.wake();
     }
 
     /// Stops new orders until the account is taken over with the new key, which may belong to another account.
     pub(crate) fn key_replaced(&self) {
-        self.taken_over.store(0, Ordering::Relaxed);
+        self.taken_over_term.store(0, Ordering::Relaxed);
         self.key_replaced.notify_one();
     }
 
@@ -103,24 +112,25 @@ impl AccountHandle {
         self.key_replaced.notified().await;
     }
 
+    /// Stops new orders until [`Self::end_take_over`], and forgets the faults of the last take-over.
     pub(crate) fn begin_take_over(&self) {
-        self.taken_over.store(0, Ordering::Relaxed);
+        self.taken_over_term.store(0, Ordering::Relaxed);
         *self.faults.lock() = Faults::default();
     }
 
     pub(crate) fn end_take_over(&self, term: u64) {
-        self.taken_over.store(term, Ordering::Relaxed);
+        self.taken_over_term.store(term, Ordering::Relaxed);
     }
 
     pub(crate) fn is_taken_over(&self, term: u64) -> bool {
-        self.taken_over.load(Ordering::Relaxed) == term
+        self.taken_over_term.load(Ordering::Relaxed) == term
     }
 
-    /// Notes what an answer shows about this account. `cause` is the exchange's refusal.
+    /// Notes the fault of this account that an answer shows: a refused key, or too many orders. `cause` is the exchange's refusal.
     pub(crate) fn observe(&self, signal: Signal, cause: &str) {
         match signal {
             Signal::Unauthorized => {
-                _ = self.faults.lock().key.get_or_insert(TradingBlock::new(BlockCause::Key, cause))
+                self.faults.lock().key.get_or_insert(TradingBlock::new(BlockCause::Key, cause));
             }
             Signal::OrderCount(pause) => self.pause(BlockCause::OrderCount, pause),
             _ => return,
@@ -147,27 +157,34 @@ impl AccountHandle {
         }
     }
 
+    /// Blocks new orders for this long, by the exchange's clock.
     fn pause(&self, cause: BlockCause, pause: Duration) {
         let until_ms =
-            self.exchange.now_ms().map(|now_ms| now_ms.saturating_add_unsigned(pause.as_millis() as u64));
+            self.adapter.now_ms().map(|now_ms| now_ms.saturating_add_unsigned(pause.as_millis() as u64));
         let detail = format!("paused for {} s", pause.as_millis().div_ceil(1_000));
         self.faults.lock().pause = Some(TradingBlock::new(cause, &detail).until(until_ms));
     }
 
-    /// Returns the fault that closes the account, given its `logged` block. Once the log has a pause, only the log keeps it,
-    /// so that an operator can end it there.
+    /// Returns the block that the faults of the account demand now, given its `logged` block. A fault of the key goes before a pause.
     pub(crate) fn block_after(&self, logged: Option<&TradingBlock>) -> Option<TradingBlock> {
-        if !self.exchange.has_key() {
+        if !self.adapter.has_key() {
             return Some(missing_key());
         }
+
+        // Once the log has a pause, only the log keeps it, so that an operator can end it there.
         let mut faults = self.faults.lock();
-        let logged = logged.filter(|it| it.cause.is_pause());
-        faults.pause.take_if(|it| Some(&*it) == logged);
-        let pause = faults.pause.as_ref().or(logged).filter(|it| it.until_ms > self.exchange.now_ms());
-        faults.key.as_ref().or(pause).cloned()
+        let logged_pause = logged.filter(|block| block.cause.is_pause());
+        if faults.pause.as_ref() == logged_pause {
+            faults.pause = None;
+        }
+
+        let pause = faults.pause.as_ref().or(logged_pause);
+        let running_pause = pause.filter(|pause| pause.until_ms > self.adapter.now_ms());
+        faults.key.as_ref().or(running_pause).cloned()
     }
 }
 
+/// Returns the block of an account for which this node has no API key.
 pub(crate) fn missing_key() -> TradingBlock {
     TradingBlock::new(BlockCause::Key, "its file names no key that can be read")
 }

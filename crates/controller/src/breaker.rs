@@ -15,23 +15,21 @@ use domain::limits::NOTE_TEXT_BYTES_MAX;
 use domain::trading::breaker::venue_failures::{Call, VenueCallResult, VenueFailures};
 use domain::trading::command::{TradingAction, TradingAnswer};
 use domain::trading::{Breaker, BreakerTransition, Phase};
-use domain::{Action, Answer, Audit, LogTime, Serial, VenueId, level};
+use domain::{Action, Answer, Audit, LogTime, Outcome, Serial, VenueId, level};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout};
-pub(crate) use venue::Purpose;
-use venue::{Breaker as _, NotSentReason, Signal};
+use venue::{NotSentReason, Purpose, Signal};
 
 use crate::account::AccountHandle;
 use crate::cancel_probe::CancelProbe;
 use crate::controller::Controller;
 use crate::limits::{PROPOSE_PAUSE, ROUND_PAUSE};
-use crate::shared_exchange::SharedExchange;
 
 pub(crate) struct CircuitBreaker {
     replica: Replica,
     venue: VenueId,
-    seen: Mutex<Observations>,
+    observations: Mutex<Observations>,
     pub(crate) cancels: CancelProbe,
     wake: Notify,
 }
@@ -50,36 +48,36 @@ struct Observations {
 struct Pending {
     /// Serial of the breaker's last change, on which this one is based.
     expected: Serial,
-    turn: BreakerTransition,
+    transition: BreakerTransition,
+    /// End of the new phase's pause.
     until: Instant,
     reason: String,
 }
 
 impl Controller {
-    /// Rejects a request that the exchange does not want now. Has no side effects.
-    pub(crate) fn admit(&self, site: &SharedExchange, purpose: Purpose) -> Result<(), NotSentReason> {
-        site.breaker.admit(purpose)
-    }
-
     /// Counts the result of a call for the health of its account and its exchange.
-    pub(crate) fn record_health(&self, desk: &AccountHandle, call: Call, signal: Signal) {
-        let site = &desk.site;
+    pub(crate) fn record_health(&self, handle: &AccountHandle, call: Call, signal: Signal) {
+        let exchange = handle.exchange();
         let feature_level = self.0.replica.local().level();
-        let closes_alone = feature_level >= level::BLOCKS;
-        let cause = site.breaker.seen.lock().cause.clone();
-        desk.observe(signal, &cause);
+
+        let cause = exchange.breaker.last_cause();
+        handle.observe(signal, &cause);
         if call == Call::Order && feature_level >= level::TRADING_STOPS {
-            desk.count_late_order(signal);
+            handle.count_late_order(signal);
         }
 
-        let is_refused = |id| self.0.accounts[id].faults.lock().key.is_some();
-        let has_no_key_left = !closes_alone && site.accounts.iter().all(is_refused);
-        let seen = match signal {
+        // A refused key blocks only its account. A log without blocks has only the breaker, which stops all accounts, so there it
+        // counts once every key is refused.
+        let is_refused = |account| self.0.accounts[account].faults.lock().key.is_some();
+        let has_no_key_left = feature_level < level::BLOCKS && exchange.accounts.iter().all(is_refused);
+
+        let result = match signal {
             // The adapter has reported a pause already.
             Signal::None | Signal::Throttled(_) | Signal::Blocked(_) | Signal::Banned(_) => return,
             Signal::Failing => {
                 // A short outage fails the queries of all accounts at once. The probes judge it, and end it without a pause.
-                if site.way.doubt() && call == Call::Question {
+                let was_in_doubt = exchange.reachability.doubt();
+                if was_in_doubt && call == Call::Question {
                     return;
                 }
                 VenueCallResult::Failed
@@ -89,40 +87,30 @@ impl Controller {
                 VenueCallResult::Well
             }
         };
-        site.breaker.count(call, seen);
+        exchange.breaker.count(call, result);
     }
 }
 
 impl venue::Breaker for CircuitBreaker {
     fn admit(&self, purpose: Purpose) -> Result<(), NotSentReason> {
-        let holds_back = |phase, is_over: bool| match (phase, purpose) {
-            (Phase::Closed | Phase::HalfOpen, _) => false,
-            (Phase::Open | Phase::Unauthorized, _) => purpose == Purpose::Order,
-            (Phase::Throttled, Purpose::Cancel) => !is_over && self.cancels.backs_off(),
-            (Phase::Throttled, _) | (Phase::Banned, Purpose::Probe | Purpose::Cancel) => !is_over,
-            (Phase::Banned, _) => true,
-        };
-        self.find_phase(holds_back).map_or(Ok(()), |(phase, reason)| {
-            Err(NotSentReason(format!(
-                "the circuit breaker of {} is {}: {reason}",
-                self.venue,
-                phase.as_str()
-            )))
-        })
+        let holding =
+            self.find_phase(|phase, has_pause_ended| self.holds_back(phase, has_pause_ended, purpose));
+        let Some((phase, reason)) = holding else { return Ok(()) };
+        Err(NotSentReason(format!("the circuit breaker of {} is {}: {reason}", self.venue, phase.as_str())))
     }
 
     fn observe(&self, purpose: Purpose, signal: Signal, cause: &str) {
-        let pause = |phase, pause| {
-            self.decide(cause, |failures, now, breaker| failures.pause(now, phase, millis(pause), breaker));
-        };
         match signal {
-            Signal::Banned(time) => pause(Phase::Banned, time),
-            // The firewall may be this node's own. `reachability.rs` then reports the node, and the others go on.
+            Signal::Banned(duration) => self.pause(Phase::Banned, duration, cause),
+            // The firewall may be this node's own. Its probes then report the node, and the others go on.
             Signal::Blocked(_) if purpose == Purpose::Probe || !self.leads() => {}
-            Signal::Throttled(time) | Signal::Blocked(time) => pause(Phase::Throttled, time),
-            Signal::Failing | Signal::Unauthorized => cause.clone_into(&mut self.seen.lock().cause),
+            Signal::Throttled(duration) | Signal::Blocked(duration) => {
+                self.pause(Phase::Throttled, duration, cause)
+            }
+            Signal::Failing | Signal::Unauthorized => cause.clone_into(&mut self.observations.lock().cause),
             Signal::Healthy | Signal::ClockWrong | Signal::OrderCount(_) | Signal::None => {}
         }
+
         if purpose == Purpose::Cancel && self.is_throttled() {
             self.cancels.observe(signal);
         }
@@ -131,7 +119,13 @@ impl venue::Breaker for CircuitBreaker {
 
 impl CircuitBreaker {
     pub(crate) fn new(replica: Replica, venue: VenueId) -> Self {
-        Self { replica, venue, seen: Mutex::default(), cancels: CancelProbe::default(), wake: Notify::new() }
+        Self {
+            replica,
+            venue,
+            observations: Mutex::default(),
+            cancels: CancelProbe::default(),
+            wake: Notify::new(),
+        }
     }
 
     /// Logs the changes of the breaker, and ends the phases that end by themselves, for the life of the node.
@@ -143,7 +137,9 @@ impl CircuitBreaker {
             if !self.is_throttled() {
                 self.cancels.reset();
             }
-            if self.log_turn().await {
+
+            let is_up_to_date = self.log_pending().await;
+            if is_up_to_date {
                 let _ = timeout(ROUND_PAUSE, self.wake.notified()).await;
             } else {
                 tokio::time::sleep(PROPOSE_PAUSE).await;
@@ -151,8 +147,25 @@ impl CircuitBreaker {
         }
     }
 
+    /// Returns whether a phase holds back a request with this purpose.
+    fn holds_back(&self, phase: Phase, has_pause_ended: bool, purpose: Purpose) -> bool {
+        match (phase, purpose) {
+            (Phase::Closed | Phase::HalfOpen, _) => false,
+            (Phase::Open | Phase::Unauthorized, _) => purpose == Purpose::Order,
+            // The exchange may take cancels in a pause, so they wait only after it has refused one.
+            (Phase::Throttled, Purpose::Cancel) => !has_pause_ended && self.cancels.is_backing_off(),
+            (Phase::Throttled, _) | (Phase::Banned, Purpose::Probe | Purpose::Cancel) => !has_pause_ended,
+            // Each request lengthens a ban, so the others wait until an answered probe has ended the phase.
+            (Phase::Banned, _) => true,
+        }
+    }
+
     pub(crate) fn is_throttled(&self) -> bool {
-        self.find_phase(|phase, is_over| phase == Phase::Throttled && !is_over).is_some()
+        self.find_phase(|phase, has_pause_ended| phase == Phase::Throttled && !has_pause_ended).is_some()
+    }
+
+    pub(crate) fn is_open(&self) -> bool {
+        self.find_phase(|phase, _| phase == Phase::Open).is_some()
     }
 
     /// Returns whether an answered probe would end the phase.
@@ -161,108 +174,135 @@ impl CircuitBreaker {
         breaker.is_some_and(|breaker| breaker.awaits_probe(now))
     }
 
-    /// Changes the phase if `decide` returns a change for the log time and the logged breaker.
+    /// Changes the phase if `rule` returns a transition for the log time and the logged breaker. The change is pending until
+    /// [`Self::run`] has logged it.
     pub(crate) fn decide(
         &self,
         reason: &str,
-        decide: impl FnOnce(&mut VenueFailures, LogTime, Option<&Breaker>) -> Option<BreakerTransition>,
+        rule: impl FnOnce(&mut VenueFailures, LogTime, Option<&Breaker>) -> Option<BreakerTransition>,
     ) {
         let (now, breaker) = self.logged();
-        let mut seen = self.seen.lock();
-        let Some(turn) = decide(&mut seen.failures, now, breaker.as_ref()) else { return };
-        seen.hold(Pending {
-            expected: breaker.map_or(Serial(0), |breaker| breaker.note.serial),
-            turn,
-            until: Instant::now() + Duration::from_millis(turn.pause_ms),
+        let mut observations = self.observations.lock();
+        let Some(transition) = rule(&mut observations.failures, now, breaker.as_ref()) else { return };
+
+        observations.hold(Pending {
+            expected: last_change(breaker.as_ref()),
+            transition,
+            until: Instant::now() + Duration::from_millis(transition.pause_ms),
             reason: reason[..reason.floor_char_boundary(NOTE_TEXT_BYTES_MAX)].to_owned(),
         });
         self.wake.notify_one();
     }
 
+    /// Begins a pause that the exchange has demanded.
+    fn pause(&self, phase: Phase, duration: Duration, cause: &str) {
+        self.decide(cause, |failures, now, breaker| failures.pause(now, phase, millis(duration), breaker));
+    }
+
+    /// Counts the result of a call at the leader, which can open or close the breaker.
     fn count(&self, call: Call, result: VenueCallResult) {
         if !self.leads() {
             return;
         }
-        let cause = (result != VenueCallResult::Well).then(|| self.seen.lock().cause.clone());
+
+        let cause = (result != VenueCallResult::Well).then(|| self.last_cause());
         let reason = cause.as_deref().unwrap_or("the trial orders were answered");
         self.decide(reason, |failures, now, breaker| failures.record(now, call, result, breaker));
     }
 
-    pub(crate) fn is_open(&self) -> bool {
-        self.find_phase(|phase, _| phase == Phase::Open).is_some()
+    fn last_cause(&self) -> String {
+        self.observations.lock().cause.clone()
     }
 
-    /// Returns the pending or the logged phase with its reason, if `is_meant` accepts it and whether its pause is over.
-    fn find_phase(&self, is_meant: impl Fn(Phase, bool) -> bool) -> Option<(Phase, String)> {
+    /// Returns the pending or else the logged phase, with its reason, if `accepts` is true for it. `accepts` gets a phase, and
+    /// whether its pause has ended.
+    fn find_phase(&self, accepts: impl Fn(Phase, bool) -> bool) -> Option<(Phase, String)> {
         // The pending change is read first: it is removed only after the log has it.
-        let pending = self.seen.lock().pending.clone();
-        if let Some(pending) = pending.filter(|it| is_meant(it.turn.phase, it.until <= Instant::now())) {
-            return Some((pending.turn.phase, pending.reason));
+        let pending = self.observations.lock().pending.clone();
+        if let Some(pending) = pending
+            && accepts(pending.transition.phase, pending.until <= Instant::now())
+        {
+            return Some((pending.transition.phase, pending.reason));
         }
+
         let (now, breaker) = self.logged();
-        breaker.filter(|it| is_meant(it.phase, it.until <= now)).map(|it| (it.phase, it.note.reason))
+        let breaker = breaker?;
+        accepts(breaker.phase, breaker.until <= now).then_some((breaker.phase, breaker.note.reason))
     }
 
+    /// Returns the log time, and the breaker in the log; `None` if it has none for this venue.
     fn logged(&self) -> (LogTime, Option<Breaker>) {
-        let stamp = self.replica.stamp();
+        let timestamp = self.replica.stamp();
         let state = self.replica.local();
-        (
-            stamp.map_or_else(|| state.now(), |stamp| stamp.time),
-            state.trading().breakers.get(&self.venue).cloned(),
-        )
+        let now = match timestamp {
+            Some(timestamp) => timestamp.time,
+            None => state.now(),
+        };
+        (now, state.trading().breakers.get(&self.venue).cloned())
     }
 
     fn leads(&self) -> bool {
         self.replica.stamp().is_some()
     }
 
-    /// Records the pending change. Returns whether the log has everything that this node knows of the breaker.
-    async fn log_turn(&self) -> bool {
-        let Some(pending) = self.seen.lock().pending.clone() else { return true };
-        let Pending { expected, turn, until, reason } = pending.clone();
-        let left_ms = || millis(until.saturating_duration_since(Instant::now()));
-        let phase = turn.phase.as_str();
+    /// Proposes the pending change once. Returns whether the log has everything that this node knows of the breaker.
+    async fn log_pending(&self) -> bool {
+        let Some(pending) = self.observations.lock().pending.clone() else { return true };
+        let result = self.replica.propose(vec![self.action_for(&pending)]).await.pop();
+
+        let retry = match result {
+            Some(Ok(outcome)) if !is_stale(&outcome) => None,
+            // A pause of the exchange holds whatever else was decided, and also if the log cannot take it.
+            _ if pending.demanded_pause().is_some() => self.rebase_pause(&pending),
+            // Any other change is dropped if it is stale, or if a retry would fail too.
+            Some(Ok(_) | Err(ProposeError::LevelTooLow { .. } | ProposeError::OutOfService)) | None => None,
+            Some(Err(_)) => self.leads().then(|| pending.clone()),
+        };
+        self.observations.lock().end_proposal(&pending, retry)
+    }
+
+    /// Returns the action that logs a pending change, with the rest of its pause.
+    fn action_for(&self, pending: &Pending) -> Action {
+        let phase = pending.transition.phase.as_str();
         let audit = Box::new(Audit {
             wall_ms: self.replica.wall_ms(),
             actor: format!("node {}", self.replica.node()),
             action: format!("breaker {phase}"),
             subject: self.venue.to_string(),
-            reason: reason.clone(),
+            reason: pending.reason.clone(),
         });
-        let turn = BreakerTransition { pause_ms: left_ms(), ..turn };
-        let turned = TradingAction::TurnBreaker { venue: self.venue.clone(), expected, turn, audit };
-        let result = self.replica.propose(vec![Action::Trading(Box::new(turned))]).await.pop();
-        let is_stale =
-            |answer: &Answer| matches!(answer, Answer::Trading(it) if **it == TradingAnswer::Stale);
-        let next = match result {
-            Some(Ok(outcome)) if !is_stale(&outcome.answer) => None,
-            // A pause of the exchange holds whatever else was decided, and also if the log cannot take it.
-            _ if pending.pause().is_some() => {
-                let (now, breaker) = self.logged();
-                let turn = self.seen.lock().failures.pause(now, turn.phase, left_ms(), breaker.as_ref());
-                let expected = breaker.map_or(Serial(0), |breaker| breaker.note.serial);
-                turn.map(|turn| Pending { expected, turn, until, reason })
-            }
-            Some(Ok(_) | Err(ProposeError::LevelTooLow { .. } | ProposeError::OutOfService)) | None => None,
-            Some(Err(_)) => self.leads().then(|| pending.clone()),
-        };
-        self.seen.lock().settle(&pending, next)
+
+        Action::Trading(Box::new(TradingAction::TurnBreaker {
+            venue: self.venue.clone(),
+            expected: pending.expected,
+            turn: BreakerTransition { pause_ms: pending.left_ms(), ..pending.transition },
+            audit,
+        }))
+    }
+
+    /// Decides the rest of a pause anew, from the breaker that the log has now; `None` if that needs no change.
+    fn rebase_pause(&self, pending: &Pending) -> Option<Pending> {
+        let (now, breaker) = self.logged();
+        let phase = pending.transition.phase;
+        let transition =
+            self.observations.lock().failures.pause(now, phase, pending.left_ms(), breaker.as_ref())?;
+        Some(Pending { expected: last_change(breaker.as_ref()), transition, ..pending.clone() })
     }
 }
 
 impl Observations {
     /// Keeps a change until it is in the log. Only a stricter pause replaces a change that is not there yet.
     fn hold(&mut self, new: Pending) {
-        if self.pending.as_ref().is_none_or(|held| new.pause() > held.pause()) {
+        if self.pending.as_ref().is_none_or(|held| new.demanded_pause() > held.demanded_pause()) {
             self.pending = Some(new);
         }
     }
 
-    /// Replaces the proposed change with `next`, unless a stricter one has replaced it. Returns whether nothing is left
+    /// Replaces the proposed change with `retry`, unless a stricter one has replaced it. Returns whether nothing is left
     /// to record.
-    fn settle(&mut self, proposed: &Pending, next: Option<Pending>) -> bool {
+    fn end_proposal(&mut self, proposed: &Pending, retry: Option<Pending>) -> bool {
         if self.pending.as_ref() == Some(proposed) {
-            self.pending = next;
+            self.pending = retry;
         }
         self.pending.is_none()
     }
@@ -270,9 +310,24 @@ impl Observations {
 
 impl Pending {
     /// Returns the pause that the exchange has demanded, if this is one. A stricter pause is greater.
-    fn pause(&self) -> Option<(Phase, Instant)> {
-        matches!(self.turn.phase, Phase::Throttled | Phase::Banned).then_some((self.turn.phase, self.until))
+    fn demanded_pause(&self) -> Option<(Phase, Instant)> {
+        let phase = self.transition.phase;
+        matches!(phase, Phase::Throttled | Phase::Banned).then_some((phase, self.until))
     }
+
+    fn left_ms(&self) -> u64 {
+        millis(self.until.saturating_duration_since(Instant::now()))
+    }
+}
+
+/// Returns the serial of a logged breaker's last change; 0 if there is none.
+fn last_change(breaker: Option<&Breaker>) -> Serial {
+    breaker.map_or(Serial(0), |breaker| breaker.note.serial)
+}
+
+/// Returns whether the log refused a change because the breaker had changed since it was decided.
+fn is_stale(outcome: &Outcome) -> bool {
+    matches!(&outcome.answer, Answer::Trading(answer) if **answer == TradingAnswer::Stale)
 }
 
 /// Rounds up, so that no pause ends early.
@@ -288,18 +343,22 @@ mod tests {
     fn stricter_pause_replaces_pending_change() {
         let change = |(phase, pause_ms)| Pending {
             expected: Serial(0),
-            turn: BreakerTransition { phase, pause_ms, openings: 1 },
+            transition: BreakerTransition { phase, pause_ms, openings: 1 },
             until: Instant::now() + Duration::from_millis(pause_ms),
             reason: String::new(),
         };
         let rising =
             [(Phase::Open, 300_000), (Phase::Throttled, 1), (Phase::Throttled, 60_000), (Phase::Banned, 1)];
         for pair in rising.map(change).windows(2) {
-            let (milder, stricter) = (&pair[0], &pair[1]);
-            let mut seen = Observations::default();
-            [milder, stricter, milder].into_iter().for_each(|it| seen.hold(it.clone()));
-            assert!(!seen.settle(milder, None));
-            assert!(seen.settle(stricter, None));
+            let milder = &pair[0];
+            let stricter = &pair[1];
+            let mut observations = Observations::default();
+            for change in [milder, stricter, milder] {
+                observations.hold(change.clone());
+            }
+
+            assert!(!observations.end_proposal(milder, None));
+            assert!(observations.end_proposal(stricter, None));
         }
     }
 }

@@ -1,5 +1,5 @@
-//! Rate limit for this node's queries to one exchange. `shared_exchange.rs` asks it before each query. A query for which there is no room
-//! is not sent, and a later round tries again.
+//! Rate limit for this node's queries to one exchange. Each query has a *weight*, of which the exchange allows so much in a
+//! minute. A query for which there is no room is not sent, and a later round tries again.
 //!
 //! Exchanges count the requests of an address, whatever account they are about, and block an address that asks too much. Orders
 //! and cancels are never held back here. Each [`Priority`] may fill the minute's limit up to its own share, counting everything
@@ -19,13 +19,14 @@ use crate::limits::{
 
 const MINUTE_MS: i64 = 60_000;
 
+/// Urgency of a query, the lowest first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Priority {
     /// Nothing suggests a change.
     Sweep,
     /// The log is probably complete, and no order waits.
     Background,
-    /// Comparisons of accounts that trade. Those of many accounts must not keep a closed symbol waiting.
+    /// Comparisons of accounts that trade. Those of many accounts must not keep a blocked symbol waiting.
     Comparison,
     /// Repeated and numerous queries. Their share rises through the minute, so that a burst leaves something for later.
     Routine,
@@ -57,6 +58,8 @@ pub(crate) struct Reservation<'a> {
 }
 
 impl Budget {
+    /// Reserves `cost` of weight; `None` if that would exceed the share of its priority. `allowance` has the exchange's limit,
+    /// and its own count for this minute.
     pub(crate) fn reserve(
         &self,
         cost: u64,
@@ -64,23 +67,27 @@ impl Budget {
         now_ms: i64,
         allowance: WeightBudget,
     ) -> Option<Reservation<'_>> {
-        let (mut spent, into_ms) = self.spent(now_ms);
-        let part = |percent: u64| u64::from(allowance.weight_per_minute) * percent / 100;
-        let share = part(priority.percent());
+        let (mut spent, elapsed_ms) = self.spent(now_ms);
+        let share = share_of(allowance, priority.percent());
         if u64::from(allowance.used) + spent.in_flight + cost > share {
             return None;
         }
+
+        // The limit of routine queries rises evenly through the minute, so that a burst leaves something for later.
         if priority == Priority::Routine {
-            let at_once = part(WEIGHT_AT_ONCE_PERCENT);
-            let line = at_once + (share - at_once) * into_ms / MINUTE_MS.cast_unsigned();
-            spent.routine = Some(spent.routine + cost).filter(|routine| *routine <= line)?;
+            let at_once = share_of(allowance, WEIGHT_AT_ONCE_PERCENT);
+            let limit = at_once + (share - at_once) * elapsed_ms / MINUTE_MS.cast_unsigned();
+            if spent.routine + cost > limit {
+                return None;
+            }
+            spent.routine += cost;
         }
+
         spent.in_flight += cost;
         Some(Reservation { budget: self, cost })
     }
 
-    /// Reserves a relayed read. So many `strategies` have equal parts of the share of [`Priority::Background`]. A part rises through
-    /// the minute, so that this node's own queries come first, and it is at least one read.
+    /// Reserves a relayed read. The share of [`Priority::Background`] is split equally among this number of `strategies`.
     pub(crate) fn reserve_relayed(
         &self,
         cost: u64,
@@ -90,19 +97,28 @@ impl Budget {
         allowance: WeightBudget,
     ) -> Option<Reservation<'_>> {
         let reservation = self.reserve(cost, Priority::Background, now_ms, allowance)?;
-        let (mut spent, into_ms) = self.spent(now_ms);
-        let part =
-            u64::from(allowance.weight_per_minute) * WEIGHT_BACKGROUND_PERCENT / 100 / strategies.max(1);
-        let line =
-            (part * into_ms / MINUTE_MS.cast_unsigned()).max(part * WEIGHT_RELAYED_AT_ONCE_PERCENT / 100);
+
+        // Declared after the reservation, so that it is unlocked first: a dropped reservation takes the same lock.
+        let (mut spent, elapsed_ms) = self.spent(now_ms);
+
+        // A strategy's part rises through the minute, so that this node's own queries come first. It is at least one read.
+        let part = share_of(allowance, WEIGHT_BACKGROUND_PERCENT) / strategies.max(1);
+        let accrued = part * elapsed_ms / MINUTE_MS.cast_unsigned();
+        let at_once = part * WEIGHT_RELAYED_AT_ONCE_PERCENT / 100;
+        let limit = accrued.max(at_once).max(cost);
+
         let relayed = spent.relayed.entry(strategy.clone()).or_default();
-        *relayed = Some(*relayed + cost).filter(|sum| *sum <= line.max(cost))?;
+        if *relayed + cost > limit {
+            return None;
+        }
+        *relayed += cost;
         Some(reservation)
     }
 
     /// Returns the counts of the present minute, and the milliseconds since it began.
     fn spent(&self, now_ms: i64) -> (MutexGuard<'_, Spent>, u64) {
-        let (mut spent, minute) = (self.0.lock(), now_ms.div_euclid(MINUTE_MS));
+        let mut spent = self.0.lock();
+        let minute = now_ms.div_euclid(MINUTE_MS);
         if spent.minute != minute {
             *spent = Spent { minute, in_flight: spent.in_flight, ..Spent::default() };
         }
@@ -111,6 +127,7 @@ impl Budget {
 }
 
 impl Priority {
+    /// Returns the share of the minute's limit up to which queries of this priority are sent.
     fn percent(self) -> u64 {
         match self {
             Self::Sweep => WEIGHT_SWEEP_PERCENT,
@@ -127,6 +144,11 @@ impl Drop for Reservation<'_> {
     fn drop(&mut self) {
         self.budget.0.lock().in_flight -= self.cost;
     }
+}
+
+/// Returns this percentage of the weight that the exchange allows in a minute.
+fn share_of(allowance: WeightBudget, percent: u64) -> u64 {
+    u64::from(allowance.weight_per_minute) * percent / 100
 }
 
 #[cfg(test)]
@@ -149,7 +171,8 @@ mod tests {
 
     #[test]
     fn strategies_share_half_of_the_limit() {
-        let (budget, allowance) = (Budget::default(), WeightBudget { weight_per_minute: 6_000, used: 0 });
+        let budget = Budget::default();
+        let allowance = WeightBudget { weight_per_minute: 6_000, used: 0 };
         let relayed = |strategy: &str, strategies, now_ms, allowance| {
             let reserve =
                 || budget.reserve_relayed(20, &strategy.parse().unwrap(), strategies, now_ms, allowance);

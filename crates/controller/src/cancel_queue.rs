@@ -1,5 +1,6 @@
 //! The order in which a mass cancel sends its cancels. It reads no clock and no state.
 //!
+//! A *mass cancel* cancels all orders of a kill switch or of a lost lease. A cancel is *unconfirmed* while its order still rests.
 //! Symbols take turns, and a symbol with fewer unconfirmed cancels goes first. So a symbol whose cancels fail or hang never takes
 //! the place of one whose cancels pass.
 
@@ -63,13 +64,17 @@ impl CancelQueue {
         self.attempts.values().any(|attempts| *attempts == 0)
     }
 
+    /// Returns the symbol with the fewest unconfirmed cancels; among equals, the one whose last turn is longest ago.
     fn next_symbol(&self, unconfirmed: &Unconfirmed) -> Option<Symbol> {
         let rank = |symbol: &&Symbol| {
-            (unconfirmed.get(*symbol).copied().unwrap_or(0), self.last_turns.get(*symbol).copied())
+            let unconfirmed_count = unconfirmed.get(*symbol).copied().unwrap_or(0);
+            let last_turn = self.last_turns.get(*symbol).copied();
+            (unconfirmed_count, last_turn)
         };
         self.queued.keys().min_by_key(rank).cloned()
     }
 
+    /// Removes and returns the oldest order of a symbol, and counts the turn and the attempt.
     fn take_turn(&mut self, symbol: &Symbol) -> OrderId {
         let orders = self.queued.get_mut(symbol).expect("the symbol was chosen among the queued ones");
         let order = orders.pop_front().expect("no list is empty");
@@ -109,7 +114,8 @@ mod tests {
     fn symbols_take_turns() {
         for seed in 0..SEEDS {
             let random = &mut StdRng::seed_from_u64(seed);
-            let (mut book, mut queue) = (random_book(random), CancelQueue::default());
+            let mut book = random_book(random);
+            let mut queue = CancelQueue::default();
             let mut turns: BTreeMap<Symbol, u64> = BTreeMap::new();
 
             while !book.is_empty() {
@@ -134,7 +140,8 @@ mod tests {
     fn every_order_is_tried_before_repeats() {
         for seed in 0..SEEDS {
             let random = &mut StdRng::seed_from_u64(seed);
-            let (mut book, mut queue) = (random_book(random), CancelQueue::default());
+            let mut book = random_book(random);
+            let mut queue = CancelQueue::default();
             let mut attempts: BTreeMap<OrderId, u64> = book.keys().map(|order| (*order, 0)).collect();
 
             for _ in 0..100 {
@@ -158,7 +165,8 @@ mod tests {
     fn failing_symbol_delays_by_one_cancel() {
         for seed in 0..SEEDS {
             let random = &mut StdRng::seed_from_u64(seed);
-            let (mut book, mut queue) = (random_book(random), CancelQueue::default());
+            let mut book = random_book(random);
+            let mut queue = CancelQueue::default();
             let failing: Vec<Symbol> = (0..25).filter(|_| random.random_bool(0.5)).map(symbol).collect();
             let mut unconfirmed = Unconfirmed::new();
             queue.refill(book.clone());

@@ -1,19 +1,19 @@
 //! Authorises a cancel again while its order rests at the exchange: an earlier one was lost, came too early, or was not sent.
 //!
-//! `controller.rs` runs it for each account while this node leads. It waits for no query and no take-over.
+//! It runs for each account while this node leads, and must never wait for a query or for the reconciliation. A *mass cancel* is
+//! that of a kill switch or of a lost lease.
 //!
 //! An exchange refuses cancels in a halted symbol, and each refusal costs request weight. Such cancels are repeated only once a
 //! minute, and at once when the halt ends.
 
 use std::collections::BTreeMap;
-use std::mem::replace;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use domain::orders::command::{Authority, Cancel, OrderAction};
 use domain::orders::id::OrderId;
 use domain::orders::order::{Order, Sender};
-use domain::trading::BlockCause;
+use domain::trading::{BlockCause, TradingBlocks};
 use domain::{Action, State, Symbol};
 use tokio::time::Instant;
 use venue::Purpose;
@@ -28,9 +28,11 @@ use crate::limits::{CANCEL_INTERVAL, CANCEL_INTERVAL_MAX, MASS_CANCELS_MAX};
 enum Attempts {
     /// The exchange has not shown the order. Only a kill switch repeats such a cancel.
     Premature,
+    /// The order still rests, and no repeated cancel was refused last.
     Unconfirmed,
     /// A repeated cancel was refused, so the order was not merely filled first.
     Refused,
+    /// The same, in a symbol that the exchange has halted.
     RefusedInHalt,
 }
 
@@ -53,25 +55,29 @@ struct Retry {
 }
 
 impl Controller {
+    /// Repeats the cancels of an account's open orders, each with its own backoff. Never returns.
     pub(crate) async fn repeat_cancels(&self, handle: &AccountHandle) {
         let mut rounds = handle.rounds();
         let mut retries: BTreeMap<OrderId, Retry> = BTreeMap::new();
         let mut queue = CancelQueue::default();
-        let mut is_lost = false;
+        let mut was_breaker_open = false;
         loop {
-            // The exchange has these orders, whatever happened to the answers, so their cancels need not wait.
             let orders = self.uncanceled_orders(handle);
+
+            // The exchange has the resting orders, whatever happened to the answers, so their cancels need not wait.
             let resting = orders.iter().filter(|(_, order)| order.attempts != Attempts::Premature);
-            self.0.placing.settle(&resting.map(|(id, _)| *id).collect());
+            self.0.placing.release(&resting.map(|(id, _)| *id).collect());
 
             // The pauses start anew when the exchange is back, and when it shows an order that it did not know.
-            let is_back = replace(&mut is_lost, handle.site.breaker.is_open()) && !is_lost;
+            let is_breaker_open = handle.exchange().breaker.is_open();
+            let is_back = was_breaker_open && !is_breaker_open;
+            was_breaker_open = is_breaker_open;
             retries.retain(|id, retry| {
                 !is_back && orders.get(id).is_some_and(|order| !retry.is_outdated(order.attempts))
             });
 
             for id in self.due_cancels(handle, &orders, &mut retries, &mut queue) {
-                if self.admit(&handle.site, Purpose::Cancel).is_ok() {
+                if handle.exchange().admit(Purpose::Cancel).is_ok() {
                     retries.entry(id).and_modify(Retry::back_off);
                     self.cancel_again(id).await;
                 }
@@ -108,18 +114,24 @@ impl Controller {
                 continue;
             }
 
+            // A halt may have begun or ended, so the rules of the symbols are read again sooner.
             if matches!(order.attempts, Attempts::Refused | Attempts::RefusedInHalt) {
-                handle.site.are_rules_doubted.store(true, Ordering::Relaxed);
+                handle.exchange().are_rules_doubted.store(true, Ordering::Relaxed);
             }
+
             let retry = retries.entry(*id).or_insert_with(|| Retry::new(order.attempts));
             if order.attempts == Attempts::RefusedInHalt {
                 // The cancel is then due at once when the halt ends.
                 retry.pause = Duration::ZERO;
             }
-            match (retry.is_due(order.attempts), order.is_of_mass_cancel) {
-                (true, true) => _ = due_in_mass.insert(*id, order.symbol.clone()),
-                (true, false) => due.push(*id),
-                (false, _) => {}
+            if !retry.is_due(order.attempts) {
+                continue;
+            }
+
+            if order.is_of_mass_cancel {
+                due_in_mass.insert(*id, order.symbol.clone());
+            } else {
+                due.push(*id);
             }
         }
 
@@ -133,33 +145,35 @@ impl Controller {
         due
     }
 
+    /// Returns the open orders of an account whose cancel must be repeated until they are closed.
     fn uncanceled_orders(&self, handle: &AccountHandle) -> BTreeMap<OrderId, Uncanceled> {
         if !self.cancels_for(handle) {
             return BTreeMap::new();
         }
+
         let state = self.0.replica.local();
         let blocks = state.trading().reconciled.blocks.get(&handle.account);
-        let attempts = |order: &Order| {
-            let last = order.cancels.last().and_then(|serial| order.venue.cancels.get(serial));
-            let is_refused = order.cancels.len() > 1 && last.is_some_and(|it| it.refused.is_some());
-            match (is_refused, blocks.and_then(|it| it.symbols.get(order.symbol())).map(|it| it.cause)) {
-                (false, _) => Attempts::Unconfirmed,
-                (true, Some(BlockCause::Halted)) => Attempts::RefusedInHalt,
-                (true, _) => Attempts::Refused,
+        let mut uncanceled = BTreeMap::new();
+        for order in state.orders().pending(&handle.account) {
+            if !state.has_firm_cancel(order) || order.flags().forgotten {
+                continue;
             }
-        };
-        let canceled = state.orders().pending(&handle.account).filter(|order| state.has_firm_cancel(order));
-        let open = canceled.filter(|it| !it.flags().forgotten).filter_map(|order| {
-            let attempts = match state.orders().is_resting(order) {
-                true => attempts(order),
-                false => state.is_in_mass_cancel(order).then_some(Attempts::Premature)?,
+
+            let attempts = if state.orders().is_resting(order) {
+                attempts_of_resting(order, blocks)
+            } else if state.is_in_mass_cancel(order) {
+                Attempts::Premature
+            } else {
+                continue;
             };
             let is_of_mass_cancel = is_of_mass_cancel(&state, order);
-            Some((order.id, Uncanceled { symbol: order.symbol().clone(), attempts, is_of_mass_cancel }))
-        });
-        open.collect()
+            uncanceled
+                .insert(order.id, Uncanceled { symbol: order.symbol().clone(), attempts, is_of_mass_cancel });
+        }
+        uncanceled
     }
 
+    /// Proposes another cancel of an order. It is sent once the log has authorised it.
     async fn cancel_again(&self, order: OrderId) {
         let audit = self.audit("cancel again", order.to_string(), "the order is still open");
         let by = Authority::Operator(Box::new(audit));
@@ -179,6 +193,7 @@ impl Retry {
         self.first_result == Attempts::Premature && attempts != Attempts::Premature
     }
 
+    /// Returns whether the last repeated cancel still takes room among the [`MASS_CANCELS_MAX`].
     fn is_recent(&self) -> bool {
         self.repeated_at.is_some_and(|at| at.elapsed() < CANCEL_INTERVAL)
     }
@@ -194,6 +209,22 @@ impl Retry {
     }
 }
 
+/// Returns the result of the cancels of a resting order. `blocks` are those of its account.
+fn attempts_of_resting(order: &Order, blocks: Option<&TradingBlocks>) -> Attempts {
+    let last_cancel = order.cancels.last().and_then(|serial| order.venue.cancels.get(serial));
+    let is_repeat_refused =
+        order.cancels.len() > 1 && last_cancel.is_some_and(|cancel| cancel.refused.is_some());
+    if !is_repeat_refused {
+        return Attempts::Unconfirmed;
+    }
+
+    match blocks.and_then(|blocks| blocks.symbols.get(order.symbol())) {
+        Some(block) if block.cause == BlockCause::Halted => Attempts::RefusedInHalt,
+        _ => Attempts::Refused,
+    }
+}
+
+/// Returns whether a kill switch or a lost lease covers an order.
 fn is_of_mass_cancel(state: &State, order: &Order) -> bool {
     let strategy = order.intent().and_then(|intent| state.trading().configuration.strategy(&intent.strategy));
     state.is_in_mass_cancel(order) || strategy.is_some_and(|strategy| state.has_lost_lease(strategy))

@@ -1,15 +1,17 @@
 //! Life cycle of the controller: standby until this node leads, then one reconciler for each account, until
 //! another node leads.
 //!
-//! The crate `node` starts it once. Orders without an answer when this node stops or is deposed are resolved by the
-//! next leader.
+//! The *desk* is the trading configuration in the log. The cluster sends the orders of its *gateway* accounts. The bots of a *direct*
+//! account send their own, and the leader reconciles it only if it is *watched*.
+//!
+//! A node that no longer leads must send no order. The next leader resolves the orders that have no answer by then.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use consensus::environment::Spawn;
-use consensus::{Authorized, Replica};
+use consensus::{Authorized, ExchangeTime, Replica};
 use domain::orders::order::TermAndTime;
 use domain::trading::account::AccountMode;
 use domain::trading::command::TradingAction;
@@ -31,13 +33,14 @@ use crate::shared_exchange::SharedExchange;
 pub struct Account {
     /// The exchange that the key belongs to, as the desk's file names it.
     pub venue: VenueId,
+    /// The adapter that signs requests with the key.
     pub exchange: Arc<dyn Exchange>,
 }
 
 /// Accounts by their names in the desk's file.
 pub type Accounts = BTreeMap<AccountId, Account>;
 
-/// Step of an order on its way to an exchange.
+/// Step in the sending of an order.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Step {
     /// The order gets its timestamp, and is then proposed to the log.
@@ -79,7 +82,9 @@ pub(crate) struct Inner {
     pub(crate) observer: Observer,
     pub(crate) accounts: BTreeMap<AccountId, Arc<AccountHandle>>,
     pub(crate) sites: Vec<Arc<SharedExchange>>,
+    /// Orders whose submission waits for an answer.
     pub(crate) placing: InFlight,
+    /// Orders whose cancel waits for an answer.
     pub(crate) canceling: InFlight,
 }
 
@@ -93,60 +98,72 @@ impl Controller {
         accounts: Accounts,
         observer: Observer,
     ) -> Self {
-        let (clocks, proposed) = (accounts.clone(), observer.clone());
-        let exchange_ms = move |account: &AccountId| {
-            let now_ms = clocks.get(account)?.exchange.now_ms();
-            proposed(Step::Proposed);
-            now_ms
-        };
-        let authorized = replica.act(Arc::new(exchange_ms));
-        let sites = SharedExchange::all(&accounts, &replica);
-        let desk = |(account, Account { venue, exchange }): (AccountId, Account)| {
-            (account.clone(), Arc::new(AccountHandle::new(account, sites[&venue].clone(), exchange)))
-        };
-        let accounts = accounts.into_iter().map(desk).collect();
-        let sites: Vec<Arc<SharedExchange>> = sites.into_values().collect();
-        let (placing, canceling) = (InFlight::default(), InFlight::default());
-        let inner = Inner {
+        let authorized = replica.act(exchange_time(accounts.clone(), observer.clone()));
+
+        let exchanges = SharedExchange::all(&accounts, &replica);
+        let mut handles = BTreeMap::new();
+        for (id, Account { venue, exchange: adapter }) in accounts {
+            let handle = AccountHandle::new(id.clone(), exchanges[&venue].clone(), adapter);
+            handles.insert(id, Arc::new(handle));
+        }
+
+        let controller = Self(Arc::new(Inner {
             replica,
             spawn: spawn.clone(),
             observer,
-            accounts,
-            sites: sites.clone(),
-            placing,
-            canceling,
-        };
-        let controller = Self(Arc::new(inner));
+            accounts: handles,
+            sites: exchanges.values().cloned().collect(),
+            placing: InFlight::default(),
+            canceling: InFlight::default(),
+        }));
+
         spawn.task("orders", Box::pin(controller.clone().send_all(authorized)));
-        for site in sites {
-            background.task("market prices", Box::pin(controller.clone().follow_prices(site.clone())));
-            background.task("standby", Box::pin(controller.clone().stand_by(site.clone())));
-            spawn.task("exchange", Box::pin(controller.clone().watch_way(site.clone())));
-            spawn.task("circuit breaker", Box::pin(async move { site.breaker.run().await }));
+        for exchange in exchanges.into_values() {
+            background.task("market prices", Box::pin(controller.clone().follow_prices(exchange.clone())));
+            background.task("standby", Box::pin(controller.clone().stand_by(exchange.clone())));
+            spawn.task("exchange", Box::pin(controller.clone().watch_reachability(exchange.clone())));
+            spawn.task("circuit breaker", Box::pin(async move { exchange.breaker.run().await }));
         }
         background.task("reconciliation", Box::pin(controller.clone().run()));
         controller
     }
 
+    /// Returns the exchanges for which this node has accounts.
+    pub(crate) fn exchanges(&self) -> &[Arc<SharedExchange>] {
+        &self.0.sites
+    }
+
     /// Returns by how many milliseconds the clock of each exchange is ahead of this wall clock. Exchanges whose clock
     /// was not measured are missing.
     pub fn clock_differences(&self, wall_ms: i64) -> Vec<(VenueId, i64)> {
-        let ahead =
-            |site: &Arc<SharedExchange>| Some((site.venue.clone(), site.exchange.now_ms()? - wall_ms));
-        self.0.sites.iter().filter_map(ahead).collect()
+        let mut differences = Vec::new();
+        for exchange in self.exchanges() {
+            if let Some(exchange_ms) = exchange.adapter.now_ms() {
+                differences.push((exchange.venue.clone(), exchange_ms - wall_ms));
+            }
+        }
+        differences
     }
 
     /// Returns the times from the authorisation of an order to its answer, for each exchange.
     pub fn order_durations(&self) -> Vec<(VenueId, Distribution)> {
-        self.0.sites.iter().map(|site| (site.venue.clone(), site.order_durations.read())).collect()
+        let exchanges = self.exchanges().iter();
+        exchanges.map(|exchange| (exchange.venue.clone(), exchange.order_durations.read())).collect()
     }
 
     /// Returns whether the event stream of each followed account is connected; nothing unless this node leads.
     pub fn event_streams(&self) -> Vec<(AccountId, bool)> {
-        let leads = self.0.replica.stamp().is_some();
-        let followed =
-            self.0.accounts.values().filter(|it| leads && self.follows(&it.account, &it.site.venue));
-        followed.map(|it| (it.account.clone(), it.has_events.load(Ordering::Relaxed))).collect()
+        if !self.leads() {
+            return Vec::new();
+        }
+
+        let mut streams = Vec::new();
+        for handle in self.0.accounts.values() {
+            if self.follows(&handle.account, handle.venue()) {
+                streams.push((handle.account.clone(), handle.has_events.load(Ordering::Relaxed)));
+            }
+        }
+        streams
     }
 
     /// Starts a task for every authorised order, so that none waits for the answer to another.
@@ -156,54 +173,76 @@ impl Controller {
         }
     }
 
+    /// Does the leader's work in each term in which this node leads. Never returns.
     async fn run(self) {
         loop {
             let term = self.wait_for_leadership().await;
             tracing::info!(term, accounts = self.0.accounts.len(), "taking over the accounts");
-            self.0.sites.iter().for_each(|site| site.wake());
-            // The mass cancel looks first, so that a new leader repeats no cancel while orders are untried.
-            let accounts =
-                self.0.accounts.values().map(|it| {
-                    join3(self.reconcile(it, term), self.cancel_in_mass(it), self.repeat_cancels(it))
-                });
-            let rules = self.0.sites.iter().map(|site| self.follow_rules(site, term));
+
+            // All queries wait for an answered probe in this term.
+            for exchange in self.exchanges() {
+                exchange.wake();
+            }
+
+            // The mass cancel is polled before the repeats, so that a new leader repeats no cancel while orders are untried.
+            let accounts = self.0.accounts.values().map(|handle| {
+                join3(self.reconcile(handle, term), self.cancel_in_mass(handle), self.repeat_cancels(handle))
+            });
+            let rules = self.exchanges().iter().map(|exchange| self.follow_rules(exchange, term));
             tokio::select! {
                 biased;
                 () = self.wait_until_deposed(term) => tracing::info!(term, "another node takes over the accounts"),
-                _ = join4(join_all(accounts), join_all(rules), self.close_accounts_without_key(term), self.log_stages()) => {}
+                _ = join4(join_all(accounts), join_all(rules), self.block_accounts_without_key(term), self.log_stages()) => {}
             }
-            self.0.accounts.values().for_each(|it| it.has_events.store(false, Ordering::Relaxed));
-            self.0.sites.iter().for_each(|site| site.rules.send_modify(Rules::clear));
+
+            // Only a leader keeps these up to date.
+            for handle in self.0.accounts.values() {
+                handle.has_events.store(false, Ordering::Relaxed);
+            }
+            for exchange in self.exchanges() {
+                exchange.rules.send_modify(Rules::clear);
+            }
         }
     }
 
-    /// Logs the cause for gateway accounts that this node's file does not have at their venue. They have no reconciler.
-    async fn close_accounts_without_key(&self, term: u64) {
+    /// Keeps a block in the log for each gateway account that this node's config file does not have at its venue. Such an account
+    /// has no reconciler that would log the cause.
+    async fn block_accounts_without_key(&self, term: u64) {
         loop {
-            let closing = {
-                let state = self.0.replica.local();
-                let (trading, block) = (state.trading(), Some(missing_key()));
-                let unserved = trading.configuration.accounts().filter(|it| {
-                    state.level() >= level::BLOCKS
-                        && it.mode == AccountMode::Gateway
-                        && self.0.accounts.get(&it.id).is_none_or(|handle| handle.site.venue != it.venue)
-                        && trading.reconciled.blocks.get(&it.id).is_none_or(|logged| logged.account != block)
-                });
-                let close =
-                    |account| TradingAction::SetBlock { account, symbol: None, block: block.clone(), term };
-                unserved.map(|it| close(it.id.clone())).collect()
-            };
-            self.propose_trading(closing).await;
+            self.propose_trading(self.missing_key_blocks(term)).await;
             sleep(ROUND_PAUSE).await;
         }
+    }
+
+    /// Returns the actions that block the gateway accounts without a key, unless the log has that block already.
+    fn missing_key_blocks(&self, term: u64) -> Vec<TradingAction> {
+        let state = self.0.replica.local();
+        if state.level() < level::BLOCKS {
+            return Vec::new();
+        }
+
+        let trading = state.trading();
+        let block = Some(missing_key());
+        let mut actions = Vec::new();
+        for account in trading.configuration.accounts() {
+            let is_served =
+                self.0.accounts.get(&account.id).is_some_and(|handle| *handle.venue() == account.venue);
+            let is_logged =
+                trading.reconciled.blocks.get(&account.id).is_some_and(|logged| logged.account == block);
+            if account.mode == AccountMode::Gateway && !is_served && !is_logged {
+                let account = account.id.clone();
+                actions.push(TradingAction::SetBlock { account, symbol: None, block: block.clone(), term });
+            }
+        }
+        actions
     }
 
     /// Waits until this node leads, and returns the term.
     pub(crate) async fn wait_for_leadership(&self) -> u64 {
         let mut role = self.0.replica.watch_role();
         loop {
-            if let Some(stamp) = self.0.replica.stamp() {
-                return stamp.term;
+            if let Some(term) = self.leader_term() {
+                return term;
             }
             role.changed().await;
         }
@@ -221,7 +260,7 @@ impl Controller {
     pub(crate) fn sends_for(&self, account: &AccountId, venue: &VenueId) -> bool {
         let state = self.0.replica.local();
         let account = state.trading().configuration.account(account);
-        account.is_some_and(|it| it.mode == AccountMode::Gateway && it.venue == *venue)
+        account.is_some_and(|account| account.mode == AccountMode::Gateway && account.venue == *venue)
     }
 
     /// Returns whether the cluster sends cancels for an account: a gateway account, or one that has left the desk with open orders.
@@ -231,36 +270,47 @@ impl Controller {
             state.level() >= level::RISK_RULES
                 && state.trading().configuration.account(&handle.account).is_none()
         };
-        is_removed || self.sends_for(&handle.account, &handle.site.venue)
+        is_removed || self.sends_for(&handle.account, handle.venue())
     }
 
     /// Returns whether the leader reconciles this account at this exchange: a gateway account, or a watched one.
     pub(crate) fn follows(&self, account: &AccountId, venue: &VenueId) -> bool {
         let state = self.0.replica.local();
-        state
-            .trading()
-            .configuration
-            .account(account)
-            .is_some_and(|it| it.is_followed() && it.venue == *venue)
+        let account = state.trading().configuration.account(account);
+        account.is_some_and(|account| account.is_followed() && account.venue == *venue)
     }
 
     /// Returns whether the desk has an account at this exchange, whether the cluster or its bots send the orders.
     pub(crate) fn trades_at(&self, venue: &VenueId) -> bool {
-        self.0.replica.local().trading().configuration.accounts().any(|it| it.venue == *venue)
+        self.0.replica.local().trading().configuration.accounts().any(|account| account.venue == *venue)
+    }
+
+    /// Returns the term in which this node leads. This is its own belief, without a quorum round.
+    pub(crate) fn leader_term(&self) -> Option<u64> {
+        self.0.replica.stamp().map(|timestamp| timestamp.term)
+    }
+
+    pub(crate) fn leads(&self) -> bool {
+        self.leader_term().is_some()
     }
 
     pub(crate) fn leads_in(&self, term: u64) -> bool {
-        self.0.replica.stamp().is_some_and(|stamp| stamp.term == term)
+        self.leader_term() == Some(term)
     }
 
-    pub(crate) fn present(&self, term: u64) -> TermAndTime {
-        let replica = &self.0.replica;
-        TermAndTime { term, now: replica.stamp().map_or_else(|| replica.local().now(), |stamp| stamp.time) }
+    /// Returns `term` with the present log time. A node that no longer leads has only the time of its state.
+    pub(crate) fn term_and_time(&self, term: u64) -> TermAndTime {
+        let now = match self.0.replica.stamp() {
+            Some(timestamp) => timestamp.time,
+            None => self.0.replica.local().now(),
+        };
+        TermAndTime { term, now }
     }
 
-    /// Creates the audit record of an act of this node.
+    /// Creates the audit record of an action of this node.
     pub(crate) fn audit(&self, action: &str, subject: String, reason: &str) -> Audit {
-        let (wall_ms, actor) = (self.0.replica.wall_ms(), format!("node {}", self.0.replica.node()));
+        let wall_ms = self.0.replica.wall_ms();
+        let actor = format!("node {}", self.0.replica.node());
         Audit { wall_ms, actor, action: action.into(), subject, reason: reason.into() }
     }
 
@@ -275,4 +325,13 @@ impl Controller {
             tracing::warn!("stopping while orders wait for answers; the next leader resolves them");
         }
     }
+}
+
+/// Returns the clock from which an order gets its timestamp: that of its account's exchange. Each reading is a [`Step::Proposed`].
+fn exchange_time(accounts: Accounts, observer: Observer) -> ExchangeTime {
+    Arc::new(move |account: &AccountId| {
+        let now_ms = accounts.get(account)?.exchange.now_ms();
+        observer(Step::Proposed);
+        now_ms
+    })
 }

@@ -1,7 +1,7 @@
-//! Orders whose request waits for an answer. A cancel waits until its order is no longer in flight.
+//! Orders whose request waits for an answer.
 //!
-//! `sending.rs` adds each order before its request, and removes it when the answer is recorded. Before a planned stop
-//! `controller.rs` waits until none is left. Nothing can fail here.
+//! An order enters before its request, and leaves when the answer is recorded. A cancel waits until its order is no longer in flight,
+//! and a planned stop until none is.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -19,6 +19,7 @@ pub(crate) struct InFlightGuard {
 }
 
 impl InFlight {
+    /// Adds an order, until the returned guard is dropped.
     pub(crate) fn enter(&self, id: OrderId) -> InFlightGuard {
         self.0.send_modify(|orders| _ = orders.insert(id));
         InFlightGuard { orders: self.clone(), id }
@@ -34,7 +35,7 @@ impl InFlight {
     }
 
     /// Removes orders whose answer is not needed any more.
-    pub(crate) fn settle(&self, known: &BTreeSet<OrderId>) {
+    pub(crate) fn release(&self, known: &BTreeSet<OrderId>) {
         self.0.send_if_modified(|orders| {
             let before = orders.len();
             orders.retain(|id| !known.contains(id));

@@ -1,9 +1,9 @@
 //! The API keys of this node: checks them while it does not lead, so that a key that does not work is found before a
 //! failover, and checks a new key before it replaces the old one.
 //!
-//! `node` starts it with the node, and offers the keys that have changed at each SIGHUP. A key passes if it belongs to
-//! the account that the log knows, and may trade. Otherwise it is logged as an error, and `tenure status` shows it. A
-//! check without an answer is repeated after 5 s.
+//! A node is offered the keys that have changed at each SIGHUP. A key passes if it belongs to the account that the log knows, and may
+//! trade. Otherwise it gets an error line, and `tenure status` shows it. A new key must never be used before it has passed. A check
+//! without an answer is repeated after 5 s.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -48,7 +48,8 @@ struct Check {
     new_key: Option<NewKey>,
     /// The account of the key. It never changes, and its query is expensive.
     number: Option<AccountNumber>,
-    next: Option<Instant>,
+    /// Time of the next check; `None` before the first result.
+    next_at: Option<Instant>,
 }
 
 impl Keys {
@@ -68,93 +69,141 @@ impl Keys {
 
     /// Returns the gateway and watched accounts whose key does not work at this node, each with the reason.
     pub fn faults(&self) -> BTreeMap<AccountId, String> {
-        let inner = &self.controller.0;
-        // While this node leads, the reconciliation of the account shows whether the key in use works.
-        let follows = inner.replica.stamp().is_none();
-        let fault = |id: &AccountId| match self.refused.lock().get(id) {
-            Some(fault) if fault.is_of_new_key => Some(format!("its new key is not used: {}", fault.cause)),
-            Some(fault) if follows => Some(fault.cause.clone()),
-            _ if inner.accounts.get(id).is_some_and(|it| it.exchange.has_key()) => None,
-            _ => Some("its file names no key that can be read".to_owned()),
-        };
-        let state = inner.replica.local();
-        let followed = state.trading().configuration.accounts().filter(|it| it.is_followed());
-        followed.filter_map(|account| Some((account.id.clone(), fault(&account.id)?))).collect()
+        let is_follower = !self.controller.leads();
+        let state = self.controller.0.replica.local();
+
+        let mut faults = BTreeMap::new();
+        for account in state.trading().configuration.accounts() {
+            if account.is_followed()
+                && let Some(fault) = self.fault_of(&account.id, is_follower)
+            {
+                faults.insert(account.id.clone(), fault);
+            }
+        }
+        faults
     }
 
+    fn fault_of(&self, account: &AccountId, is_follower: bool) -> Option<String> {
+        let handle = self.controller.0.accounts.get(account);
+        match self.refused.lock().get(account) {
+            Some(fault) if fault.is_of_new_key => Some(format!("its new key is not used: {}", fault.cause)),
+            // While this node leads, the reconciliation of the account shows whether the key in use works.
+            Some(fault) if is_follower => Some(fault.cause.clone()),
+            _ if handle.is_some_and(|handle| handle.adapter.has_key()) => None,
+            _ => Some("its file names no key that can be read".to_owned()),
+        }
+    }
+
+    /// Makes the checks that are due, after each offer and every [`KEY_CHECK_DELAY`]. Never returns.
     async fn run(self, mut offered: mpsc::UnboundedReceiver<BTreeMap<AccountId, NewKey>>) {
         let mut checks = BTreeMap::new();
         loop {
+            // An offer restarts all checks, and voids the faults of the keys that were offered before.
             if let Ok(Some(keys)) = timeout(KEY_CHECK_DELAY, offered.recv()).await {
-                let check = |(id, key)| (id, Check { new_key: Some(key), ..Check::default() });
-                checks = keys.into_iter().map(check).collect();
+                checks.clear();
+                for (account, key) in keys {
+                    checks.insert(account, Check { new_key: Some(key), ..Check::default() });
+                }
                 self.refused.lock().retain(|_, fault| !fault.is_of_new_key);
             }
-            for (id, desk) in &self.controller.0.accounts {
-                let check = checks.entry(id.clone()).or_default();
+
+            for (account, handle) in &self.controller.0.accounts {
+                let check = checks.entry(account.clone()).or_default();
                 // All nodes share an address, so a follower must leave the weight to a take-over.
                 let priority = if check.new_key.is_some() { Priority::Urgent } else { Priority::Background };
-                if self.is_due(desk, check).await
-                    && let Some(_reservation) = desk.site.reserve(&[ReadKind::Holdings], priority)
+                if self.is_due(handle, check).await
+                    && let Some(_reservation) = handle.exchange().reserve(&[ReadKind::Holdings], priority)
                 {
-                    self.check(desk, check).await;
+                    self.check(handle, check).await;
                 }
             }
         }
     }
 
-    async fn is_due(&self, desk: &AccountHandle, check: &Check) -> bool {
-        let replica = &self.controller.0.replica;
-        check.next.is_none_or(|at| Instant::now() >= at)
-            && (check.new_key.is_some() || replica.stamp().is_none())
-            && self.controller.follows(&desk.account, &desk.site.venue)
+    /// Returns whether to check a key now. A leader checks only new keys here: its reconciler checks the one in use.
+    async fn is_due(&self, handle: &AccountHandle, check: &Check) -> bool {
+        check.next_at.is_none_or(|next_at| Instant::now() >= next_at)
+            && (check.new_key.is_some() || !self.controller.leads())
+            && self.controller.follows(&handle.account, handle.venue())
             // A node that lags may lack a ban, or the number of the account.
-            && replica.read().await.is_ok()
+            && self.controller.0.replica.read().await.is_ok()
     }
 
-    async fn check(&self, desk: &AccountHandle, check: &mut Check) {
-        let account = &desk.account;
-        let cause = match self.find_fault(desk, check).await {
+    /// Checks one key, and schedules its next check. A new key that passes replaces the one in use.
+    async fn check(&self, handle: &AccountHandle, check: &mut Check) {
+        let cause = match self.find_fault(handle, check).await {
             Ok(cause) => cause,
             Err(ReadError { message, signal: Signal::Unauthorized | Signal::Blocked(_) }) => Some(message),
             // Any other error says nothing about the key.
             Err(_) => return,
         };
-        check.next = Some(Instant::now() + if cause.is_some() { KEY_INTERVAL_REFUSED } else { KEY_INTERVAL });
+
+        let interval = if cause.is_some() { KEY_INTERVAL_REFUSED } else { KEY_INTERVAL };
+        check.next_at = Some(Instant::now() + interval);
+
         if let Some(cause) = cause {
-            let fault = Fault { cause, is_of_new_key: check.new_key.is_some() };
-            if self.refused.lock().insert(account.clone(), fault.clone()).as_ref() != Some(&fault) {
-                tracing::error!(%account, is_new = fault.is_of_new_key, fault = fault.cause, "this node cannot trade with its API key");
-            }
+            self.note_fault(&handle.account, Fault { cause, is_of_new_key: check.new_key.is_some() });
             return;
         }
-        self.refused.lock().remove(account);
+
+        self.refused.lock().remove(&handle.account);
         if let Some(key) = check.new_key.take() {
-            (key.adopt)();
-            desk.key_replaced();
-            tracing::info!(%account, "the new API key is in use");
-            if self.controller.0.replica.stamp().is_some() {
-                desk.site.breaker.decide("a new key works", VenueFailures::authorized);
-            }
+            self.adopt(handle, key);
+        }
+    }
+
+    /// Keeps the fault of a key. Only a fault that differs from the last one gets an error line.
+    fn note_fault(&self, account: &AccountId, fault: Fault) {
+        let previous = self.refused.lock().insert(account.clone(), fault.clone());
+        if previous.as_ref() != Some(&fault) {
+            tracing::error!(%account, is_new = fault.is_of_new_key, fault = fault.cause, "this node cannot trade with its API key");
+        }
+    }
+
+    /// Makes an account use a new key that has passed its check.
+    fn adopt(&self, handle: &AccountHandle, key: NewKey) {
+        let account = &handle.account;
+        (key.adopt)();
+        handle.key_replaced();
+        tracing::info!(%account, "the new API key is in use");
+
+        // The circuit breaker may be holding orders back because of the old key.
+        if self.controller.leads() {
+            handle.exchange().breaker.decide("a new key works", VenueFailures::authorized);
         }
     }
 
     /// Returns the fault of a key that belongs to another account. Fails if the key of a gateway account may not trade.
-    async fn find_fault(&self, desk: &AccountHandle, check: &mut Check) -> Result<Option<String>, ReadError> {
-        let exchange = check.new_key.as_ref().map_or(&desk.exchange, |key| &key.exchange);
-        // First, because it is cheap, and a refused key is checked often.
-        let trades = self.controller.sends_for(&desk.account, &desk.site.venue);
-        if let Some(symbol) = self.any_symbol(&desk.site.venue).filter(|_| trades) {
-            exchange.check_key(&symbol).await?;
+    async fn find_fault(
+        &self,
+        handle: &AccountHandle,
+        check: &mut Check,
+    ) -> Result<Option<String>, ReadError> {
+        let adapter = match &check.new_key {
+            Some(key) => &key.exchange,
+            None => &handle.adapter,
+        };
+
+        // The permission to trade is checked first, because that is cheap, and a refused key is checked often.
+        let is_gateway = self.controller.sends_for(&handle.account, handle.venue());
+        if let Some(symbol) = self.any_symbol(handle.venue())
+            && is_gateway
+        {
+            adapter.check_key(&symbol).await?;
         }
+
         let number = match &check.number {
             Some(number) => number,
-            None => check.number.insert(exchange.holdings().await?.number),
+            None => check.number.insert(adapter.holdings().await?.number),
         };
+
         let state = self.controller.0.replica.local();
-        let other = state.trading().ledgers.number(&desk.account).filter(|known| *known != number);
-        Ok(other
-            .map(|known| format!("the key belongs to account {number} of the exchange, and not to {known}")))
+        match state.trading().ledgers.number(&handle.account) {
+            Some(known) if known != number => {
+                Ok(Some(format!("the key belongs to account {number} of the exchange, and not to {known}")))
+            }
+            _ => Ok(None),
+        }
     }
 
     fn any_symbol(&self, venue: &VenueId) -> Option<Symbol> {

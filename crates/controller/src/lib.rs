@@ -6,7 +6,7 @@
 //! ```
 //!
 //! An order is sent at most once. After that, only evidence from the exchange changes its status, and the leader keeps
-//! asking until there is some. Reports of the exchange are proposed until the log has them, also by a node that no
+//! querying until there is some. Reports of the exchange are proposed until the log has them, also by a node that no
 //! longer leads.
 //!
 //! | modules, in reading order | subject |
@@ -14,7 +14,7 @@
 //! | [`controller`], [`account`], [`shared_exchange`] | standby and take-over; one account; one exchange with its clock |
 //! | [`sending`], [`gate`], [`in_flight`] | orders and cancels, and the last check before the first byte |
 //! | [`cancels`], [`cancel_probe`] | cancels that are repeated, and those in a pause |
-//! | [`mass_cancel`], [`cancel_queue`] | cancels for a kill switch, and after the loss of a lease; their order |
+//! | [`mass_cancel`], [`lost_leases`], [`cancel_queue`] | cancels for a kill switch, and after the loss of a lease; their order |
 //! | [`reconciler`], [`recorder`], [`budget`] | one account in one term; reports to the log; the rate limit of queries |
 //! | [`breaker`], [`reachability`], [`keys`] | the circuit breaker; whether this node reaches the exchange, and could trade |
 //! | [`prices`], [`rules`], [`rule_differences`], [`notes`] | market prices; rules of symbols, and where the desk differs; observations for `tenure status` |

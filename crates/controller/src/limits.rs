@@ -1,11 +1,11 @@
 //! Every limit of this crate, with its reason.
 //!
-//! The other files of this crate apply them, and none can be configured. A question beyond the rate limit waits. An
-//! order with too little of its window left is not sent.
+//! None can be configured. A query beyond the rate limit is held back. An order with too little of its window left is not sent.
 
 use std::time::Duration;
 
-/// Pause between two checks for orders whose outcome is unknown. A check costs no request if there are none.
+/// Longest pause between two rounds of a loop, such as the check for orders whose outcome is unknown. A round without work costs
+/// no request.
 pub const ROUND_PAUSE: Duration = Duration::from_millis(250);
 
 /// Pause between two checks whether a pause of the exchange has ended. An answered probe ends the wait at once.
@@ -15,7 +15,7 @@ pub const TAKE_OVER_PAUSE: Duration = Duration::from_millis(20);
 pub const SUBSCRIBE_WAIT: Duration = Duration::from_millis(400);
 
 /// Time for which an account waits for symbols that differ, before it opens without them. Most reads end sooner, and a bot that
-/// waits for the account then meets no closed symbol.
+/// waits for the account then meets no blocked symbol.
 pub const OPENING_GRACE: Duration = Duration::from_millis(500);
 
 /// Interval between two comparisons of open orders and balances while events arrive: single ones get lost unnoticed.
@@ -63,7 +63,7 @@ pub const EVENTS_PER_BATCH_MAX: usize = 256;
 /// Maximum number of reports that are compared under one lock of the state, or proposed at once. Raft waits for each such step.
 pub const REPORTS_PER_STEP_MAX: usize = 128;
 
-/// Symbols of one account that are read at once.
+/// Maximum number of symbols of one account that are read at once.
 pub const SYMBOL_READS_MAX: usize = 8;
 
 /// Pause between two reads of idle symbols at one exchange. They use 400 of weight in a minute at Binance, of 6,000.
@@ -92,23 +92,23 @@ pub const KEY_INTERVAL: Duration = Duration::from_secs(300);
 /// Pause before a key that failed its check is checked again: an operator may have given it the permission.
 pub const KEY_INTERVAL_REFUSED: Duration = Duration::from_secs(30);
 
-/// Interval between two probes of a node's way to an exchange. Three nodes use 36 of weight in a minute, of 6,000.
+/// Interval between two probes of an exchange by one node. Three nodes use 36 of weight in a minute, of 6,000.
 pub const PROBE_INTERVAL: Duration = Duration::from_secs(5);
 
-/// The same for a leader whose way is lost: trading resumes with the first answer.
+/// The same for a leader that cannot reach the exchange: trading resumes with the first answer.
 pub const PROBE_INTERVAL_LOST: Duration = Duration::from_millis(500);
 
 /// The same after a 403: the exchange's firewall may count requests.
 pub const PROBE_INTERVAL_BLOCKED: Duration = Duration::from_secs(30);
 
-/// Consecutive failed probes at which a way is lost. Fewer may only have met dead connections.
+/// Consecutive failed probes at which an exchange counts as unreachable. Fewer may only have met dead connections.
 pub const PROBE_FAILURES_MAX: u32 = 3;
 
 /// Accounts of one exchange for which a standby keeps an event connection. With more, two standbys could use over a third of the
 /// connections that Binance allows an address.
 pub const STANDBY_ACCOUNTS_MAX: usize = 16;
 
-/// Time without the exchange, or with slow answers, after which a leader looks for a successor. Each follower has probed its way by then.
+/// Time without the exchange, or with slow answers, after which a leader looks for a successor. Each follower has probed by then.
 pub const HAND_OVER_DELAY: Duration = consensus::limits::SLOW_FOR;
 
 /// Number of consecutive orders that the exchange rejects for their timestamps, after which the account pauses. Each further one pauses
@@ -130,10 +130,10 @@ pub const PRICE_INTERVAL: Duration = Duration::from_secs(5);
 pub const RETRY_PAUSE: Duration = Duration::from_millis(500);
 pub const RETRY_PAUSE_MAX: Duration = Duration::from_secs(5);
 
-/// Pause between two questions about an order that a person must look at.
+/// Pause between two queries of an order that an operator must look at.
 pub const ASK_INTERVAL_MAX: Duration = Duration::from_secs(60);
 
-/// Questions about single orders in flight for one account.
+/// Maximum number of queries of single orders in flight for one account.
 pub const QUESTIONS_MAX: usize = 8;
 
 /// Pause before a cancel whose outcome is unknown is sent again. It doubles each time, because every attempt is in the
@@ -145,7 +145,7 @@ pub const CANCEL_INTERVAL_MAX: Duration = Duration::from_secs(60);
 /// cancel too. A repeated cancel that fails keeps its place for [`CANCEL_INTERVAL`], so an outage costs 8 requests a second.
 pub const MASS_CANCELS_MAX: usize = 16;
 
-/// Most by which this node's reading of an exchange's clock can be wrong, in milliseconds.
+/// Maximum error of this node's reading of an exchange's clock, in milliseconds.
 pub const CLOCK_ERROR_MS: i64 = 500;
 
 /// Symbols that are read for a quote asset whose balance differs, the most recently used. A trade in any other changes its base
@@ -153,7 +153,7 @@ pub const CLOCK_ERROR_MS: i64 = 500;
 pub const QUOTE_READS_MAX: usize = 20;
 
 /// Longest time for which a difference waits for reads that fail, before it becomes a finding.
-pub const SUSPICION_MAX: Duration = Duration::from_secs(300);
+pub const EVIDENCE_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Pause before a report that could not be recorded is proposed again.
 pub const PROPOSE_PAUSE: Duration = Duration::from_millis(100);

@@ -19,7 +19,8 @@ pub(crate) struct LostLeases {
 
 struct LostLease {
     since: LogTime,
-    has_fired: bool,
+    /// Whether the start of its cancels was announced, by a warning and an audit record.
+    is_announced: bool,
 }
 
 impl LostLeases {
@@ -38,15 +39,15 @@ impl LostLeases {
         // Only positions with open orders, because a lease can be free for days.
         let mut orders = Vec::new();
         for position in state.exposures().positions().filter(|position| position.account == *account) {
-            if let Some(strategy) =
-                due.iter().find(|strategy| position.holder.strategy() == Some(&strategy.id))
-            {
-                orders.extend(orders_of(state, strategy, position, now));
+            let holder = position.holder.strategy();
+            if let Some(strategy) = due.iter().find(|strategy| holder == Some(&strategy.id)) {
+                orders.extend(orders_to_cancel(state, strategy, position, now));
             }
         }
         orders
     }
 
+    /// Updates the lost leases from the state, and returns the strategies whose delay has passed.
     fn due_strategies<'a>(
         &mut self,
         state: &'a State,
@@ -54,23 +55,32 @@ impl LostLeases {
         now: LogTime,
     ) -> Vec<&'a Strategy> {
         let leading_since = *self.leading_since.get_or_insert(now);
+
+        // Only leases that are still lost are put back.
         let mut before = std::mem::take(&mut self.by_strategy);
 
         let mut due = Vec::new();
-        for strategy in
-            state.trading().configuration.strategies().filter(|strategy| strategy.accounts.contains(account))
-        {
-            // Below feature level 6 the log has no timer, and the loss counts from the round that first sees it.
-            let timer = state.trading().lease_losses.get(&strategy.id);
-            if !timer.map_or_else(|| state.has_lost_lease(strategy), |timer| timer.grant.is_none()) {
+        for strategy in state.trading().configuration.strategies() {
+            if !strategy.accounts.contains(account) {
                 continue;
             }
 
-            let mut lost = before.remove(&strategy.id).unwrap_or(LostLease { since: now, has_fired: false });
+            // Below feature level 6 the log has no timer, and the loss counts from the round that first sees it.
+            let timer = state.trading().lease_losses.get(&strategy.id);
+            let is_lost = match timer {
+                Some(timer) => timer.grant.is_none(),
+                None => state.has_lost_lease(strategy),
+            };
+            if !is_lost {
+                continue;
+            }
+
+            let mut lost =
+                before.remove(&strategy.id).unwrap_or(LostLease { since: now, is_announced: false });
             if let Some(timer) = timer {
                 lost.since = timer.since.max(leading_since);
             }
-            if has_waited(strategy, lost.since, now) {
+            if has_delay_passed(strategy, lost.since, now) {
                 due.push(strategy);
             }
             self.by_strategy.insert(strategy.id.clone(), lost);
@@ -78,15 +88,16 @@ impl LostLeases {
         due
     }
 
-    /// Returns true once for each loss of a lease.
-    pub(crate) fn fire(&mut self, strategy: &StrategyId) -> bool {
-        self.by_strategy.get_mut(strategy).is_some_and(|lost| !std::mem::replace(&mut lost.has_fired, true))
+    /// Marks the loss of a strategy's lease as announced. Returns true only the first time for each loss.
+    pub(crate) fn mark_announced(&mut self, strategy: &StrategyId) -> bool {
+        let Some(lost) = self.by_strategy.get_mut(strategy) else { return false };
+        !std::mem::replace(&mut lost.is_announced, true)
     }
 }
 
 /// Returns the orders to cancel in one position. An order that is younger than the delay is spared: its bot may be back in a
 /// moment.
-fn orders_of<'a>(
+fn orders_to_cancel<'a>(
     state: &'a State,
     strategy: &Strategy,
     position: &PositionKey,
@@ -94,7 +105,7 @@ fn orders_of<'a>(
 ) -> Vec<&'a Order> {
     let kept = if strategy.keep_stops { state.protective_stops(position) } else { BTreeSet::new() };
     let is_old = |order: &Order| {
-        order.authorization.is_some_and(|authorization| has_waited(strategy, authorization.at, now))
+        order.authorization.is_some_and(|authorization| has_delay_passed(strategy, authorization.at, now))
     };
 
     let resting = state.orders().resting(&position.account, &position.symbol).map(|row| &**row);
@@ -103,7 +114,8 @@ fn orders_of<'a>(
         .collect()
 }
 
-fn has_waited(strategy: &Strategy, since: LogTime, now: LogTime) -> bool {
+/// Returns whether the strategy's `cancel_after_lease_loss_ms` has passed; never if it has none.
+fn has_delay_passed(strategy: &Strategy, since: LogTime, now: LogTime) -> bool {
     strategy.cancel_after_lease_loss_ms.is_some_and(|delay_ms| since.plus_ms(delay_ms) <= now)
 }
 

@@ -1,7 +1,7 @@
 //! Cancels orders that no bot cancels: those of a kill switch with `--cancel`, and those of a strategy that has lost its lease.
 //!
-//! `controller.rs` runs it while this node leads. It authorises the first cancel of each order, a few at a time and in the order
-//! of `cancel_queue.rs`, and `cancels.rs` repeats it. The log has the progress, so the next leader goes on from there.
+//! The leader authorises the first cancel of each order here, a few at a time and in the order of the [`CancelQueue`]. Repeats are
+//! left to [`Controller::repeat_cancels`]. The log has the progress, so the next leader goes on from there.
 
 use std::mem::take;
 use std::sync::atomic::Ordering;
@@ -23,6 +23,7 @@ use crate::limits::{MASS_CANCELS_MAX, ROUND_PAUSE};
 use crate::lost_leases::{LostLeases, count_stops};
 
 impl Controller {
+    /// Proposes the first cancel of each order that a kill switch or a lost lease covers. Never returns.
     pub(crate) async fn cancel_in_mass(&self, handle: &AccountHandle) {
         let mut lost = LostLeases::default();
         let mut queue = CancelQueue::default();
@@ -37,6 +38,8 @@ impl Controller {
                 if !actions.is_empty() {
                     self.0.replica.propose(take(&mut actions)).await;
                 }
+
+                // The answer to a cancel makes room for the next one.
                 let _ = timeout_at(round_ends, self.0.canceling.changed()).await;
                 if Instant::now() >= round_ends {
                     break;
@@ -56,12 +59,13 @@ impl Controller {
     ) -> Vec<Action> {
         let account = &handle.account;
         let may_cancel = self.may_cancel(handle);
-        let stamp = self.0.replica.stamp();
+        let timestamp = self.0.replica.stamp();
         let state = self.0.replica.local();
 
+        // Lost leases are timed even while no cancel may be sent.
         let mut orders = Vec::new();
-        if let Some(stamp) = stamp {
-            let abandoned = lost.abandoned_orders(&state, account, stamp.time);
+        if let Some(timestamp) = timestamp {
+            let abandoned = lost.abandoned_orders(&state, account, timestamp.time);
             if may_cancel {
                 orders = [killed_orders(&state, account), abandoned].concat();
             }
@@ -69,19 +73,30 @@ impl Controller {
         orders.retain(|order| !state.has_firm_cancel(order));
         queue.refill(orders.iter().map(|order| (order.id, order.symbol().clone())).collect());
 
-        let abandoned = orders.iter().filter(|order| !state.is_in_mass_cancel(order));
-        let strategies = abandoned.filter_map(|order| order.intent()).map(|intent| &intent.strategy);
-        let audit = |strategy: &StrategyId| {
-            let stops = count_stops(&state, strategy, &orders);
-            tracing::warn!(%account, %strategy, protective_stops = stops, "the lease has no holder: canceling the strategy's orders");
-            let subject = format!("strategy {strategy} on account {account}");
-            let reason = match stops {
-                0 => "its lease has no holder".to_owned(),
-                _ => format!("its lease has no holder; that cancels {stops} protective stops"),
-            };
-            Action::Audit(Box::new(self.audit("lease loss cancel", subject, &reason)))
+        // An order that no kill switch covers is here for a lost lease.
+        let mut audits = Vec::new();
+        for order in &orders {
+            if !state.is_in_mass_cancel(order)
+                && let Some(intent) = order.intent()
+                && lost.mark_announced(&intent.strategy)
+            {
+                let stops = count_stops(&state, &intent.strategy, &orders);
+                audits.push(self.announce_lease_loss(account, &intent.strategy, stops));
+            }
+        }
+        audits
+    }
+
+    /// Warns that the orders of a strategy are canceled, with so many protective `stops`. Returns the audit record.
+    fn announce_lease_loss(&self, account: &AccountId, strategy: &StrategyId, stops: usize) -> Action {
+        tracing::warn!(%account, %strategy, protective_stops = stops, "the lease has no holder: canceling the strategy's orders");
+
+        let subject = format!("strategy {strategy} on account {account}");
+        let reason = match stops {
+            0 => "its lease has no holder".to_owned(),
+            _ => format!("its lease has no holder; that cancels {stops} protective stops"),
         };
-        strategies.filter(|strategy| lost.fire(strategy)).map(audit).collect()
+        Action::Audit(Box::new(self.audit("lease loss cancel", subject, &reason)))
     }
 
     /// Takes as many cancels from the queue as there is room for.
@@ -96,47 +111,65 @@ impl Controller {
         let mut room = MASS_CANCELS_MAX;
         let mut unconfirmed = Unconfirmed::new();
         for order in state.orders().pending(&handle.account).filter(|order| is_unconfirmed(&state, order)) {
-            room = room.saturating_sub(usize::from(in_flight.contains(&order.id)));
+            if in_flight.contains(&order.id) {
+                room = room.saturating_sub(1);
+            }
             *unconfirmed.entry(order.symbol().clone()).or_default() += 1;
         }
 
-        queue.take(room, unconfirmed).into_iter().map(cancel).collect()
+        queue.take(room, unconfirmed).into_iter().map(cancel_action).collect()
     }
 
     fn may_cancel(&self, handle: &AccountHandle) -> bool {
-        self.cancels_for(handle) && self.admit(&handle.site, Purpose::Cancel).is_ok()
+        self.cancels_for(handle) && handle.exchange().admit(Purpose::Cancel).is_ok()
     }
 
-    /// Logs each stage that a kill switch reaches.
+    /// Logs each stage that a kill switch reaches. Never returns.
     pub(crate) async fn log_stages(&self) {
         loop {
-            let placing = self.0.placing.orders();
-            let reached: Vec<_> = {
-                let state = self.0.replica.local();
-                let reached = |(subject, it): (&Subject, &MassCancel)| {
-                    let is_sending =
-                        placing.iter().any(|order| it.open.values().any(|open| open.contains(order)));
-                    next_stage(it, is_sending).map(|stage| (subject.clone(), stage))
-                };
-                state.trading().switches.mass_cancels.iter().filter_map(reached).collect()
-            };
-            let advance = |(subject, (stage, reason)): (Subject, (Stage, String))| {
+            let mut actions = Vec::new();
+            for (subject, stage, reason) in self.reached_stages() {
                 let audit =
                     Box::new(self.audit(&format!("kill-switch {stage}"), subject.to_string(), &reason));
-                TradingAction::AdvanceMassCancel { subject, stage, audit }
-            };
-            if reached.is_empty() || !self.propose_trading(reached.into_iter().map(advance).collect()).await {
+                actions.push(TradingAction::AdvanceMassCancel { subject, stage, audit });
+            }
+
+            // After a logged stage there is no pause, because the next one may be reached already.
+            if actions.is_empty() || !self.propose_trading(actions).await {
                 sleep(ROUND_PAUSE).await;
             }
         }
+    }
+
+    /// Returns each kill switch that has reached a new stage, with that stage and the text for the audit history.
+    fn reached_stages(&self) -> Vec<(Subject, Stage, String)> {
+        let placing = self.0.placing.orders();
+        let state = self.0.replica.local();
+
+        let mut reached = Vec::new();
+        for (subject, mass_cancel) in &state.trading().switches.mass_cancels {
+            let is_sending =
+                placing.iter().any(|order| mass_cancel.open.values().any(|open| open.contains(order)));
+            if let Some((stage, reason)) = next_stage(mass_cancel, is_sending) {
+                reached.push((subject.clone(), stage, reason));
+            }
+        }
+        reached
     }
 }
 
 /// Returns the orders of an account that a kill switch must cancel.
 fn killed_orders<'a>(state: &'a State, account: &AccountId) -> Vec<&'a Order> {
-    let mass_cancels = state.trading().switches.mass_cancels.values();
-    let ids = mass_cancels.filter_map(|mass_cancel| mass_cancel.open.get(account)).flatten();
-    ids.filter_map(|id| state.orders().get(*id)).map(|row| &**row).collect()
+    let mut orders: Vec<&Order> = Vec::new();
+    for mass_cancel in state.trading().switches.mass_cancels.values() {
+        let Some(open) = mass_cancel.open.get(account) else { continue };
+        for id in open {
+            if let Some(order) = state.orders().get(*id) {
+                orders.push(order);
+            }
+        }
+    }
+    orders
 }
 
 /// Returns whether a resting order has a cancel, whether that is in flight or has failed.
@@ -144,12 +177,13 @@ fn is_unconfirmed(state: &State, order: &Order) -> bool {
     state.orders().is_resting(order) && state.has_firm_cancel(order) && !order.flags().forgotten
 }
 
-fn cancel(order: OrderId) -> Action {
+fn cancel_action(order: OrderId) -> Action {
     let cancel = Cancel { order, sender: Sender::Cluster, by: Authority::Cluster, wall_ms: None };
     Action::Order(Box::new(OrderAction::Cancel(cancel)))
 }
 
-/// Returns the stage that a mass cancel has reached and not logged, with the text for the audit history.
+/// Returns the stage that a mass cancel has reached and not logged, with the text for the audit history. `is_sending`
+/// is whether one of its orders still waits for the answer to its submission.
 fn next_stage(mass_cancel: &MassCancel, is_sending: bool) -> Option<(Stage, String)> {
     let MassCancel { stage, open, canceled, filled, never_placed, .. } = mass_cancel;
     match stage {

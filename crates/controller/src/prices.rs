@@ -1,8 +1,8 @@
-//! Market prices, which limits are checked against and positions are valued at. The elected node asks the exchange, and records a price only if
-//! that makes a difference to them. An exchange that does not answer stops nobody: its last price counts until
-//! there is a newer one.
+//! Market prices, which limits are checked against and positions are valued at.
 //!
-//! `controller.rs` starts one task for each exchange with the node. While the node leads, it asks every 5 s.
+//! The leader queries each exchange every 5 s. It records a price only if the logged one is old, or off by more than the symbol's
+//! *tolerance*, in basis points. An exchange that does not answer must never stop trading: its last price counts until there is a
+//! newer one.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -10,31 +10,44 @@ use std::sync::Arc;
 use domain::limits::{NOTIONAL_TOLERANCE_BPS, POSITION_TOLERANCE_BPS};
 use domain::trading::MarketPrice;
 use domain::trading::command::TradingAction;
-use domain::{Action, Decimal, Symbol, level};
+use domain::{Action, State, Symbol, VenueId, level};
 use tokio::time::sleep;
-use venue::{Prices, ReadError, ReadKind};
+use venue::{Prices, Purpose, ReadError, ReadKind};
 
-use crate::breaker::Purpose;
 use crate::budget::Priority;
 use crate::controller::Controller;
 use crate::limits::{PRICE_INTERVAL, ROUND_PAUSE};
 use crate::shared_exchange::SharedExchange;
 
+/// The symbols that need a price, each with its tolerance in basis points.
+type Tolerances = BTreeMap<Symbol, u32>;
+
+/// Result of one attempt to refresh the prices.
+enum Refresh {
+    /// No price is needed, or the exchange must not be queried now.
+    Skipped,
+    Answered,
+    Failed(ReadError),
+}
+
 impl Controller {
     /// Keeps the recorded prices of an exchange near the market, for the life of the node.
-    pub(crate) async fn follow_prices(self, site: Arc<SharedExchange>) {
+    pub(crate) async fn follow_prices(self, exchange: Arc<SharedExchange>) {
         let mut was_answered = true;
         loop {
             let term = self.wait_for_leadership().await;
-            let pause = match self.ask_for_prices(&site, term).await {
-                None => ROUND_PAUSE,
-                Some(answer) => {
-                    if let Err(error) = &answer
-                        && was_answered
-                    {
-                        tracing::warn!(venue = %site.venue, %error, "no market prices: limits use the last known ones");
+            let pause = match self.refresh_prices(&exchange, term).await {
+                Refresh::Skipped => ROUND_PAUSE,
+                Refresh::Answered => {
+                    was_answered = true;
+                    PRICE_INTERVAL
+                }
+                Refresh::Failed(error) => {
+                    // One warning is enough for each outage.
+                    if was_answered {
+                        tracing::warn!(venue = %exchange.venue, %error, "no market prices: limits use the last known ones");
                     }
-                    was_answered = answer.is_ok();
+                    was_answered = false;
                     PRICE_INTERVAL
                 }
             };
@@ -42,85 +55,95 @@ impl Controller {
         }
     }
 
-    /// Asks the exchange for prices and records them; `None` if no price is needed, or the exchange must not be asked
-    /// now.
-    async fn ask_for_prices(&self, site: &SharedExchange, term: u64) -> Option<Result<(), ReadError>> {
-        if !site.is_timed(term) || self.admit(site, Purpose::Question).is_err() {
-            return None;
+    /// Queries the prices that are needed, and records those that have moved.
+    async fn refresh_prices(&self, exchange: &SharedExchange, term: u64) -> Refresh {
+        if !exchange.is_clock_measured(term) || exchange.admit(Purpose::Question).is_err() {
+            return Refresh::Skipped;
         }
-        let tolerances = self.price_tolerances(site);
+
+        let tolerances = self.price_tolerances(&exchange.venue);
         if tolerances.is_empty() {
-            return None;
+            return Refresh::Skipped;
         }
-        let _reservation = site.reserve(&[ReadKind::Prices], Priority::Urgent)?;
+        let Some(_reservation) = exchange.reserve(&[ReadKind::Prices], Priority::Urgent) else {
+            return Refresh::Skipped;
+        };
+
+        // A failure does not count for the circuit breaker: trading goes on without market prices.
         let symbols: BTreeSet<Symbol> = tolerances.keys().cloned().collect();
-        Some(match site.exchange.prices(&symbols).await {
-            Ok(prices) => {
-                self.record_prices(site, &tolerances, prices).await;
-                Ok(())
-            }
-            // It does not count for the circuit breaker: trading goes on without market prices.
-            Err(error) => Err(error),
-        })
+        let prices = match exchange.adapter.prices(&symbols).await {
+            Ok(prices) => prices,
+            Err(error) => return Refresh::Failed(error),
+        };
+
+        // A price that the log does not take is queried again.
+        let actions = self.price_actions(&exchange.venue, &tolerances, prices);
+        if !actions.is_empty() {
+            self.0.replica.propose(actions).await;
+        }
+        Refresh::Answered
     }
 
-    fn price_tolerances(&self, site: &SharedExchange) -> BTreeMap<Symbol, u32> {
-        let (configuration, held, for_fees) = {
-            let state = self.0.replica.local();
-            if state.level() < level::MARKET_PRICES {
-                // Nodes of older versions could not read the prices.
-                return BTreeMap::new();
-            }
-            let trading = state.trading();
-            let is_there = |id| trading.configuration.account(id).is_some_and(|it| it.venue == site.venue);
-            let held = trading
-                .counters
-                .positions
-                .keys()
-                .filter(|it| state.level() >= level::POSITIONS && is_there(&it.account));
-            let held = BTreeSet::from_iter(held.map(|it| it.symbol.clone()));
-            let counts_fees = state.level() >= level::RISK_RULES;
-            (
-                trading.configuration.clone(),
-                held,
-                if counts_fees { trading.fee_symbols(&site.venue) } else { BTreeSet::new() },
-            )
-        };
-        let mut tolerances = configuration.price_tolerances(&site.venue);
-        for symbol in
-            held.into_iter().filter(|symbol| configuration.instrument(&site.venue, symbol).is_some())
-        {
-            let tolerance = tolerances.entry(symbol).or_insert(POSITION_TOLERANCE_BPS);
-            *tolerance = POSITION_TOLERANCE_BPS.min(*tolerance);
+    /// Returns the symbols whose prices are needed: for limits, to value positions, and to value fees.
+    fn price_tolerances(&self, venue: &VenueId) -> Tolerances {
+        let state = self.0.replica.local();
+        if state.level() < level::MARKET_PRICES {
+            // Nodes of older versions could not read the prices.
+            return Tolerances::new();
         }
-        for symbol in for_fees {
+
+        let configuration = state.trading().configuration.clone();
+        let position_symbols = symbols_with_positions(&state, venue);
+        let counts_fees = state.level() >= level::RISK_RULES;
+        let fee_symbols = if counts_fees { state.trading().fee_symbols(venue) } else { BTreeSet::new() };
+        drop(state);
+
+        let mut tolerances = configuration.price_tolerances(venue);
+
+        // If a limit and a position need the same price, the smaller tolerance counts.
+        for symbol in position_symbols {
+            if configuration.instrument(venue, &symbol).is_some() {
+                let tolerance = tolerances.entry(symbol).or_insert(POSITION_TOLERANCE_BPS);
+                *tolerance = POSITION_TOLERANCE_BPS.min(*tolerance);
+            }
+        }
+
+        for symbol in fee_symbols {
             tolerances.entry(symbol).or_insert(NOTIONAL_TOLERANCE_BPS);
         }
         tolerances
     }
 
-    async fn record_prices(&self, site: &SharedExchange, tolerances: &BTreeMap<Symbol, u32>, prices: Prices) {
-        let Prices { asked_ms: venue_ms, by_symbol } = prices;
-        let news: Vec<Action> = {
-            let state = self.0.replica.local();
-            let is_news = |(symbol, price): &(Symbol, Decimal)| {
-                let tolerance_bps = tolerances.get(symbol).copied().unwrap_or_default();
-                state.trading().lacks_price(
-                    &site.venue,
-                    symbol,
-                    MarketPrice { price: *price, venue_ms },
-                    tolerance_bps,
-                )
-            };
-            let record = |(symbol, price)| {
-                let (venue, price) = (site.venue.clone(), MarketPrice { price, venue_ms });
-                Action::Trading(Box::new(TradingAction::RecordPrice { venue, symbol, price }))
-            };
-            by_symbol.into_iter().filter(is_news).map(record).collect()
-        };
-        if !news.is_empty() {
-            // A price that is not recorded is requested again.
-            self.0.replica.propose(news).await;
+    /// Returns an action for each price that the log lacks.
+    fn price_actions(&self, venue: &VenueId, tolerances: &Tolerances, prices: Prices) -> Vec<Action> {
+        let Prices { asked_ms, by_symbol } = prices;
+        let state = self.0.replica.local();
+
+        let mut actions = Vec::new();
+        for (symbol, price) in by_symbol {
+            let price = MarketPrice { price, venue_ms: asked_ms };
+            let tolerance_bps = tolerances.get(&symbol).copied().unwrap_or_default();
+            if state.trading().lacks_price(venue, &symbol, price, tolerance_bps) {
+                let action = TradingAction::RecordPrice { venue: venue.clone(), symbol, price };
+                actions.push(Action::Trading(Box::new(action)));
+            }
+        }
+        actions
+    }
+}
+
+/// Returns the symbols in which an account of this venue has a position; none at a feature level that does not value positions.
+fn symbols_with_positions(state: &State, venue: &VenueId) -> BTreeSet<Symbol> {
+    let mut symbols = BTreeSet::new();
+    if state.level() < level::POSITIONS {
+        return symbols;
+    }
+
+    let trading = state.trading();
+    for position in trading.counters.positions.keys() {
+        if trading.configuration.account(&position.account).is_some_and(|account| account.venue == *venue) {
+            symbols.insert(position.symbol.clone());
         }
     }
+    symbols
 }

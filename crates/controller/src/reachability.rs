@@ -1,13 +1,13 @@
-//! This node's way to an exchange. Every node probes its own with the query for the exchange's time, which also measures
+//! Whether this node reaches an exchange. Every node finds out with *probes*: queries for the exchange's time, which also measure
 //! the clock.
 //!
 //! ```text
-//! works ──3 probes in a row fail, or one gets 403──▶ lost ──a probe is answered──▶ works
+//! reachable ──3 probes in a row fail, or one gets 403──▶ lost ──a probe is answered──▶ reachable
 //! ```
 //!
-//! `tenure status` names a node whose way is lost. A leader also opens the circuit breaker, and hands leadership to a node
-//! that the exchange has answered since. A leader whose way is slow hands over to a much faster node, or is named.
-//! `controller.rs` starts one task for each exchange with the node.
+//! `tenure status` names a node that has lost the exchange. A leader also opens the circuit breaker, and hands leadership to a node
+//! that the exchange has answered since. A leader whose round trips are slow hands over to a much faster node, or is named.
+//! A loss at a follower must never stop the cluster's trading.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,9 +18,8 @@ use domain::{NodeId, VenueId};
 use futures_util::future::join_all;
 use parking_lot::Mutex;
 use tokio::time::{Instant, sleep, timeout};
-use venue::{Endpoint, ReadError, Signal, WeightBudget};
+use venue::{Endpoint, Purpose, ReadError, Signal, WeightBudget};
 
-use crate::breaker::Purpose;
 use crate::controller::Controller;
 use crate::limits::{
     HAND_OVER_DELAY, PROBE_FAILURES_MAX, PROBE_INTERVAL, PROBE_INTERVAL_BLOCKED, PROBE_INTERVAL_LOST,
@@ -28,15 +27,15 @@ use crate::limits::{
 };
 use crate::shared_exchange::SharedExchange;
 
-/// A way of this node, for `tenure status` and the metrics.
+/// The reachability of one exchange from this node, for `tenure status` and the metrics.
 #[derive(Clone, Debug)]
 pub struct ReachabilityStatus {
     pub venue: VenueId,
     pub endpoint: Endpoint,
-    /// The cause, if the way is lost.
+    /// The cause, if the exchange is unreachable.
     pub fault: Option<String>,
     pub weight: WeightBudget,
-    /// The round trip, if this node leads although its way is slow.
+    /// The round trip, if this node leads although it is slow.
     pub slow_round_trip: Option<Duration>,
 }
 
@@ -47,7 +46,7 @@ pub(crate) struct Reachability(Mutex<ReachabilityState>);
 struct ReachabilityState {
     /// The end of the last probe, and the term if this node led then.
     probed: Option<(Instant, Option<u64>)>,
-    /// Whether another request has failed since.
+    /// Whether another request has failed since, or was slow.
     is_doubted: bool,
     outage: Option<Outage>,
     slowness: Option<Slowness>,
@@ -57,10 +56,10 @@ struct ReachabilityState {
 #[derive(Clone, Copy)]
 struct Slowness {
     since: Instant,
-    /// That of the last one.
+    /// Round trip of the last one.
     round_trip: Duration,
     /// Whether another node was much faster when they were last compared.
-    has_rival: bool,
+    has_faster_node: bool,
 }
 
 /// Consecutive probes that failed.
@@ -74,51 +73,74 @@ struct Outage {
 }
 
 impl Controller {
-    /// Returns the ways that this node has probed, to the exchanges that the desk trades at.
+    /// Returns the reachability of each exchange that the desk trades at, and that this node has probed.
     pub fn ways(&self) -> Vec<ReachabilityStatus> {
-        let status = |site: &Arc<SharedExchange>| ReachabilityStatus {
-            venue: site.venue.clone(),
-            endpoint: site.exchange.endpoint(),
-            fault: site.way.loss().map(|outage| outage.error.message),
-            weight: site.exchange.allowance(),
-            slow_round_trip: site
-                .way
-                .lasting_slowness()
-                .filter(|it| it.is_problem() && self.needs_way(site))
-                .map(|it| it.round_trip),
-        };
-        let is_known =
-            |site: &&Arc<SharedExchange>| self.trades_at(&site.venue) && site.way.0.lock().probed.is_some();
-        self.0.sites.iter().filter(is_known).map(status).collect()
+        let mut statuses = Vec::new();
+        for exchange in self.exchanges() {
+            if self.trades_at(&exchange.venue) && exchange.reachability.was_probed() {
+                statuses.push(self.reachability_status(exchange));
+            }
+        }
+        statuses
     }
 
-    /// Probes the way to an exchange, for the life of the node.
-    pub(crate) async fn watch_way(self, site: Arc<SharedExchange>) {
-        tokio::join!(self.keep_probing(&site), self.keep_open_while_lost(&site));
+    fn reachability_status(&self, exchange: &SharedExchange) -> ReachabilityStatus {
+        ReachabilityStatus {
+            venue: exchange.venue.clone(),
+            endpoint: exchange.adapter.endpoint(),
+            fault: exchange.reachability.loss().map(|outage| outage.error.message),
+            weight: exchange.adapter.allowance(),
+            slow_round_trip: match exchange.reachability.lasting_slowness() {
+                Some(slowness) if slowness.is_problem() && self.sends_to(exchange) => {
+                    Some(slowness.round_trip)
+                }
+                _ => None,
+            },
+        }
+    }
+
+    /// Probes an exchange and acts on the results, for the life of the node.
+    pub(crate) async fn watch_reachability(self, exchange: Arc<SharedExchange>) {
+        tokio::join!(self.keep_probing(&exchange), self.keep_breaker_open_while_lost(&exchange));
     }
 
     /// Keeps the event connections of a take-over open while this node does not lead. It follows the probes, and so obeys the
     /// same pauses, but never delays one.
-    pub(crate) async fn stand_by(self, site: Arc<SharedExchange>) {
+    pub(crate) async fn stand_by(self, exchange: Arc<SharedExchange>) {
         loop {
-            site.standby_probed.notified().await;
-            let accounts = site.accounts.iter().filter(|id| self.sends_for(id, &site.venue));
-            let exchanges = accounts.map(|id| &self.0.accounts[id].exchange).filter(|it| it.has_key());
-            join_all(Vec::from_iter(exchanges.take(STANDBY_ACCOUNTS_MAX).map(|it| it.stand_by()))).await;
+            exchange.standby_probed.notified().await;
+
+            let mut connections = Vec::new();
+            for account in &exchange.accounts {
+                if connections.len() == STANDBY_ACCOUNTS_MAX {
+                    break;
+                }
+                let adapter = &self.0.accounts[account].adapter;
+                if self.sends_for(account, &exchange.venue) && adapter.has_key() {
+                    connections.push(adapter.stand_by());
+                }
+            }
+            join_all(connections).await;
         }
     }
 
-    async fn keep_probing(&self, site: &SharedExchange) {
+    /// Sends each probe that is due, and hands leadership over if another node reaches the exchange better.
+    async fn keep_probing(&self, exchange: &SharedExchange) {
         let mut next_search = Instant::now();
         let mut next_hand_over = Instant::now();
         loop {
-            if self.is_probe_due(site) && self.knows_breaker(site).await {
-                self.probe(site).await;
+            if self.is_probe_due(exchange) && self.has_current_breaker(exchange).await {
+                self.probe(exchange).await;
             }
 
-            if Instant::now() >= next_search && site.way.is_bad() && self.needs_way(site) {
+            if Instant::now() >= next_search
+                && exchange.reachability.needs_successor()
+                && self.sends_to(exchange)
+            {
                 next_search = Instant::now() + HAND_OVER_DELAY;
-                if let Some((successor, reason)) = self.find_successor(site).await
+
+                // The search also runs during the cooldown: `tenure status` names a slow leader if it finds a faster node.
+                if let Some((successor, reason)) = self.find_successor(exchange).await
                     && Instant::now() >= next_hand_over
                     && self.0.replica.may_resign()
                 {
@@ -126,172 +148,227 @@ impl Controller {
                     next_hand_over = Instant::now() + HAND_OVER_COOLDOWN;
                 }
             }
-            let _ = timeout(ROUND_PAUSE, site.woken()).await;
+
+            let _ = timeout(ROUND_PAUSE, exchange.woken()).await;
         }
     }
 
-    fn is_probe_due(&self, site: &SharedExchange) -> bool {
-        if !self.trades_at(&site.venue) {
-            self.0.replica.set_exchange_reached(&site.venue, None);
+    /// Returns whether to probe now. While no probe may be sent, it also withdraws the result of the last one.
+    fn is_probe_due(&self, exchange: &SharedExchange) -> bool {
+        if !self.trades_at(&exchange.venue) {
+            self.0.replica.set_exchange_reached(&exchange.venue, None);
             return false;
         }
-        if self.admit(site, Purpose::Probe).is_err() {
-            // After the pause one request goes first, as after an election.
-            site.set_timed(None);
+
+        // After a pause one request goes first, as after an election.
+        if exchange.admit(Purpose::Probe).is_err() {
+            exchange.hold_queries_until_probe();
             return false;
         }
-        let term = self.0.replica.stamp().map(|stamp| stamp.term);
+
+        let term = self.leader_term();
         // This age also counts while the machine is suspended.
-        let is_stale = site.exchange.clock_age().is_none_or(|age| age >= PROBE_INTERVAL);
-        let is_awaited = term.is_some_and(|term| !site.is_timed(term) || site.breaker.awaits_probe());
-        site.way.is_due(term, is_stale || is_awaited)
+        let is_stale = exchange.adapter.clock_age().is_none_or(|age| age >= PROBE_INTERVAL);
+        let is_awaited =
+            term.is_some_and(|term| !exchange.is_clock_measured(term) || exchange.breaker.awaits_probe());
+        exchange.reachability.is_probe_due(term, is_stale || is_awaited)
     }
 
     /// Returns whether this node has every logged pause. A follower that has just started or is cut off may lack one.
-    async fn knows_breaker(&self, site: &SharedExchange) -> bool {
-        let replica = &self.0.replica;
-        replica.stamp().is_some()
-            || tokio::select! {
-                biased;
-                () = site.woken() => replica.stamp().is_some(),
-                read = replica.read() => read.is_ok(),
-            }
-    }
+    async fn has_current_breaker(&self, exchange: &SharedExchange) -> bool {
+        if self.leads() {
+            return true;
+        }
 
-    async fn probe(&self, site: &SharedExchange) {
-        let term = self.0.replica.stamp().map(|stamp| stamp.term);
-        let began = Instant::now();
-        let answer = site.exchange.measure_clock().await.map(|()| began.elapsed());
-        let (round_trip, is_answered) = (answer.as_ref().ok().copied(), answer.is_ok());
-        site.way.record(&site.venue, term, answer);
-        let has_key = site.accounts.iter().any(|id| self.0.accounts[id].exchange.has_key());
-        self.0.replica.set_exchange_reached(&site.venue, round_trip.filter(|_| has_key));
-        if is_answered && term.is_some_and(|term| self.leads_in(term)) {
-            let is_awaited = term.is_some_and(|term| !site.is_timed(term));
-            site.set_timed(term);
-            if is_awaited {
-                site.accounts.iter().for_each(|id| self.0.accounts[id].wake());
-            }
-            site.breaker.decide("the exchange answers again", VenueFailures::answered);
-        } else if is_answered && self.0.replica.stamp().is_none() {
-            site.standby_probed.notify_one();
-        } else if site.way.loss().is_some() {
-            site.set_timed(None);
+        // A linearizable read brings a follower up to date. If it is elected in the meantime, it need not wait for that.
+        tokio::select! {
+            biased;
+            () = exchange.woken() => self.leads(),
+            read = self.0.replica.read() => read.is_ok(),
         }
     }
 
-    /// Keeps the breaker open while this node leads without a way, also after a reset. Never waits for a probe.
-    async fn keep_open_while_lost(&self, site: &SharedExchange) {
+    /// Sends one probe, and acts on its result.
+    async fn probe(&self, exchange: &SharedExchange) {
+        let term = self.leader_term();
+        let began = Instant::now();
+        let answer = exchange.adapter.measure_clock().await.map(|()| began.elapsed());
+        let round_trip = answer.as_ref().ok().copied();
+        let is_answered = answer.is_ok();
+        exchange.reachability.record(&exchange.venue, term, answer);
+
+        // The leader chooses a successor by this round trip. A node without a key could not trade, so it reports none.
+        let has_key = exchange.accounts.iter().any(|account| self.0.accounts[account].adapter.has_key());
+        self.0.replica.set_exchange_reached(&exchange.venue, if has_key { round_trip } else { None });
+
+        if is_answered
+            && let Some(term) = term
+            && self.leads_in(term)
+        {
+            self.release_queries(exchange, term);
+            exchange.breaker.decide("the exchange answers again", VenueFailures::answered);
+        } else if is_answered && !self.leads() {
+            exchange.standby_probed.notify_one();
+        } else if exchange.reachability.loss().is_some() {
+            exchange.hold_queries_until_probe();
+        }
+    }
+
+    /// Notes that the clock was measured in this term, and wakes the accounts if their queries have waited for that.
+    fn release_queries(&self, exchange: &SharedExchange, term: u64) {
+        let were_held = !exchange.is_clock_measured(term);
+        exchange.set_clock_measured(term);
+        if were_held {
+            for account in &exchange.accounts {
+                self.0.accounts[account].wake();
+            }
+        }
+    }
+
+    /// Keeps the breaker open while this node leads and cannot reach the exchange, also after a reset. Never waits for a probe.
+    async fn keep_breaker_open_while_lost(&self, exchange: &SharedExchange) {
         loop {
-            if let Some(outage) = site.way.loss()
-                && self.0.replica.stamp().is_some_and(|stamp| outage.term == Some(stamp.term))
-                && self.needs_way(site)
+            // Only a probe that failed in the present term counts.
+            if let Some(outage) = exchange.reachability.loss()
+                && let Some(term) = self.leader_term()
+                && outage.term == Some(term)
+                && self.sends_to(exchange)
             {
-                site.breaker.decide(&outage.error.message, VenueFailures::unreachable);
+                exchange.breaker.decide(&outage.error.message, VenueFailures::unreachable);
             }
             sleep(ROUND_PAUSE).await;
         }
     }
 
-    /// Returns whether the cluster sends orders to this exchange. Bots of direct accounts have ways of their own.
-    fn needs_way(&self, site: &SharedExchange) -> bool {
-        site.accounts.iter().any(|account| self.sends_for(account, &site.venue))
+    /// Returns whether the cluster sends orders to this exchange. Bots of direct accounts have connections of their own.
+    fn sends_to(&self, exchange: &SharedExchange) -> bool {
+        exchange.accounts.iter().any(|account| self.sends_for(account, &exchange.venue))
     }
 
-    /// Returns a node with a better way than this leader's, and the reason for the audit history.
-    async fn find_successor(&self, site: &SharedExchange) -> Option<(NodeId, String)> {
-        let (replica, venue) = (&self.0.replica, &site.venue);
-        replica.stamp()?;
+    /// Returns a node that reaches the exchange better than this leader, and the reason for the audit history.
+    async fn find_successor(&self, exchange: &SharedExchange) -> Option<(NodeId, String)> {
+        if !self.leads() {
+            return None;
+        }
+        let replica = &self.0.replica;
+        let SharedExchange { venue, reachability, .. } = exchange;
 
-        if let Some(outage) = site.way.loss() {
+        if let Some(outage) = reachability.loss() {
             let successor = replica.voter_reaching(venue, outage.since, None).await?;
+
             // The exchange may be back for all nodes, and the other one only saw it first.
-            self.probe(site).await;
-            return site.way.loss().map(|_| (successor, format!("the leader has no way to {venue}")));
+            self.probe(exchange).await;
+            let is_still_lost = reachability.loss().is_some();
+            return is_still_lost.then(|| (successor, format!("the leader has no way to {venue}")));
         }
 
-        let Slowness { since, round_trip, .. } = site.way.lasting_slowness()?;
+        let Slowness { since, round_trip, .. } = reachability.lasting_slowness()?;
         let successor = replica.voter_reaching(venue, since, Some(round_trip / SLOW_FACTOR)).await;
-        site.way.0.lock().slowness.as_mut()?.has_rival = successor.is_some();
-
+        reachability.0.lock().slowness.as_mut()?.has_faster_node = successor.is_some();
         let successor = successor?;
-        self.probe(site).await;
-        let round_trip_ms = site.way.lasting_slowness()?.round_trip.as_millis();
+
+        // Likewise, the exchange may be fast again for all nodes.
+        self.probe(exchange).await;
+        let round_trip_ms = reachability.lasting_slowness()?.round_trip.as_millis();
         Some((successor, format!("a round trip from the leader to {venue} takes {round_trip_ms} ms")))
     }
 }
 
 impl Reachability {
-    /// Makes a probe due, because another request has failed or is slow. Returns whether the way was in doubt already.
+    /// Makes a probe due, because another request has failed or is slow. Returns whether reachability was in doubt already.
     pub(crate) fn doubt(&self) -> bool {
         let mut state = self.0.lock();
-        std::mem::replace(&mut state.is_doubted, true) || state.outage.is_some()
+        let was_doubted = std::mem::replace(&mut state.is_doubted, true);
+        was_doubted || state.outage.is_some()
     }
 
+    fn was_probed(&self) -> bool {
+        self.0.lock().probed.is_some()
+    }
+
+    /// Returns the present outage, if it is bad enough that the exchange counts as lost.
     fn loss(&self) -> Option<Outage> {
         self.0.lock().outage.clone().filter(Outage::is_loss)
     }
 
     fn lasting_slowness(&self) -> Option<Slowness> {
-        self.0.lock().slowness.filter(|it| it.since.elapsed() >= HAND_OVER_DELAY)
+        self.0.lock().slowness.filter(|slowness| slowness.since.elapsed() >= HAND_OVER_DELAY)
     }
 
-    /// Returns whether the way has been lost or slow for so long that a leader should look for a successor.
-    fn is_bad(&self) -> bool {
-        self.loss().is_some_and(|it| it.since.elapsed() >= HAND_OVER_DELAY)
+    /// Returns whether the exchange has been lost or slow for so long that a leader should look for a successor.
+    fn needs_successor(&self) -> bool {
+        self.loss().is_some_and(|outage| outage.since.elapsed() >= HAND_OVER_DELAY)
             || self.lasting_slowness().is_some()
     }
 
-    /// Returns whether a probe is due. `term` is the one in which this node leads.
-    fn is_due(&self, term: Option<u64>, is_wanted: bool) -> bool {
+    /// Returns whether a probe is due. `term` is the one in which this node leads. `is_wanted` makes one due at once, except in an
+    /// outage, which has intervals of its own.
+    fn is_probe_due(&self, term: Option<u64>, is_wanted: bool) -> bool {
         let state = self.0.lock();
-        let Some((probed, _)) = state.probed.filter(|(_, led)| *led == term) else { return true };
+
+        // A node probes at once when it starts, and whenever it gains or loses leadership.
+        let Some((probed_at, probed_term)) = state.probed else { return true };
+        if probed_term != term {
+            return true;
+        }
+
         let interval = match &state.outage {
             None if is_wanted || state.is_doubted => return true,
             None if state.slowness.is_some_and(Slowness::is_watched) => SLOW_INTERVAL,
             None => return false,
+            // The first failures may only have met dead connections.
             Some(outage) if !outage.is_loss() => return true,
             Some(outage) if outage.is_blocked() => PROBE_INTERVAL_BLOCKED,
             Some(_) if term.is_some() => PROBE_INTERVAL_LOST,
             Some(_) => PROBE_INTERVAL,
         };
-        probed.elapsed() >= interval
+        probed_at.elapsed() >= interval
     }
 
-    /// Records the result of a probe. Only the loss of the way and its return are logged.
+    /// Records the round trip or the error of a probe. Only the loss of the exchange and its return get a log line.
     fn record(&self, venue: &VenueId, term: Option<u64>, answer: Result<Duration, ReadError>) {
         let mut state = self.0.lock();
-        let slow_round_trip = answer.as_ref().ok().filter(|it| term.is_some() && **it >= SLOW_ROUND_TRIP);
-        let slowness = slow_round_trip.map(|&round_trip| {
-            let first = Slowness { since: Instant::now(), round_trip, has_rival: false };
-            Slowness { round_trip, ..state.slowness.unwrap_or(first) }
-        });
+
+        // Only a leader tracks slowness, and any other result ends it.
+        let slowness = match answer {
+            Ok(round_trip) if term.is_some() && round_trip >= SLOW_ROUND_TRIP => {
+                let first = Slowness { since: Instant::now(), round_trip, has_faster_node: false };
+                Some(Slowness { round_trip, ..state.slowness.unwrap_or(first) })
+            }
+            _ => None,
+        };
 
         let before = state.outage.take();
         let was_lost = before.as_ref().is_some_and(Outage::is_loss);
         let outage = match answer {
+            // A rate limit or a ban is an answer too.
             Ok(_) | Err(ReadError { signal: Signal::Throttled(_) | Signal::Banned(_), .. }) => None,
+            // This error says nothing about the exchange.
             Err(ReadError { signal: Signal::None, .. }) => before,
             Err(error) => {
-                let (since, probes) = before.map_or((Instant::now(), 0), |it| (it.since, it.probes));
+                let (since, probes) =
+                    before.map_or((Instant::now(), 0), |outage| (outage.since, outage.probes));
                 Some(Outage { since, probes: probes.saturating_add(1), term, error })
             }
         };
+
         match &outage {
-            Some(it) if it.is_loss() && !was_lost => {
-                tracing::error!(%venue, error = %it.error, "this node has no way to the exchange")
+            Some(outage) if outage.is_loss() && !was_lost => {
+                tracing::error!(%venue, error = %outage.error, "this node has no way to the exchange")
             }
             None if was_lost => tracing::info!(%venue, "this node reaches the exchange again"),
             _ => {}
         }
+
         *state =
             ReachabilityState { probed: Some((Instant::now(), term)), is_doubted: false, outage, slowness };
     }
 }
 
 impl Slowness {
+    /// Returns whether `tenure status` names the leader for it.
     fn is_problem(&self) -> bool {
-        self.has_rival || self.round_trip >= ROUND_TRIP_MAX
+        self.has_faster_node || self.round_trip >= ROUND_TRIP_MAX
     }
 
     /// Returns whether its end must be noticed soon. A desk that is far from its exchange is probed no more often than others.
@@ -305,6 +382,7 @@ impl Outage {
         self.probes >= PROBE_FAILURES_MAX || self.is_blocked()
     }
 
+    /// Returns whether a firewall refused the last probe.
     fn is_blocked(&self) -> bool {
         matches!(self.error.signal, Signal::Blocked(_))
     }

@@ -1,17 +1,21 @@
 //! Reconciliation of one account in one term: brings the log and the exchange into agreement, opens the account symbol by
 //! symbol, and keeps comparing.
 //!
-//! The controller starts one for each account when this node is elected. It consists of loops that run side by side and share
-//! their [`Progress`], so that a slow query delays nothing but its own symbol:
+//! The *take-over* is the first part of that work: a new leader learns what happened at the exchange before it lets the account
+//! trade. A symbol must never open before the log has its fills. The *read lag* is the longest time by which the exchange's
+//! queries lag behind its matching engine.
+//!
+//! A reconciler consists of loops that run concurrently and share their [`Progress`], so that a slow query delays nothing but its
+//! own symbol:
 //!
 //! | loop | work |
 //! |---|---|
 //! | [`listener`] | records the events of the exchange |
 //! | [`comparison`] | compares open orders and [`balances`] with the log, marks the [`symbols`] that differ, and logs findings |
 //! | [`trades`] | reads the marked symbols by pages, and sweeps the idle ones |
-//! | [`inquiry`] | asks about single orders that are still unresolved |
+//! | [`inquiry`] | queries single orders that are still unresolved |
 //! | [`key`] | checks that the API key may trade |
-//! | [`opening`] | logs which symbols are closed and why, and opens the account |
+//! | [`opening`] | logs which symbols are blocked and why, and opens the account |
 
 mod balances;
 mod comparison;
@@ -48,11 +52,12 @@ use crate::limits::{RETRY_PAUSE, ROUND_PAUSE, TAKE_OVER_PAUSE};
 struct Reconciler<'a> {
     controller: &'a Controller,
     handle: &'a AccountHandle,
-    /// False for a watched direct account. Nothing is closed there, and its queries do not count for the circuit breaker.
+    /// False for a watched direct account, whose bots send their own orders. Nothing is blocked there, and its queries do not
+    /// count for the circuit breaker.
     is_gateway: bool,
     term: u64,
-    /// Serial at which the take-over began. An order that is authorised later closes nothing.
-    begun: Serial,
+    /// Serial at which the take-over began. An order that is authorised later blocks nothing.
+    take_over_serial: Serial,
     /// Lock it before the state, never while the state is locked.
     progress: Mutex<Progress>,
 }
@@ -62,15 +67,15 @@ struct Progress {
     stream: Stream,
     /// Whether events may have been missed since the last comparison began.
     has_gap: bool,
-    /// End of the first comparison. Nothing else is read or recorded before, because it also confirms whose the key is.
+    /// End of the first comparison. Nothing else is read or recorded before, because it also confirms the account of the key.
     compared_at: Option<Instant>,
     /// Reason why the first comparison has failed so far.
     obstacle: Option<TradingBlock>,
     symbols: Symbols,
-    /// Orders that rest in the log, and that the last list of open orders did not have.
+    /// Orders that rest in the log, and that the exchange's last list of open orders did not have.
     unlisted: BTreeSet<OrderId>,
-    /// Orders from before the take-over about which the exchange was asked, whatever the answer.
-    asked: BTreeSet<OrderId>,
+    /// Orders from before the take-over that were queried at the exchange, whatever the answer.
+    queried: BTreeSet<OrderId>,
 }
 
 /// State of the account's event stream.
@@ -87,14 +92,18 @@ impl Controller {
     pub(crate) async fn reconcile(&self, handle: &AccountHandle, term: u64) {
         loop {
             handle.begin_take_over();
-            if !self.follows(&handle.account, &handle.site.venue) {
+            if !self.follows(&handle.account, handle.venue()) {
                 sleep(ROUND_PAUSE).await;
                 continue;
             }
-            let begun = self.0.replica.local().serial();
-            let is_gateway = self.sends_for(&handle.account, &handle.site.venue);
+
+            let take_over_serial = self.0.replica.local().serial();
+            let is_gateway = self.sends_for(&handle.account, handle.venue());
+            let progress = Mutex::default();
             let reconciler =
-                Reconciler { controller: self, handle, is_gateway, term, begun, progress: Mutex::default() };
+                Reconciler { controller: self, handle, is_gateway, term, take_over_serial, progress };
+
+            // A loop returns only if the take-over must begin anew. That drops the other loops, and their progress.
             tokio::select! {
                 biased;
                 () = handle.until_key_replaced() => {}
@@ -124,29 +133,34 @@ impl Reconciler<'_> {
         self.state().level() >= level
     }
 
-    /// Returns the reason why the exchange must not be queried now.
-    fn may_ask(&self) -> Result<(), ReadError> {
-        let site = &self.handle.site;
-        self.controller.admit(site, Purpose::Question).map_err(|why| own_error(why.0))?;
-        site.is_timed(self.term)
-            .then_some(())
-            .ok_or_else(|| own_error("the exchange has not answered this leader yet"))
+    /// Fails if the circuit breaker holds queries back, or if this leader has not measured the exchange's clock yet.
+    fn may_query(&self) -> Result<(), ReadError> {
+        let exchange = self.handle.exchange();
+        exchange.admit(Purpose::Question).map_err(|reason| local_error(reason.0))?;
+
+        if !exchange.is_clock_measured(self.term) {
+            return Err(local_error("the exchange has not answered this leader yet"));
+        }
+        Ok(())
     }
 
-    async fn until_may_ask(&self) {
+    async fn until_may_query(&self) {
         let mut rounds = self.handle.rounds();
-        while self.may_ask().is_err() {
+        while self.may_query().is_err() {
             let _ = timeout(TAKE_OVER_PAUSE, rounds.next()).await;
         }
     }
 
+    /// Waits until the desk no longer has this account as a watched direct account.
     async fn until_unwatched(&self) {
-        let (account, venue) = (&self.handle.account, &self.handle.site.venue);
+        let account = &self.handle.account;
+        let venue = self.handle.venue();
         while self.controller.follows(account, venue) && !self.controller.sends_for(account, venue) {
             sleep(ROUND_PAUSE).await;
         }
     }
 
+    /// Waits until the first comparison has succeeded.
     async fn until_compared(&self) {
         let mut rounds = self.handle.rounds();
         while self.progress.lock().compared_at.is_none() {
@@ -156,15 +170,20 @@ impl Reconciler<'_> {
 
     /// Reserves the request weight of queries, or returns the reason why they must wait.
     fn reserve(&self, reads: &[ReadKind<'_>], priority: Priority) -> Result<Reservation<'_>, ReadError> {
-        self.may_ask()?;
-        let reserved = self.handle.site.reserve(reads, priority);
-        reserved.ok_or_else(|| own_error("waiting for request weight: the exchange's rate limit has no room"))
+        self.may_query()?;
+        let reserved = self.handle.exchange().reserve(reads, priority);
+        reserved
+            .ok_or_else(|| local_error("waiting for request weight: the exchange's rate limit has no room"))
     }
 
     /// Awaits a query, and counts its result for the circuit breaker.
-    async fn ask_counted<T>(&self, query: Read<'_, T>) -> Result<T, ReadError> {
+    async fn query_counted<T>(&self, query: Read<'_, T>) -> Result<T, ReadError> {
         let answer = query.await;
-        let signal = answer.as_ref().map_or_else(|error| error.signal, |_| Signal::Healthy);
+        let signal = match &answer {
+            Ok(_) => Signal::Healthy,
+            Err(error) => error.signal,
+        };
+
         if self.is_gateway {
             self.controller.record_health(self.handle, Call::Question, signal);
         }
@@ -172,34 +191,43 @@ impl Reconciler<'_> {
     }
 
     /// Awaits a query whose failure may concern only its symbol or its key, and must not stop the whole exchange.
-    async fn ask<T>(&self, query: Read<'_, T>) -> Result<T, ReadError> {
+    async fn query_uncounted<T>(&self, query: Read<'_, T>) -> Result<T, ReadError> {
         query.await.inspect_err(|error| self.handle.observe(error.signal, &error.message))
     }
 
+    /// Records reports of the exchange. Fails unless the log has all of them.
     async fn record(&self, reports: Vec<Report>) -> Result<(), ReadError> {
-        let is_logged = self.controller.record(reports).await;
-        is_logged.then_some(()).ok_or_else(|| own_error("the log has no room for a report of the exchange"))
+        if !self.controller.record(reports).await {
+            return Err(local_error("the log has no room for a report of the exchange"));
+        }
+        Ok(())
     }
 
+    /// Records the account's number at the exchange, or the trade up to which a symbol was read.
     async fn record_ledger(&self, entry: LedgerEntry) -> Result<(), ReadError> {
         let action = TradingAction::RecordLedger { account: self.handle.account.clone(), entry };
-        let is_logged = self.controller.propose_trading(vec![action]).await;
-        is_logged.then_some(()).ok_or_else(|| own_error("the log did not take the account's ledger"))
+        if !self.controller.propose_trading(vec![action]).await {
+            return Err(local_error("the log did not take the account's ledger"));
+        }
+        Ok(())
     }
 
-    fn is_from_before(&self, order: &Order) -> bool {
-        order.authorization.is_none_or(|it| it.serial <= self.begun)
+    /// Returns whether an order was authorised before the take-over. One without an authorisation counts as such.
+    fn predates_take_over(&self, order: &Order) -> bool {
+        order.authorization.is_none_or(|authorization| authorization.serial <= self.take_over_serial)
     }
 
-    /// Returns whether every query must show by now what happened at this time of the exchange.
+    /// Returns whether every query must show by now what happened at this time of the exchange. An unknown time counts as long
+    /// ago, but no time does while the exchange's clock is unknown.
     fn is_past_read_lag(&self, venue_ms: Option<i64>) -> bool {
-        let lag_ms = self.handle.exchange.read_lag().as_millis() as u64;
-        venue_ms.map(|ms| ms.saturating_add_unsigned(lag_ms)) < self.handle.exchange.now_ms()
+        let lag_ms = self.handle.adapter.read_lag().as_millis() as u64;
+        let visible_ms = venue_ms.map(|ms| ms.saturating_add_unsigned(lag_ms));
+        visible_ms < self.handle.adapter.now_ms()
     }
 }
 
-/// Returns an error that says nothing about the health of the exchange.
-fn own_error(message: impl Into<String>) -> ReadError {
+/// Returns an error of this node, which says nothing about the health of the exchange.
+fn local_error(message: impl Into<String>) -> ReadError {
     ReadError { message: message.into(), signal: Signal::None }
 }
 

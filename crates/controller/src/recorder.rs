@@ -1,8 +1,7 @@
 //! Records reports of an exchange in the log, and retries until the log has them.
 //!
-//! `sending.rs` and the reconciler pass it each answer and event. A proposal that fails is repeated every 100 ms. A report that
-//! the log does not take from this node is logged as an error, and a later read of the exchange finds it again. Long lists are
-//! compared and proposed in parts, so that Raft never waits long.
+//! A proposal that fails is repeated every 100 ms. A report that the log does not take from this node gets an error line, and a later
+//! read of the exchange finds it again. Long lists are compared and proposed in batches, so that Raft never waits long.
 
 use consensus::ProposeError;
 use domain::orders::command::{OrderAction, OrderAnswer};
@@ -16,25 +15,31 @@ use crate::controller::Controller;
 use crate::limits::{PROPOSE_PAUSE, REPORTS_PER_STEP_MAX};
 
 impl Controller {
-    /// Proposes the reports that are news until the log has them, whichever node leads. Returns false if it had to skip one.
+    /// Proposes the reports that would change the state until the log has them, whichever node leads. Returns false if it had to
+    /// skip one.
     pub(crate) async fn record(&self, reports: Vec<Report>) -> bool {
-        let action = |report: &Report| Action::Order(Box::new(OrderAction::Report(report.clone())));
-        let mut parts: Vec<Vec<Report>> =
-            self.news(reports).chunks(REPORTS_PER_STEP_MAX).rev().map(Vec::from).collect();
+        // A stack with the first batch on top, so that a retry goes before the later batches.
+        let mut batches: Vec<Vec<Report>> =
+            self.new_reports(reports).chunks(REPORTS_PER_STEP_MAX).rev().map(Vec::from).collect();
+
         let mut is_complete = true;
-        while let Some(part) = parts.pop() {
-            let results = self.0.replica.propose(part.iter().map(action).collect()).await;
+        while let Some(batch) = batches.pop() {
+            let results = self.0.replica.propose(batch.iter().map(report_action).collect()).await;
             if results.iter().flatten().any(is_store_full) {
-                tracing::error!(account = %part[0].account, "cannot record an external order: the order store is full");
+                tracing::error!(account = %batch[0].account, "cannot record an external order: the order store is full");
                 is_complete = false;
             }
+
             let failed = results.iter().filter(|result| result.is_err()).count();
-            match unlogged(part, results) {
-                UnrecordedReports::Halves(first, second) => parts.extend([second, first]),
-                UnrecordedReports::Again(part) => {
-                    is_complete &= part.len() >= failed;
-                    if !part.is_empty() {
-                        parts.push(part);
+            match unrecorded(batch, results) {
+                UnrecordedReports::Halves(first, second) => batches.extend([second, first]),
+                UnrecordedReports::Again(retries) => {
+                    // A report that has failed and is not retried was skipped.
+                    if retries.len() < failed {
+                        is_complete = false;
+                    }
+                    if !retries.is_empty() {
+                        batches.push(retries);
                         sleep(PROPOSE_PAUSE).await;
                     }
                 }
@@ -43,27 +48,38 @@ impl Controller {
         is_complete
     }
 
-    /// Returns the reports that would change the state.
-    pub(crate) fn news(&self, reports: Vec<Report>) -> Vec<Report> {
-        let (mut reports, mut news) = (reports.into_iter(), Vec::new());
-        while reports.len() > 0 {
+    /// Returns the reports that would change the state. It locks the state for one batch at a time.
+    pub(crate) fn new_reports(&self, reports: Vec<Report>) -> Vec<Report> {
+        let mut remaining = reports.into_iter();
+        let mut new_reports = Vec::new();
+        while remaining.len() > 0 {
             let state = self.0.replica.local();
-            news.extend(reports.by_ref().take(REPORTS_PER_STEP_MAX).filter(|report| state.is_news(report)));
+            let batch = remaining.by_ref().take(REPORTS_PER_STEP_MAX);
+            new_reports.extend(batch.filter(|report| state.is_news(report)));
         }
-        news
+        new_reports
     }
 
-    /// Proposes commands once, and returns whether the log has accepted all of them.
+    /// Proposes commands once, and returns whether the log has accepted all of them. Stops after the first batch with a failure.
     pub(crate) async fn propose_trading(&self, actions: Vec<TradingAction>) -> bool {
-        let is_accepted = |it: Outcome| matches!(it.answer, Answer::Trading(it) if matches!(*it, TradingAnswer::Switched(_)));
-        for part in actions.chunks(REPORTS_PER_STEP_MAX) {
-            let part = part.iter().map(|action| Action::Trading(Box::new(action.clone()))).collect();
-            if !self.0.replica.propose(part).await.into_iter().all(|result| result.is_ok_and(is_accepted)) {
+        for batch in actions.chunks(REPORTS_PER_STEP_MAX) {
+            let batch = batch.iter().map(|action| Action::Trading(Box::new(action.clone()))).collect();
+            let results = self.0.replica.propose(batch).await;
+            if !results.iter().all(|result| result.as_ref().is_ok_and(is_accepted)) {
                 return false;
             }
         }
         true
     }
+}
+
+fn report_action(report: &Report) -> Action {
+    Action::Order(Box::new(OrderAction::Report(report.clone())))
+}
+
+fn is_accepted(outcome: &Outcome) -> bool {
+    let Answer::Trading(answer) = &outcome.answer else { return false };
+    matches!(**answer, TradingAnswer::Switched(_))
 }
 
 fn is_store_full(outcome: &Outcome) -> bool {
@@ -80,25 +96,27 @@ enum UnrecordedReports {
     Again(Vec<Report>),
 }
 
-fn unlogged<T>(mut part: Vec<Report>, results: Vec<Result<T, ProposeError>>) -> UnrecordedReports {
-    if part.len() > 1 && matches!(results.first(), Some(Err(ProposeError::TooLarge))) {
-        let second = part.split_off(part.len() / 2);
-        return UnrecordedReports::Halves(part, second);
+/// Returns the reports of a proposed batch that are worth another proposal. `results` has one result for each report.
+fn unrecorded<T>(mut batch: Vec<Report>, results: Vec<Result<T, ProposeError>>) -> UnrecordedReports {
+    if batch.len() > 1 && matches!(results.first(), Some(Err(ProposeError::TooLarge))) {
+        let second = batch.split_off(batch.len() / 2);
+        return UnrecordedReports::Halves(batch, second);
     }
+
     let mut results = results.into_iter();
-    part.retain(|report| match results.next() {
+    batch.retain(|report| match results.next() {
         Some(Ok(_)) => false,
         // The next comparison with the exchange finds what is missing, on a node that may record it.
         Some(Err(
             error @ (ProposeError::TooLarge | ProposeError::OutOfService | ProposeError::LevelTooLow { .. }),
         )) => {
-            let (account, order) = (&report.account, &report.order);
+            let Report { account, order, .. } = report;
             tracing::error!(%account, name = ?order, %error, "cannot record a report of the exchange");
             false
         }
         Some(Err(_)) | None => true,
     });
-    UnrecordedReports::Again(part)
+    UnrecordedReports::Again(batch)
 }
 
 #[cfg(test)]
@@ -124,8 +142,8 @@ mod tests {
 
     #[test]
     fn reports_that_do_not_fit_are_halved() {
-        let part = vec![report(1), report(2), report(3)];
-        let rest = unlogged::<()>(part, vec![Err(ProposeError::TooLarge); 3]);
+        let batch = vec![report(1), report(2), report(3)];
+        let rest = unrecorded::<()>(batch, vec![Err(ProposeError::TooLarge); 3]);
         assert_eq!(rest, UnrecordedReports::Halves(vec![report(1)], vec![report(2), report(3)]));
     }
 
@@ -136,12 +154,12 @@ mod tests {
             [ProposeError::TooLarge, ProposeError::OutOfService, ProposeError::LevelTooLow { needed }]
         {
             assert_eq!(
-                unlogged::<()>(vec![report(1)], vec![Err(error)]),
+                unrecorded::<()>(vec![report(1)], vec![Err(error)]),
                 UnrecordedReports::Again(Vec::new())
             );
         }
         let results = vec![Ok(()), Err(ProposeError::NoQuorum), Err(ProposeError::Unknown)];
-        let rest = unlogged(vec![report(1), report(2), report(3)], results);
+        let rest = unrecorded(vec![report(1), report(2), report(3)], results);
         assert_eq!(rest, UnrecordedReports::Again(vec![report(2), report(3)]));
     }
 }

@@ -1,4 +1,6 @@
-//! Relays signed reads and balance events to the exchange ports of bots, which have no API key. `node` calls it for `VenueService`.
+//! Relays signed reads and balance events to the exchange ports of bots, which have no API key.
+//!
+//! An *exchange port* offers one bot the exchange's own API, as a client of the cluster.
 //!
 //! Only the leader relays, so that one rate limit covers all reads. A refused read was not sent.
 
@@ -16,8 +18,9 @@ use crate::controller::Controller;
 pub enum RelayError {
     /// This node does not lead, or has not reached the exchange since its election.
     NotLeader,
-    /// The account is no gateway account in this node's file.
+    /// The account is no gateway account in this node's config file.
     UnknownAccount,
+    /// The read is not among those that may be relayed.
     Unlisted(UnlistedRead),
     /// The circuit breaker holds the read back, for this reason.
     Paused(String),
@@ -34,46 +37,64 @@ impl Controller {
         strategy: &StrategyId,
         read: &RawRead,
     ) -> Result<RawAnswer, RelayError> {
-        let (term, AccountHandle { site, exchange, .. }) = self.relaying(account)?;
-        let cost = exchange.relay_cost(read).map_err(RelayError::Unlisted)?;
-        self.admit(site, Purpose::Question).map_err(|why| RelayError::Paused(why.0))?;
-        if !site.is_timed(term) {
+        let (term, handle) = self.relaying(account)?;
+        let cost = handle.adapter.relay_cost(read).map_err(RelayError::Unlisted)?;
+
+        let exchange = handle.exchange();
+        exchange.admit(Purpose::Question).map_err(|reason| RelayError::Paused(reason.0))?;
+        if !exchange.is_clock_measured(term) {
             return Err(RelayError::NotLeader);
         }
-        let reserved = site.reserve_relayed(cost, strategy, self.running_strategies(&site.venue));
-        let _reservation = reserved.ok_or(RelayError::Throttled)?;
-        exchange.relay(read).await.map_err(RelayError::Failed)
+
+        let strategies = self.running_strategies(&exchange.venue);
+        let _reservation =
+            exchange.reserve_relayed(cost, strategy, strategies).ok_or(RelayError::Throttled)?;
+        handle.adapter.relay(read).await.map_err(RelayError::Failed)
     }
 
-    /// Returns the balance events of an account until this node no longer leads. The first one is a gap.
+    /// Returns the balance events of an account until this node no longer leads. The first one is a gap, which means that
+    /// earlier events are missing.
     pub fn balance_events(
         &self,
         account: &AccountId,
     ) -> Result<BoxStream<'static, BalanceEvent>, RelayError> {
         let (term, handle) = self.relaying(account)?;
-        let events = stream::unfold(handle.exchange.balance_events(), async |mut events| {
+        let events = stream::unfold(handle.adapter.balance_events(), async |mut events| {
             // The sender lives as long as the controller, so an error means that the reader was too slow.
             Some((events.recv().await.unwrap_or(BalanceEvent::Gap), events))
         });
+
         let controller = self.clone();
         let deposed = async move { controller.wait_until_deposed(term).await };
         Ok(stream::iter([BalanceEvent::Gap]).chain(events).take_until(deposed).boxed())
     }
 
-    /// Returns the term in which this node leads, and the account.
+    /// Returns the term in which this node leads, and the account. Fails unless it leads, and has this gateway account.
     fn relaying(&self, account: &AccountId) -> Result<(u64, &AccountHandle), RelayError> {
-        let term = self.0.replica.stamp().ok_or(RelayError::NotLeader)?.term;
-        let handle = self.0.accounts.get(account).filter(|it| self.sends_for(account, &it.site.venue));
-        Ok((term, handle.ok_or(RelayError::UnknownAccount)?))
+        let term = self.leader_term().ok_or(RelayError::NotLeader)?;
+        match self.0.accounts.get(account) {
+            Some(handle) if self.sends_for(account, handle.venue()) => Ok((term, handle)),
+            _ => Err(RelayError::UnknownAccount),
+        }
     }
 
-    /// Counts the strategies on the gateway accounts of a venue whose leases are held.
+    /// Counts the strategies on the gateway accounts of a venue whose leases are held. They share the rate limit of relayed reads.
     fn running_strategies(&self, venue: &VenueId) -> u64 {
         let state = self.0.replica.local();
         let desk = &state.trading().configuration;
-        let is_relayed =
-            |id| desk.account(id).is_some_and(|it| it.mode == AccountMode::Gateway && it.venue == *venue);
-        let at_venue = desk.strategies().filter(|it| it.accounts.iter().any(is_relayed));
-        at_venue.filter(|it| matches!(state.lease(&it.lease.key(), state.now()), Ok(Some(_)))).count() as u64
+        let is_relayed = |id| {
+            desk.account(id)
+                .is_some_and(|account| account.mode == AccountMode::Gateway && account.venue == *venue)
+        };
+
+        let mut count = 0;
+        for strategy in desk.strategies() {
+            if strategy.accounts.iter().any(is_relayed)
+                && let Ok(Some(_)) = state.lease(&strategy.lease.key(), state.now())
+            {
+                count += 1;
+            }
+        }
+        count
     }
 }

@@ -4,6 +4,7 @@
 
 use domain::trading::venue::{Instrument, Venue};
 use domain::{Asset, Decimal, Symbol};
+use venue::SymbolRules;
 
 use crate::limits::RULE_NOTES_MAX;
 use crate::notes::{Note, NoteKind};
@@ -19,32 +20,42 @@ pub(crate) struct MisnamedAsset<'a> {
 
 /// Returns a problem for each symbol with a misnamed asset, and a note for each symbol whose other rules differ.
 pub(crate) fn notes(venue: &Venue, rules: &Rules) -> Vec<Note> {
-    let describe = |MisnamedAsset { setting, in_desk, at_exchange }| {
-        format!("{setting} is {in_desk} and {at_exchange} there")
-    };
-    let mut notes = notes_of_kind(NoteKind::AssetsDiffer, venue, |symbol, desk| {
-        misnamed_assets(symbol, desk, rules).into_iter().map(describe).collect()
-    });
-
-    notes.extend(notes_of_kind(NoteKind::RulesDiffer, venue, |symbol, desk| match rules.get(symbol) {
-        Some(Some(listed)) => {
-            listed.instrument.iter().flat_map(|exchange| other_rules(desk, exchange)).collect()
-        }
-        Some(None) => vec!["it is not listed there".to_owned()],
-        None => Vec::new(),
+    let mut notes =
+        notes_of_kind(NoteKind::AssetsDiffer, venue, |symbol, desk| asset_differences(symbol, desk, rules));
+    notes.extend(notes_of_kind(NoteKind::RulesDiffer, venue, |symbol, desk| {
+        rule_differences(symbol, desk, rules)
     }));
     notes
 }
 
-/// Returns nothing while the exchange's rules of the symbol are unknown.
+/// Describes each misnamed asset of a symbol.
+fn asset_differences(symbol: &Symbol, desk: &Instrument, rules: &Rules) -> Vec<String> {
+    let mut differences = Vec::new();
+    for MisnamedAsset { setting, in_desk, at_exchange } in misnamed_assets(symbol, desk, rules) {
+        differences.push(format!("{setting} is {in_desk} and {at_exchange} there"));
+    }
+    differences
+}
+
+/// Describes the other differences of a symbol; none while the exchange's rules of it are unknown or incomplete.
+fn rule_differences(symbol: &Symbol, desk: &Instrument, rules: &Rules) -> Vec<String> {
+    match rules.get(symbol) {
+        Some(Some(SymbolRules { instrument: Some(exchange), .. })) => setting_differences(desk, exchange),
+        Some(None) => vec!["it is not listed there".to_owned()],
+        _ => Vec::new(),
+    }
+}
+
+/// Returns the assets of a symbol that the desk names differently; none while the exchange's rules of it are unknown.
 pub(crate) fn misnamed_assets<'a>(
     symbol: &Symbol,
     desk: &'a Instrument,
     rules: &'a Rules,
 ) -> Vec<MisnamedAsset<'a>> {
-    let Some(exchange) = rules.get(symbol).and_then(|listed| listed.as_ref()?.instrument.as_ref()) else {
+    let Some(Some(SymbolRules { instrument: Some(exchange), .. })) = rules.get(symbol) else {
         return Vec::new();
     };
+
     let assets = [
         MisnamedAsset { setting: "base", in_desk: &desk.base, at_exchange: &exchange.base },
         MisnamedAsset { setting: "quote", in_desk: &desk.quote, at_exchange: &exchange.quote },
@@ -63,6 +74,7 @@ fn notes_of_kind<'a>(
         NoteKind::AssetsDiffer => ("assets", "correct the desk file with the output of "),
         _ => ("rules", ""),
     };
+
     let symbols = venue.symbols.iter().map(|(symbol, desk)| (symbol, differences_of(symbol, desk)));
     let mut differing = symbols.filter(|(_, differences)| !differences.is_empty());
 
@@ -72,7 +84,9 @@ fn notes_of_kind<'a>(
             format!("the desk's {symbol} differs from the {subject} of {id}: {}", differences.join(", "));
         notes.push(kind.note(what, format!("{remedy}tenure desk symbols {id} {symbol}")));
     }
-    if let more @ 1.. = differing.count() {
+
+    let more = differing.count();
+    if more > 0 {
         let what = format!("{more} more symbols differ from the {subject} of {id}");
         notes.push(kind.note(what, format!("{remedy}tenure desk symbols {id}")));
     }
@@ -82,7 +96,7 @@ fn notes_of_kind<'a>(
 /// Returns a tick or step that differs, and each other setting by which the desk allows more than the exchange.
 ///
 /// A coarser tick or step counts too: it refuses a bot that rounds by the exchange's, and can leave a rest that no order sells.
-fn other_rules(desk: &Instrument, exchange: &Instrument) -> Vec<String> {
+fn setting_differences(desk: &Instrument, exchange: &Instrument) -> Vec<String> {
     let differs: fn(&Decimal, &Decimal) -> bool = Decimal::ne;
     let settings = [
         ("tick", desk.tick, exchange.tick, differs),
@@ -98,6 +112,7 @@ fn other_rules(desk: &Instrument, exchange: &Instrument) -> Vec<String> {
             differences.push(format!("{name} is {in_desk} and {at_exchange} there"));
         }
     }
+
     for kind in desk.order_types.difference(&exchange.order_types) {
         differences.push(format!("{} is no order type there", kind.as_str()));
     }

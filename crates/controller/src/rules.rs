@@ -1,12 +1,13 @@
 //! Reads the exchange's rules for the desk's symbols while this node leads.
 //!
-//! The reconcilers close halted symbols by them, and `rule_differences.rs` shows where the desk differs. No order waits for the
-//! rules, and after a failed read the last ones count.
+//! The rules show which symbols are halted, and where the desk differs from the exchange, such as in a tick. No order may wait for
+//! them, and after a failed read the last ones count.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::Ordering;
 
 use domain::Symbol;
+use domain::trading::venue::Venue;
 use tokio::time::{Instant, sleep};
 use venue::{Purpose, ReadKind, SymbolRules};
 
@@ -19,37 +20,48 @@ use crate::shared_exchange::SharedExchange;
 pub(crate) type Rules = BTreeMap<Symbol, Option<SymbolRules>>;
 
 impl Controller {
-    pub(crate) async fn follow_rules(&self, site: &SharedExchange, term: u64) {
-        let mut last_read = None;
+    /// Reads the rules at an interval, and soon after each change of the desk. Never returns.
+    pub(crate) async fn follow_rules(&self, exchange: &SharedExchange, term: u64) {
+        let mut last_read: Option<(Instant, _)> = None;
         loop {
             sleep(RULES_DELAY).await;
             let configuration = self.0.replica.local().trading().configuration.clone();
-            let is_doubted = site.are_rules_doubted.swap(false, Ordering::Relaxed);
+
+            // Refused orders or cancels shorten the interval: a halt may have begun or ended.
+            let is_doubted = exchange.are_rules_doubted.swap(false, Ordering::Relaxed);
             let interval = if is_doubted { RULES_INTERVAL_IN_DOUBT } else { RULES_INTERVAL };
-            let is_fresh = last_read.is_some_and(|(at, revision): (Instant, _)| {
-                at.elapsed() < interval && revision == configuration.revision()
+            let is_fresh = last_read.is_some_and(|(read_at, revision)| {
+                read_at.elapsed() < interval && revision == configuration.revision()
             });
-            if is_fresh || !site.is_timed(term) || self.admit(site, Purpose::Question).is_err() {
+            if is_fresh || !exchange.is_clock_measured(term) || exchange.admit(Purpose::Question).is_err() {
                 continue;
             }
-            let Some(venue) = configuration.venue(&site.venue).filter(|it| !it.kind.names_futures()) else {
+
+            let Some(venue) = configuration.venue(&exchange.venue) else { continue };
+            if venue.kind.names_futures() {
+                continue;
+            }
+            let Some(_reservation) = exchange.reserve(&[ReadKind::SymbolRules], Priority::Urgent) else {
                 continue;
             };
-            let Some(_reservation) = site.reserve(&[ReadKind::SymbolRules], Priority::Urgent) else {
-                continue;
-            };
+
+            // A read that fails waits for the interval too.
             last_read = Some((Instant::now(), configuration.revision()));
-            let symbols: BTreeSet<Symbol> = venue.symbols.keys().cloned().collect();
-            match site.exchange.symbol_rules(&symbols).await {
-                Ok(mut listed) => {
-                    _ = site
-                        .rules
-                        .send_replace(symbols.iter().map(|it| (it.clone(), listed.remove(it))).collect())
-                }
-                Err(error) => {
-                    tracing::warn!(venue = %site.venue, %error, "cannot read the rules of the symbols")
-                }
-            }
+            read_rules(exchange, venue).await;
+        }
+    }
+}
+
+/// Queries the rules of the venue's symbols, and publishes them to the accounts of the exchange.
+async fn read_rules(exchange: &SharedExchange, venue: &Venue) {
+    let symbols: BTreeSet<Symbol> = venue.symbols.keys().cloned().collect();
+    match exchange.adapter.symbol_rules(&symbols).await {
+        Ok(mut listed) => {
+            let rules = symbols.iter().map(|symbol| (symbol.clone(), listed.remove(symbol))).collect();
+            exchange.rules.send_replace(rules);
+        }
+        Err(error) => {
+            tracing::warn!(venue = %exchange.venue, %error, "cannot read the rules of the symbols")
         }
     }
 }

@@ -1,8 +1,9 @@
-//! Sends orders, cancels and replacements to an exchange, and records the answers. `controller.rs` calls
-//! `start_request` whenever the log has authorised one of them.
+//! Sends the orders, cancels and replacements that the log has authorised to an exchange, and records the answers.
 //!
-//! A new order is sent at most once. If its outcome is unknown, that is recorded, and the reconciler asks the exchange.
+//! A new order must never be sent twice. If its outcome is unknown, that is recorded, and the reconciler queries the exchange.
 //! A cancel with an unknown outcome is authorised again while the order is open.
+//!
+//! The *gate* of a request is its last check. The adapter calls it right before the first byte leaves.
 
 use std::pin::pin;
 use std::sync::atomic::Ordering;
@@ -18,36 +19,47 @@ use domain::{Serial, State, level};
 use futures_util::FutureExt;
 use observe::{Span, SpanKind, Trace};
 use tokio::time::{Instant, timeout};
-use venue::{Answer, OrderRef, Outcome, Placement, Signal};
+use venue::{Answer, NotSentReason, OrderRef, Outcome, Placement, Signal};
 
 use crate::account::{AccountHandle, missing_key};
 use crate::controller::{Controller, Step};
 use crate::in_flight::InFlightGuard;
 use crate::limits::ROUND_TRIP_MAX;
 
+/// Keeps both orders of a replacement in flight.
+struct ReplaceGuards {
+    cancel: InFlightGuard,
+    _new_order: InFlightGuard,
+}
+
 impl Controller {
     /// Starts the request that an answer of the log authorises.
     pub(crate) fn start_request(&self, Authorized { term, answer, unanswered }: Authorized) {
         let controller = self.clone();
         (self.0.observer)(Step::Authorized);
-        // Registered here, in the order of the log, because a cancel waits for the answer to its order.
+
+        // Each request is registered here, in the order of the log, because a cancel waits for the answer to its order.
+        // `unanswered` delays a planned hand-over, so a new order keeps it until the log has the exchange's answer.
         match answer {
             OrderAnswer::Authorized { order, .. } => {
-                let ticket = self.0.placing.enter(order);
+                let guard = self.0.placing.enter(order);
                 self.spawn_traced("place order", order, async move {
-                    controller.place(term, order, ticket).await;
+                    controller.place(term, order, guard).await;
                     drop(unanswered);
                 });
             }
             OrderAnswer::Canceling { order, attempt, .. } => {
-                let ticket = self.0.canceling.enter(order);
-                let cancel = async move { controller.cancel(term, order, attempt, ticket).await };
+                let guard = self.0.canceling.enter(order);
+                let cancel = async move { controller.cancel(term, order, attempt, guard).await };
                 self.spawn_traced("cancel order", order, cancel);
             }
             OrderAnswer::Replacing { canceled, order, .. } => {
-                let tickets = (self.0.canceling.enter(canceled), self.0.placing.enter(order));
+                let guards = ReplaceGuards {
+                    cancel: self.0.canceling.enter(canceled),
+                    _new_order: self.0.placing.enter(order),
+                };
                 let replace = async move {
-                    controller.replace(term, canceled, order, tickets).await;
+                    controller.replace(term, canceled, order, guards).await;
                     drop(unanswered);
                 };
                 self.spawn_traced("replace order", order, replace);
@@ -75,46 +87,54 @@ impl Controller {
 
     /// Returns an order that the cluster sends; `None` if a bot sends it itself.
     fn cluster_order(&self, id: OrderId) -> Option<Row> {
-        let is_own = |row: &Row| row.authorization.is_some_and(|it| it.sender == Sender::Cluster);
-        self.order(id).filter(is_own)
+        let order = self.order(id)?;
+        let authorization = order.authorization?;
+        (authorization.sender == Sender::Cluster).then_some(order)
     }
 
-    async fn place(&self, term: u64, id: OrderId, _ticket: InFlightGuard) {
+    /// Sends a new order, and records its outcome.
+    async fn place(&self, term: u64, id: OrderId, _guard: InFlightGuard) {
         let Some(order) = self.cluster_order(id) else { return };
-        let Some(desk) = self.0.accounts.get(order.account()) else {
-            return self.record_placement(&order, without_key()).await;
+        let Some(handle) = self.0.accounts.get(order.account()) else {
+            return self.record_placement(&order, not_sent_without_key()).await;
         };
         let Some(placement) = self.placement(&order) else { return };
-        let gate = || {
-            self.check(term, &order, desk)?;
-            (self.0.observer)(Step::Sent);
-            Ok(())
-        };
+
+        let gate = || self.pass_gate(term, &order, handle);
         let began = Instant::now();
-        let Answer { outcome, signal } = doubt_if_slow(desk, desk.exchange.place(&placement, &gate)).await;
-        desk.time_order(began, &outcome);
+        let Answer { outcome, signal } = probe_if_slow(handle, handle.adapter.place(&placement, &gate)).await;
+        handle.time_order(began, &outcome);
         (self.0.observer)(Step::Answered);
-        self.record_health(desk, Call::Order, signal);
+
+        self.record_health(handle, Call::Order, signal);
+        // A refusal can be the first sign of a halt, so the rules of the symbols are read again sooner.
         if matches!(outcome, Outcome::Refused(_)) {
-            desk.site.are_rules_doubted.store(true, Ordering::Relaxed);
+            handle.exchange().are_rules_doubted.store(true, Ordering::Relaxed);
         }
+
         self.record_placement(&order, outcome).await;
         (self.0.observer)(Step::Recorded);
-        desk.wake_reconciler_on_failure(signal);
+        handle.wake_reconciler_on_failure(signal);
+    }
+
+    /// Makes the last check of a new order. One that passes counts as sent.
+    fn pass_gate(&self, term: u64, order: &Order, handle: &AccountHandle) -> Result<(), NotSentReason> {
+        self.check_before_sending(term, order, handle)?;
+        (self.0.observer)(Step::Sent);
+        Ok(())
     }
 
     /// Records the outcome of a new order.
     async fn record_placement(&self, order: &Order, outcome: Outcome) {
         let reports = match outcome {
-            Outcome::NotSent(why) => {
-                tracing::warn!(order = %order.id, reason = why.0, "an authorised order was not sent");
-                let keeps_cause = self.0.replica.local().level() >= level::RESOLUTIONS;
-                vec![cluster_report(
-                    order,
-                    if keeps_cause { Fact::Withheld(Text::new(&why.0)) } else { Fact::NotSent },
-                )]
+            Outcome::NotSent(reason) => {
+                tracing::warn!(order = %order.id, reason = reason.0, "an authorised order was not sent");
+                let log_keeps_reason = self.0.replica.local().level() >= level::RESOLUTIONS;
+                let fact =
+                    if log_keeps_reason { Fact::Withheld(Text::new(&reason.0)) } else { Fact::NotSent };
+                vec![cluster_report(order, fact)]
             }
-            Outcome::Refused(why) => vec![cluster_report(order, Fact::Refused(why))],
+            Outcome::Refused(reason) => vec![cluster_report(order, Fact::Refused(reason))],
             Outcome::Accepted(reports) => reports,
             Outcome::Unknown(cause) => {
                 tracing::warn!(order = %order.id, %cause, "unknown whether the exchange has the order; asking the exchange");
@@ -124,125 +144,137 @@ impl Controller {
         self.record(reports).await;
     }
 
+    /// Returns the request that places an order, with the timestamp and the window of its authorisation.
     fn placement(&self, order: &Order) -> Option<Placement> {
         let client_order_id = self.0.replica.local().client_order_id(order)?;
-        let (intent, authorization) = order.intent().cloned().zip(order.authorization)?;
-        let (timestamp_ms, window_ms) = (authorization.wall_ms, authorization.window_ms);
+        let intent = order.intent()?.clone();
+        let authorization = order.authorization?;
         Some(Placement {
             client_order_id,
             intent,
-            timestamp_ms,
-            window_ms,
+            timestamp_ms: authorization.wall_ms,
+            window_ms: authorization.window_ms,
             only_if_unfilled: order.is_conditional(),
         })
     }
 
-    /// Sends a cancel once the answer to the order itself has come.
-    async fn cancel(&self, term: u64, id: OrderId, attempt: Serial, _ticket: InFlightGuard) {
+    /// Sends a cancel, and records its outcome. `attempt` is the serial under which this cancel was authorised.
+    async fn cancel(&self, term: u64, id: OrderId, attempt: Serial, _guard: InFlightGuard) {
+        // A cancel that overtook its order would find nothing to cancel.
         self.0.placing.answered(id).await;
+
         let Some(order) = self.order(id).filter(|order| order.is_external() || order.authorization.is_some())
         else {
             return;
         };
         let name = order_ref(&self.0.replica.local(), &order);
-        let Some(desk) = self.0.accounts.get(order.account()) else { return };
-        // A bot cancels the orders of its account itself.
-        if !self.cancels_for(desk) {
+        let Some(handle) = self.0.accounts.get(order.account()) else { return };
+
+        // The bot of a direct account cancels its orders itself.
+        if !self.cancels_for(handle) {
             return;
         }
-        let gate = || match self.leads_in(term) {
-            true => Ok(()),
-            false => Err(venue::NotSentReason("this node no longer leads".into())),
+
+        // While the exchange throttles this address, one cancel goes first, and the others wait for its answer.
+        let breaker = &handle.exchange().breaker;
+        let probe = breaker.cancels.wait_for_turn(|| self.leads_in(term) && breaker.is_throttled()).await;
+
+        let gate = || {
+            if self.leads_in(term) { Ok(()) } else { Err(NotSentReason("this node no longer leads".into())) }
         };
-        let breaker = &desk.site.breaker;
-        let probe = breaker.cancels.turn(|| self.leads_in(term) && breaker.is_throttled()).await;
-        let Answer { outcome, signal } = desk.exchange.cancel(&name, attempt, &gate).await;
+        let Answer { outcome, signal } = handle.adapter.cancel(&name, attempt, &gate).await;
         drop(probe);
-        self.record_health(desk, Call::Cancel, signal);
-        self.record_cancel(desk, &order, attempt, outcome).await;
-        desk.wake_reconciler_on_failure(signal);
+
+        self.record_health(handle, Call::Cancel, signal);
+        self.record_cancel(handle, &order, attempt, outcome).await;
+        handle.wake_reconciler_on_failure(signal);
     }
 
     /// Records the outcome of a cancel.
-    async fn record_cancel(&self, desk: &AccountHandle, order: &Order, attempt: Serial, outcome: Outcome) {
-        let ended = |outcome| vec![cluster_report(order, Fact::Cancel { cancel: attempt, outcome })];
-        let (reports, is_done) = match outcome {
-            Outcome::Accepted(reports) => (reports, true),
-            // The order may have been filled, or canceled before, so the exchange is asked for its status.
-            Outcome::Refused(why) => (ended(CancelOutcome::Refused(why)), false),
-            Outcome::NotSent(_) | Outcome::Unknown(_) => (ended(CancelOutcome::Unknown), false),
+    async fn record_cancel(&self, handle: &AccountHandle, order: &Order, attempt: Serial, outcome: Outcome) {
+        let outcome = match outcome {
+            Outcome::Accepted(reports) => {
+                self.record(reports).await;
+                return;
+            }
+            Outcome::Refused(reason) => CancelOutcome::Refused(reason),
+            Outcome::NotSent(_) | Outcome::Unknown(_) => CancelOutcome::Unknown,
         };
-        self.record(reports).await;
-        if !is_done {
-            desk.suspect(order.id);
-        }
+        self.record(vec![cluster_report(order, Fact::Cancel { cancel: attempt, outcome })]).await;
+
+        // The order may have been filled, or canceled before, so its status is queried.
+        handle.request_query(order.id);
     }
 
     /// Replaces an order at the exchange with a new one. The old order is canceled even if the new one is rejected, unless the
-    /// replacement is conditional.
-    async fn replace(
-        &self,
-        term: u64,
-        canceled: OrderId,
-        new: OrderId,
-        tickets: (InFlightGuard, InFlightGuard),
-    ) {
-        self.0.placing.answered(canceled).await;
-        let Some((old, order)) = self.order(canceled).zip(self.cluster_order(new)) else { return };
+    /// replacement is conditional: valid only while the old order has no fills.
+    async fn replace(&self, term: u64, old_id: OrderId, new_id: OrderId, guards: ReplaceGuards) {
+        self.0.placing.answered(old_id).await;
+
+        let (Some(old), Some(new)) = (self.order(old_id), self.cluster_order(new_id)) else { return };
+        let (Some(handle), Some(placement)) = (self.0.accounts.get(new.account()), self.placement(&new))
+        else {
+            return self.record_placement(&new, not_sent_without_key()).await;
+        };
+        let old_name = order_ref(&self.0.replica.local(), &old);
         // A replacement and its cancel are authorised under one serial.
-        let attempt = new.0;
-        let Some((desk, placement)) = self.0.accounts.get(order.account()).zip(self.placement(&order)) else {
-            return self.record_placement(&order, without_key()).await;
-        };
-        let name = order_ref(&self.0.replica.local(), &old);
-        let gate = || {
-            self.check(term, &order, desk)?;
-            (self.0.observer)(Step::Sent);
-            Ok(())
-        };
+        let attempt = new_id.0;
+
+        let gate = || self.pass_gate(term, &new, handle);
         let began = Instant::now();
-        let replaced = desk.exchange.replace(&name, attempt, &placement, &gate).await;
-        desk.time_order(began, &replaced.order);
+        let replaced = handle.adapter.replace(&old_name, attempt, &placement, &gate).await;
+        handle.time_order(began, &replaced.order);
         (self.0.observer)(Step::Answered);
-        self.record_health(desk, Call::Order, replaced.signal);
+        self.record_health(handle, Call::Order, replaced.signal);
 
         // The cancel of a conditional replacement is never sent alone. Its outcome comes first, because the log takes the cancel
         // back when the new order fails.
-        if order.is_conditional() {
+        if new.is_conditional() {
             if !matches!(replaced.cancel, Outcome::NotSent(_)) {
-                self.record_cancel(desk, &old, attempt, replaced.cancel).await;
+                self.record_cancel(handle, &old, attempt, replaced.cancel).await;
             }
-            self.record_placement(&order, replaced.order).await;
+            self.record_placement(&new, replaced.order).await;
             (self.0.observer)(Step::Recorded);
-            return desk.wake_reconciler_on_failure(replaced.signal);
+            handle.wake_reconciler_on_failure(replaced.signal);
+            return;
         }
 
-        self.record_placement(&order, replaced.order).await;
+        self.record_placement(&new, replaced.order).await;
         (self.0.observer)(Step::Recorded);
-        // A limit that refuses the request as a whole need not refuse the cancel alone.
-        let is_limited =
-            matches!(replaced.signal, Signal::OrderCount(_) | Signal::Throttled(_) | Signal::Blocked(_));
-        if let (Outcome::NotSent(_), _) | (Outcome::Refused(_), true) = (&replaced.cancel, is_limited) {
-            return self.cancel(term, canceled, attempt, tickets.0).await;
+
+        if needs_separate_cancel(&replaced.cancel, replaced.signal) {
+            return self.cancel(term, old_id, attempt, guards.cancel).await;
         }
-        self.record_cancel(desk, &old, attempt, replaced.cancel).await;
-        desk.wake_reconciler_on_failure(replaced.signal);
+        self.record_cancel(handle, &old, attempt, replaced.cancel).await;
+        handle.wake_reconciler_on_failure(replaced.signal);
     }
 }
 
-fn without_key() -> Outcome {
-    Outcome::NotSent(venue::NotSentReason(missing_key().to_string()))
+/// Returns whether the cancel of a replacement must be sent again by itself, given its outcome and the signal of the request.
+fn needs_separate_cancel(cancel: &Outcome, signal: Signal) -> bool {
+    match cancel {
+        Outcome::NotSent(_) => true,
+        // A limit that refuses the request as a whole need not refuse the cancel alone.
+        Outcome::Refused(_) => {
+            matches!(signal, Signal::OrderCount(_) | Signal::Throttled(_) | Signal::Blocked(_))
+        }
+        Outcome::Accepted(_) | Outcome::Unknown(_) => false,
+    }
+}
+
+fn not_sent_without_key() -> Outcome {
+    Outcome::NotSent(NotSentReason(missing_key().to_string()))
 }
 
 impl AccountHandle {
     /// Records the latency of an order. One that was not sent has none.
     fn time_order(&self, began: Instant, outcome: &Outcome) {
         if !matches!(outcome, Outcome::NotSent(_)) {
-            self.site.order_durations.record(began.elapsed());
+            self.exchange().order_durations.record(began.elapsed());
         }
     }
 
-    /// Wakes the reconciler after a failure, so that it asks about the order at once.
+    /// Wakes the reconciler after a failure, so that it queries the order at once.
     fn wake_reconciler_on_failure(&self, signal: Signal) {
         if signal == Signal::Failing {
             self.wake();
@@ -262,29 +294,31 @@ pub(crate) fn order_ref(state: &State, order: &Order) -> OrderRef {
 }
 
 /// Returns the names for a query. It keeps the id of a forgotten order, whose client order id an amendment may have changed:
-/// the time of creation in the answer tells whether the id still means this order.
+/// the time of creation in the answer shows whether the id still means this order.
 pub(crate) fn queried_ref(state: &State, order: &Order) -> OrderRef {
     names(state, order, !order.flags().forgotten || order.venue.venue_ms.is_some())
 }
 
-fn names(state: &State, order: &Order, trusts_id: bool) -> OrderRef {
+fn names(state: &State, order: &Order, trusts_venue_id: bool) -> OrderRef {
     let client_order_id = state.client_order_id(order);
     let symbol = order.symbol().clone();
+
+    // Without a client order id, the exchange's id is the only name. Otherwise it is used only if it can mean no other order.
     let venue_order_id = order.venue_order_id().filter(|id| {
         let claims = state.orders().claiming(&(order.account().clone(), symbol.clone(), id.clone())).count();
-        client_order_id.is_none() || (claims == 1 && trusts_id)
+        client_order_id.is_none() || (claims == 1 && trusts_venue_id)
     });
     OrderRef { symbol, client_order_id, venue_order_id }
 }
 
 /// Awaits the answer to an order. If it is slow, the exchange is probed at once: an order times out too late to report a silent one.
-async fn doubt_if_slow<T>(account: &AccountHandle, answer: impl Future<Output = T>) -> T {
+async fn probe_if_slow<T>(handle: &AccountHandle, answer: impl Future<Output = T>) -> T {
     let mut answer = pin!(answer);
     if let Ok(answer) = timeout(ROUND_TRIP_MAX, &mut answer).await {
         return answer;
     }
 
-    account.site.way.doubt();
-    account.site.wake();
+    handle.exchange().reachability.doubt();
+    handle.exchange().wake();
     answer.await
 }

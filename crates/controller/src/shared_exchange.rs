@@ -1,7 +1,7 @@
 //! One exchange, as all accounts of this node share it: its clock, its rate limit and its circuit breaker.
 //!
-//! `controller.rs` creates it when the node starts. A new leader first measures the clock, and asks the exchange
-//! nothing else before. The same holds after a pause or an outage.
+//! A *probe* is the query for the exchange's time, which measures the clock. A new leader must send no other query before a probe is
+//! answered. The same holds after a pause or an outage.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -12,7 +12,7 @@ use consensus::Replica;
 use domain::{AccountId, StrategyId, VenueId};
 use observe::Histogram;
 use tokio::sync::{Notify, watch};
-use venue::{Exchange, ReadKind};
+use venue::{Breaker as _, Exchange, NotSentReason, Purpose, ReadKind};
 
 use crate::breaker::CircuitBreaker;
 use crate::budget::{Budget, Priority, Reservation};
@@ -23,19 +23,19 @@ use crate::rules::Rules;
 
 pub(crate) struct SharedExchange {
     pub(crate) venue: VenueId,
-    /// The client of any one account: clock and pauses belong to the address.
-    pub(crate) exchange: Arc<dyn Exchange>,
+    /// The adapter of any one account: clock and pauses belong to the address.
+    pub(crate) adapter: Arc<dyn Exchange>,
     /// The accounts that this node has keys for.
     pub(crate) accounts: BTreeSet<AccountId>,
     pub(crate) breaker: Arc<CircuitBreaker>,
-    pub(crate) way: Reachability,
+    pub(crate) reachability: Reachability,
     /// Times from the authorisation of an order to the answer of the exchange.
     pub(crate) order_durations: Histogram,
     pub(crate) rules: watch::Sender<Rules>,
     /// Whether refused orders or cancels suggest a halt, or cancels wait for its end.
     pub(crate) are_rules_doubted: AtomicBool,
-    /// The term in which the clock was last measured.
-    timed: AtomicU64,
+    /// The term in which the clock was last measured; 0 if it must be measured again.
+    clock_term: AtomicU64,
     budget: Budget,
     wake: Notify,
     /// Notified after each answered probe of a node that does not lead.
@@ -43,27 +43,33 @@ pub(crate) struct SharedExchange {
 }
 
 impl SharedExchange {
+    /// Creates one for each venue of these accounts, and puts the adapter of each account under its circuit breaker.
     pub(crate) fn all(accounts: &Accounts, replica: &Replica) -> BTreeMap<VenueId, Arc<Self>> {
-        let mut sites = BTreeMap::new();
-        for (id, Account { venue, exchange }) in accounts {
-            let site = sites.entry(venue.clone()).or_insert_with(|| Self {
-                venue: venue.clone(),
-                exchange: exchange.clone(),
-                accounts: BTreeSet::new(),
-                breaker: Arc::new(CircuitBreaker::new(replica.clone(), venue.clone())),
-                way: Reachability::default(),
-                order_durations: Histogram::default(),
-                rules: watch::Sender::default(),
-                are_rules_doubted: AtomicBool::default(),
-                timed: AtomicU64::default(),
-                budget: Budget::default(),
-                wake: Notify::new(),
-                standby_probed: Notify::new(),
-            });
-            site.accounts.insert(id.clone());
-            exchange.obey(Arc::<CircuitBreaker>::downgrade(&site.breaker));
+        let mut exchanges = BTreeMap::new();
+        for (id, Account { venue, exchange: adapter }) in accounts {
+            let exchange =
+                exchanges.entry(venue.clone()).or_insert_with(|| Self::new(venue, adapter, replica));
+            exchange.accounts.insert(id.clone());
+            adapter.obey(Arc::<CircuitBreaker>::downgrade(&exchange.breaker));
         }
-        sites.into_iter().map(|(venue, site)| (venue, Arc::new(site))).collect()
+        exchanges.into_iter().map(|(venue, exchange)| (venue, Arc::new(exchange))).collect()
+    }
+
+    fn new(venue: &VenueId, adapter: &Arc<dyn Exchange>, replica: &Replica) -> Self {
+        Self {
+            venue: venue.clone(),
+            adapter: adapter.clone(),
+            accounts: BTreeSet::new(),
+            breaker: Arc::new(CircuitBreaker::new(replica.clone(), venue.clone())),
+            reachability: Reachability::default(),
+            order_durations: Histogram::default(),
+            rules: watch::Sender::default(),
+            are_rules_doubted: AtomicBool::default(),
+            clock_term: AtomicU64::default(),
+            budget: Budget::default(),
+            wake: Notify::new(),
+            standby_probed: Notify::new(),
+        }
     }
 
     /// Starts a probe now, if one is due.
@@ -75,40 +81,50 @@ impl SharedExchange {
         self.wake.notified().await;
     }
 
-    /// Returns whether the exchange's clock was measured in this term. A new leader asks for nothing else before.
-    pub(crate) fn is_timed(&self, term: u64) -> bool {
-        self.timed.load(Ordering::Relaxed) == term && self.exchange.now_ms().is_some()
+    /// Rejects a request that the circuit breaker holds back now. Has no side effects.
+    pub(crate) fn admit(&self, purpose: Purpose) -> Result<(), NotSentReason> {
+        self.breaker.admit(purpose)
     }
 
-    /// Sets the term in which a probe was answered; `None` makes all queries wait for the next answered probe.
-    pub(crate) fn set_timed(&self, term: Option<u64>) {
-        self.timed.store(term.unwrap_or_default(), Ordering::Relaxed);
+    /// Returns whether the exchange's clock was measured in this term. A new leader queries nothing else before.
+    pub(crate) fn is_clock_measured(&self, term: u64) -> bool {
+        self.clock_term.load(Ordering::Relaxed) == term && self.adapter.now_ms().is_some()
     }
 
-    /// Reserves the weight of queries in the rate limit; `None` if there is no room for them.
+    /// Notes that a probe was answered in this term.
+    pub(crate) fn set_clock_measured(&self, term: u64) {
+        self.clock_term.store(term, Ordering::Relaxed);
+    }
+
+    /// Makes all queries wait for the next answered probe.
+    pub(crate) fn hold_queries_until_probe(&self) {
+        self.clock_term.store(0, Ordering::Relaxed);
+    }
+
+    /// Reserves the weight of queries in the rate limit; `None` if there is no room for them, or the clock is unknown.
     pub(crate) fn reserve(&self, reads: &[ReadKind<'_>], priority: Priority) -> Option<Reservation<'_>> {
-        self.budget.reserve(self.cost(reads), priority, self.exchange.now_ms()?, self.exchange.allowance())
+        self.budget.reserve(self.cost(reads), priority, self.adapter.now_ms()?, self.adapter.allowance())
     }
 
-    /// Does the same for a read of one of so many running `strategies`.
+    /// Reserves the weight of a read that is relayed for a strategy. `strategies` is the number of those that share the limit.
     pub(crate) fn reserve_relayed(
         &self,
         cost: u32,
         strategy: &StrategyId,
         strategies: u64,
     ) -> Option<Reservation<'_>> {
-        let (now_ms, allowance) = (self.exchange.now_ms()?, self.exchange.allowance());
-        self.budget.reserve_relayed(cost.into(), strategy, strategies, now_ms, allowance)
+        let now_ms = self.adapter.now_ms()?;
+        self.budget.reserve_relayed(cost.into(), strategy, strategies, now_ms, self.adapter.allowance())
     }
 
     /// Returns the shortest interval at which all accounts can repeat these queries, and still leave room for others.
     pub(crate) fn shortest_interval(&self, reads: &[ReadKind<'_>]) -> Duration {
         let per_minute =
-            u64::from(self.exchange.allowance().weight_per_minute) * COMPARISON_LOAD_PERCENT / 100;
+            u64::from(self.adapter.allowance().weight_per_minute) * COMPARISON_LOAD_PERCENT / 100;
         Duration::from_millis(60_000 * self.cost(reads) * self.accounts.len() as u64 / per_minute.max(1))
     }
 
     fn cost(&self, reads: &[ReadKind<'_>]) -> u64 {
-        reads.iter().map(|read| u64::from(self.exchange.cost(*read))).sum()
+        reads.iter().map(|read| u64::from(self.adapter.cost(*read))).sum()
     }
 }

@@ -1,20 +1,23 @@
 //! Compares the balances of an account with the log, and logs a finding for each difference that lasts.
 //!
+//! A [`Statement`] has the balances in one answer of the exchange. Queries lag by up to the *read lag*, so a statement can mean
+//! several differences from the log. If none of them is expected, the asset has a *mismatch*, which only this leader knows. A
+//! mismatch that no trade explains becomes a *finding*, which is logged for an operator.
+//!
 //! ```text
-//!              no moment of the read lag              its symbols are read after the lag,
-//! agrees ──────────explains it──────────▶ suspect ────and the same difference remains────▶ finding
-//!    ▲──────────────a late fill or transfer───┴────────────────or an operator accepts it──────┘
+//!              no moment of the read lag               its symbols are read after the lag,
+//! agrees ──────────explains it──────────▶ mismatch ────and the same difference remains────▶ finding
+//!    ▲──────────────a late fill or transfer───┴─────────────────or an operator accepts it──────┘
 //! ```
 //!
-//! A suspect is judged by the [`Statement`] that raised it, once the log has every trade up to then. So a fill on its way is never
-//! a finding, and an account that trades all the time gets its findings too. `comparison.rs` has the symbols read.
+//! A fill that has not reached the log yet must never become a finding. So a mismatch is judged by the statement that raised it,
+//! once the log has every trade up to then. That also works for an account that trades all the time.
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use domain::limits::BALANCE_ASSETS_MAX;
-use domain::orders::table::Row;
 use domain::trading::balance::{BalanceEntry, Balances, Difference};
 use domain::trading::command::TradingAction;
 use domain::trading::venue::Venue;
@@ -24,35 +27,47 @@ use tokio::time::Instant;
 use venue::ReadError;
 
 use super::statement::{Flows, Statement};
-use super::{Reconciler, own_error};
-use crate::limits::{QUOTE_READS_MAX, SUSPICION_MAX};
+use super::{Reconciler, local_error};
+use crate::limits::{EVIDENCE_TIMEOUT, QUOTE_READS_MAX};
 use crate::rule_differences::misnamed_assets;
 
+/// The open mismatches of an account, and all else that one comparison leaves for the next.
 #[derive(Default)]
-pub(super) struct Suspects {
-    assets: BTreeMap<Asset, Suspect>,
-    last: Option<Arc<Statement>>,
+pub(super) struct Mismatches {
+    assets: BTreeMap<Asset, Mismatch>,
+    last_statement: Option<Arc<Statement>>,
     /// Time after which all symbols must be read before provisional opening balances are confirmed.
-    opening_shown_at: Option<Instant>,
+    opening_visible_at: Option<Instant>,
 }
 
-struct Suspect {
+/// A balance that differs from the log, and that a late trade may still explain.
+struct Mismatch {
+    /// The statement that raised it.
     statement: Arc<Statement>,
     /// Symbols whose trades may explain it.
     symbols: Arc<BTreeSet<Symbol>>,
-    /// Exchange's time at which the asset began to differ, and the differences that the statement before could mean.
-    since_ms: i64,
-    earlier: Vec<Total>,
+    history: History,
 }
 
+/// The past of a mismatch that was judged without a result, and raised again.
+struct History {
+    /// Exchange's time at which the asset began to differ.
+    since_ms: i64,
+    /// Differences that the statement before could mean; empty for a new mismatch.
+    differences: Vec<Total>,
+}
+
+/// Result of a comparison of balances.
 #[derive(Default)]
 pub(super) struct Verdicts {
-    assets: BTreeMap<Asset, Balance>,
+    assets: BTreeMap<Asset, Verdict>,
+    /// Symbols whose trades must be read before a mismatch can be judged, or the opening balances confirmed.
     pub(super) to_read: BTreeSet<Symbol>,
 }
 
+/// Result for one balance, as far as it shows whether the symbols of its asset have unseen trades.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Balance {
+pub(super) enum Verdict {
     /// Equal to the expected balance with all logged fills, or different by exactly its finding.
     AsLogged,
     Changed,
@@ -67,99 +82,228 @@ struct Comparison<'a> {
     flows: &'a Flows,
 }
 
-/// Result for one asset.
+/// The next step for one asset.
 enum Judgement {
+    /// The log explains the balance. A mismatch ends, and a finding stays as it is.
     Agrees,
-    Waits,
-    /// The statement becomes the suspect, after the one that is returned with its differences.
-    Suspect(Option<(i64, Vec<Total>)>),
-    Log(Option<Difference>),
+    /// The mismatch stays until its symbols are read.
+    Pending,
+    /// The present statement raises a mismatch. It has a history if it continues an earlier one.
+    Raise(Option<History>),
+    /// Logs a finding; `None` ends the logged one.
+    SetFinding(Option<Difference>),
+}
+
+/// Whether the log has every trade that could explain a mismatch.
+enum Evidence {
+    /// The read lag has not passed since its statement.
+    TooEarly,
+    /// These symbols must still be read.
+    Missing(Vec<Symbol>),
+    Complete,
+    /// These symbols were not read within [`EVIDENCE_TIMEOUT`]. The mismatch is judged without them.
+    TimedOut(Vec<Symbol>),
 }
 
 impl Reconciler<'_> {
+    /// Compares a statement with the log. Logs the balances and the findings that have changed, and updates `mismatches`.
     pub(super) async fn compare_balances(
         &self,
         venue: &Venue,
         statement: Statement,
-        suspects: &mut Suspects,
+        mismatches: &mut Mismatches,
     ) -> Result<Verdicts, ReadError> {
         let statement = Arc::new(statement);
-        let last = suspects.last.replace(statement.clone());
+        let previous = mismatches.last_statement.replace(statement.clone());
+
+        // Below this feature level the log has no balances, so only the previous statement can show a change.
         if !self.has_level(level::BALANCES) {
-            return Ok(Verdicts::of_changes(&statement, last.as_deref()));
+            return Ok(Verdicts::of_changes(&statement, previous.as_deref()));
         }
+
         self.record_opening(&statement).await?;
-        let (logged, flows) = self.logged_balances(venue, &statement, suspects)?;
+        let (logged, flows) = self.logged_balances(venue, &statement, mismatches)?;
         let comparison = Comparison { statement: &statement, logged: &logged, flows: &flows };
-        let (mut verdicts, mut entries, mut raised) = (Verdicts::default(), Vec::new(), Vec::new());
-        entries.extend(comparison.changed_balances());
-        suspects.assets.retain(|asset, _| statement.balances.contains_key(asset));
-        let misbooked = self.misbooked_assets(venue);
-        for asset in statement.balances.keys().filter(|asset| logged.has_room_for(asset)) {
-            let suspect = suspects.assets.get(asset);
-            let judgement =
-                match comparison.judge(asset, suspect, |it| self.is_read(it, &mut verdicts.to_read)) {
-                    // An operator who accepted such a finding would book the same coins under both names.
-                    Judgement::Suspect(_) | Judgement::Log(Some(_)) if misbooked.contains(asset) => {
-                        Judgement::Agrees
-                    }
-                    judgement => judgement,
-                };
-            verdicts.assets.insert(asset.clone(), comparison.verdict(asset, &judgement));
-            match judgement {
-                Judgement::Waits => continue,
-                Judgement::Agrees => {}
-                Judgement::Suspect(before) => raised.push((asset, before)),
-                Judgement::Log(difference) => {
-                    entries.push(BalanceEntry::Difference(asset.clone(), difference))
-                }
-            }
-            suspects.assets.remove(asset);
-        }
-        let symbols = Arc::new(self.symbols_of(venue, raised.iter().map(|(asset, _)| *asset).collect()));
-        for (asset, before) in raised {
-            let (since_ms, earlier) = before.unwrap_or((statement.asked_ms, Vec::new()));
-            let suspect =
-                Suspect { statement: statement.clone(), symbols: symbols.clone(), since_ms, earlier };
-            suspects.assets.insert(asset.clone(), suspect);
-        }
+
+        let mut entries = Vec::from_iter(comparison.changed_balances());
+        let (mut verdicts, findings) = self.judge_assets(venue, &comparison, mismatches);
+        entries.extend(findings);
+
+        // Opening balances that were read while the account traded may be off by a fill. They are confirmed once every symbol
+        // was read after the lag, and nothing differs.
         if logged.is_provisional {
-            let shown_at = *suspects.opening_shown_at.get_or_insert(statement.shown_at);
-            let unread = self.unread_since(venue.symbols.keys(), shown_at);
-            entries.extend((unread.is_empty() && suspects.is_empty()).then_some(BalanceEntry::Confirmed));
-            verdicts.assets.values_mut().for_each(|it| *it = Balance::Missing);
-            verdicts.to_read.extend(unread.into_iter().filter(|_| Instant::now() >= shown_at));
+            let visible_at = *mismatches.opening_visible_at.get_or_insert(statement.trades_visible_at);
+            let unread = self.symbols_not_read_since(venue.symbols.keys(), visible_at);
+            if unread.is_empty() && mismatches.is_empty() {
+                entries.push(BalanceEntry::Confirmed);
+            }
+            if Instant::now() >= visible_at {
+                verdicts.to_read.extend(unread);
+            }
+
+            // Agreement with a provisional balance proves nothing.
+            for verdict in verdicts.assets.values_mut() {
+                *verdict = Verdict::Missing;
+            }
         }
+
         self.record_balances(entries).await?;
         Ok(verdicts)
     }
 
-    pub(super) async fn record_balances(&self, entries: Vec<BalanceEntry>) -> Result<(), ReadError> {
-        if !self.has_level(level::BALANCES) {
-            return Ok(());
-        }
-        let account = &self.handle.account;
-        let record = |entry| {
-            if let BalanceEntry::Difference(asset, Some(Difference { expected, actual, .. })) = &entry {
-                tracing::warn!(%account, %asset, %expected, %actual, "a balance differs from the log");
+    /// Judges each asset of the statement, and raises or ends its mismatch. Returns the verdicts, and the entries that open,
+    /// replace or end findings.
+    fn judge_assets(
+        &self,
+        venue: &Venue,
+        comparison: &Comparison<'_>,
+        mismatches: &mut Mismatches,
+    ) -> (Verdicts, Vec<BalanceEntry>) {
+        let Comparison { statement, logged, .. } = *comparison;
+
+        // The balance of an asset that the exchange does not list is unknown, not zero.
+        mismatches.assets.retain(|asset, _| statement.balances.contains_key(asset));
+        let misbooked = self.misbooked_assets(venue);
+
+        let mut verdicts = Verdicts::default();
+        let mut findings = Vec::new();
+        let mut raised = Vec::new();
+        for asset in statement.balances.keys().filter(|asset| logged.has_room_for(asset)) {
+            let (mut judgement, unread) = self.judge_asset(comparison, asset, mismatches.assets.get(asset));
+            verdicts.to_read.extend(unread);
+
+            // An operator who accepted a finding of a misnamed asset would book the same coins under both names.
+            let differs = matches!(judgement, Judgement::Raise(_) | Judgement::SetFinding(Some(_)));
+            if differs && misbooked.contains(asset) {
+                judgement = Judgement::Agrees;
             }
-            TradingAction::RecordBalance { account: account.clone(), entry }
-        };
-        let is_logged = self.controller.propose_trading(entries.into_iter().map(record).collect()).await;
-        is_logged.then_some(()).ok_or_else(|| own_error("the log did not take the account's balances"))
+            verdicts.assets.insert(asset.clone(), comparison.verdict(asset, &judgement));
+
+            // Only a pending mismatch stays. Any other ends here, or is replaced below.
+            match judgement {
+                Judgement::Pending => continue,
+                Judgement::Agrees => {}
+                Judgement::Raise(history) => raised.push((asset, history)),
+                Judgement::SetFinding(difference) => {
+                    findings.push(BalanceEntry::Difference(asset.clone(), difference))
+                }
+            }
+            mismatches.assets.remove(asset);
+        }
+
+        // The mismatches of one statement wait for the same symbols.
+        let raised_assets = raised.iter().map(|(asset, _)| *asset).collect();
+        let symbols = Arc::new(self.symbols_that_may_explain(venue, raised_assets));
+        for (asset, history) in raised {
+            let history =
+                history.unwrap_or(History { since_ms: statement.asked_ms, differences: Vec::new() });
+            let mismatch = Mismatch { statement: statement.clone(), symbols: symbols.clone(), history };
+            mismatches.assets.insert(asset.clone(), mismatch);
+        }
+
+        (verdicts, findings)
     }
 
-    /// Returns both names of each misnamed asset in the symbols that the account has traded. Any other symbol has booked nothing,
-    /// and must not hide a finding.
+    /// Returns the next step for one asset, and the symbols that must still be read for its `mismatch`.
+    fn judge_asset(
+        &self,
+        comparison: &Comparison<'_>,
+        asset: &Asset,
+        mismatch: Option<&Mismatch>,
+    ) -> (Judgement, Vec<Symbol>) {
+        let possible = comparison.possible_differences(asset);
+        if possible.contains(&comparison.finding_amount(asset)) {
+            return (Judgement::Agrees, Vec::new());
+        }
+
+        // The asset has a finding, but its balance is back at the expected one.
+        if possible.contains(&Total::ZERO) {
+            return (Judgement::SetFinding(None), Vec::new());
+        }
+
+        let Some(mismatch) = mismatch else { return (Judgement::Raise(None), Vec::new()) };
+        match self.evidence(mismatch) {
+            Evidence::TooEarly => (Judgement::Pending, Vec::new()),
+            Evidence::Missing(unread) => (Judgement::Pending, unread),
+            Evidence::Complete => (comparison.judge_mismatch(asset, mismatch, &possible), Vec::new()),
+            Evidence::TimedOut(unread) => (comparison.judge_mismatch(asset, mismatch, &possible), unread),
+        }
+    }
+
+    /// Returns whether the next comparison can decide about a mismatch.
+    pub(super) fn can_judge(&self, mismatches: &Mismatches) -> bool {
+        let mut mismatches = mismatches.assets.values();
+        mismatches
+            .any(|mismatch| matches!(self.evidence(mismatch), Evidence::Complete | Evidence::TimedOut(_)))
+    }
+
+    fn evidence(&self, mismatch: &Mismatch) -> Evidence {
+        // The exchange's queries lag. Until the lag has passed, a read could miss a trade that this balance already shows.
+        let visible_at = mismatch.statement.trades_visible_at;
+        let Some(waited) = Instant::now().checked_duration_since(visible_at) else {
+            return Evidence::TooEarly;
+        };
+
+        // A trade in any of these symbols could explain the mismatch.
+        let unread = self.symbols_not_read_since(mismatch.symbols.iter(), visible_at);
+        if unread.is_empty() {
+            return Evidence::Complete;
+        }
+
+        // A symbol that cannot be read must not hide a real difference for ever.
+        if waited >= EVIDENCE_TIMEOUT { Evidence::TimedOut(unread) } else { Evidence::Missing(unread) }
+    }
+
+    /// Returns those of `symbols` that have no complete read of their trades that began at or after `since`.
+    fn symbols_not_read_since<'a>(
+        &self,
+        symbols: impl Iterator<Item = &'a Symbol>,
+        since: Instant,
+    ) -> Vec<Symbol> {
+        let progress = self.progress.lock();
+        let mut unread = Vec::new();
+        for symbol in symbols {
+            let read_at = progress.symbols.get(symbol).and_then(|state| state.read_at);
+            if read_at.is_none_or(|read_at| read_at < since) {
+                unread.push(symbol.clone());
+            }
+        }
+        unread
+    }
+
+    /// Returns the symbols whose trades may explain a difference in these assets.
+    fn symbols_that_may_explain(&self, venue: &Venue, assets: BTreeSet<&Asset>) -> BTreeSet<Symbol> {
+        let progress = self.progress.lock();
+        let mut symbols = BTreeSet::new();
+        let mut by_quote = Vec::new();
+        for (symbol, instrument) in &venue.symbols {
+            if assets.contains(&instrument.base) {
+                symbols.insert(symbol.clone());
+            }
+            if assets.contains(&instrument.quote) {
+                by_quote.push(symbol);
+            }
+        }
+
+        // Many symbols share a quote asset, so only the most recently used are read. A trade in another changes its base asset too.
+        by_quote
+            .sort_by_cached_key(|symbol| Reverse(progress.symbols.get(*symbol).map(|state| state.last_used)));
+        symbols.extend(by_quote.into_iter().take(QUOTE_READS_MAX).cloned());
+        symbols
+    }
+
+    /// Returns both names of each asset that the desk and the exchange name differently, in the symbols that the account has
+    /// traded. Any other symbol has booked nothing, and must not hide a finding.
     fn misbooked_assets(&self, venue: &Venue) -> BTreeSet<Asset> {
-        let rules = self.handle.site.rules.borrow().clone();
+        let rules = self.handle.exchange().rules.borrow().clone();
         let state = self.state();
         let sums = &state.trading().profits.sums;
 
         let mut assets = BTreeSet::new();
         for (symbol, instrument) in &venue.symbols {
             for misnamed in misnamed_assets(symbol, instrument, &rules) {
-                if PositionKey::rows_in(sums, &self.handle.account, symbol).next().is_some() {
+                let has_traded = PositionKey::rows_in(sums, &self.handle.account, symbol).next().is_some();
+                if has_traded {
                     assets.extend([misnamed.in_desk.clone(), misnamed.at_exchange.clone()]);
                 }
             }
@@ -167,167 +311,173 @@ impl Reconciler<'_> {
         assets
     }
 
-    /// Logs the opening balances of an account that has none. They are provisional if it has traded before.
-    async fn record_opening(&self, statement: &Statement) -> Result<(), ReadError> {
-        let is_provisional = {
-            let (state, account) = (self.state(), &self.handle.account);
-            if state.trading().balances.contains_key(account) {
-                return Ok(());
-            }
-            let has_cursors = state.trading().ledgers.0.get(account).is_some_and(|it| !it.read_to.is_empty());
-            has_cursors || state.orders().symbols_in_use(account).next().is_some()
-        };
-        let held = statement.balances.iter().filter(|(_, amount)| !amount.is_zero()).take(BALANCE_ASSETS_MAX);
-        let assets = held.map(|(asset, amount)| (asset.clone(), *amount)).collect();
-        self.record_balances(vec![BalanceEntry::Opening {
-            opened_ms: statement.asked_ms,
-            is_provisional,
-            assets,
-        }])
-        .await
-    }
-
-    /// Returns the logged balances, and the fills and transfers among them that this statement or a suspect may lack.
+    /// Returns the logged balances, and the fills and transfers among them that this statement or that of a mismatch may lack.
     fn logged_balances(
         &self,
         venue: &Venue,
         statement: &Statement,
-        suspects: &Suspects,
+        mismatches: &Mismatches,
     ) -> Result<(Balances, Flows), ReadError> {
-        let from = suspects.assets.values().map(|it| it.statement.from).fold(statement.from, Ord::min);
-        let (state, account) = (self.state(), &self.handle.account);
-        let logged = state
-            .trading()
-            .balances
-            .get(account)
-            .cloned()
-            .ok_or_else(|| own_error("the account was removed"))?;
-        let is_exact = |(asset, actual): (&Asset, &Total)| logged.of(asset).expected() == *actual;
-        if statement.balances.iter().all(is_exact) {
+        let mut since = statement.fills_logged_from;
+        for mismatch in mismatches.assets.values() {
+            since = since.min(mismatch.statement.fills_logged_from);
+        }
+
+        // Balances and orders are read under one lock, so that the balances contain exactly these fills.
+        let state = self.state();
+        let account = &self.handle.account;
+        let Some(logged) = state.trading().balances.get(account).cloned() else {
+            return Err(local_error("the account was removed"));
+        };
+
+        // If every balance is as expected, no fill is needed to explain one.
+        if statement.balances.iter().all(|(asset, actual)| logged.of(asset).expected() == *actual) {
             return Ok((logged, Flows::default()));
         }
-        let has_fills = |it: &&Row| !(it.venue.fills.is_empty() && it.hints.fills.is_empty());
-        let orders: Vec<_> = state
-            .orders()
-            .changed_since(from)
-            .filter(has_fills)
-            .filter(|it| it.account() == account)
-            .cloned()
-            .collect();
+
+        let mut orders = Vec::new();
+        for order in state.orders().changed_since(since) {
+            let has_fills = !order.venue.fills.is_empty() || !order.hints.fills.is_empty();
+            if has_fills && order.account() == account {
+                orders.push(order.clone());
+            }
+        }
         drop(state);
+
         let flows = Flows::new(&orders, venue, &logged);
         Ok((logged, flows))
     }
 
-    /// Returns whether the next comparison decides about a suspect.
-    pub(super) fn can_judge(&self, suspects: &Suspects) -> bool {
-        suspects.assets.values().any(|suspect| self.is_read(suspect, &mut BTreeSet::new()))
-    }
+    /// Logs the opening balances of an account that has none. They are provisional if it has traded before.
+    async fn record_opening(&self, statement: &Statement) -> Result<(), ReadError> {
+        let account = &self.handle.account;
+        let is_provisional = {
+            let state = self.state();
+            if state.trading().balances.contains_key(account) {
+                return Ok(());
+            }
 
-    /// Returns whether the log has every trade that a suspect's statement can show. Adds the symbols that are still to be read.
-    fn is_read(&self, suspect: &Suspect, to_read: &mut BTreeSet<Symbol>) -> bool {
-        let Some(age) = Instant::now().checked_duration_since(suspect.statement.shown_at) else {
-            return false;
+            let ledger = state.trading().ledgers.0.get(account);
+            let has_cursors = ledger.is_some_and(|ledger| !ledger.read_to.is_empty());
+            has_cursors || state.orders().symbols_in_use(account).next().is_some()
         };
-        let unread = self.unread_since(suspect.symbols.iter(), suspect.statement.shown_at);
-        let is_read = unread.is_empty() || age >= SUSPICION_MAX;
-        to_read.extend(unread);
-        is_read
+
+        let held = statement.balances.iter().filter(|(_, amount)| !amount.is_zero()).take(BALANCE_ASSETS_MAX);
+        let assets = held.map(|(asset, amount)| (asset.clone(), *amount)).collect();
+        let opening = BalanceEntry::Opening { opened_ms: statement.asked_ms, is_provisional, assets };
+        self.record_balances(vec![opening]).await
     }
 
-    fn unread_since<'a>(&self, symbols: impl Iterator<Item = &'a Symbol>, at: Instant) -> Vec<Symbol> {
-        let progress = self.progress.lock();
-        symbols.filter(|it| progress.symbols.get(*it).and_then(|it| it.read_at) < Some(at)).cloned().collect()
-    }
+    /// Proposes these entries once, and warns of each finding among them. Does nothing at a feature level without balances.
+    pub(super) async fn record_balances(&self, entries: Vec<BalanceEntry>) -> Result<(), ReadError> {
+        if !self.has_level(level::BALANCES) {
+            return Ok(());
+        }
 
-    /// Returns the symbols whose trades may explain a difference in these assets.
-    fn symbols_of(&self, venue: &Venue, assets: BTreeSet<&Asset>) -> BTreeSet<Symbol> {
-        let progress = self.progress.lock();
-        let mut quoted: Vec<_> = venue.symbols.iter().filter(|(_, it)| assets.contains(&it.quote)).collect();
-        quoted.sort_by_cached_key(|(symbol, _)| Reverse(progress.symbols.get(*symbol).map(|it| it.used)));
-        let based = venue.symbols.iter().filter(|(_, it)| assets.contains(&it.base));
-        based.chain(quoted.into_iter().take(QUOTE_READS_MAX)).map(|(symbol, _)| symbol.clone()).collect()
+        let account = &self.handle.account;
+        let mut actions = Vec::with_capacity(entries.len());
+        for entry in entries {
+            if let BalanceEntry::Difference(asset, Some(Difference { expected, actual, .. })) = &entry {
+                tracing::warn!(%account, %asset, %expected, %actual, "a balance differs from the log");
+            }
+            actions.push(TradingAction::RecordBalance { account: account.clone(), entry });
+        }
+
+        if !self.controller.propose_trading(actions).await {
+            return Err(local_error("the log did not take the account's balances"));
+        }
+        Ok(())
     }
 }
 
 impl Comparison<'_> {
+    /// Returns the entry for the balances that have changed since the last logged answer of the exchange, if any has.
     fn changed_balances(&self) -> Option<BalanceEntry> {
-        let is_changed = |(asset, actual): &(&Asset, &Total)| {
-            self.logged.of(asset).actual != **actual && self.logged.has_room_for(asset)
-        };
-        let changed = self.statement.balances.iter().filter(is_changed).take(BALANCE_ASSETS_MAX);
-        let changed: BTreeMap<_, _> = changed.map(|(asset, actual)| (asset.clone(), *actual)).collect();
-        (!changed.is_empty()).then_some(BalanceEntry::Actual(changed))
+        let mut changed = BTreeMap::new();
+        for (asset, actual) in &self.statement.balances {
+            let has_changed = self.logged.of(asset).actual != *actual;
+            if has_changed && self.logged.has_room_for(asset) && changed.len() < BALANCE_ASSETS_MAX {
+                changed.insert(asset.clone(), *actual);
+            }
+        }
+        if changed.is_empty() { None } else { Some(BalanceEntry::Actual(changed)) }
     }
 
-    fn judge(
-        &self,
-        asset: &Asset,
-        suspect: Option<&Suspect>,
-        is_read: impl FnOnce(&Suspect) -> bool,
-    ) -> Judgement {
-        let (known, expected) = (self.known(asset), self.logged.of(asset).expected());
-        let now = self.statement.differences(asset, expected, self.flows).possible;
-        if now.contains(&known) {
-            return Judgement::Agrees;
-        }
-        if now.contains(&Total::ZERO) {
-            return Judgement::Log(None);
-        }
-        let Some(suspect) = suspect else { return Judgement::Suspect(None) };
-        if !is_read(suspect) {
-            return Judgement::Waits;
-        }
-        let then = suspect.statement.differences(asset, expected, self.flows);
+    /// Returns the differences from the log that the statement can mean, one for each moment that it can show.
+    fn possible_differences(&self, asset: &Asset) -> Vec<Total> {
+        let expected = self.logged.of(asset).expected();
+        self.statement.differences(asset, expected, self.flows).possible
+    }
+
+    /// Decides about a mismatch whose symbols were read. `possible_now` has the differences that the present statement can mean.
+    fn judge_mismatch(&self, asset: &Asset, mismatch: &Mismatch, possible_now: &[Total]) -> Judgement {
+        let known = self.finding_amount(asset);
+        let expected = self.logged.of(asset).expected();
+        let then = mismatch.statement.differences(asset, expected, self.flows);
+
+        // The log now explains the old statement. The present one differs too, so it begins a mismatch of its own.
         if then.possible.contains(&known) || then.possible.contains(&Total::ZERO) {
-            return Judgement::Suspect(None);
+            return Judgement::Raise(None);
         }
-        // Fills that the exchange has booked in another order leave a difference too, but not the same one twice.
-        let repeated = then.possible.iter().find(|it| now.contains(it) || suspect.earlier.contains(it));
-        let certain = then.possible.first().filter(|_| then.excludes(known) && then.excludes(Total::ZERO));
+
+        // Fills that the exchange has booked in another order leave a difference too, but not the same one twice. So a finding
+        // needs a difference that two statements share, or one that no order of the fills explains.
+        let History { since_ms, differences: possible_before } = &mismatch.history;
+        let repeated = then
+            .possible
+            .iter()
+            .find(|amount| possible_now.contains(amount) || possible_before.contains(amount));
+        let is_certain = then.excludes(known) && then.excludes(Total::ZERO);
+        let certain = if is_certain { then.possible.first() } else { None };
         let Some(amount) = repeated.or(certain) else {
-            return Judgement::Suspect(Some((suspect.since_ms, then.possible)));
+            return Judgement::Raise(Some(History { since_ms: *since_ms, differences: then.possible }));
         };
-        let actual = suspect.statement.balances[asset];
-        let since_ms = self.logged.findings.get(asset).map_or(suspect.since_ms, |it| it.difference.since_ms);
-        Judgement::Log(Some(Difference { expected: actual.minus(*amount), actual, since_ms }))
+
+        // A finding that only changes its amount keeps its start.
+        let since_ms =
+            self.logged.findings.get(asset).map_or(*since_ms, |finding| finding.difference.since_ms);
+        let actual = mismatch.statement.balances[asset];
+        Judgement::SetFinding(Some(Difference { expected: actual.minus(*amount), actual, since_ms }))
     }
 
-    fn verdict(&self, asset: &Asset, judgement: &Judgement) -> Balance {
-        let known = if let Judgement::Log(it) = judgement {
-            it.map_or(Total::ZERO, Difference::amount)
-        } else {
-            self.known(asset)
+    /// Returns whether a balance is exactly as the log has it, with the finding that it has after `judgement`.
+    fn verdict(&self, asset: &Asset, judgement: &Judgement) -> Verdict {
+        let finding_amount = match judgement {
+            Judgement::SetFinding(difference) => difference.map_or(Total::ZERO, Difference::amount),
+            _ => self.finding_amount(asset),
         };
-        let is_exact = self.logged.of(asset).expected().plus(known) == self.statement.balances[asset];
-        if is_exact { Balance::AsLogged } else { Balance::Changed }
+        let is_exact =
+            self.logged.of(asset).expected().plus(finding_amount) == self.statement.balances[asset];
+        if is_exact { Verdict::AsLogged } else { Verdict::Changed }
     }
 
-    fn known(&self, asset: &Asset) -> Total {
-        self.logged.findings.get(asset).map_or(Total::ZERO, |it| it.difference.amount())
+    /// Returns the amount of the asset's logged finding; zero if it has none.
+    fn finding_amount(&self, asset: &Asset) -> Total {
+        self.logged.findings.get(asset).map_or(Total::ZERO, |finding| finding.difference.amount())
     }
 }
 
-impl Suspects {
+impl Mismatches {
     pub(super) fn is_empty(&self) -> bool {
         self.assets.is_empty()
     }
 }
 
 impl Verdicts {
-    /// Marks the balances that have changed since the last statement, at a feature level that logs none.
-    fn of_changes(statement: &Statement, last: Option<&Statement>) -> Self {
-        let has_changed = |(asset, actual): &(&Asset, &Total)| {
-            last.is_some_and(|it| it.balances.get(*asset) != Some(actual))
-        };
-        let changed = statement.balances.iter().filter(has_changed);
-        Self {
-            assets: changed.map(|(asset, _)| (asset.clone(), Balance::Changed)).collect(),
-            ..Self::default()
+    /// Marks the balances that have changed since the previous statement, at a feature level that logs none.
+    fn of_changes(statement: &Statement, previous: Option<&Statement>) -> Self {
+        let mut verdicts = Self::default();
+        let Some(previous) = previous else { return verdicts };
+
+        for (asset, actual) in &statement.balances {
+            if previous.balances.get(asset) != Some(actual) {
+                verdicts.assets.insert(asset.clone(), Verdict::Changed);
+            }
         }
+        verdicts
     }
 
-    pub(super) fn of(&self, asset: &Asset) -> Balance {
-        self.assets.get(asset).copied().unwrap_or(Balance::Missing)
+    pub(super) fn of(&self, asset: &Asset) -> Verdict {
+        self.assets.get(asset).copied().unwrap_or(Verdict::Missing)
     }
 }

@@ -1,7 +1,10 @@
-//! Compares an account's open orders and balances with the log, and marks the symbols that differ.
+//! Compares an account's open orders and balances with the log, and marks the symbols that differ, so that their trades are read.
 //!
-//! Two queries answer for all symbols, so a take-over costs what has changed. A comparison never moves a cursor of trades. With
-//! the key of another account nothing is recorded, and the account stays closed.
+//! Two queries answer for all symbols, so a take-over costs only what has changed. The *read lag* is the longest time by which
+//! queries lag behind the matching engine. A *gap* is a time in which events of the exchange may have been missed.
+//!
+//! A comparison never moves a cursor of trades. With the key of another account it must record nothing, and the account stays
+//! closed.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
@@ -11,17 +14,17 @@ use domain::orders::id::OrderId;
 use domain::orders::report::Report;
 use domain::trading::venue::{Instrument, Venue};
 use domain::trading::{BlockCause, LedgerEntry, TradingBlock};
-use domain::{AccountNumber, Symbol, level};
+use domain::{AccountNumber, Serial, Symbol, level};
 use futures_util::future::join;
 use planted::Bug;
 use tokio::time::{Instant, sleep};
 use venue::{ReadError, ReadKind, Signal};
 
-use super::balances::{Balance, Suspects, Verdicts};
-use super::inquiry::needs_person;
+use super::balances::{Mismatches, Verdict, Verdicts};
+use super::inquiry::needs_operator;
 use super::statement::Statement;
 use super::symbols::SymbolState;
-use super::{Reconciler, Stream, backoff, own_error};
+use super::{Reconciler, Stream, backoff, local_error};
 use crate::budget::Priority;
 use crate::limits::{
     COMPARE_INTERVAL, COMPARE_INTERVAL_IN_DOUBT, COMPARE_INTERVAL_POLLING, REPORTS_PER_STEP_MAX,
@@ -37,33 +40,40 @@ enum Occasion {
     Gap,
     /// The read lag has passed since a gap: the reads then may not have shown its last trades.
     AfterLag,
+    /// The interval has passed, or the desk has changed.
     Routine,
 }
 
 impl Reconciler<'_> {
+    /// Compares at the take-over, and then at each [`Occasion`]. Never returns.
     pub(super) async fn keep_comparing(&self) {
         self.until_prepared().await;
+
         let mut rounds = self.handle.rounds();
-        let mut suspects = Suspects::default();
+        let mut mismatches = Mismatches::default();
         let mut occasion = Occasion::Gap;
-        let mut lag_ends = None;
+        let mut lag_ends_at = None;
         loop {
             let revision = self.configuration().revision();
-            occasion = self.compare_until_done(occasion, &mut suspects).await;
-            let compared = Instant::now();
+            occasion = self.compare_until_done(occasion, &mut mismatches).await;
+            let compared_at = Instant::now();
+
+            // Each gap is followed by a second comparison, once the read lag has passed.
             match occasion {
-                Occasion::Gap => lag_ends = Some(compared + self.handle.exchange.read_lag()),
-                Occasion::AfterLag => lag_ends = None,
+                Occasion::Gap => lag_ends_at = Some(compared_at + self.handle.adapter.read_lag()),
+                Occasion::AfterLag => lag_ends_at = None,
                 Occasion::Routine => {}
             }
+
             occasion = loop {
                 rounds.next().await;
-                let has_gap = self.progress.lock().has_gap;
-                if has_gap {
+                if self.progress.lock().has_gap {
                     break Occasion::Gap;
-                } else if lag_ends.is_some_and(|at| Instant::now() >= at) {
+                }
+                if lag_ends_at.is_some_and(|end| Instant::now() >= end) {
                     break Occasion::AfterLag;
-                } else if compared.elapsed() >= self.interval(&suspects)
+                }
+                if compared_at.elapsed() >= self.interval(&mismatches)
                     || self.configuration().revision() != revision
                 {
                     break Occasion::Routine;
@@ -72,8 +82,7 @@ impl Reconciler<'_> {
         }
     }
 
-    /// Waits briefly for the event stream: a comparison before the subscription must be repeated after it. The handshakes of new
-    /// connections take as long as the probe and the subscription together, and run beside them.
+    /// Waits briefly for the event stream: a comparison before the subscription must be repeated after it.
     async fn until_prepared(&self) {
         let mut rounds = self.handle.rounds();
         let subscribed = async {
@@ -81,34 +90,45 @@ impl Reconciler<'_> {
                 rounds.next().await;
             }
         };
-        let given_up = async {
-            self.until_may_ask().await;
+        let timed_out = async {
+            self.until_may_query().await;
             sleep(SUBSCRIBE_WAIT).await;
         };
+
+        // The handshakes of new connections take as long as the probe and the subscription together, so they run concurrently.
         tokio::select! {
             biased;
-            _ = join(self.handle.exchange.open_connections(), subscribed) => {}
-            () = given_up => {}
+            _ = join(self.handle.adapter.open_connections(), subscribed) => {}
+            () = timed_out => {}
         }
     }
 
-    fn interval(&self, suspects: &Suspects) -> Duration {
+    /// Returns the time from one comparison to the next routine one.
+    fn interval(&self, mismatches: &Mismatches) -> Duration {
         let has_events = self.progress.lock().stream == Stream::Up;
-        let least = match (self.has_many_unknown_orders(), has_events && suspects.is_empty()) {
-            (true, _) => COMPARE_INTERVAL_IN_DOUBT,
-            (false, true) => COMPARE_INTERVAL,
-            (false, false) => COMPARE_INTERVAL_POLLING,
+        let mut interval = if self.has_many_unknown_orders() {
+            COMPARE_INTERVAL_IN_DOUBT
+        } else if has_events && mismatches.is_empty() {
+            COMPARE_INTERVAL
+        } else {
+            COMPARE_INTERVAL_POLLING
         };
-        // A suspicion ends with its leader, so a suspect is judged as soon as its symbols are read.
-        let least = if self.can_judge(suspects) { Duration::ZERO } else { least };
-        least.max(self.handle.site.shortest_interval(&QUERIES))
+
+        // A mismatch of a balance is lost with its leader, so it is judged as soon as its symbols are read.
+        if self.can_judge(mismatches) {
+            interval = Duration::ZERO;
+        }
+
+        // The comparisons of all accounts together must leave room in the rate limit.
+        interval.max(self.handle.exchange().shortest_interval(&QUERIES))
     }
 
     /// Repeats a comparison until it succeeds. Returns its occasion, which is a gap if there was one by then.
-    async fn compare_until_done(&self, mut occasion: Occasion, suspects: &mut Suspects) -> Occasion {
+    async fn compare_until_done(&self, mut occasion: Occasion, mismatches: &mut Mismatches) -> Occasion {
         let mut rounds = self.handle.rounds();
         let is_first = self.progress.lock().compared_at.is_none();
         let priority = if is_first { Priority::TakeOver } else { Priority::Comparison };
+
         let mut pause = Duration::ZERO;
         loop {
             let reservation = match self.reserve(&QUERIES, priority) {
@@ -119,17 +139,22 @@ impl Reconciler<'_> {
                     continue;
                 }
             };
+
+            // The flag is cleared before the queries, so that a gap during them causes another comparison.
             if take(&mut self.progress.lock().has_gap) {
                 occasion = Occasion::Gap;
             }
-            let compared = self.compare(occasion, suspects).await;
+
+            let result = self.compare(occasion, mismatches).await;
             drop(reservation);
-            self.handle.faults.lock().comparison = compared.as_ref().err().map(ToString::to_string);
+            self.handle.faults.lock().comparison = result.as_ref().err().map(ToString::to_string);
             self.handle.wake();
-            let Err(error) = compared else { return occasion };
+
+            let Err(error) = result else { return occasion };
             tracing::warn!(account = %self.handle.account, %error, "cannot compare the account with the exchange");
             self.note_obstacle(&error);
-            // A refused request weighs as much as an answered one.
+
+            // A refused key is retried slowly: a refused request weighs as much as an answered one.
             pause = if error.signal == Signal::Unauthorized {
                 COMPARE_INTERVAL
             } else {
@@ -139,50 +164,61 @@ impl Reconciler<'_> {
         }
     }
 
+    /// Keeps an error as the reason why the take-over has not finished.
     fn note_obstacle(&self, error: &ReadError) {
         let cause = if error.signal == Signal::Unauthorized { BlockCause::Key } else { BlockCause::TakeOver };
         self.progress.lock().obstacle = Some(TradingBlock::new(cause, &error.message));
     }
 
-    async fn compare(&self, occasion: Occasion, suspects: &mut Suspects) -> Result<(), ReadError> {
-        let exchange = &self.handle.exchange;
-        let asked_ms = exchange.now_ms().ok_or_else(|| own_error("the exchange's clock was not measured"))?;
-        let asked = (asked_ms, self.controller.present(self.term).now);
+    /// Makes one comparison: queries balances and open orders, records what is new, and marks the symbols to read.
+    async fn compare(&self, occasion: Occasion, mismatches: &mut Mismatches) -> Result<(), ReadError> {
+        let adapter = &self.handle.adapter;
+        let asked_ms =
+            adapter.now_ms().ok_or_else(|| local_error("the exchange's clock was not measured"))?;
+        let asked_at = self.controller.term_and_time(self.term).now;
+
         // Taken before the queries, so that an order that is placed during them cannot seem to be missing.
-        let resting: Vec<OrderId> = {
-            let state = self.state();
-            state
-                .orders()
-                .symbols_in_use(&self.handle.account)
-                .flat_map(|(_, it)| &it.resting)
-                .copied()
-                .collect()
-        };
+        let resting = self.resting_orders();
+
         let (holdings, listed) =
-            join(self.ask_counted(exchange.holdings()), self.ask_counted(exchange.open_orders())).await;
-        let (holdings, listed) = (holdings?, listed?);
-        self.identify(holdings.number.clone()).await?;
+            join(self.query_counted(adapter.holdings()), self.query_counted(adapter.open_orders())).await;
+        let holdings = holdings?;
+        let listed = listed?;
+
+        // Nothing is recorded before this check: the answers could be those of another account.
+        self.check_account_number(holdings.number.clone()).await?;
+
         let configuration = self.configuration();
         let venue =
-            configuration.venue(&self.handle.site.venue).ok_or_else(|| own_error("the venue was removed"))?;
-        let statement =
-            Statement::new(asked, exchange.now_ms().unwrap_or(asked_ms), exchange.read_lag(), holdings);
-        let verdicts = self.compare_balances(venue, statement, suspects).await?;
+            configuration.venue(self.handle.venue()).ok_or_else(|| local_error("the venue was removed"))?;
+        let answered_ms = adapter.now_ms().unwrap_or(asked_ms);
+        let statement = Statement::new((asked_ms, asked_at), answered_ms, adapter.read_lag(), holdings);
+
+        let verdicts = self.compare_balances(venue, statement, mismatches).await?;
         let differing = self.compare_orders(resting, listed).await?;
         self.mark_symbols(occasion, venue, &differing, &verdicts);
         Ok(())
     }
 
-    /// Fails unless the key belongs to the account that was traded on before.
-    async fn identify(&self, number: AccountNumber) -> Result<(), ReadError> {
+    /// Returns the account's orders that are open at the exchange, according to the log.
+    fn resting_orders(&self) -> Vec<OrderId> {
+        let state = self.state();
+        let symbols = state.orders().symbols_in_use(&self.handle.account);
+        symbols.flat_map(|(_, orders)| &orders.resting).copied().collect()
+    }
+
+    /// Fails unless the key belongs to the account that was traded on before. The first call for an account logs its number.
+    async fn check_account_number(&self, number: AccountNumber) -> Result<(), ReadError> {
         if !self.has_level(level::LEDGERS) {
             return Ok(());
         }
-        let known = || self.state().trading().ledgers.number(&self.handle.account).cloned();
-        if known().is_none() {
+
+        if self.logged_account_number().is_none() {
             self.record_ledger(LedgerEntry::Number(number.clone())).await?;
         }
-        let message = match known() {
+
+        // The log does not keep a number that another account of the desk has, so it is read again.
+        let message = match self.logged_account_number() {
             Some(known) if known == number => return Ok(()),
             Some(known) => format!("the key belongs to account {number} of the exchange, and not to {known}"),
             None => format!(
@@ -192,36 +228,50 @@ impl Reconciler<'_> {
         Err(ReadError { message, signal: Signal::Unauthorized })
     }
 
-    /// Records the listed orders, and notes the resting ones that are missing. Returns the symbols whose orders differ.
+    fn logged_account_number(&self) -> Option<AccountNumber> {
+        self.state().trading().ledgers.number(&self.handle.account).cloned()
+    }
+
+    /// Records the `listed` orders, and notes the `resting` ones that are missing. Returns the symbols whose orders differ.
     async fn compare_orders(
         &self,
         resting: Vec<OrderId>,
         listed: Vec<Report>,
     ) -> Result<BTreeSet<Symbol>, ReadError> {
+        // The state is locked for one chunk at a time, because Raft waits for the lock.
         let mut unlisted = BTreeSet::from_iter(resting);
-        for part in listed.chunks(REPORTS_PER_STEP_MAX) {
+        for chunk in listed.chunks(REPORTS_PER_STEP_MAX) {
             let state = self.state();
-            for order in part.iter().filter_map(|report| state.find_reported(report)) {
+            for order in chunk.iter().filter_map(|report| state.find_reported(report)) {
                 unlisted.remove(&order.id);
             }
         }
-        let news = self.controller.news(listed);
+
+        // A new report marks its symbol only in the take-over. While the account trades, a list often overtakes the answer to a
+        // new order.
+        let new_reports = self.controller.new_reports(listed);
         let is_first = self.progress.lock().compared_at.is_none();
-        // While the account trades, a list often overtakes the answer to a new order.
-        let mut differing: BTreeSet<Symbol> =
-            news.iter().filter(|_| is_first).map(|it| it.symbol.clone()).collect();
-        self.record(news).await?;
+        let mut differing = BTreeSet::new();
+        if is_first {
+            differing.extend(new_reports.iter().map(|report| report.symbol.clone()));
+        }
+        self.record(new_reports).await?;
+
         if is_first && planted::is_active(Bug::OpenedUnseen) {
             unlisted.clear();
         }
         self.progress.lock().unlisted = unlisted;
-        let orders = [self.unlisted_orders(), self.unresolved_orders()].concat();
-        let may_have_trades =
-            orders.iter().filter(|it| is_first || (it.venue.is_alive() && !needs_person(it)));
-        differing.extend(may_have_trades.map(|order| order.symbol().clone()));
+
+        // An order that has left the book, or whose outcome is unknown, may have trades that the log lacks.
+        for order in [self.unlisted_orders(), self.unresolved_orders()].concat() {
+            if is_first || (order.venue.is_alive() && !needs_operator(&order)) {
+                differing.insert(order.symbol().clone());
+            }
+        }
         Ok(differing)
     }
 
+    /// Decides for each symbol whether its trades must be read, and how urgently. `differing` has those whose orders differ.
     fn mark_symbols(
         &self,
         occasion: Occasion,
@@ -230,38 +280,58 @@ impl Reconciler<'_> {
         verdicts: &Verdicts,
     ) {
         let logged = self.logged_blocks();
-        let in_use: BTreeMap<Symbol, _> = {
-            let state = self.state();
-            let in_use = state.orders().symbols_in_use(&self.handle.account);
-            in_use.map(|(symbol, it)| (symbol.clone(), (it.changed, it.traded))).collect()
-        };
+        let in_use = self.symbols_in_use();
+
+        // A symbol that has left the desk is followed for as long as it has orders in memory.
         let mut progress = self.progress.lock();
         progress
             .symbols
             .retain(|symbol, _| venue.symbols.contains_key(symbol) || in_use.contains_key(symbol));
+
         for symbol in BTreeSet::from_iter(venue.symbols.keys().chain(in_use.keys())) {
-            let instrument = venue.symbols.get(symbol).filter(|it| is_named_after(symbol, it));
-            let balance = instrument.map_or(Balance::Missing, |it| verdicts.of(&it.base));
-            let (is_in_use, differs) = (in_use.contains_key(symbol), differing.contains(symbol));
+            // A trade changes the base asset. If that balance and the orders are as logged, the symbol opens without a read.
+            let balance = match venue.symbols.get(symbol) {
+                Some(instrument) if is_named_after(symbol, instrument) => verdicts.of(&instrument.base),
+                _ => Verdict::Missing,
+            };
+            let orders_differ = differing.contains(symbol);
             let is_as_logged =
-                !differs && (balance == Balance::AsLogged || planted::is_active(Bug::OpenedUnseen));
-            let first = || SymbolState::new(is_as_logged, logged.symbols.get(symbol));
-            let state = progress.symbols.entry(symbol.clone()).or_insert_with(first);
-            let (used, traded) = in_use.get(symbol).copied().unwrap_or_default();
+                !orders_differ && (balance == Verdict::AsLogged || planted::is_active(Bug::OpenedUnseen));
+            let state = progress
+                .symbols
+                .entry(symbol.clone())
+                .or_insert_with(|| SymbolState::new(is_as_logged, logged.symbols.get(symbol)));
+
             // Only a read moves the cursor past the fills that came as events.
-            let has_new_fills = occasion != Occasion::Gap && traded > state.traded;
-            (state.used, state.traded) = (used, traded);
-            if differs || state.is_unread() || (balance == Balance::Changed && occasion == Occasion::Gap) {
-                state.want(if is_in_use { Priority::Urgent } else { Priority::Routine });
-            } else if balance == Balance::Changed
+            let (last_used, last_traded) = in_use.get(symbol).copied().unwrap_or_default();
+            let has_new_fills = occasion != Occasion::Gap && last_traded > state.last_traded;
+            state.last_used = last_used;
+            state.last_traded = last_traded;
+
+            // In the first case the log may well lack trades. In the second it is probably complete, and no order waits.
+            let is_in_use = in_use.contains_key(symbol);
+            if orders_differ
+                || state.is_unread()
+                || (balance == Verdict::Changed && occasion == Occasion::Gap)
+            {
+                state.request_read(if is_in_use { Priority::Urgent } else { Priority::Routine });
+            } else if balance == Verdict::Changed
                 || verdicts.to_read.contains(symbol)
                 || has_new_fills
                 || (is_in_use && occasion == Occasion::AfterLag)
             {
-                state.want(Priority::Background);
+                state.request_read(Priority::Background);
             }
         }
+
         progress.compared_at.get_or_insert_with(Instant::now);
+    }
+
+    /// Returns the symbols that have orders in memory, with the serials of the last change of any order, and of one with fills.
+    fn symbols_in_use(&self) -> BTreeMap<Symbol, (Serial, Serial)> {
+        let state = self.state();
+        let in_use = state.orders().symbols_in_use(&self.handle.account);
+        in_use.map(|(symbol, orders)| (symbol.clone(), (orders.changed, orders.traded))).collect()
     }
 }
 

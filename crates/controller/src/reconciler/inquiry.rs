@@ -1,6 +1,9 @@
-//! Asks the exchange about single orders that no list has resolved, until it shows them or their absence is proven.
+//! Queries single orders that no list has resolved, until the exchange shows them or their absence is proven.
 //!
-//! Only evidence from the exchange counts here: a bot's report resolves nothing.
+//! An order is *unresolved* if the outcome of its submission or cancel is unknown, or if fills are missing. It is *unlisted* if it
+//! rests in the log, but was missing from the exchange's last list of open orders. It is *alive* once the exchange has shown it.
+//!
+//! Only evidence from the exchange counts here: a bot's report or a timeout must never resolve an order.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -18,6 +21,7 @@ use futures_util::stream::FuturesUnordered;
 use tokio::time::Instant;
 use venue::{OrderQuery, ReadKind, Resolution};
 
+use super::symbols::SymbolState;
 use super::{Reconciler, backoff};
 use crate::budget::Priority;
 use crate::limits::{
@@ -25,154 +29,201 @@ use crate::limits::{
 };
 use crate::sending::{cluster_report, queried_ref};
 
-/// State of the questions about one order.
+/// State of the queries about one order.
 #[derive(Clone, Copy, Default)]
 struct Inquiry {
     is_in_flight: bool,
-    /// Time of the next question; `None` before the first.
-    ask_at: Option<Instant>,
+    /// Time of the next query; `None` before the first.
+    next_at: Option<Instant>,
+    /// Pause before the next query.
     pause: Duration,
+    /// Exchange's time of the first "not found" that counts. A proof of absence needs a second one.
     not_found_ms: Option<i64>,
 }
 
 impl Reconciler<'_> {
+    /// Queries the orders that are due, at most [`QUESTIONS_MAX`] at once. Never returns.
     pub(super) async fn inquire(&self) {
         self.until_compared().await;
+
         let mut rounds = self.handle.rounds();
         let mut inquiries: BTreeMap<OrderId, Inquiry> = BTreeMap::new();
-        let mut questions = FuturesUnordered::new();
+        let mut queries = FuturesUnordered::new();
         loop {
-            for (priority, order) in
-                self.due_orders(&mut inquiries).into_iter().take(QUESTIONS_MAX - questions.len())
-            {
+            let due = self.due_orders(&mut inquiries);
+            for (priority, order) in due.into_iter().take(QUESTIONS_MAX - queries.len()) {
                 let inquiry = inquiries.entry(order.id).or_default();
-                let question = self.question(&order, inquiry);
-                let Ok(reservation) = self.reserve(&[ReadKind::Order(&question)], priority) else { break };
+                let query = self.order_query(&order, inquiry);
+                let Ok(reservation) = self.reserve(&[ReadKind::Order(&query)], priority) else { break };
+
                 inquiry.is_in_flight = true;
-                let pause = inquiry.pause;
-                questions.push(async move {
+                let last_pause = inquiry.pause;
+                queries.push(async move {
                     let _reservation = reservation;
-                    (order.id, self.ask_about(&order, &question, pause).await)
+                    (order.id, self.query_order(&order, &query, last_pause).await)
                 });
             }
+
             tokio::select! {
                 biased;
-                Some(asked) = questions.next() => inquiries.extend([asked]),
+                Some((id, inquiry)) = queries.next() => {
+                    inquiries.insert(id, inquiry);
+                }
                 () = rounds.next() => {}
             }
         }
     }
 
-    /// Returns the orders to ask about now, the most urgent first, and drops the inquiries that have ended.
+    /// Returns the orders to query now, the most urgent first, and drops the inquiries that have ended.
     fn due_orders(&self, inquiries: &mut BTreeMap<OrderId, Inquiry>) -> Vec<(Priority, Row)> {
-        let suspects = take(&mut *self.handle.suspects.lock());
-        self.progress.lock().unlisted.extend(suspects);
+        // An order whose cancel has failed may have left the book, so it is treated as unlisted.
+        let requested = take(&mut *self.handle.orders_to_query.lock());
+        self.progress.lock().unlisted.extend(requested);
+
         let orders = self.unlisted_orders().into_iter().chain(self.unresolved_orders());
         let orders: BTreeMap<OrderId, Row> = orders.map(|order| (order.id, order)).collect();
         inquiries.retain(|id, _| orders.contains_key(id));
-        let are_many = self.has_many_unknown_orders();
-        let (progress, now) = (self.progress.lock(), Instant::now());
+
+        let has_many_unknown = self.has_many_unknown_orders();
+        let progress = self.progress.lock();
+        let now = Instant::now();
         let mut due = Vec::new();
         for order in orders.into_values() {
-            let Inquiry { is_in_flight, ask_at, .. } = inquiries.get(&order.id).copied().unwrap_or_default();
-            let is_paged = order.venue.is_alive()
-                && progress.symbols.get(order.symbol()).is_some_and(|it| it.is_being_read());
-            // Until queries must show them, one comparison asks for all unknown orders.
-            let sent_ms = order.authorization.map(|it| it.wall_ms);
-            let is_compared = are_many && ask_at.is_some() && !self.is_past_read_lag(sent_ms);
-            if is_in_flight || is_paged || is_compared || ask_at > Some(now) {
+            let Inquiry { is_in_flight, next_at, .. } = inquiries.get(&order.id).copied().unwrap_or_default();
+
+            // The read of a symbol answers for all of its orders that the exchange has shown.
+            let is_left_to_read = order.venue.is_alive()
+                && progress.symbols.get(order.symbol()).is_some_and(SymbolState::is_being_read);
+
+            // With many unknown orders, one comparison weighs less than their queries. So after its first query an order is
+            // left to the comparisons, until the read lag has passed and a query must show it.
+            let sent_ms = order.authorization.map(|authorization| authorization.wall_ms);
+            let is_left_to_comparison =
+                has_many_unknown && next_at.is_some() && !self.is_past_read_lag(sent_ms);
+
+            if is_in_flight || is_left_to_read || is_left_to_comparison || next_at > Some(now) {
                 continue;
             }
-            let priority = match (needs_person(&order), order.venue.is_alive(), ask_at) {
-                (true, ..) => Priority::Sweep,
-                (false, false, None) => Priority::Urgent,
-                (false, ..) => Priority::Routine,
+
+            let priority = if needs_operator(&order) {
+                Priority::Sweep
+            } else if !order.venue.is_alive() && next_at.is_none() {
+                Priority::Urgent
+            } else {
+                Priority::Routine
             };
-            due.push((priority, ask_at, order));
+            due.push((priority, next_at, order));
         }
-        due.sort_by_key(|(priority, ask_at, _)| (Reverse(*priority), *ask_at));
+
+        due.sort_by_key(|(priority, next_at, _)| (Reverse(*priority), *next_at));
         due.into_iter().map(|(priority, _, order)| (priority, order)).collect()
     }
 
-    fn question(&self, order: &Order, inquiry: &Inquiry) -> OrderQuery {
+    fn order_query(&self, order: &Order, inquiry: &Inquiry) -> OrderQuery {
+        // The deadline serves a proof of absence, so an order that certainly reached the exchange has none.
+        let deadline_ms = match order.authorization {
+            Some(authorization) if !order.venue.is_alive() => Some(authorization.not_after_ms()),
+            _ => None,
+        };
+
         OrderQuery {
             order: queried_ref(&self.state(), order),
             seen_ms: order.venue.venue_ms,
-            deadline_ms: order.authorization.filter(|_| !order.venue.is_alive()).map(|it| it.not_after_ms()),
+            deadline_ms,
             known_fills: order.venue.fills.traded(),
             not_found_ms: inquiry.not_found_ms,
         }
     }
 
-    /// Asks about an order, records the answer, and schedules the next question. `pause` was the pause before this one.
-    async fn ask_about(&self, order: &Order, question: &OrderQuery, pause: Duration) -> Inquiry {
-        let answer = self.ask_counted(self.handle.exchange.resolve(question)).await;
+    /// Queries an order, records the answer, and returns the schedule of the next query.
+    async fn query_order(&self, order: &Order, query: &OrderQuery, last_pause: Duration) -> Inquiry {
+        let answer = self.query_counted(self.handle.adapter.resolve(query)).await;
         let is_found = matches!(answer, Ok(Resolution::Found(_)));
         let (reports, pause, not_found_ms) = match answer {
-            Ok(Resolution::Found(reports)) => (reports, backoff(pause, RETRY_PAUSE_MAX), None),
+            Ok(Resolution::Found(reports)) => (reports, backoff(last_pause, RETRY_PAUSE_MAX), None),
             Ok(Resolution::Absent(proof)) => {
                 tracing::info!(order = %order.id, ?proof, "the exchange never had the order");
                 (vec![cluster_report(order, Fact::Absent)], RETRY_PAUSE, None)
             }
             Ok(Resolution::NotYet { ask_after, not_found_ms }) => {
-                (Vec::from_iter(self.forgotten(order)), ask_after, not_found_ms)
+                (Vec::from_iter(self.forgotten_report(order)), ask_after, not_found_ms)
             }
             Ok(Resolution::BeyondMemory) => {
-                (Vec::from_iter(self.forgotten(order)), backoff(pause, ASK_INTERVAL_MAX), None)
+                (Vec::from_iter(self.forgotten_report(order)), backoff(last_pause, ASK_INTERVAL_MAX), None)
             }
             Err(error) => {
                 tracing::debug!(order = %order.id, %error, "cannot query the order");
-                (Vec::new(), RETRY_PAUSE, question.not_found_ms)
+                (Vec::new(), RETRY_PAUSE, query.not_found_ms)
             }
         };
         self.controller.record(reports).await;
-        // Only now: the symbol must not open before the log has the answer.
+
+        // Only now: either change can open the symbol, and it must not open before the log has the answer.
         if is_found {
             self.progress.lock().unlisted.remove(&order.id);
         }
-        if self.is_from_before(order) {
-            self.progress.lock().asked.insert(order.id);
+        if self.predates_take_over(order) {
+            self.progress.lock().queried.insert(order.id);
         }
         self.handle.wake();
-        let pause = if needs_person(order) { ASK_INTERVAL_MAX } else { pause };
-        Inquiry { is_in_flight: false, ask_at: Some(Instant::now() + pause), pause, not_found_ms }
+
+        let pause = if needs_operator(order) { ASK_INTERVAL_MAX } else { pause };
+        Inquiry { is_in_flight: false, next_at: Some(Instant::now() + pause), pause, not_found_ms }
     }
 
     /// Returns the report for a resting order that the exchange does not find, unless the query may have lagged.
-    pub(super) fn forgotten(&self, order: &Order) -> Option<Report> {
+    pub(super) fn forgotten_report(&self, order: &Order) -> Option<Report> {
         let is_resting = self.state().orders().is_resting(order);
         let is_forgotten = is_resting && self.is_past_read_lag(order.venue.venue_ms);
         (is_forgotten && self.has_level(level::RESOLUTIONS)).then(|| cluster_report(order, Fact::Forgotten))
     }
 
+    /// Returns whether so many orders may or may not have reached the exchange that a comparison weighs less than their queries.
     pub(super) fn has_many_unknown_orders(&self) -> bool {
-        self.unresolved_orders().iter().filter(|order| !order.venue.is_alive()).count() >= ORDERS_IN_DOUBT_MIN
+        let unknown = self.unresolved_orders().iter().filter(|order| !order.venue.is_alive()).count();
+        unknown >= ORDERS_IN_DOUBT_MIN
     }
 
+    /// Returns the orders that are unresolved by the exchange's evidence alone.
     pub(super) fn unresolved_orders(&self) -> Vec<Row> {
-        let present = self.controller.present(self.term);
-        let mut orders: Vec<Row> = self.state().orders().pending(&self.handle.account).cloned().collect();
+        let present = self.controller.term_and_time(self.term);
+        let mut orders = self.pending_orders();
         orders.retain(|order| is_unresolved(order, &order.venue, present));
         orders
     }
 
-    /// Returns the unlisted orders, without those that the log has closed, or marked as forgotten, since.
+    /// Returns the orders that are unresolved, that wait for the exchange's answer, or that are being canceled.
+    pub(super) fn pending_orders(&self) -> Vec<Row> {
+        self.state().orders().pending(&self.handle.account).cloned().collect()
+    }
+
+    /// Returns the unlisted orders. Drops those that the log has closed, or marked as forgotten, in the meantime.
     pub(super) fn unlisted_orders(&self) -> Vec<Row> {
         let mut progress = self.progress.lock();
-        let mut rows = Vec::new();
+
+        // The state is locked for one chunk at a time, because Raft waits for the lock.
+        let mut unlisted = Vec::new();
         for ids in Vec::from_iter(&progress.unlisted).chunks(REPORTS_PER_STEP_MAX) {
             let state = self.state();
             let orders = state.orders();
-            let known = ids.iter().filter_map(|id| orders.get(**id));
-            rows.extend(known.filter(|it| orders.is_resting(it) && !it.flags().forgotten).cloned());
+            for id in ids {
+                if let Some(order) = orders.get(**id)
+                    && orders.is_resting(order)
+                    && !order.flags().forgotten
+                {
+                    unlisted.push(order.clone());
+                }
+            }
         }
-        progress.unlisted = rows.iter().map(|order| order.id).collect();
-        rows
+
+        progress.unlisted = unlisted.iter().map(|order| order.id).collect();
+        unlisted
     }
 }
 
-/// Returns whether further questions will hardly resolve an order.
-pub(super) fn needs_person(order: &Order) -> bool {
+/// Returns whether further queries will hardly resolve an order: its reports contradict each other, or the exchange has
+/// forgotten it.
+pub(super) fn needs_operator(order: &Order) -> bool {
     let flags = flags(order, &order.venue);
     flags.quarantined || flags.forgotten
 }

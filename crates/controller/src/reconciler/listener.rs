@@ -1,8 +1,10 @@
 //! Subscribes to an account's events at its exchange, and records them.
 //!
 //! Events bring fills, cancels and transfers into the log within milliseconds. They are recorded like any other report, and nothing
-//! depends on one: the comparison finds what was missed, at once after a gap. If the exchange refuses the subscription or ends
-//! it, the listener subscribes again after 0.5 s to 60 s. A refusal stops no trading; `tenure status` warns of it.
+//! may depend on one: the regular comparison with the exchange finds what was missed, and runs at once after a *gap* in the stream.
+//!
+//! If the exchange refuses the subscription or ends it, the listener subscribes again after 0.5 s to 60 s. A refusal stops no
+//! trading; `tenure status` warns of it.
 
 use std::sync::atomic::Ordering;
 
@@ -15,16 +17,18 @@ use super::{Reconciler, Stream};
 use crate::limits::{EVENTS_PER_BATCH_MAX, ROUND_PAUSE, SUBSCRIBE_PAUSE, SUBSCRIBE_PAUSE_MAX};
 
 impl Reconciler<'_> {
+    /// Keeps the account subscribed, with exponential backoff. Never returns.
     pub(super) async fn listen(&self) {
         let mut pause = SUBSCRIBE_PAUSE;
         loop {
-            self.until_may_ask().await;
-            let begun = Instant::now();
-            let subscribed = self.handle.exchange.events().await;
+            self.until_may_query().await;
+            let began = Instant::now();
+            let subscribed = self.handle.adapter.events().await;
             self.handle.faults.lock().events = subscribed.as_ref().err().map(ToString::to_string);
+
             match subscribed {
                 Ok(events) => {
-                    self.follow(events).await;
+                    self.record_events(events).await;
                     // A ban ends the stream too. No comparison must leave before the answer that announces it has arrived.
                     sleep(ROUND_PAUSE).await;
                 }
@@ -33,7 +37,9 @@ impl Reconciler<'_> {
                 }
             }
             self.set_stream(Stream::Down);
-            if begun.elapsed() > SUBSCRIBE_PAUSE_MAX {
+
+            // The exchange limits new connections, so only a stream that lasted resets the backoff.
+            if began.elapsed() > SUBSCRIBE_PAUSE_MAX {
                 pause = SUBSCRIBE_PAUSE;
             }
             sleep(pause).await;
@@ -41,39 +47,48 @@ impl Reconciler<'_> {
         }
     }
 
-    /// Records events until the stream ends. They stay in the connection until the first comparison has ended.
-    async fn follow(&self, events: Events) {
+    /// Records events until the stream ends, or the desk no longer follows the account.
+    async fn record_events(&self, events: Events) {
         self.set_stream(Stream::Up);
+
+        // Events stay in the connection until the first comparison has confirmed that the key belongs to this account.
         self.until_compared().await;
-        let mut events = events.ready_chunks(EVENTS_PER_BATCH_MAX);
-        while let Some(events) = events.next().await {
-            let (mut reports, mut transfers) = (Vec::new(), Vec::new());
-            for event in events {
+
+        let mut batches = events.ready_chunks(EVENTS_PER_BATCH_MAX);
+        while let Some(batch) = batches.next().await {
+            let mut reports = Vec::new();
+            let mut transfers = Vec::new();
+            for event in batch {
                 match event {
-                    Ok(Event::Order(of_order)) => reports.extend(of_order),
+                    Ok(Event::Order(order_reports)) => reports.extend(order_reports),
                     Ok(Event::Transfer(transfer)) => transfers.push(BalanceEntry::Transfer(transfer)),
                     Err(error) => tracing::info!(account = %self.handle.account, %error, "subscribing again"),
                 }
             }
-            if !self.controller.follows(&self.handle.account, &self.handle.site.venue) {
+
+            if !self.controller.follows(&self.handle.account, self.handle.venue()) {
                 return;
             }
+
             self.controller.record(reports).await;
             // A transfer that the log does not take becomes a finding.
             let _ = self.record_balances(transfers).await;
         }
     }
 
-    /// Notes a gap at the beginning and at the end of a stream: it reports nothing outside of them.
     fn set_stream(&self, stream: Stream) {
-        let (account, is_up) = (&self.handle.account, stream == Stream::Up);
-        match (self.handle.has_events.swap(is_up, Ordering::Relaxed), is_up) {
+        let account = &self.handle.account;
+        let is_up = stream == Stream::Up;
+        let was_up = self.handle.has_events.swap(is_up, Ordering::Relaxed);
+        match (was_up, is_up) {
             (false, true) => tracing::info!(%account, "the event stream is connected"),
             (true, false) => tracing::warn!(%account, "the event stream is disconnected"),
             _ => {}
         }
+
+        // A stream reports nothing from before its beginning or after its end, so both are a gap.
         let mut progress = self.progress.lock();
-        progress.has_gap |= stream == Stream::Up || progress.stream == Stream::Up;
+        progress.has_gap |= is_up || progress.stream == Stream::Up;
         progress.stream = stream;
         self.handle.wake();
     }

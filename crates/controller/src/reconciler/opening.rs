@@ -1,156 +1,224 @@
-//! Logs which symbols of an account are closed and why, and opens the account.
+//! Logs which symbols of an account are blocked and why, and opens the account for orders after a take-over.
 //!
-//! Each round derives the blocks from the reconciler's progress, and proposes those that differ from the log. The account opens
-//! only after the log has the blocks of its symbols. Below feature level 5 there are none: it opens with its last symbol.
+//! A [`TradingBlock`] refuses the new orders of one symbol or of the whole account, and names its cause. Each round derives the
+//! blocks from the reconciler's progress, and proposes those that differ from the log.
+//!
+//! The account must never open before the log has the blocks of its symbols. Below feature level 5 there are no blocks, and it
+//! opens with its last symbol.
 
 use std::collections::BTreeMap;
 
 use domain::orders::id::OrderId;
 use domain::orders::status::{flags, is_unresolved};
-use domain::orders::table::Row;
 use domain::trading::command::TradingAction;
 use domain::trading::{BlockCause, TradingBlock, TradingBlocks};
 use domain::{Action, Symbol, level};
+use tokio::sync::watch;
 
 use super::Reconciler;
 use crate::limits::OPENING_GRACE;
+use crate::rules::Rules;
 
 impl Reconciler<'_> {
-    /// Returns when the take-over is void, because the desk has changed the account's mode or venue.
+    /// Keeps the logged blocks up to date, and opens the account once. Returns when the take-over is void, because the desk has
+    /// changed the account's mode or venue.
     pub(super) async fn keep_opening(&self) {
         let mut rounds = self.handle.rounds();
-        let mut rules = self.handle.site.rules.subscribe();
+        let mut rules = self.handle.exchange().rules.subscribe();
         rules.mark_changed();
+
         let mut has_opened = false;
-        while self.controller.sends_for(&self.handle.account, &self.handle.site.venue)
+        while self.controller.sends_for(&self.handle.account, self.handle.venue())
             && (!has_opened || self.is_reconciled())
         {
-            if self.progress.lock().compared_at.is_some() && rules.has_changed().unwrap_or_default() {
-                let mut progress = self.progress.lock();
-                for (symbol, rules) in rules.borrow_and_update().iter() {
-                    progress.symbols.entry(symbol.clone()).and_modify(|it| it.apply_rules(rules.as_ref()));
-                }
-            }
-            let may_open = match self.closed_symbols() {
-                Some(closed) => self.log_symbols(closed).await,
+            self.apply_changed_rules(&mut rules);
+
+            // The blocks of the symbols come first: an open account takes orders in every symbol that has none.
+            let may_open = match self.symbol_blocks() {
+                Some(blocks) => self.log_symbol_blocks(blocks).await,
                 None => false,
             };
             if may_open {
                 self.handle.end_take_over(self.term);
             }
-            if self.log_account(may_open || has_opened).await && may_open && !has_opened {
+
+            let is_block_logged = self.log_account_block(may_open || has_opened).await;
+            if is_block_logged && may_open && !has_opened {
                 has_opened = self.open_account().await;
             }
+
             rounds.next().await;
         }
     }
 
-    /// Returns the closed symbols of the desk; `None` while the whole account must stay closed.
-    fn closed_symbols(&self) -> Option<BTreeMap<Symbol, TradingBlock>> {
+    /// Passes the exchange's rules to the symbols, if they were read again. The rules show which symbols are halted.
+    fn apply_changed_rules(&self, rules: &mut watch::Receiver<Rules>) {
+        // The first comparison creates the states of the symbols. Until then a change stays unseen.
+        let has_symbols = self.progress.lock().compared_at.is_some();
+        if !has_symbols || !rules.has_changed().unwrap_or_default() {
+            return;
+        }
+
+        let mut progress = self.progress.lock();
+        for (symbol, symbol_rules) in rules.borrow_and_update().iter() {
+            if let Some(state) = progress.symbols.get_mut(symbol) {
+                state.apply_rules(symbol_rules.as_ref());
+            }
+        }
+    }
+
+    /// Opens the symbols that are ready, and returns the blocks of the desk's others; `None` while the whole account must stay
+    /// closed.
+    fn symbol_blocks(&self) -> Option<BTreeMap<Symbol, TradingBlock>> {
         let compared_at = self.progress.lock().compared_at?;
-        let (blocking, configuration) = (self.blocking_orders(), self.configuration());
-        let (mut closed, mut has_unread, mut are_all_open) = (BTreeMap::new(), false, true);
+        let blocking_orders = self.blocking_orders();
+        let configuration = self.configuration();
+
+        let mut blocks = BTreeMap::new();
+        let mut has_unread = false;
+        let mut are_all_open = true;
         for (symbol, state) in &mut self.progress.lock().symbols {
-            let Some(block) = state.try_open(blocking.get(symbol).copied()) else { continue };
-            if configuration.instrument(&self.handle.site.venue, symbol).is_some() {
-                closed.insert(symbol.clone(), block);
+            let Some(block) = state.try_open(blocking_orders.get(symbol).copied()) else { continue };
+            let is_in_desk = configuration.instrument(self.handle.venue(), symbol).is_some();
+            if is_in_desk {
+                blocks.insert(symbol.clone(), block);
                 has_unread |= state.is_unread();
                 are_all_open &= state.is_open();
             }
         }
-        if self.has_level(level::BLOCKS) {
-            (!has_unread || compared_at.elapsed() >= OPENING_GRACE).then_some(closed)
-        } else {
-            are_all_open.then(BTreeMap::new)
+
+        // A log without blocks can only open all symbols together.
+        if !self.has_level(level::BLOCKS) {
+            return are_all_open.then(BTreeMap::new);
         }
+
+        // Most reads end within the grace period. A bot that waits for the account then meets no blocked symbol.
+        if has_unread && compared_at.elapsed() < OPENING_GRACE {
+            return None;
+        }
+        Some(blocks)
     }
 
-    /// Returns, for each symbol, an order from before the take-over whose outcome or fills the log may lack, and for which
-    /// the symbol waits.
+    /// Returns, for each symbol that waits for one, an order from before the take-over whose outcome or fills the log may lack.
     fn blocking_orders(&self) -> BTreeMap<Symbol, OrderId> {
-        let present = self.controller.present(self.term);
+        let present = self.controller.term_and_time(self.term);
+
         // Unlisted orders first: one that leaves them without an outcome is pending from then on.
         let unlisted = self.unlisted_orders();
-        let mut pending: Vec<Row> = self.state().orders().pending(&self.handle.account).cloned().collect();
-        pending.retain(|it| {
-            let is_unknown = !it.venue.is_alive() || is_unresolved(it, &it.venue, present);
-            is_unknown && !flags(it, &it.venue).quarantined
+        let mut pending = self.pending_orders();
+        pending.retain(|order| {
+            let is_unknown = !order.venue.is_alive() || is_unresolved(order, &order.venue, present);
+            is_unknown && !flags(order, &order.venue).quarantined
         });
-        let earlier = unlisted.iter().chain(&pending).filter(|order| self.is_from_before(order));
 
-        // An order that one query has not resolved counts at its worst in every limit, as a lost answer does within a term.
+        // An order that one query has not resolved counts at its worst in every limit, as a lost answer does within a term. So
+        // it blocks its symbol only until that query, unless the account waits for the outcome.
         let waits_for_outcome = self.closes_on_unknown();
         let progress = self.progress.lock();
-        let blocking = earlier.filter(|order| waits_for_outcome || !progress.asked.contains(&order.id));
-        blocking.map(|order| (order.symbol().clone(), order.id)).collect()
+        let mut blocking = BTreeMap::new();
+        for order in unlisted.iter().chain(&pending) {
+            if self.predates_take_over(order) && (waits_for_outcome || !progress.queried.contains(&order.id))
+            {
+                blocking.insert(order.symbol().clone(), order.id);
+            }
+        }
+        blocking
     }
 
+    /// Returns whether an unknown order blocks its symbol until its outcome is known.
     fn closes_on_unknown(&self) -> bool {
-        let is_configured =
-            self.configuration().account(&self.handle.account).is_some_and(|it| it.close_on_unknown);
+        let is_configured = self
+            .configuration()
+            .account(&self.handle.account)
+            .is_some_and(|account| account.close_on_unknown);
         is_configured || !self.has_level(level::UNKNOWN_ORDERS_CLOSE_NOTHING)
     }
 
-    /// Returns whether the log has exactly these closed symbols now.
-    async fn log_symbols(&self, mut closed: BTreeMap<Symbol, TradingBlock>) -> bool {
+    /// Proposes the difference between the logged blocks of the symbols and these. Returns whether the log has exactly these now.
+    async fn log_symbol_blocks(&self, blocks: BTreeMap<Symbol, TradingBlock>) -> bool {
         let logged = self.logged_blocks().symbols;
-        let opened = logged.keys().filter(|symbol| !closed.contains_key(*symbol));
-        let mut changes: Vec<_> = opened.map(|symbol| self.set_block(Some(symbol.clone()), None)).collect();
-        closed.retain(|symbol, block| logged.get(symbol) != Some(block));
-        for (symbol, block) in closed {
-            if block.cause != BlockCause::Unread
-                && logged.get(&symbol).is_none_or(|it| it.cause != block.cause)
-            {
+
+        let mut changes = Vec::new();
+        for symbol in logged.keys() {
+            if !blocks.contains_key(symbol) {
+                changes.push(self.set_block(Some(symbol.clone()), None));
+            }
+        }
+
+        for (symbol, block) in blocks {
+            let logged_block = logged.get(&symbol);
+            if logged_block == Some(&block) {
+                continue;
+            }
+
+            // An unread symbol is normal in a take-over, and needs no warning.
+            let is_new_cause = logged_block.is_none_or(|logged| logged.cause != block.cause);
+            if is_new_cause && block.cause != BlockCause::Unread {
                 tracing::warn!(account = %self.handle.account, %symbol, cause = %block, "the symbol takes no new orders");
             }
             changes.push(self.set_block(Some(symbol), Some(block)));
         }
+
         self.controller.propose_trading(changes).await
     }
 
     /// Logs the block of the whole account, or its end. Returns whether the log has it now.
-    async fn log_account(&self, is_taken_over: bool) -> bool {
+    async fn log_account_block(&self, is_taken_over: bool) -> bool {
         if !self.has_level(level::BLOCKS) {
             return true;
         }
+
+        // A fault, such as a refused key or a pause, goes before an unfinished take-over.
         let logged = self.logged_blocks().account;
-        let take_over = || self.take_over_block().filter(|_| !is_taken_over);
-        let block = self.handle.block_after(logged.as_ref()).or_else(take_over);
+        let mut block = self.handle.block_after(logged.as_ref());
+        if block.is_none() {
+            block = self.take_over_block().filter(|_| !is_taken_over);
+        }
         if block == logged {
             return true;
         }
-        if let Some(block) = block.as_ref().filter(|it| it.cause != BlockCause::TakeOver) {
+
+        if let Some(block) = &block
+            && block.cause != BlockCause::TakeOver
+        {
             tracing::warn!(account = %self.handle.account, cause = %block, "the account takes no new orders");
         }
         self.controller.propose_trading(vec![self.set_block(None, block)]).await
     }
 
-    /// Returns the block of an unfinished take-over. One without an obstacle needs none if a new term has closed the account.
+    /// Returns the block of an unfinished take-over.
     fn take_over_block(&self) -> Option<TradingBlock> {
         let obstacle = self.progress.lock().obstacle.clone();
-        obstacle.or_else(|| self.is_reconciled().then(|| TradingBlock::new(BlockCause::TakeOver, "")))
+        if obstacle.is_some() {
+            return obstacle;
+        }
+
+        // A new term closes the account by itself. Only a second take-over in the same term needs a block for that.
+        self.is_reconciled().then(|| TradingBlock::new(BlockCause::TakeOver, ""))
     }
 
-    /// Returns whether the account is open now.
+    /// Logs that the account is reconciled in this term, which opens it. Returns whether it is open now.
     async fn open_account(&self) -> bool {
-        let (account, term) = (&self.handle.account, self.term);
-        self.controller
-            .propose_trading(vec![TradingAction::RecordReconciled { account: account.clone(), term }])
-            .await;
+        let account = &self.handle.account;
+        let term = self.term;
+        let reconciled = TradingAction::RecordReconciled { account: account.clone(), term };
+        self.controller.propose_trading(vec![reconciled]).await;
         if !self.is_reconciled() {
             return false;
         }
         tracing::info!(%account, term, "the account is reconciled");
+
+        // The audit record is for people. Without it the account is open all the same.
         let reason = match self.logged_blocks().symbols.len() {
             0 => "the log agrees with the exchange".to_owned(),
             count => format!("the log agrees with the exchange; symbols still closed: {count}"),
         };
         let audit = self.controller.audit("account reconciled", account.to_string(), &reason);
-        // For people. Without this record the account is open all the same.
         self.controller.0.replica.propose(vec![Action::Audit(Box::new(audit))]).await;
         true
     }
 
+    /// Returns the action that sets or ends the block of a symbol; without a symbol, that of the whole account.
     fn set_block(&self, symbol: Option<Symbol>, block: Option<TradingBlock>) -> TradingAction {
         TradingAction::SetBlock { account: self.handle.account.clone(), symbol, block, term: self.term }
     }
@@ -159,6 +227,7 @@ impl Reconciler<'_> {
         self.state().trading().reconciled.blocks.get(&self.handle.account).cloned().unwrap_or_default()
     }
 
+    /// Returns whether the log has the account as reconciled in this term.
     fn is_reconciled(&self) -> bool {
         self.state().trading().reconciled.is_in(&self.handle.account, self.term)
     }

@@ -1,10 +1,11 @@
 //! A statement: the balances in one answer of the exchange, and the differences from the log that it can mean.
 //!
-//! The answer can lag, so it shows the account at an unknown moment of the read lag, while fills keep coming. It agrees with the
-//! log if it equals the expected balance at any such moment. Example: the log expects 7 after recent fills of +2 and +4. Then 1, 3
-//! and 7 agree, and 6 means a difference of −1, 3 or 5.
+//! The answer can be as old as the exchange's *read lag*, so it shows the account at an unknown moment of that time, while fills keep
+//! coming. It agrees with the log if it equals the expected balance at any such moment. Example: the log expects 7 after recent fills
+//! of +2 and +4. Then 1, 3 and 7 agree, and 6 means a difference of −1, 3 or 5.
 //!
-//! `balances.rs` decides with it. Nothing here does I/O.
+//! A *flow* is the change of one asset by a fill, a fee or a transfer. A *difference* is the actual balance minus the expected one.
+//! Nothing here does I/O.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,7 +14,7 @@ use domain::orders::table::Row;
 use domain::trading::Total;
 use domain::trading::balance::Balances;
 use domain::trading::execution::ExecutionChange;
-use domain::trading::venue::Venue;
+use domain::trading::venue::{Instrument, Venue};
 use domain::{Asset, LogTime};
 use tokio::time::Instant;
 use venue::Holdings;
@@ -30,9 +31,9 @@ pub(super) struct Statement {
     /// The time that it claims to show. It only chooses among several possible differences.
     updated_ms: Option<i64>,
     /// Log time before which no fill after `from_ms` was logged.
-    pub(super) from: LogTime,
-    /// Time from which every query shows all that this one can show.
-    pub(super) shown_at: Instant,
+    pub(super) fills_logged_from: LogTime,
+    /// Time from which every query shows all trades that this statement can contain.
+    pub(super) trades_visible_at: Instant,
 }
 
 /// Recent changes of each asset with the exchange's time, the oldest first.
@@ -50,45 +51,65 @@ pub(super) struct Differences {
 }
 
 impl Statement {
-    /// `asked` is the time of the query at the exchange and in the log.
+    /// Creates the statement of an answer that has just arrived. The pair is the time of the query, at the exchange and in the log.
     pub(super) fn new(
-        (asked_ms, asked): (i64, LogTime),
+        (asked_ms, asked_at): (i64, LogTime),
         answered_ms: i64,
         read_lag: Duration,
         Holdings { balances, updated_ms, .. }: Holdings,
     ) -> Self {
-        let reach_ms = read_lag.as_millis() as i64 + CLOCK_ERROR_MS;
+        // This node's reading of the exchange's clock can be wrong, so the range is wider by that error at both ends.
+        let age_ms_max = read_lag.as_millis() as i64 + CLOCK_ERROR_MS;
+        let log_age_ns_max = (age_ms_max + CLOCK_ERROR_MS) as u64 * 1_000_000;
+
         Self {
-            balances: balances.into_iter().map(|(asset, it)| (asset, it.into())).collect(),
+            balances: balances.into_iter().map(|(asset, amount)| (asset, amount.into())).collect(),
             asked_ms,
             updated_ms,
-            from_ms: asked_ms - reach_ms,
+            from_ms: asked_ms - age_ms_max,
             to_ms: answered_ms + CLOCK_ERROR_MS,
-            from: LogTime::from_ns(
-                asked.as_ns().saturating_sub((reach_ms + CLOCK_ERROR_MS) as u64 * 1_000_000),
-            ),
-            shown_at: Instant::now() + read_lag,
+            fills_logged_from: LogTime::from_ns(asked_at.as_ns().saturating_sub(log_age_ns_max)),
+            trades_visible_at: Instant::now() + read_lag,
         }
     }
 
     /// Compares an asset with its `expected` balance, which contains all `flows`.
     pub(super) fn differences(&self, asset: &Asset, expected: Total, flows: &Flows) -> Differences {
         let Some(actual) = self.balances.get(asset) else { return Differences::default() };
-        let flows = flows.0.get(asset).map_or(&[][..], Vec::as_slice).iter().rev();
-        let later =
-            flows.clone().take_while(|(venue_ms, _)| *venue_ms > self.to_ms).map(|(_, amount)| *amount);
-        let latest = actual.minus(expected).plus(later.sum());
-        let mut differences = Differences { possible: vec![latest], least: latest, greatest: latest };
-        let mut claimed = 0;
-        for (venue_ms, amount) in flows.filter(|(venue_ms, _)| (self.from_ms..=self.to_ms).contains(venue_ms))
-        {
-            differences.possible.push(differences.possible[differences.possible.len() - 1].plus(*amount));
-            differences.least = differences.least.plus(Total::ZERO.min(*amount));
-            differences.greatest = differences.greatest.plus(Total::ZERO.max(*amount));
-            claimed += usize::from(self.updated_ms.is_some_and(|it| (1..*venue_ms).contains(&it)));
+        let newest_first = flows.of(asset).iter().rev();
+
+        // The statement cannot contain a flow after its answer. Without those, this is the difference at its latest moment.
+        let too_new = newest_first.clone().take_while(|(venue_ms, _)| *venue_ms > self.to_ms);
+        let too_new_sum = too_new.map(|(_, amount)| *amount).sum();
+        let mut difference = actual.minus(expected).plus(too_new_sum);
+        let mut differences =
+            Differences { possible: vec![difference], least: difference, greatest: difference };
+
+        // Each step back in time takes one more flow out of the expected balance.
+        let mut claimed_index = 0;
+        for &(venue_ms, amount) in newest_first {
+            if !(self.from_ms..=self.to_ms).contains(&venue_ms) {
+                continue;
+            }
+
+            difference = difference.plus(amount);
+            differences.possible.push(difference);
+            differences.least = differences.least.plus(Total::ZERO.min(amount));
+            differences.greatest = differences.greatest.plus(Total::ZERO.max(amount));
+
+            if self.claims_time_before(venue_ms) {
+                claimed_index += 1;
+            }
         }
-        differences.possible[..=claimed].rotate_right(1);
+
+        // The moment that the exchange claims to show moves to the front.
+        differences.possible[..=claimed_index].rotate_right(1);
         differences
+    }
+
+    /// Returns whether the exchange dates these balances before `venue_ms`. A time of 0 claims nothing.
+    fn claims_time_before(&self, venue_ms: i64) -> bool {
+        self.updated_ms.is_some_and(|updated_ms| 0 < updated_ms && updated_ms < venue_ms)
     }
 }
 
@@ -100,36 +121,58 @@ impl Differences {
 }
 
 impl Flows {
-    /// Collects the fills of these orders, and the transfers.
+    /// Collects the fills of these orders, and the logged transfers. `orders` has the last change first.
     pub(super) fn new(orders: &[Row], venue: &Venue, balances: &Balances) -> Self {
         let mut flows = Self::default();
-        let mut add = |asset: &Asset, venue_ms, amount| {
-            flows.0.entry(asset.clone()).or_default().push((venue_ms, amount))
-        };
         for order in orders.iter().rev() {
-            let (Some(instrument), evidence) = (venue.symbols.get(order.symbol()), order.evidence()) else {
-                continue;
-            };
+            let Some(instrument) = venue.symbols.get(order.symbol()) else { continue };
+            let evidence = order.evidence();
             for (_, fill) in evidence.fills.iter() {
                 let Some(change) = ExecutionChange::of_fill(order, fill) else { continue };
                 // The answer to a new order has no time for each fill.
                 let Some(venue_ms) = fill.venue_ms.or(order.submitted_ms()) else { continue };
-                let fee = change.fee();
-                let paid_in =
-                    |asset| fee.filter(|(paid, _)| *paid == asset).map_or(Total::ZERO, |(_, fee)| fee);
-                for (asset, amount) in change.flows(instrument) {
-                    add(asset, venue_ms, amount.minus(paid_in(asset)));
-                }
-                if let Some((asset, fee)) =
-                    fee.filter(|(it, _)| ![&instrument.base, &instrument.quote].contains(it))
-                {
-                    add(asset, venue_ms, fee.negated());
-                }
+                flows.add_fill(&change, instrument, venue_ms);
             }
         }
-        balances.transfers.iter().for_each(|it| add(&it.asset, it.venue_ms, it.amount));
-        flows.0.values_mut().for_each(|flows| flows.sort_by_key(|(venue_ms, _)| *venue_ms));
+
+        for transfer in &balances.transfers {
+            flows.add(&transfer.asset, transfer.venue_ms, transfer.amount);
+        }
+
+        for of_asset in flows.0.values_mut() {
+            of_asset.sort_by_key(|(venue_ms, _)| *venue_ms);
+        }
         flows
+    }
+
+    /// Adds one flow for each asset that a fill changes.
+    fn add_fill(&mut self, change: &ExecutionChange, instrument: &Instrument, venue_ms: i64) {
+        let fee = change.fee();
+
+        // A fee in the base or the quote asset is a part of that asset's flow.
+        for (asset, amount) in change.flows(instrument) {
+            let paid = match fee {
+                Some((fee_asset, paid)) if fee_asset == asset => paid,
+                _ => Total::ZERO,
+            };
+            self.add(asset, venue_ms, amount.minus(paid));
+        }
+
+        // A fee in a third asset is a flow of its own.
+        if let Some((fee_asset, paid)) = fee
+            && *fee_asset != instrument.base
+            && *fee_asset != instrument.quote
+        {
+            self.add(fee_asset, venue_ms, paid.negated());
+        }
+    }
+
+    fn add(&mut self, asset: &Asset, venue_ms: i64, amount: Total) {
+        self.0.entry(asset.clone()).or_default().push((venue_ms, amount));
+    }
+
+    fn of(&self, asset: &Asset) -> &[(i64, Total)] {
+        self.0.get(asset).map_or(&[], Vec::as_slice)
     }
 }
 
@@ -137,20 +180,26 @@ impl Flows {
 mod tests {
     use super::*;
 
+    fn total(text: &str) -> Total {
+        text.parse().unwrap()
+    }
+
     #[tokio::test]
     async fn only_moments_within_read_lag_count() {
-        let (asset, total): (Asset, _) =
-            ("BTC".parse().unwrap(), |text: &str| text.parse::<Total>().unwrap());
+        let asset: Asset = "BTC".parse().unwrap();
         let balances = [(asset.clone(), "6".parse().unwrap())].into();
         let holdings = Holdings { number: "7".parse().unwrap(), balances, updated_ms: Some(12_000) };
         let statement = Statement::new((20_000, LogTime::ZERO), 20_080, Duration::from_secs(10), holdings);
+
+        // The first flow is older than the read lag, and the last one is newer than the answer.
         let recent = [(9_000, "100"), (12_000, "2"), (19_000, "-4"), (25_000, "8")];
-        let flows =
-            Flows([(asset.clone(), recent.map(|(venue_ms, it)| (venue_ms, total(it))).into())].into());
+        let recent = recent.map(|(venue_ms, amount)| (venue_ms, total(amount)));
+        let flows = Flows([(asset.clone(), recent.into())].into());
+
         let differences = statement.differences(&asset, total("15"), &flows);
         assert_eq!(differences.possible, ["-5", "-1", "-3"].map(total));
         assert_eq!(
-            ["-6", "-5", "1", "2"].map(|it| differences.excludes(total(it))),
+            ["-6", "-5", "1", "2"].map(|amount| differences.excludes(total(amount))),
             [true, false, false, true]
         );
     }

@@ -1,13 +1,13 @@
-//! The symbols of an account in one take-over: which must be read, in which order, and why one is closed.
+//! The symbols of an account in one take-over: whose trades must be read, in which order, and why a symbol is blocked.
 //!
 //! ```text
-//!              differs            trades read               earlier orders asked for
+//!              differs            trades read               earlier orders queried
 //! compared ─────────────▶ Unread ─────────────▶ Read ──────────────────────────────────▶ Open
 //!     └─────────────────── as logged ────────────▲
 //! ```
 //!
-//! An open symbol is read again whenever it differs, but only the exchange closes it: by a halt, or by removing it. Nothing here
-//! does I/O.
+//! A symbol never goes back a stage. An open one is read again whenever it differs, but only the exchange blocks it: by a halt, or
+//! by removing it. Nothing here does I/O.
 
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -29,11 +29,12 @@ pub(super) type Symbols = BTreeMap<Symbol, SymbolState>;
 #[derive(Debug, Default)]
 pub(super) struct SymbolState {
     stage: Stage,
-    /// The exchange has halted the symbol, or does not know it.
-    refusal: Option<TradingBlock>,
+    /// Set while the exchange has halted the symbol, or does not know it.
+    exchange_block: Option<TradingBlock>,
     /// Whether the exchange's last list of symbols lacked it.
     lacks_rules: bool,
-    wanted: Option<Priority>,
+    /// Priority of a read that was requested and has not begun.
+    requested: Option<Priority>,
     /// Start and priority of the read in progress.
     reading: Option<(Instant, Priority)>,
     /// Time of the next attempt after a failed read, and the pause before it.
@@ -42,9 +43,10 @@ pub(super) struct SymbolState {
     pub(super) obstacle: String,
     /// Start of the last complete read.
     pub(super) read_at: Option<Instant>,
-    /// Serials of the last order and of the last fill at the last comparison; 0 if there is none in memory.
-    pub(super) used: Serial,
-    pub(super) traded: Serial,
+    /// Serial of the last change of an order, at the last comparison; 0 if there is none in memory.
+    pub(super) last_used: Serial,
+    /// The same for orders with fills.
+    pub(super) last_traded: Serial,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -55,46 +57,54 @@ enum Stage {
     Open,
 }
 
-/// Result of a complete read.
+/// Result of a complete read: whether the exchange knows the symbol.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Listing {
     Known,
     Unknown,
 }
 
-/// Returns the symbols to read now: by priority, then those that have waited longest, then those most recently used.
+/// Returns the symbols to read now: by priority, then those not read for longest, then those most recently used.
 pub(super) fn due(symbols: &mut Symbols) -> Vec<(Priority, &Symbol, &mut SymbolState)> {
     let now = Instant::now();
-    let ready =
-        symbols.iter_mut().filter(|(_, it)| it.reading.is_none() && it.retry.is_none_or(|(at, _)| at <= now));
-    let mut due: Vec<_> = ready.filter_map(|(symbol, it)| Some((it.wanted?, symbol, it))).collect();
-    due.sort_by_key(|(priority, _, it)| (Reverse(*priority), it.read_at, Reverse(it.used)));
+    let mut due = Vec::new();
+    for (symbol, state) in symbols {
+        let is_ready = state.reading.is_none() && state.retry.is_none_or(|(retry_at, _)| retry_at <= now);
+        if is_ready && let Some(priority) = state.requested {
+            due.push((priority, symbol, state));
+        }
+    }
+
+    due.sort_by_key(|(priority, _, state)| (Reverse(*priority), state.read_at, Reverse(state.last_used)));
     due
 }
 
-/// Marks the symbol that was not read for longest. Among equals it takes the one at `turn`, so that a new leader does not begin
-/// with the same symbols as the last one.
+/// Requests a read of the idle symbol that was not read for longest. Among equals it takes the first from index `turn` on, so that
+/// a new leader does not begin with the same symbols as the last one.
 pub(super) fn sweep(symbols: &mut Symbols, turn: usize) {
     let count = symbols.len();
-    let is_idle =
-        |it: &SymbolState| it.wanted.is_none() && it.read_at.is_none_or(|at| at.elapsed() >= SWEEP_AGE_MIN);
-    let idle = symbols.values_mut().enumerate().filter(|(_, it)| is_idle(it));
-    if let Some((_, it)) = idle.min_by_key(|(at, it)| (it.read_at, *at < turn % count)) {
-        it.want(Priority::Sweep);
+    let idle = symbols.values_mut().enumerate().filter(|(_, state)| state.is_idle());
+    let oldest = idle.min_by_key(|(index, state)| (state.read_at, *index < turn % count));
+    if let Some((_, state)) = oldest {
+        state.request_read(Priority::Sweep);
     }
 }
 
 impl SymbolState {
     /// Creates the state of a symbol at its first comparison. `logged` is the block that the last leader left.
     pub(super) fn new(is_as_logged: bool, logged: Option<&TradingBlock>) -> Self {
-        let is_refusal =
-            |it: &&TradingBlock| matches!(it.cause, BlockCause::Halted | BlockCause::UnknownSymbol);
         let stage = if is_as_logged { Stage::Read } else { Stage::Unread };
-        Self { stage, refusal: logged.filter(is_refusal).cloned(), ..Self::default() }
+
+        // A block by the exchange outlasts a change of leader. Any other is derived anew.
+        let exchange_block = logged
+            .filter(|block| matches!(block.cause, BlockCause::Halted | BlockCause::UnknownSymbol))
+            .cloned();
+        Self { stage, exchange_block, ..Self::default() }
     }
 
-    pub(super) fn want(&mut self, priority: Priority) {
-        self.wanted = self.wanted.max(Some(priority));
+    /// Requests a read of the symbol's trades. The highest requested priority counts.
+    pub(super) fn request_read(&mut self, priority: Priority) {
+        self.requested = self.requested.max(Some(priority));
     }
 
     pub(super) fn is_unread(&self) -> bool {
@@ -105,54 +115,77 @@ impl SymbolState {
         self.stage == Stage::Open
     }
 
+    /// Returns whether no read is requested, and the last one is old enough for the sweep.
+    fn is_idle(&self) -> bool {
+        self.requested.is_none() && self.read_at.is_none_or(|read_at| read_at.elapsed() >= SWEEP_AGE_MIN)
+    }
+
     /// Returns whether a read is about to answer for all orders that the exchange has shown.
     pub(super) fn is_being_read(&self) -> bool {
-        self.retry.is_none() && (self.reading.is_some() || self.wanted >= Some(Priority::Urgent))
+        self.retry.is_none() && (self.reading.is_some() || self.requested >= Some(Priority::Urgent))
+    }
+
+    /// Notes why a read cannot begin, unless an earlier reason is known.
+    pub(super) fn explain_delay(&mut self, error: &ReadError) {
+        if self.obstacle.is_empty() {
+            self.obstacle = error.message.clone();
+        }
     }
 
     pub(super) fn begin_read(&mut self) {
-        self.reading = self.wanted.take().map(|priority| (Instant::now(), priority));
+        self.reading = self.requested.take().map(|priority| (Instant::now(), priority));
     }
 
+    /// Takes the result of the read in progress. A failed read is retried with backoff, at routine priority at most.
     pub(super) fn end_read(&mut self, result: Result<Listing, ReadError>) {
-        let Some((begun, priority)) = self.reading.take() else { return };
+        let Some((began, priority)) = self.reading.take() else { return };
         match result {
             Ok(listing) => {
-                (self.stage, self.read_at, self.retry) = (self.stage.max(Stage::Read), Some(begun), None);
+                self.stage = self.stage.max(Stage::Read);
+                self.read_at = Some(began);
+                self.retry = None;
+
+                // A read shows whether the exchange knows the symbol. It says nothing about a halt.
                 if listing == Listing::Unknown {
-                    self.refusal = Some(TradingBlock::new(BlockCause::UnknownSymbol, ""));
+                    self.exchange_block = Some(TradingBlock::new(BlockCause::UnknownSymbol, ""));
                 } else if self.is_unknown() {
-                    self.refusal = None;
+                    self.exchange_block = None;
                 }
             }
             Err(error) => {
-                let pause = backoff(self.retry.map_or(Duration::ZERO, |(_, pause)| pause), RETRY_PAUSE_MAX);
-                (self.retry, self.obstacle) = (Some((Instant::now() + pause, pause)), error.message);
-                self.want(priority.min(Priority::Routine));
+                let last_pause = self.retry.map_or(Duration::ZERO, |(_, pause)| pause);
+                let pause = backoff(last_pause, RETRY_PAUSE_MAX);
+                self.retry = Some((Instant::now() + pause, pause));
+                self.obstacle = error.message;
+                self.request_read(priority.min(Priority::Routine));
             }
         }
     }
 
-    /// Takes a halt from the exchange's list of symbols. That list omits symbols with special permissions, so only a read
-    /// decides whether the exchange knows a symbol.
+    /// Takes the beginning or the end of a halt from the exchange's list of symbols. `rules` is `None` if the list lacks the symbol.
+    ///
+    /// That list omits symbols with special permissions, so only a read decides whether the exchange knows a symbol.
     pub(super) fn apply_rules(&mut self, rules: Option<&SymbolRules>) {
-        match (rules, self.is_unknown()) {
-            (Some(rules), false) => {
-                self.refusal =
+        match rules {
+            // The symbol may be back.
+            Some(_) if self.is_unknown() => self.request_read(Priority::Routine),
+            Some(rules) => {
+                self.exchange_block =
                     rules.halted.as_ref().map(|status| TradingBlock::new(BlockCause::Halted, status));
             }
-            (Some(_), true) => self.want(Priority::Routine),
-            (None, false) if !self.lacks_rules => self.want(Priority::Routine),
-            (None, _) => {}
+            // The symbol has just left the list, and may have been removed.
+            None if !self.is_unknown() && !self.lacks_rules => self.request_read(Priority::Routine),
+            None => {}
         }
         self.lacks_rules = rules.is_none();
     }
 
     fn is_unknown(&self) -> bool {
-        self.refusal.as_ref().is_some_and(|it| it.cause == BlockCause::UnknownSymbol)
+        self.exchange_block.as_ref().is_some_and(|block| block.cause == BlockCause::UnknownSymbol)
     }
 
-    /// Opens the symbol if it was read and waits for no `unresolved` order from before the take-over. Returns its block.
+    /// Opens the symbol if it was read and waits for no `unresolved` order from before the take-over. Returns its block, if it has
+    /// one. A block by the exchange comes first.
     pub(super) fn try_open(&mut self, unresolved: Option<OrderId>) -> Option<TradingBlock> {
         let block = match (self.stage, unresolved) {
             (Stage::Unread, _) => Some(TradingBlock::new(BlockCause::Unread, &self.obstacle)),
@@ -164,6 +197,6 @@ impl SymbolState {
                 None
             }
         };
-        self.refusal.clone().or(block)
+        self.exchange_block.clone().or(block)
     }
 }
