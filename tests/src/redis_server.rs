@@ -9,6 +9,7 @@ use anyhow::{Context, Result};
 use tempfile::TempDir;
 use tokio::net::UnixStream;
 
+use crate::resp::Connection;
 use crate::wait;
 
 const STARTS_WITHIN: Duration = Duration::from_secs(10);
@@ -43,8 +44,8 @@ impl RedisServer {
         self.directory.path().join("socket")
     }
 
-    pub async fn connect(&self) -> Result<UnixStream> {
-        Ok(UnixStream::connect(self.socket()).await?)
+    pub async fn connect(&self) -> Result<Connection<UnixStream>> {
+        Ok(Connection::on(UnixStream::connect(self.socket()).await?))
     }
 }
 

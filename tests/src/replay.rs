@@ -4,14 +4,13 @@
 
 use std::collections::{BTreeMap, HashMap};
 
-use anyhow::{Context, Result, bail, ensure};
+use anyhow::{Context, Result, bail};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value};
-use tokio::io::{AsyncBufReadExt, AsyncReadExt, AsyncWriteExt, BufReader};
-use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 use crate::http;
+use crate::resp::{Body, Connection, Frame};
 
 /// Response headers that say nothing about the answer.
 const TRANSPORT: [&str; 4] = ["connection", "content-length", "date", "transfer-encoding"];
@@ -159,13 +158,14 @@ async fn redis(port: u16, exchanges: &[RedisExchange]) -> Result<Vec<RedisExchan
             words => ("", words),
         };
         if !connections.contains_key(name) {
-            connections.insert(name, BufReader::new(TcpStream::connect(("127.0.0.1", port)).await?));
+            connections.insert(name, Connection::open(port).await?);
         }
         let connection = connections.get_mut(name).expect("it was just opened");
         if !words.is_empty() {
-            connection.write_all(&encode(words)).await?;
+            connection.push_words(words);
+            connection.flush().await?;
         }
-        let reply = timeout(REPLY_WITHIN, read_reply(connection)).await;
+        let reply = timeout(REPLY_WITHIN, async { connection.next_as(to_json).await? }).await;
         let reply = reply.with_context(|| format!("{request:?} has no reply"))?;
         replayed.push(RedisExchange(
             request.clone(),
@@ -175,49 +175,29 @@ async fn redis(port: u16, exchanges: &[RedisExchange]) -> Result<Vec<RedisExchan
     Ok(replayed)
 }
 
-fn encode(words: &[&str]) -> Vec<u8> {
-    let mut request = format!("*{}\r\n", words.len());
-    for word in words {
-        request += &format!("${}\r\n{word}\r\n", word.len());
-    }
-    request.into_bytes()
-}
-
-/// Reads a reply of RESP2 or RESP3. A scalar becomes a string that begins with its type, as in the protocol. An array becomes a
+/// Converts a reply of RESP2 or RESP3. A scalar becomes a string that begins with its type, as in the protocol. An array becomes a
 /// JSON array, a map an object, and any other collection an object with its type and items.
-async fn read_reply(from: &mut BufReader<TcpStream>) -> Result<Value> {
-    let mut line = String::new();
-    ensure!(from.read_line(&mut line).await? > 0, "the connection is closed");
-    let line = line.trim_end_matches("\r\n");
-    let kind = line.get(..1).context("an empty line")?;
-    let count = || line[1..].parse::<i64>().with_context(|| line.to_owned());
-    Ok(match kind {
-        "+" | "-" | ":" | "," | "#" | "(" => line.into(),
-        "_" => "null".into(),
-        "$" if count()? < 0 => "null string".into(),
-        "*" if count()? < 0 => "null array".into(),
-        "$" | "=" => {
-            let mut text = vec![0; usize::try_from(count()?)? + 2];
-            from.read_exact(&mut text).await?;
-            text.truncate(text.len() - 2);
-            format!("{kind}{}", String::from_utf8_lossy(&text)).into()
-        }
-        "%" => {
+fn to_json(frame: &Frame<'_>) -> Result<Value> {
+    let kind = char::from(frame.kind());
+    Ok(match (kind, &frame.body) {
+        ('_', _) => "null".into(),
+        ('$', Body::Null) => "null string".into(),
+        (_, Body::Null) => "null array".into(),
+        (_, Body::Line(line)) => format!("{kind}{}", str::from_utf8(line)?).into(),
+        ('$' | '=', Body::Bulk(bytes)) => format!("{kind}{}", String::from_utf8_lossy(bytes)).into(),
+        (_, Body::Bulk(_)) => bail!("unexpected bulk error: {}", frame.raw.escape_ascii()),
+        ('%', Body::Items(items)) => {
             let mut map = Map::new();
-            for _ in 0..count()? {
-                let key = Box::pin(read_reply(from)).await?;
-                let key = key.as_str().context("the key of a map is a scalar")?.to_owned();
-                map.insert(key, Box::pin(read_reply(from)).await?);
+            for entry in items.chunks(2) {
+                let key = to_json(&entry[0])?;
+                let key = key.as_str().context("the key of a map is a scalar")?;
+                map.insert(key.to_owned(), to_json(&entry[1])?);
             }
             map.into()
         }
-        "*" | "~" | ">" => {
-            let mut items = Vec::new();
-            for _ in 0..count()? {
-                items.push(Box::pin(read_reply(from)).await?);
-            }
-            if kind == "*" { items.into() } else { Map::from_iter([(kind.to_owned(), items.into())]).into() }
+        (_, Body::Items(items)) => {
+            let items = items.iter().map(to_json).collect::<Result<Value>>()?;
+            if kind == '*' { items } else { Map::from_iter([(kind.to_string(), items)]).into() }
         }
-        _ => bail!("not RESP: {line:?}"),
     })
 }

@@ -4,22 +4,18 @@
 //! Each stream of requests has its own database on both servers, so that several run at a time. A seed determines the
 //! requests. The test ends at the first difference and shows the requests before it.
 
-mod frame;
 mod requests;
+mod rule;
 mod short_scripts;
 
 use std::collections::BTreeMap;
 
 use anyhow::{Context, Result, bail, ensure};
-use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
+use tokio::io::{AsyncRead, AsyncWrite};
 
 pub use requests::{Request, Stream, scripts};
 
-/// Connection of a stream to one of the servers.
-pub struct Connection<S> {
-    socket: S,
-    read: Vec<u8>,
-}
+use crate::resp::Connection;
 
 /// Statistics of the replies.
 #[derive(Clone, Debug, Default)]
@@ -30,46 +26,24 @@ pub struct Statistics {
     pub answered: BTreeMap<String, u64>,
 }
 
-impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
-    pub fn new(socket: S) -> Self {
-        Self { socket, read: Vec::new() }
-    }
+/// Selects the protocol version and a database, loads the scripts, and returns their hashes.
+pub async fn prepare<S: AsyncRead + AsyncWrite + Unpin>(
+    connection: &mut Connection<S>,
+    database: usize,
+    protocol: &str,
+) -> Result<Vec<Vec<u8>>> {
+    let hello = connection.call_raw(&["HELLO", protocol]).await?;
+    ensure!(!hello.starts_with(b"-"), "{}", hello.escape_ascii());
+    let selected = connection.call_raw(&["SELECT", &database.to_string()]).await?;
+    ensure!(selected == b"+OK\r\n", "{}", selected.escape_ascii());
 
-    pub async fn send(&mut self, requests: &[Request]) -> Result<()> {
-        let mut out = Vec::new();
-        requests.iter().for_each(|request| request.encode(&mut out));
-        Ok(self.socket.write_all(&out).await?)
+    let mut hashes = Vec::new();
+    for script in scripts() {
+        let loaded = connection.call_raw(&["SCRIPT", "LOAD", script]).await?;
+        let hash = loaded.strip_prefix(b"$40\r\n").and_then(|hash| hash.strip_suffix(b"\r\n"));
+        hashes.push(hash.with_context(|| format!("{script}: {}", loaded.escape_ascii()))?.to_vec());
     }
-
-    /// Returns the next reply as raw bytes.
-    pub async fn reply(&mut self) -> Result<Vec<u8>> {
-        loop {
-            if let Some(length) = frame::length(&self.read) {
-                return Ok(self.read.drain(..length).collect());
-            }
-            ensure!(self.socket.read_buf(&mut self.read).await? > 0, "the connection was closed");
-        }
-    }
-
-    pub async fn ask(&mut self, words: &[&str]) -> Result<Vec<u8>> {
-        self.send(&[Request::of(words)]).await?;
-        self.reply().await
-    }
-
-    /// Selects the protocol version and a database, loads the scripts, and returns their hashes.
-    pub async fn begin(&mut self, database: usize, protocol: &str) -> Result<Vec<Vec<u8>>> {
-        let hello = self.ask(&["HELLO", protocol]).await?;
-        ensure!(!hello.starts_with(b"-"), "{}", hello.escape_ascii());
-        let selected = self.ask(&["SELECT", &database.to_string()]).await?;
-        ensure!(selected == b"+OK\r\n", "{}", selected.escape_ascii());
-        let mut hashes = Vec::new();
-        for script in scripts() {
-            let loaded = self.ask(&["SCRIPT", "LOAD", script]).await?;
-            let hash = loaded.strip_prefix(b"$40\r\n").and_then(|hash| hash.strip_suffix(b"\r\n"));
-            hashes.push(hash.with_context(|| format!("{script}: {}", loaded.escape_ascii()))?.to_vec());
-        }
-        Ok(hashes)
-    }
+    Ok(hashes)
 }
 
 /// Sends `steps` requests to both servers. Fails at the first difference and shows the requests before it.
@@ -89,9 +63,9 @@ where
     while seen.steps < steps {
         let together = stream.together();
         let requests: Vec<Request> = (0..together).map(|_| stream.take()).collect();
-        tokio::try_join!(one.send(&requests), other.send(&requests))?;
+        tokio::try_join!(send(one, &requests), send(other, &requests))?;
         for request in &requests {
-            let (here, there) = tokio::try_join!(one.reply(), other.reply())?;
+            let (here, there) = tokio::try_join!(one.next_raw(), other.next_raw())?;
             before.push(format!("{} => {}", request.shown(), here.escape_ascii()));
             if !request.rule.holds(&here, &there) {
                 let asked = before.split_off(before.len().saturating_sub(BEFORE)).join("\n");
@@ -106,6 +80,17 @@ where
         before.drain(..before.len().saturating_sub(BEFORE));
     }
     Ok(seen)
+}
+
+async fn send<S: AsyncRead + AsyncWrite + Unpin>(
+    connection: &mut Connection<S>,
+    requests: &[Request],
+) -> Result<()> {
+    for request in requests {
+        let words: Vec<&[u8]> = request.words.iter().map(Vec::as_slice).collect();
+        connection.push(&words);
+    }
+    Ok(connection.flush().await?)
 }
 
 impl Statistics {

@@ -2,7 +2,7 @@
 
 use std::sync::LazyLock;
 
-use super::frame::Rule;
+use super::rule::Rule;
 use super::short_scripts::{ARGUMENTS, short_script};
 use crate::rng::Rng;
 
@@ -16,16 +16,6 @@ pub struct Request {
 impl Request {
     pub fn of(words: &[&str]) -> Self {
         Self { words: words.iter().map(|word| word.as_bytes().to_vec()).collect(), rule: Rule::Same }
-    }
-
-    /// Appends the request in RESP.
-    pub fn encode(&self, out: &mut Vec<u8>) {
-        out.extend_from_slice(format!("*{}\r\n", self.words.len()).as_bytes());
-        for word in &self.words {
-            out.extend_from_slice(format!("${}\r\n", word.len()).as_bytes());
-            out.extend_from_slice(word);
-            out.extend_from_slice(b"\r\n");
-        }
     }
 
     /// Returns the request in readable form.

@@ -6,10 +6,10 @@ use std::time::Instant;
 use anyhow::{Context, Result, ensure};
 use serde_json::json;
 use tests::cluster::Cluster;
-use tests::differential::{self, Connection, Statistics, Stream};
+use tests::differential::{self, Statistics, Stream};
 use tests::redis_server::RedisServer;
+use tests::resp::Connection;
 use tests::{figures, suite};
-use tokio::net::TcpStream;
 use tokio::task::JoinSet;
 
 /// Number of parallel streams. Each has its own database, and every other one uses RESP3.
@@ -41,12 +41,12 @@ fn comparison_detects_a_difference() {
     let Some(cli) = suite::tool("differential_difference", "TENURE_REDIS_CLI") else { return };
     suite::parallel("differential_difference", async move {
         let redis = RedisServer::start(Path::new(&cli)).await?;
-        let (mut one, mut other) =
-            (Connection::new(redis.connect().await?), Connection::new(redis.connect().await?));
-        let hashes = one.begin(0, "2").await?;
-        other.begin(1, "2").await?;
+        let mut one = redis.connect().await?;
+        let mut other = redis.connect().await?;
+        let hashes = differential::prepare(&mut one, 0, "2").await?;
+        differential::prepare(&mut other, 1, "2").await?;
         for key in 0..8 {
-            other.ask(&["SET", &format!("k{key}"), "another"]).await?;
+            other.call(&["SET", &format!("k{key}"), "another"]).await?;
         }
         let compared = differential::compare(&mut one, &mut other, &mut Stream::new(1, hashes), 1000).await;
         ensure!(
@@ -82,14 +82,13 @@ async fn compare(cli: &Path, steps: u64, seed: u64) -> Result<Statistics> {
     let redis = RedisServer::start(cli).await?;
     let mut streams = JoinSet::new();
     for number in 0..STREAMS {
-        let here = TcpStream::connect(("127.0.0.1", cluster.redis(1 + number % 3))).await?;
-        here.set_nodelay(true)?;
-        let (mut here, mut there) = (Connection::new(here), Connection::new(redis.connect().await?));
+        let mut here = Connection::open(cluster.redis(1 + number % 3)).await?;
+        let mut there = redis.connect().await?;
         streams.spawn(async move {
             let protocol = if number % 2 == 0 { "2" } else { "3" };
             let database = usize::try_from(number)?;
-            let hashes = here.begin(database, protocol).await?;
-            there.begin(database, protocol).await?;
+            let hashes = differential::prepare(&mut here, database, protocol).await?;
+            differential::prepare(&mut there, database, protocol).await?;
             let mut stream = Stream::new(seed.wrapping_add(number), hashes);
             let compared = differential::compare(&mut here, &mut there, &mut stream, steps / STREAMS);
             compared.await.with_context(|| format!("stream {number}, RESP{protocol}"))

@@ -1,13 +1,16 @@
-//! Minimal Redis client for RESP2 that shows exactly what was sent, answered and left unanswered.
+//! Minimal Redis client that shows exactly what was sent, answered and left unanswered.
 
-use std::collections::VecDeque;
+mod frame;
+
 use std::io;
 
 use anyhow::{Result, bail, ensure};
-use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
 use tokio::net::TcpStream;
 
-/// One reply.
+pub use self::frame::{Body, Frame};
+
+/// One reply in RESP2.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Value {
     Simple(String),
@@ -19,6 +22,21 @@ pub enum Value {
 }
 
 impl Value {
+    /// Rejects the types of RESP3, which a server must not send unless the client has asked for them.
+    fn decode(frame: &Frame<'_>) -> io::Result<Self> {
+        Ok(match (frame.kind(), &frame.body) {
+            (b'+', Body::Line(line)) => Self::Simple(String::from_utf8_lossy(line).into_owned()),
+            (b'-', Body::Line(line)) => Self::Error(String::from_utf8_lossy(line).into_owned()),
+            (b':', Body::Line(line)) => Self::Integer(frame::number(line)?),
+            (b'$', Body::Bulk(bytes)) => Self::Bulk(bytes.to_vec()),
+            (b'*', Body::Items(items)) => {
+                Self::Array(items.iter().map(Self::decode).collect::<io::Result<_>>()?)
+            }
+            (_, Body::Null) => Self::Null,
+            _ => return Err(frame::invalid(frame.raw)),
+        })
+    }
+
     pub fn integer(&self) -> Result<i64> {
         match self {
             Self::Integer(integer) => Ok(*integer),
@@ -54,12 +72,13 @@ impl Value {
     }
 }
 
-/// Connection in RESP2. Requests are sent and answered in the order in which they were pushed.
-pub struct Connection {
-    stream: tls::Stream,
+/// Connection to a server. Requests are sent and answered in the order in which they were pushed.
+pub struct Connection<S = tls::Stream> {
+    stream: S,
     out: Vec<u8>,
     read: Vec<u8>,
-    replies: VecDeque<Value>,
+    /// Number of bytes at the start of `read` whose replies were already returned.
+    consumed: usize,
 }
 
 impl Connection {
@@ -73,9 +92,11 @@ impl Connection {
     pub async fn open_secured(port: u16, client: &tls::Client) -> io::Result<Self> {
         Ok(Self::on(client.connect(tls::Protocol::Redis, &format!("127.0.0.1:{port}")).await?))
     }
+}
 
-    fn on(stream: tls::Stream) -> Self {
-        Self { stream, out: Vec::new(), read: Vec::new(), replies: VecDeque::new() }
+impl<S: AsyncRead + AsyncWrite + Unpin> Connection<S> {
+    pub fn on(stream: S) -> Self {
+        Self { stream, out: Vec::new(), read: Vec::new(), consumed: 0 }
     }
 
     /// Queues a request until the next `flush`.
@@ -86,6 +107,12 @@ impl Connection {
             self.out.extend_from_slice(argument);
             self.out.extend_from_slice(b"\r\n");
         }
+    }
+
+    /// Queues a request whose arguments are text.
+    pub fn push_words(&mut self, words: &[&str]) {
+        let arguments: Vec<&[u8]> = words.iter().map(|word| word.as_bytes()).collect();
+        self.push(&arguments);
     }
 
     /// Queues raw bytes.
@@ -101,10 +128,24 @@ impl Connection {
 
     /// Returns the next reply. `UnexpectedEof` means that the server closed the connection in good order.
     pub async fn next(&mut self) -> io::Result<Value> {
+        self.next_as(Value::decode).await?
+    }
+
+    /// Returns the bytes of the next reply, in RESP2 or RESP3.
+    pub async fn next_raw(&mut self) -> io::Result<Vec<u8>> {
+        self.next_as(|frame| frame.raw.to_vec()).await
+    }
+
+    /// Returns the next reply, in RESP2 or RESP3, as `decode` converts it.
+    pub async fn next_as<T>(&mut self, decode: fn(&Frame<'_>) -> T) -> io::Result<T> {
         loop {
-            if let Some(reply) = self.buffered()? {
+            if let Some(reply) = self.buffered_as(decode)? {
                 return Ok(reply);
             }
+
+            // Once for each read, not for each reply: a read can bring thousands of them.
+            self.read.drain(..self.consumed);
+            self.consumed = 0;
             if self.stream.read_buf(&mut self.read).await? == 0 {
                 return Err(io::ErrorKind::UnexpectedEof.into());
             }
@@ -113,23 +154,27 @@ impl Connection {
 
     /// Returns a reply that has already arrived.
     pub fn buffered(&mut self) -> io::Result<Option<Value>> {
-        if self.replies.is_empty() {
-            let mut used = 0;
-            while let Some((reply, length)) = parse(&self.read[used..])? {
-                self.replies.push_back(reply);
-                used += length;
-            }
-            self.read.drain(..used);
-        }
-        Ok(self.replies.pop_front())
+        self.buffered_as(Value::decode)?.transpose()
+    }
+
+    fn buffered_as<T>(&mut self, decode: fn(&Frame<'_>) -> T) -> io::Result<Option<T>> {
+        let Some(frame) = Frame::parse(&self.read[self.consumed..])? else { return Ok(None) };
+        self.consumed += frame.raw.len();
+        Ok(Some(decode(&frame)))
     }
 
     /// Sends one request and returns its reply.
     pub async fn call(&mut self, arguments: &[&str]) -> Result<Value> {
-        let arguments: Vec<&[u8]> = arguments.iter().map(|argument| argument.as_bytes()).collect();
-        self.push(&arguments);
+        self.push_words(arguments);
         self.flush().await?;
         Ok(self.next().await?)
+    }
+
+    /// Sends one request and returns the bytes of its reply.
+    pub async fn call_raw(&mut self, arguments: &[&str]) -> io::Result<Vec<u8>> {
+        self.push_words(arguments);
+        self.flush().await?;
+        self.next_raw().await
     }
 
     /// Sends one request and fails if the reply is an error.
@@ -143,42 +188,4 @@ impl Connection {
 /// Sends one request on a new connection.
 pub async fn ask(port: u16, arguments: &[&str]) -> Result<Value> {
     Connection::open(port).await?.ask(arguments).await
-}
-
-/// Parses the first reply in `bytes`. Returns it with its length, or `None` if it is incomplete.
-fn parse(bytes: &[u8]) -> io::Result<Option<(Value, usize)>> {
-    let Some(end) = bytes.windows(2).position(|two| two == b"\r\n") else { return Ok(None) };
-    let (kind, line) = (bytes[0], &bytes[1..end]);
-    let head = end + 2;
-    let text = || String::from_utf8_lossy(line).into_owned();
-    let number = || text().parse::<i64>().map_err(|_| invalid(bytes));
-    let value = match kind {
-        b'+' => Value::Simple(text()),
-        b'-' => Value::Error(text()),
-        b':' => Value::Integer(number()?),
-        b'$' if number()? < 0 => Value::Null,
-        b'*' if number()? < 0 => Value::Null,
-        b'$' => {
-            let length = usize::try_from(number()?).map_err(|_| invalid(bytes))?;
-            let Some(body) = bytes.get(head..head + length + 2) else { return Ok(None) };
-            return Ok(Some((Value::Bulk(body[..length].to_vec()), head + length + 2)));
-        }
-        b'*' => {
-            let mut items = Vec::new();
-            let mut used = head;
-            for _ in 0..number()? {
-                let Some((item, length)) = parse(&bytes[used..])? else { return Ok(None) };
-                items.push(item);
-                used += length;
-            }
-            return Ok(Some((Value::Array(items), used)));
-        }
-        _ => return Err(invalid(bytes)),
-    };
-    Ok(Some((value, head)))
-}
-
-fn invalid(bytes: &[u8]) -> io::Error {
-    let start = String::from_utf8_lossy(&bytes[..bytes.len().min(60)]).into_owned();
-    io::Error::new(io::ErrorKind::InvalidData, format!("not RESP: {start:?}"))
 }

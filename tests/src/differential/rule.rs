@@ -1,4 +1,6 @@
-//! Raw Redis replies in RESP2 and RESP3: their length, and whether two of them count as equal.
+//! Decides whether two raw Redis replies count as equal.
+
+use crate::resp::{Body, Frame};
 
 /// Permitted difference between two replies to the same request.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,40 +51,12 @@ impl Rule {
     }
 }
 
-/// Returns the length of the first reply in `bytes`, or `None` if it is incomplete.
-pub(super) fn length(bytes: &[u8]) -> Option<usize> {
-    let line = line(bytes)?;
-    let head = line + 2;
-    let (kind, count) = (bytes[0], number(&bytes[1..line]));
-    match (kind, count) {
-        (b'$' | b'=' | b'!', Some(count @ 0..)) => {
-            let end = head + usize::try_from(count).ok()? + 2;
-            (bytes.len() >= end).then_some(end)
-        }
-        (b'*' | b'~' | b'>', Some(count @ 0..)) => children(bytes, head, count),
-        (b'%', Some(count @ 0..)) => children(bytes, head, count * 2),
-        _ => Some(head),
-    }
-}
-
-fn children(bytes: &[u8], head: usize, count: i64) -> Option<usize> {
-    (0..count).try_fold(head, |start, _| Some(start + length(&bytes[start..])?))
-}
-
 /// Returns the elements of an aggregate; any other reply is its own element.
 fn elements(reply: &[u8]) -> Vec<&[u8]> {
-    let head = line(reply).map_or(0, |line| line + 2);
-    if !matches!(reply.first(), Some(b'*' | b'~' | b'>' | b'%')) {
-        return vec![reply];
+    match Frame::parse(reply) {
+        Ok(Some(Frame { body: Body::Items(items), .. })) => items.iter().map(|item| item.raw).collect(),
+        _ => vec![reply],
     }
-    let mut elements = Vec::new();
-    let mut rest = &reply[head..];
-    while let Some(length) = length(rest) {
-        let (element, more) = rest.split_at(length);
-        elements.push(element);
-        rest = more;
-    }
-    elements
 }
 
 /// Returns the line at which a script failed, and its hash.
@@ -96,14 +70,6 @@ fn engine_error(reply: &[u8]) -> Option<(&str, &str)> {
     Some((line, words.rsplit_once(" script: ")?.1))
 }
 
-fn line(bytes: &[u8]) -> Option<usize> {
-    bytes.windows(2).position(|two| two == b"\r\n")
-}
-
 fn integer(reply: &[u8]) -> Option<i64> {
-    number(reply.strip_prefix(b":")?.strip_suffix(b"\r\n")?)
-}
-
-fn number(text: &[u8]) -> Option<i64> {
-    str::from_utf8(text).ok()?.parse().ok()
+    str::from_utf8(reply).ok()?.strip_prefix(':')?.strip_suffix("\r\n")?.parse().ok()
 }
