@@ -17,6 +17,7 @@ use tokio::process::{Child, ChildStdout, Command};
 use tokio::time::timeout;
 
 use crate::cli::{Cli, Status};
+use crate::exchange::Control;
 use crate::ports::Ports;
 use crate::{http, process, suite, wait};
 
@@ -188,6 +189,11 @@ impl Cluster {
     pub fn cli(&self) -> Cli {
         let cli = Cli::new(&self.endpoints());
         if self.options.tls { cli.with_authority(&self.authority().join("authority.crt")) } else { cli }
+    }
+
+    /// Returns the control API of the exchange that `tenure dev` runs.
+    pub fn exchange(&self) -> Control {
+        Control::at(self.ports.base)
     }
 
     /// Returns the directory with the authority of `tenure dev --tls`.

@@ -1,13 +1,14 @@
-//! Orders that the elected node sends for a gateway account: compares the cluster's log with the ledger of the exchange.
+//! Gateway account of the example desk, whose orders the elected node sends.
 
-use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use serde_json::{Value, json};
 
+use crate::audit::{Audit, Logged};
 use crate::cluster::{Cluster, Options};
+use crate::exchange::ledger::Ledger;
 use crate::wait;
 
 /// Account that the cluster sends orders for.
@@ -46,58 +47,8 @@ pub fn market_order(key: &str, token: u64) -> Value {
     })
 }
 
-/// Fields of the exchange's `GET /ledger` that are needed here.
-#[derive(Clone, Debug, Deserialize)]
-pub struct ExchangeLedger {
-    requests: Vec<Request>,
-    orders: Vec<Placed>,
-    trades: Vec<Trade>,
-}
-
-#[derive(Clone, Debug, Deserialize)]
-struct Request {
-    account: Option<String>,
-    door: String,
-    client_order_id: Option<String>,
-    arrived_ms: i64,
-    timestamp: Option<String>,
-    receive_window: Option<String>,
-    code: Option<i64>,
-}
-
-#[derive(Clone, Debug, Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Placed {
-    account: String,
-    order_id: u64,
-    client_order_id: String,
-    status: String,
-}
-
-#[derive(Clone, Debug, Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Trade {
-    account: String,
-    order_id: u64,
-    id: i64,
-}
-
-/// Order as returned by `GET /api/v1/orders`.
-#[derive(Clone, Debug, Deserialize)]
-pub struct Order {
-    client_order_id: String,
-    pub status: String,
-    flags: Vec<String>,
-    fills: Vec<Fill>,
-}
-
-#[derive(Clone, Debug, Deserialize)]
-struct Fill {
-    trade_id: String,
-}
-
 /// Totals of a run.
-#[derive(Clone, Debug, Default, Serialize)]
+#[derive(Clone, Debug, Serialize)]
 pub struct Verdict {
     pub orders: usize,
     /// Requests that reached the exchange.
@@ -107,45 +58,15 @@ pub struct Verdict {
     pub fills: usize,
 }
 
-/// Fails unless each order reached the exchange at most once and in time, and the log agrees with the exchange on all
-/// orders.
-pub fn judge(orders: &[Order], ledger: &ExchangeLedger) -> Result<Verdict> {
-    let by_name: BTreeMap<&str, &Order> =
-        orders.iter().map(|order| (order.client_order_id.as_str(), order)).collect();
-    let mut names = BTreeSet::new();
-    let is_new = |request: &&Request| {
-        request.account.as_deref() == Some(ACCOUNT) && request.door == "POST /api/v3/order"
-    };
-    for request in ledger.requests.iter().filter(is_new) {
-        let name = request.client_order_id.as_deref().context("an order without a name")?;
-        ensure!(names.insert(name), "{name} was sent twice");
-        ensure!(by_name.contains_key(name), "{name} is not in the log");
-        let number = |text: &Option<String>| text.as_ref().and_then(|text| text.parse::<i64>().ok());
-        let (timestamp, window) = number(&request.timestamp)
-            .zip(number(&request.receive_window))
-            .context("the request has no timestamp or window")?;
-        let is_late = request.arrived_ms > timestamp + window;
-        ensure!(!is_late || request.code == Some(-1021), "{name} arrived late and was accepted: {request:?}");
-    }
-    let mut verdict = Verdict { orders: orders.len(), sent: names.len(), ..Verdict::default() };
-    for placed in ledger.orders.iter().filter(|placed| placed.account == ACCOUNT) {
-        let name = placed.client_order_id.as_str();
-        let order = by_name.get(name).with_context(|| format!("{placed:?} is not in the log"))?;
-        let status = if placed.status == "NEW" { "OPEN" } else { placed.status.as_str() };
-        ensure!(order.status == status, "{placed:?} is {order:?} in the log");
-        ensure!(order.flags.is_empty(), "{order:?}");
-        let trades =
-            ledger.trades.iter().filter(|it| it.account == ACCOUNT && it.order_id == placed.order_id);
-        let trades: BTreeSet<String> = trades.map(|trade| trade.id.to_string()).collect();
-        let fills: BTreeSet<String> = order.fills.iter().map(|fill| fill.trade_id.clone()).collect();
-        ensure!(trades == fills, "{order:?} has other fills than {trades:?}");
-        verdict.placed += 1;
-        verdict.fills += fills.len();
-    }
-    let placed: BTreeSet<&str> = ledger.orders.iter().map(|placed| placed.client_order_id.as_str()).collect();
-    let is_ended = |order: &&Order| matches!(order.status.as_str(), "DENIED" | "REJECTED" | "NEVER_PLACED");
-    for order in orders.iter().filter(|order| !placed.contains(order.client_order_id.as_str())) {
-        ensure!(is_ended(&order), "{order:?} is not at the exchange");
-    }
-    Ok(verdict)
+/// Fails unless the account passes the [`Audit`], has no foreign order, and none that the exchange accepted late.
+pub fn judge(log: Vec<Logged>, ledger: Ledger) -> Result<Verdict> {
+    let ledger = ledger.of_account(ACCOUNT);
+    ledger.check_windows()?;
+
+    let orders = log.len();
+    let audit = Audit::pass(log, &ledger)?;
+    let external = audit.first_external();
+    ensure!(external.is_none(), "the cluster has not sent {external:?}");
+
+    Ok(Verdict { orders, sent: ledger.new_orders().count(), placed: audit.placed(), fills: audit.fills() })
 }

@@ -7,8 +7,8 @@
 //!   redis-server);
 //! - mutual exclusion: [`exclusive_bots`] (programs under a lease), [`contest`] (locks of Redis libraries), [`bots`] and [`trades`]
 //!   (the bots of the README, and whether one traded without the lease), [`self_checked`] (client programs that judge themselves);
-//! - orders: [`order_desk`], [`operator`], [`trader`], [`trading`] (many orders), [`gateway`] (whether log and exchange agree),
-//!   [`relay`] (when an order reaches the exchange);
+//! - orders: [`order_desk`], [`operator`], [`trader`], [`trading`] (many orders), [`gateway`] (the gateway account),
+//!   [`audit`] (whether log and exchange agree), [`relay`] (when an order reaches the exchange);
 //! - faults: [`stall`] (a slow disk), [`links`] (a bad network), [`power`] (power cuts), [`processors`] (scarce processors);
 //! - recordings of released builds: [`replay`] (sends their requests), [`recorded`] (compares the replies);
 //! - measurements: [`figures`], [`machine_stalls`] (stalls of the machine itself);
@@ -16,6 +16,7 @@
 //!
 //! Nothing here sleeps before an assertion: a condition is waited for, with a deadline ([`wait`]).
 
+pub mod audit;
 pub mod authority;
 pub mod bots;
 pub mod cli;

@@ -39,7 +39,7 @@ impl Desk {
         let cluster =
             Cluster::start_with(Options { set: vec![GATEWAY], environment, ..Options::default() }).await?;
         let silence = json!({"on": "request", "match": {"method": "POST"}, "count": null, "do": {"hang": {"ms": 600_000, "executed": false}}});
-        http::post(cluster.base_port() + 901, "/faults", &json!({ "faults": [silence] })).await?;
+        cluster.exchange().arm(&[silence]).await?;
         let configuration = Some(configuration());
         let request = v1::ApplyRequest { configuration, reason: reason(), ..v1::ApplyRequest::default() };
         grpc::config(cluster.api(1))?.apply(request).await?;

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use crate::cli::{Cli, CommandResult};
 use crate::exchange::Exchange;
 use crate::gateway::ACCOUNT;
-use crate::{http, wait};
+use crate::wait;
 
 /// Terms of an order that rests in the book.
 pub const RESTING: &str = "--symbol BTCUSDT --side buy --type limit --quantity 0.001 --price 57000";
@@ -41,11 +41,12 @@ pub async fn settings(
     accounts: &[&str],
     directory: &Path,
 ) -> Result<String> {
-    let identity: Value = serde_json::from_str(&http::get(exchange.control_port(), "/identity").await?.body)?;
+    let identity: Value = exchange.control().get("/identity").await?;
     let mut settings = format!("[venues.{venue}]\nurl = \"http://{}\"\n", exchange.address());
     for name in accounts {
         let mut all = identity["accounts"].as_array().into_iter().flatten();
-        let account = all.find(|it| it["account"] == *name).context("the exchange has the account")?;
+        let account =
+            all.find(|account| account["account"] == *name).context("the exchange has the account")?;
         settings += &format!("[accounts.{name}]\nvenue = {venue:?}\n");
         for part in ["api_key", "secret"] {
             let file = directory.join(format!("{part}.{name}"));
@@ -133,14 +134,12 @@ impl Trader {
     /// Applies a fault to the next new order.
     pub async fn fail_next_order(&self, act: Value) -> Result<()> {
         let fault = json!({"on": "request", "match": {"method": "POST", "path": "/api/v3/order"}, "do": act});
-        self.control("/faults", &json!({ "faults": [fault] })).await
+        self.exchange.control().arm(&[fault]).await
     }
 
     /// Sends a request to the control API of the exchange.
     pub async fn control(&self, path: &str, body: &Value) -> Result<()> {
-        let answer = http::post(self.exchange.control_port(), path, body).await?;
-        ensure!(answer.code == 200, "{path} {body}: {}", answer.body);
-        Ok(())
+        self.exchange.control().post(path, body).await.map(drop)
     }
 
     fn next_key(&self) -> String {

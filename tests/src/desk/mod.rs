@@ -3,15 +3,16 @@
 //! All nodes have one address, so a new leader inherits the request weight that the old one has used. The processes end when the
 //! desk is dropped; their directory is removed only by [`Desk::finish`].
 
-pub mod audit;
 pub mod orders;
 
 use std::fmt::Write;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, SystemTime};
 
+use crate::audit::{Audit, Logged};
 use crate::cli::Cli;
 use crate::exchange::Exchange;
+use crate::exchange::ledger::NEW_ORDER;
 use crate::node::{Node, NodeFile};
 use crate::ports::Ports;
 use crate::{grpc, http, suite, trading, wait};
@@ -20,7 +21,6 @@ use futures_util::future::try_join_all;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use self::audit::Audit;
 use self::orders::{Kind, Orders, asset};
 use crate::links::Links;
 
@@ -210,16 +210,12 @@ impl Desk {
 
     /// Sends a request to the exchange's control API.
     pub async fn control(&self, path: &str, body: Value) -> Result<()> {
-        let answer = http::post(self.exchange.control_port(), path, &body).await?;
-        ensure!(answer.code == 200, "{path} {body}: {}", answer.body);
-        Ok(())
+        self.exchange.control().post(path, &body).await.map(drop)
     }
 
     /// Ends the faults that were armed at the exchange.
     pub async fn disarm(&self) -> Result<()> {
-        let answer = http::request(self.exchange.control_port(), "DELETE", "/faults").await?;
-        ensure!(answer.code == 200, "the faults stay armed: {}", answer.body);
-        Ok(())
+        self.exchange.control().disarm().await
     }
 
     /// Returns the request weight that the nodes have used so far.
@@ -228,21 +224,20 @@ impl Desk {
     }
 
     pub async fn orders_arrived(&self) -> Result<usize> {
-        Ok(self.usage().await?["requests"]["POST /api/v3/order"].as_u64().unwrap_or(0).try_into()?)
+        Ok(self.usage().await?["requests"][NEW_ORDER].as_u64().unwrap_or(0).try_into()?)
     }
 
     async fn usage(&self) -> Result<Value> {
-        Ok(serde_json::from_str(&http::get(self.exchange.control_port(), "/usage").await?.body)?)
+        self.exchange.control().get("/usage").await
     }
 
     /// Waits until the log equals the exchange's ledger, and returns both.
     pub async fn audit(&self) -> Result<Audit> {
         wait::until(TIMEOUT, "the log to equal the ledger", || async {
             sleep(AUDIT_PAUSE).await;
-            let ledger =
-                serde_json::from_str(&http::get(self.exchange.control_port(), "/ledger").await?.body)?;
+            let ledger = self.exchange.control().ledger().await?;
             let (log, _) = trading::all(self.nodes[0].file.first_port).await?;
-            Audit::pass(log, ledger).map(Some)
+            Audit::pass(log.iter().map(Logged::from).collect(), &ledger).map(Some)
         })
         .await
     }

@@ -152,7 +152,5 @@ async fn delivered(prometheus: &Prometheus, alert: &str, receiver: &str, began: 
 
 /// Sends a request to the control API of the cluster's exchange.
 async fn control(cluster: &Cluster, path: &str, body: Value) -> Result<()> {
-    let answer = http::post(cluster.base_port() + 901, path, &body).await?;
-    ensure!(answer.code == 200, "{path} {body}: {}", answer.body);
-    Ok(())
+    cluster.exchange().post(path, &body).await.map(drop)
 }

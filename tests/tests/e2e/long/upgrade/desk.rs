@@ -94,9 +94,8 @@ impl Desk {
     /// Fails unless the log equals the ledger of the exchange, and no order was sent twice.
     pub(super) async fn judge(&self) -> Result<Verdict> {
         let orders = self.trader.run(&format!("order list --account {ACCOUNT} --limit 1000")).await?;
-        let orders: Vec<gateway::Order> = serde_json::from_value(orders)?;
-        let ledger = http::get(self.trader.exchange.control_port(), "/ledger").await?;
-        gateway::judge(&orders, &serde_json::from_str(&ledger.body)?)
+        let ledger = self.trader.exchange.control().ledger().await?;
+        gateway::judge(serde_json::from_value(orders)?, ledger)
     }
 }
 

@@ -56,8 +56,7 @@ fn failover_drill_returns_leadership() {
 
         ensure!(recorded(&cli, "failover").await? == ["failed", "failed", "passed"]);
         ensure!(cli.json(&["lease", "get", "manual"]).await?["token"] == token, "a bot has lost its lease");
-        let ledger: Value =
-            serde_json::from_str(&http::get(cluster.base_port() + 901, "/ledger").await?.body)?;
+        let ledger: Value = cluster.exchange().get("/ledger").await?;
         ensure!(ledger["orders"] == json!([]), "a drill placed an order");
         Ok(())
     });

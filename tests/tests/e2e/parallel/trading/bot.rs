@@ -14,10 +14,11 @@ use rustix::process::Signal;
 use serde_json::{Value, json};
 use tests::bots::Bots;
 use tests::cluster::Cluster;
+use tests::exchange::ledger::Request;
 use tests::process::{self, Frozen};
 use tests::rng::Rng;
-use tests::trades::{Ledger, Reigns, Request, judge};
-use tests::{figures, grpc, http, suite, wait};
+use tests::trades::{Reigns, judge};
+use tests::{figures, grpc, suite, wait};
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 use wire::v1::{self, OrderStatus};
@@ -263,7 +264,7 @@ impl Floor {
         let (fenced, lost) = (ended(" stops: FENCED: "), ended(" stops: the lease is lost"));
         bots.stop().await;
         // The ledger first: the log then has the authorisation of every order in it.
-        let ledger = ledger(&cluster).await?;
+        let ledger = cluster.exchange().ledger().await?;
         let orders = all_orders(&cluster).await?;
         watches.shutdown().await;
         let reigns = reigns.lock().unwrap_or_else(PoisonError::into_inner).clone();
@@ -326,7 +327,7 @@ impl Floor {
         let deadline = Instant::now() + ANSWERED_WITHIN;
         loop {
             let seen = self.newest().await?.filter(|order| order.token == last.token);
-            let ledger = ledger(&self.cluster).await?;
+            let ledger = self.cluster.exchange().ledger().await?;
             let holder = self.holder_now().await?.filter(|holder| holder.token == last.token);
             let seen = seen.zip(holder).map(|(order, Holder { renewed_ms, .. })| {
                 let is_sent = ledger.requests.iter().any(|request| of(request, &order));
@@ -363,14 +364,13 @@ impl Floor {
 
     /// Makes the exchange apply a fault to the next order, and returns the request once it is finished there.
     async fn meet(&self, name: &str, act: &Value) -> Result<Request> {
-        let known = ledger(&self.cluster).await?.requests.len();
+        let known = self.cluster.exchange().ledger().await?.requests.len();
         let matched = json!({"method": "POST", "path": "/api/v3/order"});
         let fault = json!({"name": name, "on": "request", "match": matched, "do": act});
-        let armed = http::post(control(&self.cluster), "/faults", &json!({"faults": [fault]})).await?;
-        ensure!(armed.code == 200, "{}", armed.body);
+        self.cluster.exchange().arm(&[fault]).await?;
         let name = Some(name.to_owned());
         self.until("an order that meets the fault", || async {
-            let requests = ledger(&self.cluster).await?.requests;
+            let requests = self.cluster.exchange().ledger().await?.requests;
             let met = requests.into_iter().skip(known).find(|request| request.fault == name);
             Ok(met.filter(|request| request.status.is_some()))
         })
@@ -429,7 +429,7 @@ impl Floor {
     /// Returns the first request that `is_it` accepts, once it is finished at the exchange.
     async fn request(&self, is_it: impl Fn(&Request) -> bool) -> Result<Request> {
         self.until("the request at the exchange", || async {
-            let requests = ledger(&self.cluster).await?.requests;
+            let requests = self.cluster.exchange().ledger().await?.requests;
             Ok(requests.into_iter().find(|request| request.status.is_some() && is_it(request)))
         })
         .await
@@ -451,14 +451,6 @@ fn of(request: &Request, order: &v1::Order) -> bool {
 
 fn wall_ms() -> Result<i64> {
     Ok(i64::try_from(SystemTime::now().duration_since(UNIX_EPOCH)?.as_millis())?)
-}
-
-fn control(cluster: &Cluster) -> u16 {
-    cluster.base_port() + 901
-}
-
-async fn ledger(cluster: &Cluster) -> Result<Ledger> {
-    Ok(serde_json::from_str(&http::get(control(cluster), "/ledger").await?.body)?)
 }
 
 async fn all_orders(cluster: &Cluster) -> Result<Vec<v1::Order>> {

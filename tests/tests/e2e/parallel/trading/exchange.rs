@@ -34,7 +34,7 @@ async fn trade(python: &OsStr, client: &str, deeds: usize) -> Result<Value> {
     let program = format!("clients/venue/with_{client}.py");
     let mut command = Command::new(python);
     command.arg(Path::new(env!("CARGO_MANIFEST_DIR")).join(program));
-    command.args([exchange.address(), exchange.control()]);
+    command.args([exchange.address(), exchange.control().address()]);
     command.stdin(Stdio::null()).kill_on_drop(true);
     let ran = timeout(DONE_WITHIN, command.output()).await.with_context(|| format!("{client} hangs"))??;
     let error = String::from_utf8_lossy(&ran.stderr);
@@ -55,13 +55,11 @@ fn exchange_keeps_orders_after_kill() {
                 "price": "30000", "newClientOrderId": id,
             })
         };
-        let first: Value =
-            serde_json::from_str(&http::post(exchange.control_port(), "/orders", &order("a")).await?.body)?;
+        let first: Value = serde_json::from_str(&exchange.control().post("/orders", &order("a")).await?)?;
         let exchange = exchange.restart_in(data.path()).await?;
-        let ledger: Value = serde_json::from_str(&http::get(exchange.control_port(), "/ledger").await?.body)?;
+        let ledger: Value = exchange.control().get("/ledger").await?;
         ensure!(ledger["orders"][0]["orderId"] == first["orderId"], "{ledger}");
-        let second: Value =
-            serde_json::from_str(&http::post(exchange.control_port(), "/orders", &order("b")).await?.body)?;
+        let second: Value = serde_json::from_str(&exchange.control().post("/orders", &order("b")).await?)?;
         ensure!(second["orderId"].as_u64() > first["orderId"].as_u64(), "{second} after {first}");
         drop(exchange);
         suite::keep_on_failure(data);

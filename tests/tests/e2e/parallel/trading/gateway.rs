@@ -7,8 +7,9 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
+use tests::audit::Logged;
 use tests::cluster::{Cluster, Options};
-use tests::gateway::{ACCOUNT, Order, judge, market_order};
+use tests::gateway::{ACCOUNT, judge, market_order};
 use tests::{figures, gateway, http, suite, wait};
 use tokio::process::Command;
 use tokio::time::sleep;
@@ -55,7 +56,7 @@ pub(crate) async fn run(orders: usize, kills: usize) -> Result<()> {
     let options = Options { with_desk: true, environment, ..Options::default() };
     let cluster = Cluster::start_with(options).await?;
     let token = gateway::acquire(&cluster).await?;
-    let control = cluster.base_port() + 901;
+    let control = cluster.exchange();
     let fault = |act: Value, chance: &str| json!({"on": "request", "match": {"path": "/api/v3/order"}, "count": null, "chance": chance, "do": act});
     let faults = [
         fault(json!("drop_response"), "0.05"),
@@ -63,7 +64,7 @@ pub(crate) async fn run(orders: usize, kills: usize) -> Result<()> {
         fault(json!({"answer": {"signal": "backend_timeout", "executed": true}}), "0.05"),
         fault(json!("drop_request"), "0.02"),
     ];
-    http::post(control, "/faults", &json!({ "faults": faults })).await?;
+    control.arm(&faults).await?;
 
     let (begun, killed) = (AtomicUsize::new(0), AtomicUsize::new(0));
     let work = (0..WORKERS).map(|_| async {
@@ -82,14 +83,14 @@ pub(crate) async fn run(orders: usize, kills: usize) -> Result<()> {
     futures_util::future::try_join_all(work).await?;
     ensure!(killed.load(Ordering::Relaxed) >= kills, "too few nodes ended themselves");
 
-    http_delete(control, "/faults").await?;
+    control.disarm().await?;
     cluster.wait_ready().await?;
     // An order or a cancel in flight does not count as unresolved. An order that was sent twice stays in the ledger.
     let verdict = wait::until(RESOLVED_WITHIN, "a log that agrees with the exchange", || async {
         let unresolved = list(&cluster, "unresolved").await?;
         ensure!(unresolved.is_empty(), "{unresolved:?}");
-        let ledger = serde_json::from_str(&http::get(control, "/ledger").await?.body)?;
-        judge(&list(&cluster, "list").await?, &ledger).map(Some)
+        let ledger = control.ledger().await?;
+        judge(list(&cluster, "list").await?, ledger).map(Some)
     });
     let verdict = verdict.await?;
     ensure!(verdict.sent * 100 >= verdict.orders * 95, "too few reached the exchange: {verdict:?}");
@@ -153,12 +154,6 @@ async fn ask(cluster: &Cluster, path: &str, body: &Value) -> Result<Value> {
 }
 
 /// Returns the account's orders as `tenure order list` or `tenure order unresolved` prints them.
-async fn list(cluster: &Cluster, verb: &str) -> Result<Vec<Order>> {
+async fn list(cluster: &Cluster, verb: &str) -> Result<Vec<Logged>> {
     Ok(serde_json::from_value(cluster.cli().json(&["order", verb, "--account", ACCOUNT]).await?)?)
-}
-
-async fn http_delete(port: u16, path: &str) -> Result<()> {
-    let response = http::request(port, "DELETE", path).await?;
-    ensure!(response.code == 200, "{}", response.body);
-    Ok(())
 }

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 use tests::cluster::Cluster;
 use tests::exchange::Exchange;
 use tests::gateway::{self, ACCOUNT};
-use tests::{figures, http, suite};
+use tests::{figures, suite};
 use tokio::io::{AsyncBufReadExt, AsyncWriteExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdout, Command};
 use tokio::time::timeout;
@@ -56,7 +56,7 @@ async fn trade(python: &OsStr, seed: u64) -> Result<Value> {
         lost(json!({"cut_body": {"after_bytes": 9}})),
         lost(json!({"answer": {"signal": "backend_timeout", "executed": true}})),
     ];
-    http::post(exchange.control_port(), "/faults", &json!({ "faults": faults })).await?;
+    exchange.control().arm(&faults).await?;
 
     let mut reader = Reader::start(python, &exchange)?;
     for number in 0..ORDERS {
@@ -140,7 +140,7 @@ impl Reader {
     fn start(python: &OsStr, exchange: &Exchange) -> Result<Self> {
         let mut command = Command::new(python);
         command.arg(Path::new(env!("CARGO_MANIFEST_DIR")).join("clients/venue/reads_with_python_binance.py"));
-        command.args([exchange.address(), exchange.control()]);
+        command.args([exchange.address(), exchange.control().address()]);
         command.stdin(Stdio::piped()).stdout(Stdio::piped()).kill_on_drop(true);
         let mut process = command.spawn()?;
         let stdout = process.stdout.take().context("standard output is not piped")?;

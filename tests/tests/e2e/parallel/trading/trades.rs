@@ -1,7 +1,8 @@
 //! Tests the judge of bots' trades: it accepts a good run, and detects each single change that makes the run wrong.
 
 use serde_json::{Value, json};
-use tests::trades::{Ledger, Reigns, judge};
+use tests::exchange::ledger::Ledger;
+use tests::trades::{Reigns, judge};
 use wire::v1::{self, OrderStatus};
 
 /// Tokens, which are the serials of grants. The lease was free again by serial 20, and the second grant is still held.
@@ -50,14 +51,20 @@ fn good() -> (Vec<v1::Order>, Value) {
         order("c", SECOND, 31, OrderStatus::SubmitUnknown),
         order("d", SECOND, 33, OrderStatus::SubmitUnknown),
     ];
-    let placed = |name| json!({"clientOrderId": name, "status": "FILLED", "executedQty": "0.00100000"});
+    let placed = |id, name| {
+        json!({
+            "account": "sim", "symbol": "BTCUSDT", "orderId": id, "clientOrderId": name, "status": "FILLED",
+            "executedQty": "0.00100000", "time": 0,
+        })
+    };
     let ledger = json!({
         "requests": [
             request("a", 1500, 200, None), request("b", 3001, 400, Some(-1021)), request("d", 3000, 200, None),
             {"arrived_ms": 9, "door": "DELETE /api/v3/order", "client_order_id": "a"},
         ],
         "requests_forgotten": 0,
-        "orders": [placed("a"), placed("d")],
+        "orders": [placed(1, "a"), placed(2, "d")],
+        "trades": [],
     });
     (orders, ledger)
 }
@@ -84,7 +91,7 @@ fn judge_detects_wrong_trades() {
         ("the lease was free", found(|orders, _| orders[0].authorized_serial = Some(FREE + 1))),
         ("had not been granted yet", found(|orders, _| orders[0].authorized_serial = Some(FIRST))),
         ("sent twice", found(|_, ledger| ledger["requests"][1] = request("a", 1600, 400, Some(-2010)))),
-        ("never authorised", found(|_, ledger| ledger["requests"][0]["client_order_id"] = json!("x"))),
+        ("never authorised", found(|_, ledger| ledger["requests"][1]["client_order_id"] = json!("x"))),
         ("but authorised", found(|_, ledger| ledger["requests"][0]["quantity"] = json!("0.002"))),
         ("but authorised", found(|_, ledger| ledger["requests"][0]["timestamp"] = json!("1001"))),
         ("was not rejected as late", found(|_, ledger| ledger["requests"][2]["arrived_ms"] = json!(3001))),

@@ -6,8 +6,8 @@ use tests::cli::{Cli, CommandResult};
 use tests::exchange::Exchange;
 use tests::node::{Node, NodeFile};
 use tests::ports::Ports;
+use tests::suite;
 use tests::trader::{self, RESTING, Trader};
-use tests::{http, suite};
 
 use crate::parallel::interfaces::formats;
 
@@ -184,7 +184,7 @@ impl Site {
     }
 
     async fn ledger(&self) -> Result<Value> {
-        Ok(serde_json::from_str(&http::get(self.trader.exchange.control_port(), "/ledger").await?.body)?)
+        self.trader.exchange.control().get("/ledger").await
     }
 }
 

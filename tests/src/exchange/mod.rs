@@ -1,5 +1,8 @@
 //! Simulated exchange (`tenure venue-sim`) in its own process.
 
+mod control;
+pub mod ledger;
+
 use std::ffi::OsStr;
 use std::path::Path;
 use std::process::Stdio;
@@ -10,6 +13,7 @@ use tokio::io::{AsyncBufReadExt, BufReader};
 use tokio::process::{Child, Command};
 use tokio::time::timeout;
 
+pub use self::control::Control;
 use crate::ports::Ports;
 use crate::suite;
 
@@ -73,18 +77,12 @@ impl Exchange {
         Ok(Exchange { ports, process })
     }
 
-    /// Returns the port of the control interface.
-    pub fn control_port(&self) -> u16 {
-        self.ports.base + 901
+    pub fn control(&self) -> Control {
+        Control::at(self.ports.base)
     }
 
     /// Returns the address for clients.
     pub fn address(&self) -> String {
         format!("127.0.0.1:{}", self.ports.base + 900)
-    }
-
-    /// Returns the address of the control interface.
-    pub fn control(&self) -> String {
-        format!("127.0.0.1:{}", self.control_port())
     }
 }
