@@ -11,6 +11,7 @@ use serde::Deserialize;
 use serde_json::Value;
 use tokio::process::Command;
 
+use crate::node::{Node, NodeFile};
 use crate::suite;
 
 /// Time limit for a command.
@@ -65,6 +66,14 @@ pub struct NodeStatus {
 impl Cli {
     pub fn new(endpoints: &[String]) -> Self {
         Self { endpoints: endpoints.join(","), binary: suite::binary(), authority: None, token: None }
+    }
+
+    pub fn of_nodes<'a>(nodes: impl IntoIterator<Item = &'a Node>) -> Self {
+        Self::of_files(nodes.into_iter().map(|node| &node.file))
+    }
+
+    pub fn of_files<'a>(files: impl IntoIterator<Item = &'a NodeFile>) -> Self {
+        Self::new(&Vec::from_iter(files.into_iter().map(NodeFile::api)))
     }
 
     /// Runs the commands of another build.

@@ -66,6 +66,11 @@ impl Cluster {
         Self::start_with(Options::default()).await
     }
 
+    /// Starts three nodes with the example desk, which can trade.
+    pub async fn start_with_desk() -> Result<Self> {
+        Self::start_with(Options { with_desk: true, ..Options::default() }).await
+    }
+
     pub async fn start_with(options: Options) -> Result<Self> {
         let ports = Ports::claim()?;
         let data = tempfile::Builder::new().prefix("tenure-e2e-").tempdir()?;

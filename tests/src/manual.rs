@@ -95,7 +95,7 @@ impl Site {
 
     /// Returns a client for the endpoints of all running nodes.
     pub fn cli(&self) -> Cli {
-        Cli::new(&self.running.values().map(|node| node.file.api()).collect::<Vec<_>>())
+        Cli::of_nodes(self.running.values())
     }
 
     pub async fn systemctl(&mut self, machine: u16, verb: &str) -> Result<()> {

@@ -54,6 +54,17 @@ impl NodeFile {
         Self { id, data, first_port, settings, environment, binary, keeps_file: false }
     }
 
+    /// Returns the file of a node with its data in `directory`, and the ports that `tenure dev` would give it.
+    pub fn numbered(id: u64, directory: &Path, base_port: u16) -> Self {
+        let number = u16::try_from(id).expect("nodes of a test are few");
+        Self::new(id, directory.join(format!("node{id}")), base_port + 100 * number + 1)
+    }
+
+    /// Returns the files of the nodes 1 to 3.
+    pub fn three(directory: &Path, base_port: u16) -> [Self; 3] {
+        [1, 2, 3].map(|id| Self::numbered(id, directory, base_port))
+    }
+
     pub fn api(&self) -> String {
         format!("127.0.0.1:{}", self.first_port)
     }
@@ -191,6 +202,15 @@ impl Node {
         self.child.kill().await?;
         Ok(self.file)
     }
+}
+
+/// Starts the nodes one after the other, each when the one before answers.
+pub async fn start_all(files: impl IntoIterator<Item = NodeFile>) -> Result<Vec<Node>> {
+    let mut nodes = Vec::new();
+    for file in files {
+        nodes.push(file.start().await?);
+    }
+    Ok(nodes)
 }
 
 /// Returns the last five lines of a log.

@@ -1,4 +1,4 @@
-//! Trader on the gateway account of nodes that a test starts itself, with a simulated exchange of its own.
+//! Trader on a gateway account, as an operator on the command line, with a simulated exchange of its own.
 //!
 //! The desk must have the strategy `manual` under the lease of that name.
 
@@ -10,8 +10,9 @@ use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 
 use crate::cli::{Cli, CommandResult};
+use crate::cluster::Cluster;
 use crate::exchange::Exchange;
-use crate::gateway::ACCOUNT;
+use crate::gateway::{self, ACCOUNT};
 use crate::wait;
 
 /// Terms of an order that rests in the book.
@@ -23,15 +24,27 @@ pub const MARKET: &str = "--symbol BTCUSDT --side buy --type market --quantity 0
 /// Time for the cluster to learn what the exchange knows. The proof that it never had an order takes 24 s.
 const KNOWN_WITHIN: Duration = Duration::from_secs(90);
 
+/// Time for the cluster to learn an outcome that needs no proof.
+const KNOWN_SOON: Duration = Duration::from_secs(15);
+
 pub struct Trader {
     pub exchange: Exchange,
     pub cli: Cli,
     pub account: &'static str,
     /// The `trader` of its orders.
     pub person: &'static str,
-    /// Options that name the lease and its fencing token.
-    lease: String,
+    /// Fencing token of the lease `manual`.
+    token: u64,
     orders: AtomicU64,
+}
+
+/// Starts the example desk at an exchange of its own, and waits until its account is reconciled.
+pub async fn open_desk() -> Result<(Cluster, Trader)> {
+    let exchange = Exchange::start().await?;
+    let cluster = gateway::cluster_at(format!("http://{}", exchange.address())).await?;
+    gateway::wait_settled(&cluster).await?;
+    let trader = Trader::begin(exchange, cluster.cli()).await?;
+    Ok((cluster, trader))
 }
 
 /// Returns the settings with which a node trades on accounts of the exchange, and writes their API keys into `directory`.
@@ -61,8 +74,8 @@ impl Trader {
     /// Acquires the lease for longer than any test.
     pub async fn begin(exchange: Exchange, cli: Cli) -> Result<Self> {
         let lease = cli.json(&["lease", "acquire", "manual", "--holder", "test", "--ttl", "30days"]).await?;
-        let lease = format!("--lease manual --token {}", lease["token"]);
-        Ok(Self { exchange, cli, account: ACCOUNT, person: "ann", lease, orders: AtomicU64::new(0) })
+        let token = lease["token"].as_u64().context("a token")?;
+        Ok(Self { exchange, cli, account: ACCOUNT, person: "ann", token, orders: AtomicU64::new(0) })
     }
 
     /// Runs a command line with `-o json`.
@@ -78,7 +91,12 @@ impl Trader {
     /// Submits an order under a new key.
     pub async fn submit(&self, terms: &str) -> Result<CommandResult> {
         let names = format!("--account {} --strategy manual --trader {}", self.account, self.person);
-        self.attempt(&format!("order submit {names} {} {} {terms}", self.next_key(), self.lease)).await
+        self.attempt(&format!("order submit {names} {} {} {terms}", self.next_key(), self.lease())).await
+    }
+
+    /// Submits an order that the cluster must authorise at once, and returns its id.
+    pub async fn submit_accepted(&self, terms: &str) -> Result<u64> {
+        self.submit(terms).await?.json()?["order_id"].as_u64().context("an order has an id")
     }
 
     /// Submits an order as soon as the account takes one, waits until it has this status, and returns its id.
@@ -94,11 +112,11 @@ impl Trader {
     }
 
     pub async fn cancel(&self, order: u64) -> Result<CommandResult> {
-        self.attempt(&format!("order cancel {order} {}", self.lease)).await
+        self.attempt(&format!("order cancel {order} {}", self.lease())).await
     }
 
     pub async fn replace(&self, order: u64, terms: &str) -> Result<Value> {
-        self.run(&format!("order replace {order} {} {} {terms}", self.next_key(), self.lease)).await
+        self.run(&format!("order replace {order} {} {} {terms}", self.next_key(), self.lease())).await
     }
 
     pub async fn get(&self, order: u64) -> Result<Value> {
@@ -107,6 +125,14 @@ impl Trader {
 
     pub async fn wait_status(&self, order: u64, status: &str) -> Result<Value> {
         self.wait_for(&format!("order get {order}"), |order| order["status"] == status).await
+    }
+
+    /// Waits for a status that the answer of the exchange, or its loss, must cause without delay.
+    pub async fn wait_status_soon(&self, order: u64, status: &str) -> Result<()> {
+        wait::until(KNOWN_SOON, status, || async {
+            Ok((self.get(order).await?["status"] == status).then_some(()))
+        })
+        .await
     }
 
     /// Repeats a command line until its output meets the condition, and returns that output.
@@ -137,9 +163,23 @@ impl Trader {
         self.exchange.control().arm(&[fault]).await
     }
 
+    /// Applies a fault to every new order from now on.
+    pub async fn fail_orders(&self, act: Value) -> Result<()> {
+        let matched = json!({"method": "POST", "path": "/api/v3/order"});
+        self.exchange
+            .control()
+            .arm(&[json!({"on": "request", "match": matched, "count": null, "do": act})])
+            .await
+    }
+
     /// Sends a request to the control API of the exchange.
     pub async fn control(&self, path: &str, body: &Value) -> Result<()> {
         self.exchange.control().post(path, body).await.map(drop)
+    }
+
+    /// Returns the options that name the lease and its fencing token.
+    pub fn lease(&self) -> String {
+        format!("--lease manual --token {}", self.token)
     }
 
     fn next_key(&self) -> String {

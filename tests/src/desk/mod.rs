@@ -87,10 +87,8 @@ impl Desk {
         let exchange = Exchange::start_sized(size.symbols + 2, size.accounts + 2, size.round_trip_ms).await?;
         let (ports, accounts) = (Ports::claim()?, Orders::accounts(size));
 
-        let files = [1, 2, 3].map(|id: u16| NodeFile {
-            binary: setup.program.clone(),
-            ..NodeFile::new(id.into(), directory.join(id.to_string()), ports.base + 100 * id + 1)
-        });
+        let files = NodeFile::three(&directory, ports.base)
+            .map(|file| NodeFile { binary: setup.program.clone(), ..file });
         let links = match setup.has_links {
             true => Some(Links::start(&directory, &files, &exchange.address()).await?),
             false => None,
@@ -101,7 +99,7 @@ impl Desk {
         };
         let nodes = try_join_all(files.map(start)).await?;
 
-        let cli = cli(&nodes);
+        let cli = Cli::of_nodes(&nodes);
         cli.json(&["init"]).await?;
         let file = directory.join("desk.toml");
         std::fs::write(&file, desk_file(&accounts, size.symbols, setup.position_max)?)?;
@@ -116,7 +114,7 @@ impl Desk {
     }
 
     pub fn cli(&self) -> Cli {
-        cli(&self.nodes)
+        Cli::of_nodes(&self.nodes)
     }
 
     pub fn http_ports(&self) -> Vec<u16> {
@@ -175,7 +173,7 @@ impl Desk {
     pub async fn wait_open(&self) -> Result<()> {
         wait::until(TIMEOUT, "all symbols to open", || async {
             sleep(POLL_PAUSE).await;
-            let status = cli(&self.nodes).json(&["reconcile", "status"]).await?;
+            let status = self.cli().json(&["reconcile", "status"]).await?;
             let is_open =
                 |account: &&Value| account["reconciled"] == true && account["closed_symbols"][0].is_null();
             let open = status.as_array().into_iter().flatten().filter(is_open).count();
@@ -188,7 +186,7 @@ impl Desk {
     /// Waits for an active leader among the running nodes, and returns its index.
     pub async fn leader(&self) -> Result<usize> {
         wait::until(TIMEOUT, "an active leader", || async {
-            let active = cli(&self.nodes).status().await?.active;
+            let active = self.cli().status().await?.active;
             Ok(self.nodes.iter().position(|node| Some(node.file.id) == active))
         })
         .await
@@ -255,10 +253,6 @@ impl Desk {
         try_join_all(self.nodes.into_iter().map(Node::kill)).await?;
         Ok(std::fs::remove_dir_all(self.directory)?)
     }
-}
-
-fn cli(nodes: &[Node]) -> Cli {
-    Cli::new(&nodes.iter().map(|node| node.file.api()).collect::<Vec<_>>())
 }
 
 fn with_keys(mut file: NodeFile, exchange: &str, accounts: &[String]) -> NodeFile {

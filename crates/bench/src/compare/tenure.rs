@@ -40,11 +40,8 @@ impl Tenure {
         settings: &str,
     ) -> Result<Self> {
         let ports = Ports::claim()?;
-        let start = |id: u16| {
-            let file = NodeFile::new(id.into(), directory.join(id.to_string()), ports.base + 100 * id + 1);
-            NodeFile { binary: program.into(), settings: settings.into(), ..file }.start()
-        };
-        let nodes = try_join_all((1..=3).map(start)).await?;
+        let start = |file| NodeFile { binary: program.into(), settings: settings.into(), ..file }.start();
+        let nodes = try_join_all(NodeFile::three(directory, ports.base).map(start)).await?;
         let mut tenure = Self { nodes, tokens: Vec::new(), _ports: ports };
         tenure.cli().json(&["init"]).await?;
         tenure.wait_ready().await?;
@@ -70,7 +67,7 @@ impl Tenure {
         for node in &self.nodes {
             // A file may be renamed after it was listed.
             let files = std::fs::read_dir(node.file.data.join("wal"))?.flatten();
-            blocks += files.flat_map(|file| file.metadata()).map(|it| it.blocks()).sum::<u64>();
+            blocks += files.flat_map(|file| file.metadata()).map(|metadata| metadata.blocks()).sum::<u64>();
         }
         Ok(blocks)
     }
@@ -102,7 +99,7 @@ impl Tenure {
     }
 
     fn cli(&self) -> Cli {
-        Cli::new(&Vec::from_iter(self.nodes.iter().map(|node| node.file.api())))
+        Cli::of_nodes(&self.nodes)
     }
 }
 

@@ -4,7 +4,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
 use rustix::process::Signal;
-use tests::cluster::{Cluster, Options};
+use tests::cluster::Cluster;
 use tests::{figures, gateway, goal, http, suite, wait};
 
 const KILLS: usize = 20;
@@ -17,7 +17,7 @@ const TRADES_WITHIN: Duration = Duration::from_secs(60);
 #[test]
 fn gateway_trades_soon_after_leader_kill() {
     suite::exclusive("gateway_leader_killed", async {
-        let mut cluster = Cluster::start_with(Options { with_desk: true, ..Options::default() }).await?;
+        let mut cluster = Cluster::start_with_desk().await?;
         let token = gateway::acquire(&cluster).await?;
         let mut outages = Vec::new();
         for round in 0..suite::rounds(KILLS) {

@@ -39,7 +39,7 @@ fn idle_connections_disturb_nobody() {
         process::allow_open_files(3 * FILES as u64)?;
         let (ports, directory) = (Ports::claim()?, tempfile::tempdir()?);
         let nodes = start(ports.base, directory.path()).await?;
-        let cli = Cli::new(&Vec::from_iter(nodes.iter().map(|node| node.file.api())));
+        let cli = Cli::of_nodes(&nodes);
         cli.json(&["init"]).await?;
         let before = all_ready(&cli, [0, 1, 2].map(|index| nodes[index].file.http_port())).await?;
         let leader = nodes.iter().find(|node| Some(node.file.id) == before.leader).context("a leader")?;
@@ -105,10 +105,7 @@ fn idle_connections_disturb_nobody() {
 async fn start(base_port: u16, directory: &Path) -> Result<Vec<Node>> {
     let binary =
         suite::wrapped_binary(directory, &format!("ulimit -n {FILES}; ulimit -v {ADDRESS_SPACE_KIB}; exec"))?;
-    let files = [1, 2, 3].map(|id: u16| {
-        let file = NodeFile::new(id.into(), directory.join(format!("node{id}")), base_port + 100 * id + 1);
-        NodeFile { binary: binary.clone(), ..file }
-    });
+    let files = NodeFile::three(directory, base_port).map(|file| NodeFile { binary: binary.clone(), ..file });
     files.iter().try_for_each(|file| file.write().map(drop))?;
     let authority = Authority::create(directory.join("authority"), &files).await?;
     let mut nodes = Vec::new();

@@ -67,9 +67,8 @@ impl Site {
         let (mut disks, mut files) = (Vec::new(), Vec::new());
         for node in NODES {
             let disk = Disk::make(&place, &format!("node{node}"), DISK_BYTES).await?;
-            let first_port = ports.base + 100 * u16::try_from(node)? + 1;
-            let mut file = NodeFile::new(node, disk.path().to_owned(), first_port);
-            file.settings = SETTINGS.into();
+            let file = NodeFile::numbered(node, disk.path(), ports.base);
+            let file = NodeFile { data: disk.path().to_owned(), settings: SETTINGS.into(), ..file };
             disks.push(disk);
             files.push(file);
         }
@@ -89,7 +88,7 @@ impl Site {
     }
 
     pub(super) fn cli(&self) -> Cli {
-        Cli::new(&self.files.iter().map(NodeFile::api).collect::<Vec<_>>())
+        Cli::of_files(&self.files)
     }
 
     pub(super) fn redis_ports(&self) -> [u16; 3] {

@@ -37,7 +37,7 @@ pub(super) struct Site {
     /// Dropped first, because the cgroup of a running process cannot be removed. `None` while a node is down.
     nodes: [Option<Node>; 3],
     processors: Processors,
-    files: Vec<NodeFile>,
+    files: [NodeFile; 3],
     /// Last known counters of every process.
     counts: BTreeMap<u32, Counts>,
     _ports: Ports,
@@ -50,14 +50,10 @@ impl Site {
         let Setting { snapshot_entries, retain_mib, .. } = setting;
         let ports = Ports::claim()?;
         let data = tempfile::Builder::new().prefix("tenure-soak-").tempdir()?;
-        let mut files = Vec::new();
-        for node in NODES {
-            let first_port = ports.base + 100 * u16::try_from(node)? + 1;
-            let mut file = NodeFile::new(node, data.path().join(format!("node{node}")), first_port);
-            file.settings =
-                format!("{LOG}retain = \"{retain_mib}MiB\"\n[raft]\nsnapshot_entries = {snapshot_entries}\n");
-            files.push(file);
-        }
+        let settings =
+            format!("{LOG}retain = \"{retain_mib}MiB\"\n[raft]\nsnapshot_entries = {snapshot_entries}\n");
+        let files = NodeFile::three(data.path(), ports.base)
+            .map(|file| NodeFile { settings: settings.clone(), ..file });
         let processors = Processors::claim()?;
         let mut site = Self {
             nodes: [None, None, None],
@@ -88,7 +84,7 @@ impl Site {
     }
 
     pub(super) fn cli(&self) -> Cli {
-        Cli::new(&self.files.iter().map(NodeFile::api).collect::<Vec<_>>())
+        Cli::of_files(&self.files)
     }
 
     pub(super) fn redis_ports(&self) -> [u16; 3] {

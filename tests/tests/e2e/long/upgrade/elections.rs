@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use anyhow::Result;
 use tests::cli::Cli;
-use tests::node::NodeFile;
+use tests::node::{self, NodeFile};
 use tests::ports::Ports;
 use tests::{suite, wait};
 
@@ -20,19 +20,15 @@ fn mixed_group_elects_after_crashes() {
     });
 }
 
-async fn kill_each_leader(released: PathBuf, old_nodes: u16) -> Result<()> {
+async fn kill_each_leader(released: PathBuf, old_nodes: usize) -> Result<()> {
     let (ports, place) = (Ports::claim()?, tempfile::Builder::new().prefix("tenure-e2e-").tempdir()?);
-    let mut nodes = Vec::new();
-    for id in 1..=3_u16 {
-        let mut file =
-            NodeFile::new(id.into(), place.path().join(format!("node{id}")), ports.base + 100 * id + 1);
-        if id <= old_nodes {
-            file.binary = released.clone();
-        }
-        nodes.push(file.start().await?);
+    let mut files = NodeFile::three(place.path(), ports.base);
+    for file in &mut files[..old_nodes] {
+        file.binary = released.clone();
     }
+    let mut nodes = node::start_all(files).await?;
     suite::keep_on_failure(place);
-    let cli = Cli::new(&nodes.iter().map(|node| node.file.api()).collect::<Vec<_>>());
+    let cli = Cli::of_nodes(&nodes);
     cli.clone().with_binary(&released).json(&["init"]).await?;
     for node in std::mem::take(&mut nodes) {
         let id = node.file.id;

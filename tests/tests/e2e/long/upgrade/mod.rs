@@ -21,7 +21,7 @@ use serde_json::json;
 use tests::cli::{Cli, Status};
 use tests::exchange::Exchange;
 use tests::gateway::ACCOUNT;
-use tests::node::{Node, NodeFile};
+use tests::node::{self, Node, NodeFile};
 use tests::ports::Ports;
 use tests::resp::Connection;
 use tests::trader::{self, RESTING};
@@ -165,14 +165,13 @@ impl Group {
     async fn found(ports: &Ports, place: &Path, released: PathBuf) -> Result<Self> {
         let exchange = Exchange::start_sized(SYMBOLS, 2, 0).await?;
         let settings = trader::settings(&exchange, VENUE, &[ACCOUNT, STUCK], place).await? + SETTINGS;
-        let mut nodes = Vec::new();
-        for id in 1..=3_u16 {
-            let first_port = ports.base + 100 * id + 1;
-            let mut file = NodeFile::new(id.into(), place.join(format!("node{id}")), first_port);
-            (file.settings, file.binary) = (settings.clone(), released.clone());
-            nodes.push(file.start().await?);
-        }
-        let cli = Cli::new(&nodes.iter().map(|node| node.file.api()).collect::<Vec<_>>());
+        let files = NodeFile::three(place, ports.base).map(|file| NodeFile {
+            settings: settings.clone(),
+            binary: released.clone(),
+            ..file
+        });
+        let nodes = node::start_all(files).await?;
+        let cli = Cli::of_nodes(&nodes);
         cli.json(&["init"]).await?;
         crate::parallel::interfaces::formats::active(&cli).await?;
         let token = trading::open_desk(nodes[0].file.first_port).await?;

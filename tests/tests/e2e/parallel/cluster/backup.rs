@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 use tests::cli::Cli;
-use tests::node::{Node, NodeFile};
+use tests::node::{self, Node, NodeFile};
 use tests::ports::Ports;
 use tests::resp::Connection;
 use tests::{figures, suite, wait};
@@ -29,15 +29,12 @@ impl Nodes {
     async fn start(directory: &Path) -> Result<Self> {
         let ports = Ports::claim()?;
         std::fs::create_dir_all(directory)?;
-        let mut nodes = Vec::new();
-        for id in 1..=3_u16 {
-            let data = directory.join(format!("node{id}"));
-            let mut file = NodeFile::new(id.into(), data, ports.base + 100 * id + 1);
+        let mut files = NodeFile::three(directory, ports.base);
+        for file in &mut files {
             file.settings += "[redis]\nallow_flush = true\n";
-            nodes.push(file.start().await?);
         }
-        let endpoints: Vec<String> = nodes.iter().map(|node| node.file.api()).collect();
-        Ok(Self { nodes, cli: Cli::new(&endpoints), _ports: ports })
+        let cli = Cli::of_files(&files);
+        Ok(Self { nodes: node::start_all(files).await?, cli, _ports: ports })
     }
 
     async fn founded(directory: &Path) -> Result<Self> {

@@ -36,7 +36,7 @@ fn interfaces_report_the_same_problems() {
 #[test]
 fn diagnosis_hides_accounts_of_others() {
     suite::parallel("diagnosis_rights", async {
-        let cluster = Cluster::start_with(Options { with_desk: true, ..Options::default() }).await?;
+        let cluster = Cluster::start_with_desk().await?;
         let tokens = add_roles(&cluster).await?;
         let (viewer, admin) = (&tokens[0], &tokens[3]);
         // The strategy trades on the viewer's account.

@@ -4,24 +4,11 @@ use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
 use tests::cli::Cli;
-use tests::node::{Node, NodeFile};
+use tests::node::{self, NodeFile};
 use tests::ports::Ports;
 use tests::{suite, wait};
 
 const SERVES_WITHIN: Duration = Duration::from_secs(20);
-
-async fn start(ports: &Ports, directory: &tempfile::TempDir) -> Result<Vec<Node>> {
-    let mut nodes = Vec::new();
-    for id in 1..=3_u16 {
-        let data = directory.path().join(format!("node{id}"));
-        nodes.push(NodeFile::new(id.into(), data, ports.base + 100 * id + 1).start().await?);
-    }
-    Ok(nodes)
-}
-
-fn endpoints(nodes: &[Node]) -> Vec<String> {
-    nodes.iter().map(|node| node.file.api()).collect()
-}
 
 async fn recover(cli: &Cli, node: &NodeFile, yes: bool) -> Result<tests::cli::CommandResult> {
     let path = node.path();
@@ -44,8 +31,8 @@ async fn acquire(cli: &Cli, name: &str, ttl: &str) -> Result<u64> {
 fn recovery_needs_all_others_dead() {
     suite::parallel("recovery", async {
         let (ports, directory) = (Ports::claim()?, tempfile::tempdir()?);
-        let mut nodes = start(&ports, &directory).await?;
-        let cli = Cli::new(&endpoints(&nodes));
+        let mut nodes = node::start_all(NodeFile::three(directory.path(), ports.base)).await?;
+        let cli = Cli::of_nodes(&nodes);
         cli.json(&["init"]).await?;
         let token = acquire(&cli, "desk", "10m").await?;
 
@@ -84,8 +71,8 @@ fn recovery_needs_all_others_dead() {
 fn new_cluster_exceeds_old_tokens() {
     suite::parallel("tokens_above", async {
         let (ports, directory) = (Ports::claim()?, tempfile::tempdir()?);
-        let nodes = start(&ports, &directory).await?;
-        let cli = Cli::new(&endpoints(&nodes));
+        let nodes = node::start_all(NodeFile::three(directory.path(), ports.base)).await?;
+        let cli = Cli::of_nodes(&nodes);
         let greatest = 17_592_186_044_420_u64;
         cli.run_json(&["init", "--tokens-above", "9007199254740992"]).await?.expect(2, "INVALID")?;
         cli.json(&["init", "--tokens-above", &greatest.to_string()]).await?;

@@ -7,8 +7,8 @@ use anyhow::{Context, Result, ensure};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 use tests::cli::Cli;
-use tests::cluster::{Cluster, Options, all_ready};
-use tests::node::{Node, NodeFile};
+use tests::cluster::{Cluster, all_ready};
+use tests::node::{self, Node, NodeFile};
 use tests::ports::Ports;
 use tests::{figures, goal, grpc, http, suite, wait};
 use tokio::task::JoinSet;
@@ -109,12 +109,10 @@ async fn inflict(fault: &str, mut nodes: Vec<Node>, holder: &Holder) -> Result<V
 fn downtime_is_what_a_client_measured() {
     suite::parallel("report_downtime", async {
         let (ports, directory) = (Ports::claim()?, tempfile::tempdir()?);
-        let api = [1, 2, 3].map(|id| ports.base + 100 * id + 1);
-        let mut nodes = Vec::new();
-        for (id, port) in (1..).zip(api) {
-            nodes.push(NodeFile::new(id, directory.path().join(format!("node{id}")), port).start().await?);
-        }
-        let cli = Cli::new(&nodes.iter().map(|node| node.file.api()).collect::<Vec<_>>());
+        let files = NodeFile::three(directory.path(), ports.base);
+        let api = files.each_ref().map(|file| file.first_port);
+        let mut nodes = node::start_all(files).await?;
+        let cli = Cli::of_nodes(&nodes);
         let http_ports = [0, 1, 2].map(|index| nodes[index].file.http_port());
         cli.json(&["init"]).await?;
         wait::until(WITHIN, "the first records", || async {
@@ -167,7 +165,7 @@ fn downtime_is_what_a_client_measured() {
 #[test]
 fn reports_show_accounts_breakers_and_jobs() {
     suite::parallel("report_desk", async {
-        let mut cluster = Cluster::start_with(Options { with_desk: true, ..Options::default() }).await?;
+        let mut cluster = Cluster::start_with_desk().await?;
         let cli = cluster.cli();
         wait::until(WITHIN, "an open account", || async {
             Ok(cli.json(&["audit", "list", "--action", "account reconciled"]).await?.get(0).cloned())

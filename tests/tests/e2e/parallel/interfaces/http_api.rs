@@ -9,7 +9,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use anyhow::{Context, Result, ensure};
 use rustix::process::Signal;
 use serde_json::Value;
-use tests::cluster::{Cluster, Options};
+use tests::cluster::Cluster;
 use tests::manual::SHOWN_WITHIN;
 use tests::{gateway, suite, wait};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -202,7 +202,7 @@ fn is_stopped(pid: u32) -> Result<Option<()>> {
 #[test]
 fn examples_reply_as_shown() {
     suite::parallel("http_api", async {
-        let mut cluster = Cluster::start_with(Options { with_desk: true, ..Options::default() }).await?;
+        let mut cluster = Cluster::start_with_desk().await?;
         let now = SystemTime::now().duration_since(UNIX_EPOCH)?.as_millis().to_string();
         let examples = examples();
         let mut ids: Ids = [("TOKEN", TOKEN), (SHOWN_HASH, TOKEN_HASH)]

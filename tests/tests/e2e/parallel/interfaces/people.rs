@@ -2,7 +2,7 @@
 
 use anyhow::{Result, ensure};
 use tests::cli::{Cli, CommandResult};
-use tests::cluster::{Cluster, Options};
+use tests::cluster::Cluster;
 use tests::node::NodeFile;
 use tests::ports::Ports;
 use tests::{http, resp, suite};
@@ -19,7 +19,7 @@ async fn run(cli: &Cli, line: &str) -> Result<CommandResult> {
 #[test]
 fn slips_warn_and_change_nothing() {
     suite::parallel("people_slips", async {
-        let cluster = Cluster::start_with(Options { with_desk: true, ..Options::default() }).await?;
+        let cluster = Cluster::start_with_desk().await?;
         let cli = cluster.cli();
         run(&cli, "user add bot --role TRADER --account main --lease-prefix desk/").await?.expect(0, "")?;
         for (line, code, warning) in [
@@ -61,7 +61,7 @@ fn slips_warn_and_change_nothing() {
 fn node_takes_marks_and_refuses_pages() {
     suite::parallel("people_node", async {
         let (ports, directory) = (Ports::claim()?, tempfile::tempdir()?);
-        let mut file = NodeFile::new(1, directory.path().join("node1"), ports.base + 101);
+        let mut file = NodeFile::numbered(1, directory.path(), ports.base);
         let password = directory.path().join("password");
         std::fs::write(&password, "\u{feff}secret\r\n")?;
         file.settings +=

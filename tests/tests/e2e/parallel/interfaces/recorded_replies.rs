@@ -92,7 +92,7 @@ pub(crate) fn directory() -> PathBuf {
 /// Sends the requests of a recording to a new group of one node, and returns them with the present replies.
 pub(crate) async fn replay(recording: &Recording) -> Result<Recording> {
     let (ports, place) = (Ports::claim()?, tempfile::Builder::new().prefix("tenure-e2e-").tempdir()?);
-    let mut file = NodeFile::new(1, place.path().join("node1"), ports.base + 101);
+    let mut file = NodeFile::numbered(1, place.path(), ports.base);
     file.settings = format!("[redis]\nallow_flush = true\n{}", file.settings);
     let node = file.start().await?;
     let (http_port, redis_port) = (node.file.http_port(), node.file.redis_port());

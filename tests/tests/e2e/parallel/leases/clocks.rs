@@ -10,7 +10,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 use tests::cli::Cli;
-use tests::node::{Node, NodeFile};
+use tests::node::{self, Node, NodeFile};
 use tests::ports::Ports;
 use tests::resp::{Connection, Value as Reply};
 use tests::{figures, suite, wait};
@@ -91,14 +91,12 @@ fn leader_signs_with_majority_clock() {
 
 /// Starts a cluster whose nodes read their clocks from files in `directory`.
 async fn start(library: &OsString, ports: &Ports, directory: &Path) -> Result<(Vec<Node>, Cli)> {
-    let mut nodes: Vec<Node> = Vec::new();
-    for id in 1..=3 {
-        let first = ports.base + 100 * u16::try_from(id)? + 1;
-        let mut file = NodeFile::new(id, directory.join(format!("node{id}")), first);
-        file.environment = environment(library, directory.join(format!("clock{id}")));
-        nodes.push(file.start().await?);
+    let mut files = NodeFile::three(directory, ports.base);
+    for file in &mut files {
+        file.environment = environment(library, directory.join(format!("clock{}", file.id)));
     }
-    let cli = Cli::new(&nodes.iter().map(|node| node.file.api()).collect::<Vec<_>>());
+    let nodes = node::start_all(files).await?;
+    let cli = Cli::of_nodes(&nodes);
     cli.json(&["init"]).await?;
     wait::until(Duration::from_secs(20), "an active leader", || async { Ok(cli.status().await?.active) })
         .await?;

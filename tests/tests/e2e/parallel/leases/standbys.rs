@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 use serde_json::json;
-use tests::cluster::{Cluster, Options};
+use tests::cluster::Cluster;
 use tests::{gateway, http, process, suite, wait};
 use tokio::process::Command;
 
@@ -14,7 +14,7 @@ const WITHIN: Duration = Duration::from_secs(20);
 #[test]
 fn dead_standby_becomes_a_problem() {
     suite::parallel("standbys", async {
-        let cluster = Cluster::start_with(Options { with_desk: true, ..Options::default() }).await?;
+        let cluster = Cluster::start_with_desk().await?;
         let (cli, file) = (cluster.cli(), cluster.data().join("demanding.toml"));
         gateway::acquire(&cluster).await?;
 
@@ -63,7 +63,7 @@ async fn wait_for_problem(cluster: &Cluster) -> Result<()> {
 #[test]
 fn standby_outlasts_a_lost_quorum() {
     suite::parallel("standby_without_quorum", async {
-        let cluster = Cluster::start_with(Options { with_desk: true, ..Options::default() }).await?;
+        let cluster = Cluster::start_with_desk().await?;
         let (cli, pids) = (cluster.cli(), cluster.pids().await?);
         let token = gateway::acquire(&cluster).await?.to_string();
 

@@ -165,7 +165,7 @@ fn node_check_warns_of_root_only_files() {
 fn node_check_fails_where_start_does() {
     suite::parallel("config_start", async {
         let (ports, directory) = (Ports::claim()?, tempfile::tempdir()?);
-        let node = NodeFile::new(1, directory.path().join("node1"), ports.base + 101).start().await?;
+        let node = NodeFile::numbered(1, directory.path(), ports.base).start().await?;
         let (cli, path) = (Cli::new(&[node.file.api()]), node.file.path().display().to_string());
         cli.json(&["init"]).await?;
         cli.run(&["node", "check", &path]).await?.expect(0, "")?;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use rustix::process::Signal;
 use serde_json::{Value, json};
-use tests::cluster::{Cluster, Options};
+use tests::cluster::Cluster;
 use tests::{gateway, grpc, http, suite, wait};
 
 use crate::parallel::security::access::{add_roles, enforce, json_as};
@@ -19,7 +19,7 @@ const TRACE: &str = "5c1e7d0a9b2f4e6c8d3a1b0f7e9c2d4a";
 #[test]
 fn each_change_has_one_line() {
     suite::parallel("activity", async {
-        let mut cluster = Cluster::start_with(Options { with_desk: true, ..Options::default() }).await?;
+        let mut cluster = Cluster::start_with_desk().await?;
         let token = gateway::acquire(&cluster).await?;
         gateway::wait_settled(&cluster).await?;
         let filled = r#"tenure_orders_total{account="main",status="filled"}"#;
@@ -120,7 +120,7 @@ fn lost_quorum_is_an_error() {
 #[test]
 fn positions_need_login_for_their_account() {
     suite::parallel("private_metrics", async {
-        let cluster = Cluster::start_with(Options { with_desk: true, ..Options::default() }).await?;
+        let cluster = Cluster::start_with_desk().await?;
         place(&cluster, gateway::acquire(&cluster).await?, 0, false).await?;
         line(&cluster, &json!({"message": "position changed"})).await?;
         let port = cluster.http(cluster.leader().await?);

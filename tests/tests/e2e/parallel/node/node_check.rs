@@ -4,7 +4,7 @@ use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 use tests::authority::Authority;
 use tests::cli::{Cli, CommandResult};
-use tests::node::{Node, NodeFile};
+use tests::node::{self, NodeFile};
 use tests::ports::Ports;
 use tests::suite;
 
@@ -16,14 +16,7 @@ fn peer_check_names_each_fault() {
     let Some(faketime) = suite::tool("node_check", "TENURE_FAKETIME") else { return };
     suite::parallel("node_check", async {
         let (ports, directory) = (Ports::claim()?, tempfile::tempdir()?);
-        let file = |id: u16| {
-            let data = directory.path().join(format!("node{id}"));
-            NodeFile::new(u64::from(id), data, ports.base + 100 * id + 1)
-        };
-        let mut nodes: Vec<Node> = Vec::new();
-        for id in 1..=3 {
-            nodes.push(file(id).start().await?);
-        }
+        let mut nodes = node::start_all(NodeFile::three(directory.path(), ports.base)).await?;
         let endpoints: Vec<String> = nodes.iter().map(|node| node.file.api()).collect();
         let own = nodes[0].file.path();
         let check = ["node", "check", own.to_str().context("a plain path")?, "--peers"];
@@ -39,10 +32,10 @@ fn peer_check_names_each_fault() {
         for node in nodes.drain(1..) {
             node.stop().await?;
         }
-        let mut late = file(2);
+        let mut late = NodeFile::numbered(2, directory.path(), ports.base);
         late.environment = vec![("LD_PRELOAD".into(), faketime), ("FAKETIME".into(), "-2s".into())];
         late.environment.push(("FAKETIME_DONT_FAKE_MONOTONIC".into(), "1".into()));
-        let mut closed = file(3);
+        let mut closed = NodeFile::numbered(3, directory.path(), ports.base);
         let (nobody, nowhere) =
             (format!("127.0.0.1:{}", ports.base + 479), format!("127.0.0.1:{}", ports.base + 401));
         closed.settings += &format!("[advertise]\nredis = {nobody:?}\n");
@@ -69,9 +62,8 @@ fn peer_check_reports_fallback_without_tls() {
     suite::parallel("node_check_tls", async {
         let (ports, directory) = (Ports::claim()?, tempfile::tempdir()?);
         let mut files = Vec::new();
-        for id in 1..=2_u16 {
-            let data = directory.path().join(format!("node{id}"));
-            let node = NodeFile::new(id.into(), data, ports.base + 100 * id + 1).start().await?;
+        for id in 1..=2 {
+            let node = NodeFile::numbered(id, directory.path(), ports.base).start().await?;
             files.push(node.stop().await?);
         }
         let authority = Authority::create(directory.path().join("authority"), &files).await?;

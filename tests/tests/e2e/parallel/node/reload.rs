@@ -14,7 +14,7 @@ const RELOADED_WITHIN: Duration = Duration::from_secs(10);
 fn sighup_reloads_log_filter() {
     suite::parallel("reload", async {
         let (ports, directory) = (Ports::claim()?, tempfile::tempdir()?);
-        let mut file = NodeFile::new(1, directory.path().join("node1"), ports.base + 101);
+        let mut file = NodeFile::numbered(1, directory.path(), ports.base);
         file.environment.push(("TENURE_LOG".into(), "".into()));
         let mut node = file.start().await?;
         let path = node.file.path();

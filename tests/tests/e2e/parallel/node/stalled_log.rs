@@ -19,7 +19,7 @@ const WITHIN: Duration = Duration::from_secs(60);
 fn stalled_readers_block_nothing() {
     suite::parallel("stalled_log", async {
         let (ports, directory) = (Ports::claim()?, tempfile::tempdir()?);
-        let file = NodeFile::new(1, directory.path().join("node1"), ports.base + 101);
+        let file = NodeFile::numbered(1, directory.path(), ports.base);
         let systemd = directory.path().join("notify");
         let _unread = UnixDatagram::bind(&systemd)?;
         // Each sender has a buffer of its own, too.

@@ -69,7 +69,7 @@ fn node_reports_readiness_and_role() {
     suite::parallel("systemd", async {
         let (ports, directory) = (Ports::claim()?, tempfile::tempdir()?);
         let systemd = Supervisor::listen(directory.path())?;
-        let mut file = NodeFile::new(1, directory.path().join("node1"), ports.base + 101);
+        let mut file = NodeFile::numbered(1, directory.path(), ports.base);
         file.environment = systemd.environment();
         let node = file.launch()?;
 

@@ -89,7 +89,7 @@ pub(crate) async fn enforce(cluster: &Cluster, admin: &str) -> Result<()> {
 #[test]
 fn matrix_shows_who_may_send_what() {
     suite::parallel("role_matrix", async {
-        let cluster = Cluster::start_with(Options { with_desk: true, ..Options::default() }).await?;
+        let cluster = Cluster::start_with_desk().await?;
         let tokens = add_roles_with(&cluster, &["--all-leases", "--all-accounts"]).await?;
         enforce(&cluster, &tokens[3]).await?;
         let mut matrix = String::new();
@@ -354,7 +354,7 @@ fn closed_endpoints_need_a_login() {
 #[test]
 fn dev_opens_data_with_enforced_rights() {
     suite::parallel("dev_enforced", async {
-        let mut cluster = Cluster::start_with(Options { with_desk: true, ..Options::default() }).await?;
+        let mut cluster = Cluster::start_with_desk().await?;
         let tokens = add_roles(&cluster).await?;
         enforce(&cluster, &tokens[3]).await?;
         cluster.stop().await?;
@@ -389,7 +389,7 @@ fn dev_starts_without_sockets() {
 #[test]
 fn relay_needs_the_account_and_the_lease() {
     suite::parallel("relay_rights", async {
-        let cluster = Cluster::start_with(Options { with_desk: true, ..Options::default() }).await?;
+        let cluster = Cluster::start_with_desk().await?;
         let tokens = add_roles(&cluster).await?;
         enforce(&cluster, &tokens[3]).await?;
         let login: MetadataValue<Ascii> = format!("Bearer {}", tokens[1]).parse()?;

@@ -10,7 +10,7 @@ use tempfile::TempDir;
 use tests::authority::Authority;
 use tests::cli::Cli;
 use tests::cluster::{Cluster, Options};
-use tests::node::{LOG, Node, NodeFile};
+use tests::node::{self, LOG, Node, NodeFile};
 use tests::ports::Ports;
 use tests::resp::Connection;
 use tests::{figures, suite, wait};
@@ -186,12 +186,8 @@ impl Nodes {
     /// Founds a cluster without TLS.
     async fn found() -> Result<Self> {
         let (ports, place) = (Ports::claim()?, tempfile::Builder::new().prefix("tenure-e2e-").tempdir()?);
-        let mut nodes = Vec::new();
-        for id in 1..=3_u16 {
-            let data = place.path().join(format!("node{id}"));
-            nodes.push(NodeFile::new(id.into(), data, ports.base + 100 * id + 1).start().await?);
-        }
-        let cli = Cli::new(&nodes.iter().map(|node| node.file.api()).collect::<Vec<_>>());
+        let nodes = node::start_all(NodeFile::three(place.path(), ports.base)).await?;
+        let cli = Cli::of_nodes(&nodes);
         cli.json(&["init"]).await?;
         Ok(Self { place, _ports: ports, nodes, cli })
     }
@@ -272,7 +268,7 @@ fn running_cluster_switches_to_tls() {
 fn root_reaches_node_with_expired_certificate() {
     suite::parallel("tls_expired", async {
         let (ports, place) = (Ports::claim()?, tempfile::Builder::new().prefix("tenure-e2e-").tempdir()?);
-        let mut file = NodeFile::new(1, place.path().join("node1"), ports.base + 101);
+        let mut file = NodeFile::numbered(1, place.path(), ports.base);
         let plain = Cli::new(&[file.api()]);
         let node = file.start().await?;
         plain.json(&["init"]).await?;
@@ -396,7 +392,7 @@ fn every_listener_refuses_wrong_certificates() {
         write("foreign", &issue(&foreign, &node, now)?)?;
         write("user", &issue(&ours, &alice, now)?)?;
 
-        let mut file = NodeFile::new(1, place.path().join("node1"), ports.base + 101);
+        let mut file = NodeFile::numbered(1, place.path(), ports.base);
         file.settings += &format!(
             "[tls]\ncertificate = {certificate:?}\nkey = {key:?}\nauthority = {trusted:?}\nclient_certificates = \"required\"\n"
         );

@@ -29,7 +29,7 @@ const HOLD_MS: u64 = 60_000;
 #[test]
 fn dev_prints_a_working_order_command() {
     suite::parallel("gateway_command", async {
-        let cluster = Cluster::start_with(Options { with_desk: true, ..Options::default() }).await?;
+        let cluster = Cluster::start_with_desk().await?;
         let line = cluster.announced.iter().find(|line| line.contains("order submit"));
         let line = line.context("`tenure dev` prints an order command")?;
         let shell = Command::new("sh").arg("-c").arg(line.trim()).stdin(Stdio::null()).output().await?;

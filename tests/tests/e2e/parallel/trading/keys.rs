@@ -10,7 +10,7 @@ use tests::{gateway, suite, wait};
 #[test]
 fn status_names_nodes_without_a_key() {
     suite::parallel("keys", async {
-        let cluster = Cluster::start_with(Options { with_desk: true, ..Options::default() }).await?;
+        let cluster = Cluster::start_with_desk().await?;
         gateway::wait_settled(&cluster).await?;
         let cli = cluster.cli();
         let status = cli.json(&["status"]).await?;

@@ -6,11 +6,9 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use rustix::process::Signal;
 use serde_json::{Value, json};
-use tests::exchange::Exchange;
-use tests::gateway::{cluster_at, wait_settled};
 use tests::order_desk::Desk;
 use tests::suite;
-use tests::trader::{RESTING, Trader};
+use tests::trader::{RESTING, open_desk};
 use tokio::io::{AsyncBufReadExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdout, Command};
 use tokio::time::timeout;
@@ -77,10 +75,7 @@ fn order_tail_survives_node_kill() {
 #[test]
 fn submit_waits_for_venue_outcome() {
     suite::parallel("order_wait", async {
-        let exchange = Exchange::start().await?;
-        let cluster = cluster_at(format!("http://{}", exchange.address())).await?;
-        wait_settled(&cluster).await?;
-        let trader = Trader::begin(exchange, cluster.cli()).await?;
+        let (_cluster, trader) = open_desk().await?;
         // Once one order is open, the account takes orders.
         trader.place(RESTING, "OPEN").await?;
 

@@ -1,20 +1,10 @@
 //! Positions, balances and findings on the command line and over HTTP.
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Context, ensure};
 use serde_json::{Value, json};
-use tests::cluster::Cluster;
-use tests::exchange::Exchange;
-use tests::gateway::{ACCOUNT, cluster_at, wait_settled};
-use tests::trader::{MARKET, Trader};
+use tests::gateway::ACCOUNT;
+use tests::trader::{MARKET, open_desk};
 use tests::{http, suite};
-
-async fn open() -> Result<(Cluster, Trader)> {
-    let exchange = Exchange::start().await?;
-    let cluster = cluster_at(format!("http://{}", exchange.address())).await?;
-    wait_settled(&cluster).await?;
-    let trader = Trader::begin(exchange, cluster.cli()).await?;
-    Ok((cluster, trader))
-}
 
 fn rows(list: &Value) -> impl Iterator<Item = &Value> {
     list.as_array().into_iter().flatten()
@@ -23,7 +13,7 @@ fn rows(list: &Value) -> impl Iterator<Item = &Value> {
 #[test]
 fn position_counts_fees_and_adjustments() {
     suite::parallel("positions", async {
-        let (cluster, trader) = open().await?;
+        let (cluster, trader) = open_desk().await?;
         let order = trader.get(trader.place(MARKET, "FILLED").await?).await?;
         ensure!(order["fees"] == json!({"BTC": "0.000001"}) && order["average_price"].is_string(), "{order}");
         let own = trader.run("position list --strategy manual").await?;
@@ -46,15 +36,15 @@ fn position_counts_fees_and_adjustments() {
 #[test]
 fn unreported_withdrawal_becomes_finding() {
     suite::parallel("findings", async {
-        let (cluster, trader) = open().await?;
+        let (cluster, trader) = open_desk().await?;
         trader.control("/deposit", &json!({"account": ACCOUNT, "asset": "USDT", "amount": "7"})).await?;
-        trader.wait_for("balance transfers", |it| it[0]["amount"] == "7").await?;
+        trader.wait_for("balance transfers", |transfers| transfers[0]["amount"] == "7").await?;
         trader.control("/faults", &json!({"faults": [{"on": "event", "do": "lose"}]})).await?;
         trader.control("/deposit", &json!({"account": ACCOUNT, "asset": "USDT", "amount": "-900"})).await?;
-        let found = trader.wait_for("reconcile findings", |it| it[0]["asset"] == "USDT").await?;
+        let found = trader.wait_for("reconcile findings", |findings| findings[0]["asset"] == "USDT").await?;
 
         let problems = cluster.status().await?.problems;
-        ensure!(problems.iter().any(|it| it.to_string().contains("USDT")), "{problems:?}");
+        ensure!(problems.iter().any(|problem| problem.to_string().contains("USDT")), "{problems:?}");
         let metrics = http::get(cluster.http(cluster.leader().await?), "/metrics").await?.body;
         let is_one = |line: &str| line.starts_with("tenure_account_findings") && line.ends_with(" 1");
         ensure!(metrics.lines().any(is_one), "{metrics}");
@@ -64,12 +54,12 @@ fn unreported_withdrawal_becomes_finding() {
 
         let unconfirmed = format!("reconcile accept {} --reason withdrawn", found[0]["id"]);
         let asked = trader.attempt(&unconfirmed).await?.expect(2, "USAGE")?.error()?.to_string();
-        ensure!(found[0]["actual"].as_str().is_some_and(|it| asked.contains(it)), "{asked}");
+        ensure!(found[0]["actual"].as_str().is_some_and(|actual| asked.contains(actual)), "{asked}");
         let accept = format!("{unconfirmed} --yes");
         trader.run(&accept).await?;
         trader.attempt(&accept).await?.expect(3, "NOT_FOUND")?;
         let balances = trader.run("balance list").await?;
-        let usdt = rows(&balances).find(|it| it["asset"] == "USDT").context("USDT is listed")?;
+        let usdt = rows(&balances).find(|balance| balance["asset"] == "USDT").context("USDT is listed")?;
         ensure!(usdt["adjustments"] == "-900" && usdt["transfers"] == "7", "{usdt}");
         Ok(())
     });

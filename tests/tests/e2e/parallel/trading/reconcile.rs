@@ -5,8 +5,8 @@ use std::time::Duration;
 use anyhow::ensure;
 use serde_json::json;
 use tests::gateway::ACCOUNT;
-use tests::operator::Desk;
-use tests::{http, suite, wait};
+use tests::trader::{RESTING, open_desk};
+use tests::{suite, wait};
 
 /// Open orders are compared every 30 s, and a missing one counts as forgotten after the read lag.
 const FORGOTTEN_WITHIN: Duration = Duration::from_secs(90);
@@ -14,23 +14,23 @@ const FORGOTTEN_WITHIN: Duration = Duration::from_secs(90);
 #[test]
 fn early_resolution_is_refused() {
     suite::parallel("reconcile", async {
-        let mut desk = Desk::open().await?;
+        let (_cluster, trader) = open_desk().await?;
         // The exchange never receives the order, and the proof of that takes 24 s.
-        desk.fail_orders(json!("drop_request")).await?;
-        let order = desk.submit().await?.json()?["order_id"].clone();
+        trader.fail_orders(json!("drop_request")).await?;
+        let order = trader.submit_accepted(RESTING).await?;
         // The leader sends the order after the reply.
-        desk.wait_status(&order.to_string(), "SUBMIT_UNKNOWN").await?;
-        desk.end_faults().await?;
-        let accounts = desk.cli.json(&["reconcile", "status"]).await?;
+        trader.wait_status_soon(order, "SUBMIT_UNKNOWN").await?;
+        trader.exchange.control().disarm().await?;
+        let accounts = trader.cli.json(&["reconcile", "status"]).await?;
         ensure!(accounts[0]["account"] == ACCOUNT && accounts[0]["reconciled"] == true, "{accounts}");
         ensure!(accounts[0]["orders"] == json!([order]), "{accounts}");
 
         let order = order.to_string();
         let resolve = ["reconcile", "resolve", &order, "--yes"];
-        desk.cli.run_json(&resolve).await?.expect(2, "INVALID")?;
+        trader.cli.run_json(&resolve).await?.expect(2, "INVALID")?;
         let resolve = [&resolve[..], &["--reason", "not in the list of the exchange"]].concat();
-        desk.cli.run_json(&resolve).await?.expect(6, "ORDER_STATE")?;
-        let shown = desk.cli.json(&["order", "get", &order]).await?;
+        trader.cli.run_json(&resolve).await?.expect(6, "ORDER_STATE")?;
+        let shown = trader.cli.json(&["order", "get", &order]).await?;
         ensure!(shown["status"] == "SUBMIT_UNKNOWN", "{shown}");
         Ok(())
     });
@@ -39,21 +39,22 @@ fn early_resolution_is_refused() {
 #[test]
 fn operator_resolves_forgotten_order() {
     suite::parallel("reconcile-forgotten", async {
-        let mut desk = Desk::open().await?;
-        let order = desk.submit().await?.json()?["order_id"].to_string();
-        desk.wait_status(&order, "OPEN").await?;
-        http::post(desk.control(), "/wipe", &json!({})).await?;
+        let (_cluster, trader) = open_desk().await?;
+        let order = trader.submit_accepted(RESTING).await?;
+        trader.wait_status_soon(order, "OPEN").await?;
+        trader.control("/wipe", &json!({})).await?;
         let listed = wait::until(FORGOTTEN_WITHIN, "a forgotten order", || async {
-            let unresolved = desk.cli.json(&["order", "unresolved"]).await?;
+            let unresolved = trader.cli.json(&["order", "unresolved"]).await?;
             Ok((unresolved[0]["flags"] == json!(["forgotten"])).then_some(()))
         });
         listed.await?;
 
+        let order = order.to_string();
         let resolve = ["reconcile", "resolve", &order, "--yes", "--reason", "the exchange was reset"];
-        let resolved = desk.cli.json(&resolve).await?;
+        let resolved = trader.cli.json(&resolve).await?;
         ensure!(resolved["status"] == "CANCELED", "{resolved}");
-        desk.cli.run_json(&resolve).await?.expect(6, "ORDER_STATE")?;
-        let accounts = desk.cli.json(&["reconcile", "status"]).await?;
+        trader.cli.run_json(&resolve).await?.expect(6, "ORDER_STATE")?;
+        let accounts = trader.cli.json(&["reconcile", "status"]).await?;
         ensure!(accounts[0]["unresolved"] == 0 && accounts[0]["orders"] == json!([]), "{accounts}");
         Ok(())
     });

@@ -4,20 +4,15 @@ use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 use tests::cli::CommandResult;
 use tests::cluster::Cluster;
-use tests::exchange::Exchange;
-use tests::gateway::{cluster_at, wait_settled};
 use tests::suite;
-use tests::trader::Trader;
+use tests::trader::{Trader, open_desk};
 
 const STOP: &str = "--symbol BTCUSDT --side sell --type stop_loss_limit --quantity 0.01 --stop-price 50000 --price 49900 --tif gtc";
 const BID: &str = "--symbol BTCUSDT --side buy --type limit --quantity 0.001 --price 56000 --tif gtc";
 
 /// Returns a desk whose strategy `manual` is long 0.01 BTC.
 async fn open() -> Result<(Cluster, Trader)> {
-    let exchange = Exchange::start().await?;
-    let cluster = cluster_at(format!("http://{}", exchange.address())).await?;
-    wait_settled(&cluster).await?;
-    let trader = Trader::begin(exchange, cluster.cli()).await?;
+    let (cluster, trader) = open_desk().await?;
     trader.run("position adjust --account main --strategy manual --symbol BTCUSDT --by 0.01 --reason stock --yes").await?;
     Ok((cluster, trader))
 }

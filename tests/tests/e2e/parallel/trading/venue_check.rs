@@ -159,7 +159,7 @@ impl Site {
     async fn start() -> Result<Self> {
         let (ports, place) = (Ports::claim()?, tempfile::Builder::new().prefix("tenure-e2e-").tempdir()?);
         let exchange = Exchange::start().await?;
-        let mut file = NodeFile::new(1, place.path().join("node1"), ports.base + 101);
+        let mut file = NodeFile::numbered(1, place.path(), ports.base);
         file.settings += &trader::settings(&exchange, "sim", &["main"], place.path()).await?;
         suite::keep_on_failure(place);
         let (cli, node) = (Cli::new(&[file.api()]), file.start().await?);

@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use tests::authority::Authority;
 use tests::cli::Cli;
-use tests::node::{Node, NodeFile};
+use tests::node::{self, Node, NodeFile};
 use tests::ports::Ports;
 use tests::{suite, wait};
 
@@ -34,12 +34,10 @@ impl Site {
             &format!("exec {}", if drops { WITHOUT_PRIVILEGE } else { "" }),
         )?;
         let ports = Ports::claim()?;
-        let files = three_files(directory, ports.base);
+        let files = NodeFile::three(directory, ports.base);
         files.iter().try_for_each(|file| file.write().map(drop))?;
         let authority = Authority::create(directory.join("authority"), &files).await?;
-        let cli = Cli::new(&files.each_ref().map(NodeFile::api))
-            .with_binary(&binary)
-            .with_authority(&authority.certificate());
+        let cli = Cli::of_files(&files).with_binary(&binary).with_authority(&authority.certificate());
         let mut site = Self { directory: directory.into(), authority, nodes: Vec::new(), cli, ports };
         for mut file in files {
             let password = site.secrets(file.id).join("password");
@@ -91,12 +89,9 @@ impl Site {
         for node in self.nodes.drain(..) {
             old.push(node.kill().await?);
         }
-        let (directory, mut new) = (tempfile::tempdir()?, Vec::new());
-        for file in three_files(directory.path(), self.ports.base + 300) {
-            new.push(file.start().await?);
-        }
-        let cli =
-            Cli::new(&Vec::from_iter(new.iter().map(|node| node.file.api()))).with_binary(&old[0].binary);
+        let directory = tempfile::tempdir()?;
+        let new = node::start_all(NodeFile::three(directory.path(), self.ports.base + 300)).await?;
+        let cli = Cli::of_nodes(&new).with_binary(&old[0].binary);
         let backups = self.backups().display().to_string();
         let restored =
             cli.json(&["backup", "restore", &backups, "--reason", "all nodes lost", "--yes"]).await?;
@@ -104,17 +99,9 @@ impl Site {
         for node in new {
             node.kill().await?;
         }
-        for file in old {
-            self.nodes.push(file.start().await?);
-        }
+        self.nodes = node::start_all(old).await?;
         restored["serial"].as_u64().context("a serial")
     }
-}
-
-fn three_files(directory: &Path, base_port: u16) -> [NodeFile; 3] {
-    [1, 2, 3].map(|id: u16| {
-        NodeFile::new(id.into(), directory.join(format!("node{id}")), base_port + 100 * id + 1)
-    })
 }
 
 /// Returns all files below a directory, sorted.
