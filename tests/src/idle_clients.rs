@@ -12,7 +12,7 @@ use tokio::task::JoinSet;
 pub const CHANNEL: &str = "crowd";
 
 /// Kinds of idle clients: their first request, and the end of its answer. The last kind subscribes to [`CHANNEL`].
-const WAYS: [(&str, &str); 4] = [
+const KINDS: [(&str, &str); 4] = [
     ("PING\r\n", "+PONG\r\n"),
     ("HELLO 3\r\nPING\r\n", "+PONG\r\n"),
     ("SUBSCRIBE lock:#:released\r\n", ":1\r\n"),
@@ -42,7 +42,7 @@ impl IdleClients {
     pub async fn hear(&mut self, message: &str) -> Result<usize> {
         let ending = format!("\r\n{message}\r\n");
         let mut heard = 0;
-        for stream in self.0.iter_mut().skip(WAYS.len() - 1).step_by(WAYS.len()) {
+        for stream in self.0.iter_mut().skip(KINDS.len() - 1).step_by(KINDS.len()) {
             until(stream, ending.as_bytes()).await.context("a subscriber received no message")?;
             heard += 1;
         }
@@ -65,7 +65,7 @@ impl IdleClients {
 }
 
 async fn come(port: u16, number: usize) -> io::Result<TcpStream> {
-    let (says, ending) = WAYS[number % WAYS.len()];
+    let (says, ending) = KINDS[number % KINDS.len()];
     let mut stream = TcpStream::connect(("127.0.0.1", port)).await?;
     let says = says.replace('#', &number.to_string()).replace('@', CHANNEL);
     stream.write_all(says.as_bytes()).await?;

@@ -7,7 +7,7 @@
 //!   redis-server);
 //! - mutual exclusion: [`exclusive_bots`] (programs under a lease), [`contest`] (locks of Redis libraries), [`bots`] and [`trades`]
 //!   (the bots of the README, and whether one traded without the lease), [`self_checked`] (client programs that judge themselves);
-//! - orders: [`order_desk`], [`trader`], [`trading`] (many orders), [`gateway`] (the gateway account),
+//! - orders: [`order_entry`], [`trader`], [`trading`] (many orders), [`gateway`] (the gateway account),
 //!   [`audit`] (whether log and exchange agree), [`relay`] (when an order reaches the exchange);
 //! - faults: [`stall`] (a slow disk), [`links`] (a bad network), [`power`] (power cuts), [`processors`] (scarce processors);
 //! - recordings of released builds: [`replay`] (sends their requests), [`recorded`] (compares the replies);
@@ -38,7 +38,7 @@ pub mod machine_stalls;
 pub mod manual;
 pub mod monitoring;
 pub mod node;
-pub mod order_desk;
+pub mod order_entry;
 pub mod ports;
 pub mod power;
 pub mod process;

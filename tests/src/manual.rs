@@ -51,7 +51,7 @@ pub fn sections(manual: &str) -> Vec<(&str, Vec<Step<'_>>)> {
 }
 
 /// Three machines with one node each.
-pub struct Site {
+pub struct Machines {
     pub ports: Ports,
     directory: tempfile::TempDir,
     running: BTreeMap<u16, Node>,
@@ -62,7 +62,7 @@ pub struct Site {
     binary: PathBuf,
 }
 
-impl Site {
+impl Machines {
     pub async fn start(is_founded: bool) -> Result<Self> {
         Self::start_with(suite::binary(), is_founded).await
     }
@@ -70,20 +70,20 @@ impl Site {
     pub async fn start_with(binary: PathBuf, is_founded: bool) -> Result<Self> {
         let (ports, directory) = (Ports::claim()?, tempfile::tempdir()?);
         let (running, stopped) = (BTreeMap::new(), BTreeMap::new());
-        let mut site = Self { ports, directory, running, stopped, added: None, binary };
+        let mut machines = Self { ports, directory, running, stopped, added: None, binary };
         for machine in 1..=3 {
-            site.install(machine, machine.into());
-            site.systemctl(machine, "start").await?;
+            machines.install(machine, machine.into());
+            machines.systemctl(machine, "start").await?;
         }
         if is_founded {
-            site.cli().json(&["init"]).await?;
+            machines.cli().json(&["init"]).await?;
             wait::until(SHOWN_WITHIN, "a lease", || async {
                 let take = ["lease", "acquire", "first", "--holder", "bot", "--ttl", "1s"];
-                Ok((site.cli().run(&take).await?.code == 0).then_some(()))
+                Ok((machines.cli().run(&take).await?.code == 0).then_some(()))
             })
             .await?;
         }
-        Ok(site)
+        Ok(machines)
     }
 
     /// Prepares a machine without starting its node.
@@ -115,7 +115,7 @@ impl Site {
         self.running.remove(&machine).context("the node does not run")?.kill().await.map(drop)
     }
 
-    /// Returns the arguments of a command, with the manual's ids, paths and addresses replaced by those of this site.
+    /// Returns the arguments of a command, with the manual's ids, paths and addresses replaced by those of these machines.
     fn arguments(&self, host: &str, command: &str) -> Result<Vec<String>> {
         let mut arguments = Vec::new();
         for (place, part) in command.split('"').enumerate() {
@@ -173,7 +173,7 @@ impl Site {
         let arguments = self.arguments(host, command)?;
         let arguments: Vec<&str> = arguments.iter().map(String::as_str).collect();
         let repeats = ["status", "upgrade status", "check", "order", "member promote", "drain", "lease"];
-        if repeats.iter().any(|it| command.starts_with(it)) {
+        if repeats.iter().any(|prefix| command.starts_with(prefix)) {
             let shown = async || self.like(&self.cli().run(&arguments).await?, output).map(Some);
             return wait::until(SHOWN_WITHIN, "the output of the manual", shown).await;
         }

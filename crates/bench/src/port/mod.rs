@@ -1,6 +1,6 @@
 //! `cargo xtask bench port`: the time of an order through the exchange port beside that over gRPC, its market streams, and its memory.
 //!
-//! The two ways take turns, and the one that begins alternates, so that other work on the machine affects both alike.
+//! The two interfaces take turns, and the one that begins alternates, so that other work on the machine affects both alike.
 
 mod bot;
 mod stream;
@@ -22,7 +22,7 @@ use tests::desk::{Desk, Size};
 
 const SIZE: Size = Size { accounts: 1, symbols: 8, pairs: 8, round_trip_ms: 0 };
 
-/// Rounds of each way, and the orders of one. Rounds are short, because the speed of a shared machine changes within seconds.
+/// Rounds of each interface, and the orders of one. Rounds are short, because the speed of a shared machine changes within seconds.
 const ROUNDS: usize = 40;
 const ROUND_ORDERS: usize = 50;
 

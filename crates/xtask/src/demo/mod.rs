@@ -9,8 +9,8 @@ pub(crate) mod network;
 mod picture;
 mod redis;
 mod report;
-mod site;
 mod tenure;
+mod testbed;
 mod trial;
 
 use std::process::Command;
@@ -19,7 +19,7 @@ use std::time::Duration;
 
 use anyhow::{Result, ensure};
 
-use self::site::{Programs, Site};
+use self::testbed::{Programs, Testbed};
 use self::trial::Trial;
 use crate::run::{cargo, output, root, succeeds, target};
 
@@ -48,8 +48,8 @@ pub(crate) fn inside() -> Result<bool> {
         eprintln!("xtask: the demo did not finish within {TAKES_MAX:?}");
         std::process::exit(1);
     });
-    let site = Site::new()?;
-    let trials = [trial::run(&site, redis::start)?, trial::run(&site, tenure::start)?];
+    let testbed = Testbed::new()?;
+    let trials = [trial::run(&testbed, redis::start)?, trial::run(&testbed, tenure::start)?];
     write_report(&trials)?;
     let [_, tenure] = &trials;
     Ok(tenure.verdict.is_clean() && tenure.verdict.is_conclusive())

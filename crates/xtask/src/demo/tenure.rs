@@ -7,7 +7,7 @@ use anyhow::{Context, Result};
 use serde_json::Value;
 
 use super::network::{MACHINES, address};
-use super::site::{Process, Site, asked, until};
+use super::testbed::{Process, Testbed, asked, until};
 use super::trial::System;
 use crate::run::root;
 
@@ -15,8 +15,8 @@ const SETTINGS: &str = "the files in cluster/, without TLS and passwords";
 
 const READY_WITHIN: Duration = Duration::from_secs(30);
 
-pub(super) fn start(site: &Site) -> Result<System> {
-    let directory = site.directory("tenure")?;
+pub(super) fn start(testbed: &Testbed) -> Result<System> {
+    let directory = testbed.directory("tenure")?;
     let mut processes = Vec::new();
     for machine in MACHINES {
         let file = directory.join(format!("node{machine}.toml"));
@@ -24,21 +24,21 @@ pub(super) fn start(site: &Site) -> Result<System> {
             &file,
             settings(machine, &directory.join(machine.to_string()).display().to_string())?,
         )?;
-        let mut node = site.network.on(machine, &site.programs.tenure);
+        let mut node = testbed.network.on(machine, &testbed.programs.tenure);
         node.arg("node").arg("--config").arg(file);
         processes.push(Process::start(&mut node, &directory.join(format!("node{machine}.log")))?);
     }
     until(READY_WITHIN, "three nodes that found a group", || {
-        Ok(!asked(&mut cli(site, &["init"])).is_empty())
+        Ok(!asked(&mut cli(testbed, &["init"])).is_empty())
     })?;
     until(READY_WITHIN, "node 1 as the leader", || {
-        let status: Value = serde_json::from_str(&asked(&mut cli(site, &["status"]))).unwrap_or_default();
+        let status: Value = serde_json::from_str(&asked(&mut cli(testbed, &["status"]))).unwrap_or_default();
         if status["active"].as_u64().is_some_and(|active| active != 1) {
-            asked(&mut cli(site, &["leader", "transfer", "--to", "1", "--yes"]));
+            asked(&mut cli(testbed, &["leader", "transfer", "--to", "1", "--yes"]));
         }
         Ok(status["active"] == 1 && status["failure_tolerance"] == 1)
     })?;
-    let said = asked(Command::new(&site.programs.tenure).arg("--version"));
+    let said = asked(Command::new(&testbed.programs.tenure).arg("--version"));
     let version = said
         .trim()
         .strip_prefix("tenure ")
@@ -69,9 +69,9 @@ fn settings(machine: u8, data: &str) -> Result<String> {
     Ok(settings.to_string())
 }
 
-fn cli(site: &Site, arguments: &[&str]) -> Command {
+fn cli(testbed: &Testbed, arguments: &[&str]) -> Command {
     let endpoints = MACHINES.map(|machine| format!("{}:7101", address(machine))).join(",");
-    let mut cli = site.network.on(1, &site.programs.tenure);
+    let mut cli = testbed.network.on(1, &testbed.programs.tenure);
     cli.args(["--output", "json", "--endpoints", &endpoints]).args(arguments);
     cli
 }

@@ -10,7 +10,7 @@ use anyhow::{Context, Result, ensure};
 
 use super::judge::{self, Bot, Verdict};
 use super::network::{MACHINES, address};
-use super::site::{Process, Site, asked, now, until};
+use super::testbed::{Process, Testbed, asked, now, until};
 
 /// Bots, one on each machine. The first one holds the lock at the start.
 const BOTS: [&str; 3] = ["A", "B", "C"];
@@ -45,33 +45,34 @@ pub(super) struct Trial {
     pub(super) verdict: Verdict,
 }
 
-pub(super) fn run(site: &Site, start: fn(&Site) -> Result<System>) -> Result<Trial> {
-    let System { name, settings, directory, processes } = start(site)?;
+pub(super) fn run(testbed: &Testbed, start: fn(&Testbed) -> Result<System>) -> Result<Trial> {
+    let System { name, settings, directory, processes } = start(testbed)?;
     let printed = |bot: &str| directory.join(format!("{bot}.jsonl"));
     let mut bots = Vec::new();
     for (machine, bot) in zip(MACHINES, BOTS) {
-        bots.push(lead(site, machine, bot, &printed(bot))?);
+        bots.push(lead(testbed, machine, bot, &printed(bot))?);
         has_printed(&printed(bot), if machine == CUT_OFF { "took" } else { "refused" })?;
     }
     eprintln!("{name}: bot A holds the lock; {BEFORE:?} until the cut");
     thread::sleep(BEFORE);
-    let leader = asked(site.redis_cli(2, "26379").args(["SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster"]));
+    let leader =
+        asked(testbed.redis_cli(2, "26379").args(["SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster"]));
     ensure!(
         leader.lines().next() == Some(&address(CUT_OFF)),
         "machine 1 must lead before the cut, but the leader is {leader}"
     );
     let cut = now();
-    site.network.cut(CUT_OFF)?;
+    testbed.network.cut(CUT_OFF)?;
     eprintln!("{name}: machine 1 is cut off for {CUT:?}");
     thread::sleep(CUT);
-    site.network.heal(CUT_OFF)?;
+    testbed.network.heal(CUT_OFF)?;
     let healed = now();
     eprintln!("{name}: machine 1 is back; {AFTER:?} more");
     thread::sleep(AFTER);
     let ended = now();
     bots.into_iter().try_for_each(|bot| bot.finish(LEAVES_WITHIN))?;
     let read: Vec<Bot> = BOTS.iter().map(|bot| read_bot(&printed(bot), cut)).collect::<Result<_>>()?;
-    let found = read_back(site, &read, &directory.join("found.jsonl"))?;
+    let found = read_back(testbed, &read, &directory.join("found.jsonl"))?;
     drop(processes);
     Ok(Trial {
         system: name,
@@ -81,16 +82,16 @@ pub(super) fn run(site: &Site, start: fn(&Site) -> Result<System>) -> Result<Tri
     })
 }
 
-fn lead(site: &Site, machine: u8, name: &str, printed: &Path) -> Result<Process> {
-    let mut bot = site.network.on(machine, &site.programs.python);
-    bot.arg(&site.programs.script).args(["lead", name, &sentinels()]);
+fn lead(testbed: &Testbed, machine: u8, name: &str, printed: &Path) -> Result<Process> {
+    let mut bot = testbed.network.on(machine, &testbed.programs.python);
+    bot.arg(&testbed.programs.script).args(["lead", name, &sentinels()]);
     Process::start(&mut bot, printed)
 }
 
 /// Returns the orders of the bots that are still there, as a client on the second machine reads them.
-fn read_back(site: &Site, bots: &[Bot], printed: &Path) -> Result<BTreeMap<String, BTreeSet<u64>>> {
-    let mut reader = site.network.on(2, &site.programs.python);
-    reader.arg(&site.programs.script).args(["read", &sentinels()]);
+fn read_back(testbed: &Testbed, bots: &[Bot], printed: &Path) -> Result<BTreeMap<String, BTreeSet<u64>>> {
+    let mut reader = testbed.network.on(2, &testbed.programs.python);
+    reader.arg(&testbed.programs.script).args(["read", &sentinels()]);
     for bot in bots {
         let last = bot.orders.iter().map(|order| order.number).max().unwrap_or(0);
         reader.args([bot.name.clone(), last.to_string()]);

@@ -67,10 +67,10 @@ async fn lost_quorum() -> Result<Value> {
     }
     let figure = delivered(&prometheus, "TenureQuorumLost", "platform-pager", began).await?;
     let has_both =
-        |alerts: &[Value]| alerts.iter().filter(|it| it["alertname"] == "TenureNodeDown").count() == 2;
+        |alerts: &[Value]| alerts.iter().filter(|alert| alert["alertname"] == "TenureNodeDown").count() == 2;
     prometheus.alertmanager.wait_inhibited(DELIVERED_WITHIN, has_both).await?;
     let deliveries = prometheus.alertmanager.deliveries();
-    ensure!(deliveries.iter().all(|it| it.alert == "TenureQuorumLost"), "{deliveries:?}");
+    ensure!(deliveries.iter().all(|delivery| delivery.alert == "TenureQuorumLost"), "{deliveries:?}");
     Ok(figure)
 }
 
@@ -140,11 +140,12 @@ async fn delivered(prometheus: &Prometheus, alert: &str, receiver: &str, began: 
     let limit = (began + DELIVERED_WITHIN).saturating_duration_since(Instant::now());
     wait::until(limit, alert, || async {
         let deliveries = prometheus.alertmanager.deliveries();
-        let (found, others): (Vec<_>, Vec<_>) = deliveries.iter().partition(|it| it.alert == alert);
+        let (found, others): (Vec<_>, Vec<_>) =
+            deliveries.iter().partition(|delivery| delivery.alert == alert);
         let first = found.first().with_context(|| format!("delivered: {others:?}"))?;
         ensure!(first.receiver == receiver, "{alert} went to {}", first.receiver);
         let took = first.at.checked_duration_since(began).context("the alert came before its fault")?;
-        let others: Vec<&str> = others.iter().map(|it| it.alert.as_str()).collect();
+        let others: Vec<&str> = others.iter().map(|delivery| delivery.alert.as_str()).collect();
         Ok(Some(json!({"alert": alert, "receiver": receiver, "seconds": took.as_secs(), "others": others})))
     })
     .await

@@ -16,8 +16,8 @@ use tests::rng::Rng;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
+use super::cluster::{NODES, PoweredCluster};
 use super::flips;
-use super::site::{NODES, Site};
 use crate::parallel::cluster::status::digests_agree;
 
 /// Number of requests that are acknowledged before the cut and after it.
@@ -80,7 +80,7 @@ struct Totals {
 
 /// Cuts the power `cuts` times, then flips bits. Returns the figures of both.
 pub(super) async fn cut(cuts: u64, chance: &mut Rng) -> Result<(Value, Value)> {
-    let mut site = Site::found().await?;
+    let mut cluster = PoweredCluster::init().await?;
     // The ledgers of each cut's load.
     let mut kept: VecDeque<Vec<Arc<ClientHistory>>> = VecDeque::new();
     let mut cleared: Vec<Arc<ClientHistory>> = Vec::new();
@@ -90,12 +90,14 @@ pub(super) async fn cut(cuts: u64, chance: &mut Rng) -> Result<(Value, Value)> {
         chance.shuffle(&mut nodes);
         nodes.truncate(1 + usize::try_from(chance.below(3))?);
         let what = format!("cut {number}: {moment:?} of nodes {nodes:?}");
-        let ledgers = round(&mut site, number, moment, &nodes, chance, &mut totals).await.context(what)?;
+        let ledgers = round(&mut cluster, number, moment, &nodes, chance, &mut totals).await.context(what)?;
         kept.push_back(ledgers);
         if kept.len() > LOADS_KEPT {
             let oldest = kept.pop_front().expect("more than one");
-            read_back(&site, &oldest).await.with_context(|| format!("{LOADS_KEPT} cuts before {number}"))?;
-            let mut connection = Connection::open(site.redis_port(1)).await?;
+            read_back(&cluster, &oldest)
+                .await
+                .with_context(|| format!("{LOADS_KEPT} cuts before {number}"))?;
+            let mut connection = Connection::open(cluster.redis_port(1)).await?;
             ledger::clear(oldest.iter().map(Arc::as_ref), &mut connection).await?;
             cleared.extend(oldest);
         }
@@ -103,24 +105,24 @@ pub(super) async fn cut(cuts: u64, chance: &mut Rng) -> Result<(Value, Value)> {
     let kept = kept.into_iter().flatten().collect::<Vec<_>>();
     let unsighted = totals.unsighted;
     ensure!(unsighted * UNSIGHTED_PART <= cuts, "{unsighted} of {cuts} cuts missed their moment");
-    read_back(&site, &kept).await.context("everything, at the end")?;
+    read_back(&cluster, &kept).await.context("everything, at the end")?;
     let books = || cleared.iter().chain(&kept).map(Arc::as_ref);
     let tokens = ledger::verify_tokens(books())?;
-    let digests_at = digests_agree(&site.cli()).await?;
+    let digests_at = digests_agree(&cluster.cli()).await?;
     let mut purged = Vec::new();
     for node in NODES {
-        purged.push(site.status(node).await?.purged_index);
+        purged.push(cluster.status(node).await?.purged_index);
     }
     let mut logs_say = Map::new();
     for what in SAYINGS {
         let mut times = 0;
         for node in NODES {
-            times += site.log(node)?.matches(what).count();
+            times += cluster.log(node)?.matches(what).count();
         }
         logs_say.insert(what.to_owned(), times.into());
     }
-    let flips = flips::flip(&mut site, chance).await.context("a flipped bit")?;
-    read_back(&site, &kept).await.context("everything, after the flips")?;
+    let flips = flips::flip(&mut cluster, chance).await.context("a flipped bit")?;
+    read_back(&cluster, &kept).await.context("everything, after the flips")?;
 
     let sum = |what: fn(&ClientHistory) -> u64| books().map(what).sum::<u64>();
     let (outage, outage_max) = figures::median_and_worst(&totals.outages);
@@ -128,8 +130,8 @@ pub(super) async fn cut(cuts: u64, chance: &mut Rng) -> Result<(Value, Value)> {
     let (ready, ready_max) = figures::median_and_worst(&totals.ready_again);
     let figure = json!({
         "cuts": cuts, "cuts_by_moment": totals.by_moment, "cuts_by_nodes": totals.by_nodes,
-        "power_losses": site.lives.power_losses, "ended_by_themselves": site.lives.ended_alone,
-        "starts": site.lives.restarts, "second_starts": site.lives.second_starts, "unsighted": totals.unsighted,
+        "power_losses": cluster.lives.power_losses, "ended_by_themselves": cluster.lives.ended_alone,
+        "starts": cluster.lives.restarts, "second_starts": cluster.lives.second_starts, "unsighted": totals.unsighted,
         "acknowledged": sum(|l| l.acknowledged), "lost": 0, "unknown": sum(|l| l.unknown),
         "refused": sum(|l| l.refused), "overtaken": sum(|l| l.overtaken), "tokens": tokens,
         "outage_ms": figures::millis(outage), "outage_max_ms": figures::millis(outage_max),
@@ -142,17 +144,17 @@ pub(super) async fn cut(cuts: u64, chance: &mut Rng) -> Result<(Value, Value)> {
 
 /// Cuts the power once under a load of its own, and checks the data.
 async fn round(
-    site: &mut Site,
+    cluster: &mut PoweredCluster,
     number: u64,
     moment: Moment,
     nodes: &[u64],
     chance: &mut Rng,
     totals: &mut Totals,
 ) -> Result<Vec<Arc<ClientHistory>>> {
-    site.ready().await?;
-    let mut load = Load::start(&Options::full(format!("power{number}"), site.redis_ports()));
+    cluster.ready().await?;
+    let mut load = Load::start(&Options::full(format!("power{number}"), cluster.redis_ports()));
     load.run_until(BEFORE, 0).await?;
-    totals.unsighted += u64::from(!sight(site, moment, nodes[0]).await?);
+    totals.unsighted += u64::from(!sight(cluster, moment, nodes[0]).await?);
     sleep(match moment {
         Moment::Snapshot | Moment::Purge => chance.millis(0, SIGHT_TO_CUT_MAX_MS),
         _ => chance.millis(0, PLAIN_MAX_MS),
@@ -162,7 +164,7 @@ async fn round(
     let began = Instant::now();
     let mut gap = Gap::new(&load);
     let down = {
-        let mut fault = std::pin::pin!(fault(site, moment, nodes, chance));
+        let mut fault = std::pin::pin!(fault(cluster, moment, nodes, chance));
         loop {
             tokio::select! {
                 down = &mut fault => break down?,
@@ -186,13 +188,13 @@ async fn round(
 
     let ledgers: Vec<Arc<ClientHistory>> =
         load.finish().await?.into_iter().map(|account| Arc::new(account.ledger)).collect();
-    read_back(site, &ledgers).await?;
+    read_back(cluster, &ledgers).await?;
     Ok(ledgers)
 }
 
 /// Waits for the event that the moment is named after. Returns whether it came.
-async fn sight(site: &Site, moment: Moment, node: u64) -> Result<bool> {
-    let data = site.data(node);
+async fn sight(cluster: &PoweredCluster, moment: Moment, node: u64) -> Result<bool> {
+    let data = cluster.data(node);
     let deadline = Instant::now() + SIGHT_WITHIN;
     let oldest = segments(&data)?.into_iter().min();
     while Instant::now() < deadline {
@@ -210,58 +212,63 @@ async fn sight(site: &Site, moment: Moment, node: u64) -> Result<bool> {
 }
 
 /// Cuts the power and waits until three nodes are ready again. Returns the nodes that were without power at the same time.
-async fn fault(site: &mut Site, moment: Moment, nodes: &[u64], chance: &mut Rng) -> Result<Vec<u64>> {
+async fn fault(
+    cluster: &mut PoweredCluster,
+    moment: Moment,
+    nodes: &[u64],
+    chance: &mut Rng,
+) -> Result<Vec<u64>> {
     let mut down = nodes.to_vec();
     match moment {
-        Moment::Writes | Moment::Snapshot | Moment::Purge => site.cut(&down, chance).await?,
+        Moment::Writes | Moment::Snapshot | Moment::Purge => cluster.cut(&down, chance).await?,
         Moment::Election => {
             // First the leader, then its successor in its first moments; if all three are to be cut, the last node goes with
             // the successor.
-            let leader = site.leader().await?;
-            site.cut(&[leader], chance).await?;
+            let leader = cluster.leader().await?;
+            cluster.cut(&[leader], chance).await?;
             let others: Vec<u64> = NODES.into_iter().filter(|node| *node != leader).collect();
-            let elected = site.elected(&others).await?;
+            let elected = cluster.elected(&others).await?;
             let [from, to] = ELECTED_TO_CUT_MS;
             sleep(chance.millis(from, to)).await;
             let then = if nodes.len() == 3 { others } else { vec![elected] };
-            site.cut(&then, chance).await?;
+            cluster.cut(&then, chance).await?;
             down = [vec![leader], then].concat();
         }
         Moment::Recovery => {
-            site.cut(&down, chance).await?;
-            site.restore(&down).await?;
+            cluster.cut(&down, chance).await?;
+            cluster.restore(&down).await?;
             for node in &down {
-                site.launch(*node)?;
+                cluster.launch(*node)?;
             }
             let [from, to] = STARTED_TO_CUT_MS;
             sleep(chance.millis(from, to)).await;
             for node in &down {
                 // The cut must not hide that a node refused its disk.
-                let refused = site.has_ended(*node)? && !site.has_panicked_in_state_store(*node)?;
+                let refused = cluster.has_ended(*node)? && !cluster.has_panicked_in_state_store(*node)?;
                 ensure!(!refused, "node {node} ended while it recovered");
             }
-            site.cut(&down, chance).await?;
+            cluster.cut(&down, chance).await?;
         }
     }
-    site.restore(&down).await?;
-    site.start(&down).await?;
-    site.ready().await?;
+    cluster.restore(&down).await?;
+    cluster.start(&down).await?;
+    cluster.ready().await?;
     Ok(down)
 }
 
 /// Checks all ledgers. The data of clients of one node is read at another.
-async fn read_back(site: &Site, ledgers: &[Arc<ClientHistory>]) -> Result<()> {
+async fn read_back(cluster: &PoweredCluster, ledgers: &[Arc<ClientHistory>]) -> Result<()> {
     let mut by_load: BTreeMap<&str, Vec<&ClientHistory>> = BTreeMap::new();
     for ledger in ledgers {
         by_load.entry(&ledger.together).or_default().push(ledger);
     }
-    let mut connection = Connection::open(site.redis_port(2)).await?;
+    let mut connection = Connection::open(cluster.redis_port(2)).await?;
     for together in by_load.into_values() {
         ledger::verify_together(together, &mut connection).await?;
     }
     let mut readers = JoinSet::new();
     for (reader, part) in ledgers.chunks(ledgers.len().div_ceil(12).max(1)).enumerate() {
-        let (part, port) = (part.to_vec(), site.redis_port(reader as u64 % 3 + 1));
+        let (part, port) = (part.to_vec(), cluster.redis_port(reader as u64 % 3 + 1));
         readers.spawn(async move {
             let mut connection = Connection::open(port).await?;
             for ledger in part {

@@ -10,8 +10,8 @@ use serde_json::{Map, Value, json};
 use tests::rng::Rng;
 use tests::{resp, wait};
 
+use super::cluster::{NODES, PoweredCluster};
 use super::cuts::names;
-use super::site::{NODES, Site};
 use crate::parallel::cluster::status::digests_agree;
 
 /// Time from the start to a refusal or an answer.
@@ -38,44 +38,44 @@ struct Flip {
 }
 
 /// Flips one bit in a file of each kind and returns the results.
-pub(super) async fn flip(site: &mut Site, chance: &mut Rng) -> Result<Value> {
+pub(super) async fn flip(cluster: &mut PoweredCluster, chance: &mut Rng) -> Result<Value> {
     let mut figures = Map::new();
     for kind in KINDS {
         let node = 1 + chance.below(NODES.len() as u64);
-        site.ready().await?;
-        site.stop(node).await?;
-        let flip = Flip::of(kind, &site.data(node), chance).with_context(|| format!("{kind:?}"))?;
-        let name = flip.file.strip_prefix(site.data(node))?.display().to_string();
+        cluster.ready().await?;
+        cluster.stop(node).await?;
+        let flip = Flip::of(kind, &cluster.data(node), chance).with_context(|| format!("{kind:?}"))?;
+        let name = flip.file.strip_prefix(cluster.data(node))?.display().to_string();
         let what =
             format!("{name} of node {node}, byte {}: {:#04x} for {:#04x}", flip.offset, flip.is, flip.was);
-        let became = start(site, node, kind, &flip).await.with_context(|| what.clone())?;
+        let became = start(cluster, node, kind, &flip).await.with_context(|| what.clone())?;
         eprintln!("{what}: {became}");
         flip.put_back()?;
         if became == "refused" {
-            site.start(&[node]).await?;
+            cluster.start(&[node]).await?;
         }
-        site.ready().await?;
+        cluster.ready().await?;
         figures.insert(format!("{kind:?}").to_lowercase(), json!({ "file": name, "became": became }));
     }
     Ok(figures.into())
 }
 
-async fn start(site: &mut Site, node: u64, kind: Kind, flip: &Flip) -> Result<&'static str> {
-    let said_before = site.log(node)?.len();
-    site.launch(node)?;
-    if runs(site, node).await? {
+async fn start(cluster: &mut PoweredCluster, node: u64, kind: Kind, flip: &Flip) -> Result<&'static str> {
+    let said_before = cluster.log(node)?.len();
+    cluster.launch(node)?;
+    if runs(cluster, node).await? {
         // Each byte of these files is under a checksum that is verified at the start.
         ensure!(!matches!(kind, Kind::Log | Kind::Identity), "the node did not detect the damage");
-        whole(site).await?;
+        whole(cluster).await?;
         return Ok("whole");
     }
-    site.stop(node).await?;
+    cluster.stop(node).await?;
     if kind == Kind::State {
-        site.start(&[node]).await.context("the second start")?;
-        whole(site).await?;
+        cluster.start(&[node]).await.context("the second start")?;
+        whole(cluster).await?;
         return Ok("whole at the second start");
     }
-    let log = site.log(node)?;
+    let log = cluster.log(node)?;
     let said = &log[said_before..];
     ensure!(
         said.contains(&flip.file.display().to_string()),
@@ -85,13 +85,13 @@ async fn start(site: &mut Site, node: u64, kind: Kind, flip: &Flip) -> Result<&'
 }
 
 /// Whether the node answers; otherwise it has ended.
-async fn runs(site: &mut Site, node: u64) -> Result<bool> {
+async fn runs(cluster: &mut PoweredCluster, node: u64) -> Result<bool> {
     let deadline = tokio::time::Instant::now() + DECIDES_WITHIN;
     while tokio::time::Instant::now() < deadline {
-        if site.has_ended(node)? {
+        if cluster.has_ended(node)? {
             return Ok(false);
         }
-        if site.status(node).await.is_ok() {
+        if cluster.status(node).await.is_ok() {
             return Ok(true);
         }
     }
@@ -99,12 +99,13 @@ async fn runs(site: &mut Site, node: u64) -> Result<bool> {
 }
 
 /// Checks that the node has the same state as the others, at a log position after its return.
-async fn whole(site: &Site) -> Result<()> {
-    let applied = site.ready().await?.nodes.iter().filter_map(|node| node.applied).max().context("a node")?;
+async fn whole(cluster: &PoweredCluster) -> Result<()> {
+    let applied =
+        cluster.ready().await?.nodes.iter().filter_map(|node| node.applied).max().context("a node")?;
     wait::until(Duration::from_secs(60), "a common digest after its return", || async {
         // Checkpoints follow only some time after a write.
-        resp::ask(site.redis_port(1), &["INCR", "flips"]).await?;
-        let agreed = digests_agree(&site.cli()).await?;
+        resp::ask(cluster.redis_port(1), &["INCR", "flips"]).await?;
+        let agreed = digests_agree(&cluster.cli()).await?;
         Ok((agreed > applied).then_some(()))
     })
     .await

@@ -1,12 +1,12 @@
 //! Power cuts under the real processes: `cargo xtask power`.
 //!
-//! [`bare`] tests the log alone, [`cuts`] three nodes under load with a disk each ([`site`]), and [`flips`] one flipped bit
+//! [`bare`] tests the log alone, [`cuts`] three nodes under load with a disk each ([`cluster`]), and [`flips`] one flipped bit
 //! in a file of each kind. After a failure the images of the disks and the logs are kept, and their place is printed.
 
 mod bare;
+mod cluster;
 mod cuts;
 mod flips;
-mod site;
 
 use std::time::{Duration, Instant};
 

@@ -7,7 +7,7 @@ use tests::processors::Share;
 use tests::rng::Rng;
 use tokio::time::sleep;
 
-use super::site::{NODES, Site};
+use super::cluster::{NODES, UnsupervisedCluster};
 
 /// Number and length of the freezes by which a follower falls behind, and the time between them, in which it may or may not
 /// catch up.
@@ -70,19 +70,19 @@ pub(super) fn draw(chance: &mut Rng) -> Vec<Disturbance> {
 impl Disturbance {
     /// Applies the fault, and returns once every node answers and has all processors again. Nodes may still have to recover.
     /// The result is the number of times that the fault happened.
-    pub(super) async fn apply(self, site: &mut Site, chance: &mut Rng) -> Result<u64> {
+    pub(super) async fn apply(self, cluster: &mut UnsupervisedCluster, chance: &mut Rng) -> Result<u64> {
         let is_scarce = self.share != Share::All;
         if is_scarce {
-            site.give(self.share)?;
+            cluster.give(self.share)?;
             sleep(span(SCARCE_AROUND_MS, chance)).await;
         }
-        let times = self.fault.befall(site, chance).await?;
+        let times = self.fault.befall(cluster, chance).await?;
         if is_scarce {
             sleep(span(SCARCE_AROUND_MS, chance)).await;
-            site.give(Share::All)?;
+            cluster.give(Share::All)?;
         }
         for node in NODES {
-            site.answers(node).await?;
+            cluster.answers(node).await?;
         }
         Ok(times)
     }
@@ -90,15 +90,15 @@ impl Disturbance {
 
 impl Fault {
     /// Applies the fault and returns the number of times that it happened.
-    async fn befall(self, site: &mut Site, chance: &mut Rng) -> Result<u64> {
+    async fn befall(self, cluster: &mut UnsupervisedCluster, chance: &mut Rng) -> Result<u64> {
         let any = 1 + chance.below(NODES.len() as u64);
         match self {
             Self::Lag => {
-                let leader = site.leader().await?;
+                let leader = cluster.leader().await?;
                 let follower = (leader + chance.below(2)) % 3 + 1;
                 let times = between(LAGS, chance);
                 for _ in 0..times {
-                    let frozen = site.freeze(follower)?;
+                    let frozen = cluster.freeze(follower)?;
                     sleep(span(LAG_MS, chance)).await;
                     drop(frozen);
                     sleep(span(BETWEEN_LAGS_MS, chance)).await;
@@ -106,19 +106,19 @@ impl Fault {
                 return Ok(times);
             }
             Self::Freeze => {
-                let frozen = site.freeze(any)?;
+                let frozen = cluster.freeze(any)?;
                 sleep(span(FREEZE_MS, chance)).await;
                 drop(frozen);
             }
             Self::Kill => {
-                site.kill(any).await?;
+                cluster.kill(any).await?;
                 sleep(span(DOWN_MS, chance)).await;
-                site.launch(any)?;
+                cluster.launch(any)?;
             }
             Self::Stop => {
-                site.stop(any).await?;
+                cluster.stop(any).await?;
                 sleep(span(DOWN_MS, chance)).await;
-                site.launch(any)?;
+                cluster.launch(any)?;
             }
             Self::Scarcity => sleep(span(SCARCE_MS, chance)).await,
         }

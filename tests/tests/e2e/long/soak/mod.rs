@@ -4,12 +4,12 @@
 //! of openraft's issue 2116. The nodes must recover without an operator: the test restarts only the processes that it has
 //! ended itself.
 //!
-//! [`round`] is the life of one cluster, [`disturbance`] its faults, [`site`] its processes, and [`tally`] the sum of all
+//! [`round`] is the life of one cluster, [`disturbance`] its faults, [`cluster`] its processes, and [`tally`] the sum of all
 //! rounds. After a failure data and logs are kept, and their place is printed.
 
+mod cluster;
 mod disturbance;
 mod round;
-mod site;
 mod tally;
 
 use std::time::Duration;

@@ -11,8 +11,8 @@ use tests::rng::Rng;
 use tokio::time::sleep;
 
 use super::Setting;
+use super::cluster::{Counts, NODES, UnsupervisedCluster};
 use super::disturbance::{self, Disturbance, Fault};
-use super::site::{Counts, NODES, Site};
 use crate::parallel::cluster::status::digests_agree;
 
 /// Number of acknowledged requests before the first fault.
@@ -54,43 +54,43 @@ struct Traffic {
 /// Runs a new cluster with faults for `length`, then checks it.
 pub(super) async fn run(seed: u64, setting: Setting, length: Duration) -> Result<Round> {
     let mut chance = Rng::new(seed);
-    let mut site = Site::found(setting).await?;
+    let mut cluster = UnsupervisedCluster::init(setting).await?;
     let end = Instant::now() + length;
     let load = Load::start(&Options {
         value_bytes: setting.value_bytes,
-        ..Options::full("soak", site.redis_ports())
+        ..Options::full("soak", cluster.redis_ports())
     });
     let mut traffic = Traffic { gap: Gap::new(&load), load };
     traffic.load.run_until(BEFORE, 0).await?;
     traffic.gap = Gap::new(&traffic.load);
-    let mut round = Round::new(setting, site.quota());
+    let mut round = Round::new(setting, cluster.quota());
     'disturbed: loop {
         for disturbance in disturbance::draw(&mut chance) {
             if Instant::now() >= end {
                 break 'disturbed;
             }
-            let disturbed = disturb(&mut site, &mut traffic, disturbance, &mut chance, &mut round).await;
+            let disturbed = disturb(&mut cluster, &mut traffic, disturbance, &mut chance, &mut round).await;
             // A node that has ended is the cause of any other failure, so it is reported first.
-            site.check_all_run().and(disturbed).with_context(|| format!("{disturbance:?}"))?;
+            cluster.check_all_run().and(disturbed).with_context(|| format!("{disturbance:?}"))?;
         }
     }
     round.longest_gap = traffic.gap.longest;
     let accounts = traffic.load.finish().await?;
     let ledgers: Vec<ClientHistory> = accounts.into_iter().map(|account| account.ledger).collect();
-    round.judge(&mut site, &ledgers).await?;
-    site.end().await?;
+    round.judge(&mut cluster, &ledgers).await?;
+    cluster.end().await?;
     Ok(round)
 }
 
 /// Applies one fault and waits until the cluster has recovered.
 async fn disturb(
-    site: &mut Site,
+    cluster: &mut UnsupervisedCluster,
     traffic: &mut Traffic,
     disturbance: Disturbance,
     chance: &mut Rng,
     round: &mut Round,
 ) -> Result<()> {
-    let times = traffic.meanwhile(disturbance.apply(site, chance)).await?;
+    let times = traffic.meanwhile(disturbance.apply(cluster, chance)).await?;
     let over = Instant::now();
     let goal = traffic.load.acknowledged() + SERVED;
     while traffic.load.acknowledged() < goal {
@@ -100,17 +100,17 @@ async fn disturb(
         sleep(LOOK).await;
     }
     let served = over.elapsed();
-    traffic.meanwhile(site.ready()).await?;
+    traffic.meanwhile(cluster.ready()).await?;
     let ready = over.elapsed();
-    traffic.meanwhile(site.read_counts()).await?;
-    let resident = site.resident_bytes_max()?;
+    traffic.meanwhile(cluster.read_counts()).await?;
+    let resident = cluster.resident_bytes_max()?;
     eprintln!(
         "  {:?} {times}, {:?}: serves after {served:?}, ready after {ready:?}, {} acknowledged, {} snapshots installed, \
          {} MiB",
         disturbance.fault,
         disturbance.share,
         traffic.load.acknowledged(),
-        site.counts().installed,
+        cluster.counts().installed,
         resident >> 20,
     );
     round.faults.push((disturbance.fault, times));
@@ -160,24 +160,24 @@ impl Round {
     }
 
     /// Checks after the end of the load that every node has all acknowledged data, and that all three have the same state.
-    async fn judge(&mut self, site: &mut Site, ledgers: &[ClientHistory]) -> Result<()> {
+    async fn judge(&mut self, cluster: &mut UnsupervisedCluster, ledgers: &[ClientHistory]) -> Result<()> {
         let sum = |what: fn(&ClientHistory) -> u64| ledgers.iter().map(what).sum::<u64>();
         self.acknowledged = sum(|ledger| ledger.acknowledged);
         self.unknown = sum(|ledger| ledger.unknown);
         self.refused = sum(|ledger| ledger.refused);
         self.tokens = sum(|ledger| ledger.tokens.len() as u64);
-        let status = site.ready().await.context("at the end")?;
+        let status = cluster.ready().await.context("at the end")?;
         self.terms = status.term;
-        ledger::verify_everywhere(ledgers, site.redis_ports()).await?;
-        digests_agree(&site.cli()).await?;
-        site.read_counts().await?;
-        self.counts = site.counts();
+        ledger::verify_everywhere(ledgers, cluster.redis_ports()).await?;
+        digests_agree(&cluster.cli()).await?;
+        cluster.read_counts().await?;
+        self.counts = cluster.counts();
         for node in NODES {
-            let status = site.status(node).await?;
+            let status = cluster.status(node).await?;
             self.entries = self.entries.max(status.last_log);
             self.purged_to = self.purged_to.max(status.purged_index);
         }
-        site.check_all_run()?;
+        cluster.check_all_run()?;
         ensure!(self.purged_to > 0, "inconclusive: nothing was purged");
         let (acknowledged, gap) = (self.acknowledged, figures::millis(self.longest_gap));
         let Counts { built, installed, .. } = self.counts;

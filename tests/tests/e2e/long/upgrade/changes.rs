@@ -10,7 +10,7 @@ use tests::gateway::ACCOUNT;
 use tests::trader::MARKET;
 use tests::wait;
 
-use super::desk::{Desk, STUCK, VENUE, WINDOW_MS, symbol};
+use super::accounts::{GatewayAccounts, STUCK, VENUE, WINDOW_MS, symbol};
 
 /// Number of fills that an order has before the first round adds some.
 const FILLS_BEFORE: usize = 1_024;
@@ -23,7 +23,7 @@ const RESUMED_WITHIN: Duration = Duration::from_secs(90);
 
 /// One pass through all cases.
 pub(super) struct Round<'a> {
-    pub(super) desk: &'a Desk,
+    pub(super) accounts: &'a GatewayAccounts,
     /// Counts from 1.
     pub(super) number: usize,
     pub(super) is_raised: bool,
@@ -50,23 +50,23 @@ impl Round<'_> {
 
     /// The order closes its symbol until an operator resolves it.
     async fn forgotten_order(&self) -> Result<()> {
-        let Desk { trader, forgotten, .. } = self.desk;
+        let GatewayAccounts { trader, forgotten, .. } = self.accounts;
         trader.wait_for(&format!("order get {forgotten}"), |order| has_flag(order, "forgotten")).await?;
-        self.wait_account(STUCK, |it| {
-            it["reconciled"] == true && it["closed_symbols"][0]["symbol"] == "ETHUSDT"
+        self.wait_account(STUCK, |account| {
+            account["reconciled"] == true && account["closed_symbols"][0]["symbol"] == "ETHUSDT"
         })
         .await?;
         trader.run(&resolve(*forgotten)).await?;
-        self.wait_account(STUCK, |it| it["closed_symbols"] == json!([])).await
+        self.wait_account(STUCK, |account| account["closed_symbols"] == json!([])).await
     }
 
     async fn resolutions(&self) -> Result<()> {
-        let trader = &self.desk.trader;
-        let unknown = self.desk.authorize("east", &format!("unknown-{}", self.number)).await?;
+        let trader = &self.accounts.trader;
+        let unknown = self.accounts.authorize("east", &format!("unknown-{}", self.number)).await?;
         trader.run(&format!("order report {unknown} --unknown timeout")).await?;
         trader.wait_for(&resolve(unknown), |order| order["status"] == "NEVER_PLACED").await?;
 
-        let quarantined = self.desk.authorize("east", &format!("quarantined-{}", self.number)).await?;
+        let quarantined = self.accounts.authorize("east", &format!("quarantined-{}", self.number)).await?;
         for report in ["--ended canceled --filled 0", "--ended rejected --code -1"] {
             trader.run(&format!("order report {quarantined} {report}")).await?;
         }
@@ -83,21 +83,21 @@ impl Round<'_> {
             desk["accounts"][&account] = json!({"venue": "sim", "mode": "direct", "limits": limits});
             desk["strategies"]["grid"]["accounts"].as_array_mut().expect("it is a list").push(json!(account));
         };
-        self.desk.change(add_account).await?;
-        self.desk.authorize(&account, &format!("{account}-first")).await?;
-        let order = self.desk.authorize(&account, &format!("{account}-second")).await?;
-        let cancel = format!("order cancel {order} --lease desk --token {}", self.desk.token);
-        self.desk.trader.run(&cancel).await.map(drop)
+        self.accounts.change(add_account).await?;
+        self.accounts.authorize(&account, &format!("{account}-first")).await?;
+        let order = self.accounts.authorize(&account, &format!("{account}-second")).await?;
+        let cancel = format!("order cancel {order} --lease desk --token {}", self.accounts.token);
+        self.accounts.trader.run(&cancel).await.map(drop)
     }
 
     async fn unicode_symbol(&self) -> Result<()> {
-        self.desk.change(|desk| desk["venues"]["sim"]["symbols"]["币USDT"] = symbol("币")).await
+        self.accounts.change(|desk| desk["venues"]["sim"]["symbols"]["币USDT"] = symbol("币")).await
     }
 
     /// The window of the order passes while it is committed.
     async fn order_not_sent(&self) -> Result<()> {
         let set_window =
-            |ms: u64| self.desk.change(move |desk| desk["accounts"][ACCOUNT]["window_ms"] = ms.into());
+            |ms: u64| self.accounts.change(move |desk| desk["accounts"][ACCOUNT]["window_ms"] = ms.into());
         set_window(1).await?;
         let order =
             wait::until(RESUMED_WITHIN, "an order that is too late", || self.order_with("DENIED")).await?;
@@ -108,26 +108,26 @@ impl Round<'_> {
 
     /// The symbol is also added and removed, which concerns its cursor of trades.
     async fn halted_symbol(&self) -> Result<()> {
-        let (trader, name) = (&self.desk.trader, format!("A{:04}USDT", 2 + self.number));
+        let (trader, name) = (&self.accounts.trader, format!("A{:04}USDT", 2 + self.number));
         let terms = format!("--symbol {name} --side buy --type market --quantity 0.1");
         let rules = symbol(name.trim_end_matches("USDT"));
-        self.desk.change(|desk| desk["venues"][VENUE]["symbols"][&name] = rules).await?;
+        self.accounts.change(|desk| desk["venues"][VENUE]["symbols"][&name] = rules).await?;
         trader.place(&terms, "FILLED").await?;
         trader.control("/halt", &json!({ "symbol": name })).await?;
         trader.submit(&format!("{terms} --wait acknowledged")).await?;
-        self.wait_account(ACCOUNT, |it| it["closed_symbols"][0]["symbol"] == name).await?;
+        self.wait_account(ACCOUNT, |account| account["closed_symbols"][0]["symbol"] == name).await?;
         self.resume().await?;
         let remove = |desk: &mut Value| {
             desk["venues"][VENUE]["symbols"].as_object_mut().expect("it is a table").remove(&name);
         };
-        self.desk.change(remove).await
+        self.accounts.change(remove).await
     }
 
     async fn account_faults(&self) -> Result<()> {
-        let trader = &self.desk.trader;
+        let trader = &self.accounts.trader;
         let closes_account = async || {
             trader.place(MARKET, "REJECTED").await?;
-            self.wait_account(ACCOUNT, |it| it["reconciled"] == false).await
+            self.wait_account(ACCOUNT, |account| account["reconciled"] == false).await
         };
         trader.fail_next_order(refusal("too_many_orders")).await?;
         closes_account().await?;
@@ -142,10 +142,11 @@ impl Round<'_> {
     }
 
     async fn futures_kind(&self) -> Result<()> {
-        let set_kind =
-            |kind: &'static str| self.desk.change(move |desk| desk["venues"][VENUE]["kind"] = kind.into());
+        let set_kind = |kind: &'static str| {
+            self.accounts.change(move |desk| desk["venues"][VENUE]["kind"] = kind.into())
+        };
         set_kind("binance-futures").await?;
-        let submitted = self.desk.trader.submit(MARKET).await?;
+        let submitted = self.accounts.trader.submit(MARKET).await?;
         let is_refused = submitted.stderr.contains("UNRECONCILED") && submitted.stderr.contains("futures");
         ensure!(is_refused, "{submitted:?}");
         set_kind("binance-spot").await?;
@@ -153,7 +154,7 @@ impl Round<'_> {
     }
 
     async fn exchange_faults(&self) -> Result<()> {
-        let trader = &self.desk.trader;
+        let trader = &self.accounts.trader;
         let wait_turn = async |phase: &str| {
             let is_latest = |turns: &Value| turns[0]["action"] == format!("breaker {phase}");
             trader.wait_for(&format!("breaker history {VENUE}"), is_latest).await
@@ -173,32 +174,36 @@ impl Round<'_> {
 
     /// Every round has paid fees. A sale by hand, a transfer and a fill without a time follow.
     async fn positions(&self) -> Result<()> {
-        let trader = &self.desk.trader;
+        let trader = &self.accounts.trader;
         let by_hand = json!({"account": STUCK, "symbol": "BTCUSDT", "side": "SELL", "type": "MARKET", "quantity": "0.001"});
         trader.control("/orders", &by_hand).await?;
         trader.control("/deposit", &json!({"account": ACCOUNT, "asset": "USDT", "amount": "1"})).await?;
-        let order = self.desk.authorize("east", &format!("undated-{}", self.number)).await?;
+        let order = self.accounts.authorize("east", &format!("undated-{}", self.number)).await?;
         let fills = json!([{"trade_id": format!("u{}", self.number), "quantity": "10", "price": "100"}]);
         let report =
             json!({"order_id": order, "venue_order_id": format!("u{}", self.number), "fills": fills});
-        self.desk.post("orders/report", &json!({ "reports": [report] })).await?;
-        let has_fees = |it: &Value| it[0]["fees"]["BTC"].is_string() && it[0]["profit"].is_string();
+        self.accounts.post("orders/report", &json!({ "reports": [report] })).await?;
+        let has_fees =
+            |positions: &Value| positions[0]["fees"]["BTC"].is_string() && positions[0]["profit"].is_string();
         trader.wait_for(&format!("position list --account {ACCOUNT} --symbol BTCUSDT"), has_fees).await?;
-        trader.wait_for(&format!("balance list --account {ACCOUNT}"), |it| it[0].is_object()).await?;
+        trader
+            .wait_for(&format!("balance list --account {ACCOUNT}"), |balances| balances[0].is_object())
+            .await?;
         Ok(())
     }
 
     /// All rounds add to one order, so each build meets fills that the other has kept.
     async fn many_fills(&self) -> Result<()> {
-        let order = self.desk.authorize("east", "many-fills").await?;
-        let kept =
-            async || anyhow::Ok(self.desk.trader.get(order).await?["fills"].as_array().map_or(0, Vec::len));
+        let order = self.accounts.authorize("east", "many-fills").await?;
+        let kept = async || {
+            anyhow::Ok(self.accounts.trader.get(order).await?["fills"].as_array().map_or(0, Vec::len))
+        };
         let reported = FILLS_BEFORE + self.number * FILLS_AT_ONCE;
         let fill = |trade| json!({"trade_id": format!("{trade:05}"), "quantity": "0.001", "price": "100"});
         let fills: Vec<Value> = (kept().await?..reported).map(fill).collect();
         for fills in fills.chunks(FILLS_AT_ONCE) {
             let report = json!({"order_id": order, "venue_order_id": "many", "fills": fills});
-            self.desk.post("orders/report", &json!({ "reports": [report] })).await?;
+            self.accounts.post("orders/report", &json!({ "reports": [report] })).await?;
         }
         let kept = kept().await?;
         ensure!(kept == reported, "{kept} fills instead of {reported}");
@@ -208,7 +213,7 @@ impl Round<'_> {
     /// Resets the breaker until an order is filled.
     async fn resume(&self) -> Result<()> {
         let filled = wait::until(RESUMED_WITHIN, "a filled order", || async {
-            self.desk.trader.run(&format!("breaker reset {VENUE} --reason test")).await?;
+            self.accounts.trader.run(&format!("breaker reset {VENUE} --reason test")).await?;
             self.order_with("FILLED").await
         });
         filled.await.map(drop)
@@ -216,16 +221,20 @@ impl Round<'_> {
 
     /// Submits an order, and fails unless it gets this status.
     async fn order_with(&self, status: &str) -> Result<Option<Value>> {
-        let order = self.desk.trader.submit(&format!("{MARKET} --wait acknowledged")).await?.json()?;
+        let order = self.accounts.trader.submit(&format!("{MARKET} --wait acknowledged")).await?.json()?;
         ensure!(order["status"] == status, "{order}");
         Ok(Some(order))
     }
 
     async fn wait_account(&self, name: &str, condition: impl Fn(&Value) -> bool) -> Result<()> {
         let is_met = |accounts: &Value| {
-            accounts.as_array().into_iter().flatten().any(|it| it["account"] == name && condition(it))
+            accounts
+                .as_array()
+                .into_iter()
+                .flatten()
+                .any(|account| account["account"] == name && condition(account))
         };
-        self.desk.trader.wait_for("reconcile status", is_met).await.map(drop)
+        self.accounts.trader.wait_for("reconcile status", is_met).await.map(drop)
     }
 }
 

@@ -18,7 +18,7 @@ impl Round<'_> {
     }
 
     async fn report_on_gateway_account(&self) -> Result<()> {
-        let trader = &self.desk.trader;
+        let trader = &self.accounts.trader;
         let order = trader.place(RESTING, "OPEN").await?;
         let reported = trader.attempt(&format!("order report {order} --acknowledged")).await?;
         ensure!(reported.stderr.contains("ACCOUNT_MODE") == self.is_raised, "{reported:?}");
@@ -30,38 +30,38 @@ impl Round<'_> {
     /// The limit is lowered below the position, and a part of the position is sold. The fee is in a third asset.
     async fn exit_beyond_limit(&self) -> Result<()> {
         let account = self.add_account("limited", true).await?;
-        let entry = self.desk.authorize(&account, &format!("{account}-entry")).await?;
+        let entry = self.accounts.authorize(&account, &format!("{account}-entry")).await?;
         self.report_filled(entry, "100").await?;
         let limits = json!({"position_max": "1", "daily_loss_max": "1"});
-        self.desk.change(|desk| desk["accounts"][&account]["limits"] = limits).await?;
+        self.accounts.change(|desk| desk["accounts"][&account]["limits"] = limits).await?;
 
         let exit = format!(
             "order authorize --account {account} --strategy grid --trader ann --symbol BTCUSDT --side sell --type limit \
              --quantity 2 --price 100 --lease desk --token {} --key {account}-exit",
-            self.desk.token
+            self.accounts.token
         );
-        let exit = self.desk.trader.run(&exit).await?;
-        self.desk.trader.run(&format!("order report {} --not-sent", exit["order_id"])).await?;
+        let exit = self.accounts.trader.run(&exit).await?;
+        self.accounts.trader.run(&format!("order report {} --not-sent", exit["order_id"])).await?;
 
         // A limit that stays exceeded could be a problem in the last status.
-        self.desk.change(|desk| desk["accounts"][&account]["limits"] = json!({})).await
+        self.accounts.change(|desk| desk["accounts"][&account]["limits"] = json!({})).await
     }
 
     async fn untrusted_report(&self) -> Result<()> {
         let account = self.add_account("untrusted", false).await?;
-        let order = self.desk.authorize(&account, &format!("{account}-entry")).await?;
+        let order = self.accounts.authorize(&account, &format!("{account}-entry")).await?;
         self.report_filled(order, "101").await
     }
 
     async fn moved_day(&self) -> Result<()> {
         for minutes in [1, 0] {
-            self.desk.change(|desk| desk["day_offset_minutes"] = minutes.into()).await?;
+            self.accounts.change(|desk| desk["day_offset_minutes"] = minutes.into()).await?;
         }
         Ok(())
     }
 
     async fn mass_cancel(&self) -> Result<()> {
-        let trader = &self.desk.trader;
+        let trader = &self.accounts.trader;
         let order = trader.place(RESTING, "OPEN").await?;
         let scope = format!("--scope account:{}", trader.account);
         trader.run(&format!("kill-switch engage {scope} --cancel --reason test --yes")).await?;
@@ -77,7 +77,7 @@ impl Round<'_> {
                 json!({"venue": "sim", "mode": "direct", "trust_bot_reports": trusts_bots});
             desk["strategies"]["grid"]["accounts"].as_array_mut().expect("it is a list").push(json!(account));
         };
-        self.desk.change(add).await?;
+        self.accounts.change(add).await?;
         Ok(account)
     }
 
@@ -85,6 +85,6 @@ impl Round<'_> {
         let fill = format!("--fill t{order},10,{price},0.01,BNB");
         let report =
             format!("order report {order} --ended filled --venue-order-id v{order} --filled 10 {fill}");
-        self.desk.trader.run(&report).await.map(drop)
+        self.accounts.trader.run(&report).await.map(drop)
     }
 }

@@ -26,13 +26,13 @@ const ANSWER_WITHIN: Duration = Duration::from_secs(15);
 const ORDER_STEP: u64 = 50;
 
 /// How the clients connect: `None` is without TLS.
-type Way = Option<tls::Client>;
+type Transport = Option<tls::Client>;
 
 pub(super) struct Load {
     shared: Arc<Shared>,
     clients: Vec<JoinHandle<()>>,
     ports: Vec<[u16; 2]>,
-    way: watch::Sender<Way>,
+    transport: watch::Sender<Transport>,
     first: u64,
 }
 
@@ -46,7 +46,7 @@ struct Shared {
     orders: AtomicU64,
     /// Requests that failed at a node while it restarted.
     excused: AtomicU64,
-    /// Clients that have connected anew, in another way.
+    /// Clients that have connected anew, with another transport.
     reconnected: AtomicUsize,
     failed: Mutex<Vec<String>>,
 }
@@ -55,22 +55,22 @@ impl Load {
     /// Starts three clients at each node, without TLS. `ports` are the gRPC and the Redis port of each node. The names of leases,
     /// keys and orders are numbered from `first`.
     pub(super) fn start(ports: Vec<[u16; 2]>, token: u64, first: u64) -> Self {
-        let (shared, way) = (Arc::<Shared>::default(), watch::Sender::new(None));
+        let (shared, transport) = (Arc::<Shared>::default(), watch::Sender::new(None));
         let mut clients = Vec::new();
         for (node, [api, redis]) in (1..).zip(ports.iter().copied()) {
             let place = Place { node, api, redis, token, first };
-            clients.push(tokio::spawn(repeat::<Leases>(shared.clone(), place, way.subscribe())));
-            clients.push(tokio::spawn(repeat::<Increments>(shared.clone(), place, way.subscribe())));
-            clients.push(tokio::spawn(repeat::<Orders>(shared.clone(), place, way.subscribe())));
+            clients.push(tokio::spawn(repeat::<Leases>(shared.clone(), place, transport.subscribe())));
+            clients.push(tokio::spawn(repeat::<Increments>(shared.clone(), place, transport.subscribe())));
+            clients.push(tokio::spawn(repeat::<Orders>(shared.clone(), place, transport.subscribe())));
         }
-        Self { shared, clients, ports, way, first }
+        Self { shared, clients, ports, transport, first }
     }
 
     /// Lets all clients connect anew, with TLS, and returns when they have.
     pub(super) async fn connect_by(&self, client: tls::Client) -> Result<()> {
         let reconnected = || self.shared.reconnected.load(Ordering::SeqCst);
         let all = reconnected() + self.clients.len();
-        self.way.send_replace(Some(client));
+        self.transport.send_replace(Some(client));
         wait::until(ANSWER_WITHIN, "new connections of all clients", || async {
             Ok((reconnected() == all).then_some(()))
         })
@@ -99,7 +99,7 @@ impl Load {
         ensure!(failed.is_empty(), "{} requests failed, first {:?}", failed.len(), failed.first());
         let count = |count: &AtomicU64| count.load(Ordering::SeqCst);
         let (acknowledged, excused) = (count(&self.shared.increments), count(&self.shared.excused));
-        let mut redis = open(self.ports[0][1], &self.way.borrow().clone()).await?;
+        let mut redis = open(self.ports[0][1], &self.transport.borrow().clone()).await?;
         let mut counted = 0;
         for node in 1..=self.ports.len() {
             counted +=
@@ -131,23 +131,24 @@ trait Client: Sized + Send + 'static {
 
     fn done(shared: &Shared) -> &AtomicU64;
 
-    fn new(place: Place, way: Way) -> Result<Self>;
+    fn new(place: Place, transport: Transport) -> Result<Self>;
 
     /// Does one piece of work. `number` grows with each call.
     fn work(&mut self, number: u64) -> impl Future<Output = Result<()>> + Send;
 }
 
 /// Works until the load ends.
-async fn repeat<C: Client>(shared: Arc<Shared>, place: Place, mut way: watch::Receiver<Way>) {
-    let connect = |way: &Way| C::new(place, way.clone()).expect("the address of a node is valid");
-    let mut client = connect(&way.borrow());
+async fn repeat<C: Client>(shared: Arc<Shared>, place: Place, mut transport: watch::Receiver<Transport>) {
+    let connect =
+        |transport: &Transport| C::new(place, transport.clone()).expect("the address of a node is valid");
+    let mut client = connect(&transport.borrow());
     for number in place.first.. {
         if shared.stop.load(Ordering::SeqCst) {
             return;
         }
         let before = shared.restarting.load(Ordering::SeqCst);
-        if way.has_changed().unwrap_or(false) {
-            client = connect(&way.borrow_and_update());
+        if transport.has_changed().unwrap_or(false) {
+            client = connect(&transport.borrow_and_update());
             shared.reconnected.fetch_add(1, Ordering::SeqCst);
         }
         let worked = timeout(ANSWER_WITHIN, client.work(number)).await.context("no answer").flatten();
@@ -164,15 +165,15 @@ async fn repeat<C: Client>(shared: Arc<Shared>, place: Place, mut way: watch::Re
     }
 }
 
-fn channel(port: u16, way: Way) -> Result<Channel> {
-    match way {
+fn channel(port: u16, transport: Transport) -> Result<Channel> {
+    match transport {
         Some(client) => grpc::secured_channel(port, &client),
         None => grpc::channel(port),
     }
 }
 
-async fn open(port: u16, way: &Way) -> Result<Connection> {
-    Ok(match way {
+async fn open(port: u16, transport: &Transport) -> Result<Connection> {
+    Ok(match transport {
         Some(client) => Connection::open_secured(port, client).await?,
         None => Connection::open(port).await?,
     })
@@ -192,8 +193,8 @@ impl Client for Leases {
         &shared.leases
     }
 
-    fn new(place: Place, way: Way) -> Result<Self> {
-        Ok(Self(place, LeaseServiceClient::new(channel(place.api, way)?)))
+    fn new(place: Place, transport: Transport) -> Result<Self> {
+        Ok(Self(place, LeaseServiceClient::new(channel(place.api, transport)?)))
     }
 
     async fn work(&mut self, number: u64) -> Result<()> {
@@ -212,7 +213,7 @@ impl Client for Leases {
 
 struct Increments {
     place: Place,
-    way: Way,
+    transport: Transport,
     open: Option<Connection>,
 }
 
@@ -223,15 +224,15 @@ impl Client for Increments {
         &shared.increments
     }
 
-    fn new(place: Place, way: Way) -> Result<Self> {
-        Ok(Self { place, way, open: None })
+    fn new(place: Place, transport: Transport) -> Result<Self> {
+        Ok(Self { place, transport, open: None })
     }
 
     async fn work(&mut self, _: u64) -> Result<()> {
         // A connection that failed is not used again.
         let mut redis = match self.open.take() {
             Some(redis) => redis,
-            None => open(self.place.redis, &self.way).await?,
+            None => open(self.place.redis, &self.transport).await?,
         };
         redis.ask(&["INCR", &counter(self.place.first, self.place.node)]).await?.integer()?;
         self.open = Some(redis);
@@ -248,8 +249,8 @@ impl Client for Orders {
         &shared.orders
     }
 
-    fn new(place: Place, way: Way) -> Result<Self> {
-        Ok(Self(place, OrderServiceClient::new(channel(place.api, way)?)))
+    fn new(place: Place, transport: Transport) -> Result<Self> {
+        Ok(Self(place, OrderServiceClient::new(channel(place.api, transport)?)))
     }
 
     async fn work(&mut self, number: u64) -> Result<()> {

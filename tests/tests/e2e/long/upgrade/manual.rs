@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use anyhow::{Context, ensure};
-use tests::manual::{Site, sections};
+use tests::manual::{Machines, sections};
 use tests::suite;
 
 const MANUAL: &str = include_str!("../../../../../docs/upgrading.md");
@@ -17,9 +17,9 @@ fn manual_shows_real_output() {
         let steps: Vec<_> = sections(MANUAL).into_iter().flat_map(|(_, steps)| steps).collect();
         ensure!(steps.len() > 15, "the manual has too few commands");
         // One cluster goes through the whole document, back and forward again.
-        let mut site = Site::start_with(released, true).await?;
+        let mut machines = Machines::start_with(released, true).await?;
         for step in &steps {
-            let ran = site.run(step, &builds).await;
+            let ran = machines.run(step, &builds).await;
             ran.with_context(|| format!("{}$ {}", step.host, step.command))?;
         }
         Ok(())

@@ -3,9 +3,9 @@
 //!
 //! The cluster trades on a gateway account all the while, and meets each change of the new level under leaders of both builds.
 
+mod accounts;
 mod changes;
 mod controls;
-mod desk;
 mod elections;
 mod load;
 mod manual;
@@ -28,8 +28,8 @@ use tests::trader::{self, RESTING};
 use tests::{figures, grpc, suite, trading, wait};
 use wire::v1::StatusRequest;
 
+use self::accounts::{GatewayAccounts, STUCK, VENUE};
 use self::changes::Round;
-use self::desk::{Desk, STUCK, VENUE};
 use self::load::Load;
 
 /// Small files, and frequent snapshots. A flush leaves an audit record. Elections are slow, so that the chosen node keeps the
@@ -83,7 +83,7 @@ struct Group {
     nodes: Vec<Node>,
     cli: Cli,
     load: Load,
-    desk: Desk,
+    accounts: GatewayAccounts,
     /// Settings of every node.
     settings: String,
     /// Rounds of changes so far.
@@ -105,7 +105,7 @@ fn nodes_upgrade_one_by_one_under_load() {
         for (round, leader) in [1, 2].into_iter().enumerate() {
             group.lead(leader).await?;
             let port = group.nodes[0].file.first_port;
-            refusals::refuse_everything(&group.cli, port, group.desk.token, round).await?;
+            refusals::refuse_everything(&group.cli, port, group.accounts.token, round).await?;
             group.agree().await.context("after refusals")?;
             group.meet_changes(1).await?;
         }
@@ -146,14 +146,14 @@ fn nodes_upgrade_one_by_one_under_load() {
         let finished = group.cli.json(&["upgrade", "finish", "--reason", "all is well", "--yes"]).await?;
         ensure!(finished == json!({ "level": wire::FORMAT_VERSION }), "{finished}");
         group.meet_changes(1).await?;
-        group.desk.settle_problems(group.rounds).await?;
+        group.accounts.settle_problems(group.rounds).await?;
         group.run_released_commands().await?;
-        let gateway = group.desk.judge().await?;
+        let gateway = group.accounts.judge().await?;
 
         let upgraded = group.load.finish().await?;
         group.refuse_old_release().await?;
 
-        group.load = Load::start(ports_of(&group.nodes), group.desk.token, SECOND_LOAD);
+        group.load = Load::start(ports_of(&group.nodes), group.accounts.token, SECOND_LOAD);
         group.secure(&directory).await?;
         let secured = group.load.finish().await?;
         figures::record("upgrade", &json!({ "upgraded": upgraded, "secured": secured, "gateway": gateway }))
@@ -175,21 +175,21 @@ impl Group {
         cli.json(&["init"]).await?;
         crate::parallel::interfaces::formats::active(&cli).await?;
         let token = trading::open_desk(nodes[0].file.first_port).await?;
-        let desk = Desk::open(exchange, &nodes[0].file, token).await?;
+        let accounts = GatewayAccounts::open(exchange, &nodes[0].file, token).await?;
         let load = Load::start(ports_of(&nodes), token, 0);
-        Ok(Self { nodes, cli, load, desk, settings, rounds: 0, released })
+        Ok(Self { nodes, cli, load, accounts, settings, rounds: 0, released })
     }
 
     /// Causes each change of the newest level through a node, and compares the digests.
     async fn meet_changes(&mut self, through: usize) -> Result<()> {
         self.rounds += 1;
-        self.desk.turn_to(&self.nodes[through - 1].file);
+        self.accounts.turn_to(&self.nodes[through - 1].file);
         let before = self.cli.json(&["status"]).await?;
         let leader = self.nodes.iter().find(|node| before["leader"] == node.file.id).context("a leader")?;
         let is_raised = before["level"] == wire::FORMAT_VERSION;
         let what = format!("changes at level {} under {}", before["level"], leader.file.binary.display());
         eprintln!("{what}");
-        let round = Round { desk: &self.desk, number: self.rounds, is_raised };
+        let round = Round { accounts: &self.accounts, number: self.rounds, is_raised };
         round.run().await.context(what)?;
         let after = self.agree().await?;
         ensure!(after.leader == Some(leader.file.id), "another node has taken the lead: {after:?}");
@@ -198,12 +198,12 @@ impl Group {
 
     /// Stops a node as an operator does, and starts another build on its data. An order is filled while it is down.
     async fn replace(&mut self, id: u64, binary: &Path) -> Result<()> {
-        let order = self.desk.trader.place(RESTING, "OPEN").await?;
+        let order = self.accounts.trader.place(RESTING, "OPEN").await?;
         let file = self.stop(id).await?;
-        self.desk.turn_to(&self.nodes[0].file);
-        self.desk.trader.fill(order, 2, "0.0005").await?;
+        self.accounts.turn_to(&self.nodes[0].file);
+        self.accounts.trader.fill(order, 2, "0.0005").await?;
         self.start(file, binary).await?;
-        self.desk.trader.wait_status(order, "FILLED").await.map(drop)
+        self.accounts.trader.wait_status(order, "FILLED").await.map(drop)
     }
 
     /// Replaces a node that stood still until the leader had purged its log and sealed more history. The new build then needs the

@@ -335,7 +335,7 @@ fn wrong_backup_is_refused() {
         let new = Nodes::start(&directory.path().join("new")).await?;
         let restore = |more: &[&'static str]| {
             let restore = ["backup", "restore", &dir, "--yes"].map(str::to_owned);
-            restore.into_iter().chain(more.iter().map(|it| (*it).to_owned())).collect::<Vec<String>>()
+            restore.into_iter().chain(more.iter().map(|word| (*word).to_owned())).collect::<Vec<String>>()
         };
         for (more, code, reason) in [
             (&["--reason", "x", "--to-serial", "1"][..], 3, "NOT_IN_BACKUP"),

@@ -40,14 +40,14 @@ fn failover_drill_returns_leadership() {
         let route = [1, 2, 3].into_iter().filter(|node| *node != first).chain([first]);
         ensure!(led == Vec::from_iter(route.map(Some)), "{result}");
         let history = cli.json(&["history"]).await?;
-        ensure!(rows(&history).filter(|it| it["cause"] == "transfer").count() == 3, "{history}");
+        ensure!(rows(&history).filter(|change| change["cause"] == "transfer").count() == 3, "{history}");
 
         let late = fails(run(&cli, &format!("{FAILOVER} --max-failover-time 0s")).await?, "objective of 0s")?;
         ensure!(status_of(&late, "return") == "ok" && cluster.leader().await? == first, "{late}");
 
         let drill = spawn(&cluster, "drill failover --yes --lead-for 1h")?;
         wait::until(WITHIN, "another leader", || async {
-            Ok(cli.status().await?.active.filter(|it| *it != first))
+            Ok(cli.status().await?.active.filter(|active| *active != first))
         })
         .await?;
         run(&cli, FAILOVER).await?.expect(6, "HELD")?;
@@ -133,13 +133,14 @@ fn restore_drill_fails_for_damaged_backup() {
         let late = run(&cli, &place.drill("--max-data-loss 0s --max-recovery-time 0s")).await?;
         let late = fails(late, "exceeds the objective")?;
         let statuses =
-            ["data loss", "recovery time", "fencing", "digest", "history"].map(|it| status_of(&late, it));
+            ["data loss", "recovery time", "fencing", "digest", "history"].map(|step| status_of(&late, step));
         ensure!(statuses == ["critical", "critical", "ok", "ok", "ok"], "{late}");
 
         for (ending, cause) in [("hist", "1 of 1 history files"), ("log", "is damaged")] {
             let mut found = files(&place.backups)?.into_iter();
-            let (file, mut bytes) =
-                found.find(|(file, _)| file.extension().is_some_and(|it| it == ending)).context(ending)?;
+            let (file, mut bytes) = found
+                .find(|(file, _)| file.extension().is_some_and(|extension| extension == ending))
+                .context(ending)?;
             let middle = bytes.len() / 2;
             bytes[middle] ^= 1;
             std::fs::write(file, bytes)?;
@@ -260,7 +261,8 @@ fn spawn(cluster: &Cluster, command: &str) -> Result<Child> {
 async fn stop(drill: Child, signal: Signal) -> Result<CommandResult> {
     process::signal(drill.id().context("the drill runs")?, signal)?;
     let output = timeout(WITHIN, drill.wait_with_output()).await??;
-    let [stdout, stderr] = [output.stdout, output.stderr].map(|it| String::from_utf8_lossy(&it).into_owned());
+    let [stdout, stderr] =
+        [output.stdout, output.stderr].map(|bytes| String::from_utf8_lossy(&bytes).into_owned());
     Ok(CommandResult {
         code: output.status.code().context("an exit code")?,
         stdout,
@@ -277,8 +279,9 @@ async fn catch(cluster: &Cluster, place: &Place) -> Result<(Child, Vec<u32>)> {
         let children = std::fs::read_to_string(format!("/proc/{pid}/task/{pid}/children"))?;
         let nodes: Vec<u32> = children.split_whitespace().map(str::parse).collect::<Result<_, _>>()?;
         // A node that is frozen earlier has not yet asked the kernel to end it with the drill.
-        let has_begun =
-            |node: &u32| std::fs::read_dir(format!("/proc/{node}/task")).is_ok_and(|it| it.count() > 1);
+        let has_begun = |node: &u32| {
+            std::fs::read_dir(format!("/proc/{node}/task")).is_ok_and(|threads| threads.count() > 1)
+        };
         Ok((nodes.len() == 3 && nodes.iter().all(has_begun)).then_some(nodes))
     })
     .await?;
@@ -307,8 +310,8 @@ fn rows(list: &Value) -> impl Iterator<Item = &Value> {
 
 fn status_of<'a>(result: &'a Value, step: &str) -> &'a str {
     rows(&result["steps"])
-        .find(|it| it["name"] == step)
-        .and_then(|it| it["status"].as_str())
+        .find(|row| row["name"] == step)
+        .and_then(|row| row["status"].as_str())
         .unwrap_or("none")
 }
 

@@ -4,56 +4,58 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context, Result, ensure};
-use tests::manual::{SHOWN_WITHIN, Site, sections};
+use tests::manual::{Machines, SHOWN_WITHIN, sections};
 use tests::{suite, wait};
 
 const MANUAL: &str = include_str!("../../../../../docs/operations.md");
 
-async fn prepare(title: &str) -> Result<Site> {
-    let mut site = Site::start(title != "All nodes are lost").await?;
+async fn prepare(title: &str) -> Result<Machines> {
+    let mut machines = Machines::start(title != "All nodes are lost").await?;
     match title {
         "Replace a node" => {
-            site.lose(3).await?;
-            site.install(4, 0);
+            machines.lose(3).await?;
+            machines.install(4, 0);
         }
         "Two of three nodes are lost" => {
-            site.lose(2).await?;
-            site.lose(3).await?;
+            machines.lose(2).await?;
+            machines.lose(3).await?;
         }
         "A virtual machine or backup was restored" => {
-            site.systemctl(2, "stop").await?;
-            let data = site.stopped[&2].data.clone();
+            machines.systemctl(2, "stop").await?;
+            let data = machines.stopped[&2].data.clone();
             let copy = data.with_extension("copy");
             copy_directory(&data, &copy)?;
-            site.systemctl(2, "start").await?;
+            machines.systemctl(2, "start").await?;
             // Without the other follower a write needs the confirmation of node 2, so the leader knows of it.
-            let other = if site.cli().status().await?.leader == Some(3) { 1 } else { 3 };
-            site.systemctl(other, "stop").await?;
+            let other = if machines.cli().status().await?.leader == Some(3) { 1 } else { 3 };
+            machines.systemctl(other, "stop").await?;
             let acquire = ["lease", "acquire", "desk", "--holder", "a", "--ttl", "1s", "--take-over"];
             for _ in 0..20 {
-                wait::until(SHOWN_WITHIN, "a write", || async { site.cli().json(&acquire).await.map(Some) })
-                    .await?;
+                wait::until(SHOWN_WITHIN, "a write", || async {
+                    machines.cli().json(&acquire).await.map(Some)
+                })
+                .await?;
             }
-            site.systemctl(other, "start").await?;
+            machines.systemctl(other, "start").await?;
             let caught_up = wait::until(SHOWN_WITHIN, "all nodes to catch up", || async {
-                Ok(site.cli().status().await?.nodes.iter().all(|node| node.lag == Some(0)).then_some(()))
+                Ok(machines.cli().status().await?.nodes.iter().all(|node| node.lag == Some(0)).then_some(()))
             });
             caught_up.await?;
-            site.systemctl(2, "stop").await?;
+            machines.systemctl(2, "stop").await?;
             std::fs::remove_dir_all(&data)?;
             std::fs::rename(&copy, &data)?;
-            site.systemctl(2, "start").await?;
+            machines.systemctl(2, "start").await?;
         }
         "The addresses have changed" => {
-            site.systemctl(2, "stop").await?;
-            let mut file = site.stopped.remove(&2).context("it was stopped")?;
-            file.first_port = site.ports.base + 501;
-            site.stopped.insert(2, file);
-            site.systemctl(2, "start").await?;
+            machines.systemctl(2, "stop").await?;
+            let mut file = machines.stopped.remove(&2).context("it was stopped")?;
+            file.first_port = machines.ports.base + 501;
+            machines.stopped.insert(2, file);
+            machines.systemctl(2, "start").await?;
         }
         _ => {}
     }
-    Ok(site)
+    Ok(machines)
 }
 
 fn copy_directory(from: &std::path::Path, to: &std::path::Path) -> Result<()> {
@@ -78,17 +80,17 @@ fn manual_shows_real_output() {
             "the manual has too few commands"
         );
         for (title, steps) in sections.into_iter().filter(|(_, steps)| !steps.is_empty()) {
-            let mut site = prepare(title).await.with_context(|| title.to_owned())?;
+            let mut machines = prepare(title).await.with_context(|| title.to_owned())?;
             for step in &steps {
-                let ran = site.run(step, &BTreeMap::new()).await;
+                let ran = machines.run(step, &BTreeMap::new()).await;
                 ran.with_context(|| format!("{title}: {}$ {}", step.host, step.command))?;
                 if step.command == "tenure member add" || step.command.starts_with("tenure member add ") {
-                    let id = site.added.context("no id")?;
-                    site.install(4, id);
+                    let id = machines.added.context("no id")?;
+                    machines.install(4, id);
                 }
                 // The last command of that section runs on a stopped node.
                 if step.command.starts_with("tenure member update 2") && step.host == "desk" {
-                    site.systemctl(1, "stop").await?;
+                    machines.systemctl(1, "stop").await?;
                 }
             }
         }

@@ -198,14 +198,18 @@ fn reports_show_accounts_breakers_and_jobs() {
             "{report}"
         );
         let trips = report["breaker_openings"].as_array().context("openings")?;
-        ensure!(trips.iter().any(|it| it["state"] == "trip" && it["duration_ms"].is_u64()), "{report}");
+        ensure!(trips.iter().any(|trip| trip["state"] == "trip" && trip["duration_ms"].is_u64()), "{report}");
         ensure!(
             report["drills"].as_array().map(Vec::len) == Some(1) && report["drills"][0]["passed"] == false,
             "{report}"
         );
         let objectives = report["objectives"].as_array().context("objectives")?;
-        let met =
-            |name: &str| objectives.iter().find(|it| it["name"] == name).and_then(|it| it["met"].as_bool());
+        let met = |name: &str| {
+            objectives
+                .iter()
+                .find(|objective| objective["name"] == name)
+                .and_then(|objective| objective["met"].as_bool())
+        };
         ensure!((met("restore_time"), met("data_loss")) == (Some(false), Some(true)), "{report}");
 
         let draft = cli.run(&["report", "incident"]).await?.stdout;

@@ -263,8 +263,9 @@ fn examples_reply_as_shown() {
 
 #[test]
 fn page_lists_every_route() {
-    let listed =
-        PAGE.split('`').filter(|code| ["GET /", "POST /", "PUT /"].iter().any(|it| code.starts_with(it)));
+    let listed = PAGE
+        .split('`')
+        .filter(|code| ["GET /", "POST /", "PUT /"].iter().any(|method| code.starts_with(method)));
     let routes = ROUTER.split(".route(\"").skip(1).flat_map(|route| {
         let (path, rest) = route.split_once('"').unwrap_or_default();
         let handlers = rest.split("))").next().unwrap_or_default();

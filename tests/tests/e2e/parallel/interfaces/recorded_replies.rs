@@ -65,13 +65,14 @@ fn replies_equal_those_of_releases() {
             let file = file?.path();
             let mut recording: Recording = serde_json::from_slice(&std::fs::read(&file)?)?;
             // The recording tries an unknown mode with a word in capitals, which has since become valid.
-            for exchange in recording.active.http.iter_mut().filter(|it| it.body == json!({"mode": "HALTED"}))
+            for exchange in
+                recording.active.http.iter_mut().filter(|exchange| exchange.body == json!({"mode": "HALTED"}))
             {
                 exchange.body = json!({"mode": "halt"});
             }
             // The recording tries `/` as an unknown path, where the console now is.
-            recording.active.http.retain(|it| it.request != "GET /");
-            recording.before_init.http.retain(|it| it.request != "GET /");
+            recording.active.http.retain(|exchange| exchange.request != "GET /");
+            recording.before_init.http.retain(|exchange| exchange.request != "GET /");
             let present = replay(&recording).await.with_context(|| file.display().to_string())?;
             let mut differences = compare(&present.before_init, &mut recording.before_init);
             differences.extend(compare(&present.active, &mut recording.active));
@@ -174,7 +175,7 @@ fn http_rule(object: &Value, key: &str) -> Rule {
 
 /// Whether a list of words has this one.
 fn has(words: &str, word: &str) -> bool {
-    words.split(' ').any(|it| it == word)
+    words.split(' ').any(|listed| listed == word)
 }
 
 fn comparable_redis(RedisExchange(request, reply): &RedisExchange) -> Value {

@@ -76,13 +76,22 @@ fn leader_signs_with_majority_clock() {
         let leader = cli.status().await?.leader;
         set_clocks(clock, [1, 2, 3].map(|id| if Some(id) == leader { "+10" } else { "+0" }))?;
         wait::until(Duration::from_secs(30), "a warning about the clock", || async {
-            Ok(cli.status().await?.problems.iter().any(|it| it.to_string().contains("clock")).then_some(()))
+            Ok(cli
+                .status()
+                .await?
+                .problems
+                .iter()
+                .any(|problem| problem.to_string().contains("clock"))
+                .then_some(()))
         })
         .await?;
         cli.json(&["bench", "orders", "--duration", "1s", "--rate", "10"]).await?;
         let signed_ms = cli.json(&["order", "list", "--limit", "1"]).await?[0]["timestamp_ms"].as_u64();
         let now_ms = SystemTime::now().duration_since(UNIX_EPOCH)?.as_millis() as u64;
-        ensure!(signed_ms.is_some_and(|it| it <= now_ms + 1_000), "signed for {signed_ms:?} before {now_ms}");
+        ensure!(
+            signed_ms.is_some_and(|signed_ms| signed_ms <= now_ms + 1_000),
+            "signed for {signed_ms:?} before {now_ms}"
+        );
         drop(nodes);
         suite::keep_on_failure(directory);
         Ok(())

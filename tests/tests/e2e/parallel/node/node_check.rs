@@ -25,7 +25,10 @@ fn peer_check_names_each_fault() {
         ensure!(well.code == 0 && faults(&well)?.is_empty(), "{well:?}");
         for name in ["api", "peer", "redis", "sentinel", "http", "clock"] {
             let of_node3 = |finding: &&Value| finding["node"] == "node3" && finding["check"] == name;
-            ensure!(well.json()?.as_array().context("a list")?.iter().any(|it| of_node3(&it)), "{name}");
+            ensure!(
+                well.json()?.as_array().context("a list")?.iter().any(|finding| of_node3(&finding)),
+                "{name}"
+            );
         }
 
         // The clock of node 2 is wrong, node 3 advertises a port on which nobody listens, and there is no fourth node.

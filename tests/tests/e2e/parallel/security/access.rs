@@ -96,7 +96,7 @@ fn matrix_shows_who_may_send_what() {
         for method in Method::ALL {
             let mut allowed = Vec::new();
             for (role, token) in
-                [("anyone", "")].into_iter().chain(ROLES.into_iter().zip(tokens.iter().map(|it| &**it)))
+                [("anyone", "")].into_iter().chain(ROLES.into_iter().zip(tokens.iter().map(|token| &**token)))
             {
                 if is_method_allowed(cluster.api(1), method, token).await? {
                     allowed.push(role);
@@ -107,7 +107,7 @@ fn matrix_shows_who_may_send_what() {
         for (verb, path) in routes() {
             let mut allowed = Vec::new();
             for (role, token) in
-                [("anyone", "")].into_iter().chain(ROLES.into_iter().zip(tokens.iter().map(|it| &**it)))
+                [("anyone", "")].into_iter().chain(ROLES.into_iter().zip(tokens.iter().map(|token| &**token)))
             {
                 if is_route_allowed(cluster.http(1), verb, path, token).await? {
                     allowed.push(role);
@@ -412,7 +412,7 @@ fn relay_needs_the_account_and_the_lease() {
             ensure!(grpc::reason(&refused).as_deref() == Some(reason), "{refused}");
         }
         let refused = venues.watch_balances(v1::WatchBalancesRequest { account: "sim".into() }).await.err();
-        ensure!(refused.and_then(|it| grpc::reason(&it)).as_deref() == Some("ACCESS_DENIED"));
+        ensure!(refused.and_then(|status| grpc::reason(&status)).as_deref() == Some("ACCESS_DENIED"));
         Ok(())
     });
 }

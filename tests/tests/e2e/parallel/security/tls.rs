@@ -112,7 +112,8 @@ fn authority_is_replaced_under_load() {
         let cli = cluster.cli();
         let other_directory = other.to_str().context("a path in UTF-8")?;
         cli.json(&["cert", "init", other_directory, "--name", "other"]).await?;
-        let both = [&directory, &other].map(|it| std::fs::read_to_string(it.join("authority.crt")));
+        let both =
+            [&directory, &other].map(|directory| std::fs::read_to_string(directory.join("authority.crt")));
         let [first, second] = both;
         let both = first? + &second?;
         for node in 1..=3 {
@@ -167,8 +168,10 @@ async fn restart_follower(cluster: &mut Cluster, cli: &Cli) -> Result<()> {
     cluster.signal_pid(follower.id, pid, Signal::KILL)?;
     wait::until(REPLACED_WITHIN, "the restarted node", || async {
         let status = cli.status().await?;
-        let is_back =
-            status.nodes.iter().any(|node| node.id == follower.id && node.pid.is_some_and(|it| it != pid));
+        let is_back = status
+            .nodes
+            .iter()
+            .any(|node| node.id == follower.id && node.pid.is_some_and(|new_pid| new_pid != pid));
         Ok((is_back && status.failure_tolerance == 1 && status.problems.is_empty()).then_some(()))
     })
     .await

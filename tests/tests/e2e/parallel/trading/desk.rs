@@ -38,12 +38,12 @@ fn line_of(text: &str, what: &str) -> Result<usize> {
     Ok(1 + line.with_context(|| format!("{what} is not in {text}"))?)
 }
 
-struct Desk {
+struct DeskCommands {
     directory: tempfile::TempDir,
     cli: Cli,
 }
 
-impl Desk {
+impl DeskCommands {
     fn new(cluster: &Cluster) -> Result<Self> {
         Ok(Self { directory: tempfile::tempdir()?, cli: cluster.cli() })
     }
@@ -77,7 +77,7 @@ fn name(file: &Path) -> &str {
 fn desk_file_round_trips() {
     suite::parallel("desk_round_trip", async {
         let cluster = Cluster::start().await?;
-        let desk = Desk::new(&cluster)?;
+        let desk = DeskCommands::new(&cluster)?;
         let schema = desk.cli.run(&["desk", "schema"]).await?;
         ensure!(
             schema.code == 0 && schema.stdout == EXAMPLE,
@@ -133,7 +133,7 @@ fn desk_file_round_trips() {
 fn desk_file_errors_name_the_line() {
     suite::parallel("desk_wrong", async {
         let cluster = Cluster::start().await?;
-        let desk = Desk::new(&cluster)?;
+        let desk = DeskCommands::new(&cluster)?;
         let nothing = desk.shown().await?;
         for (what, instead, at, says) in BAD {
             ensure!(EXAMPLE.contains(what), "{what} is not in the example");
@@ -179,7 +179,7 @@ fn desk_file_errors_name_the_line() {
 fn stale_desk_revision_is_refused() {
     suite::parallel("desk_stale", async {
         let cluster = Cluster::start().await?;
-        let desk = Desk::new(&cluster)?;
+        let desk = DeskCommands::new(&cluster)?;
         let seen = desk.revision().await?;
         desk.apply(EXAMPLE, &["--expected", &seen]).await?.expect(0, "")?;
         let other = EXAMPLE.replace("day_offset_minutes = 0", "day_offset_minutes = 60");
@@ -212,7 +212,7 @@ fn desk_commands_fail_without_quorum() {
     suite::parallel("desk_no_quorum", async {
         let options = Options { no_restart: true, ..Options::default() };
         let mut cluster = Cluster::start_with(options).await?;
-        let desk = Desk::new(&cluster)?;
+        let desk = DeskCommands::new(&cluster)?;
         for node in cluster.followers().await? {
             cluster.signal(node, Signal::KILL).await?;
         }

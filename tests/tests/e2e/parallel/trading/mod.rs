@@ -18,7 +18,7 @@ pub(crate) mod port;
 mod positions;
 mod reconcile;
 mod risk;
+mod routes;
 mod switches;
 mod trades;
 mod venue_check;
-mod ways;

@@ -3,7 +3,7 @@
 
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
-use tests::order_desk::Desk;
+use tests::order_entry::OrderEntry;
 use tests::suite;
 
 /// Invalid order as options and as fields, with the exit code, the status, and all reasons in order, each with a part of its
@@ -128,36 +128,36 @@ fn all() -> Vec<Wrong> {
 #[test]
 fn invalid_order_gets_every_reason() {
     suite::parallel("order_input", async {
-        let desk = Desk::open().await?;
-        desk.authorized("k1").await?;
+        let entry = OrderEntry::open().await?;
+        entry.authorized("k1").await?;
         let mut differs = Vec::new();
         for (at, wrong) in all().iter().enumerate() {
-            differs.extend(judge(&desk, &format!("wrong-{at}"), wrong).await.err());
+            differs.extend(judge(&entry, &format!("wrong-{at}"), wrong).await.err());
         }
         ensure!(differs.is_empty(), "{differs:#?}");
-        let cli = desk.cli();
-        let token = desk.token.to_string();
+        let cli = entry.cli();
+        let token = entry.token.to_string();
 
         // The command names the missing option, and the service the missing field.
-        let missing = desk.ask("authorize", "bots", "k2", &[("--lease", "")]).await?.expect(2, "USAGE")?;
+        let missing = entry.ask("authorize", "bots", "k2", &[("--lease", "")]).await?.expect(2, "USAGE")?;
         ensure!(missing.stderr.contains("--lease"), "{missing:?}");
         // An order needs a trader, and here the environment does not name one.
-        let nobody = desk.ask("authorize", "bots", "k2", &[("--trader", "")]).await?;
+        let nobody = entry.ask("authorize", "bots", "k2", &[("--trader", "")]).await?;
         let nobody = nobody.expect(2, "INVALID_ORDER")?;
         ensure!(nobody.stderr.contains("trader: missing"), "{nobody:?}");
         let nothing = json!({"lease": null, "token": null, "trader": null});
-        let (code, refused) = desk.post("/api/v1/orders/authorize", "k2", nothing).await?;
+        let (code, refused) = entry.post("/api/v1/orders/authorize", "k2", nothing).await?;
         let expected =
             [("INVALID_ORDER", "trader: missing"), ("INVALID_ORDER", "lease"), ("INVALID_ORDER", "token")];
         ensure!(code == 400, "{code} {refused}");
         told(&refused, &expected)?;
 
         // Words that no field accepts.
-        let word = desk.ask("authorize", "bots", "k2", &[("--side", "long")]).await?.expect(2, "USAGE")?;
+        let word = entry.ask("authorize", "bots", "k2", &[("--side", "long")]).await?.expect(2, "USAGE")?;
         ensure!(word.stderr.contains("buy") && word.stderr.contains("sell"), "{word:?}");
-        let (code, refused) = desk.post("/api/v1/orders/authorize", "k2", json!({"side": "LONG"})).await?;
+        let (code, refused) = entry.post("/api/v1/orders/authorize", "k2", json!({"side": "LONG"})).await?;
         ensure!(code == 400 && refused["reason"] == "INVALID", "{code} {refused}");
-        let (code, refused) = desk.post("/api/v1/orders/authorize", "k2", json!({"quantity": 1.5})).await?;
+        let (code, refused) = entry.post("/api/v1/orders/authorize", "k2", json!({"quantity": 1.5})).await?;
         ensure!(
             code == 400 && refused["reason"] == "INVALID",
             "a JSON number must be refused as a decimal: {code} {refused}"
@@ -172,8 +172,8 @@ fn invalid_order_gets_every_reason() {
         ] {
             let cancel = ["order", "cancel", name, "--lease", "mm", "--token", &token];
             cli.run_json(&cancel).await?.expect(exit, reason)?;
-            let body = json!({"lease": "mm", "token": desk.token});
-            let answer = tests::http::post(desk.cluster.http(3), &path(name), &body).await?;
+            let body = json!({"lease": "mm", "token": entry.token});
+            let answer = tests::http::post(entry.cluster.http(3), &path(name), &body).await?;
             let refused: Value = serde_json::from_str(&answer.body)?;
             ensure!(
                 answer.code == status && refused["reason"] == reason,
@@ -193,13 +193,13 @@ fn invalid_order_gets_every_reason() {
 }
 
 /// Sends an invalid order over the command line and HTTP.
-async fn judge(desk: &Desk, key: &str, wrong: &Wrong) -> Result<()> {
+async fn judge(entry: &OrderEntry, key: &str, wrong: &Wrong) -> Result<()> {
     let Wrong { options, fields, exit, status, reasons } = wrong;
     let (reason, _) = reasons.first().context("the case has no reason")?;
-    let ran = desk.ask("authorize", "bots", key, options).await?.expect(*exit, reason)?;
+    let ran = entry.ask("authorize", "bots", key, options).await?.expect(*exit, reason)?;
     told(&ran.error()?, reasons)?;
     ensure!(ran.stdout.is_empty(), "{options:?}: {ran:?}");
-    let (code, refused) = desk.post("/api/v1/orders/authorize", key, fields.clone()).await?;
+    let (code, refused) = entry.post("/api/v1/orders/authorize", key, fields.clone()).await?;
     ensure!(code == *status && refused["reason"] == *reason, "{fields}: {code} {refused}");
     told(&refused, reasons)
 }

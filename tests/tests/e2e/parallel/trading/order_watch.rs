@@ -6,7 +6,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use rustix::process::Signal;
 use serde_json::{Value, json};
-use tests::order_desk::Desk;
+use tests::order_entry::OrderEntry;
 use tests::suite;
 use tests::trader::{RESTING, open_desk};
 use tokio::io::{AsyncBufReadExt, BufReader, Lines};
@@ -23,10 +23,10 @@ struct Tail {
 
 impl Tail {
     /// Starts after a serial, so that the time of the start does not matter.
-    fn start(desk: &Desk, after: u64) -> Result<Self> {
+    fn start(entry: &OrderEntry, after: u64) -> Result<Self> {
         let mut command = Command::new(suite::binary());
         command.args(["-o", "jsonl", "order", "tail", "--strategy", "mm", "--after", &after.to_string()]);
-        command.env("TENURE_ENDPOINTS", desk.cluster.endpoints().join(","));
+        command.env("TENURE_ENDPOINTS", entry.cluster.endpoints().join(","));
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).kill_on_drop(true);
         let mut child = command.spawn().context("`tenure order tail` cannot be started")?;
         let stdout = child.stdout.take().context("standard output is not piped")?;
@@ -47,19 +47,19 @@ impl Tail {
 #[test]
 fn order_tail_survives_node_kill() {
     suite::parallel("order_tail", async {
-        let mut desk = Desk::open().await?;
-        let first = desk.authorized("k0").await?["serial"].as_u64().context("a serial")?;
-        let mut tail = Tail::start(&desk, first - 1)?;
+        let mut entry = OrderEntry::open().await?;
+        let first = entry.authorized("k0").await?["serial"].as_u64().context("a serial")?;
+        let mut tail = Tail::start(&entry, first - 1)?;
         ensure!(tail.next().await? == ("k0".into(), "SUBMITTING".into(), first), "the first change is wrong");
         // The command watches at the first endpoint, which is node 1.
         let mut serials = vec![first];
         for round in 0..3 {
             let keys = [0, 1, 2].map(|at| format!("r{round}-{at}"));
             if round == 1 {
-                desk.cluster.signal(1, Signal::KILL).await?;
+                entry.cluster.signal(1, Signal::KILL).await?;
             }
             for key in &keys {
-                desk.authorized(key).await?;
+                entry.authorized(key).await?;
             }
             for key in &keys {
                 let (told, status, serial) = tail.next().await?;

@@ -2,7 +2,7 @@
 
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
-use tests::order_desk::Desk;
+use tests::order_entry::OrderEntry;
 use tests::suite;
 
 /// Fields that every order has in the JSON output.
@@ -40,28 +40,28 @@ fn id(order: &Value) -> Result<String> {
 #[test]
 fn order_commands_return_documented_output() {
     suite::parallel("order_verbs", async {
-        let desk = Desk::open().await?;
-        let (cli, token) = (desk.cli(), desk.token.to_string());
+        let entry = OrderEntry::open().await?;
+        let (cli, token) = (entry.cli(), entry.token.to_string());
 
         // Gateway account: an order is submitted once per key.
-        let first = desk.ask("submit", "desk", "k1", &[]).await?.expect(0, "")?.json()?;
+        let first = entry.ask("submit", "desk", "k1", &[]).await?.expect(0, "")?.json()?;
         for key in KEYS {
             ensure!(first.get(key).is_some(), "{key} is missing in {first}");
         }
         ensure!(first["status"] == "SUBMITTING" && first["existing"] == false, "{first}");
         ensure!((&first["side"], &first["type"]) == (&json!("BUY"), &json!("LIMIT")), "{first}");
         ensure!((&first["quantity"], &first["algorithm"]) == (&json!("1"), &json!("manual")), "{first}");
-        let again = desk.ask("submit", "desk", "k1", &[]).await?.expect(0, "")?.json()?;
+        let again = entry.ask("submit", "desk", "k1", &[]).await?.expect(0, "")?.json()?;
         ensure!(again["order_id"] == first["order_id"] && again["existing"] == true, "{again}");
-        desk.ask("submit", "desk", "k1", &[("--quantity", "2")]).await?.expect(6, "DUPLICATE_KEY")?;
+        entry.ask("submit", "desk", "k1", &[("--quantity", "2")]).await?.expect(6, "DUPLICATE_KEY")?;
         // Without an answer of the venue the outcome is unknown.
         let wait = [("--wait", "acknowledged"), ("--wait-timeout", "300ms")];
-        let unknown = desk.ask("submit", "desk", "k1", &wait).await?.expect(7, "OUTCOME_UNKNOWN")?;
+        let unknown = entry.ask("submit", "desk", "k1", &wait).await?.expect(7, "OUTCOME_UNKNOWN")?;
         ensure!(unknown.json()?["status"] == "SUBMITTING", "{unknown:?}");
 
         // Direct account: the order is authorised, and the bot sends it.
-        desk.ask("submit", "bots", "k2", &[]).await?.expect(2, "ACCOUNT_MODE")?;
-        let direct = desk.authorized("k2").await?;
+        entry.ask("submit", "bots", "k2", &[]).await?.expect(2, "ACCOUNT_MODE")?;
+        let direct = entry.authorized("k2").await?;
         ensure!(direct["timestamp_ms"].is_i64() && direct["window_ms"] == 2000, "{direct}");
         let table = cli.run(&["order", "get", &id(&direct)?]).await?.stdout;
         ensure!(table.contains("sign at") && table.contains("q"), "{table}");
@@ -120,18 +120,18 @@ fn order_commands_return_documented_output() {
         );
 
         // A kill switch and a limit refuse the same order: both reasons are reported.
-        desk.kill_switch(true).await?;
+        entry.kill_switch(true).await?;
         let refused =
-            desk.ask("authorize", "bots", "k5", &[("--quantity", "11")]).await?.expect(8, "KILLED")?;
+            entry.ask("authorize", "bots", "k5", &[("--quantity", "11")]).await?.expect(8, "KILLED")?;
         let reasons: Vec<String> = reasons(&refused.error()?);
         ensure!(reasons == ["KILLED", "LIMIT"], "{reasons:?}");
-        let held = desk.ask("authorize", "bots", "k6", &[("--hold", "1m")]).await?.expect(8, "KILLED")?;
+        let held = entry.ask("authorize", "bots", "k6", &[("--hold", "1m")]).await?.expect(8, "KILLED")?;
         ensure!(
             held.json()?["status"] == "INTENT",
             "a held order must be INTENT, which permits no sending: {held:?}"
         );
-        desk.kill_switch(false).await?;
-        let freed = desk.authorized("k6").await?;
+        entry.kill_switch(false).await?;
+        let freed = entry.authorized("k6").await?;
         ensure!(freed["order_id"] == held.json()?["order_id"] && freed["timestamp_ms"].is_i64(), "{freed}");
         Ok(())
     });
@@ -146,13 +146,13 @@ fn reasons(error: &Value) -> Vec<String> {
 #[test]
 fn order_list_and_export_apply_filters() {
     suite::parallel("order_lists", async {
-        let desk = Desk::open().await?;
-        let (cli, token) = (desk.cli(), desk.token.to_string());
+        let entry = OrderEntry::open().await?;
+        let (cli, token) = (entry.cli(), entry.token.to_string());
         let mut ids = Vec::new();
         for key in ["k1", "k2", "k3"] {
-            ids.push(id(&desk.authorized(key).await?)?);
+            ids.push(id(&entry.authorized(key).await?)?);
         }
-        let gateway = id(&desk.ask("submit", "desk", "k4", &[]).await?.expect(0, "")?.json()?)?;
+        let gateway = id(&entry.ask("submit", "desk", "k4", &[]).await?.expect(0, "")?.json()?)?;
         cli.json(&[
             "order",
             "report",
@@ -230,12 +230,12 @@ fn order_list_and_export_apply_filters() {
 #[test]
 fn updated_at_survives_restart() {
     suite::parallel("orders_restart", async {
-        let mut desk = Desk::open().await?;
-        let order = id(&desk.authorized("k1").await?)?;
-        let before = desk.cli().json(&["order", "get", &order]).await?;
-        desk.cluster.stop().await?;
-        desk.cluster.start_again().await?;
-        let after = desk.cli().json(&["order", "get", &order]).await?;
+        let mut entry = OrderEntry::open().await?;
+        let order = id(&entry.authorized("k1").await?)?;
+        let before = entry.cli().json(&["order", "get", &order]).await?;
+        entry.cluster.stop().await?;
+        entry.cluster.start_again().await?;
+        let after = entry.cli().json(&["order", "get", &order]).await?;
         ensure!(
             before["updated_at"].is_string() && after["updated_at"] == before["updated_at"],
             "{before} {after}"

@@ -2,7 +2,7 @@
 
 use anyhow::{Result, ensure};
 use tests::cluster::Cluster;
-use tests::order_desk::Desk;
+use tests::order_entry::OrderEntry;
 use tests::{grpc, suite};
 use wire::v1;
 
@@ -40,13 +40,13 @@ fn bench_leaves_nothing_open() {
 #[test]
 fn bench_does_not_change_existing_desk() {
     suite::parallel("order_bench_desk", async {
-        let desk = Desk::open().await?;
+        let entry = OrderEntry::open().await?;
         let show = async || -> Result<_> {
-            let shown = grpc::config(desk.cluster.api(1))?.show(v1::ShowRequest {}).await?;
+            let shown = grpc::config(entry.cluster.api(1))?.show(v1::ShowRequest {}).await?;
             Ok(shown.into_inner().configuration)
         };
         let before = show().await?;
-        let cli = desk.cli();
+        let cli = entry.cli();
         cli.run_json(&["bench", "orders", "--duration", "1s"]).await?.expect(2, "USAGE")?;
         let on = |account: &'static str| {
             let of = ["--strategy", "mm", "--symbol", "BTCUSDT", "--quantity", "1", "--price", "100"];

@@ -23,7 +23,7 @@ kind = "binance-spot"
 const ALL_WELL: &str = "way ok, clock ok, key ok, events ok";
 
 /// Cluster of one node without a desk.
-struct Site {
+struct SingleNode {
     node: Node,
     trader: Trader,
     ports: Ports,
@@ -32,8 +32,8 @@ struct Site {
 #[test]
 fn printed_symbols_make_a_desk() {
     suite::parallel("desk_symbols", async {
-        let site = Site::start().await?;
-        let Site { trader, node, .. } = &site;
+        let single = SingleNode::start().await?;
+        let SingleNode { trader, node, .. } = &single;
         trader.control("/halt", &json!({"symbol": "ETHUSDT"})).await?;
         for source in ["".into(), format!("--config {}", node.file.path().display())] {
             let trading = trader.run(&format!("desk symbols sim {source}")).await?;
@@ -49,7 +49,7 @@ fn printed_symbols_make_a_desk() {
                 ensure!(refused.stdout.is_empty() && refused.stderr.contains(unknown), "{refused:?}");
             }
         }
-        site.apply(DESK).await?;
+        single.apply(DESK).await?;
         trader.place(RESTING, "OPEN").await.map(drop)
     });
 }
@@ -57,7 +57,7 @@ fn printed_symbols_make_a_desk() {
 #[test]
 fn check_names_faults_of_exchange() {
     suite::parallel("venue_check", async {
-        let site = Site::start().await?;
+        let single = SingleNode::start().await?;
         let key = |permission| ("/keys", json!({"account": "main", "permission": permission}));
         let block = |what| ("/firewall", json!({ "block": what }));
         let skew = |ms| ("/settings", json!({ "clock_skew_ms": ms }));
@@ -71,11 +71,11 @@ fn check_names_faults_of_exchange() {
             (block("location"), "way critical", "451"),
         ];
         for ((path, body), expected, cause) in steps {
-            site.trader.control(path, &body).await?;
-            finds(&site.trader.attempt("venue check").await?, expected, cause)?;
-            finds(&site.check_file(str::to_owned).await?, expected, cause)?;
+            single.trader.control(path, &body).await?;
+            finds(&single.trader.attempt("venue check").await?, expected, cause)?;
+            finds(&single.check_file(str::to_owned).await?, expected, cause)?;
         }
-        ensure!(site.ledger().await?["orders"] == json!([]), "a check placed an order");
+        ensure!(single.ledger().await?["orders"] == json!([]), "a check placed an order");
         Ok(())
     });
 }
@@ -83,31 +83,31 @@ fn check_names_faults_of_exchange() {
 #[test]
 fn check_names_faults_of_file() {
     suite::parallel("venue_check_file", async {
-        let site = Site::start().await?;
+        let single = SingleNode::start().await?;
         let (exchange, closed) =
-            (site.trader.exchange.address(), format!("127.0.0.1:{}", site.ports.base + 900));
-        finds(&site.check_file(|file| file.replace(&exchange, &closed)).await?, "way critical", &closed)?;
+            (single.trader.exchange.address(), format!("127.0.0.1:{}", single.ports.base + 900));
+        finds(&single.check_file(|file| file.replace(&exchange, &closed)).await?, "way critical", &closed)?;
 
-        let ways = format!("{closed}\"\nfallback_urls = [\"http://{exchange}\"]");
-        let checked = site.check_file(|file| file.replace(&format!("{exchange}\""), &ways)).await?;
+        let routes = format!("{closed}\"\nfallback_urls = [\"http://{exchange}\"]");
+        let checked = single.check_file(|file| file.replace(&format!("{exchange}\""), &routes)).await?;
         finds(&checked, &format!("way warning, {ALL_WELL}"), &closed)?;
 
-        let checked = site.check_file(|file| file.replace("/secret", "/lost")).await?;
+        let checked = single.check_file(|file| file.replace("/secret", "/lost")).await?;
         finds(&checked, "way ok, clock ok, key critical", "/lost")?;
 
         let (_, key) =
-            site.node.file.settings.split_once("[accounts.main]").context("the file has the account")?;
-        let checked = site.check_file(|file| format!("{file}[accounts.twin]{key}")).await?;
+            single.node.file.settings.split_once("[accounts.main]").context("the file has the account")?;
+        let checked = single.check_file(|file| format!("{file}[accounts.twin]{key}")).await?;
         finds(&checked, &format!("{ALL_WELL}, key critical"), "as does that of main")?;
 
         let one_down =
-            Cli::new(&[site.node.file.api(), closed.clone()]).run_json(&["venue", "check"]).await?;
+            Cli::new(&[single.node.file.api(), closed.clone()]).run_json(&["venue", "check"]).await?;
         finds(&one_down, &format!("{ALL_WELL}, node critical"), &closed)?;
         Cli::new(&[closed]).run_json(&["venue", "check"]).await?.expect(5, "UNREACHABLE")?;
 
-        site.apply(&format!("accounts.new = {{ venue = \"sim\", mode = \"gateway\" }}{DESK}")).await?;
+        single.apply(&format!("accounts.new = {{ venue = \"sim\", mode = \"gateway\" }}{DESK}")).await?;
         finds(
-            &site.trader.attempt("venue check sim").await?,
+            &single.trader.attempt("venue check sim").await?,
             &format!("{ALL_WELL}, key critical"),
             "[accounts.new]",
         )
@@ -117,9 +117,9 @@ fn check_names_faults_of_file() {
 #[test]
 fn check_logs_and_obeys_ban() {
     suite::parallel("venue_check_ban", async {
-        let site = Site::start().await?;
-        let trader = &site.trader;
-        site.apply(DESK).await?;
+        let single = SingleNode::start().await?;
+        let trader = &single.trader;
+        single.apply(DESK).await?;
         trader.place(RESTING, "OPEN").await?;
         let ban = json!({"answer": {"signal": "banned", "executed": false}});
         let fault = json!({"on": "request", "match": {"path": "/api/v3/order/test"}, "do": ban});
@@ -127,11 +127,11 @@ fn check_logs_and_obeys_ban() {
         trader.attempt("venue check").await?.expect(1, "CHECK_FAILED")?;
         trader.wait_for("breaker list", |breakers| breakers[0]["state"] == "banned").await?;
 
-        let under_way = site.ledger().await?["requests_while_banned"].clone();
+        let sent_before = single.ledger().await?["requests_while_banned"].clone();
         finds(&trader.attempt("venue check").await?, "way critical", "banned")?;
         trader.attempt("desk symbols sim").await?.expect(8, "BREAKER_OPEN")?;
         ensure!(
-            site.ledger().await?["requests_while_banned"] == under_way,
+            single.ledger().await?["requests_while_banned"] == sent_before,
             "a request was sent during the ban"
         );
         Ok(())
@@ -141,21 +141,21 @@ fn check_logs_and_obeys_ban() {
 #[test]
 fn check_leaves_out_foreign_accounts() {
     suite::parallel("venue_check_scope", async {
-        let site = Site::start().await?;
+        let single = SingleNode::start().await?;
         let log_in = async |role: &str| {
-            site.trader.run(&format!("user add {role} --role {role}")).await?;
-            let issued = site.trader.run(&format!("token issue {role}")).await?;
-            anyhow::Ok(site.trader.cli.clone().with_token(issued["token"].as_str().context("a token")?))
+            single.trader.run(&format!("user add {role} --role {role}")).await?;
+            let issued = single.trader.run(&format!("token issue {role}")).await?;
+            anyhow::Ok(single.trader.cli.clone().with_token(issued["token"].as_str().context("a token")?))
         };
         let (admin, operator) = (log_in("admin").await?, log_in("operator").await?);
         admin.json(&["user", "enforce", "on", "--reason", "test"]).await?;
-        site.trader.attempt("venue check").await?.expect(4, "LOGIN_REQUIRED")?;
+        single.trader.attempt("venue check").await?.expect(4, "LOGIN_REQUIRED")?;
         finds(&admin.run_json(&["venue", "check"]).await?, ALL_WELL, "main")?;
         finds(&operator.run_json(&["venue", "check"]).await?, "way ok, clock ok", "sim")
     });
 }
 
-impl Site {
+impl SingleNode {
     async fn start() -> Result<Self> {
         let (ports, place) = (Ports::claim()?, tempfile::Builder::new().prefix("tenure-e2e-").tempdir()?);
         let exchange = Exchange::start().await?;
@@ -191,10 +191,14 @@ impl Site {
 /// Fails unless the checks have these results and the exit code that follows, each fault has a remedy, and the cause is named.
 fn finds(checked: &CommandResult, expected: &str, cause: &str) -> Result<()> {
     let findings: Vec<Value> = serde_json::from_value(checked.json()?)?;
-    let results: Vec<_> = findings.iter().map(|it| format!("{} {}", it["check"], it["status"])).collect();
+    let results: Vec<_> =
+        findings.iter().map(|result| format!("{} {}", result["check"], result["status"])).collect();
     ensure!(results.join(", ").replace('"', "") == expected, "not {expected}: {checked:?}");
     ensure!(checked.code == i32::from(expected.contains("critical")), "{checked:?}");
-    ensure!(findings.iter().all(|it| (it["status"] == "ok") == (it["next"] == "")), "{checked:?}");
+    ensure!(
+        findings.iter().all(|result| (result["status"] == "ok") == (result["next"] == "")),
+        "{checked:?}"
+    );
     ensure!(checked.stdout.contains(cause), "{cause} is not named: {checked:?}");
     Ok(())
 }

@@ -11,7 +11,7 @@ use tests::rng::Rng;
 use tls::Owner;
 use tls::authority::{self, Pair, Request};
 
-use super::site::{Site, files_in};
+use super::cluster::{SecuredCluster, files_in};
 
 const DAY: Duration = Duration::from_hours(24);
 
@@ -32,17 +32,17 @@ impl Kind {
         [Self::Certificate, Self::Content, Self::Rights, Self::Address, Self::Backup];
 
     /// Makes a mistake of this kind, at this node unless it is one in the backups. Returns its description.
-    pub(super) fn make(self, site: &Site, node: &NodeFile, rng: &mut Rng) -> Result<String> {
-        let mut files = files_in(&site.secrets(node.id))?;
+    pub(super) fn make(self, cluster: &SecuredCluster, node: &NodeFile, rng: &mut Rng) -> Result<String> {
+        let mut files = files_in(&cluster.secrets(node.id))?;
         files.push(node.path());
         match self {
             Self::None => Ok("no mistake".into()),
-            Self::Certificate => renew(site, node.id, rng),
+            Self::Certificate => renew(cluster, node.id, rng),
             Self::Content => change_content(&pick(&files, rng), rng),
             Self::Rights => change_rights(&pick(&files, rng), rng),
             Self::Address => change_address(node, rng),
-            Self::Backup if rng.one_in(5) => change_rights(&pick(&files_in(&site.backups())?, rng), rng),
-            Self::Backup => change_content(&pick(&files_in(&site.backups())?, rng), rng),
+            Self::Backup if rng.one_in(5) => change_rights(&pick(&files_in(&cluster.backups())?, rng), rng),
+            Self::Backup => change_content(&pick(&files_in(&cluster.backups())?, rng), rng),
         }
     }
 }
@@ -51,8 +51,8 @@ fn pick<T: Clone>(all: &[T], rng: &mut Rng) -> T {
     all[rng.below(all.len() as u64) as usize].clone()
 }
 
-fn renew(site: &Site, node: u64, rng: &mut Rng) -> Result<String> {
-    let read = |name| fs::read_to_string(site.authority.0.join(name));
+fn renew(cluster: &SecuredCluster, node: u64, rng: &mut Rng) -> Result<String> {
+    let read = |name| fs::read_to_string(cluster.authority.0.join(name));
     let mut signer = Pair { certificate: read("authority.crt")?, key: read("authority.key")? };
     let (mut owner, mut hosts, mut now) =
         (Owner::Node(node), vec!["127.0.0.1".to_owned()], SystemTime::now());
@@ -81,7 +81,7 @@ fn renew(site: &Site, node: u64, rng: &mut Rng) -> Result<String> {
     }
     let pair =
         authority::issue(&signer, &Request { owner: &owner, hosts: &hosts, now, valid_for: 365 * DAY })?;
-    let secrets = site.secrets(node);
+    let secrets = cluster.secrets(node);
     fs::write(secrets.join("node.crt"), pair.certificate)?;
     if fault != "old key" {
         fs::write(secrets.join("node.key"), pair.key)?;

@@ -4,7 +4,7 @@
 //! `cargo xtask mistakes` sets `TENURE_MISTAKES` to their number, and can set `TENURE_MISTAKES_SEED`.
 
 mod catalogue;
-mod site;
+mod cluster;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -17,7 +17,7 @@ use tests::rng::Rng;
 use tests::{figures, process, suite, wait};
 
 use self::catalogue::Kind;
-use self::site::{Site, WITHIN, files_in};
+use self::cluster::{SecuredCluster, WITHIN, files_in};
 
 #[test]
 fn green_checks_mean_survival() {
@@ -26,13 +26,13 @@ fn green_checks_mean_survival() {
         let (count, seed) =
             (number("TENURE_MISTAKES", Kind::ALL.len() as u64)?, number("TENURE_MISTAKES_SEED", 1)?);
         let directory = tempfile::tempdir()?;
-        let (mut site, mut rng) = (Site::found(directory.path()).await?, Rng::new(seed));
+        let (mut cluster, mut rng) = (SecuredCluster::init(directory.path()).await?, Rng::new(seed));
         suite::keep_on_failure(directory);
-        let control = try_mistake(&mut site, Kind::None, &mut rng).await?;
+        let control = try_mistake(&mut cluster, Kind::None, &mut rng).await?;
         ensure!(control == "survived", "{control} fails without a mistake");
         let mut outcomes = BTreeMap::<&str, u64>::new();
         for (round, kind) in (1..=count).zip(Kind::ALL.into_iter().cycle()) {
-            let outcome = try_mistake(&mut site, kind, &mut rng).await;
+            let outcome = try_mistake(&mut cluster, kind, &mut rng).await;
             *outcomes
                 .entry(outcome.with_context(|| format!("seed {seed}, mistake {round}"))?)
                 .or_default() += 1;
@@ -43,33 +43,33 @@ fn green_checks_mean_survival() {
 }
 
 /// Makes a mistake and undoes it. Returns the command that has noticed it, or `survived`.
-async fn try_mistake(site: &mut Site, kind: Kind, rng: &mut Rng) -> Result<&'static str> {
-    let node = site.nodes[rng.below(3) as usize].file.clone();
-    let backups = site.backups().display().to_string();
-    let back_up = async |site: &Site| {
-        let written = site.write(&node).await?;
-        let backed_up = site.cli.json(&["backup", "run", &backups]).await?;
+async fn try_mistake(cluster: &mut SecuredCluster, kind: Kind, rng: &mut Rng) -> Result<&'static str> {
+    let node = cluster.nodes[rng.below(3) as usize].file.clone();
+    let backups = cluster.backups().display().to_string();
+    let back_up = async |cluster: &SecuredCluster| {
+        let written = cluster.write(&node).await?;
+        let backed_up = cluster.cli.json(&["backup", "run", &backups]).await?;
         ensure!(backed_up["serial"].as_u64() >= Some(written), "{backed_up} lacks serial {written}");
         Ok(written)
     };
-    back_up(site).await?;
-    let mut written = back_up(site).await?;
-    let saved = files_in(&site.secrets(node.id))?.into_iter().chain([node.path()]);
+    back_up(cluster).await?;
+    let mut written = back_up(cluster).await?;
+    let saved = files_in(&cluster.secrets(node.id))?.into_iter().chain([node.path()]);
     let saved = saved.map(|file| Ok((fs::read(&file)?, file))).collect::<Result<Vec<_>>>()?;
 
     let identity = identity_of(&node);
-    let mistake = kind.make(site, &node, rng)?;
+    let mistake = kind.make(cluster, &node, rng)?;
     let judged = async {
         // A run must mend the damage. Without one, verification must find it.
         let is_mended = kind == Kind::Backup && rng.one_in(2);
         if is_mended {
-            written = back_up(site).await?;
+            written = back_up(cluster).await?;
         }
-        let noticed = noticed_by(site, &node, identity != identity_of(&node), !is_mended).await?;
+        let noticed = noticed_by(cluster, &node, identity != identity_of(&node), !is_mended).await?;
         ensure!(!is_mended || noticed.is_none(), "{noticed:?} fails after a run");
         if noticed.is_none() {
-            site.restart_each().await?;
-            let restored = site.restore().await?;
+            cluster.restart_each().await?;
+            let restored = cluster.restore().await?;
             ensure!(restored >= written, "serial {restored} was restored, and {written} backed up");
         }
         Ok(noticed.unwrap_or("survived"))
@@ -81,10 +81,10 @@ async fn try_mistake(site: &mut Site, kind: Kind, rng: &mut Rng) -> Result<&'sta
         let new = file.with_extension("new");
         fs::write(&new, bytes).and_then(|()| fs::rename(new, file))?;
     }
-    fs::remove_dir_all(site.backups())?;
+    fs::remove_dir_all(cluster.backups())?;
     let is_green = || async {
-        site.cli.json(&["cert", "reload"]).await?;
-        site.cli.json(&["check", "health"]).await.map(Some)
+        cluster.cli.json(&["cert", "reload"]).await?;
+        cluster.cli.json(&["check", "health"]).await.map(Some)
     };
     wait::until(WITHIN, "green checks", is_green)
         .await
@@ -101,14 +101,14 @@ fn identity_of(node: &NodeFile) -> [Option<toml::Value>; 4] {
 
 /// Returns the first command that fails. If the node's files are wrong or its identity was edited, the running node must report that.
 async fn noticed_by(
-    site: &Site,
+    cluster: &SecuredCluster,
     node: &NodeFile,
     is_edited: bool,
     verifies: bool,
 ) -> Result<Option<&'static str>> {
-    let (file, backups) = (node.path().display().to_string(), site.backups().display().to_string());
-    let fails = async |command: &[&str]| anyhow::Ok(site.cli.run(command).await?.code != 0);
-    let running = site.nodes.iter().find(|it| it.file.id == node.id).context("the node runs")?;
+    let (file, backups) = (node.path().display().to_string(), cluster.backups().display().to_string());
+    let fails = async |command: &[&str]| anyhow::Ok(cluster.cli.run(command).await?.code != 0);
+    let running = cluster.nodes.iter().find(|running| running.file.id == node.id).context("the node runs")?;
     process::signal(running.pid()?, Signal::HUP)?;
     let refused = if fails(&["cert", "reload"]).await? {
         Some("cert reload")
@@ -120,7 +120,7 @@ async fn noticed_by(
     if refused.is_some() {
         let codes = ["certificate_unusable", "peer_connection_failed", "restart_unsafe"];
         return wait::until(WITHIN, "a problem in the status", || async {
-            let problems = site.cli.status().await?.problems;
+            let problems = cluster.cli.status().await?.problems;
             Ok(problems
                 .iter()
                 .any(|problem| codes.iter().any(|code| problem["code"] == *code))

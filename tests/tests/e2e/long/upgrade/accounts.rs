@@ -20,7 +20,7 @@ pub(super) const STUCK: &str = "sim";
 /// Window of gateway orders, long enough for a busy machine.
 pub(super) const WINDOW_MS: u64 = 5_000;
 
-pub(super) struct Desk {
+pub(super) struct GatewayAccounts {
     pub(super) trader: Trader,
     /// HTTP port of the node that gets the requests.
     port: u16,
@@ -30,7 +30,7 @@ pub(super) struct Desk {
     pub(super) forgotten: u64,
 }
 
-impl Desk {
+impl GatewayAccounts {
     pub(super) async fn open(exchange: Exchange, node: &NodeFile, token: u64) -> Result<Self> {
         let mut trader = Trader::begin(exchange, Cli::new(&[node.api()])).await?;
         let port = node.http_port();

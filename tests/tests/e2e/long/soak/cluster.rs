@@ -33,7 +33,7 @@ pub(super) struct Counts {
     pub(super) sent: u64,
 }
 
-pub(super) struct Site {
+pub(super) struct UnsupervisedCluster {
     /// Dropped first, because the cgroup of a running process cannot be removed. `None` while a node is down.
     nodes: [Option<Node>; 3],
     processors: Processors,
@@ -44,9 +44,9 @@ pub(super) struct Site {
     data: Option<TempDir>,
 }
 
-impl Site {
-    /// Founds a new group.
-    pub(super) async fn found(setting: Setting) -> Result<Self> {
+impl UnsupervisedCluster {
+    /// Initialises a new cluster.
+    pub(super) async fn init(setting: Setting) -> Result<Self> {
         let Setting { snapshot_entries, retain_mib, .. } = setting;
         let ports = Ports::claim()?;
         let data = tempfile::Builder::new().prefix("tenure-soak-").tempdir()?;
@@ -55,7 +55,7 @@ impl Site {
         let files = NodeFile::three(data.path(), ports.base)
             .map(|file| NodeFile { settings: settings.clone(), ..file });
         let processors = Processors::claim()?;
-        let mut site = Self {
+        let mut cluster = Self {
             nodes: [None, None, None],
             processors,
             files,
@@ -64,14 +64,14 @@ impl Site {
             data: Some(data),
         };
         for node in NODES {
-            site.launch(node)?;
+            cluster.launch(node)?;
         }
         for node in NODES {
-            site.answers(node).await?;
+            cluster.answers(node).await?;
         }
-        site.cli().json(&["init"]).await?;
-        site.ready().await?;
-        Ok(site)
+        cluster.cli().json(&["init"]).await?;
+        cluster.ready().await?;
+        Ok(cluster)
     }
 
     /// Ends the nodes and removes their data after a successful round.
@@ -98,7 +98,7 @@ impl Site {
 }
 
 // Status.
-impl Site {
+impl UnsupervisedCluster {
     /// Waits for three ready nodes. If one has ended, the failure says why.
     pub(super) async fn ready(&mut self) -> Result<Status> {
         let http_ports = NODES.map(|node| self.files[index(node)].http_port());
@@ -172,7 +172,7 @@ impl Site {
 }
 
 // Faults.
-impl Site {
+impl UnsupervisedCluster {
     pub(super) fn give(&mut self, share: Share) -> Result<()> {
         let pids = self.pids()?;
         self.processors.give(share, &pids)
@@ -208,7 +208,7 @@ impl Site {
     }
 }
 
-impl Drop for Site {
+impl Drop for UnsupervisedCluster {
     fn drop(&mut self) {
         if let Some(data) = self.data.take() {
             suite::keep_on_failure(data);

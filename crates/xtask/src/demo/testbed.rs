@@ -26,7 +26,7 @@ pub(super) struct Programs {
     pub(super) script: PathBuf,
 }
 
-pub(super) struct Site {
+pub(super) struct Testbed {
     pub(super) network: Network,
     pub(super) programs: Programs,
     directory: PathBuf,
@@ -65,7 +65,7 @@ fn redis_server(tools: &Path, redis_cli: &Path) -> Result<PathBuf> {
     Ok(server)
 }
 
-impl Site {
+impl Testbed {
     /// Creates the machines and an empty directory, in a process that is [`super::network::in_new_namespaces`].
     pub(super) fn new() -> Result<Self> {
         let (network, directory) = (Network::create()?, target().join("demo"));

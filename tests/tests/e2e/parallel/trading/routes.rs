@@ -11,7 +11,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt, copy_bidirectional};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
 
-/// Time for every node to probe its way.
+/// Time for every node to probe its routes.
 const PROBED: Duration = Duration::from_secs(30);
 
 /// Runs a proxy that leads the host `127.0.0.1` to the exchange, and refuses all others.
@@ -38,7 +38,7 @@ async fn tunnel(mut node: TcpStream, exchange: SocketAddr) -> Result<()> {
 
 #[test]
 fn proxy_and_fallback_reach_exchange() {
-    suite::parallel("ways", async {
+    suite::parallel("routes", async {
         let (exchange, listener) = (Exchange::start().await?, TcpListener::bind("127.0.0.1:0").await?);
         let address = listener.local_addr()?;
         let proxy = tokio::spawn(proxy(listener, exchange.address().parse()?));
@@ -53,7 +53,7 @@ fn proxy_and_fallback_reach_exchange() {
 
         proxy.abort();
         let cli = cluster.cli();
-        wait::until(PROBED, "three nodes without a way", || async {
+        wait::until(PROBED, "three nodes without a route", || async {
             let problems = cli.json(&["status"]).await?["problems"].to_string();
             Ok((problems.matches("has no way to sim").count() == 3 && problems.contains("is open"))
                 .then_some(()))

@@ -1,5 +1,5 @@
 //! Cluster with a desk for tests of orders: the venue `sim` with BTCUSDT, the direct account `bots`, the gateway account
-//! `exclusive_bots`, and the strategy `mm` on both accounts under the lease `mm`, which is held. The exchange does not answer new
+//! `desk`, and the strategy `mm` on both accounts under the lease `mm`, which is held. The exchange does not answer new
 //! orders.
 
 use std::time::Duration;
@@ -12,7 +12,7 @@ use crate::cli::{Cli, CommandResult};
 use crate::cluster::{Cluster, Options};
 use crate::{grpc, http, wait};
 
-/// Settings for every node's file: the API key of the account `exclusive_bots`.
+/// Settings for every node's file: the API key of the account `desk`.
 const GATEWAY: &str = r#"
     [accounts.desk]
     venue = "sim"
@@ -26,13 +26,13 @@ const SECRET: &str = "mainHmacSecretLjBUVMblzJs5bAnmBuZyfSBUMylEpwJnFJpvaFsx0sur
 
 const RECONCILED_WITHIN: Duration = Duration::from_secs(30);
 
-pub struct Desk {
+pub struct OrderEntry {
     pub cluster: Cluster,
     /// Fencing token of the lease `mm`.
     pub token: u64,
 }
 
-impl Desk {
+impl OrderEntry {
     pub async fn open() -> Result<Self> {
         let secrets = [("DESK_API_KEY", API_KEY), ("DESK_SECRET", SECRET)];
         let environment = secrets.map(|(name, value)| (name.into(), value.into())).to_vec();

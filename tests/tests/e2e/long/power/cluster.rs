@@ -46,7 +46,7 @@ pub(super) struct Lives {
     pub(super) second_starts: u64,
 }
 
-pub(super) struct Site {
+pub(super) struct PoweredCluster {
     /// Dropped first, because a disk in use cannot be unmounted. `None` while a node is down.
     nodes: [Option<Node>; 3],
     /// Length of each node's log before its present life, in bytes.
@@ -59,9 +59,9 @@ pub(super) struct Site {
     _place: RunDirectory,
 }
 
-impl Site {
-    /// Founds a group with a file of every kind on every disk.
-    pub(super) async fn found() -> Result<Self> {
+impl PoweredCluster {
+    /// Initialises a cluster with a file of every kind on every disk.
+    pub(super) async fn init() -> Result<Self> {
         let place = RunDirectory::claim()?;
         let ports = Ports::claim()?;
         let (mut disks, mut files) = (Vec::new(), Vec::new());
@@ -75,16 +75,16 @@ impl Site {
         let switch = PowerSwitch::new()?;
         let lives = Lives::default();
         let nodes = [None, None, None];
-        let mut site =
+        let mut cluster =
             Self { nodes, said_before: [0; 3], files, disks, switch, lives, _ports: ports, _place: place };
         for node in NODES {
-            site.launch(node)?;
+            cluster.launch(node)?;
         }
-        site.answer(&NODES).await?;
-        site.cli().json(&["init"]).await?;
-        site.ready().await?;
-        site.seal_history().await?;
-        Ok(site)
+        cluster.answer(&NODES).await?;
+        cluster.cli().json(&["init"]).await?;
+        cluster.ready().await?;
+        cluster.seal_history().await?;
+        Ok(cluster)
     }
 
     pub(super) fn cli(&self) -> Cli {
@@ -149,7 +149,7 @@ impl Site {
 }
 
 // Power, and processes.
-impl Site {
+impl PoweredCluster {
     /// Cuts the power of these nodes at the same moment, and kills their processes a little later.
     pub(super) async fn cut(&mut self, nodes: &[u64], chance: &mut Rng) -> Result<()> {
         let disks: Vec<&Disk> = nodes.iter().map(|node| &self.disks[index(*node)]).collect();
@@ -227,7 +227,7 @@ impl Site {
     }
 }
 
-impl Site {
+impl PoweredCluster {
     async fn seal_history(&self) -> Result<()> {
         let mut redis = Connection::open(self.redis_port(1)).await?;
         redis.ask(&["SELECT", "15"]).await?;

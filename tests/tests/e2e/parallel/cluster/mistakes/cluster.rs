@@ -17,7 +17,7 @@ pub(super) const WITHIN: Duration = Duration::from_secs(40);
 /// Takes from root its right to ignore the modes of files.
 const WITHOUT_PRIVILEGE: &str = "setpriv --bounding-set -dac_override,-dac_read_search";
 
-pub(super) struct Site {
+pub(super) struct SecuredCluster {
     directory: PathBuf,
     pub(super) authority: Authority,
     pub(super) nodes: Vec<Node>,
@@ -25,8 +25,8 @@ pub(super) struct Site {
     ports: Ports,
 }
 
-impl Site {
-    pub(super) async fn found(directory: &Path) -> Result<Self> {
+impl SecuredCluster {
+    pub(super) async fn init(directory: &Path) -> Result<Self> {
         let drops =
             Command::new("sh").args(["-c", &format!("{WITHOUT_PRIVILEGE} true")]).output()?.status.success();
         let binary = suite::wrapped_binary(
@@ -38,19 +38,21 @@ impl Site {
         files.iter().try_for_each(|file| file.write().map(drop))?;
         let authority = Authority::create(directory.join("authority"), &files).await?;
         let cli = Cli::of_files(&files).with_binary(&binary).with_authority(&authority.certificate());
-        let mut site = Self { directory: directory.into(), authority, nodes: Vec::new(), cli, ports };
+        let mut cluster = Self { directory: directory.into(), authority, nodes: Vec::new(), cli, ports };
         for mut file in files {
-            let password = site.secrets(file.id).join("password");
+            let password = cluster.secrets(file.id).join("password");
             fs::write(&password, "a-long-password\n")?;
             file.settings +=
                 &format!("[raft]\nsnapshot_entries = 20\n[redis]\npassword_file = {password:?}\n");
-            file.settings +=
-                &site.authority.settings(file.id, "required").replace("\nmode", "\napi = \"optional\"\nmode");
+            file.settings += &cluster
+                .authority
+                .settings(file.id, "required")
+                .replace("\nmode", "\napi = \"optional\"\nmode");
             file.write()?;
-            site.nodes.push(NodeFile { binary: binary.clone(), keeps_file: true, ..file }.start().await?);
+            cluster.nodes.push(NodeFile { binary: binary.clone(), keeps_file: true, ..file }.start().await?);
         }
-        site.cli.json(&["init"]).await?;
-        Ok(site)
+        cluster.cli.json(&["init"]).await?;
+        Ok(cluster)
     }
 
     /// Returns the directory with the certificates, the key and the password of a node.
