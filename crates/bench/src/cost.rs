@@ -1,4 +1,4 @@
-//! `cargo xtask bench cost OTHER`: the processor time of a lease write and of a filled order, in this build and in another.
+//! `cargo xtask bench cost OTHER`: the CPU time of a lease write and of a filled order, in this build and in another.
 //!
 //! Each program runs a desk of its own, with logs and metrics as by default. The desks take turns, and the one that begins
 //! alternates, so that other work on the machine affects both alike.
@@ -25,7 +25,7 @@ const ORDERS: u32 = 100;
 /// Time in which the last reports and log lines of a round are written.
 const SETTLE_TIME: Duration = Duration::from_millis(100);
 
-/// Compare the processor time of lease writes and orders with that of another build.
+/// Compare the CPU time of lease writes and orders with that of another build.
 #[derive(Debug, Parser)]
 #[command(bin_name = "cargo xtask bench cost")]
 pub(crate) struct Settings {
@@ -60,7 +60,7 @@ async fn compare(Settings { other, rounds, data }: Settings) -> Result<()> {
         }
     }
     println!(
-        "| processor time of all nodes | this build | the other | ratio | middle half of the rounds |\n|---|---|---|---|---|"
+        "| CPU time of all nodes | this build | the other | ratio | middle half of the rounds |\n|---|---|---|---|---|"
     );
     for (kind, name) in ["lease write", "filled order"].into_iter().enumerate() {
         let [own, others] =

@@ -1,19 +1,19 @@
-//! Processor time of the nodes and of the clients. It limits throughput on a machine where they share a few cores.
+//! CPU time of the nodes and of the clients. It limits throughput on a machine where they share a few cores.
 
 use std::time::Duration;
 
 use anyhow::{Context, Result};
 
-/// Returns the processor time of a process's main thread.
+/// Returns the CPU time of a process's main thread.
 pub(crate) fn of_main_thread(pid: u32) -> Result<Duration> {
     let schedstat = std::fs::read_to_string(format!("/proc/{pid}/schedstat"))?;
     Ok(Duration::from_nanos(schedstat.split(' ').next().unwrap_or_default().parse()?))
 }
 
-/// Returns the processor time of all threads of a process, in microseconds.
+/// Returns the CPU time of all threads of a process, in microseconds.
 pub(crate) fn micros(pid: u32) -> Result<f64> {
     let stat = std::fs::read_to_string(format!("/proc/{pid}/stat"))?;
-    let ticks = ticks(&stat).with_context(|| format!("cannot read the processor time of process {pid}"))?;
+    let ticks = ticks(&stat).with_context(|| format!("cannot read the CPU time of process {pid}"))?;
     let tick = Duration::from_secs(1).as_micros() as f64 / rustix::param::clock_ticks_per_second() as f64;
     Ok(ticks as f64 * tick)
 }

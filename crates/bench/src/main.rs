@@ -5,7 +5,7 @@
 //! | [`compare`] | Tenure beside etcd, Redis and another build |
 //! | [`compare::elections`] | elections under full load beside a compiler |
 //! | [`take_over`] | failovers of a trading desk of real size |
-//! | [`cost`] | the processor time of an order in two builds |
+//! | [`cost`] | the CPU time of an order in two builds |
 //! | [`volume`] | memory, disk and cost after two million orders |
 //! | [`port`] | the exchange port beside gRPC |
 //!

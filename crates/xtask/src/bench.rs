@@ -5,7 +5,7 @@ use std::process::Command;
 
 use anyhow::{Result, ensure};
 
-use crate::run::{cargo, existing, output, root, succeeds, target};
+use crate::run::{cargo, existing, succeeds, target};
 use crate::{test, tools};
 
 /// Environment variable with a program to measure in place of a new build.
@@ -37,9 +37,7 @@ fn benchmark(name: &str) -> Result<Command> {
     // The data is on a disk, which a temporary directory may not be.
     bench.arg(name).env(PROGRAM, program()?).env("TENURE_BENCH_DATA", target().join("bench"));
     if std::env::var_os(PROGRAM).is_none() {
-        let commit =
-            output(Command::new("git").current_dir(root()).args(["describe", "--always", "--dirty"]))?;
-        bench.env("TENURE_BUILD", format!("{}, profile `dist`", commit.trim()));
+        bench.env("TENURE_BUILD", "profile `dist`");
     }
     Ok(bench)
 }

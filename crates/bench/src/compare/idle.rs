@@ -1,4 +1,4 @@
-//! Processor time and disk writes of a cluster that holds one lease and gets no request.
+//! CPU time and disk writes of a cluster that holds one lease and gets no request.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ pub(super) const SETTINGS: &str = "[log]\nsegment = '4MiB'\n";
 /// Time in which a new cluster ends the work of its start.
 const SETTLE_TIME: Duration = Duration::from_secs(5);
 
-/// Factor by which the measurement is longer than that of a load: the kernel counts processor time in steps of 10 ms.
+/// Factor by which the measurement is longer than that of a load: the kernel counts CPU time in steps of 10 ms.
 const LONGER: u32 = 4;
 
 const SECONDS_PER_DAY: f64 = 86_400.0;
@@ -34,7 +34,7 @@ pub(super) async fn measure(cluster: &Cluster, time: Duration) -> Result<Samples
     ensure!(cluster.leader().await? == leader, "there was an election");
     let bytes_per_day = bytes / pids.len() as f64 / time.as_secs_f64() * SECONDS_PER_DAY;
     Ok(vec![
-        (Metric::IdleProcessor, 100.0 * micros / time.as_micros() as f64),
+        (Metric::IdleCpu, 100.0 * micros / time.as_micros() as f64),
         (Metric::IdleDisk, bytes_per_day / 1e9),
     ])
 }

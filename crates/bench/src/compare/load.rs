@@ -62,9 +62,9 @@ pub(super) async fn measure(cluster: &Cluster, load: Load, time: Duration) -> Re
         (Metric::PerSecond, count / time.as_secs_f64()),
         (Metric::Median, latencies.micros_at(0.5)),
         (Metric::P99, latencies.micros_at(0.99)),
-        (Metric::Processor, all),
-        (Metric::LeaderProcessor, of_leader),
-        (Metric::ClientProcessor, of_clients),
+        (Metric::Cpu, all),
+        (Metric::LeaderCpu, of_leader),
+        (Metric::ClientCpu, of_clients),
     ])
 }
 

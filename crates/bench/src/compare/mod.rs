@@ -56,7 +56,7 @@ pub(crate) struct Settings {
     /// Another build of Tenure to compare with.
     #[arg(long, value_name = "PROGRAM")]
     other: Option<PathBuf>,
-    /// Commit and profile of that build, for the report.
+    /// Profile of that build, for the report.
     #[arg(long, value_name = "TEXT", default_value = "another build", requires = "other")]
     other_build: String,
     /// Number of rounds. Each measures every scenario once on every system.

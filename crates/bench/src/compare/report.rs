@@ -14,7 +14,7 @@ const LOADS: [(Metric, Goal); 4] = [
     (Metric::PerSecond, Goal::None),
     (Metric::Median, Goal::None),
     (Metric::P99, Goal::AtMost(1.0, System::Other)),
-    (Metric::Processor, Goal::None),
+    (Metric::Cpu, Goal::None),
 ];
 
 /// A row of a table.

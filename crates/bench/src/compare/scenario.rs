@@ -61,16 +61,16 @@ pub(super) enum Metric {
     PerSecond,
     Median,
     P99,
-    /// Processor time of one operation on all nodes, and its parts.
-    Processor,
-    LeaderProcessor,
-    ClientProcessor,
+    /// CPU time of one operation on all nodes, and its parts.
+    Cpu,
+    LeaderCpu,
+    ClientCpu,
     Failover,
     FailoverWorst,
     Order,
     /// Time from the first write to the first order.
     OrderDelay,
-    IdleProcessor,
+    IdleCpu,
     IdleDisk,
 }
 
@@ -115,7 +115,7 @@ fn all() -> Vec<Scenario> {
         scenario("kill", "`kill -9`", Kind::Kill, &[most(Failover, 0.05), most(FailoverWorst, 0.3)]),
         scenario("freeze", "frozen leader", Kind::Freeze, &[most(Failover, 0.35)]),
         scenario("order", "`kill -9` at a desk", Kind::Order, &order),
-        load(Write, 1, 1, Leader, &[most(Median, 0.55), most(Processor, 0.4)]),
+        load(Write, 1, 1, Leader, &[most(Median, 0.55), most(Cpu, 0.4)]),
         // A well-written client uses few connections; many small programs use many.
         load(Write, 64, 4, Leader, &least(3.5)),
         load(Write, 64, 64, Leader, &least(3.5)),
@@ -133,12 +133,7 @@ fn all() -> Vec<Scenario> {
         load(Write, 64, 64, Redis, &[]),
         load(Read, 1, 1, Redis, &[]),
         load(Read, 64, 64, Redis, &[]),
-        scenario(
-            "idle",
-            "idle, one lease",
-            Kind::Idle,
-            &[most(IdleProcessor, 1.2), (IdleDisk, Goal::Limit(2.1))],
-        ),
+        scenario("idle", "idle, one lease", Kind::Idle, &[most(IdleCpu, 1.2), (IdleDisk, Goal::Limit(2.1))]),
     ]
 }
 
@@ -191,14 +186,14 @@ impl Metric {
             Self::PerSecond => "operations a second",
             Self::Median => "median latency, µs",
             Self::P99 => "99th percentile, µs",
-            Self::Processor => "processor time of all nodes, µs",
-            Self::LeaderProcessor => "of the leader, µs",
-            Self::ClientProcessor => "of the clients, µs",
+            Self::Cpu => "CPU time of all nodes, µs",
+            Self::LeaderCpu => "of the leader, µs",
+            Self::ClientCpu => "of the clients, µs",
             Self::Failover => "next write, median, ms",
             Self::FailoverWorst => "next write, worst, ms",
             Self::Order => "next order at the exchange, median, ms",
             Self::OrderDelay => "from that write to that order, median, ms",
-            Self::IdleProcessor => "all nodes, % of a core",
+            Self::IdleCpu => "all nodes, % of a core",
             Self::IdleDisk => "disk writes of a node, GB a day",
         }
     }

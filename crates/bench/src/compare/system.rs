@@ -1,7 +1,6 @@
 //! The measured systems behind one interface: their programs, clusters and clients.
 
 use std::path::{Path, PathBuf};
-use std::process::Command;
 
 use anyhow::{Context, Result, bail, ensure};
 use clap::ValueEnum;
@@ -13,6 +12,7 @@ use super::etcd::{Etcd, EtcdClient};
 use super::redis::{Redis, RedisClient};
 use super::scenario::Operation;
 use super::tenure::{LeaseClient, Tenure};
+use crate::page;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 pub(super) enum System {
@@ -30,7 +30,7 @@ pub(super) enum System {
 pub(super) struct Program {
     pub(super) system: System,
     pub(super) path: PathBuf,
-    /// Version, or commit and profile.
+    /// Version, and for Tenure the profile.
     pub(super) build: String,
 }
 
@@ -63,18 +63,12 @@ pub(super) fn programs(settings: &Settings, build: String) -> Result<Vec<Program
         let is_named = settings.systems.contains(&system);
         ensure!(path.is_some() || !is_named, "{} has no program; set {source} to its path", system.name());
         if let Some(path) = path.filter(|_| is_named || settings.systems.is_empty()) {
-            let version = version(&path).with_context(|| format!("cannot run {path:?} of {source}"))?;
-            let build = build.map_or_else(|| version.clone(), |build| format!("{version}: {build}"));
+            let version = page::version(&path).with_context(|| format!("cannot run {path:?} of {source}"))?;
+            let build = build.map_or_else(|| version.clone(), |build| format!("{version}, {build}"));
             programs.push(Program { system, path, build });
         }
     }
     Ok(programs)
-}
-
-fn version(program: &Path) -> Result<String> {
-    let output = String::from_utf8(Command::new(program).arg("--version").output()?.stdout)?;
-    let version = output.split_whitespace().find(|word| word.starts_with(|it: char| it.is_ascii_digit()));
-    Ok(version.context("it prints no version")?.into())
 }
 
 impl System {

@@ -13,6 +13,7 @@ use std::path::PathBuf;
 use anyhow::{Result, ensure};
 use clap::{Parser, ValueEnum, value_parser};
 use futures_util::future::join_all;
+use tests::suite;
 
 use crate::machine::Machine;
 use crate::page;
@@ -58,20 +59,21 @@ enum Scenario {
     Empty,
     /// Request weight of the idle desk.
     Idle,
-    /// Processor time and failover with up to 20,000 open orders.
+    /// CPU time and failover with up to 20,000 open orders.
     Volume,
 }
 
 /// Runs the scenarios and prints their figures. Fails if a scenario fails or a figure misses its goal.
 #[tokio::main(flavor = "current_thread")]
 pub(crate) async fn run(settings: Settings) -> Result<()> {
-    tests::suite::unless_stopped(run_stages(settings)).await
+    suite::unless_stopped(run_stages(settings)).await
 }
 
 async fn run_stages(settings: Settings) -> Result<()> {
     std::fs::create_dir_all(&settings.data)?;
     let (machine, build) = (Machine::describe(&settings.data)?, page::build(settings.page)?);
-    let mut table = format!("Tenure: {build}. Machine: {machine}.\n\n{}\n", figure::HEAD);
+    let version = page::version(&suite::binary())?;
+    let mut table = format!("Tenure: {version}, {build}. Machine: {machine}.\n\n{}\n", figure::HEAD);
     print!("{table}");
     let mut failures = 0;
     for stage in STAGES {

@@ -1,4 +1,4 @@
-//! The scenario with many open orders on one account. Most of its figures are processor time, which other load changes little.
+//! The scenario with many open orders on one account. Most of its figures are CPU time, which other load changes little.
 
 use std::sync::{Arc, Weak};
 use std::time::Duration;
@@ -30,7 +30,7 @@ const SCRAPES: u32 = 500;
 /// Pause between two probes. A step that begins in a pause is measured too short by at most this.
 const PROBE_PAUSE: Duration = Duration::from_micros(500);
 
-/// Processor time of the leader, in microseconds.
+/// CPU time of the leader, in microseconds.
 struct Cost {
     idle: f64,
     scrapes: f64,
@@ -72,8 +72,8 @@ pub(super) async fn run(settings: &Settings) -> Result<Vec<Figure>> {
             audit.next_accepted(killed)?,
             60.0,
         ),
-        Figure::new(format!("{growth}: processor time of the idle leader"), high.idle / low.idle, 2.0, "×"),
-        Figure::new(format!("{growth}: processor time of a scrape"), high.scrapes / low.scrapes, 3.0, "×"),
+        Figure::new(format!("{growth}: CPU time of the idle leader"), high.idle / low.idle, 2.0, "×"),
+        Figure::new(format!("{growth}: CPU time of a scrape"), high.scrapes / low.scrapes, 3.0, "×"),
     ])
 }
 
@@ -108,7 +108,7 @@ async fn longest_step_ms(desk: &Desk, work: impl Future<Output = Result<()>>) ->
     Ok(longest.as_secs_f64() * 1000.0)
 }
 
-/// Returns the most processor time that the main thread used while a gRPC health check was pending. That thread runs Raft and
+/// Returns the most CPU time that the main thread used while a gRPC health check was pending. That thread runs Raft and
 /// gRPC, so the figure covers all its work and not only the controller's. Unlike a read, the check does not wait for an election.
 ///
 /// It has a thread of its own: an answer that is noticed late would add further steps to the figure.

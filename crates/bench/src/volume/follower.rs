@@ -20,7 +20,7 @@ const TIMEOUT: Duration = Duration::from_secs(600);
 
 #[derive(Clone, Copy)]
 pub(super) struct Costs {
-    /// Processor time and size of a snapshot.
+    /// CPU time and size of a snapshot.
     pub(super) snapshot_s: f64,
     pub(super) snapshot_bytes: u64,
     /// Time from the start of the process to its first answer from the history.
@@ -70,7 +70,7 @@ async fn start(file: NodeFile) -> Result<Node> {
     Ok(node)
 }
 
-/// Returns the least processor time of a snapshot, at a node that takes one after every entry.
+/// Returns the least CPU time of a snapshot, at a node that takes one after every entry.
 async fn snapshot_s(node: &Node) -> Result<f64> {
     const BUILT: &str = "tenure_raft_snapshots_built_total";
     let mut built = wait_above(node, BUILT, wait_above(node, BUILT, 0).await?).await?;
@@ -86,7 +86,7 @@ async fn snapshot_s(node: &Node) -> Result<f64> {
 /// Waits until a counter exceeds a value, and returns it.
 async fn wait_above(node: &Node, counter: &str, value: u64) -> Result<u64> {
     wait::until(TIMEOUT, counter, || async {
-        // A scrape costs processor time too.
+        // A scrape costs CPU time too.
         sleep(Duration::from_millis(50)).await;
         let found = http::metric(&http::get(node.file.http_port(), "/metrics").await?.body, counter)?;
         Ok((found > value).then_some(found))

@@ -13,7 +13,7 @@ pub(super) struct Stage {
     /// Orders up to its end.
     pub(super) orders: u64,
     pub(super) per_second: f64,
-    /// Processor time of all nodes for an order and its cancel.
+    /// CPU time of all nodes for an order and its cancel.
     pub(super) order_us: f64,
     /// Mean resident memory of the nodes that are never restarted.
     pub(super) memory_bytes: u64,
@@ -82,8 +82,8 @@ impl Stage {
     fn rows(&self, costs: &Costs) -> [(&'static str, f64); 5] {
         [
             ("mean memory of a node, MiB", self.memory_bytes as f64 / MIB),
-            ("order and cancel, processor ms of all nodes", self.order_us / 1e3),
-            ("snapshot, processor s", costs.snapshot_s),
+            ("order and cancel, CPU ms of all nodes", self.order_us / 1e3),
+            ("snapshot, CPU s", costs.snapshot_s),
             ("snapshot, MiB", costs.snapshot_bytes as f64 / MIB),
             ("restart, s", costs.restart_s),
         ]
