@@ -7,8 +7,8 @@ use anyhow::{Context, Result, bail, ensure};
 use serde::Deserialize;
 use wire::v1;
 
-use crate::desk::orders::{submitted_ms, wall_ms};
 use crate::exchange::ledger::{Ledger, Placed};
+use crate::wall_time::{submitted_ms, wall_ms};
 
 /// The orders on which log and ledger agree, as each of them has it.
 pub struct Audit {

@@ -12,7 +12,7 @@
 //! - faults: [`stall`] (a slow disk), [`links`] (a bad network), [`power`] (power cuts), [`processors`] (scarce processors);
 //! - recordings of released builds: [`replay`] (sends their requests), [`recorded`] (compares the replies);
 //! - measurements: [`figures`], [`machine_stalls`] (stalls of the machine itself);
-//! - tools: [`manual`] (runs the commands of a document), [`rng`] (seeded random numbers), [`wait`].
+//! - tools: [`manual`] (runs the commands of a document), [`rng`] (seeded random numbers), [`wait`], [`wall_time`].
 //!
 //! Nothing here sleeps before an assertion: a condition is waited for, with a deadline ([`wait`]).
 
@@ -56,3 +56,4 @@ pub mod trader;
 pub mod trades;
 pub mod trading;
 pub mod wait;
+pub mod wall_time;

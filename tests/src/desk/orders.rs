@@ -3,9 +3,10 @@
 use std::cell::Cell;
 use std::convert::Infallible;
 use std::rc::Rc;
-use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, SystemTime};
 
 use crate::http;
+use crate::wall_time::wall_ms;
 use serde_json::{Value, json};
 use tokio::time::interval;
 use wire::v1;
@@ -110,15 +111,6 @@ impl Orders {
             });
         }
     }
-}
-
-/// Returns the time at which the order with this key was first submitted.
-pub fn submitted_ms(key: &str) -> Option<u64> {
-    key.split_once('-')?.0.parse().ok()
-}
-
-pub fn wall_ms(time: SystemTime) -> u64 {
-    time.duration_since(UNIX_EPOCH).unwrap_or_default().as_millis() as u64
 }
 
 pub fn asset(index: usize) -> String {

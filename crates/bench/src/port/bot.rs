@@ -17,8 +17,8 @@ use tokio::time::timeout;
 use tokio_tungstenite::{WebSocketStream, client_async};
 use wire::v1;
 
-use tests::desk::orders::wall_ms;
 use tests::desk::{Desk, TIMEOUT};
+use tests::wall_time::wall_ms;
 
 pub(super) struct Bot {
     /// The process of `lease exec`, which has the port.

@@ -10,8 +10,8 @@ use tokio::time::sleep;
 
 use super::Settings;
 use super::figure::Figure;
-use tests::desk::orders::wall_ms;
 use tests::desk::{Desk, Size, TIMEOUT};
+use tests::wall_time::wall_ms;
 
 const DESK: Size = Size { accounts: 3, symbols: 200, pairs: 50, round_trip_ms: 80 };
 const RESTING_ORDERS: usize = 2000;

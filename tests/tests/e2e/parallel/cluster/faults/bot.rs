@@ -8,8 +8,9 @@ use anyhow::{Context, Result, ensure};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use serde_json::Value;
-use tests::desk::orders::{Kind, Orders, wall_ms};
+use tests::desk::orders::{Kind, Orders};
 use tests::http;
+use tests::wall_time::wall_ms;
 use tokio::time::{Instant, interval, sleep, timeout};
 
 /// Time between two orders. The nodes take turns.

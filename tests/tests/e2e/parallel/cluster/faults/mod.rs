@@ -11,9 +11,9 @@ use std::time::{Duration, SystemTime};
 
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
-use tests::desk::orders::wall_ms;
 use tests::desk::{Desk, Setup, Size, TIMEOUT};
 use tests::rng::Rng;
+use tests::wall_time::wall_ms;
 use tests::{http, suite, wait};
 use tokio::time::{Instant, sleep};
 
