@@ -10,7 +10,7 @@ use super::source::{CodeDoc, Source, doc, member};
 
 const REASONS: &str = "crates/tenure-proto/src/reason.rs";
 const HTTP: &str = "crates/http/src/refusal.rs";
-const COMMAND_LINE: &str = "crates/tenure/src/failure.rs";
+const COMMAND_LINE: &str = "crates/cli-common/src/failure.rs";
 
 /// Numbers of the constants of `StatusCode` that reasons use.
 const HTTP_STATUSES: [(&str, u16); 9] = [
