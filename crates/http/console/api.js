@@ -4,7 +4,9 @@
 // A failed read keeps the answer before it, with its age.
 
 /** @import {Reply, Wish} from "./reader.js" */
-/** @import {Cluster, Desk, Login, Refusal} from "./types.js" */
+/** @import {Cluster, Desk, ErrorBody, Login} from "./types.js" */
+
+/** @typedef {Omit<ErrorBody, "code">} Refusal An error of the API, or one of the console, which has no HTTP status. */
 
 import { read, send } from "./reader.js";
 
@@ -191,7 +193,7 @@ export function redraw() {
  */
 export function symbolOf(typed) {
   if (!typed) return null;
-  const symbols = Object.values(desk().body?.configuration.venues ?? {}).flatMap((venue) => Object.keys(venue.symbols));
+  const symbols = Object.values(desk().body?.configuration.venues ?? {}).flatMap((venue) => Object.keys(venue.symbols ?? {}));
   return symbols.includes(typed) ? typed : (symbols.find((it) => it.toUpperCase() === typed.toUpperCase()) ?? typed);
 }
 

@@ -1,155 +1,568 @@
-// The fields of the HTTP API that the console reads. Only the type checker loads this file; the OpenAPI document describes each field.
-
-/** @typedef {{reason: string, message: string, next: string}} Refusal */
-/** @typedef {{name: string, role: string, accounts: string[], all_accounts: boolean}} User */
-/** @typedef {{enforced: boolean, user: User | null}} Login */
-
-/** @typedef {{code: string, severity: string, what: string, next: string, caused_by: string | null}} Problem */
-/** @typedef {{what: string, next: string}} Obstacle */
-/** @typedef {{account: string, state: string, obstacles: Obstacle[]}} Verdict */
-/** @typedef {{code: string, cause: string, next: string}} Closure */
-/** @typedef {{account: string, unresolved: number, closed: Closure | null, closed_symbols: (Closure & {symbol: string})[]}} GatewayAccount */
-/** @typedef {{scope: string, actor: string, reason: string, at: string | null}} Switch */
-/** @typedef {Switch & {stage?: string, canceled?: number, filled?: number, open?: number, unknown?: number, not_canceled?: number}} KillSwitch */
-/** @typedef {{node: string, venue: string, fault: string | null, weight_used: number, weight_per_minute: number}} Way */
+// The types of the HTTP API that the console reads. Only the type checker loads this file; the OpenAPI document describes each field.
+// Generated: UPDATE_GOLDENFILES=1 cargo test -p tenure-http console_types_are_current
 
 /**
- * @typedef {object} Member
- * @property {number} id
- * @property {string} name
- * @property {string | null} role
- * @property {boolean} reachable
- * @property {boolean} voter
- * @property {boolean | null} up
- * @property {boolean | null} draining
- * @property {boolean | null} out_of_service
- * @property {boolean | null} disk_low
- * @property {string} http
- * @property {number | null} applied
- * @property {number | null} lag
- * @property {string | null} version
- * @property {number | null} pid
+ * @typedef {{
+ *   close_on_unknown?: boolean,
+ *   lease?: string | null,
+ *   limits?: Limits,
+ *   mode?: AccountMode | null,
+ *   on_difference?: OnDifference | null,
+ *   reconciliation?: boolean | null,
+ *   symbol_limits?: Record<string, Limits>,
+ *   trust_bot_reports?: boolean,
+ *   venue?: string,
+ *   watch?: boolean,
+ *   window_ms?: number | null,
+ * }} Account
  */
 
 /**
- * @typedef {object} Cluster
- * @property {number} term
- * @property {number | null} leader
- * @property {number | null} active
- * @property {boolean} quorum
- * @property {number} failure_tolerance
- * @property {Problem[]} problems
- * @property {Verdict[]} verdicts
- * @property {GatewayAccount[]} accounts
- * @property {Finding[]} findings
- * @property {{venue: string, state: string, reason: string}[]} breakers
- * @property {KillSwitch[]} kill_switches
- * @property {(Switch & {mode: string})[]} modes
- * @property {Way[]} ways
- * @property {Member[]} nodes
+ * @typedef {{
+ *   account: string,
+ *   availability: number | null,
+ *   downtime_ms: number,
+ *   exchange_downtime_ms: number,
+ *   stops: Array<TradingStop>,
+ * }} AccountAvailability
  */
 
 /**
- * @typedef {object} Desk
- * @property {Record<string, {symbols: Record<string, unknown>}>} venues
- * @property {Record<string, {venue: string, mode: string}>} accounts
- * @property {Record<string, {accounts: string[], symbols: string[]}>} strategies
- */
-
-/** @typedef {{name: string, holder: string, token: number, ttl_ms: number | null, remaining_ms: number | null, standbys: {holder: string}[]}} Lease */
-
-/**
- * @typedef {object} Fill
- * @property {string} trade_id
- * @property {string} quantity
- * @property {string} price
- * @property {string | null} commission
- * @property {string | null} commission_asset
- * @property {boolean | null} maker
- * @property {boolean} bust
- * @property {string | null} at
+ * @typedef {"gateway" | "direct"} AccountMode
  */
 
 /**
- * @typedef {object} Order
- * @property {number} order_id
- * @property {string} key
- * @property {string | null} client_order_id
- * @property {string | null} venue_order_id
- * @property {string} venue
- * @property {string} account
- * @property {string} strategy
- * @property {string} algorithm
- * @property {string} trader
- * @property {string} symbol
- * @property {string} side
- * @property {string} type
- * @property {string | null} time_in_force
- * @property {string} quantity
- * @property {string | null} price
- * @property {string | null} stop_price
- * @property {string} status
- * @property {string[]} flags
- * @property {string | null} reason
- * @property {string} filled_quantity
- * @property {string | null} average_price
- * @property {Record<string, string>} fees
- * @property {Fill[]} fills
- * @property {string | null} lease
- * @property {number | null} token
- * @property {string | null} submitted_at
- * @property {string | null} updated_at
- * @property {number | null} timestamp_ms
- * @property {number | null} window_ms
+ * @typedef {{
+ *   action: string,
+ *   actor: string,
+ *   at: string | null,
+ *   reason: string,
+ *   serial: number,
+ *   subject: string,
+ *   term: number,
+ * }} AuditRecord
  */
 
-/** @typedef {{limit: string, scope: string, used: string, allowed: string, share: number}} LimitUsage */
-
 /**
- * @typedef {object} Position
- * @property {string} account
- * @property {string | null} strategy
- * @property {string} symbol
- * @property {string} quantity
- * @property {string} open_buy
- * @property {string} open_sell
- * @property {string | null} cost
- * @property {string | null} price
- * @property {string | null} profit
- * @property {LimitUsage[]} limits
+ * @typedef {{
+ *   availability: number | null,
+ *   downtime_ms: number,
+ *   error_budget_left_ms: number,
+ *   error_budget_ms: number,
+ *   from: string | null,
+ *   jobs: Array<LastJob>,
+ *   objective: number,
+ *   outages: Array<Outage>,
+ *   quorum: boolean,
+ *   to: string | null,
+ *   trading: Array<AccountAvailability>,
+ *   unknown: Array<Outage>,
+ *   unknown_ms: number,
+ *   up_ms: number,
+ * }} Availability
  */
 
-/** @typedef {{account: string, asset: string, expected: string, actual: string, state: string}} Balance */
-/** @typedef {{id: number, account: string, asset: string, expected: string, actual: string, since: string | null, effect: string}} Finding */
-
 /**
- * @typedef {object} LeaderChange
- * @property {number} term
- * @property {number | null} from
- * @property {number} to
- * @property {string} cause
- * @property {number} detected_ms
- * @property {number} elected_ms
- * @property {number} applied_ms
- * @property {number} active_ms
- * @property {string | null} at
+ * @typedef {{
+ *   account: string,
+ *   actual: string,
+ *   adjustments: string,
+ *   asset: string,
+ *   expected: string,
+ *   fees: string,
+ *   fills: string,
+ *   opening: string,
+ *   state: string,
+ *   transfers: string,
+ * }} Balance
  */
 
-/** @typedef {{serial: number, at: string | null, actor: string, action: string, subject: string, reason: string}} AuditRecord */
-/** @typedef {{at: string | null, duration_ms: number, cause: string}} Outage */
-/** @typedef {{kind: string, passed: boolean, duration_ms: number, summary: string, at: string | null}} Job */
+/**
+ * @typedef {Closure & {
+ *   symbol: string,
+ * }} ClosedSymbol
+ */
 
 /**
- * @typedef {object} Availability
- * @property {number | null} availability
- * @property {number} objective
- * @property {number} downtime_ms
- * @property {number} error_budget_ms
- * @property {number} error_budget_left_ms
- * @property {Outage[]} outages
- * @property {Outage[]} unknown
- * @property {boolean} quorum
- * @property {Job[]} jobs
+ * @typedef {{
+ *   cause: string,
+ *   code: string,
+ *   next: string,
+ * }} Closure
+ */
+
+/**
+ * @typedef {string} Decimal
+ */
+
+/**
+ * @typedef {{
+ *   accounts: Record<string, Account>,
+ *   day_offset_minutes: number,
+ *   strategies: Record<string, Strategy>,
+ *   venues: Record<string, Venue>,
+ * }} Desk
+ */
+
+/**
+ * @typedef {{
+ *   api: string,
+ *   applied: number | null,
+ *   clock_ahead_ms: number | null,
+ *   committed: number | null,
+ *   digest: string | null,
+ *   digest_index: number | null,
+ *   disk_low: boolean | null,
+ *   draining: boolean | null,
+ *   fault: string | null,
+ *   http: string,
+ *   id: number,
+ *   lag: number | null,
+ *   last_log: number | null,
+ *   member: boolean,
+ *   name: string,
+ *   newest_level: number | null,
+ *   out_of_service: boolean | null,
+ *   peer: string,
+ *   pid: number | null,
+ *   reachable: boolean,
+ *   redis: string,
+ *   role: string | null,
+ *   sentinel: string,
+ *   up: boolean | null,
+ *   version: string | null,
+ *   voter: boolean,
+ * }} Member
+ */
+
+/**
+ * @typedef {{
+ *   accounts: Array<GatewayAccount>,
+ *   active: number | null,
+ *   breakers: Array<OpenBreaker>,
+ *   certificates: Array<NodeCertificate>,
+ *   cluster_id: string | null,
+ *   exchange_clocks: Array<NodeClock>,
+ *   failure_tolerance: number,
+ *   findings: Array<Finding>,
+ *   key_faults: Array<NodeKeyFault>,
+ *   kill_switches: Array<KillSwitch>,
+ *   leader: number | null,
+ *   level: number,
+ *   modes: Array<TradingMode>,
+ *   nodes: Array<Member>,
+ *   notes: Array<TradingNote>,
+ *   problems: Array<Problem>,
+ *   quorum: boolean,
+ *   term: number,
+ *   verdicts: Array<Verdict>,
+ *   ways: Array<NodeWay>,
+ * }} Cluster
+ */
+
+/**
+ * @typedef {{
+ *   code: number,
+ *   message: string,
+ *   next: string,
+ *   reason: string,
+ *   reasons?: Array<ErrorReason>,
+ *   retry_after_ms?: number,
+ * }} ErrorBody
+ */
+
+/**
+ * @typedef {{
+ *   message: string,
+ *   reason: string,
+ * }} ErrorReason
+ */
+
+/**
+ * @typedef {{
+ *   at: string | null,
+ *   bust: boolean,
+ *   commission: string | null,
+ *   commission_asset: string | null,
+ *   maker: boolean | null,
+ *   price: string,
+ *   quantity: string,
+ *   trade_id: string,
+ *   venue_order_id: string,
+ * }} Fill
+ */
+
+/**
+ * @typedef {{
+ *   account: string,
+ *   actual: string,
+ *   asset: string,
+ *   effect: string,
+ *   expected: string,
+ *   id: number,
+ *   since: string | null,
+ * }} Finding
+ */
+
+/**
+ * @typedef {{
+ *   account: string,
+ *   closed: Closure | null,
+ *   closed_symbols: Array<ClosedSymbol>,
+ *   reconciled: boolean,
+ *   unresolved: number,
+ * }} GatewayAccount
+ */
+
+/**
+ * @typedef {{
+ *   base?: string,
+ *   contract_size?: Decimal | null,
+ *   notional_min?: Decimal,
+ *   order_types?: Array<OrderType>,
+ *   quantity_max?: Decimal,
+ *   quantity_min?: Decimal,
+ *   quote?: string,
+ *   reference_price?: Decimal | null,
+ *   step?: Decimal,
+ *   tick?: Decimal,
+ * }} Instrument
+ */
+
+/**
+ * @typedef {Note & Progress & {
+ *   engaged: boolean,
+ *   scope: string,
+ * }} KillSwitch
+ */
+
+/**
+ * @typedef {{
+ *   at: string | null,
+ *   duration_ms: number,
+ *   kind: string,
+ *   last_passed_at: string | null,
+ *   passed: boolean,
+ *   summary: string,
+ * }} LastJob
+ */
+
+/**
+ * @typedef {{
+ *   active_ms: number,
+ *   applied_ms: number,
+ *   at: string | null,
+ *   cause: string,
+ *   detected_ms: number,
+ *   elected_ms: number,
+ *   from: number | null,
+ *   reconciled_ms: number,
+ *   term: number,
+ *   to: number,
+ *   total_ms: number,
+ * }} LeaderChange
+ */
+
+/**
+ * @typedef {{
+ *   acquired?: boolean,
+ *   holder: string | null,
+ *   name: string,
+ *   remaining_ms: number | null,
+ *   standbys?: Array<Standby>,
+ *   token: number | null,
+ *   ttl_ms: number | null,
+ * }} Lease
+ */
+
+/**
+ * @typedef {{
+ *   allowed: string,
+ *   limit: string,
+ *   scope: string,
+ *   share: number,
+ *   used: string,
+ * }} LimitUsage
+ */
+
+/**
+ * @typedef {{
+ *   daily_loss_max?: Decimal | null,
+ *   daily_notional_max?: Decimal | null,
+ *   duplicate_window_ms?: number | null,
+ *   limit_exits?: boolean | null,
+ *   long_only?: boolean,
+ *   message_rate?: MessageRate | null,
+ *   notional_max?: Decimal | null,
+ *   open_orders_max?: number | null,
+ *   position_max?: Decimal | null,
+ *   price_collar_bps?: number | null,
+ *   quantity_max?: Decimal | null,
+ * }} Limits
+ */
+
+/**
+ * @typedef {{
+ *   enforced: boolean,
+ *   proof: string | null,
+ *   user: User | null,
+ * }} Login
+ */
+
+/**
+ * @typedef {{
+ *   count: number,
+ *   per_ms: number,
+ * }} MessageRate
+ */
+
+/**
+ * @typedef {{
+ *   days_left: number,
+ *   ends_at: string | null,
+ *   file: string,
+ *   node: string,
+ *   subject: string,
+ * }} NodeCertificate
+ */
+
+/**
+ * @typedef {{
+ *   ahead_ms: number,
+ *   node: string,
+ *   venue: string,
+ * }} NodeClock
+ */
+
+/**
+ * @typedef {{
+ *   account: string,
+ *   fault: string,
+ *   node: string,
+ * }} NodeKeyFault
+ */
+
+/**
+ * @typedef {{
+ *   address: string,
+ *   fault: string | null,
+ *   node: string,
+ *   venue: string,
+ *   weight_per_minute: number,
+ *   weight_used: number,
+ * }} NodeWay
+ */
+
+/**
+ * @typedef {{
+ *   actor: string | null,
+ *   at: string | null,
+ *   reason: string | null,
+ *   serial: number | null,
+ * }} Note
+ */
+
+/**
+ * @typedef {{
+ *   code: string,
+ *   next: string,
+ *   planned: boolean,
+ *   stops: boolean,
+ *   strategy: string | null,
+ *   symbols: Array<string>,
+ *   trader: string | null,
+ *   what: string,
+ * }} Obstacle
+ */
+
+/**
+ * @typedef {"warn" | "reduce-only" | "cancel-only"} OnDifference
+ */
+
+/**
+ * @typedef {{
+ *   reason: string,
+ *   state: string,
+ *   venue: string,
+ * }} OpenBreaker
+ */
+
+/**
+ * @typedef {{
+ *   account: string | null,
+ *   algorithm: string | null,
+ *   authorized_serial: number | null,
+ *   average_price: string | null,
+ *   client_order_id: string | null,
+ *   fees: Record<string, string>,
+ *   filled_quantity: string,
+ *   fills: Array<Fill>,
+ *   flags: Array<string>,
+ *   key: string | null,
+ *   lease: string | null,
+ *   order_id: number,
+ *   price: string | null,
+ *   quantity: string | null,
+ *   reason: string | null,
+ *   reduce_only: boolean,
+ *   serial: number,
+ *   side: Side | null,
+ *   status: OrderStatus | null,
+ *   stop_price: string | null,
+ *   strategy: string | null,
+ *   submitted_at: string | null,
+ *   symbol: string | null,
+ *   time_in_force: TimeInForce | null,
+ *   timestamp_ms: number | null,
+ *   token: number | null,
+ *   trader: string | null,
+ *   type: OrderType | null,
+ *   updated_at: string | null,
+ *   venue: string | null,
+ *   venue_order_id: string | null,
+ *   window_ms: number | null,
+ * }} Order
+ */
+
+/**
+ * @typedef {"INTENT" | "DENIED" | "SUBMITTING" | "SUBMIT_UNKNOWN" | "OPEN" | "PARTIALLY_FILLED" | "PENDING_CANCEL" | "FILLED" | "CANCELED" | "EXPIRED" | "REJECTED" | "NEVER_PLACED"} OrderStatus
+ */
+
+/**
+ * @typedef {"LIMIT" | "LIMIT_MAKER" | "MARKET" | "STOP_LOSS" | "STOP_LOSS_LIMIT" | "TAKE_PROFIT" | "TAKE_PROFIT_LIMIT"} OrderType
+ */
+
+/**
+ * @typedef {{
+ *   at: string | null,
+ *   cause: string,
+ *   duration_ms: number,
+ * }} Outage
+ */
+
+/**
+ * @typedef {{
+ *   account: string,
+ *   by_hand: string,
+ *   cost: string | null,
+ *   fees: Record<string, string>,
+ *   limits: Array<LimitUsage>,
+ *   open_buy: string,
+ *   open_sell: string,
+ *   price: string | null,
+ *   profit: string | null,
+ *   quantity: string,
+ *   restored: string,
+ *   strategy: string | null,
+ *   symbol: string,
+ * }} Position
+ */
+
+/**
+ * @typedef {{
+ *   caused_by: string | null,
+ *   code: string,
+ *   next: string,
+ *   severity: string,
+ *   since: string | null,
+ *   what: string,
+ * }} Problem
+ */
+
+/**
+ * @typedef {{
+ *   canceled?: number,
+ *   filled?: number,
+ *   never_placed?: number,
+ *   not_canceled?: number,
+ *   not_canceled_orders?: Array<number>,
+ *   open?: number,
+ *   stage?: string,
+ *   stops_canceled?: number,
+ *   stops_kept?: number,
+ *   unknown?: number,
+ * }} Progress
+ */
+
+/**
+ * @typedef {"BUY" | "SELL"} Side
+ */
+
+/**
+ * @typedef {{
+ *   holder: string,
+ * }} Standby
+ */
+
+/**
+ * @typedef {{
+ *   accounts?: Array<string>,
+ *   cancel_after_lease_loss_ms?: number | null,
+ *   keep_stops?: boolean,
+ *   lease?: string,
+ *   limits?: Limits,
+ *   standbys_min?: number | null,
+ *   symbol_limits?: Record<string, Limits>,
+ *   symbols?: Array<string>,
+ * }} Strategy
+ */
+
+/**
+ * @typedef {"GTC" | "IOC" | "FOK"} TimeInForce
+ */
+
+/**
+ * @typedef {Note & {
+ *   mode: string,
+ *   scope: string,
+ * }} TradingMode
+ */
+
+/**
+ * @typedef {{
+ *   code: string,
+ *   is_warning: boolean,
+ *   next: string,
+ *   what: string,
+ * }} TradingNote
+ */
+
+/**
+ * @typedef {{
+ *   at: string | null,
+ *   cause: string,
+ *   duration_ms: number,
+ *   ongoing: boolean,
+ *   planned: boolean,
+ *   symbol: string | null,
+ * }} TradingStop
+ */
+
+/**
+ * @typedef {{
+ *   accounts: Array<string>,
+ *   all_accounts: boolean,
+ *   has_password: boolean,
+ *   lease_prefixes: Array<string>,
+ *   name: string,
+ *   role: string,
+ *   tokens: number,
+ * }} User
+ */
+
+/**
+ * @typedef {{
+ *   kind?: string,
+ *   symbols?: Record<string, Instrument>,
+ * }} Venue
+ */
+
+/**
+ * @typedef {{
+ *   account: string,
+ *   obstacles: Array<Obstacle>,
+ *   state: string,
+ * }} Verdict
  */
 
 export {};

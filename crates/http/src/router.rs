@@ -44,7 +44,7 @@ pub(crate) fn router(replica: Replica, services: Services, options: Options) -> 
 }
 
 /// Returns all routes. The checks of `docs/http-api.md` and of the role matrix read this text, so verb and path stay on one line.
-fn table() -> Routes {
+pub(crate) fn table() -> Routes {
     let set_kill_switch = Method::ConfigSetKillSwitch;
     let reload_certificates = Method::ClusterReloadCertificates;
     Routes::default()

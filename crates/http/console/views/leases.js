@@ -24,7 +24,7 @@ export function leases(query) {
         ["Token", ({ token }) => token, "number"],
         ["TTL", ({ ttl_ms }) => (ttl_ms === null ? NONE : duration(ttl_ms)), "number"],
         ["Time left", left],
-        ["Standbys", ({ standbys }) => standbys.map(({ holder }) => printable(holder)).join(", ") || NONE, "prose"],
+        ["Standbys", ({ standbys = [] }) => standbys.map(({ holder }) => printable(holder)).join(", ") || NONE, "prose"],
       ],
       query.size ? "No held lease matches." : "No lease is held.",
     );

@@ -85,5 +85,5 @@ function key({ order_id }) {
 
 /** @param {Order} order */
 export function status({ status, flags }) {
-  return [badge(TONES[status] ?? "idle", status), flags.map((flag) => badge("warn", words(flag)))];
+  return [badge(TONES[status ?? ""] ?? "idle", status ?? ""), flags.map((flag) => badge("warn", words(flag)))];
 }

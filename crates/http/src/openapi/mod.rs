@@ -2,8 +2,11 @@
 //! signatures of their handlers, so a route cannot be missing from it.
 //!
 //! * `operation`: one route, and the trait with which extractors and replies describe themselves;
-//! * `schemas`: the JSON types, whose schemas and descriptions utoipa derives.
+//! * `schemas`: the JSON types, whose schemas and descriptions utoipa derives;
+//! * `console_types`: a test that writes the types of the console from the document.
 
+#[cfg(test)]
+mod console_types;
 mod operation;
 mod schemas;
 
