@@ -7,63 +7,72 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::v1;
 
-use crate::convert::rfc3339;
+use crate::convert::{list, rfc3339, sorted};
+use crate::record::record;
 
-#[derive(Debug, Serialize, ToSchema)]
-pub struct Position {
-    pub account: String,
-    /// Null in the row of the whole account.
-    pub strategy: Option<String>,
-    pub symbol: String,
-    /// Bought less sold, after fees in the base asset, with the adjustments of operators.
-    pub quantity: String,
-    pub by_hand: String,
-    pub restored: String,
-    pub open_buy: String,
-    pub open_sell: String,
-    pub cost: Option<String>,
-    pub price: Option<String>,
-    /// Realised and unrealised profit in the quote asset. Null until the symbol has a price.
-    pub profit: Option<String>,
-    pub fees: BTreeMap<String, String>,
-    pub limits: Vec<LimitUsage>,
+record! {
+    #[derive(Debug, Serialize, ToSchema)]
+    pub struct Position from v1::Position {
+        pub account: String,
+        /// Null in the row of the whole account.
+        pub strategy: Option<String>,
+        pub symbol: String,
+        /// Bought less sold, after fees in the base asset, with the adjustments of operators.
+        pub quantity: String,
+        pub by_hand: String,
+        pub restored: String,
+        pub open_buy: String,
+        pub open_sell: String,
+        pub cost: Option<String>,
+        pub price: Option<String>,
+        /// Realised and unrealised profit in the quote asset. Null until the symbol has a price.
+        pub profit: Option<String>,
+        pub fees: BTreeMap<String, String> = sorted(fees),
+        pub limits: Vec<LimitUsage> = list(limits),
+    }
 }
 
-#[derive(Debug, Serialize, ToSchema)]
-pub struct LimitUsage {
-    pub limit: String,
-    pub scope: String,
-    pub used: String,
-    pub allowed: String,
-    pub share: f64,
+record! {
+    #[derive(Debug, Serialize, ToSchema)]
+    pub struct LimitUsage from v1::LimitUsage {
+        pub limit: String,
+        pub scope: String,
+        pub used: String,
+        pub allowed: String,
+        pub share: f64,
+    }
 }
 
-#[derive(Debug, Serialize, ToSchema)]
-pub struct Balance {
-    pub account: String,
-    pub asset: String,
-    /// The sum of `opening`, `fills`, `transfers` and `adjustments`, less `fees`.
-    pub expected: String,
-    /// The balance that the exchange has last reported.
-    pub actual: String,
-    /// `agrees`, `finding`, `pending` or `provisional`.
-    pub state: String,
-    pub opening: String,
-    pub fills: String,
-    pub fees: String,
-    pub transfers: String,
-    pub adjustments: String,
+record! {
+    #[derive(Debug, Serialize, ToSchema)]
+    pub struct Balance from v1::Balance {
+        pub account: String,
+        pub asset: String,
+        /// The sum of `opening`, `fills`, `transfers` and `adjustments`, less `fees`.
+        pub expected: String,
+        /// The balance that the exchange has last reported.
+        pub actual: String,
+        /// `agrees`, `finding`, `pending` or `provisional`.
+        pub state: String,
+        pub opening: String,
+        pub fills: String,
+        pub fees: String,
+        pub transfers: String,
+        pub adjustments: String,
+    }
 }
 
-#[derive(Debug, Serialize, ToSchema)]
-pub struct Finding {
-    pub id: u64,
-    pub account: String,
-    pub asset: String,
-    pub expected: String,
-    pub actual: String,
-    pub since: Option<String>,
-    pub effect: String,
+record! {
+    #[derive(Debug, Serialize, ToSchema)]
+    pub struct Finding from v1::Finding {
+        pub id: u64,
+        pub account: String,
+        pub asset: String,
+        pub expected: String,
+        pub actual: String,
+        pub since: Option<String> = rfc3339(since_ms),
+        pub effect: String,
+    }
 }
 
 #[derive(Debug, Serialize, ToSchema)]
@@ -72,12 +81,14 @@ pub struct Accepted {
     pub accepted: bool,
 }
 
-#[derive(Debug, Serialize, ToSchema)]
-pub struct Transfer {
-    pub account: String,
-    pub asset: String,
-    pub amount: String,
-    pub at: Option<String>,
+record! {
+    #[derive(Debug, Serialize, ToSchema)]
+    pub struct Transfer from v1::Transfer {
+        pub account: String,
+        pub asset: String,
+        pub amount: String,
+        pub at: Option<String> = rfc3339(at_ms),
+    }
 }
 
 #[derive(Debug, Serialize, ToSchema)]
@@ -88,68 +99,18 @@ pub struct Report {
     pub discrepancies: Vec<Discrepancy>,
 }
 
-#[derive(Debug, Serialize, ToSchema)]
-pub struct Discrepancy {
-    pub code: String,
-    pub what: String,
-    pub next: String,
-}
-
-impl From<v1::Position> for Position {
-    fn from(position: v1::Position) -> Self {
-        let usage = |v1::LimitUsage { limit, scope, used, allowed, share }| LimitUsage {
-            limit,
-            scope,
-            used,
-            allowed,
-            share,
-        };
-        Self {
-            account: position.account,
-            strategy: position.strategy,
-            symbol: position.symbol,
-            quantity: position.quantity,
-            by_hand: position.by_hand,
-            restored: position.restored,
-            open_buy: position.open_buy,
-            open_sell: position.open_sell,
-            cost: position.cost,
-            price: position.price,
-            profit: position.profit,
-            fees: position.fees.into_iter().collect(),
-            limits: position.limits.into_iter().map(usage).collect(),
-        }
-    }
-}
-
-impl From<v1::Balance> for Balance {
-    fn from(balance: v1::Balance) -> Self {
-        let v1::Balance { account, asset, expected, actual, state, .. } = balance;
-        let v1::Balance { opening, fills, fees, transfers, adjustments, .. } = balance;
-        Self { account, asset, expected, actual, state, opening, fills, fees, transfers, adjustments }
-    }
-}
-
-impl From<v1::Finding> for Finding {
-    fn from(v1::Finding { id, account, asset, expected, actual, since_ms, effect }: v1::Finding) -> Self {
-        Self { id, account, asset, expected, actual, since: rfc3339(since_ms), effect }
-    }
-}
-
-impl From<v1::Transfer> for Transfer {
-    fn from(v1::Transfer { account, asset, amount, at_ms }: v1::Transfer) -> Self {
-        Self { account, asset, amount, at: rfc3339(at_ms) }
+record! {
+    #[derive(Debug, Serialize, ToSchema)]
+    pub struct Discrepancy from v1::Discrepancy {
+        pub code: String,
+        pub what: String,
+        pub next: String,
     }
 }
 
 impl From<v1::AccountReport> for Report {
     fn from(v1::AccountReport { account, discrepancies }: v1::AccountReport) -> Self {
-        let discrepancy = |v1::Discrepancy { code, what, next }| Discrepancy { code, what, next };
-        Self {
-            account,
-            agrees: discrepancies.is_empty(),
-            discrepancies: discrepancies.into_iter().map(discrepancy).collect(),
-        }
+        Self { account, agrees: discrepancies.is_empty(), discrepancies: list(discrepancies) }
     }
 }
 

@@ -4,7 +4,8 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::v1;
 
-use crate::convert::{lower_case, rfc3339};
+use crate::convert::{list, lower_case, rfc3339};
+use crate::record::record;
 
 /// The availability of leases in a period. `up_ms`, `downtime_ms` and `unknown_ms` add up to its length.
 #[derive(Serialize, ToSchema)]
@@ -44,19 +45,21 @@ pub struct AccountAvailability {
     pub stops: Vec<TradingStop>,
 }
 
-/// A period in which an account, or a symbol that it uses, took no orders.
-#[derive(Serialize, ToSchema)]
-pub struct TradingStop {
-    pub at: Option<String>,
-    pub duration_ms: u64,
-    /// docs/service-levels.md lists the causes.
-    pub cause: String,
-    /// Null for the whole account.
-    pub symbol: Option<String>,
-    /// An operator has ordered it.
-    pub planned: bool,
-    /// It has not ended yet.
-    pub ongoing: bool,
+record! {
+    /// A period in which an account, or a symbol that it uses, took no orders.
+    #[derive(Serialize, ToSchema)]
+    pub struct TradingStop from v1::TradingStop {
+        pub at: Option<String> = rfc3339(at_unix_ms),
+        pub duration_ms: u64,
+        /// docs/service-levels.md lists the causes.
+        pub cause: String,
+        /// Null for the whole account.
+        pub symbol: Option<String>,
+        /// An operator has ordered it.
+        pub planned: bool,
+        /// It has not ended yet.
+        pub ongoing: bool,
+    }
 }
 
 /// A period in which leases were down, or in which nothing is known of them.
@@ -141,13 +144,10 @@ impl From<v1::Outage> for Outage {
 
 impl From<v1::AccountAvailability> for AccountAvailability {
     fn from(reply: v1::AccountAvailability) -> Self {
-        let stop = |v1::TradingStop { at_unix_ms, duration_ms, cause, symbol, planned, ongoing }| {
-            TradingStop { at: rfc3339(at_unix_ms), duration_ms, cause, symbol, planned, ongoing }
-        };
         let v1::AccountAvailability {
             account, availability, downtime_ms, exchange_downtime_ms, stops, ..
         } = reply;
-        let stops = stops.into_iter().map(stop).collect();
+        let stops = list(stops);
         Self { account, availability, downtime_ms, exchange_downtime_ms, stops }
     }
 }

@@ -1,5 +1,6 @@
 //! Conversions of single values that many types share.
 
+use std::collections::BTreeMap;
 use std::time::{Duration, UNIX_EPOCH};
 
 /// First timestamp with a five-digit year, which RFC 3339 cannot express, in milliseconds since 1970.
@@ -16,8 +17,24 @@ pub(crate) fn lower_case(name: &str, prefix: &str) -> String {
     name.trim_start_matches(prefix).to_ascii_lowercase()
 }
 
-pub(crate) fn each<W, T>(rows: Vec<W>, view: impl FnMut(W) -> T) -> Vec<T> {
-    rows.into_iter().map(view).collect()
+/// Formats a time that can be missing.
+pub(crate) fn optional_time(ms: Option<i64>) -> Option<String> {
+    ms.and_then(rfc3339)
+}
+
+/// Returns `None` for an empty text, which stands for a missing one in a gRPC message.
+pub(crate) fn non_empty(text: String) -> Option<String> {
+    (!text.is_empty()).then_some(text)
+}
+
+/// Converts each message of a list.
+pub(crate) fn list<T>(messages: Vec<impl Into<T>>) -> Vec<T> {
+    messages.into_iter().map(Into::into).collect()
+}
+
+/// Sorts a map by its keys, so that the JSON is the same each time.
+pub(crate) fn sorted(map: impl IntoIterator<Item = (String, String)>) -> BTreeMap<String, String> {
+    map.into_iter().collect()
 }
 
 #[cfg(test)]

@@ -6,7 +6,7 @@ use utoipa::ToSchema;
 use wire::v1;
 
 use crate::account::Finding;
-use crate::convert::{each, lower_case, rfc3339};
+use crate::convert::{list, lower_case, rfc3339};
 use crate::switch::{KillSwitch, TradingMode};
 use crate::trading::{GatewayAccount, OpenBreaker, TradingNote, Verdict};
 
@@ -164,19 +164,19 @@ impl From<v1::Diagnosis> for Diagnosis {
             quorum: answer.leader.is_some(),
             level: answer.level,
             failure_tolerance: answer.failure_tolerance,
-            problems: each(answer.problems, Into::into),
-            verdicts: each(answer.verdicts, Into::into),
-            accounts: each(answer.accounts, Into::into),
-            findings: each(answer.findings, Into::into),
-            breakers: each(answer.breakers, Into::into),
-            kill_switches: each(answer.kill_switches, Into::into),
-            modes: each(answer.modes, Into::into),
+            problems: list(answer.problems),
+            verdicts: list(answer.verdicts),
+            accounts: list(answer.accounts),
+            findings: list(answer.findings),
+            breakers: list(answer.breakers),
+            kill_switches: list(answer.kill_switches),
+            modes: list(answer.modes),
             exchange_clocks: of_all(&answer.nodes, |node| &node.exchange_clocks, clock),
             key_faults: of_all(&answer.nodes, |node| &node.key_faults, key_fault),
             ways: of_all(&answer.nodes, |node| &node.ways, way),
             notes: answer.notes.into_iter().filter(|note| !note.is_warning).map(Into::into).collect(),
             certificates: of_all(&answer.nodes, |node| &node.certificates, certificate),
-            nodes: each(answer.nodes, Into::into),
+            nodes: list(answer.nodes),
         }
     }
 }

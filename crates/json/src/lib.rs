@@ -6,7 +6,8 @@
 //! * the desk: [`desk`] (the file), [`config`], [`switch`], [`venue`], [`trading`];
 //! * the cluster: [`diagnosis`](mod@crate::diagnosis), [`node`], [`status`], [`leadership`], [`member`], [`upgrade`], [`availability`], [`backup`];
 //! * access: [`user`], [`token`], [`enforcement`], [`audit`];
-//! * shared parts: [`request`], [`error`], `convert` (times and words), `strict` (values of the desk file), `words` (schemas of closed lists).
+//! * shared parts: [`request`], [`error`], `record` (conversions that copy fields), `convert` (single values),
+//!   `strict` (values of the desk file), `words` (schemas of closed lists).
 //!
 //! Names of fields and of schemas are an interface. Doc comments of types and fields are the descriptions in the OpenAPI document.
 //!
@@ -28,6 +29,7 @@ pub mod member;
 pub mod node;
 pub mod order;
 pub mod order_request;
+mod record;
 pub mod request;
 pub mod status;
 mod strict;

@@ -5,23 +5,20 @@ use utoipa::ToSchema;
 use wire::v1;
 
 use crate::convert::{lower_case, rfc3339};
+use crate::record::record;
 
-#[derive(Serialize, ToSchema)]
-#[schema(as = Member)]
-pub struct MemberView {
-    pub id: u64,
-    pub name: String,
-    pub voter: bool,
-    pub api: String,
-    pub peer: String,
-    pub redis: String,
-    pub sentinel: String,
-    pub http: String,
-}
-
-impl From<v1::Member> for MemberView {
-    fn from(v1::Member { id, name, api, peer, redis, http, voter, sentinel }: v1::Member) -> Self {
-        Self { id, name, voter, api, peer, redis, sentinel, http }
+record! {
+    #[derive(Serialize, ToSchema)]
+    #[schema(as = Member)]
+    pub struct MemberView from v1::Member {
+        pub id: u64,
+        pub name: String,
+        pub voter: bool,
+        pub api: String,
+        pub peer: String,
+        pub redis: String,
+        pub sentinel: String,
+        pub http: String,
     }
 }
 

@@ -6,8 +6,9 @@ use utoipa::ToSchema;
 use wire::v1;
 
 use crate::account::Finding;
-use crate::convert::{each, lower_case, rfc3339};
+use crate::convert::{list, lower_case, rfc3339};
 use crate::member::MemberView;
+use crate::record::record;
 use crate::switch::{KillSwitch, TradingMode};
 use crate::trading::{GatewayAccount, OpenBreaker, TradingNote};
 
@@ -89,18 +90,22 @@ struct Proven {
     active: Option<u64>,
 }
 
-#[derive(Serialize, ToSchema)]
-struct MemberClock {
-    node: u64,
-    /// The lead of its clock over the leader's. Negative: behind.
-    ahead_ms: i64,
+record! {
+    #[derive(Serialize, ToSchema)]
+    pub struct MemberClock from v1::MemberClock {
+        node: u64,
+        /// The lead of its clock over the leader's. Negative: behind.
+        ahead_ms: i64,
+    }
 }
 
-#[derive(Serialize, ToSchema)]
-struct ExchangeClock {
-    venue: String,
-    /// The lead of its clock over this node's. Negative: behind.
-    ahead_ms: i64,
+record! {
+    #[derive(Serialize, ToSchema)]
+    pub struct ExchangeClock from v1::ExchangeClock {
+        venue: String,
+        /// The lead of its clock over this node's. Negative: behind.
+        ahead_ms: i64,
+    }
 }
 
 /// The way of this node to one exchange.
@@ -115,19 +120,23 @@ struct Way {
     weight_per_minute: u32,
 }
 
-/// An account whose API key is missing or rejected on this node.
-#[derive(Serialize, ToSchema)]
-struct KeyFault {
-    account: String,
-    fault: String,
+record! {
+    /// An account whose API key is missing or rejected on this node.
+    #[derive(Serialize, ToSchema)]
+    pub struct KeyFault from v1::KeyFault {
+        account: String,
+        fault: String,
+    }
 }
 
-/// A TLS certificate that the node uses: its own, or that of an authority.
-#[derive(Serialize, ToSchema)]
-pub struct Certificate {
-    file: String,
-    subject: String,
-    ends_at: Option<String>,
+record! {
+    /// A TLS certificate that the node uses: its own, or that of an authority.
+    #[derive(Serialize, ToSchema)]
+    pub struct Certificate from v1::Certificate {
+        file: String,
+        subject: String,
+        ends_at: Option<String> = rfc3339(ends_unix_ms),
+    }
 }
 
 impl From<v1::StatusResponse> for NodeView {
@@ -160,28 +169,28 @@ impl From<v1::StatusResponse> for NodeView {
         Self {
             node: node.unwrap_or_default().into(),
             proven: proven_term.zip(proven_leader).map(|(term, leader)| Proven { term, leader, active }),
-            members: each(members, Into::into),
+            members: list(members),
             up,
-            clocks: each(clocks, |v1::MemberClock { node, ahead_ms }| MemberClock { node, ahead_ms }),
-            accounts: each(accounts, Into::into),
-            findings: each(findings, Into::into),
-            breakers: each(breakers, Into::into),
-            kill_switches: each(kill_switches, Into::into),
-            modes: each(modes, Into::into),
-            ways: each(ways, Into::into),
-            exchange_clocks: each(exchange_clocks, |clock| ExchangeClock {
-                venue: clock.venue,
-                ahead_ms: clock.ahead_ms,
-            }),
-            key_faults: each(key_faults, |v1::KeyFault { account, fault }| KeyFault { account, fault }),
-            notes: each([notes, risk_notes].concat(), Into::into),
-            certificates: each(certificates, Into::into),
+            clocks: list(clocks),
+            accounts: list(accounts),
+            findings: list(findings),
+            breakers: list(breakers),
+            kill_switches: list(kill_switches),
+            modes: list(modes),
+            ways: list(ways),
+            exchange_clocks: list(exchange_clocks),
+            key_faults: list(key_faults),
+            notes: list([notes, risk_notes].concat()),
+            certificates: list(certificates),
             optional_tls,
-            latent_faults: each(latent_faults, |fault| LatentFault {
-                kind: lower_case(fault.kind().as_str_name(), "LATENT_FAULT_KIND_"),
-                what: fault.what,
-                peer: fault.peer,
-            }),
+            latent_faults: latent_faults
+                .into_iter()
+                .map(|fault| LatentFault {
+                    kind: lower_case(fault.kind().as_str_name(), "LATENT_FAULT_KIND_"),
+                    what: fault.what,
+                    peer: fault.peer,
+                })
+                .collect(),
         }
     }
 }
@@ -218,11 +227,5 @@ impl From<v1::NodeStatus> for NodeState {
 impl From<v1::Way> for Way {
     fn from(v1::Way { venue, address, fault, weight_used, weight_per_minute, .. }: v1::Way) -> Self {
         Self { venue, address, fault, weight_used, weight_per_minute }
-    }
-}
-
-impl From<v1::Certificate> for Certificate {
-    fn from(v1::Certificate { file, subject, ends_unix_ms }: v1::Certificate) -> Self {
-        Self { file, subject, ends_at: rfc3339(ends_unix_ms) }
     }
 }

@@ -9,6 +9,7 @@ use wire::switch::{Mode, Scope, breaker_word, scope_of};
 use wire::v1;
 
 use crate::convert::rfc3339;
+use crate::record::record;
 
 /// Actor, reason and time of a switch's last change. Null if it has its default state.
 #[derive(Clone, Debug, Default, Serialize, ToSchema)]
@@ -37,22 +38,24 @@ pub struct KillSwitch {
     pub mass_cancel: Option<MassCancel>,
 }
 
-/// The progress of a kill switch that cancels orders.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
-pub struct MassCancel {
-    /// `engaged`; `drained` when no order of the scope is being sent; `canceled` when all are closed.
-    pub stage: String,
-    pub canceled: u64,
-    pub filled: u64,
-    pub never_placed: u64,
-    pub open: u64,
-    pub unknown: u64,
-    pub not_canceled: u64,
-    pub not_canceled_orders: Vec<u64>,
-    /// Protective stops that stay.
-    pub stops_kept: u64,
-    /// Protective stops among the orders to cancel.
-    pub stops_canceled: u64,
+record! {
+    /// The progress of a kill switch that cancels orders.
+    #[derive(Clone, Debug, PartialEq, Eq, Serialize, ToSchema)]
+    pub struct MassCancel from v1::MassCancel {
+        /// `engaged`; `drained` when no order of the scope is being sent; `canceled` when all are closed.
+        pub stage: String,
+        pub canceled: u64,
+        pub filled: u64,
+        pub never_placed: u64,
+        pub open: u64,
+        pub unknown: u64,
+        pub not_canceled: u64,
+        pub not_canceled_orders: Vec<u64>,
+        /// Protective stops that stay.
+        pub stops_kept: u64,
+        /// Protective stops among the orders to cancel.
+        pub stops_canceled: u64,
+    }
 }
 
 /// The schema of a [`MassCancel`] that is flattened into another object, or missing: none of its fields is required.
@@ -67,35 +70,6 @@ impl PartialSchema for Progress {
             object.required.clear();
         }
         schema
-    }
-}
-
-impl From<v1::MassCancel> for MassCancel {
-    fn from(progress: v1::MassCancel) -> Self {
-        let v1::MassCancel {
-            stage,
-            canceled,
-            filled,
-            never_placed,
-            open,
-            unknown,
-            not_canceled,
-            not_canceled_orders,
-            stops_kept,
-            stops_canceled,
-        } = progress;
-        Self {
-            stage,
-            canceled,
-            filled,
-            never_placed,
-            open,
-            unknown,
-            not_canceled,
-            not_canceled_orders,
-            stops_kept,
-            stops_canceled,
-        }
     }
 }
 

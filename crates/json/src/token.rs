@@ -2,23 +2,18 @@
 
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
-use wire::v1;
 
-use crate::convert::rfc3339;
+use crate::convert::{optional_time, rfc3339};
+use crate::record::record;
 
-#[derive(Serialize, ToSchema)]
-pub struct Token {
-    id: u64,
-    user: String,
-    issued_at: Option<String>,
-    /// Null: the token does not expire.
-    expires_at: Option<String>,
-}
-
-impl From<v1::AccessToken> for Token {
-    fn from(token: v1::AccessToken) -> Self {
-        let v1::AccessToken { id, user, issued_ms, expires_ms } = token;
-        Self { id, user, issued_at: rfc3339(issued_ms), expires_at: expires_ms.and_then(rfc3339) }
+record! {
+    #[derive(Serialize, ToSchema)]
+    pub struct Token from v1::AccessToken {
+        id: u64,
+        user: String,
+        issued_at: Option<String> = rfc3339(issued_ms),
+        /// Null: the token does not expire.
+        expires_at: Option<String> = optional_time(expires_ms),
     }
 }
 

@@ -5,7 +5,8 @@ use utoipa::ToSchema;
 use wire::switch::breaker_word;
 use wire::v1;
 
-use crate::convert::lower_case;
+use crate::convert::{list, lower_case};
+use crate::record::record;
 
 /// The answer to the question whether an account can trade. The limits of single orders are no part of it.
 #[derive(Serialize, ToSchema)]
@@ -17,20 +18,22 @@ pub struct Verdict {
     pub obstacles: Vec<Obstacle>,
 }
 
-/// A reason why valid orders are refused. Without `symbols`, `strategy` and `trader` it concerns the whole account.
-#[derive(Serialize, ToSchema)]
-pub struct Obstacle {
-    /// The code of its problem.
-    code: String,
-    symbols: Vec<String>,
-    strategy: Option<String>,
-    trader: Option<String>,
-    /// It refuses every order that it concerns. Otherwise some pass, such as exits.
-    stops: bool,
-    /// An operator has ordered it.
-    planned: bool,
-    pub what: String,
-    next: String,
+record! {
+    /// A reason why valid orders are refused. Without `symbols`, `strategy` and `trader` it concerns the whole account.
+    #[derive(Serialize, ToSchema)]
+    pub struct Obstacle from v1::Obstacle {
+        /// The code of its problem.
+        code: String,
+        symbols: Vec<String>,
+        strategy: Option<String>,
+        trader: Option<String>,
+        /// It refuses every order that it concerns. Otherwise some pass, such as exits.
+        stops: bool,
+        /// An operator has ordered it.
+        planned: bool,
+        pub what: String,
+        next: String,
+    }
 }
 
 /// An account whose orders the cluster sends, or a direct one while it waits for a reconciliation.
@@ -46,12 +49,14 @@ pub struct GatewayAccount {
     pub closed_symbols: Vec<ClosedSymbol>,
 }
 
-/// The reason why an account or a symbol takes no new orders. docs/reconciliation.md lists the codes.
-#[derive(Clone, Serialize, ToSchema)]
-pub struct Closure {
-    pub code: String,
-    pub cause: String,
-    pub next: String,
+record! {
+    /// The reason why an account or a symbol takes no new orders. docs/reconciliation.md lists the codes.
+    #[derive(Clone, Serialize, ToSchema)]
+    pub struct Closure from v1::Closure {
+        pub code: String,
+        pub cause: String,
+        pub next: String,
+    }
 }
 
 #[derive(Serialize, ToSchema)]
@@ -81,15 +86,8 @@ pub struct TradingNote {
 
 impl From<v1::Verdict> for Verdict {
     fn from(verdict: v1::Verdict) -> Self {
-        let obstacle = |v1::Obstacle { code, symbols, strategy, trader, stops, planned, what, next }| {
-            Obstacle { code, symbols, strategy, trader, stops, planned, what, next }
-        };
         let state = lower_case(verdict.state().as_str_name(), "TRADING_STATE_");
-        Self {
-            account: verdict.account,
-            state,
-            obstacles: verdict.obstacles.into_iter().map(obstacle).collect(),
-        }
+        Self { account: verdict.account, state, obstacles: list(verdict.obstacles) }
     }
 }
 
@@ -102,12 +100,6 @@ impl From<v1::GatewayAccount> for GatewayAccount {
         });
         let (closed, closed_symbols) = (closure.map(Closure::from), closed_symbols.collect());
         Self { account, reconciled, unresolved, closed, closed_symbols }
-    }
-}
-
-impl From<v1::Closure> for Closure {
-    fn from(v1::Closure { code, cause, next }: v1::Closure) -> Self {
-        Self { code, cause, next }
     }
 }
 

@@ -5,6 +5,9 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 use wire::v1;
 
+use crate::convert::{list, non_empty};
+use crate::record::record;
+
 #[derive(Debug, Serialize, ToSchema)]
 pub struct Upgrade {
     /// The feature level of the cluster.
@@ -18,13 +21,15 @@ pub struct Upgrade {
     pub members: Vec<MemberBuild>,
 }
 
-/// Version of a member. Null if it does not answer.
-#[derive(Debug, Serialize, ToSchema)]
-pub struct MemberBuild {
-    pub id: u64,
-    pub name: String,
-    pub version: Option<String>,
-    pub newest_level: Option<u32>,
+record! {
+    /// Version of a member. Null if it does not answer.
+    #[derive(Debug, Serialize, ToSchema)]
+    pub struct MemberBuild from v1::MemberBuild {
+        pub id: u64,
+        pub name: String,
+        pub version: Option<String>,
+        pub newest_level: Option<u32>,
+    }
 }
 
 #[derive(Debug, Serialize, ToSchema)]
@@ -46,13 +51,13 @@ pub struct Finish {
 impl From<v1::UpgradeStatusResponse> for Upgrade {
     fn from(upgrade: v1::UpgradeStatusResponse) -> Self {
         let v1::UpgradeStatusResponse { header: _, level, newest_level, members, blocked, next } = upgrade;
-        let said = |text: String| (!text.is_empty()).then_some(text);
-        let member = |member: v1::MemberBuild| {
-            let v1::MemberBuild { id, name, version, newest_level } = member;
-            MemberBuild { id, name, version, newest_level }
-        };
-        let members = members.into_iter().map(member).collect();
-        Self { level, newest_level, blocked: said(blocked), next: said(next), members }
+        Self {
+            level,
+            newest_level,
+            blocked: non_empty(blocked),
+            next: non_empty(next),
+            members: list(members),
+        }
     }
 }
 

@@ -12,6 +12,14 @@ macro_rules! words {
         #[doc = $about]
         pub(crate) enum $name {}
 
+        impl $name {
+            /// Returns the word for a number in a gRPC message, or `None` if it is unspecified or unknown.
+            pub(crate) fn word(number: i32) -> Option<&'static str> {
+                let name = v1::$name::try_from(number).ok()?.as_str_name();
+                name.strip_prefix($prefix).filter(|word| *word != "UNSPECIFIED")
+            }
+        }
+
         impl ToSchema for $name {}
 
         impl PartialSchema for $name {

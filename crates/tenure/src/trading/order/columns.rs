@@ -1,90 +1,56 @@
-//! The columns of an order: one table for the header and the rows of `export`, and for the detail view.
+//! The columns of an order, for `export` and for the detail view. They are the fields of its JSON, so a new field has a column.
 //!
-//! Columns are an interface for scripts: never moved or renamed, and new ones are added at the end. Every field of an order is
-//! named here, so that a new one does not compile until it has its column.
+//! Columns are an interface for scripts: never moved or renamed, and new ones are added at the end.
 
+use serde_json::Value;
 use tenure_json::order::View;
-use wire::v1;
 
-/// Returns the name and the value of each column. Unknown values are empty, flags are separated by spaces. Fills have rows of
-/// their own.
-pub(super) fn order_columns(order: &View) -> [(&'static str, String); 31] {
-    let View {
-        order_id,
-        key,
-        client_order_id,
-        venue,
-        account,
-        strategy,
-        algorithm,
-        trader,
-        symbol,
-        side,
-        r#type,
-        time_in_force,
-        quantity,
-        price,
-        stop_price,
-        reduce_only,
-        status,
-        flags,
-        reason,
-        filled_quantity,
-        venue_order_id,
-        lease,
-        token,
-        authorized_serial,
-        serial,
-        updated_at,
-        timestamp_ms,
-        window_ms,
-        submitted_at,
-        average_price,
-        fees,
-        fills: _,
-    } = order;
-    [
-        ("order_id", order_id.to_string()),
-        ("key", text(key)),
-        ("client_order_id", text(client_order_id)),
-        ("venue", text(venue)),
-        ("account", text(account)),
-        ("strategy", text(strategy)),
-        ("algorithm", text(algorithm)),
-        ("trader", text(trader)),
-        ("symbol", text(symbol)),
-        ("side", text(side)),
-        ("type", text(r#type)),
-        ("time_in_force", text(time_in_force)),
-        ("quantity", text(quantity)),
-        ("price", text(price)),
-        ("stop_price", text(stop_price)),
-        ("reduce_only", reduce_only.to_string()),
-        ("status", text(status)),
-        ("flags", flags.join(" ")),
-        ("reason", text(reason)),
-        ("filled_quantity", filled_quantity.clone()),
-        ("venue_order_id", text(venue_order_id)),
-        ("lease", text(lease)),
-        ("token", text(token)),
-        ("authorized_serial", text(authorized_serial)),
-        ("serial", serial.to_string()),
-        ("updated_at", text(updated_at)),
-        ("timestamp_ms", text(timestamp_ms)),
-        ("window_ms", text(window_ms)),
-        ("submitted_at", text(submitted_at)),
-        ("average_price", text(average_price)),
-        (
-            "fees",
-            fees.iter().map(|(asset, amount)| format!("{amount} {asset}")).collect::<Vec<_>>().join("; "),
-        ),
-    ]
+/// Returns the name and the value of each column.
+pub(super) fn order_columns(order: &View) -> Vec<(&'static str, String)> {
+    let json = serde_json::to_value(order).expect("an order has only string keys and whole numbers");
+    order_column_names().into_iter().map(|name| (name, cell(&json[name]))).collect()
 }
 
 pub(super) fn order_column_names() -> Vec<&'static str> {
-    order_columns(&v1::Order::default().into()).map(|(name, _)| name).to_vec()
+    let mut names = Vec::new();
+    for field in View::FIELDS {
+        match field.trim_start_matches("r#") {
+            // Fills have rows of their own.
+            "fills" => {}
+            // `submitted_at` was released as a column after `window_ms`, though the JSON has it earlier.
+            "submitted_at" => {}
+            "window_ms" => names.extend(["window_ms", "submitted_at"]),
+            name => names.push(name),
+        }
+    }
+    names
 }
 
-fn text(value: &Option<impl ToString>) -> String {
-    value.as_ref().map(ToString::to_string).unwrap_or_default()
+/// Formats a value. An unknown one is empty, flags are separated by spaces, and fees read `0.000001 BTC; 0.06 USDT`.
+fn cell(value: &Value) -> String {
+    match value {
+        Value::Null => String::new(),
+        Value::String(text) => text.clone(),
+        Value::Bool(_) | Value::Number(_) => value.to_string(),
+        Value::Array(words) => words.iter().map(cell).collect::<Vec<_>>().join(" "),
+        Value::Object(amounts) => {
+            let amounts = amounts.iter().map(|(asset, amount)| format!("{} {asset}", cell(amount)));
+            amounts.collect::<Vec<_>>().join("; ")
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use wire::v1;
+
+    use super::*;
+
+    #[test]
+    fn fees_are_sorted_by_asset() {
+        let fees = [("USDT", "0.06"), ("BTC", "0.000001")].map(|(asset, fee)| (asset.into(), fee.into()));
+        let order = v1::Order { fees: fees.into(), ..v1::Order::default() };
+
+        assert!(order_columns(&order.into()).contains(&("fees", "0.000001 BTC; 0.06 USDT".into())));
+    }
 }

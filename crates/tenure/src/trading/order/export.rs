@@ -160,7 +160,7 @@ pub(super) async fn run(client: &Client, asked: Export) -> Result<()> {
 fn write<W: Write>(rows: &mut Rows<W>, order: &View, fills: bool) -> io::Result<()> {
     if !fills {
         // An order as JSON always includes its fills.
-        return rows.row(order, || order_columns(order).map(|(_, value)| value).into());
+        return rows.row(order, || order_columns(order).into_iter().map(|(_, value)| value).collect());
     }
     let mut fills = order.fills.iter().map(|fill| FillRow::new(order, fill));
     fills.try_for_each(|fill| rows.row(&fill, || fill.columns()))
@@ -239,7 +239,7 @@ mod tests {
     fn order_columns_keep_their_places() {
         let released = "order_id,key,client_order_id,venue,account,strategy,algorithm,trader,symbol,side,type,time_in_force,\
                         quantity,price,stop_price,reduce_only,status,flags,reason,filled_quantity,venue_order_id,lease,token,\
-                        authorized_serial,serial,updated_at,timestamp_ms,window_ms,submitted_at";
+                        authorized_serial,serial,updated_at,timestamp_ms,window_ms,submitted_at,average_price,fees";
         assert!(order_column_names().join(",").starts_with(released));
     }
 
