@@ -9,7 +9,7 @@ use mimalloc::MiMalloc;
 #[global_allocator]
 static ALLOCATOR: MiMalloc = MiMalloc;
 
-const _: () = assert!(!planted::ON, "planted bugs are for the simulation alone");
+const _: () = assert!(!planted::ON || cfg!(feature = "planted"), "planted bugs are for tests alone");
 
 fn main() -> ExitCode {
     tenure::run()

@@ -35,12 +35,15 @@ pub(crate) enum Task {
     Test {
         /// Run only the tests whose name contains this text; `scripts`, `power`, `simulation` and `risk` name whole parts
         filter: Option<String>,
-        /// Repeat less, and leave out the simulation and the checker of the risk rules
+        /// Run the tests of the crates and a few end-to-end tests: no simulation, risk checker or power cuts
         #[arg(long, conflicts_with = "whole")]
         quick: bool,
         /// Test the release build, with more simulated clusters and new inputs for the property tests
         #[arg(long)]
         whole: bool,
+        /// Also run `check`, while the tests wait
+        #[arg(long)]
+        check: bool,
     },
     /// Test the locks of every Redis library while leaders are killed; writes docs/redis-compatibility.md (5 minutes)
     Clients,

@@ -59,9 +59,9 @@ fn dispatch(task: Task) -> Result<bool> {
     match task {
         Task::Check => check::check(),
         Task::Fix => check::fix(),
-        Task::Test { filter, quick: true, .. } => test::test(Extent::Quick, filter.as_deref()),
-        Task::Test { filter, whole: true, .. } => test::test(Extent::Whole, filter.as_deref()),
-        Task::Test { filter, .. } => test::test(Extent::Standard, filter.as_deref()),
+        Task::Test { filter, quick: true, check, .. } => test::test(Extent::Quick, filter.as_deref(), check),
+        Task::Test { filter, whole: true, check, .. } => test::test(Extent::Whole, filter.as_deref(), check),
+        Task::Test { filter, check, .. } => test::test(Extent::Standard, filter.as_deref(), check),
         Task::Clients => on_request::clients(),
         Task::Compatibility => compatibility::fix(),
         Task::Reference => reference::fix(),

@@ -23,20 +23,30 @@ impl Profile {
 
     /// Builds the program and returns its path.
     pub(crate) fn program(self) -> Result<PathBuf> {
-        match self {
-            Self::Ci => build(&["--bin", "tenure"])?,
-            Self::Release => built(cargo().args(["build", "--release", "--package", "tenure"]))?,
+        if self == Self::Ci {
+            return binary("tenure");
         }
+
+        built(cargo().args(["build", "--release", "--package", "tenure"]))?;
         Ok(self.directory().join("tenure"))
     }
 }
 
+/// Builds a program of the workspace in the profile `ci`, and returns its path.
+pub(crate) fn binary(name: &str) -> Result<PathBuf> {
+    build(&["--bin", name])?;
+    Ok(Profile::Ci.directory().join(name))
+}
+
 /// Returns a command of cargo for the whole workspace in the profile `ci`. For a single package cargo would choose other
 /// features of the dependencies, and build them once more.
+///
+/// The planted bugs are compiled in, so that the program under test and the simulation share their libraries. Only the simulation
+/// and the risk checker can activate one.
 pub(crate) fn cargo_ci(command: &str) -> Command {
     let mut cargo = cargo();
     let profile = if command.starts_with("nextest") { "--cargo-profile" } else { "--profile" };
-    cargo.args(command.split(' ')).args([profile, "ci", "--workspace"]);
+    cargo.args(command.split(' ')).args([profile, "ci", "--workspace", "--features", "planted"]);
     cargo.env("RUSTC_WORKSPACE_WRAPPER", root().join("crates/xtask/unoptimised-tests.sh"));
     cargo
 }

@@ -1,6 +1,6 @@
 //! `cargo xtask risk`: runs the checker of the risk rules, and proves with planted bugs that it finds violations.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::{Command, Stdio};
 
 use anyhow::{Context, Result, ensure};
@@ -10,6 +10,8 @@ use crate::args::Risk;
 use crate::profile::{self, Profile};
 use crate::run::succeeds;
 use crate::sim;
+
+pub(crate) const PROGRAM: &str = "risk-checker";
 
 /// Number of seeds in a test run: about one minute of a processor.
 const SEEDS: u64 = 2_400;
@@ -21,14 +23,15 @@ const PLANTED_SEEDS_MAX: u64 = 500;
 const VIOLATION: &str = "violation ";
 
 pub(crate) fn risk(options: &Risk) -> Result<bool> {
-    let program = build()?;
+    let program = profile::binary(PROGRAM)?;
     if options.planted { find_planted_bugs(&program) } else { check(&program, options) }
 }
 
-/// Runs the part of `cargo xtask test`. Returns whether the seeds passed, and whether the planted bugs were found.
-pub(crate) fn test() -> Result<[bool; 2]> {
-    let program = build()?;
-    Ok([check(&program, &Risk::default())?, find_planted_bugs(&program)?])
+/// Runs the part of `cargo xtask test`, which has built the checker. Returns whether the seeds passed, and whether the planted bugs
+/// were found.
+pub(crate) fn test() -> Result<Vec<bool>> {
+    let program = Profile::Ci.directory().join(PROGRAM);
+    Ok(vec![check(&program, &Risk::default())?, find_planted_bugs(&program)?])
 }
 
 fn check(program: &Path, options: &Risk) -> Result<bool> {
@@ -77,15 +80,4 @@ fn first_violation(program: &Path, arguments: &[&str]) -> Result<Option<String>>
     let output = Command::new(program).args(arguments).stderr(Stdio::inherit()).output();
     let printed = String::from_utf8(output.context("cannot run the checker of the risk rules")?.stdout)?;
     Ok(printed.lines().find_map(|line| line.strip_prefix(VIOLATION)).map(str::to_owned))
-}
-
-/// Builds the checker. With the features of the simulation's build, the two share all their libraries.
-fn build() -> Result<PathBuf> {
-    profile::build(&["--bin", "risk-checker", "--features", "simulation/planted,risk-checker/planted"])?;
-
-    // A build of the tests can put a checker without planted bugs under the first name.
-    let [built, kept] =
-        ["risk-checker", "risk-checker-planted"].map(|name| Profile::Ci.directory().join(name));
-    std::fs::copy(built, &kept)?;
-    Ok(kept)
 }

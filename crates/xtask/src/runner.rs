@@ -37,8 +37,10 @@ pub(crate) struct Runner {
     environment: Environment,
     /// File that lists the test programs for nextest. With it nextest builds nothing, so it does not wait for another build.
     programs: Option<PathBuf>,
-    /// Directory in which a test that lacks a tool writes the reason, under its name.
-    skipped: PathBuf,
+    /// Directory in which a test that lacks a tool writes the reason, under its name. Another runner would empty it.
+    skipped_directory: PathBuf,
+    /// Name and reason of each skipped test.
+    skipped: Vec<String>,
     /// Tests that did not fail. The runners count a skipped test among them.
     ended_well: usize,
     failed: usize,
@@ -51,15 +53,16 @@ impl Runner {
         if directory.exists() {
             std::fs::remove_dir_all(&directory)?;
         }
-        let skipped = directory.join("skipped");
-        std::fs::create_dir_all(&skipped)?;
+        let skipped_directory = directory.join("skipped");
+        std::fs::create_dir_all(&skipped_directory)?;
+
         let mut programs = None;
         if quietly(cargo().args(["nextest", "--version"])).is_ok() {
             let list = ["--tests", "--list-type", "binaries-only", "--message-format", "json"];
             let file = programs.insert(directory.join("programs.json"));
             std::fs::write(file, output(cargo_ci("nextest list").args(list))?)?;
         }
-        Ok(Self { environment, programs, skipped, ended_well: 0, failed: 0 })
+        Ok(Self { environment, programs, skipped_directory, skipped: Vec::new(), ended_well: 0, failed: 0 })
     }
 
     pub(crate) fn run(&mut self, selection: &Selection) -> Result<()> {
@@ -93,29 +96,21 @@ impl Runner {
         *(if has_passed { &mut self.ended_well } else { &mut self.failed }) += 1;
     }
 
-    pub(crate) fn add_skipped(&mut self, name: &str, why: &str) -> Result<()> {
+    pub(crate) fn add_skipped(&mut self, name: &str, why: &str) {
         self.ended_well += 1;
-        Ok(std::fs::write(self.skipped.join(name), why)?)
+        self.skipped.push(format!("{name}: {why}"));
     }
 
-    pub(crate) fn totals(&self) -> Result<Totals> {
-        let mut skipped = Vec::new();
-        for entry in std::fs::read_dir(&self.skipped)? {
-            let entry = entry?;
-            skipped.push(format!(
-                "{}: {}",
-                entry.file_name().display(),
-                std::fs::read_to_string(entry.path())?
-            ));
-        }
+    pub(crate) fn totals(self) -> Totals {
+        let mut skipped = self.skipped;
         skipped.sort();
-        Ok(Totals { passed: self.ended_well.saturating_sub(skipped.len()), failed: self.failed, skipped })
+        Totals { passed: self.ended_well.saturating_sub(skipped.len()), failed: self.failed, skipped }
     }
 
     /// Runs tests, shows their output and adds up their results.
     fn count(&mut self, mut command: Command) -> Result<()> {
         let (reader, writer) = std::io::pipe()?;
-        command.envs(self.environment.iter().cloned()).env("TENURE_SKIPPED", &self.skipped);
+        command.envs(self.environment.iter().cloned()).env("TENURE_SKIPPED", &self.skipped_directory);
         let mut child =
             command.stdout(writer.try_clone()?).stderr(writer).spawn().context("cannot run cargo")?;
         // nextest repeats the output of a failed test, with a line of results in it.
@@ -134,6 +129,16 @@ impl Runner {
         }
         // A test program can fail without reporting a failed test.
         self.failed += failed.max(usize::from(!child.wait()?.success()));
+        self.collect_skipped()
+    }
+
+    fn collect_skipped(&mut self) -> Result<()> {
+        for entry in std::fs::read_dir(&self.skipped_directory)? {
+            let entry = entry?;
+            let why = std::fs::read_to_string(entry.path())?;
+            self.skipped.push(format!("{}: {why}", entry.file_name().display()));
+            std::fs::remove_file(entry.path())?;
+        }
         Ok(())
     }
 }

@@ -11,8 +11,10 @@ use anyhow::{Context, Result, ensure};
 use planted::Bug;
 use serde_json::Value;
 
-use crate::profile::{self, Profile};
+use crate::profile;
 use crate::run::{on_every_processor, root, succeeds};
+
+pub(crate) const PROGRAM: &str = "simulation";
 
 /// Number of fresh seeds in a test run and in a whole one; each takes about three seconds of CPU time.
 pub(crate) const SEEDS: u64 = 40;
@@ -125,11 +127,7 @@ pub(crate) fn one(seed: u64) -> Result<bool> {
 
 /// Builds the simulation. One build serves runs with and without a planted bug.
 pub(crate) fn build() -> Result<PathBuf> {
-    profile::build(&["--bin", "simulation", "--features", "simulation/planted"])?;
-    // A build of the tests puts a simulation without planted bugs under the first name.
-    let [built, kept] = ["simulation", "simulation-planted"].map(|name| Profile::Ci.directory().join(name));
-    std::fs::copy(built, &kept)?;
-    Ok(kept)
+    profile::binary(PROGRAM)
 }
 
 /// Returns the first seed of the committed code: new for each change in `crates`, and the same for everybody who runs it.

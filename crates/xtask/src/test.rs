@@ -1,13 +1,13 @@
 //! `cargo xtask test`: runs every kind of test and ends with the line `N passed, N failed, N skipped`.
 //!
-//! Order: tests of the crates, end-to-end tests of the real binary with foreign clients, script floods, power cuts, and the
-//! end-to-end tests that need the machine for themselves. The simulation uses the processor time that all but the last of
-//! them leave. A failure does not stop the others; a failed build does.
+//! One build comes first. The tests of the crates and the end-to-end tests then run in the foreground, and mostly wait. The simulation,
+//! the checker of the risk rules and the lints run at the lowest priority, in the CPU time that is left. A failure does not stop the
+//! others; a failed build does.
 
 use std::hash::{BuildHasher, RandomState};
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::thread::ScopedJoinHandle;
+use std::thread::{Scope, ScopedJoinHandle};
 
 use anyhow::Result;
 
@@ -15,7 +15,7 @@ use crate::profile::{self, Profile, cargo_ci};
 use crate::run::{root, succeeds, target};
 use crate::runner::{END_TO_END, Environment, Runner, Selection};
 use crate::timing::Timing;
-use crate::{on_request, planted, risk, sim, tools};
+use crate::{check, on_request, planted, risk, sim, tools};
 
 /// Extent of a test run.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -25,9 +25,8 @@ pub(crate) enum Extent {
     Whole,
 }
 
-/// Number of power cuts under a cluster, and in a quick test run. The log alone gets five times as many.
+/// Number of power cuts under a cluster. The log alone gets five times as many.
 const POWER_CUTS: u64 = 10;
-const POWER_CUTS_QUICK: u64 = 5;
 
 /// Name prefix of each kind of end-to-end tests.
 const PARALLEL: &str = "parallel::";
@@ -35,67 +34,115 @@ const EXCLUSIVE: &str = "exclusive::";
 const LONG: &str = "long::";
 
 /// Number of end-to-end tests at a time. They mostly wait for timers.
-const PARALLEL_THREADS: usize = 3;
+const PARALLEL_THREADS: usize = 4;
 
-/// Niceness of the simulation: the lowest priority.
+/// The end-to-end tests of a quick run, by a part of their names: a few for each interface.
+const QUICK_END_TO_END: [&str; 0] = [];
+
+/// Niceness of the work in the background: the lowest priority.
 const BACKGROUND: i32 = 19;
 
-pub(crate) fn test(extent: Extent, filter: Option<&str>) -> Result<bool> {
+/// Work in the background, with its name. It returns one verdict for each check that it has made.
+type Background<'scope> = (&'static str, ScopedJoinHandle<'scope, Result<Vec<bool>>>);
+
+/// Runs the tests whose name contains `filter`, and with `checks` also `cargo xtask check`. Returns whether all passed.
+pub(crate) fn test(extent: Extent, filter: Option<&str>, checks: bool) -> Result<bool> {
     let mut parts = Timing::begin();
+    let (program, mut runner) = prepare(extent)?;
+    parts.end("build of the program and its tests, and installation of foreign clients");
+
+    // A quick run has such a part only if the filter names it.
+    let is_wanted = |part: &str| filter.map_or(extent != Extent::Quick, |filter| part.contains(filter));
+
+    // These two call cargo, which would wait for the lints.
+    if filter.is_some() || extent != Extent::Quick {
+        runner.run_doctests(filter.as_slice())?;
+    }
+    if is_wanted("scripts") {
+        runner.add(flood_scripts()?);
+    }
+    parts.end("doctests and script floods");
+
+    std::thread::scope(|scope| {
+        let mut background = Vec::new();
+        if is_wanted("simulation") {
+            background.push(in_background(scope, "simulation", move || simulate(extent)));
+        }
+        if is_wanted("risk") {
+            background.push(in_background(scope, "risk checker", risk::test));
+        }
+        if checks {
+            background.push(in_background(scope, "checks", || Ok(vec![check::check()?])));
+        }
+
+        run_tests(&mut runner, &mut parts, extent, filter)?;
+        if is_wanted("power") {
+            cut_power(&mut runner, &program)?;
+            parts.end("power cuts");
+        }
+
+        for (name, thread) in background {
+            for has_passed in join(thread)? {
+                runner.add(has_passed);
+            }
+            parts.end(format!("rest of the {name}"));
+        }
+        anyhow::Ok(())
+    })?;
+
+    let totals = runner.totals();
+    println!("{parts}\n{totals}");
+    Ok(if tools::is_ci() { totals.all_passed() } else { totals.none_failed() })
+}
+
+/// Builds everything while the foreign clients are installed. Returns the program under test, and a runner that passes it to the tests.
+fn prepare(extent: Extent) -> Result<(PathBuf, Runner)> {
     let (program, mut environment) = std::thread::scope(|scope| {
         let installed = scope.spawn(tools::install);
-        profile::build(&["--bin", "tenure", "--tests"])?;
-        let program = if extent == Extent::Whole { Profile::Release } else { Profile::Ci }.program()?;
-        anyhow::Ok((program, join(installed)?))
+        profile::build(&["--bin", "tenure", "--bin", sim::PROGRAM, "--bin", risk::PROGRAM, "--tests"])?;
+
+        let profile = if extent == Extent::Whole { Profile::Release } else { Profile::Ci };
+        anyhow::Ok((profile.program()?, join(installed)?))
     })?;
+
     environment.push(("TENURE_BIN", program.clone().into()));
     match extent {
         Extent::Quick => environment.push(("TENURE_QUICK", "1".into())),
         Extent::Standard => {}
         Extent::Whole => environment.extend([("TENURE_WHOLE", "1".into()), new_seed()]),
     }
-    let mut runner = Runner::new(environment)?;
-    parts.end("build of the program and its tests, and installation of foreign clients");
+    Ok((program, Runner::new(environment)?))
+}
 
+/// Runs the tests of the crates, the end-to-end tests that may share the machine, and those that run one at a time.
+fn run_tests(runner: &mut Runner, parts: &mut Timing, extent: Extent, filter: Option<&str>) -> Result<()> {
     let filters = filter.as_slice();
-    let is_wanted = |part: &str| filter.is_none_or(|filter| part.contains(filter));
-    runner.run_doctests(filters)?;
-    if is_wanted("scripts") {
-        runner.add(flood_scripts()?);
-    }
-    parts.end("doctests and script floods");
+    runner.run(&Selection { filters, except: &[PARALLEL, EXCLUSIVE, LONG], ..Selection::default() })?;
+    parts.end("tests of the crates");
 
+    let filters = if extent == Extent::Quick && filter.is_none() { &QUICK_END_TO_END[..] } else { filters };
     let end_to_end =
         |except, threads| Selection { program: Some(END_TO_END), filters, except, threads: Some(threads) };
-    std::thread::scope(|scope| {
-        let simulates = is_wanted("simulation") && extent != Extent::Quick;
-        let simulation = simulates.then(|| scope.spawn(|| simulate(extent)));
-        let checks_risk = is_wanted("risk") && extent != Extent::Quick;
-        let risk_rules = checks_risk.then(|| scope.spawn(check_risk_rules));
-        runner.run(&Selection { filters, except: &[PARALLEL, EXCLUSIVE, LONG], ..Selection::default() })?;
-        parts.end("tests of the crates");
-        runner.run(&end_to_end(&[EXCLUSIVE, LONG], PARALLEL_THREADS))?;
-        parts.end(format!("end-to-end tests {PARALLEL}"));
-        if is_wanted("power") {
-            cut_power(&mut runner, &program, extent)?;
-            parts.end("power cuts");
-        }
-        if let Some(simulation) = simulation {
-            join(simulation)?.into_iter().for_each(|has_passed| runner.add(has_passed));
-            parts.end("rest of the simulation");
-        }
-        if let Some(risk_rules) = risk_rules {
-            join(risk_rules)?.into_iter().for_each(|has_passed| runner.add(has_passed));
-            parts.end("rest of the risk checker");
-        }
-        anyhow::Ok(())
-    })?;
+
+    runner.run(&end_to_end(&[EXCLUSIVE, LONG], PARALLEL_THREADS))?;
+    parts.end(format!("end-to-end tests {PARALLEL}"));
+
     runner.run(&end_to_end(&[PARALLEL, LONG], 1))?;
     parts.end(format!("end-to-end tests {EXCLUSIVE}"));
+    Ok(())
+}
 
-    let totals = runner.totals()?;
-    println!("{parts}\n{totals}");
-    Ok(if tools::is_ci() { totals.all_passed() } else { totals.none_failed() })
+fn in_background<'scope>(
+    scope: &'scope Scope<'scope, '_>,
+    name: &'static str,
+    work: impl FnOnce() -> Result<Vec<bool>> + Send + 'scope,
+) -> Background<'scope> {
+    let thread = scope.spawn(|| {
+        // On Linux the priority belongs to the thread, and to the threads and programs that it starts.
+        rustix::process::setpriority_process(None, BACKGROUND)?;
+        work()
+    });
+    (name, thread)
 }
 
 fn join<T>(thread: ScopedJoinHandle<'_, T>) -> T {
@@ -118,27 +165,18 @@ fn flood_scripts() -> Result<bool> {
     Ok(succeeds(&mut build)? && succeeds(&mut Command::new(Profile::Ci.directory().join("examples/limits")))?)
 }
 
-/// Builds and runs the simulation at the lowest priority. Returns whether the seeds passed, and whether the planted bugs were found.
-fn simulate(extent: Extent) -> Result<[bool; 2]> {
-    // On Linux the priority belongs to the thread, and to the threads and programs that it starts.
-    rustix::process::setpriority_process(None, BACKGROUND)?;
-    let program = sim::build()?;
+/// Runs the simulation. Returns whether the seeds passed, and whether the planted bugs were found.
+fn simulate(extent: Extent) -> Result<Vec<bool>> {
+    let program = Profile::Ci.directory().join(sim::PROGRAM);
     let seeds = if extent == Extent::Whole { sim::SEEDS_WHOLE } else { sim::SEEDS };
-    Ok([sim::sim(&program, seeds, None)?, planted::check_common_bugs(&program)?])
+    Ok(vec![sim::sim(&program, seeds, None)?, planted::check_common_bugs(&program)?])
 }
 
-/// Builds and runs the checker of the risk rules at the lowest priority, like the simulation.
-fn check_risk_rules() -> Result<[bool; 2]> {
-    rustix::process::setpriority_process(None, BACKGROUND)?;
-    risk::test()
-}
-
-fn cut_power(runner: &mut Runner, program: &Path, extent: Extent) -> Result<()> {
-    if let Err(why) = on_request::check_disks() {
-        return runner.add_skipped("power", &format!("{why:#}"));
+fn cut_power(runner: &mut Runner, program: &Path) -> Result<()> {
+    match on_request::check_disks() {
+        Ok(()) => runner.add(on_request::power(program, POWER_CUTS, None)?),
+        Err(why) => runner.add_skipped("power", &format!("{why:#}")),
     }
-    let cuts = if extent == Extent::Quick { POWER_CUTS_QUICK } else { POWER_CUTS };
-    runner.add(on_request::power(program, cuts, None)?);
     Ok(())
 }
 
@@ -147,7 +185,7 @@ pub(crate) fn with_program(program: &Path, filters: &[&str], mut environment: En
     environment.push(("TENURE_BIN", program.into()));
     let mut runner = Runner::new(environment)?;
     runner.run(&Selection { program: Some(END_TO_END), filters, except: &[], threads: Some(1) })?;
-    let totals = runner.totals()?;
+    let totals = runner.totals();
     println!("{totals}");
     Ok(totals.all_passed())
 }
