@@ -153,7 +153,7 @@ impl Route {
     }
 }
 
-/// Refuses a parameter that is neither listed nor one of the transport. No parameter is dropped silently.
+/// Refuses a parameter that is neither listed nor one of the transport.
 pub(crate) fn check_names(params: &Params, listed: &[Names]) -> Result<(), Refusal> {
     for (name, _) in own_parameters(params) {
         if !listed.iter().any(|names| names.contains(&name)) {

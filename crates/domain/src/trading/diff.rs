@@ -94,9 +94,10 @@ impl Configuration {
 fn fields_changed(at: &str, old: &Fields, new: &Fields) -> Vec<Change> {
     let mut changes = Vec::new();
 
-    // Both records are of one kind, so they have the same fields.
-    for ((name, from), (_, to)) in old.iter().zip(new) {
-        if from != to {
+    // The names differ only if records of two kinds have one path, as the account `a.limits` and the limits of `a` do. The changes
+    // are a part of the digest, so such a field must count as changed.
+    for ((name, from), (new_name, to)) in old.iter().zip(new) {
+        if name != new_name || from != to {
             let at = if at.is_empty() { (*name).to_owned() } else { format!("{at}.{name}") };
             changes.push(Change { at, from: Some(from.clone()), to: Some(to.clone()) });
         }
@@ -219,5 +220,19 @@ impl Limits {
             ("limit_exits", or_none(self.limit_exits)),
             ("long_only", or_none(self.long_only.then_some(true))),
         ]
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn field_of_another_name_has_changed() {
+        let limits = vec![("notional_max", NONE.to_owned())];
+        let account = vec![("lease", NONE.to_owned())];
+
+        assert_eq!(fields_changed("accounts.a.limits", &limits, &account).len(), 1);
+        assert!(fields_changed("accounts.a.limits", &limits, &limits).is_empty());
     }
 }

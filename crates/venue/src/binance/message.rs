@@ -1,7 +1,7 @@
 //! The JSON of Binance's orders, trades and events, and its conversion to reports for the log.
 //!
-//! A *report* is one fact about an order: its status, some of its trades, or the outcome of a cancel. The *terms* of an order are
-//! its side, type, quantity and price. An *allocation* is a fill from Binance's smart order routing.
+//! A *report* is one fact about an order, such as its status or some of its trades. The *terms* of an order are its side, type,
+//! time in force, quantity and price. An *allocation* is a fill from Binance's smart order routing.
 //!
 //! A message that differs from the documentation is an [`InvalidMessage`]. The caller then skips the row, fails the read, or treats
 //! the outcome as unknown. A value must never be guessed.

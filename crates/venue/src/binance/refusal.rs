@@ -87,7 +87,7 @@ impl Refusal {
         match self.status {
             408 | 500..=599 => Some(UnknownCause::ServerError),
             _ if is_internal_error => Some(UnknownCause::ServerError),
-            // A firewall, a ban or a rate limit stops a request before it is executed.
+            // A firewall, a ban or a rate limit stops a request before it is executed. A cancel-replace is judged by its halves.
             403 | 418 | 429 => None,
             // Any other 4xx is a proof only if it comes from Binance itself.
             400..=499 if self.error.is_some() && !is_duplicate => None,

@@ -122,7 +122,7 @@ impl VenueFailures {
         let opens = breaker.is_none_or(|breaker| match breaker.phase {
             Phase::Closed | Phase::HalfOpen => true,
             Phase::Open => !breaker.is_unreachable(),
-            // Nothing shortens a pause that the venue has demanded.
+            // A failed probe must not shorten a pause that the venue has demanded.
             Phase::Throttled | Phase::Banned => now >= breaker.until,
             Phase::Unauthorized => false,
         });
