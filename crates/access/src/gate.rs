@@ -389,14 +389,14 @@ mod tests {
 
     use super::*;
 
-    struct Desk {
+    struct Fixture {
         gate: Gate,
         access: watch::Sender<Arc<Access>>,
         records: Arc<Mutex<Vec<Audit>>>,
     }
 
     /// Returns a gate with the trader `bot`, which has the leases under `desk/`, and its token `secret`.
-    fn desk(enforced: bool) -> Desk {
+    fn fixture(enforced: bool) -> Fixture {
         let user: UserName = "bot".parse().unwrap();
         let rights =
             Rights { leases: [LeasePrefix::new("desk/").unwrap()].into(), ..Rights::new(Role::Trader) };
@@ -409,7 +409,7 @@ mod tests {
         let record = Box::new(move |audit| written.lock().push(audit));
         let open = [Endpoint::Livez].into();
         let gate = Gate::with_parts(watched, Box::new(|| 99), [0; 32], Arc::new(|work| work()), record, open);
-        Desk { gate, access, records }
+        Fixture { gate, access, records }
     }
 
     fn bot(gate: &Gate) -> Caller {
@@ -420,7 +420,7 @@ mod tests {
 
     #[test]
     fn unenforced_gate_counts_what_it_would_refuse() {
-        let Desk { gate, .. } = desk(false);
+        let Fixture { gate, .. } = fixture(false);
         let bot = bot(&gate);
         assert_eq!(gate.admit(&bot, Permission::Trade), Ok(()));
         assert_eq!(gate.check(&bot, Subject::Lease(b"desk/a")), Ok(()));
@@ -436,7 +436,7 @@ mod tests {
 
     #[test]
     fn enforced_gate_refuses_without_rights() {
-        let Desk { gate, records, .. } = desk(true);
+        let Fixture { gate, records, .. } = fixture(true);
         let bot = bot(&gate);
         assert_eq!(gate.admit(&bot, Permission::Trade), Ok(()));
         assert_eq!(gate.admit(&Caller::default(), Permission::Open), Ok(()));
@@ -452,7 +452,7 @@ mod tests {
 
     #[test]
     fn denied_subject_of_administrative_act_is_recorded() {
-        let Desk { gate, records, .. } = desk(true);
+        let Fixture { gate, records, .. } = fixture(true);
         let operator = Caller { admitted: Some(Permission::Operate), ..bot(&gate) };
         let accounts: [AccountId; 2] = ["main", "other"].map(|name| name.parse().unwrap());
         for account in accounts.iter().chain(&accounts) {
@@ -464,7 +464,7 @@ mod tests {
 
     #[test]
     fn closed_endpoint_needs_login_under_enforced_rights() {
-        let (prepared, enforced) = (desk(false).gate, desk(true).gate);
+        let (prepared, enforced) = (fixture(false).gate, fixture(true).gate);
         let anyone = Caller::default();
         assert_eq!(prepared.admit_to(&anyone, Endpoint::Metrics), Ok(()));
         assert_eq!(prepared.dry_run().0.len(), 1, "the dry run shows it");
@@ -475,7 +475,7 @@ mod tests {
 
     #[test]
     fn login_ends_with_its_token() {
-        let Desk { gate, access, .. } = desk(true);
+        let Fixture { gate, access, .. } = fixture(true);
         let bot = bot(&gate);
         access.send_modify(|access| Arc::make_mut(access).tokens.clear());
         assert_eq!(gate.admit(&bot, Permission::Read), Err(Refused::LoginEnded));

@@ -37,7 +37,7 @@ pub const AUTHORIZED_WAITING_MAX: usize = 4096;
 pub const ROOM_WAIT: Duration = Duration::from_secs(1);
 
 /// Pause between two checks for room in the deduplication table.
-pub const ROOM_LOOK: Duration = Duration::from_millis(20);
+pub const ROOM_CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Quorum rounds for reads in flight at a time. Each serves every read that waited when it began.
 pub const READ_ROUNDS_MAX: usize = 2;

@@ -45,7 +45,7 @@ pub(crate) struct Leadership {
     pub(crate) term: u64,
     pub(crate) leader: Option<NodeId>,
     /// This node leads and its clock runs: it may timestamp entries.
-    pub(crate) stamping: bool,
+    pub(crate) clock_runs: bool,
 }
 
 /// Reasons why this node does not serve, whichever node leads.

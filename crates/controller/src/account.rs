@@ -22,7 +22,7 @@ use crate::shared_exchange::SharedExchange;
 
 pub(crate) struct AccountHandle {
     pub(crate) account: AccountId,
-    pub(crate) site: Arc<SharedExchange>,
+    pub(crate) exchange: Arc<SharedExchange>,
     pub(crate) adapter: Arc<dyn Exchange>,
     pub(crate) faults: Mutex<Faults>,
     /// Whether the event stream is connected.
@@ -66,7 +66,7 @@ impl AccountHandle {
     pub(crate) fn new(account: AccountId, exchange: Arc<SharedExchange>, adapter: Arc<dyn Exchange>) -> Self {
         Self {
             account,
-            site: exchange,
+            exchange,
             adapter,
             faults: Mutex::default(),
             has_events: AtomicBool::new(false),
@@ -80,7 +80,7 @@ impl AccountHandle {
 
     /// Returns the exchange, which this account shares with the others of its venue.
     pub(crate) fn exchange(&self) -> &SharedExchange {
-        &self.site
+        &self.exchange
     }
 
     pub(crate) fn venue(&self) -> &VenueId {

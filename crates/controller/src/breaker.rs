@@ -77,14 +77,14 @@ impl Controller {
             Signal::Failing => {
                 // A short outage fails the queries of all accounts at once. The probes judge it, and end it without a pause.
                 let was_in_doubt = exchange.reachability.doubt();
-                if was_in_doubt && call == Call::Question {
+                if was_in_doubt && call == Call::Query {
                     return;
                 }
                 VenueCallResult::Failed
             }
             Signal::Unauthorized if has_no_key_left => VenueCallResult::Unauthorized,
             Signal::Healthy | Signal::ClockWrong | Signal::OrderCount(_) | Signal::Unauthorized => {
-                VenueCallResult::Well
+                VenueCallResult::Answered
             }
         };
         exchange.breaker.count(call, result);
@@ -205,7 +205,7 @@ impl CircuitBreaker {
             return;
         }
 
-        let cause = (result != VenueCallResult::Well).then(|| self.last_cause());
+        let cause = (result != VenueCallResult::Answered).then(|| self.last_cause());
         let reason = cause.as_deref().unwrap_or("the trial orders were answered");
         self.decide(reason, |failures, now, breaker| failures.record(now, call, result, breaker));
     }

@@ -58,24 +58,24 @@ pub(crate) struct Reservation<'a> {
 }
 
 impl Budget {
-    /// Reserves `cost` of weight; `None` if that would exceed the share of its priority. `allowance` has the exchange's limit,
+    /// Reserves `cost` of weight; `None` if that would exceed the share of its priority. `weight_budget` has the exchange's limit,
     /// and its own count for this minute.
     pub(crate) fn reserve(
         &self,
         cost: u64,
         priority: Priority,
         now_ms: i64,
-        allowance: WeightBudget,
+        weight_budget: WeightBudget,
     ) -> Option<Reservation<'_>> {
         let (mut spent, elapsed_ms) = self.spent(now_ms);
-        let share = share_of(allowance, priority.percent());
-        if u64::from(allowance.used) + spent.in_flight + cost > share {
+        let share = share_of(weight_budget, priority.percent());
+        if u64::from(weight_budget.used) + spent.in_flight + cost > share {
             return None;
         }
 
         // The limit of routine queries rises evenly through the minute, so that a burst leaves something for later.
         if priority == Priority::Routine {
-            let at_once = share_of(allowance, WEIGHT_AT_ONCE_PERCENT);
+            let at_once = share_of(weight_budget, WEIGHT_AT_ONCE_PERCENT);
             let limit = at_once + (share - at_once) * elapsed_ms / MINUTE_MS.cast_unsigned();
             if spent.routine + cost > limit {
                 return None;
@@ -94,15 +94,15 @@ impl Budget {
         strategy: &StrategyId,
         strategies: u64,
         now_ms: i64,
-        allowance: WeightBudget,
+        weight_budget: WeightBudget,
     ) -> Option<Reservation<'_>> {
-        let reservation = self.reserve(cost, Priority::Background, now_ms, allowance)?;
+        let reservation = self.reserve(cost, Priority::Background, now_ms, weight_budget)?;
 
         // Declared after the reservation, so that it is unlocked first: a dropped reservation takes the same lock.
         let (mut spent, elapsed_ms) = self.spent(now_ms);
 
         // A strategy's part rises through the minute, so that this node's own queries come first. It is at least one read.
-        let part = share_of(allowance, WEIGHT_BACKGROUND_PERCENT) / strategies.max(1);
+        let part = share_of(weight_budget, WEIGHT_BACKGROUND_PERCENT) / strategies.max(1);
         let accrued = part * elapsed_ms / MINUTE_MS.cast_unsigned();
         let at_once = part * WEIGHT_RELAYED_AT_ONCE_PERCENT / 100;
         let limit = accrued.max(at_once).max(cost);
@@ -147,8 +147,8 @@ impl Drop for Reservation<'_> {
 }
 
 /// Returns this percentage of the weight that the exchange allows in a minute.
-fn share_of(allowance: WeightBudget, percent: u64) -> u64 {
-    u64::from(allowance.weight_per_minute) * percent / 100
+fn share_of(weight_budget: WeightBudget, percent: u64) -> u64 {
+    u64::from(weight_budget.weight_per_minute) * percent / 100
 }
 
 #[cfg(test)]
@@ -157,8 +157,8 @@ mod tests {
 
     /// Returns how many queries of weight 20 are admitted at once.
     fn admitted(budget: &Budget, priority: Priority, now_ms: i64, used: u32) -> usize {
-        let allowance = WeightBudget { weight_per_minute: 6_000, used };
-        Vec::from_iter(std::iter::from_fn(|| budget.reserve(20, priority, now_ms, allowance))).len()
+        let weight_budget = WeightBudget { weight_per_minute: 6_000, used };
+        Vec::from_iter(std::iter::from_fn(|| budget.reserve(20, priority, now_ms, weight_budget))).len()
     }
 
     #[test]
@@ -172,17 +172,17 @@ mod tests {
     #[test]
     fn strategies_share_half_of_the_limit() {
         let budget = Budget::default();
-        let allowance = WeightBudget { weight_per_minute: 6_000, used: 0 };
-        let relayed = |strategy: &str, strategies, now_ms, allowance| {
+        let weight_budget = WeightBudget { weight_per_minute: 6_000, used: 0 };
+        let relayed = |strategy: &str, strategies, now_ms, weight_budget| {
             let reserve =
-                || budget.reserve_relayed(20, &strategy.parse().unwrap(), strategies, now_ms, allowance);
+                || budget.reserve_relayed(20, &strategy.parse().unwrap(), strategies, now_ms, weight_budget);
             std::iter::from_fn(reserve).count()
         };
-        assert_eq!(relayed("greedy", 2, 60_000, allowance), 18, "a quarter of 1,500");
-        assert_eq!(relayed("greedy", 2, 119_999, allowance), 56, "the rest");
-        assert_eq!(relayed("modest", 2, 119_999, allowance), 74);
-        assert_eq!(relayed("one-of-many", 1_000, 119_999, allowance), 1);
-        assert_eq!(relayed("greedy", 2, 120_000, WeightBudget { used: 2_981, ..allowance }), 0);
+        assert_eq!(relayed("greedy", 2, 60_000, weight_budget), 18, "a quarter of 1,500");
+        assert_eq!(relayed("greedy", 2, 119_999, weight_budget), 56, "the rest");
+        assert_eq!(relayed("modest", 2, 119_999, weight_budget), 74);
+        assert_eq!(relayed("one-of-many", 1_000, 119_999, weight_budget), 1);
+        assert_eq!(relayed("greedy", 2, 120_000, WeightBudget { used: 2_981, ..weight_budget }), 0);
     }
 
     #[test]

@@ -81,7 +81,7 @@ pub(crate) struct Inner {
     pub(crate) spawn: Arc<dyn Spawn>,
     pub(crate) observer: Observer,
     pub(crate) accounts: BTreeMap<AccountId, Arc<AccountHandle>>,
-    pub(crate) sites: Vec<Arc<SharedExchange>>,
+    pub(crate) exchanges: Vec<Arc<SharedExchange>>,
     /// Orders whose submission waits for an answer.
     pub(crate) placing: InFlight,
     /// Orders whose cancel waits for an answer.
@@ -112,7 +112,7 @@ impl Controller {
             spawn: spawn.clone(),
             observer,
             accounts: handles,
-            sites: exchanges.values().cloned().collect(),
+            exchanges: exchanges.values().cloned().collect(),
             placing: InFlight::default(),
             canceling: InFlight::default(),
         }));
@@ -130,7 +130,7 @@ impl Controller {
 
     /// Returns the exchanges for which this node has accounts.
     pub(crate) fn exchanges(&self) -> &[Arc<SharedExchange>] {
-        &self.0.sites
+        &self.0.exchanges
     }
 
     /// Returns by how many milliseconds the clock of each exchange is ahead of this wall clock. Exchanges whose clock

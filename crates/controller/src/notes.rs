@@ -117,9 +117,10 @@ impl Controller {
         }
         notes.extend(self.desk_warnings());
 
-        for site in &self.0.sites {
+        for exchange in &self.0.exchanges {
             // The adapter is for spot markets. The gateway accounts of a futures venue already have a trading block.
-            let Some(venue) = configuration.venue(&site.venue).filter(|venue| !venue.kind.names_futures())
+            let Some(venue) =
+                configuration.venue(&exchange.venue).filter(|venue| !venue.kind.names_futures())
             else {
                 continue;
             };
@@ -128,13 +129,13 @@ impl Controller {
             let Venue { id, kind, .. } = venue;
             let spot = VenueKind::BINANCE_SPOT;
             let is_known = kind.as_str().eq_ignore_ascii_case(spot);
-            if !is_known && site.accounts.iter().any(|account| self.sends_for(account, id)) {
+            if !is_known && exchange.accounts.iter().any(|account| self.sends_for(account, id)) {
                 let what =
                     format!("venue {id} has the unknown kind {kind}: its orders are sent as to {spot}");
                 notes.push(NoteKind::UnknownVenueKind.note(what, "correct the kind in the desk file"));
             }
 
-            notes.extend(rule_differences::notes(venue, &site.rules.borrow()));
+            notes.extend(rule_differences::notes(venue, &exchange.rules.borrow()));
         }
         notes
     }
@@ -162,7 +163,7 @@ impl Controller {
         // The status shows a trading block from the log. Below the feature level that records blocks, only this note shows it.
         if let Some(block) = handle.block_after(None)
             && !log_records_blocks
-            && self.sends_for(account, &handle.site.venue)
+            && self.sends_for(account, &handle.exchange.venue)
         {
             let what = format!("orders of account {account} are not sent: {block}");
             notes.push(warning(NoteKind::NotSent, what));

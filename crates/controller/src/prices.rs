@@ -57,7 +57,7 @@ impl Controller {
 
     /// Queries the prices that are needed, and records those that have moved.
     async fn refresh_prices(&self, exchange: &SharedExchange, term: u64) -> Refresh {
-        if !exchange.is_clock_measured(term) || exchange.admit(Purpose::Question).is_err() {
+        if !exchange.is_clock_measured(term) || exchange.admit(Purpose::Query).is_err() {
             return Refresh::Skipped;
         }
 

@@ -74,7 +74,7 @@ struct Outage {
 
 impl Controller {
     /// Returns the reachability of each exchange that the desk trades at, and that this node has probed.
-    pub fn ways(&self) -> Vec<ReachabilityStatus> {
+    pub fn reachability(&self) -> Vec<ReachabilityStatus> {
         let mut statuses = Vec::new();
         for exchange in self.exchanges() {
             if self.trades_at(&exchange.venue) && exchange.reachability.was_probed() {
@@ -89,7 +89,7 @@ impl Controller {
             venue: exchange.venue.clone(),
             endpoint: exchange.adapter.endpoint(),
             fault: exchange.reachability.loss().map(|outage| outage.error.message),
-            weight: exchange.adapter.allowance(),
+            weight: exchange.adapter.weight_budget(),
             slow_round_trip: match exchange.reachability.lasting_slowness() {
                 Some(slowness) if slowness.is_problem() && self.sends_to(exchange) => {
                     Some(slowness.round_trip)

@@ -136,7 +136,7 @@ impl Reconciler<'_> {
     /// Fails if the circuit breaker holds queries back, or if this leader has not measured the exchange's clock yet.
     fn may_query(&self) -> Result<(), ReadError> {
         let exchange = self.handle.exchange();
-        exchange.admit(Purpose::Question).map_err(|reason| local_error(reason.0))?;
+        exchange.admit(Purpose::Query).map_err(|reason| local_error(reason.0))?;
 
         if !exchange.is_clock_measured(self.term) {
             return Err(local_error("the exchange has not answered this leader yet"));
@@ -185,7 +185,7 @@ impl Reconciler<'_> {
         };
 
         if self.is_gateway {
-            self.controller.record_health(self.handle, Call::Question, signal);
+            self.controller.record_health(self.handle, Call::Query, signal);
         }
         answer
     }

@@ -41,7 +41,7 @@ impl Controller {
         let cost = handle.adapter.relay_cost(read).map_err(RelayError::Unlisted)?;
 
         let exchange = handle.exchange();
-        exchange.admit(Purpose::Question).map_err(|reason| RelayError::Paused(reason.0))?;
+        exchange.admit(Purpose::Query).map_err(|reason| RelayError::Paused(reason.0))?;
         if !exchange.is_clock_measured(term) {
             return Err(RelayError::NotLeader);
         }

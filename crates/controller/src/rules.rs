@@ -33,7 +33,7 @@ impl Controller {
             let is_fresh = last_read.is_some_and(|(read_at, revision)| {
                 read_at.elapsed() < interval && revision == configuration.revision()
             });
-            if is_fresh || !exchange.is_clock_measured(term) || exchange.admit(Purpose::Question).is_err() {
+            if is_fresh || !exchange.is_clock_measured(term) || exchange.admit(Purpose::Query).is_err() {
                 continue;
             }
 

@@ -50,7 +50,7 @@ impl SharedExchange {
             let exchange =
                 exchanges.entry(venue.clone()).or_insert_with(|| Self::new(venue, adapter, replica));
             exchange.accounts.insert(id.clone());
-            adapter.obey(Arc::<CircuitBreaker>::downgrade(&exchange.breaker));
+            adapter.set_breaker(Arc::<CircuitBreaker>::downgrade(&exchange.breaker));
         }
         exchanges.into_iter().map(|(venue, exchange)| (venue, Arc::new(exchange))).collect()
     }
@@ -103,7 +103,7 @@ impl SharedExchange {
 
     /// Reserves the weight of queries in the rate limit; `None` if there is no room for them, or the clock is unknown.
     pub(crate) fn reserve(&self, reads: &[ReadKind<'_>], priority: Priority) -> Option<Reservation<'_>> {
-        self.budget.reserve(self.cost(reads), priority, self.adapter.now_ms()?, self.adapter.allowance())
+        self.budget.reserve(self.cost(reads), priority, self.adapter.now_ms()?, self.adapter.weight_budget())
     }
 
     /// Reserves the weight of a read that is relayed for a strategy. `strategies` is the number of those that share the limit.
@@ -114,13 +114,13 @@ impl SharedExchange {
         strategies: u64,
     ) -> Option<Reservation<'_>> {
         let now_ms = self.adapter.now_ms()?;
-        self.budget.reserve_relayed(cost.into(), strategy, strategies, now_ms, self.adapter.allowance())
+        self.budget.reserve_relayed(cost.into(), strategy, strategies, now_ms, self.adapter.weight_budget())
     }
 
     /// Returns the shortest interval at which all accounts can repeat these queries, and still leave room for others.
     pub(crate) fn shortest_interval(&self, reads: &[ReadKind<'_>]) -> Duration {
         let per_minute =
-            u64::from(self.adapter.allowance().weight_per_minute) * COMPARISON_LOAD_PERCENT / 100;
+            u64::from(self.adapter.weight_budget().weight_per_minute) * COMPARISON_LOAD_PERCENT / 100;
         Duration::from_millis(60_000 * self.cost(reads) * self.accounts.len() as u64 / per_minute.max(1))
     }
 

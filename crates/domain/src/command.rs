@@ -306,9 +306,9 @@ impl Action {
         }
         match self {
             Self::Alter { alteration, .. } => return alteration.only_shrinks(),
-            Self::Order(action) => return action.frees(),
-            Self::Trading(action) => return action.frees(),
-            Self::Access(action) => return action.frees(),
+            Self::Order(action) => return action.frees_space(),
+            Self::Trading(action) => return action.frees_space(),
+            Self::Access(action) => return action.frees_space(),
             _ => {}
         }
         matches!(

@@ -374,10 +374,10 @@ pub const BREAKER_CALLS_MIN: u32 = 10;
 pub const BREAKER_FAILURES_IN_A_ROW: u32 = 5;
 
 /// Pause of an open circuit breaker: the first one, and the maximum. The pause doubles each time until the venue has worked for
-/// [`BREAKER_WELL_MS`].
+/// [`BREAKER_RECOVERY_MS`].
 pub const BREAKER_PAUSE_MS: u64 = 30_000;
 pub const BREAKER_PAUSE_MS_MAX: u64 = 300_000;
-pub const BREAKER_WELL_MS: u64 = 600_000;
+pub const BREAKER_RECOVERY_MS: u64 = 600_000;
 
 /// Number of orders that a half-open circuit breaker lets through. It closes when all of them are answered, or when none has
 /// failed for [`TRIAL_MS_MAX`].

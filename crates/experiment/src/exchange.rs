@@ -91,7 +91,7 @@ pub(crate) fn symbols() -> Vec<String> {
 
 /// Sends the bodies of a fault to an exchange in memory, so that a wrong one is refused before the run.
 pub(crate) async fn rehearse(control: &Control) -> Result<(), String> {
-    let (exchange, serve) = Memory::new(Options::default(), Arc::new(node::world::wall_ms));
+    let (exchange, serve) = Memory::new(Options::default(), Arc::new(node::host::wall_ms));
     tokio::spawn(serve);
     for (key, body) in [("body", Some(&control.body)), ("undo", control.undo.as_ref())] {
         let Some(mut body) = body.map(|body| body.0.clone()) else { continue };

@@ -9,7 +9,7 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use futures_util::future::{join_all, select_ok};
 use node::config::Listener;
-use node::world::wall_ms;
+use node::host::wall_ms;
 use tenure_client::{Channel, Client};
 use tokio::sync::{Mutex, watch};
 use tokio::time::{Instant, sleep, timeout};

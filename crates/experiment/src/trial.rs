@@ -8,7 +8,7 @@ use anyhow::{Result, ensure};
 use cli_common::failure::Failure;
 use cli_common::output::Format;
 use lease_exec::stop_signals::StopSignals;
-use node::world::wall_ms;
+use node::host::wall_ms;
 use rustix::process::Signal;
 use tokio::time::{Instant, sleep};
 

@@ -14,7 +14,7 @@ use std::process::{Command, ExitCode, Stdio};
 use anyhow::{Context, Result};
 use cli_common::failure::{Exit, Failure};
 use cli_common::output::Format;
-use node::world;
+use node::host;
 use rustix::process::{Pid, Signal};
 use tenure_client::BootTime;
 use tokio::signal::unix::{SignalKind, signal};
@@ -63,7 +63,7 @@ pub(crate) fn start(
 
 pub fn run(guard: &Guard, format: Format) -> Result<ExitCode> {
     if let Some(parent) = guard.end_with {
-        world::end_with_parent(parent)?;
+        host::end_with_parent(parent)?;
         return Err(become_program(&guard.command).into());
     }
     // Otherwise the process would have the name of the link `exe`.

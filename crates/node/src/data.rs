@@ -16,7 +16,7 @@ use tokio::runtime::Handle;
 
 use crate::Misconfigured;
 use crate::config::Config;
-use crate::world;
+use crate::host;
 
 /// Recovers the replica. Call it on the runtime that Raft is to run on.
 pub(crate) async fn recover(config: &Config, dialer: Dialer) -> Result<Replica> {
@@ -52,7 +52,7 @@ fn start(config: &Config, dialer: Dialer) -> Result<Start> {
         state_store: state_store(&data.join("sled")),
         history_index: Some(Box::new(FileIndex::new(disk))),
         options,
-        environment: world::environment(Handle::current(), dialer),
+        environment: host::environment(Handle::current(), dialer),
     })
 }
 

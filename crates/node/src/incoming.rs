@@ -15,13 +15,13 @@ use tls::{Acceptor, Owner};
 use tokio::net::TcpListener;
 
 use crate::admission::{Admission, Admitted, Ticket};
-use crate::world;
+use crate::host;
 
 pub(crate) struct Incoming(BoxStream<'static, (tls::Accepted, Ticket)>);
 
 impl Incoming {
     pub(crate) fn new(listener: TcpListener, admission: Arc<Admission>, acceptor: Acceptor) -> Self {
-        let admitted = world::accept(listener).filter_map(move |socket| {
+        let admitted = host::accept(listener).filter_map(move |socket| {
             let admission = admission.clone();
             async move { socket.ok().zip(admission.admit().await) }
         });

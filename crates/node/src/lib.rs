@@ -4,7 +4,7 @@
 //! A wrong configuration ends it with exit code 78, which systemd does not restart. Any other failure ends the process, and the
 //! supervisor starts it again.
 //!
-//! `data.rs` opens the data directory, `listeners.rs` binds the ports, and `servers.rs` serves and drains them. [`world`] has the clocks,
+//! `data.rs` opens the data directory, `listeners.rs` binds the ports, and `servers.rs` serves and drains them. [`host`] has the clocks,
 //! random numbers, sockets and threads that the other library crates receive.
 
 mod admission;
@@ -13,6 +13,7 @@ mod core_files;
 mod data;
 mod descriptors;
 pub mod exchanges;
+pub mod host;
 mod incoming;
 pub mod inspector;
 mod listeners;
@@ -30,7 +31,6 @@ mod servers;
 mod systemd;
 mod this_node;
 mod watchdog;
-pub mod world;
 
 use std::path::Path;
 
@@ -62,16 +62,16 @@ pub fn run(file: &Path) -> Result<()> {
     let config = Config::load(file).map_err(misconfigured)?;
     logging::name_node(config.node.id);
     logging::set(config.node.log.as_deref());
-    if let Some(stopwatch) = std::env::var_os(world::TEST_STOPWATCH) {
+    if let Some(stopwatch) = std::env::var_os(host::TEST_STOPWATCH) {
         anyhow::ensure!(
             config.is_on_loopback(),
             "{} is only for tests on one machine, but this node has a listener beyond loopback; unset it",
-            world::TEST_STOPWATCH
+            host::TEST_STOPWATCH
         );
-        world::follow_test_stopwatch(stopwatch.into())?;
+        host::follow_test_stopwatch(stopwatch.into())?;
     }
     logging::queue_lines()?;
-    world::crash_on_panic();
+    host::crash_on_panic();
     systemd::start()?;
     let runtime = Builder::new_current_thread().enable_all().build()?;
     let served = runtime.block_on(serve(config, file));
@@ -106,7 +106,7 @@ async fn serve(config: Config, file: &Path) -> Result<()> {
     systemd::ready(&replica);
 
     tokio::select! {
-        stopped = world::wait_for_signal() => stopped?,
+        stopped = host::wait_for_signal() => stopped?,
         reloading = reload(file, &self_checks, &servers) => reloading?,
         () = systemd::report_role(&replica) => unreachable!("the report never ends"),
     }

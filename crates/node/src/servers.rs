@@ -25,13 +25,13 @@ use crate::admission::Admission;
 use crate::config::{Config, ConfigError, Listener};
 use crate::descriptors::ConnectionLimits;
 use crate::exchanges::Exchanges;
+use crate::host;
 use crate::incoming::Incoming;
 use crate::inspector::Inspector;
 use crate::metrics::{Metrics, OrderSteps, Problems, QuorumWatch, RespMetrics};
 use crate::otlp::Exporters;
 use crate::security::Security;
 use crate::self_checks::SelfChecks;
-use crate::world;
 
 /// Time for clients to close their connections after a drain, before they are closed here. All requests that were read have been
 /// answered by then.
@@ -79,15 +79,15 @@ impl Servers {
         security: &Security,
         self_checks: &Arc<SelfChecks>,
     ) -> Result<Self> {
-        let spawn = world::spawn(Handle::current());
+        let spawn = host::spawn(Handle::current());
         let steps = Arc::new(OrderSteps::default());
-        let (counted, crash_test) = (steps.clone(), world::crash_test(config.is_on_loopback())?);
+        let (counted, crash_test) = (steps.clone(), host::crash_test(config.is_on_loopback())?);
         let observer = Arc::new(move |step| {
             counted.count(step);
             crash_test(step);
         });
         let exchanges = Arc::new(Exchanges::open(config)?);
-        let background = world::spawn(start_runtime("reconciliation")?);
+        let background = host::spawn(start_runtime("reconciliation")?);
         let controller =
             Controller::start(replica.clone(), spawn, &*background, exchanges.accounts(), observer);
         let api_keys = Keys::watch(controller.clone());
@@ -106,7 +106,7 @@ impl Servers {
             let incoming = incoming(Listener::Peer, listeners.peer).for_http();
             tokio::spawn(async move { replica.serve_peers(incoming, until(peers_stopped)).await })
         };
-        let wall_ms: api::cluster::WallClock = Arc::new(world::wall_ms);
+        let wall_ms: api::cluster::WallClock = Arc::new(host::wall_ms);
         let local = Arc::new(ThisNode {
             controller: controller.clone(),
             keys: api_keys.clone(),
@@ -114,7 +114,7 @@ impl Servers {
             security: security.clone(),
             self_checks: self_checks.clone(),
         });
-        let environment = world::environment(Handle::current(), Dialer::plain());
+        let environment = host::environment(Handle::current(), Dialer::plain());
         let gate = Gate::new(&replica, &environment, config.access.without_login.clone());
         let grpc = Arc::new(Requests::default());
         let api = tokio::spawn(api::serve_guarded(
@@ -285,10 +285,10 @@ fn serve_redis(
 ) -> (redis::Server<Replica>, BoxFuture<'static, ()>) {
     let (beside, started) = (runtime.clone(), std::time::Instant::now());
     let environment = redis::Environment {
-        wall_ms: Arc::new(world::wall_ms),
+        wall_ms: Arc::new(host::wall_ms),
         spawn: Arc::new(|task| drop(tokio::spawn(task))),
         aside: Arc::new(move |work| drop(beside.spawn_blocking(work))),
-        clock: Arc::new(world::thread_time),
+        clock: Arc::new(host::thread_time),
         monotonic: Arc::new(move || started.elapsed()),
         sleep: Arc::new(|time| Box::pin(tokio::time::sleep(time))),
     };

@@ -9,10 +9,10 @@ use controller::{Controller, Keys, Note, ReachabilityStatus};
 use tls::CertificateInfo;
 use wire::v1;
 
+use crate::host;
 use crate::inspector::Inspector;
 use crate::security::Security;
 use crate::self_checks::SelfChecks;
-use crate::world;
 
 pub(crate) struct ThisNode {
     pub controller: Controller,
@@ -25,9 +25,9 @@ pub(crate) struct ThisNode {
 impl LocalNode for ThisNode {
     fn facts(&self) -> LocalFacts {
         LocalFacts {
-            exchange_clocks: self.controller.clock_differences(world::wall_ms()),
+            exchange_clocks: self.controller.clock_differences(host::wall_ms()),
             key_faults: self.keys.faults(),
-            ways: self.controller.ways().into_iter().map(way_to_wire).collect(),
+            ways: self.controller.reachability().into_iter().map(reachability_to_wire).collect(),
             notes: self.controller.notes().into_iter().map(note_to_wire).collect(),
             certificates: self.security.certificates().into_iter().map(to_wire).collect(),
             optional_tls: self.security.half_open().collect(),
@@ -56,7 +56,7 @@ fn note_to_wire(Note { kind, what, next, account }: Note) -> v1::TradingNote {
     v1::TradingNote { is_warning: kind.is_warning(), code: kind.code().into(), what, next, account }
 }
 
-fn way_to_wire(
+fn reachability_to_wire(
     ReachabilityStatus { venue, endpoint, fault, weight, slow_round_trip }: ReachabilityStatus,
 ) -> v1::Way {
     let (venue, address, tls) = (venue.to_string(), endpoint.to_string(), endpoint.is_encrypted);

@@ -8,8 +8,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use crate::host;
 use crate::systemd::Heartbeat;
-use crate::world;
 
 /// Interval at which the main thread increments its counter.
 const SIGN_INTERVAL: Duration = Duration::from_millis(250);
@@ -38,7 +38,7 @@ pub(crate) fn start() -> io::Result<()> {
             }
             std::thread::sleep(LOOK_INTERVAL);
         }
-        world::crash(&format!("the main thread hangs for {LOOKS_MAX} s"));
+        host::crash(&format!("the main thread hangs for {LOOKS_MAX} s"));
     };
     std::thread::Builder::new().name("watchdog".into()).spawn(watch).map(drop)
 }

@@ -91,12 +91,12 @@ impl Evaluation {
         };
         let session = self.session.clone();
         let read_only = self.read_only || script.flags().no_writes;
-        let mut world = ScriptCommands { overlay, node, session, read_only, refused: None, stop: None };
-        let ran = engine.run(&script, &self.inputs, &mut world);
-        if let Some(stop) = world.stop {
+        let mut commands = ScriptCommands { overlay, node, session, read_only, refused: None, stop: None };
+        let ran = engine.run(&script, &self.inputs, &mut commands);
+        if let Some(stop) = commands.stop {
             return Err(stop);
         }
-        let refused = world.refused;
+        let refused = commands.refused;
         let reply = match ran {
             Ok(value) => reply(value),
             // Its earlier writes are kept, as in Redis.

@@ -12,8 +12,8 @@ use venue_sim::engine::Symbol;
 use venue_sim::{Connection, Options, Quoting};
 
 use crate::clock::true_ms;
+use crate::nodes::{accept, listen, place};
 use crate::plan::Exchange;
-use crate::world::{accept, listen, place};
 
 pub(crate) const HOST: &str = "exchange";
 pub(crate) const PORT: u16 = 7900;

@@ -20,7 +20,7 @@ use venue::{Connect, Endpoint, Endpoints, Socket};
 use venue_sim::identity::{ACCOUNTS, Identity};
 
 use crate::exchange::{FALLBACK_PORT, HOST, PORT};
-use crate::world::Node;
+use crate::nodes::Node;
 
 /// Second account of the exchange. The first belongs to the traders who send their orders themselves.
 pub(crate) const IDENTITY: Identity = ACCOUNTS[1];

@@ -10,7 +10,7 @@ use std::time::Duration;
 use consensus::{Replica, Role};
 use domain::{Digest, LogTime, NodeId};
 
-use crate::world::Place;
+use crate::nodes::Place;
 
 /// Maximum number of serials whose digest is kept for comparison.
 const DIGESTS_MAX: usize = 4096;

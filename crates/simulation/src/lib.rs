@@ -7,7 +7,7 @@
 //!
 //! The binary `simulation` runs one seed; `cargo xtask sim` runs many.
 //!
-//! Modules in reading order: [`plan`] (what a seed determines), [`run`] (one run, from plan to verdict), `world` (the
+//! Modules in reading order: [`plan`] (what a seed determines), [`run`] (one run, from plan to verdict), `nodes` (the
 //! nodes) with their `clock`, `disk` and `firewall`, `exchange` (the simulated exchange), `gateway` (sends orders from the elected
 //! node), `nemesis` (fault injection), `replacement` (replaces a lost member), `clients` (the load and its recorded
 //! answers) with their `pace`, `invariants` and `openings` (checked between steps), [`judge`] (checkers of the recorded
@@ -23,9 +23,9 @@ mod gateway;
 mod invariants;
 pub mod judge;
 mod nemesis;
+mod nodes;
 mod openings;
 mod pace;
 pub mod plan;
 mod replacement;
 pub mod run;
-mod world;

@@ -18,9 +18,9 @@ use rand::rngs::StdRng;
 use rand::seq::IndexedRandom;
 use turmoil::Sim;
 
+use crate::nodes::{ExitReason, Node, Place};
 use crate::plan::{Fault, Plan};
 use crate::replacement::Replacement;
-use crate::world::{ExitReason, Node, Place};
 
 /// Downtime of a killed process.
 const DEAD_MS: std::ops::Range<u64> = 100..4000;

@@ -12,7 +12,7 @@ use rand::rngs::StdRng;
 use rand::seq::IteratorRandom;
 use turmoil::Sim;
 
-use crate::world::{Node, NodeRequest, Place, contact};
+use crate::nodes::{Node, NodeRequest, Place, contact};
 
 /// Interval between two attempts.
 const AGAIN_AFTER: Duration = Duration::from_millis(400);

@@ -22,9 +22,9 @@ use crate::invariants::Invariants;
 use crate::judge::orders::{self, Figures};
 use crate::judge::{judge, messages};
 use crate::nemesis::Nemesis;
+use crate::nodes::{Node, NodeRequest, Place, founder, host};
 use crate::openings::Openings;
 use crate::plan::{Plan, SPARES};
-use crate::world::{Node, NodeRequest, Place, founder, host};
 use crate::{coverage, exchange};
 
 /// Interval between two checks of the invariants: a multiple of every [`Plan::tick`].

@@ -27,7 +27,7 @@ use std::process::ExitCode;
 
 use clap::{CommandFactory, FromArgMatches};
 use cli_common::failure::{Exit, Failure};
-use node::{logging, world};
+use node::{host, logging};
 
 use crate::args::{Args, Command, Node};
 use crate::cluster::lease::Lease;
@@ -102,7 +102,7 @@ fn usage(error: &clap::Error) -> ExitCode {
 /// Runs a node. A node of `tenure dev` exits when `tenure dev` exits, for whatever reason.
 fn run_node(config: &Path, end_with: Option<u32>) -> anyhow::Result<()> {
     if let Some(parent) = end_with {
-        world::end_with_parent(parent)?;
+        host::end_with_parent(parent)?;
     }
     node::run(config)
 }

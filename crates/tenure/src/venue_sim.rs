@@ -11,7 +11,7 @@ use anyhow::{Context, Result};
 use clap::{Args, value_parser};
 use cli_common::output::say;
 use futures_util::stream::{self, BoxStream, Stream, StreamExt};
-use node::world;
+use node::host;
 use store::{Disk, DiskFile, OpenMode, RealDisk};
 use tokio::net::TcpListener;
 use tokio::sync::watch;
@@ -79,7 +79,7 @@ fn parse_asset(name: &str) -> Result<Symbol, &'static str> {
 
 pub fn run(args: &VenueSim) -> Result<()> {
     if let Some(parent) = args.end_with {
-        world::end_with_parent(parent)?;
+        host::end_with_parent(parent)?;
     }
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(serve(args))
@@ -93,19 +93,19 @@ async fn serve(args: &VenueSim) -> Result<()> {
     let options = args.options();
     let (venue, journal) = match &args.data {
         Some(data) => open(data, options)?,
-        None => (Venue::new(options, world::wall_ms()), None),
+        None => (Venue::new(options, host::wall_ms()), None),
     };
     for line in announcement(&exchange.local_addr()?.to_string(), &control.local_addr()?.to_string()) {
         say(&line);
     }
     say("ready");
     let stop = async {
-        if let Err(error) = world::wait_for_signal().await {
+        if let Err(error) = host::wait_for_signal().await {
             tracing::warn!(%error, "cannot receive signals; stop this process with SIGKILL");
             pending::<()>().await;
         }
     };
-    let clock = Arc::new(world::wall_ms);
+    let clock = Arc::new(host::wall_ms);
     let clients = accept_unless_refused(exchange, venue.network())?;
     let served = venue_sim::serve_venue(venue, journal, clock, clients, accept(control), stop).await;
     served.with_context(|| match &args.data {
@@ -117,7 +117,7 @@ async fn serve(args: &VenueSim) -> Result<()> {
 /// Opens an exchange with the state of its journal, also after a crash.
 fn open(data: &Path, options: Options) -> Result<(Venue, Option<Journal>)> {
     let storage = JournalFile::open(data)?;
-    let opened = Journal::open(Box::new(storage), options, world::wall_ms());
+    let opened = Journal::open(Box::new(storage), options, host::wall_ms());
     let (journal, venue) = opened.with_context(|| {
         let file = data.join(JOURNAL);
         format!(
@@ -214,7 +214,7 @@ fn accept_unless_refused(
 
 /// Accepts connections, each with the client's IP address.
 fn accept(listener: TcpListener) -> impl Stream<Item = io::Result<Connection>> + Send + Unpin {
-    world::accept(listener).map(|socket| {
+    host::accept(listener).map(|socket| {
         let socket = socket?;
         let address = socket.peer_addr().map(|peer| peer.ip().to_string()).unwrap_or_default();
         Ok(Connection { address, socket: Box::new(socket) })

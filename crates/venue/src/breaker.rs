@@ -20,7 +20,7 @@ pub enum Purpose {
     Order,
     Cancel,
     /// Any other request that changes nothing: a query, a check of the API key, a subscription to events.
-    Question,
+    Query,
     /// The query for the exchange's time. It shows whether the exchange answers, and is the first request after a ban.
     Probe,
 }

@@ -69,7 +69,7 @@ pub trait Exchange: Queries + Relay {
     fn check_key<'a>(&'a self, symbol: &'a Symbol) -> BoxFuture<'a, Result<(), ReadError>>;
 
     /// Puts the requests of all accounts at this exchange under a circuit breaker. Without one, every request is sent.
-    fn obey(&self, breaker: Weak<dyn Breaker>);
+    fn set_breaker(&self, breaker: Weak<dyn Breaker>);
 
     /// Returns the address to which requests go now: the exchange's URL, or a fallback.
     fn endpoint(&self) -> Endpoint;
@@ -84,7 +84,7 @@ pub trait Exchange: Queries + Relay {
     fn cost(&self, kind: ReadKind<'_>) -> u32;
 
     /// Returns the rate limit for this address and the weight used so far.
-    fn allowance(&self) -> WeightBudget;
+    fn weight_budget(&self) -> WeightBudget;
 
     /// Returns the time since the last clock measurement, suspension of the machine included; `None` if the clock must be
     /// measured now.

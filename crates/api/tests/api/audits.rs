@@ -10,16 +10,16 @@ use wire::v1;
 use wire::v1::cluster_service_server::ClusterService;
 use wire::v1::config_service_server::ConfigService;
 
-use crate::world::World;
+use crate::fixture::Fixture;
 
-fn subject_of_last_audit(world: &World) -> String {
-    world.replica.local().last_audit().expect("a record").subject.clone()
+fn subject_of_last_audit(fixture: &Fixture) -> String {
+    fixture.replica.local().last_audit().expect("a record").subject.clone()
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn mode_record_has_previous_mode() {
-    let world = World::new().await;
-    let config = Config::new(world.replica.clone(), Arc::new(|| WALL_MS));
+    let fixture = Fixture::new().await;
+    let config = Config::new(fixture.replica.clone(), Arc::new(|| WALL_MS));
     let subject = v1::Subject { scope: v1::Scope::Account.into(), name: "bots".into() };
     for (mode, recorded) in [
         (v1::TradingMode::ReduceOnly, "account bots normal → reduce-only"),
@@ -28,17 +28,17 @@ async fn mode_record_has_previous_mode() {
         let subject = Some(subject.clone());
         let set = v1::SetModeRequest { subject, mode: mode.into(), ..Default::default() };
         config.set_mode(Request::new(set)).await.unwrap();
-        assert_eq!(subject_of_last_audit(&world), recorded);
+        assert_eq!(subject_of_last_audit(&fixture), recorded);
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn member_record_has_changed_addresses() {
-    let world = World::new().await;
-    let cluster = Cluster::new(world.replica.clone(), Arc::new(|| WALL_MS), Arc::new(LocalFacts::default));
-    let before = world.replica.members().remove(0).api;
+    let fixture = Fixture::new().await;
+    let cluster = Cluster::new(fixture.replica.clone(), Arc::new(|| WALL_MS), Arc::new(LocalFacts::default));
+    let before = fixture.replica.members().remove(0).api;
     let member = v1::Member { id: 1, api: "10.0.0.5:7101".into(), ..Default::default() };
     let update = v1::UpdateMemberRequest { member: Some(member), reason: None };
     cluster.update_member(Request::new(update)).await.unwrap();
-    assert_eq!(subject_of_last_audit(&world), format!("1: api {before} → 10.0.0.5:7101"));
+    assert_eq!(subject_of_last_audit(&fixture), format!("1: api {before} → 10.0.0.5:7101"));
 }

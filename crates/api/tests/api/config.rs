@@ -6,9 +6,9 @@ use wire::v1::{self, config_service_server::ConfigService};
 
 use testing::node::WALL_MS;
 
-use crate::world::World;
+use crate::fixture::Fixture;
 
-impl World {
+impl Fixture {
     pub(crate) fn config(&self) -> Config {
         Config::new(self.replica.clone(), Arc::new(|| WALL_MS))
     }
@@ -52,16 +52,16 @@ fn all() -> Option<v1::Subject> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn shown_configuration_applies_without_changes() {
-    let world = World::new().await;
-    let shown = world.shown().await;
-    assert_eq!(world.apply(shown.clone(), false).await.unwrap().changes, Vec::<String>::new());
-    assert_eq!(world.shown().await, shown);
+    let fixture = Fixture::new().await;
+    let shown = fixture.shown().await;
+    assert_eq!(fixture.apply(shown.clone(), false).await.unwrap().changes, Vec::<String>::new());
+    assert_eq!(fixture.shown().await, shown);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn dry_run_lists_changes() {
-    let world = World::new().await;
-    let before = world.shown().await;
+    let fixture = Fixture::new().await;
+    let before = fixture.shown().await;
     let mut after = before.clone();
     let limits = v1::Limits { quantity_max: Some("0.5".into()), ..Default::default() };
     after.accounts[0].limits = Some(limits);
@@ -75,28 +75,28 @@ async fn dry_run_lists_changes() {
         "~ accounts.desk.window_ms: 2000 -> 3000",
         "+ strategies.mm.symbol_limits.BTCUSDT: message_rate 10 per 1000 ms",
     ];
-    assert_eq!(world.apply(after.clone(), true).await.unwrap().changes, expected);
-    assert_eq!(world.shown().await, before);
-    assert_eq!(world.apply(after.clone(), false).await.unwrap().changes, expected);
-    assert_eq!(world.shown().await, after);
-    let refused = world.authorize(world.order("k1")).await.unwrap_err();
+    assert_eq!(fixture.apply(after.clone(), true).await.unwrap().changes, expected);
+    assert_eq!(fixture.shown().await, before);
+    assert_eq!(fixture.apply(after.clone(), false).await.unwrap().changes, expected);
+    assert_eq!(fixture.shown().await, after);
+    let refused = fixture.authorize(fixture.order("k1")).await.unwrap_err();
     assert_eq!(api::reason_of(&refused), Some(Reason::Limit));
-    let audit = world.replica.local().last_audit().cloned().unwrap();
+    let audit = fixture.replica.local().last_audit().cloned().unwrap();
     assert_eq!((&*audit.actor, &*audit.reason, &*audit.action), ("ann", "drill", "config apply"));
     assert_eq!(audit.subject, expected.join("\n"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn invalid_configuration_lists_all_errors() {
-    let world = World::new().await;
-    let before = world.shown().await;
+    let fixture = Fixture::new().await;
+    let before = fixture.shown().await;
     let mut malformed = before.clone();
     malformed.venues[0].symbols[0].tick = "0,01".into();
     let twice = before.venues[0].symbols[0].clone();
     malformed.venues[0].symbols.extend([twice.clone(), twice]);
     malformed.accounts[0].mode = 9;
     malformed.strategies[0].lease = String::new();
-    let refused = world.apply(malformed, true).await.unwrap_err();
+    let refused = fixture.apply(malformed, true).await.unwrap_err();
     assert_eq!((api::reason_of(&refused), refused.code()), (Some(Reason::Invalid), Code::InvalidArgument));
     let told: Vec<_> = api::all_reasons(&refused).into_iter().map(|(_, message)| message).collect();
     assert_eq!(told.len(), 4, "{told:?}");
@@ -110,7 +110,7 @@ async fn invalid_configuration_lists_all_errors() {
     twice.strategies[0].symbols = vec!["BTCUSDT".into(); 2];
     let types = &mut twice.venues[0].symbols[0].order_types;
     types.push(types[0]);
-    let refused = world.apply(twice, true).await.unwrap_err();
+    let refused = fixture.apply(twice, true).await.unwrap_err();
     let told: Vec<_> = api::all_reasons(&refused).into_iter().map(|(_, message)| message).collect();
     assert_eq!(told.len(), 3, "{told:?}");
     assert!(told[0].starts_with("venues.sim.symbols.BTCUSDT.order_types: "), "{told:?}");
@@ -121,43 +121,43 @@ async fn invalid_configuration_lists_all_errors() {
     wrong.accounts[0].venue = "gone".into();
     wrong.venues[0].symbols[0].tick = "0".into();
     for dry_run in [true, false] {
-        let refused = world.apply(wrong.clone(), dry_run).await.unwrap_err();
+        let refused = fixture.apply(wrong.clone(), dry_run).await.unwrap_err();
         assert_eq!(api::reason_of(&refused), Some(Reason::Invalid));
         assert!(api::all_reasons(&refused).len() >= 2, "{refused:?}");
     }
-    assert_eq!(world.shown().await, before);
-    let nothing = world.config().apply(Request::new(v1::ApplyRequest::default())).await.unwrap_err();
+    assert_eq!(fixture.shown().await, before);
+    let nothing = fixture.config().apply(Request::new(v1::ApplyRequest::default())).await.unwrap_err();
     assert!(nothing.message().contains("missing"), "{nothing:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn gateway_account_ignores_unsafe_settings() {
-    let world = World::new().await;
-    let before = world.shown().await;
+    let fixture = Fixture::new().await;
+    let before = fixture.shown().await;
     let mut careless = before.clone();
     for account in careless.accounts.iter_mut().filter(|it| it.mode() == v1::AccountMode::Gateway) {
         account.trust_bot_reports = true;
         account.reconciliation = Some(false);
     }
-    let told = world.apply(careless, false).await.unwrap().warnings;
+    let told = fixture.apply(careless, false).await.unwrap().warnings;
     assert_eq!(told.len(), 2, "{told:?}");
     assert!(told[0].starts_with("accounts.desk.trust_bot_reports: "), "{told:?}");
     assert!(told[1].starts_with("accounts.desk.reconciliation: "), "{told:?}");
-    assert_eq!(world.shown().await, before);
+    assert_eq!(fixture.shown().await, before);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn switches_keep_actor_and_reason() {
-    let world = World::new().await;
-    assert!(world.kill(all(), true).await.unwrap());
-    assert!(!world.kill(all(), true).await.unwrap(), "it was already engaged");
+    let fixture = Fixture::new().await;
+    assert!(fixture.kill(all(), true).await.unwrap());
+    assert!(!fixture.kill(all(), true).await.unwrap(), "it was already engaged");
     let mode = v1::SetModeRequest {
         subject: subject(v1::Scope::Account, "bots"),
         mode: v1::TradingMode::CancelOnly.into(),
         reason: reason(),
         ..Default::default()
     };
-    assert!(world.config().set_mode(Request::new(mode.clone())).await.unwrap().into_inner().changed);
+    assert!(fixture.config().set_mode(Request::new(mode.clone())).await.unwrap().into_inner().changed);
     let breaker = |venue: &str| {
         let venue = venue.to_owned();
         Request::new(v1::SetBreakerRequest {
@@ -167,9 +167,9 @@ async fn switches_keep_actor_and_reason() {
             ..Default::default()
         })
     };
-    assert!(world.config().set_breaker(breaker("sim")).await.unwrap().into_inner().changed);
+    assert!(fixture.config().set_breaker(breaker("sim")).await.unwrap().into_inner().changed);
 
-    let switches = world.switches().await;
+    let switches = fixture.switches().await;
     let [kill] = &switches.kill_switches[..] else { panic!("{switches:?}") };
     assert_eq!((kill.subject.clone(), &*kill.actor, &*kill.reason), (all(), "ann", "drill"));
     assert_eq!((kill.at_ms, kill.serial > 0), (WALL_MS, true));
@@ -181,10 +181,10 @@ async fn switches_keep_actor_and_reason() {
     let [tripped] = &switches.breakers[..] else { panic!("{switches:?}") };
     assert_eq!(tripped.subject, subject(v1::Scope::Venue, "sim"));
 
-    assert!(world.kill(all(), false).await.unwrap());
+    assert!(fixture.kill(all(), false).await.unwrap());
     let normal = v1::SetModeRequest { mode: v1::TradingMode::Normal.into(), ..mode };
-    assert!(world.config().set_mode(Request::new(normal)).await.unwrap().into_inner().changed);
-    let switches = world.switches().await;
+    assert!(fixture.config().set_mode(Request::new(normal)).await.unwrap().into_inner().changed);
+    let switches = fixture.switches().await;
     assert_eq!((switches.kill_switches.len(), switches.modes.len(), switches.breakers.len()), (0, 0, 1));
 
     for (wrong, reason) in [
@@ -193,19 +193,19 @@ async fn switches_keep_actor_and_reason() {
         (subject(v1::Scope::All, "x"), Reason::Invalid),
         (None, Reason::Invalid),
     ] {
-        let refused = world.kill(wrong.clone(), true).await.unwrap_err();
+        let refused = fixture.kill(wrong.clone(), true).await.unwrap_err();
         assert_eq!(api::reason_of(&refused), Some(reason), "{wrong:?}");
     }
-    let refused = world.config().set_breaker(breaker("none")).await.unwrap_err();
+    let refused = fixture.config().set_breaker(breaker("none")).await.unwrap_err();
     assert_eq!(api::reason_of(&refused), Some(Reason::UnknownName));
     let unknown = v1::SetModeRequest { subject: all(), mode: 9, ..Default::default() };
-    let refused = world.config().set_mode(Request::new(unknown)).await.unwrap_err();
+    let refused = fixture.config().set_mode(Request::new(unknown)).await.unwrap_err();
     assert_eq!(api::reason_of(&refused), Some(Reason::Invalid));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn repeated_switch_runs_once() {
-    let world = World::new().await;
+    let fixture = Fixture::new().await;
     let request = |engaged| {
         let (subject, request_id) = (all(), vec![7; 16].into());
         Request::new(v1::SetKillSwitchRequest {
@@ -217,17 +217,17 @@ async fn repeated_switch_runs_once() {
             cancel_except_stops: false,
         })
     };
-    let first = world.config().set_kill_switch(request(true)).await.unwrap().into_inner();
-    world.kill(all(), false).await.unwrap();
-    let again = world.config().set_kill_switch(request(true)).await.unwrap().into_inner();
+    let first = fixture.config().set_kill_switch(request(true)).await.unwrap().into_inner();
+    fixture.kill(all(), false).await.unwrap();
+    let again = fixture.config().set_kill_switch(request(true)).await.unwrap().into_inner();
     assert!(first.changed && again.changed && again.header.unwrap().repeated);
-    assert!(world.switches().await.kill_switches.is_empty());
+    assert!(fixture.switches().await.kill_switches.is_empty());
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn apply_rejects_outdated_revision() {
-    let world = World::new().await;
-    let shown = world.config().show(Request::new(v1::ShowRequest {})).await.unwrap().into_inner();
+    let fixture = Fixture::new().await;
+    let shown = fixture.config().show(Request::new(v1::ShowRequest {})).await.unwrap().into_inner();
     let request = |configuration: &v1::Configuration, expected: &str, id: u8| {
         let (configuration, expected) = (Some(configuration.clone()), Some(expected.to_owned()));
         let request_id = vec![id; 16].into();
@@ -243,30 +243,30 @@ async fn apply_rejects_outdated_revision() {
     first.day_offset_minutes = 60;
     let mut second = first.clone();
     second.day_offset_minutes = 120;
-    let applied = world.config().apply(request(&first, &shown.revision, 1)).await.unwrap().into_inner();
+    let applied = fixture.config().apply(request(&first, &shown.revision, 1)).await.unwrap().into_inner();
     assert_eq!(applied.changes, ["~ day_offset_minutes: 0 -> 60"]);
     // Two clients read the same revision; the second apply is rejected.
-    let refused = world.config().apply(request(&second, &shown.revision, 2)).await.unwrap_err();
+    let refused = fixture.config().apply(request(&second, &shown.revision, 2)).await.unwrap_err();
     assert_eq!((api::reason_of(&refused), refused.code()), (Some(Reason::StaleRevision), Code::Aborted));
-    assert_eq!(world.shown().await, first);
-    let applied = world.config().apply(request(&second, &applied.revision, 3)).await.unwrap().into_inner();
+    assert_eq!(fixture.shown().await, first);
+    let applied = fixture.config().apply(request(&second, &applied.revision, 3)).await.unwrap().into_inner();
     // The first request again counts as repeated, although the revision has changed.
-    let again = world.config().apply(request(&first, &shown.revision, 1)).await.unwrap().into_inner();
+    let again = fixture.config().apply(request(&first, &shown.revision, 1)).await.unwrap().into_inner();
     assert!(again.header.unwrap().repeated && again.changes.is_empty());
     assert_ne!(again.revision, applied.revision);
-    assert_eq!(world.shown().await, second);
+    assert_eq!(fixture.shown().await, second);
     // A different request under the first id is rejected, and not answered with the first result.
-    let reused = world.config().apply(request(&second, &shown.revision, 1)).await.unwrap_err();
+    let reused = fixture.config().apply(request(&second, &shown.revision, 1)).await.unwrap_err();
     assert_eq!(api::reason_of(&reused), Some(Reason::Invalid), "{reused:?}");
     assert!(reused.message().starts_with("request_id: already used"), "{reused:?}");
-    let wrong = world.config().apply(request(&second, "7", 4)).await.unwrap_err();
+    let wrong = fixture.config().apply(request(&second, "7", 4)).await.unwrap_err();
     assert!(wrong.message().starts_with("expected: not a revision"), "{wrong:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn resuming_trading_needs_reason() {
-    let world = World::new().await;
-    let config = world.config();
+    let fixture = Fixture::new().await;
+    let config = fixture.config();
     let kill = v1::SetKillSwitchRequest { subject: all(), engaged: true, ..Default::default() };
     config.set_kill_switch(Request::new(kill.clone())).await.unwrap();
     let release = v1::SetKillSwitchRequest { engaged: false, ..kill };
@@ -277,7 +277,7 @@ async fn resuming_trading_needs_reason() {
     let trip = v1::SetBreakerRequest { venue: "sim".into(), forced_open: true, ..Default::default() };
     config.set_breaker(Request::new(trip.clone())).await.unwrap();
     let reset = v1::SetBreakerRequest { forced_open: false, ..trip };
-    let apply = v1::ApplyRequest { configuration: Some(world.shown().await), ..Default::default() };
+    let apply = v1::ApplyRequest { configuration: Some(fixture.shown().await), ..Default::default() };
     let refused = [
         config.set_kill_switch(Request::new(release)).await.unwrap_err(),
         config.set_mode(Request::new(normal)).await.unwrap_err(),
@@ -295,15 +295,15 @@ async fn resuming_trading_needs_reason() {
     let refused = config.set_mode(unexplained(v1::TradingMode::ReduceOnly)).await.unwrap_err();
     assert_eq!(api::reason_of(&refused), Some(Reason::Invalid), "{refused:?}");
     assert!(refused.message().starts_with("reason: missing"), "{refused:?}");
-    let switches = world.switches().await;
+    let switches = fixture.switches().await;
     assert_eq!((switches.kill_switches.len(), switches.modes.len(), switches.breakers.len()), (1, 1, 1));
     assert_eq!(switches.modes[0].mode(), v1::TradingMode::Halted);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn stopping_trading_accepts_long_reason() {
-    let world = World::new().await;
-    let config = world.config();
+    let fixture = Fixture::new().await;
+    let config = fixture.config();
     let long = || Some(v1::Reason { actor: "ann".repeat(2000), text: "\u{e9}".repeat(4000) });
     let kill =
         v1::SetKillSwitchRequest { subject: all(), engaged: true, reason: long(), ..Default::default() };
@@ -320,14 +320,14 @@ async fn stopping_trading_accepts_long_reason() {
     config.set_breaker(Request::new(trip)).await.unwrap();
     let release = v1::SetKillSwitchRequest { engaged: false, ..kill };
     config.set_kill_switch(Request::new(release)).await.unwrap_err();
-    let switches = world.switches().await;
+    let switches = fixture.switches().await;
     assert_eq!((switches.kill_switches.len(), switches.modes.len(), switches.breakers.len()), (1, 1, 1));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn unknown_scope_cannot_be_reset() {
-    let world = World::new().await;
-    let config = world.config();
+    let fixture = Fixture::new().await;
+    let config = fixture.config();
     let none = || subject(v1::Scope::Account, "none");
     let normal = v1::SetModeRequest {
         subject: none(),
@@ -337,7 +337,7 @@ async fn unknown_scope_cannot_be_reset() {
     };
     let reset = v1::SetBreakerRequest { venue: "none".into(), reason: reason(), ..Default::default() };
     let refused = [
-        world.kill(none(), false).await.unwrap_err(),
+        fixture.kill(none(), false).await.unwrap_err(),
         config.set_mode(Request::new(normal)).await.unwrap_err(),
         config.set_breaker(Request::new(reset)).await.unwrap_err(),
     ];

@@ -17,7 +17,7 @@ use wire::v1::{self, order_service_server::OrderService};
 use testing::desk::{draft, name};
 use testing::node::WALL_MS;
 
-use crate::world::World;
+use crate::fixture::Fixture;
 
 const DAY: Duration = Duration::from_secs(25 * 60 * 60);
 
@@ -29,22 +29,22 @@ const FILLS_OF_A_LONG_ORDER: usize = 160;
 const FILLS_OF_A_REPORT: usize = 80;
 
 /// Starts a desk that trusts the reports of its bots, with a maximum quantity of 10.
-async fn desk(index: Box<dyn HistoryIndex>) -> World {
-    let world = World::with_index(index).await;
+async fn desk(index: Box<dyn HistoryIndex>) -> Fixture {
+    let fixture = Fixture::with_index(index).await;
     let mut draft = draft("desk");
     for account in &mut draft.accounts {
         account.bot_reports = Weight::Evidence;
         account.limits = Limits { quantity_max: Some(name("10")), ..Limits::default() };
     }
-    world.configure(draft).await;
-    world
+    fixture.configure(draft).await;
+    fixture
 }
 
 fn of(order_id: u64) -> Option<v1::order_report::Which> {
     Some(v1::order_report::Which::OrderId(order_id))
 }
 
-impl World {
+impl Fixture {
     /// Creates an order that is filled by this number of trades.
     async fn filled(&self, key: &str, trades: usize) -> u64 {
         let quantity = trades.to_string();
@@ -159,19 +159,19 @@ fn unmoved(mut order: v1::Order) -> v1::Order {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn archived_orders_stay_listed() {
-    let world = desk(Box::<MemoryIndex>::default()).await;
+    let fixture = desk(Box::<MemoryIndex>::default()).await;
     let mut ids = Vec::new();
     for number in 0..4 {
-        ids.push(world.filled(&format!("short-{number}"), 2).await);
-        ids.push(world.canceled(&format!("canceled-{number}")).await);
-        ids.push(world.denied(&format!("denied-{number}")).await);
-        ids.push(world.filled(&format!("long-{number}"), FILLS_OF_A_LONG_ORDER).await);
+        ids.push(fixture.filled(&format!("short-{number}"), 2).await);
+        ids.push(fixture.canceled(&format!("canceled-{number}")).await);
+        ids.push(fixture.denied(&format!("denied-{number}")).await);
+        ids.push(fixture.filled(&format!("long-{number}"), FILLS_OF_A_LONG_ORDER).await);
     }
-    let open = world.opened("open").await.order_id;
+    let open = fixture.opened("open").await.order_id;
     ids.push(open);
     ids.reverse();
     // The lease would expire during the day, and the open order become orphaned then.
-    world
+    fixture
         .run(Action::Release {
             key: Key::new(0, b"desk".as_slice()),
             holder: (*b"bot").into(),
@@ -180,43 +180,43 @@ async fn archived_orders_stay_listed() {
         })
         .await;
     let page = |limit| v1::ListOrdersRequest { limit, ..Default::default() };
-    let before = world.listed(page(3)).await;
+    let before = fixture.listed(page(3)).await;
     assert_eq!(before.iter().map(|order| order.order_id).collect::<Vec<_>>(), ids);
     assert!(before.iter().all(|order| archived(order) == (order.status() == v1::OrderStatus::Denied)));
 
-    world.archive(1).await;
-    assert!(world.replica.local().sealed_count() >= 4);
+    fixture.archive(1).await;
+    assert!(fixture.replica.local().sealed_count() >= 4);
     for limit in [1, 3, 1000] {
-        let after = world.listed(page(limit)).await;
+        let after = fixture.listed(page(limit)).await;
         assert!(after.iter().all(|order| archived(order) == (order.order_id != open)));
         let stripped = |orders: &[v1::Order]| orders.iter().cloned().map(unmoved).collect::<Vec<_>>();
         assert_eq!(stripped(&after), stripped(&before), "pages of {limit}");
         // The first pass may find them in the last sealed file, the later ones find them in the index.
-        world.indexed().await;
+        fixture.indexed().await;
     }
 
     for order in &before {
         let key = v1::StrategyKey { strategy: order.strategy.clone(), key: order.key.clone() };
         let client = Which::ClientOrderId(order.client_order_id.clone());
         for which in [Which::OrderId(order.order_id), client, Which::Key(key)] {
-            let found = world.get_by(which.clone()).await.unwrap();
+            let found = fixture.get_by(which.clone()).await.unwrap();
             assert_eq!(unmoved(found), unmoved(order.clone()), "{which:?}");
         }
     }
-    assert!(world.get(1).await.is_err(), "that is no order");
+    assert!(fixture.get(1).await.is_err(), "that is no order");
     // A client order id of another cluster must not be found.
     let other = format!("q{}", "z".repeat(15));
-    assert!(world.get_by(Which::ClientOrderId(other)).await.is_err());
+    assert!(fixture.get_by(Which::ClientOrderId(other)).await.is_err());
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn list_filters_cover_history() {
-    let world = desk(Box::<MemoryIndex>::default()).await;
+    let fixture = desk(Box::<MemoryIndex>::default()).await;
     let mut by_status: [Vec<u64>; 3] = Default::default();
     for number in 0..3 {
-        by_status[0].push(world.filled(&format!("f{number}"), FILLS_OF_A_LONG_ORDER).await);
-        by_status[1].push(world.canceled(&format!("c{number}")).await);
-        by_status[2].push(world.denied(&format!("d{number}")).await);
+        by_status[0].push(fixture.filled(&format!("f{number}"), FILLS_OF_A_LONG_ORDER).await);
+        by_status[1].push(fixture.canceled(&format!("c{number}")).await);
+        by_status[2].push(fixture.denied(&format!("d{number}")).await);
     }
     by_status.iter_mut().for_each(|ids| ids.reverse());
     let [filled, canceled, denied] = by_status;
@@ -252,42 +252,42 @@ async fn list_filters_cover_history() {
         (by(|it| (it.account, it.statuses) = ("bots".into(), vec![Canceled.into()])), canceled.clone()),
     ];
     for (request, expected) in &cases {
-        assert_eq!(world.ids(request.clone()).await, *expected, "in memory: {request:?}");
+        assert_eq!(fixture.ids(request.clone()).await, *expected, "in memory: {request:?}");
     }
-    world.archive(0).await;
+    fixture.archive(0).await;
     for (request, expected) in &cases {
-        assert_eq!(world.ids(request.clone()).await, *expected, "at hand: {request:?}");
+        assert_eq!(fixture.ids(request.clone()).await, *expected, "at hand: {request:?}");
     }
-    world.indexed().await;
+    fixture.indexed().await;
     for (request, expected) in &cases {
-        assert_eq!(world.ids(request.clone()).await, *expected, "in the index: {request:?}");
+        assert_eq!(fixture.ids(request.clone()).await, *expected, "in the index: {request:?}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn archiving_neither_hides_nor_repeats_orders() {
-    let world = desk(Box::<MemoryIndex>::default()).await;
+    let fixture = desk(Box::<MemoryIndex>::default()).await;
     let mut ids = Vec::new();
     for number in 0..200 {
         let trades = if number % 16 == 0 { FILLS_OF_A_LONG_ORDER } else { 1 };
-        ids.push(world.filled(&format!("k{number}"), trades).await);
+        ids.push(fixture.filled(&format!("k{number}"), trades).await);
     }
     ids.reverse();
-    world.pass(DAY);
+    fixture.pass(DAY);
     let is_over = AtomicBool::new(false);
     let go = async {
-        while !world.replica.local().orders().is_empty() {
-            world.tick().await;
+        while !fixture.replica.local().orders().is_empty() {
+            fixture.tick().await;
             tokio::time::sleep(Duration::from_millis(2)).await;
         }
-        world.indexed().await;
+        fixture.indexed().await;
         is_over.store(true, Relaxed);
     };
     let look = async {
         let mut seen_archived = BTreeSet::new();
         for limit in (1..).map(|number| 1 + number % 37) {
             let was_over = is_over.load(Relaxed);
-            let orders = world.listed(v1::ListOrdersRequest { limit, ..Default::default() }).await;
+            let orders = fixture.listed(v1::ListOrdersRequest { limit, ..Default::default() }).await;
             assert_eq!(orders.iter().map(|order| order.order_id).collect::<Vec<_>>(), ids, "{limit}");
             seen_archived.insert(orders.iter().filter(|order| archived(order)).count());
             if was_over {
@@ -302,52 +302,52 @@ async fn archiving_neither_hides_nor_repeats_orders() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn key_finds_latest_order() {
-    let world = desk(Box::<MemoryIndex>::default()).await;
+    let fixture = desk(Box::<MemoryIndex>::default()).await;
     let by_key = |key: &str| Which::Key(v1::StrategyKey { strategy: "mm".into(), key: key.into() });
-    let first = world.denied("k").await;
-    assert_eq!(world.get_by(by_key("k")).await.unwrap().order_id, first);
-    let second = world.denied("k").await;
-    assert_eq!(world.get_by(by_key("k")).await.unwrap().order_id, second);
-    let filled = world.filled("k", 1).await;
-    assert_eq!(world.get_by(by_key("k")).await.unwrap().order_id, filled);
-    world.archive(0).await;
-    let found = world.get_by(by_key("k")).await.unwrap();
+    let first = fixture.denied("k").await;
+    assert_eq!(fixture.get_by(by_key("k")).await.unwrap().order_id, first);
+    let second = fixture.denied("k").await;
+    assert_eq!(fixture.get_by(by_key("k")).await.unwrap().order_id, second);
+    let filled = fixture.filled("k", 1).await;
+    assert_eq!(fixture.get_by(by_key("k")).await.unwrap().order_id, filled);
+    fixture.archive(0).await;
+    let found = fixture.get_by(by_key("k")).await.unwrap();
     assert_eq!((found.order_id, found.status()), (filled, v1::OrderStatus::Filled));
     assert!(archived(&found) && found.fills.len() == 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn watch_resumes_from_history() {
-    let mut world = desk(Box::<MemoryIndex>::default()).await;
-    let before = world.filled("before", 1).await;
-    let after_serial = world.get(before).await.unwrap().serial;
+    let mut fixture = desk(Box::<MemoryIndex>::default()).await;
+    let before = fixture.filled("before", 1).await;
+    let after_serial = fixture.get(before).await.unwrap().serial;
     let mut expected = Vec::new();
     for number in 0..3 {
-        expected.push(world.filled(&format!("long-{number}"), FILLS_OF_A_LONG_ORDER).await);
-        expected.push(world.denied(&format!("denied-{number}")).await);
-        expected.push(world.canceled(&format!("canceled-{number}")).await);
+        expected.push(fixture.filled(&format!("long-{number}"), FILLS_OF_A_LONG_ORDER).await);
+        expected.push(fixture.denied(&format!("denied-{number}")).await);
+        expected.push(fixture.canceled(&format!("canceled-{number}")).await);
     }
-    let mut stream = world.watched(after_serial).await;
+    let mut stream = fixture.watched(after_serial).await;
     let told = told(&mut stream, expected.len()).await;
     assert_eq!(told.iter().map(|(order, _)| order.order_id).collect::<Vec<_>>(), expected);
-    world.archive(0).await;
+    fixture.archive(0).await;
 
-    let again = self::told(&mut world.watched(after_serial).await, expected.len()).await;
+    let again = self::told(&mut fixture.watched(after_serial).await, expected.len()).await;
     let stripped = |told: &[(v1::Order, u64)]| {
         told.iter().map(|(order, resume)| (unmoved(order.clone()), *resume)).collect::<Vec<_>>()
     };
     assert_eq!(stripped(&again), stripped(&told));
-    let rest = self::told(&mut world.watched(again[4].1).await, 4).await;
+    let rest = self::told(&mut fixture.watched(again[4].1).await, 4).await;
     assert_eq!(stripped(&rest), stripped(&told[5..]));
     // A move to the history is not a change, and the earlier watch continues.
-    world.take_the_lease().await;
-    let refused = world.denied("another").await;
+    fixture.take_the_lease().await;
+    let refused = fixture.denied("another").await;
     assert_eq!(self::told(&mut stream, 1).await[0].0.order_id, refused);
 }
 
 type Stream = <api::Orders as OrderService>::WatchStream;
 
-impl World {
+impl Fixture {
     async fn watched(&self, after_serial: u64) -> Stream {
         let request = v1::WatchOrdersRequest { after_serial, ..Default::default() };
         self.orders.watch(Request::new(request)).await.unwrap().into_inner()
@@ -398,33 +398,33 @@ impl HistoryIndex for Flawed {
 #[tokio::test(flavor = "multi_thread")]
 async fn queries_fail_while_history_reindexes() {
     let flawed = Flawed::default();
-    let world = desk(Box::new(flawed.clone())).await;
+    let fixture = desk(Box::new(flawed.clone())).await;
     for number in 0..4 {
-        world.filled(&format!("k{number}"), FILLS_OF_A_LONG_ORDER).await;
+        fixture.filled(&format!("k{number}"), FILLS_OF_A_LONG_ORDER).await;
     }
-    let open = world.opened("open").await.order_id;
-    world.archive(1).await;
-    world.indexed().await;
+    let open = fixture.opened("open").await.order_id;
+    fixture.archive(1).await;
+    fixture.indexed().await;
     let all = v1::ListOrdersRequest::default();
-    let before = world.listed(all.clone()).await;
+    let before = fixture.listed(all.clone()).await;
     assert_eq!(before.len(), 5);
 
     flawed.0.is_held_up.store(true, Relaxed);
     flawed.0.is_unfit.store(true, Relaxed);
     for _ in 0..3 {
-        let refused = world.try_listed(all.clone()).await.unwrap_err();
+        let refused = fixture.try_listed(all.clone()).await.unwrap_err();
         assert_eq!(api::reason_of(&refused), Some(api::Reason::HistoryIncomplete), "{refused:?}");
         assert_eq!(refused.code(), tonic::Code::Unavailable);
         assert!(refused.message().contains("still indexing"), "{refused:?}");
     }
     // Queries that cannot concern the history are still answered.
     let living = v1::ListOrdersRequest { statuses: vec![v1::OrderStatus::Open.into()], ..all.clone() };
-    assert_eq!(world.ids(living).await, [open]);
-    assert_eq!(world.get(open).await.unwrap().order_id, open);
-    assert!(world.get(before[1].order_id).await.is_err());
+    assert_eq!(fixture.ids(living).await, [open]);
+    assert_eq!(fixture.get(open).await.unwrap().order_id, open);
+    assert!(fixture.get(before[1].order_id).await.is_err());
 
     flawed.0.is_held_up.store(false, Relaxed);
-    world.indexed().await;
+    fixture.indexed().await;
     let ids = |orders: &[v1::Order]| orders.iter().map(|order| order.order_id).collect::<Vec<_>>();
-    assert_eq!(ids(&world.listed(all).await), ids(&before));
+    assert_eq!(ids(&fixture.listed(all).await), ids(&before));
 }

@@ -5,6 +5,7 @@
 
 mod audits;
 mod config;
+mod fixture;
 mod history;
 mod many_fills;
 mod orders;
@@ -14,4 +15,3 @@ mod resolve;
 mod server;
 mod verdicts;
 mod watches;
-mod world;

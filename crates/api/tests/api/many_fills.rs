@@ -10,7 +10,7 @@ use prost::Message;
 use testing::desk::name;
 use wire::v1;
 
-use crate::world::World;
+use crate::fixture::Fixture;
 
 /// Largest message that gRPC clients accept by default.
 const MESSAGE_BYTES_MAX: usize = 4 * 1024 * 1024;
@@ -22,33 +22,33 @@ fn trade(number: usize) -> (FillKey, Fill) {
     (key, Fill { quantity, price, is_bust: false, commission, maker: Some(true), venue_ms: Some(-1) })
 }
 
-async fn fill(world: &World, order_id: u64, numbers: Range<usize>) {
+async fn fill(fixture: &Fixture, order_id: u64, numbers: Range<usize>) {
     for trades in numbers.map(trade).collect::<Vec<_>>().chunks(TRADES_PER_REPORT_MAX) {
-        world.venue_reports(order_id, Fact::Trades(trades.to_vec())).await;
+        fixture.venue_reports(order_id, Fact::Trades(trades.to_vec())).await;
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn write_reply_omits_many_fills() {
-    let world = World::new().await;
-    let id = world.authorized("k1").await.order_id;
-    fill(&world, id, 0..REPLY_FILLS_MAX).await;
-    let order = world.cancel(id).await.unwrap().order.unwrap();
+    let fixture = Fixture::new().await;
+    let id = fixture.authorized("k1").await.order_id;
+    fill(&fixture, id, 0..REPLY_FILLS_MAX).await;
+    let order = fixture.cancel(id).await.unwrap().order.unwrap();
     assert_eq!((order.fills.len(), order.flags), (REPLY_FILLS_MAX, vec![]));
-    fill(&world, id, REPLY_FILLS_MAX..REPLY_FILLS_MAX + 1).await;
-    let order = world.cancel(id).await.unwrap().order.unwrap();
+    fill(&fixture, id, REPLY_FILLS_MAX..REPLY_FILLS_MAX + 1).await;
+    let order = fixture.cancel(id).await.unwrap().order.unwrap();
     assert_eq!((order.fills.len(), order.flags), (0, vec!["fills_omitted".to_owned()]));
-    assert_eq!(world.get(id).await.unwrap().fills.len(), REPLY_FILLS_MAX + 1);
+    assert_eq!(fixture.get(id).await.unwrap().fills.len(), REPLY_FILLS_MAX + 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn fullest_page_fits_one_message() {
-    let world = World::new().await;
+    let fixture = Fixture::new().await;
     // The newest order leaves just enough room on the page for another one.
     for (key, fills) in [("k1", 0), ("k2", FILLS_PER_ORDER_MAX + 1), ("k3", 2040)] {
-        fill(&world, world.authorized(key).await.order_id, 0..fills).await;
+        fill(&fixture, fixture.authorized(key).await.order_id, 0..fills).await;
     }
-    let page = world.list(v1::ListOrdersRequest::default()).await;
+    let page = fixture.list(v1::ListOrdersRequest::default()).await;
     assert!(page.encoded_len() <= MESSAGE_BYTES_MAX, "{} bytes", page.encoded_len());
     let largest = &page.orders[1];
     assert_eq!((largest.fills.len(), page.next_before), (FILLS_PER_ORDER_MAX, largest.order_id));

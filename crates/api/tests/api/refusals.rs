@@ -10,9 +10,9 @@ use wire::v1;
 
 use testing::desk::{audit, draft, name};
 
-use crate::world::World;
+use crate::fixture::Fixture;
 
-impl World {
+impl Fixture {
     pub(crate) async fn kill_switch(&self, engaged: bool) {
         let (subject, audit) = (Subject::All, audit());
         self.trading(TradingAction::SetKillSwitch { subject, engaged, audit }).await;
@@ -35,8 +35,9 @@ fn changed(id: &str, change: impl FnOnce(&mut Account)) -> Draft {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn malformed_order_lists_all_errors() {
-    let world = World::new().await;
-    let refused = world.authorize(v1::NewOrder { time_in_force: 9, ..Default::default() }).await.unwrap_err();
+    let fixture = Fixture::new().await;
+    let refused =
+        fixture.authorize(v1::NewOrder { time_in_force: 9, ..Default::default() }).await.unwrap_err();
     assert_refused(&refused, Reason::InvalidOrder, Code::InvalidArgument);
     for field in [
         "key",
@@ -55,16 +56,16 @@ async fn malformed_order_lists_all_errors() {
         assert!(refused.message().contains(&format!("{field}: ")), "{field}: {refused:?}");
     }
     assert_eq!(api::all_reasons(&refused).len(), 12);
-    let hold = v1::NewOrder { hold_ms: u64::MAX, price: Some("1.".into()), ..world.order("k") };
-    let refused = world.authorize(hold).await.unwrap_err();
+    let hold = v1::NewOrder { hold_ms: u64::MAX, price: Some("1.".into()), ..fixture.order("k") };
+    let refused = fixture.authorize(hold).await.unwrap_err();
     assert!(refused.message().contains("hold_ms: must be at most"), "{refused:?}");
     assert!(refused.message().contains("price: "), "{refused:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn invalid_order_is_refused_with_reason() {
-    let world = World::new().await;
-    world.authorized("known").await;
+    let fixture = Fixture::new().await;
+    fixture.authorized("known").await;
     type Change = fn(&mut v1::NewOrder);
     let cases: [(Change, Reason, Code); 7] = [
         (|it| it.quantity = "0.0001".into(), Reason::InvalidOrder, Code::InvalidArgument),
@@ -80,40 +81,42 @@ async fn invalid_order_is_refused_with_reason() {
         (|it| it.key = "1264534000000-1".into(), Reason::KeyExpired, Code::FailedPrecondition),
     ];
     for (change, reason, code) in cases {
-        let mut order = world.order("k1");
+        let mut order = fixture.order("k1");
         change(&mut order);
-        assert_refused(&world.authorize(order).await.unwrap_err(), reason, code);
+        assert_refused(&fixture.authorize(order).await.unwrap_err(), reason, code);
     }
 
     let mut draft = draft("desk");
     draft.strategies[0].accounts = [name("desk")].into();
-    world.configure(draft).await;
-    let refused = world.authorize(world.order("k1")).await.unwrap_err();
+    fixture.configure(draft).await;
+    let refused = fixture.authorize(fixture.order("k1")).await.unwrap_err();
     assert_refused(&refused, Reason::NotPermitted, Code::PermissionDenied);
 
-    world.configure(testing::desk::draft("desk")).await;
+    fixture.configure(testing::desk::draft("desk")).await;
     let (key, holder) = (Key::new(0, *b"desk"), (*b"bot").into());
-    world.run(Action::Release { key, holder, token: Token::from_u64(world.token), is_failure: false }).await;
-    let refused = world.authorize(world.order("k1")).await.unwrap_err();
+    fixture
+        .run(Action::Release { key, holder, token: Token::from_u64(fixture.token), is_failure: false })
+        .await;
+    let refused = fixture.authorize(fixture.order("k1")).await.unwrap_err();
     assert_refused(&refused, Reason::Expired, Code::FailedPrecondition);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn denied_order_lists_all_reasons() {
-    let world = World::new().await;
-    let refused = || async { world.authorize(world.order("k1")).await.unwrap_err() };
-    world.configure(changed("bots", |it| it.reconciliation = true)).await;
+    let fixture = Fixture::new().await;
+    let refused = || async { fixture.authorize(fixture.order("k1")).await.unwrap_err() };
+    fixture.configure(changed("bots", |it| it.reconciliation = true)).await;
     assert_refused(&refused().await, Reason::Unreconciled, Code::FailedPrecondition);
-    world.configure(changed("bots", |it| it.limits.quantity_max = Some(name("0.5")))).await;
+    fixture.configure(changed("bots", |it| it.limits.quantity_max = Some(name("0.5")))).await;
     assert_refused(&refused().await, Reason::Limit, Code::ResourceExhausted);
-    world.configure(draft("desk")).await;
+    fixture.configure(draft("desk")).await;
 
     let (venue, audit_of) = (name("sim"), audit());
-    world.trading(TradingAction::SetBreaker { venue, forced_open: true, audit: audit_of }).await;
+    fixture.trading(TradingAction::SetBreaker { venue, forced_open: true, audit: audit_of }).await;
     assert_refused(&refused().await, Reason::BreakerOpen, Code::FailedPrecondition);
     let (subject, mode) = (Subject::Account(name("bots")), Mode::Halted);
-    world.trading(TradingAction::SetMode { subject, mode, audit: audit() }).await;
-    world.kill_switch(true).await;
+    fixture.trading(TradingAction::SetMode { subject, mode, audit: audit() }).await;
+    fixture.kill_switch(true).await;
     let refused = refused().await;
     let reasons = api::all_reasons(&refused);
     let mut codes: Vec<&str> = reasons.iter().map(|(code, _)| code.as_str()).collect();
@@ -127,26 +130,26 @@ async fn denied_order_lists_all_reasons() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn missing_or_closed_order_cannot_cancel() {
-    let world = World::new().await;
-    assert_refused(&world.cancel(1_000_000).await.unwrap_err(), Reason::UnknownOrder, Code::NotFound);
-    assert_refused(&world.get(1_000_000).await.unwrap_err(), Reason::UnknownOrder, Code::NotFound);
+    let fixture = Fixture::new().await;
+    assert_refused(&fixture.cancel(1_000_000).await.unwrap_err(), Reason::UnknownOrder, Code::NotFound);
+    assert_refused(&fixture.get(1_000_000).await.unwrap_err(), Reason::UnknownOrder, Code::NotFound);
     let foreign = v1::get_order_request::Which::ClientOrderId("qzzzz000000000aa".into());
-    assert_refused(&world.get_by(foreign).await.unwrap_err(), Reason::UnknownOrder, Code::NotFound);
+    assert_refused(&fixture.get_by(foreign).await.unwrap_err(), Reason::UnknownOrder, Code::NotFound);
     let nonsense = v1::get_order_request::Which::ClientOrderId("x".into());
-    assert_refused(&world.get_by(nonsense).await.unwrap_err(), Reason::Invalid, Code::InvalidArgument);
+    assert_refused(&fixture.get_by(nonsense).await.unwrap_err(), Reason::Invalid, Code::InvalidArgument);
 
     let evidence = changed("bots", |it| {
         assert_eq!(it.mode, AccountMode::Direct);
         it.bot_reports = Weight::Evidence;
     });
-    world.configure(evidence).await;
-    let order = world.authorized("k1").await;
+    fixture.configure(evidence).await;
+    let order = fixture.authorized("k1").await;
     let report = v1::OrderReport {
         which: Some(v1::order_report::Which::OrderId(order.order_id)),
         not_sent: true,
         ..Default::default()
     };
-    world.report(vec![report]).await.unwrap();
-    let refused = world.cancel(order.order_id).await.unwrap_err();
+    fixture.report(vec![report]).await.unwrap();
+    let refused = fixture.cancel(order.order_id).await.unwrap_err();
     assert_refused(&refused, Reason::OrderState, Code::FailedPrecondition);
 }

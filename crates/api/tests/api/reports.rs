@@ -1,6 +1,6 @@
 use wire::v1;
 
-use crate::world::World;
+use crate::fixture::Fixture;
 
 fn of(order: &v1::Order) -> v1::OrderReport {
     let which = Some(v1::order_report::Which::ClientOrderId(order.client_order_id.clone()));
@@ -22,8 +22,8 @@ fn fill(trade: &str, quantity: &str) -> v1::Fill {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn bot_report_is_shown_as_unconfirmed() {
-    let world = World::new().await;
-    let order = world.authorized("k1").await;
+    let fixture = Fixture::new().await;
+    let order = fixture.authorized("k1").await;
     let report = v1::OrderReport {
         acknowledged: true,
         venue_order_id: Some("v1".into()),
@@ -32,7 +32,7 @@ async fn bot_report_is_shown_as_unconfirmed() {
         time_ms: 7,
         ..of(&order)
     };
-    let reply = world.report(vec![report]).await.unwrap();
+    let reply = fixture.report(vec![report]).await.unwrap();
     assert!(reply.header.unwrap().serial > order.serial);
     let order = reply.results[0].order.clone().unwrap();
     assert_eq!(order.status(), v1::OrderStatus::PartiallyFilled);
@@ -46,14 +46,14 @@ async fn bot_report_is_shown_as_unconfirmed() {
         cumulative_quantity: Some("1".into()),
         ..of(&order)
     };
-    let order = world.report(vec![ended]).await.unwrap().results[0].order.clone().unwrap();
+    let order = fixture.report(vec![ended]).await.unwrap().results[0].order.clone().unwrap();
     assert_eq!((order.status(), order.filled_quantity.as_str()), (v1::OrderStatus::Filled, "1"));
     assert_eq!(order.flags, ["fills_pending", "unconfirmed"]);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn reported_facts_set_order_status() {
-    let world = World::new().await;
+    let fixture = Fixture::new().await;
     type Change = fn(&mut v1::OrderReport);
     let says: [(Change, v1::OrderStatus, Option<&str>); 5] = [
         (
@@ -81,58 +81,58 @@ async fn reported_facts_set_order_status() {
         (|it| it.acknowledged = true, v1::OrderStatus::Open, None),
     ];
     for (at, (change, status, reason)) in says.into_iter().enumerate() {
-        let order = world.authorized(&format!("k{at}")).await;
+        let order = fixture.authorized(&format!("k{at}")).await;
         let mut report = of(&order);
         change(&mut report);
-        let order = world.report(vec![report]).await.unwrap().results[0].order.clone().unwrap();
+        let order = fixture.report(vec![report]).await.unwrap().results[0].order.clone().unwrap();
         assert_eq!((order.status(), order.reason.as_deref()), (status, reason));
     }
     let unresolved = v1::ListOrdersRequest { unresolved: true, ..Default::default() };
-    assert_eq!(world.list(unresolved).await.orders.len(), 1);
+    assert_eq!(fixture.list(unresolved).await.orders.len(), 1);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn cancel_outcome_applies_to_last_cancel() {
-    let world = World::new().await;
-    let order = world.authorized("k1").await;
+    let fixture = Fixture::new().await;
+    let order = fixture.authorized("k1").await;
     let open = v1::OrderReport { acknowledged: true, ..of(&order) };
-    world.report(vec![open]).await.unwrap();
+    fixture.report(vec![open]).await.unwrap();
     for (outcome, status) in [
         (v1::CancelOutcome::Unknown, v1::OrderStatus::PendingCancel),
         (v1::CancelOutcome::Refused, v1::OrderStatus::Open),
         (v1::CancelOutcome::Done, v1::OrderStatus::Canceled),
     ] {
-        world.cancel(order.order_id).await.unwrap();
+        fixture.cancel(order.order_id).await.unwrap();
         let report = v1::OrderReport { cancel: outcome.into(), ..of(&order) };
-        let order = world.report(vec![report]).await.unwrap().results[0].order.clone().unwrap();
+        let order = fixture.report(vec![report]).await.unwrap().results[0].order.clone().unwrap();
         assert_eq!(order.status(), status, "{outcome:?}");
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn unknown_order_does_not_block_reports() {
-    let world = World::new().await;
-    let order = world.authorized("k1").await;
+    let fixture = Fixture::new().await;
+    let order = fixture.authorized("k1").await;
     let unknown = v1::OrderReport {
         which: Some(v1::order_report::Which::OrderId(1_000_000)),
         acknowledged: true,
         ..Default::default()
     };
     let known = v1::OrderReport { acknowledged: true, ..of(&order) };
-    let reply = world.report(vec![unknown.clone(), known]).await.unwrap();
+    let reply = fixture.report(vec![unknown.clone(), known]).await.unwrap();
     assert_eq!(
         (reply.results[0].order.is_none(), &*reply.results[0].denials[0].reason),
         (true, "UNKNOWN_ORDER")
     );
     assert_eq!(reply.results[1].order.as_ref().unwrap().status(), v1::OrderStatus::Open);
-    let refused = world.report(vec![unknown]).await.unwrap_err();
+    let refused = fixture.report(vec![unknown]).await.unwrap_err();
     assert_eq!(api::reason_of(&refused), Some(api::Reason::UnknownOrder));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn malformed_reports_list_all_errors() {
-    let world = World::new().await;
-    let order = world.authorized("k1").await;
+    let fixture = Fixture::new().await;
+    let order = fixture.authorized("k1").await;
     let silent = of(&order);
     let unsure = v1::OrderReport { ended: v1::OrderStatus::Canceled.into(), ..of(&order) };
     let open = v1::OrderReport { ended: v1::OrderStatus::Open.into(), acknowledged: true, ..of(&order) };
@@ -140,7 +140,7 @@ async fn malformed_reports_list_all_errors() {
     let newer = v1::OrderReport { unknown: 77, acknowledged: true, ..of(&order) };
     let half = v1::Fill { commission_asset: None, ..fill("t1", "-1") };
     let half = v1::OrderReport { fills: vec![half], ..of(&order) };
-    let refused = world.report(vec![silent, unsure, open, nameless, newer, half]).await.unwrap_err();
+    let refused = fixture.report(vec![silent, unsure, open, nameless, newer, half]).await.unwrap_err();
     assert_eq!(api::reason_of(&refused), Some(api::Reason::Invalid));
     for about in [
         "reports[0].acknowledged: missing",
@@ -160,11 +160,11 @@ async fn malformed_reports_list_all_errors() {
         venue_order_id: Some("v".into()),
         ..of(&order)
     };
-    let refused = world.report(vec![negative]).await.unwrap_err();
+    let refused = fixture.report(vec![negative]).await.unwrap_err();
     let expected =
         "reports[0].quantity must be above zero; reports[0].filled_quantity must not be below zero";
     assert_eq!(refused.message(), expected);
     let many = vec![v1::OrderReport { acknowledged: true, not_sent: true, ..of(&order) }; 17];
-    assert!(world.report(many).await.unwrap_err().message().contains("34 facts"));
-    assert_eq!(world.get(order.order_id).await.unwrap().serial, order.serial, "nothing was said of it");
+    assert!(fixture.report(many).await.unwrap_err().message().contains("34 facts"));
+    assert_eq!(fixture.get(order.order_id).await.unwrap().serial, order.serial, "nothing was said of it");
 }

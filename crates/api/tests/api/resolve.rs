@@ -10,9 +10,9 @@ use tonic::{Request, Status};
 use tonic_types::StatusExt;
 use wire::v1::{self, OrderStatus, order_service_server::OrderService};
 
-use crate::world::World;
+use crate::fixture::Fixture;
 
-impl World {
+impl Fixture {
     /// Submits a gateway order, of which the exchange reports these facts.
     async fn sent(&self, key: &str, facts: &[Fact]) -> u64 {
         let id = self.submit(self.gateway_order(key)).await.unwrap().order.unwrap().order_id;
@@ -39,54 +39,54 @@ fn filled() -> Fact {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn withheld_order_shows_its_cause() {
-    let world = World::new().await;
-    let id = world.sent("k1", &[Fact::Withheld(Text::new("the lease is free"))]).await;
-    let order = world.get(id).await.unwrap();
+    let fixture = Fixture::new().await;
+    let id = fixture.sent("k1", &[Fact::Withheld(Text::new("the lease is free"))]).await;
+    let order = fixture.get(id).await.unwrap();
     assert_eq!((order.status(), order.reason()), (OrderStatus::Denied, "the lease is free"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn each_kind_is_listed_and_resolved() {
-    let world = World::new().await;
+    let fixture = Fixture::new().await;
     for (flag, fact, reason, status) in [
         ("forgotten", Fact::Forgotten, "the exchange no longer finds this order", OrderStatus::Canceled),
         ("fills_pending", filled(), "", OrderStatus::Filled),
         ("quarantined", Fact::NotSent, "quarantined: alive and not sent", OrderStatus::Open),
     ] {
-        let id = world.sent(flag, &[Fact::Acknowledged, fact]).await;
-        let listed = world.unresolved().await.pop().unwrap();
+        let id = fixture.sent(flag, &[Fact::Acknowledged, fact]).await;
+        let listed = fixture.unresolved().await.pop().unwrap();
         assert_eq!((listed.order_id, listed.reason()), (id, reason));
         assert_eq!(listed.flags, [flag]);
 
-        let order = world.resolve(id).await.unwrap();
+        let order = fixture.resolve(id).await.unwrap();
         assert_eq!((order.status(), order.reason()), (status, "resolved by an operator: checked"));
         assert_eq!(order.flags, ["resolved"]);
-        assert_eq!(world.unresolved().await, []);
-        assert!(world.resolve(id).await.unwrap_err().message().contains("is not unresolved"));
-        assert_eq!(world.cancel(id).await.is_ok(), status == OrderStatus::Open);
+        assert_eq!(fixture.unresolved().await, []);
+        assert!(fixture.resolve(id).await.unwrap_err().message().contains("is not unresolved"));
+        assert_eq!(fixture.cancel(id).await.is_ok(), status == OrderStatus::Open);
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn absence_must_wait_at_every_level() {
     for level in [FeatureLevel(4), FeatureLevel::NEWEST] {
-        let world = World::at_level(level).await;
-        let id = world.sent("k1", &[Fact::Unknown(UnknownCause::Timeout)]).await;
-        let refused = world.resolve(id).await.unwrap_err();
+        let fixture = Fixture::at_level(level).await;
+        let id = fixture.sent("k1", &[Fact::Unknown(UnknownCause::Timeout)]).await;
+        let refused = fixture.resolve(id).await.unwrap_err();
         let wait = refused.get_details_retry_info().unwrap().retry_delay.unwrap();
         assert!(wait <= Duration::from_secs(24) && refused.message().contains("retry in"), "{refused}");
-        world.pass(wait);
-        world.tick().await;
-        assert_eq!(world.resolve(id).await.unwrap().status(), OrderStatus::NeverPlaced);
+        fixture.pass(wait);
+        fixture.tick().await;
+        assert_eq!(fixture.resolve(id).await.unwrap().status(), OrderStatus::NeverPlaced);
     }
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn missing_fills_need_the_upgrade() {
-    let world = World::at_level(FeatureLevel(4)).await;
-    let id = world.sent("k1", &[filled()]).await;
-    let before = world.get(id).await.unwrap();
-    let refused = world.resolve(id).await.unwrap_err();
+    let fixture = Fixture::at_level(FeatureLevel(4)).await;
+    let id = fixture.sent("k1", &[filled()]).await;
+    let before = fixture.get(id).await.unwrap();
+    let refused = fixture.resolve(id).await.unwrap_err();
     assert!(refused.message().contains("tenure upgrade finish"), "{refused}");
-    assert_eq!(world.unresolved().await, [before]);
+    assert_eq!(fixture.unresolved().await, [before]);
 }

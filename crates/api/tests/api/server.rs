@@ -24,7 +24,7 @@ use wire::v1::order_service_client::OrderServiceClient;
 
 use testing::node::WALL_MS;
 
-use crate::world::{World, stuck};
+use crate::fixture::{Fixture, stuck};
 
 const WAIT_TIMEOUT: Duration = Duration::from_secs(20);
 
@@ -59,8 +59,8 @@ impl Served {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn renewal_passes_while_all_watches_are_open() {
-    let world = World::new().await;
-    let served = Served::new(world.replica.clone());
+    let fixture = Fixture::new().await;
+    let served = Served::new(fixture.replica.clone());
     let channel = served.channel().await;
     let mut leases = LeaseServiceClient::new(channel.clone());
     let watch = || v1::WatchRequest { name: "desk".into() };
@@ -99,7 +99,7 @@ async fn renewal_passes_while_all_watches_are_open() {
     let renew = v1::RenewRequest {
         name: "desk".into(),
         holder: "bot".into(),
-        token: world.token,
+        token: fixture.token,
         ..Default::default()
     };
     timeout(WAIT_TIMEOUT, leases.renew(renew)).await.unwrap().unwrap();

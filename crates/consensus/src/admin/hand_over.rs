@@ -67,7 +67,7 @@ impl Admin {
         let mut leadership = self.shared.leadership.subscribe();
         let mut has_stood = false;
         loop {
-            let elected = async { drop(leadership.wait_for(|seen| seen.stamping).await) };
+            let elected = async { drop(leadership.wait_for(|seen| seen.clock_runs).await) };
             tokio::select! {
                 () = self.shared.shorter_candidate.notified() => {
                     if self.shared.is_draining() && !self.shared.out_of_service() {

@@ -21,7 +21,7 @@ impl Admin {
     pub(crate) async fn roll_day(self, sequencer: Sequencer) {
         let mut leadership = self.shared.leadership.subscribe();
         loop {
-            if leadership.wait_for(|seen| seen.stamping).await.is_err() {
+            if leadership.wait_for(|seen| seen.clock_runs).await.is_err() {
                 return;
             }
             if self.expects_new_day()

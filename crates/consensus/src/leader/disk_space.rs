@@ -11,7 +11,7 @@ use crate::write::sequencer::Sequencer;
 /// Runs for the life of the node. A record that fails is made again.
 pub(crate) async fn record(shared: Arc<Shared>, sequencer: Sequencer) {
     let mut leadership = shared.leadership.subscribe();
-    while leadership.wait_for(|seen| seen.stamping).await.is_ok() {
+    while leadership.wait_for(|seen| seen.clock_runs).await.is_ok() {
         let is_low = shared.space.is_short();
         let is_due = {
             let state = shared.state.read();

@@ -49,7 +49,7 @@ pub(crate) async fn follow(shared: Arc<Shared>, raft: Raft, sequencer: Sequencer
         let now_ns = shared.environment.clock.monotonic_ns();
         let leads = state == ServerState::Leader && leader == Some(shared.node.0);
         let before = *shared.leadership.borrow();
-        if before.stamping && !leads {
+        if before.clock_runs && !leads {
             // If this node is elected again, the failover counts from now, and not from the leader before it.
             shared.signs.heard(shared.node, before.term, now_ns);
         }
@@ -66,16 +66,16 @@ pub(crate) async fn follow(shared: Arc<Shared>, raft: Raft, sequencer: Sequencer
             }
             state_before = state;
         }
-        let stamping = leads && keep_clock(&shared, &sequencer, term, attempt);
+        let clock_runs = leads && keep_clock(&shared, &sequencer, term, attempt);
         if !leads {
             shared.as_leader.clock.stop();
         }
-        publish(&shared, Leadership { term, leader: leader.map(NodeId), stamping });
+        publish(&shared, Leadership { term, leader: leader.map(NodeId), clock_runs });
         tokio::select! {
             changed = metrics.changed() => if changed.is_err() {
                 return;
             },
-            _ = applied.changed(), if leads && !stamping => {}
+            _ = applied.changed(), if leads && !clock_runs => {}
         }
     }
 }

@@ -23,7 +23,7 @@ pub(crate) async fn tick(shared: Arc<Shared>, sequencer: Sequencer) {
     let mut leadership = shared.leadership.subscribe();
     let mut next_end = shared.next_end.subscribe();
     loop {
-        if leadership.wait_for(|seen| seen.stamping).await.is_err() {
+        if leadership.wait_for(|seen| seen.clock_runs).await.is_err() {
             return;
         }
         let wait = match until_due(&shared) {
@@ -62,7 +62,7 @@ pub(crate) async fn checkpoint(shared: Arc<Shared>, sequencer: Sequencer) {
     let mut leadership = shared.leadership.subscribe();
     let mut last = (shared.metrics.entries_active.get(), Instant::now());
     loop {
-        if leadership.wait_for(|seen| seen.stamping).await.is_err() {
+        if leadership.wait_for(|seen| seen.clock_runs).await.is_err() {
             return;
         }
         sleep(Duration::from_millis(250)).await;

@@ -19,7 +19,7 @@ pub(crate) async fn record(shared: Arc<Shared>, sequencer: Sequencer) {
     let mut leadership = shared.leadership.subscribe();
     let mut paused_ms = 0;
     loop {
-        if leadership.wait_for(|seen| seen.stamping).await.is_err() {
+        if leadership.wait_for(|seen| seen.clock_runs).await.is_err() {
             return;
         }
         if let Some(reading) = due_reading(&shared, paused_ms) {

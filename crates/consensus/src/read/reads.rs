@@ -224,11 +224,11 @@ async fn lead_round(shared: &Shared, rounds: &Rounds) -> Option<ReadProof> {
     let leads = |seen: &Leadership| seen.leader == Some(shared.node);
     let planted_index = planted::is_active(Bug::IndexBeforeOwnEntry).then(|| shared.applied.borrow().index);
 
-    // A new leader does not know yet what is committed. The clock of its term starts (`stamping`) once its first entry is
+    // A new leader does not know yet what is committed. The clock of its term starts (`clock_runs`) once its first entry is
     // applied here, and with it everything of the earlier terms.
-    let clock_or_deposed = leadership.wait_for(|seen| !leads(seen) || seen.stamping);
+    let clock_or_deposed = leadership.wait_for(|seen| !leads(seen) || seen.clock_runs);
     let current = *timeout(LEADER_WAIT, clock_or_deposed).await.ok()?.ok()?;
-    if !current.stamping {
+    if !current.clock_runs {
         return None;
     }
     let term = current.term;

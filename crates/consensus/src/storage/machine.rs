@@ -269,7 +269,7 @@ impl RaftStateMachine<TypeConfig> for Machine {
             if let Some(responder) = responder {
                 responder.send(outcomes);
             } else if planted::is_active(Bug::SentWhileApplied) {
-                self.shared.as_leader.orders.tell(term, &outcomes).await;
+                self.shared.as_leader.orders.pass_on(term, &outcomes).await;
             }
             self.publish_applied();
         }

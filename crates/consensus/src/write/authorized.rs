@@ -67,7 +67,7 @@ impl OrderSink {
 
     /// Passes authorised orders to the controller, in the order of the log. `term` is the one in which this process
     /// proposed the entry.
-    pub(crate) async fn tell(&self, term: u64, outcomes: &[Outcome]) {
+    pub(crate) async fn pass_on(&self, term: u64, outcomes: &[Outcome]) {
         let Some((sender, _)) = self.controller.get() else { return };
 
         for Outcome { made, repeated, answer } in outcomes {

@@ -16,7 +16,7 @@ use domain::{Command, State};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 use tokio::time::{Instant, sleep_until};
 
-use crate::limits::{BATCH_BYTES_MAX, BATCH_COMMANDS_MAX, ROOM_LOOK, ROOM_WAIT};
+use crate::limits::{BATCH_BYTES_MAX, BATCH_COMMANDS_MAX, ROOM_CHECK_INTERVAL, ROOM_WAIT};
 use crate::write::verdict::{OverloadReason, Verdict};
 
 /// Commands that are proposed together.
@@ -96,7 +96,7 @@ impl Backlog {
         tokio::select! {
             biased;
             () = sleep_until(self.check_room_at), if !self.awaiting_room.is_empty() => {
-                self.check_room_at = Instant::now() + ROOM_LOOK;
+                self.check_room_at = Instant::now() + ROOM_CHECK_INTERVAL;
                 Next::CheckRoom
             }
             next = self.queue.recv() => next.map_or(Next::Closed, Next::Submission),
@@ -168,7 +168,7 @@ impl Backlog {
     fn wait_for_room(&mut self, submission: Submission) {
         let now = Instant::now();
         if self.awaiting_room.is_empty() {
-            self.check_room_at = now + ROOM_LOOK;
+            self.check_room_at = now + ROOM_CHECK_INTERVAL;
         }
         self.awaiting_room.push_back((now, submission));
     }

@@ -144,7 +144,7 @@ impl SequencerTask {
             }
 
             let current = self.wait_for_clock(&mut leadership).await;
-            if !current.stamping {
+            if !current.clock_runs {
                 self.backlog.refuse(first, || Verdict::NotLeader(current.leader));
                 continue;
             }
@@ -164,7 +164,7 @@ impl SequencerTask {
         loop {
             tokio::select! {
                 Some(outcomes) = self.in_flight.next() => self.outcomes_in_flight -= outcomes,
-                seen = leadership.wait_for(|seen| seen.stamping || seen.leader != Some(me)) => {
+                seen = leadership.wait_for(|seen| seen.clock_runs || seen.leader != Some(me)) => {
                     return *seen.expect("the sender is in `shared`");
                 }
             }
@@ -231,7 +231,7 @@ impl SequencerTask {
                     }
 
                     // Only this call starts a request to an exchange. It comes before any client gets its answer.
-                    shared.as_leader.orders.tell(term, &written.data).await;
+                    shared.as_leader.orders.pass_on(term, &written.data).await;
                     distribute(written.data, submitters);
                 }
                 Ok(Err(ClientWriteError::ForwardToLeader(forward))) => {

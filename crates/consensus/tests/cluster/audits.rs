@@ -4,7 +4,7 @@ use consensus::AuditQuery;
 use domain::Audit;
 use domain::{Action, Serial};
 
-use crate::world::{World, audit};
+use crate::cluster::{Cluster, audit};
 
 /// Some thousand acts fit into one file.
 const ACTS: u64 = 9_000;
@@ -14,7 +14,7 @@ const BREAKER_EVERY: u64 = 1_000;
 
 #[tokio::test(start_paused = true)]
 async fn audit_pages_cover_all_files() {
-    let world = World::founded(1).await;
+    let cluster = Cluster::founded(1).await;
     let act = |number: u64| {
         let is_breaker = number.is_multiple_of(BREAKER_EVERY);
         let action = if is_breaker { "breaker open" } else { "test" }.to_owned();
@@ -22,10 +22,10 @@ async fn audit_pages_cover_all_files() {
         Action::Audit(Box::new(Audit { action, subject, reason: number.to_string(), ..audit() }))
     };
     for part in (0..ACTS).collect::<Vec<_>>().chunks(500) {
-        let outcomes = world.replica(1).propose(part.iter().map(|number| act(*number)).collect()).await;
+        let outcomes = cluster.replica(1).propose(part.iter().map(|number| act(*number)).collect()).await;
         assert!(outcomes.iter().all(Result::is_ok));
     }
-    assert!(world.replica(1).local().sealed_history().len() >= 2, "some are in files");
+    assert!(cluster.replica(1).local().sealed_history().len() >= 2, "some are in files");
 
     for (limit, subject, expected) in [
         (4, "", vec![8_000, 7_000, 6_000, 5_000, 4_000, 3_000, 2_000, 1_000, 0]),
@@ -36,7 +36,7 @@ async fn audit_pages_cover_all_files() {
             AuditQuery { action: "breaker".into(), subject: subject.into(), before: Serial(u64::MAX), limit };
         let mut found: Vec<u64> = Vec::new();
         loop {
-            let page = world.replica(1).archive().audits(query.clone()).await.expect("the files are whole");
+            let page = cluster.replica(1).archive().audits(query.clone()).await.expect("the files are whole");
             assert!(page.records.len() <= limit);
             found.extend(
                 page.records.iter().map(|record| record.audit.reason.parse::<u64>().expect("a number")),

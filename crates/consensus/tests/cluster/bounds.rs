@@ -10,7 +10,7 @@ use domain::trading::scope::Subject;
 use domain::{Action, Answer, Expiry, Outcome, SetCondition};
 use tokio::time::{Instant, sleep, sleep_until};
 
-use crate::world::{World, key};
+use crate::cluster::{Cluster, key};
 
 const FULL: ProposeError = ProposeError::Overloaded("too many outcomes kept for deduplication");
 
@@ -34,40 +34,40 @@ fn kill() -> Action {
 }
 
 /// Returns three nodes with a long value at `k`.
-async fn world() -> World {
-    let mut world = World::new();
+async fn cluster() -> Cluster {
+    let mut cluster = Cluster::new();
     // The store would hold every answer in full.
-    world.keeps_state = false;
-    world.found(3).await;
-    let leader = world.leader().await;
-    world.propose(leader, set(&[7; VALUE_BYTES_MAX], SetCondition::Always, false)).await;
-    world
+    cluster.keeps_state = false;
+    cluster.found(3).await;
+    let leader = cluster.leader().await;
+    cluster.propose(leader, set(&[7; VALUE_BYTES_MAX], SetCondition::Always, false)).await;
+    cluster
 }
 
 /// Proposes more commands than the deduplication table holds. The outcome of each contains the long value that it
 /// found.
-async fn fill(world: &World, leader: u64) -> Vec<Result<Outcome, ProposeError>> {
+async fn fill(cluster: &Cluster, leader: u64) -> Vec<Result<Outcome, ProposeError>> {
     let ask = || (0..1024).map(|_| set(b"", SetCondition::IfAbsent, true)).collect::<Vec<_>>();
     let mut results = Vec::new();
     while results.len() < OUTCOMES_BYTES_MAX / VALUE_BYTES_MAX {
-        results.extend(world.replica(leader).propose(ask()).await);
+        results.extend(cluster.replica(leader).propose(ask()).await);
     }
     results
 }
 
 #[tokio::test(start_paused = true)]
 async fn commands_wait_for_room_in_order() {
-    let world = world().await;
-    let leader = world.leader().await;
+    let cluster = cluster().await;
+    let leader = cluster.leader().await;
     let other = 1 + leader % 3;
     let from = Instant::now();
-    let results = fill(&world, leader).await;
+    let results = fill(&cluster, leader).await;
     assert!(results.contains(&Err(FULL)), "nothing more can be remembered");
     let oldest_goes = from + Duration::from_millis(VALID_MS);
     sleep_until(oldest_goes - Duration::from_millis(900)).await;
 
-    let here = world.replica(leader).propose((0..500).map(|_| increment()).collect());
-    let there = world.replica(other).propose((0..500).map(|_| increment()).collect());
+    let here = cluster.replica(leader).propose((0..500).map(|_| increment()).collect());
+    let there = cluster.replica(other).propose((0..500).map(|_| increment()).collect());
     let (here, there) = tokio::join!(here, there);
     assert!(Instant::now() >= oldest_goes, "nothing is forgotten early");
     for results in [&here, &there] {
@@ -80,26 +80,26 @@ async fn commands_wait_for_room_in_order() {
             .collect();
         assert!(counted.is_sorted(), "{counted:?}");
     }
-    world.agree().await;
+    cluster.agree().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn full_deduplication_table_refuses_commands() {
-    let world = world().await;
-    let leader = world.leader().await;
+    let cluster = cluster().await;
+    let leader = cluster.leader().await;
     let other = 1 + leader % 3;
-    let first = world.replica(other).propose_as([1; 16], increment()).await.expect("there is room");
+    let first = cluster.replica(other).propose_as([1; 16], increment()).await.expect("there is room");
 
-    let results = fill(&world, leader).await;
+    let results = fill(&cluster, leader).await;
     // The last entry was proposed with room for answers without a value: `apply` itself refused the rest.
     let taken = results.iter().filter(|result| result.is_ok()).count();
     assert!(taken.abs_diff(OUTCOMES_BYTES_MAX / (VALUE_BYTES_MAX + OUTCOME_BYTES)) <= 1, "{taken}");
     assert!(results[taken..].iter().all(|result| *result == Err(FULL)));
 
-    let metrics = world.replica(leader).metrics();
+    let metrics = cluster.replica(leader).metrics();
     let proposed = metrics.commands_proposed.get();
     for at in [leader, other] {
-        for result in world.replica(at).propose((0..500).map(|_| increment()).collect()).await {
+        for result in cluster.replica(at).propose((0..500).map(|_| increment()).collect()).await {
             assert_eq!(result, Err(FULL));
         }
     }
@@ -107,11 +107,11 @@ async fn full_deduplication_table_refuses_commands() {
     assert!(metrics.commands_proposed.get() - proposed < 500, "nothing but ticks");
     // Repeated commands, and commands that stop trading, do not wait meanwhile.
     let asks = Instant::now();
-    let late = world.replica(leader).propose(vec![increment()]);
+    let late = cluster.replica(leader).propose(vec![increment()]);
     let others = async {
-        let again = world.replica(other).propose_as([1; 16], increment()).await.expect("it takes no room");
+        let again = cluster.replica(other).propose_as([1; 16], increment()).await.expect("it takes no room");
         assert!(again.repeated && again.made == first.made, "{again:?}");
-        let stopped = world.replica(other).propose_as([2; 16], kill()).await.expect("room is kept for it");
+        let stopped = cluster.replica(other).propose_as([2; 16], kill()).await.expect("room is kept for it");
         assert!(matches!(stopped.answer, Answer::Trading(_)), "{stopped:?}");
         asks.elapsed()
     };
@@ -121,7 +121,7 @@ async fn full_deduplication_table_refuses_commands() {
 
     // Ticks go on, and with time there is room again.
     sleep(Duration::from_secs(11)).await;
-    let outcome = world.propose(other, increment()).await;
+    let outcome = cluster.propose(other, increment()).await;
     assert_eq!(outcome.answer, Answer::Integer(2), "what was refused did not run");
-    world.agree().await;
+    cluster.agree().await;
 }

@@ -6,13 +6,13 @@ use std::time::Duration;
 use domain::{Action, Expiry, SetCondition};
 use tokio::time::sleep;
 
+use crate::cluster::{Cluster, key};
 use crate::failover::acquire;
-use crate::world::{World, key};
 
 /// Each node's wall clock is different.
 #[tokio::test(start_paused = true)]
 async fn expiry_time_is_equal_on_all_nodes() {
-    let world = World::founded(3).await;
+    let cluster = Cluster::founded(3).await;
     for at in 1..=3 {
         let named = 1_700_000_100_000 + at as i64;
         let set = Action::Set {
@@ -22,9 +22,9 @@ async fn expiry_time_is_equal_on_all_nodes() {
             expiry: Expiry::AtWallMs(named),
             previous: false,
         };
-        world.propose(at, set).await;
+        cluster.propose(at, set).await;
         for asked in 1..=3 {
-            let reading = world.replica(asked).read().await.expect("a quorum");
+            let reading = cluster.replica(asked).read().await.expect("a quorum");
             let end = reading.state().get(&key("k")).and_then(|entry| entry.expires_at).expect("it ends");
             assert_eq!(reading.wall_zero.wall_ms(end), named, "set at node {at}, asked of node {asked}");
         }
@@ -34,18 +34,18 @@ async fn expiry_time_is_equal_on_all_nodes() {
 /// The first leader's clock runs on after its last entry, and the next leader's does not begin there.
 #[tokio::test(start_paused = true)]
 async fn old_reading_shortens_no_new_lease() {
-    let mut world = World::founded(3).await;
-    let leader = world.leader().await;
+    let mut cluster = Cluster::founded(3).await;
+    let leader = cluster.leader().await;
     let other = 1 + leader % 3;
-    world.increment(other, "n").await;
-    let written = world.replica(other).local().now();
+    cluster.increment(other, "n").await;
+    let written = cluster.replica(other).local().now();
     // The clock of the test is paused. An idle cluster writes no timestamps, so its log time gets ahead of the log.
     sleep(Duration::from_millis(2_500)).await;
-    let reading = world.replica(other).read().await.expect("a quorum");
+    let reading = cluster.replica(other).read().await.expect("a quorum");
     assert!(reading.now(&reading.state()) >= written.plus_ms(2_000));
-    world.kill(leader).await;
-    world.propose(other, acquire("desk", "bot", 3_000)).await;
-    world.agree().await;
+    cluster.kill(leader).await;
+    cluster.propose(other, acquire("desk", "bot", 3_000)).await;
+    cluster.agree().await;
     let state = reading.state();
     let left_ms = state.get(&key("desk")).and_then(|lease| lease.remaining_ms(reading.now(&state)));
     assert!(left_ms > Some(2_500), "{left_ms:?}");
@@ -53,11 +53,14 @@ async fn old_reading_shortens_no_new_lease() {
 
 #[tokio::test(start_paused = true)]
 async fn idle_lease_costs_one_sync_a_tick() {
-    let world = World::founded(3).await;
-    world.propose(1, acquire("lease", "bot", 60_000)).await;
+    let cluster = Cluster::founded(3).await;
+    cluster.propose(1, acquire("lease", "bot", 60_000)).await;
     sleep(Duration::from_secs(1)).await;
     let count = |id| {
-        (world.replica(id).log_metrics().syncs.load(Ordering::Relaxed), world.replica(id).status().applied)
+        (
+            cluster.replica(id).log_metrics().syncs.load(Ordering::Relaxed),
+            cluster.replica(id).status().applied,
+        )
     };
     let before = [1, 2, 3].map(count);
     sleep(Duration::from_secs(5)).await;

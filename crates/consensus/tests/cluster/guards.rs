@@ -6,15 +6,15 @@ use consensus::{AdminError, Change};
 use domain::NodeId;
 use tokio::time::{sleep, timeout};
 
+use crate::cluster::{Cluster, audit};
 use crate::membership::add_learner;
-use crate::world::{World, audit};
 
 /// Longer than an election takes after a vote was given away.
 const ELECTED_WITHIN: Duration = Duration::from_secs(5);
 
 /// Returns the reason of a refusal.
-async fn refused(world: &World, at: u64, change: Change) -> String {
-    match world.replica(at).change(change.clone(), audit()).await {
+async fn refused(cluster: &Cluster, at: u64, change: Change) -> String {
+    match cluster.replica(at).change(change.clone(), audit()).await {
         Err(AdminError::Refused(why)) => why,
         other => panic!("{change:?}: {other:?}"),
     }
@@ -30,95 +30,95 @@ fn end_drain(node: u64) -> Change {
 
 #[tokio::test(start_paused = true)]
 async fn removal_without_majority_is_refused() {
-    let mut world = World::founded(3).await;
-    let leader = world.leader().await;
+    let mut cluster = Cluster::founded(3).await;
+    let leader = cluster.leader().await;
     let (alive, dead) = (1 + leader % 3, 1 + (leader + 1) % 3);
-    world.kill(dead).await;
-    let why = refused(&world, leader, Change::Remove(NodeId(alive))).await;
+    cluster.kill(dead).await;
+    let why = refused(&cluster, leader, Change::Remove(NodeId(alive))).await;
     assert!(why.contains(&format!("node {dead} (node{dead}) would not answer")), "{why}");
-    world.increment(leader, "n").await;
-    world
+    cluster.increment(leader, "n").await;
+    cluster
         .replica(leader)
         .change(Change::Remove(NodeId(dead)), audit())
         .await
         .expect("the right one is removed");
-    world.increment(leader, "n").await;
+    cluster.increment(leader, "n").await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn promotion_without_majority_is_refused() {
-    let mut world = World::founded(3).await;
-    let leader = world.leader().await;
-    let newcomer = add_learner(&mut world, leader).await;
+    let mut cluster = Cluster::founded(3).await;
+    let leader = cluster.leader().await;
+    let newcomer = add_learner(&mut cluster, leader).await;
     let dead = 1 + leader % 3;
     for node in [newcomer, dead] {
-        world.kill(node).await;
+        cluster.kill(node).await;
     }
-    let why = refused(&world, leader, Change::Promote(NodeId(newcomer))).await;
+    let why = refused(&cluster, leader, Change::Promote(NodeId(newcomer))).await;
     assert!(why.contains(&format!("node {dead}")) && why.contains(&format!("node {newcomer}")), "{why}");
-    world.increment(leader, "n").await;
+    cluster.increment(leader, "n").await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn last_possible_leader_is_not_drained() {
-    let world = World::founded(3).await;
-    let leader = world.leader().await;
+    let cluster = Cluster::founded(3).await;
+    let leader = cluster.leader().await;
     let followers = [1 + leader % 3, 1 + (leader + 1) % 3];
     for follower in followers {
-        world.replica(leader).change(drain(follower), audit()).await.expect("another can lead");
+        cluster.replica(leader).change(drain(follower), audit()).await.expect("another can lead");
     }
     for change in [drain(leader), Change::Transfer(None), Change::Transfer(Some(NodeId(followers[0])))] {
-        let why = refused(&world, followers[0], change.clone()).await;
+        let why = refused(&cluster, followers[0], change.clone()).await;
         assert!(why.contains(&format!("node {} (node{}) is draining", followers[0], followers[0])), "{why}");
-        let written = timeout(Duration::from_millis(100), world.increment(followers[1], "n")).await;
+        let written = timeout(Duration::from_millis(100), cluster.increment(followers[1], "n")).await;
         assert!(written.is_ok(), "no writes after {change:?}");
     }
-    assert!(!world.replica(leader).is_draining());
+    assert!(!cluster.replica(leader).is_draining());
 }
 
 #[tokio::test(start_paused = true)]
 async fn drain_ends_without_a_leader() {
-    let mut world = World::founded(3).await;
-    let leader = world.leader().await;
+    let mut cluster = Cluster::founded(3).await;
+    let leader = cluster.leader().await;
     let followers = [1 + leader % 3, 1 + (leader + 1) % 3];
     for follower in followers {
-        world.replica(leader).change(drain(follower), audit()).await.expect("another can lead");
+        cluster.replica(leader).change(drain(follower), audit()).await.expect("another can lead");
     }
-    world.kill(leader).await;
+    cluster.kill(leader).await;
     sleep(ELECTED_WITHIN).await;
-    world.replica(followers[1]).change(end_drain(followers[0]), audit()).await.expect("it needs no leader");
-    assert_eq!(world.leader().await, followers[0]);
+    cluster.replica(followers[1]).change(end_drain(followers[0]), audit()).await.expect("it needs no leader");
+    assert_eq!(cluster.leader().await, followers[0]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn failed_hand_over_causes_new_election() {
-    let mut world = World::founded(3).await;
-    let leader = world.leader().await;
+    let mut cluster = Cluster::founded(3).await;
+    let leader = cluster.leader().await;
     let successor = 1 + leader % 3;
-    let (replica, before) = (world.replica(leader).clone(), world.replica(leader).status().last_log);
+    let (replica, before) = (cluster.replica(leader).clone(), cluster.replica(leader).status().last_log);
     let transfer = Change::Transfer(Some(NodeId(successor)));
     let transferred = tokio::spawn(async move { replica.change(transfer, audit()).await });
     // The audit is recorded once the successor has agreed.
     for turn in 0.. {
-        if world.replica(leader).status().last_log > before {
+        if cluster.replica(leader).status().last_log > before {
             break;
         }
         assert!(turn < 100_000, "nothing is recorded");
         tokio::task::yield_now().await;
     }
-    world.kill(successor).await;
+    cluster.kill(successor).await;
     let transferred = transferred.await.expect("it ends");
     assert!(matches!(transferred, Err(AdminError::Refused(_))), "{transferred:?}");
-    let written = timeout(ELECTED_WITHIN, world.increment(leader, "n")).await;
+    let written = timeout(ELECTED_WITHIN, cluster.increment(leader, "n")).await;
     assert!(written.is_ok(), "no writes after a hand-over that failed");
 }
 
 #[tokio::test(start_paused = true)]
 async fn silent_voter_is_not_up() {
-    let world = World::founded(3).await;
-    let leader = world.leader().await;
+    let cluster = Cluster::founded(3).await;
+    let leader = cluster.leader().await;
     let silent = 1 + leader % 3;
-    let status = |node| world.replica(node).status();
+    let status = |node| cluster.replica(node).status();
     let until_tolerated = async |voters| {
         let tolerated = async {
             while status(leader).failure_tolerance() != Some(voters) {
@@ -128,33 +128,33 @@ async fn silent_voter_is_not_up() {
         timeout(ELECTED_WITHIN, tolerated).await.unwrap_or_else(|_| panic!("{:?}", status(leader)));
     };
     until_tolerated(1).await;
-    world.isolate(silent);
+    cluster.isolate(silent);
     until_tolerated(0).await;
     sleep(Duration::from_secs(3)).await;
     assert!(!status(silent).connected && status(leader).connected);
-    world.heal();
+    cluster.heal();
     until_tolerated(1).await;
     assert!(status(silent).connected);
-    world.isolate(leader);
+    cluster.isolate(leader);
     sleep(ELECTED_WITHIN).await;
     assert!(!status(leader).connected, "it may still believe to lead, and serves nobody");
 }
 
 #[tokio::test(start_paused = true)]
 async fn leader_measures_clock_differences() {
-    let world = World::founded(3).await;
-    let leader = world.leader().await;
+    let cluster = Cluster::founded(3).await;
+    let leader = cluster.leader().await;
     let other = 1 + leader % 3;
     let compared = async {
         loop {
-            if let Some(ahead_ms) = world.replica(leader).status().clocks.get(&NodeId(other)) {
+            if let Some(ahead_ms) = cluster.replica(leader).status().clocks.get(&NodeId(other)) {
                 return *ahead_ms;
             }
             sleep(Duration::from_millis(100)).await;
         }
     };
     let ahead_ms = timeout(Duration::from_secs(30), compared).await.expect("clocks are compared");
-    // In this world the clock of node n is fast by n times 1,234.57 ms.
+    // In this cluster the clock of node n is fast by n times 1,234.57 ms.
     let expected = 1_234.567_89 * (other as f64 - leader as f64);
     assert!((ahead_ms as f64 - expected).abs() < 3.0, "{ahead_ms} ms and not {expected}");
 }

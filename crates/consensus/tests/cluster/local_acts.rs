@@ -6,8 +6,8 @@ use consensus::{Change, ProposeError};
 use domain::{Action, NodeId, Token};
 use tokio::time::{sleep, timeout};
 
+use crate::cluster::{Cluster, audit, key};
 use crate::orders::{acquire, configure, draft, submission};
-use crate::world::{World, audit, key};
 
 /// Long enough for the other nodes to elect a leader.
 const ELECTED_WITHIN: Duration = Duration::from_secs(2);
@@ -20,78 +20,78 @@ fn batch(number: u32, token: Token) -> Action {
     Action::Transaction { guards: Vec::new(), actions: vec![order(number, token)] }
 }
 
-/// Returns a world with a desk, its leader, and the token of the lease for orders.
-async fn trading() -> (World, u64, Token) {
-    let world = World::founded(3).await;
-    let leader = world.leader().await;
-    configure(&world, leader, draft(0)).await;
-    let token = acquire(&world, leader).await;
-    world.agree().await;
-    (world, leader, token)
+/// Returns a cluster with a desk, its leader, and the token of the lease for orders.
+async fn trading() -> (Cluster, u64, Token) {
+    let cluster = Cluster::founded(3).await;
+    let leader = cluster.leader().await;
+    configure(&cluster, leader, draft(0)).await;
+    let token = acquire(&cluster, leader).await;
+    cluster.agree().await;
+    (cluster, leader, token)
 }
 
-fn orders_at(world: &World, node: u64) -> usize {
-    world.replica(node).local().orders().len()
+fn orders_at(cluster: &Cluster, node: u64) -> usize {
+    cluster.replica(node).local().orders().len()
 }
 
 #[tokio::test(start_paused = true)]
 async fn stopped_node_refuses_orders_and_batches() {
-    let (world, leader, token) = trading().await;
+    let (cluster, leader, token) = trading().await;
     let follower = 1 + leader % 3;
     for node in [leader, follower] {
-        let stop = world.replica(node).stop_trading();
+        let stop = cluster.replica(node).stop_trading();
         for action in [order(1, token), batch(2, token)] {
-            let refused = world.replica(node).propose(vec![action]).await;
+            let refused = cluster.replica(node).propose(vec![action]).await;
             assert_eq!(refused, [Err(ProposeError::NoQuorum)]);
         }
-        world.increment(node, "n").await;
+        cluster.increment(node, "n").await;
         drop(stop);
     }
-    assert_eq!(orders_at(&world, leader), 0);
+    assert_eq!(orders_at(&cluster, leader), 0);
 }
 
 #[tokio::test(start_paused = true)]
 async fn pending_order_is_refused_after_stop() {
-    let (world, leader, token) = trading().await;
+    let (cluster, leader, token) = trading().await;
     let follower = 1 + leader % 3;
     // The follower sends both commands to a leader that hears nothing.
-    world.isolate(leader);
-    let replica = world.replica(follower).clone();
+    cluster.isolate(leader);
+    let replica = cluster.replica(follower).clone();
     let increment = Action::Increment { key: key("n"), by: 1 };
     let pending = tokio::spawn(async move {
         tokio::join!(replica.propose(vec![batch(1, token)]), replica.propose(vec![increment]))
     });
     sleep(Duration::from_millis(10)).await;
-    let _stop = world.replica(follower).stop_trading();
+    let _stop = cluster.replica(follower).stop_trading();
     let (order, other) = timeout(ELECTED_WITHIN, pending).await.expect("a new leader").expect("it ends");
     assert_eq!(order, [Err(ProposeError::Unknown)], "the first leader may have executed it");
     assert!(other[0].is_ok(), "{other:?}");
-    assert_eq!(orders_at(&world, follower), 0);
+    assert_eq!(orders_at(&cluster, follower), 0);
 }
 
 #[tokio::test(start_paused = true)]
 async fn stopped_leader_takes_no_forwarded_order() {
-    let (world, leader, token) = trading().await;
-    let _stop = world.replica(leader).stop_trading();
-    let refused = world.replica(1 + leader % 3).propose(vec![batch(1, token)]).await;
+    let (cluster, leader, token) = trading().await;
+    let _stop = cluster.replica(leader).stop_trading();
+    let refused = cluster.replica(1 + leader % 3).propose(vec![batch(1, token)]).await;
     assert_eq!(refused, [Err(ProposeError::NoQuorum)]);
-    assert_eq!(orders_at(&world, leader), 0);
+    assert_eq!(orders_at(&cluster, leader), 0);
 }
 
 #[tokio::test(start_paused = true)]
 async fn drain_stops_trading_without_its_client() {
     for is_leader in [true, false] {
-        let (world, leader, _) = trading().await;
+        let (cluster, leader, _) = trading().await;
         let node = if is_leader { leader } else { 1 + leader % 3 };
-        world.isolate(node);
+        cluster.isolate(node);
         let drain = Change::Drain { node: NodeId(node), undo: false };
-        let replica = world.replica(node);
+        let replica = cluster.replica(node);
         let left = timeout(Duration::from_millis(1500), replica.change(drain, audit())).await;
         assert!(left.is_err(), "the client gives up first: {left:?}");
         assert!(replica.is_trading_stopped());
         sleep(Duration::from_secs(15)).await;
         assert!(replica.is_draining() && replica.is_trading_stopped());
-        world.heal();
+        cluster.heal();
         let traded = async {
             while replica.is_trading_stopped() {
                 sleep(Duration::from_millis(50)).await;
@@ -104,14 +104,14 @@ async fn drain_stops_trading_without_its_client() {
 
 #[tokio::test(start_paused = true)]
 async fn drain_with_quorum_does_not_stop_trading() {
-    let (world, leader, token) = trading().await;
-    let replica = world.replica(leader).clone();
+    let (cluster, leader, token) = trading().await;
+    let replica = cluster.replica(leader).clone();
     let drain = Change::Drain { node: NodeId(leader), undo: false };
     let drained = tokio::spawn(async move { replica.change(drain, audit()).await });
     for number in 1..4 {
-        let answers = world.replica(leader).propose(vec![order(number, token)]).await;
+        let answers = cluster.replica(leader).propose(vec![order(number, token)]).await;
         assert!(answers[0].is_ok(), "{answers:?}");
     }
     drained.await.expect("it ends").expect("another node leads");
-    assert!(!world.replica(leader).is_trading_stopped());
+    assert!(!cluster.replica(leader).is_trading_stopped());
 }

@@ -8,19 +8,19 @@ use domain::{Action, Audit, HistoryRecord, Serial};
 use store::History;
 use tokio::time::sleep;
 
+use crate::cluster::{Cluster, audit};
 use crate::storage::{file, until};
-use crate::world::{World, audit};
 
 const FILES: u64 = HISTORY_FILES_LISTED_MAX as u64 + 3;
 
 /// Records in one proposal. The first of them has the action `first`.
 const RECORDS: usize = 1024;
 
-async fn fill(world: &World, node: u64) {
+async fn fill(cluster: &Cluster, node: u64) {
     let act = |action: &str| Action::Audit(Box::new(Audit { action: action.into(), ..audit() }));
     for _ in 0..FILES as usize * HISTORY_RECORDS_PER_FILE / RECORDS {
         let actions = [vec![act("first")], vec![act("other"); RECORDS - 1]].concat();
-        assert!(world.replica(node).propose(actions).await.iter().all(Result::is_ok));
+        assert!(cluster.replica(node).propose(actions).await.iter().all(Result::is_ok));
     }
 }
 
@@ -36,32 +36,32 @@ fn other_first_file(bytes: Vec<u8>) -> Vec<u8> {
 
 #[tokio::test(start_paused = true)]
 async fn unlisted_files_are_fetched_and_verified() {
-    let mut world = World::new();
-    world.retain_bytes = 1;
-    world.found(3).await;
-    let leader = world.leader().await;
+    let mut cluster = Cluster::new();
+    cluster.retain_bytes = 1;
+    cluster.found(3).await;
+    let leader = cluster.leader().await;
     let behind = 1 + leader % 3;
     let third = 6 - leader - behind;
-    world.kill(behind).await;
-    fill(&world, leader).await;
-    let replica = world.replica(leader).clone();
+    cluster.kill(behind).await;
+    fill(&cluster, leader).await;
+    let replica = cluster.replica(leader).clone();
     assert_eq!(replica.local().sealed_history().len(), HISTORY_FILES_LISTED_MAX);
     until("the log is purged", || replica.status().purged > 50).await;
-    let sound = world.disks[&leader].bytes(&file(1)).expect("it was sealed");
-    world.disks[&leader].overwrite(&file(1), &other_first_file(sound.clone()));
+    let sound = cluster.disks[&leader].bytes(&file(1)).expect("it was sealed");
+    cluster.disks[&leader].overwrite(&file(1), &other_first_file(sound.clone()));
     assert_eq!(replica.archive().check_chain().await.expect("the files are sound").broken, Some(2));
 
     // File 2 needs the chain of file 1, so the leader's wrong one costs both.
-    world.isolate(third);
-    world.start(behind).await;
-    let (returned, metrics) = (world.replica(behind).clone(), world.replica(behind).metrics());
+    cluster.isolate(third);
+    cluster.start(behind).await;
+    let (returned, metrics) = (cluster.replica(behind).clone(), cluster.replica(behind).metrics());
     until("it has the sound files", || metrics.history_files_fetched.get() == FILES - 2).await;
     sleep(Duration::from_secs(5)).await;
-    assert_eq!((metrics.history_files_missing.get(), world.disks[&behind].bytes(&file(1))), (2, None));
+    assert_eq!((metrics.history_files_missing.get(), cluster.disks[&behind].bytes(&file(1))), (2, None));
 
-    world.heal();
+    cluster.heal();
     until("all files are indexed", || returned.archive().indexed() == FILES).await;
-    assert_eq!(world.disks[&behind].bytes(&file(1)), Some(sound));
+    assert_eq!(cluster.disks[&behind].bytes(&file(1)), Some(sound));
 
     let mut query =
         AuditQuery { action: "first".into(), subject: String::new(), before: Serial(u64::MAX), limit: 36 };

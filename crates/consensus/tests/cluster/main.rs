@@ -4,6 +4,7 @@
 
 mod audits;
 mod bounds;
+mod cluster;
 mod evidence;
 mod expiry;
 mod failover;
@@ -21,4 +22,3 @@ mod snapshots;
 mod space;
 mod storage;
 mod upgrade;
-mod world;

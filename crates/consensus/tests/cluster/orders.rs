@@ -18,7 +18,7 @@ use domain::trading::{Day, Draft};
 use domain::{Action, Answer, Decimal, LeaseName, Token};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::world::{World, audit, key};
+use crate::cluster::{Cluster, audit, key};
 
 const MINUTES_OF_A_DAY: i32 = 24 * 60;
 
@@ -76,17 +76,17 @@ pub fn draft(day_offset_minutes: i32) -> Draft {
     }
 }
 
-pub async fn configure(world: &World, at: u64, draft: Draft) {
+pub async fn configure(cluster: &Cluster, at: u64, draft: Draft) {
     let action =
         TradingAction::Configure { draft, expected: None, tag: Tag::of(7), audit: Box::new(audit()) };
-    let outcome = world.propose(at, Action::Trading(Box::new(action))).await;
+    let outcome = cluster.propose(at, Action::Trading(Box::new(action))).await;
     let Answer::Trading(answer) = outcome.answer else { panic!("{outcome:?}") };
     assert!(matches!(*answer, TradingAnswer::Configured { .. }), "{answer:?}");
 }
 
-pub async fn acquire(world: &World, at: u64) -> Token {
+pub async fn acquire(cluster: &Cluster, at: u64) -> Token {
     let holder = (*b"bot").into();
-    let outcome = world
+    let outcome = cluster
         .propose(at, Action::Acquire { key: key("desk"), holder, ttl_ms: 60_000, take_over: true })
         .await;
     match outcome.answer {
@@ -95,8 +95,8 @@ pub async fn acquire(world: &World, at: u64) -> Token {
     }
 }
 
-async fn submit(world: &World, at: u64, account: &str, number: u32, token: Token) -> OrderAnswer {
-    order(world, at, submission(account, number, token)).await
+async fn submit(cluster: &Cluster, at: u64, account: &str, number: u32, token: Token) -> OrderAnswer {
+    order(cluster, at, submission(account, number, token)).await
 }
 
 pub fn submission(account: &str, number: u32, token: Token) -> OrderAction {
@@ -121,14 +121,14 @@ pub fn submission(account: &str, number: u32, token: Token) -> OrderAction {
     OrderAction::Submit(Submit { intent, sender, hold_ms: 0, wall_ms: None })
 }
 
-async fn order(world: &World, at: u64, action: OrderAction) -> OrderAnswer {
-    match world.propose(at, Action::Order(Box::new(action))).await.answer {
+async fn order(cluster: &Cluster, at: u64, action: OrderAction) -> OrderAnswer {
+    match cluster.propose(at, Action::Order(Box::new(action))).await.answer {
         Answer::Order(answer) => *answer,
         answer => panic!("{answer:?}"),
     }
 }
 
-async fn filled(world: &World, at: u64, id: OrderId) {
+async fn filled(cluster: &Cluster, at: u64, id: OrderId) {
     let report = Report {
         account: name("direct"),
         symbol: name("BTCUSDT"),
@@ -139,12 +139,12 @@ async fn filled(world: &World, at: u64, id: OrderId) {
         terms: None,
         fact: Fact::Status { status: VenueStatus::Filled, cumulative: name("2") },
     };
-    let answer = order(world, at, OrderAction::Report(report)).await;
+    let answer = order(cluster, at, OrderAction::Report(report)).await;
     assert_eq!(answer, OrderAnswer::Reported { order: id });
 }
 
-fn status(world: &World, at: u64, id: OrderId) -> Status {
-    let state = world.replica(at).local();
+fn status(cluster: &Cluster, at: u64, id: OrderId) -> Status {
+    let state = cluster.replica(at).local();
     let present = TermAndTime { term: 0, now: state.now() };
     state.orders().get(id).expect("it is in memory").status(present)
 }
@@ -158,52 +158,52 @@ fn authorized(answer: &OrderAnswer) -> OrderId {
 
 #[tokio::test(start_paused = true)]
 async fn orders_and_limits_survive_restarts() {
-    let mut world = World::founded(3).await;
-    let leader = world.leader().await;
-    configure(&world, leader, draft(0)).await;
-    let token = acquire(&world, leader).await;
-    let first = submit(&world, leader, "direct", 1, token).await;
+    let mut cluster = Cluster::founded(3).await;
+    let leader = cluster.leader().await;
+    configure(&cluster, leader, draft(0)).await;
+    let token = acquire(&cluster, leader).await;
+    let first = submit(&cluster, leader, "direct", 1, token).await;
     let id = authorized(&first);
-    authorized(&submit(&world, leader, "direct", 2, token).await);
-    filled(&world, leader, id).await;
+    authorized(&submit(&cluster, leader, "direct", 2, token).await);
+    filled(&cluster, leader, id).await;
 
     // The next leader knows the key, the fill, and how many orders are open.
-    world.kill(leader).await;
-    let next = world.leader().await;
-    assert_eq!(status(&world, next, id), Status::Filled);
-    assert_eq!(submit(&world, next, "direct", 1, token).await, OrderAnswer::Existing { order: id });
-    authorized(&submit(&world, next, "direct", 3, token).await);
-    authorized(&submit(&world, next, "direct", 4, token).await);
-    let OrderAnswer::Denied { reasons, .. } = submit(&world, next, "direct", 5, token).await else {
+    cluster.kill(leader).await;
+    let next = cluster.leader().await;
+    assert_eq!(status(&cluster, next, id), Status::Filled);
+    assert_eq!(submit(&cluster, next, "direct", 1, token).await, OrderAnswer::Existing { order: id });
+    authorized(&submit(&cluster, next, "direct", 3, token).await);
+    authorized(&submit(&cluster, next, "direct", 4, token).await);
+    let OrderAnswer::Denied { reasons, .. } = submit(&cluster, next, "direct", 5, token).await else {
         panic!("three are open, and no more may be")
     };
     assert!(matches!(reasons[..], [Reason::Limit { .. }]), "{reasons:?}");
 
     // All nodes restart at once, from what their disks have.
-    world.start(leader).await;
-    world.agree().await;
+    cluster.start(leader).await;
+    cluster.agree().await;
     for node in 1..=3 {
-        world.kill(node).await;
+        cluster.kill(node).await;
     }
     for node in 1..=3 {
-        world.start(node).await;
+        cluster.start(node).await;
     }
-    let last = world.leader().await;
-    world.agree().await;
+    let last = cluster.leader().await;
+    cluster.agree().await;
     assert_eq!(
-        submit(&world, last, "direct", 4, token).await,
-        OrderAnswer::Existing { order: OrderId(id_of(&world, last, 4)) }
+        submit(&cluster, last, "direct", 4, token).await,
+        OrderAnswer::Existing { order: OrderId(id_of(&cluster, last, 4)) }
     );
     // An old token is rejected.
-    let newer = acquire(&world, last).await;
-    let OrderAnswer::Refused { reasons } = submit(&world, last, "direct", 6, token).await else {
+    let newer = acquire(&cluster, last).await;
+    let OrderAnswer::Refused { reasons } = submit(&cluster, last, "direct", 6, token).await else {
         panic!("the token is an old one")
     };
     assert!(reasons.contains(&Reason::Fenced { current: newer }), "{reasons:?}");
 }
 
-fn id_of(world: &World, at: u64, number: u32) -> domain::Serial {
-    let state = world.replica(at).local();
+fn id_of(cluster: &Cluster, at: u64, number: u32) -> domain::Serial {
+    let state = cluster.replica(at).local();
     let key = (name("maker"), name(&format!("1700000000000-{number}")));
     state.orders().by_key(&key).expect("it is known").id.0
 }
@@ -211,13 +211,13 @@ fn id_of(world: &World, at: u64, number: u32) -> domain::Serial {
 /// The node that forwarded a cancel or a batch shows the result.
 #[tokio::test(start_paused = true)]
 async fn follower_shows_forwarded_order_at_once() {
-    let world = World::founded(3).await;
-    let leader = world.leader().await;
+    let cluster = Cluster::founded(3).await;
+    let leader = cluster.leader().await;
     let follower = 1 + leader % 3;
-    configure(&world, leader, draft(0)).await;
-    let token = acquire(&world, leader).await;
-    let order = authorized(&submit(&world, leader, "direct", 1, token).await);
-    world.agree().await;
+    configure(&cluster, leader, draft(0)).await;
+    let token = acquire(&cluster, leader).await;
+    let order = authorized(&submit(&cluster, leader, "direct", 1, token).await);
+    cluster.agree().await;
     let lease = LeaseName::new("desk").expect("a name");
     let cancel = Cancel { order, sender: Sender::Bot, by: Authority::Lease { lease, token }, wall_ms: None };
     let batch = Action::Order(Box::new(submission("direct", 2, token)));
@@ -225,79 +225,79 @@ async fn follower_shows_forwarded_order_at_once() {
         Action::Order(Box::new(OrderAction::Cancel(cancel))),
         Action::Transaction { guards: Vec::new(), actions: vec![batch] },
     ] {
-        let outcome = world.propose(follower, action).await;
+        let outcome = cluster.propose(follower, action).await;
         let answered = Instant::now();
-        let mut watch = world.replica(follower).watch();
-        while world.replica(follower).local().serial() < outcome.made.serial {
+        let mut watch = cluster.replica(follower).watch();
+        while cluster.replica(follower).local().serial() < outcome.made.serial {
             watch.changed().await;
         }
         assert!(answered.elapsed() < COMMIT_NEWS_DELAY, "{:?}: {:?}", answered.elapsed(), outcome.answer);
-        world.agree().await;
+        cluster.agree().await;
     }
-    assert_eq!(status(&world, follower, order), Status::PendingCancel);
+    assert_eq!(status(&cluster, follower, order), Status::PendingCancel);
 }
 
 #[tokio::test(start_paused = true)]
 async fn new_leader_closes_gateway_accounts() {
-    let mut world = World::founded(3).await;
-    let leader = world.leader().await;
-    configure(&world, leader, draft(0)).await;
-    let token = acquire(&world, leader).await;
+    let mut cluster = Cluster::founded(3).await;
+    let leader = cluster.leader().await;
+    configure(&cluster, leader, draft(0)).await;
+    let token = acquire(&cluster, leader).await;
     let unreconciled = |answer: OrderAnswer| match answer {
         OrderAnswer::Denied { reasons, .. } => assert_eq!(reasons, [Reason::Unreconciled]),
         answer => panic!("{answer:?}"),
     };
-    unreconciled(submit(&world, leader, "gateway", 1, token).await);
-    let term = world.replica(leader).status().term;
+    unreconciled(submit(&cluster, leader, "gateway", 1, token).await);
+    let term = cluster.replica(leader).status().term;
     let reconciled = TradingAction::RecordReconciled { account: name("gateway"), term };
-    world.propose(leader, Action::Trading(Box::new(reconciled))).await;
-    authorized(&submit(&world, leader, "gateway", 1, token).await);
-    world.kill(leader).await;
-    let next = world.leader().await;
-    unreconciled(submit(&world, next, "gateway", 2, token).await);
+    cluster.propose(leader, Action::Trading(Box::new(reconciled))).await;
+    authorized(&submit(&cluster, leader, "gateway", 1, token).await);
+    cluster.kill(leader).await;
+    let next = cluster.leader().await;
+    unreconciled(submit(&cluster, next, "gateway", 2, token).await);
 }
 
 #[tokio::test(start_paused = true)]
 async fn snapshot_contains_orders() {
-    let mut world = World::new();
-    world.snapshot_entries = 100;
-    world.retain_bytes = 1;
-    world.found(3).await;
-    let leader = world.leader().await;
+    let mut cluster = Cluster::new();
+    cluster.snapshot_entries = 100;
+    cluster.retain_bytes = 1;
+    cluster.found(3).await;
+    let leader = cluster.leader().await;
     let behind = 1 + leader % 3;
-    world.kill(behind).await;
-    configure(&world, leader, draft(0)).await;
-    let token = acquire(&world, leader).await;
-    let id = authorized(&submit(&world, leader, "direct", 1, token).await);
-    filled(&world, leader, id).await;
+    cluster.kill(behind).await;
+    configure(&cluster, leader, draft(0)).await;
+    let token = acquire(&cluster, leader).await;
+    let id = authorized(&submit(&cluster, leader, "direct", 1, token).await);
+    filled(&cluster, leader, id).await;
     for _ in 0..400 {
-        world.increment(leader, "n").await;
+        cluster.increment(leader, "n").await;
     }
     // The log is purged within seconds.
     let purged = async {
-        while world.replica(leader).status().purged == 0 {
+        while cluster.replica(leader).status().purged == 0 {
             sleep(Duration::from_millis(100)).await;
         }
     };
     timeout(Duration::from_secs(30), purged).await.expect("the log is purged");
-    world.start(behind).await;
-    world.agree().await;
-    assert_eq!(status(&world, behind, id), Status::Filled);
+    cluster.start(behind).await;
+    cluster.agree().await;
+    assert_eq!(status(&cluster, behind, id), Status::Filled);
     assert!(
-        world.replica(behind).metrics().snapshots_installed.get() >= 1,
+        cluster.replica(behind).metrics().snapshots_installed.get() >= 1,
         "the log alone would not show it"
     );
 }
 
-/// The wall clocks of this world stand at 2023-11-14 22:13:20 UTC when it begins.
+/// The wall clocks of this cluster stand at 2023-11-14 22:13:20 UTC when it begins.
 #[tokio::test(start_paused = true)]
 async fn trading_day_begins_once_at_midnight() {
-    let world = World::founded(3).await;
-    let leader = world.leader().await;
+    let cluster = Cluster::founded(3).await;
+    let leader = cluster.leader().await;
     // The desk's time zone is behind UTC so far that its midnight is less than a minute ahead.
     let minutes_since_midnight = 22 * 60 + 13;
-    configure(&world, leader, draft(MINUTES_OF_A_DAY - 1 - minutes_since_midnight)).await;
-    let day = |at| world.replica(at).local().trading().counters.day;
+    configure(&cluster, leader, draft(MINUTES_OF_A_DAY - 1 - minutes_since_midnight)).await;
+    let day = |at| cluster.replica(at).local().trading().counters.day;
     let until = async |expected: Day| {
         while day(leader) != expected {
             sleep(Duration::from_millis(100)).await;
@@ -305,39 +305,39 @@ async fn trading_day_begins_once_at_midnight() {
     };
     let first = Day(19_675);
     timeout(Duration::from_secs(2), until(first)).await.expect("a day begins at once");
-    let serial = world.replica(leader).local().serial();
+    let serial = cluster.replica(leader).local().serial();
     timeout(Duration::from_secs(60), until(Day(first.0 + 1))).await.expect("and another at midnight");
-    world.agree().await;
+    cluster.agree().await;
     assert!((1..=3).all(|at| day(at) == Day(first.0 + 1)));
     sleep(Duration::from_secs(30)).await;
-    let commands = world.replica(leader).local().serial().0 - serial.0;
+    let commands = cluster.replica(leader).local().serial().0 - serial.0;
     assert!(commands < 150, "it is begun once, and not with every look: {commands}");
 }
 
 #[tokio::test(start_paused = true)]
 async fn trading_day_follows_majority_of_clocks() {
-    let mut world = World::founded(3).await;
-    let leader = world.leader().await;
+    let mut cluster = Cluster::founded(3).await;
+    let leader = cluster.leader().await;
     let (second, third) = (leader % 3 + 1, (leader + 1) % 3 + 1);
-    configure(&world, leader, draft(0)).await;
-    let day_after_survey = async |world: &World| {
+    configure(&cluster, leader, draft(0)).await;
+    let day_after_survey = async |cluster: &Cluster| {
         sleep(2 * consensus::limits::SURVEY_INTERVAL).await;
-        world.replica(leader).local().trading().counters.day.0
+        cluster.replica(leader).local().trading().counters.day.0
     };
-    let first = day_after_survey(&world).await;
+    let first = day_after_survey(&cluster).await;
 
-    world.step_clock(leader, 365);
-    assert_eq!(day_after_survey(&world).await, first, "the leader alone is a year ahead");
+    cluster.step_clock(leader, 365);
+    assert_eq!(day_after_survey(&cluster).await, first, "the leader alone is a year ahead");
 
-    world.step_clock(leader, -730);
-    world.step_clock(second, 1);
-    world.step_clock(third, 1);
-    assert_eq!(day_after_survey(&world).await, first + 1, "the leader alone is a year behind");
+    cluster.step_clock(leader, -730);
+    cluster.step_clock(second, 1);
+    cluster.step_clock(third, 1);
+    assert_eq!(day_after_survey(&cluster).await, first + 1, "the leader alone is a year behind");
 
-    world.kill(third).await;
-    world.step_clock(leader, 730);
-    assert_eq!(day_after_survey(&world).await, first + 1, "a silent voter confirms nothing");
+    cluster.kill(third).await;
+    cluster.step_clock(leader, 730);
+    assert_eq!(day_after_survey(&cluster).await, first + 1, "a silent voter confirms nothing");
 
-    world.step_clock(second, 1);
-    assert_eq!(day_after_survey(&world).await, first + 2, "the earlier of two clocks counts");
+    cluster.step_clock(second, 1);
+    assert_eq!(day_after_survey(&cluster).await, first + 2, "the earlier of two clocks counts");
 }

@@ -5,31 +5,31 @@ use std::time::Duration;
 use domain::{Action, FeatureLevel, Outage, OutageCause};
 use tokio::time::{Instant, sleep};
 
-use crate::world::{World, key};
+use crate::cluster::{Cluster, key};
 
 /// Time in which the leader compares the clocks, and records them.
 const SETTLE: Duration = Duration::from_secs(6);
 
-async fn with_lease() -> (World, u64) {
-    let world = World::founded(3).await;
-    let leader = world.leader().await;
+async fn with_lease() -> (Cluster, u64) {
+    let cluster = Cluster::founded(3).await;
+    let leader = cluster.leader().await;
     let holder = (*b"a").into();
-    world
+    cluster
         .propose(leader, Action::Acquire { key: key("desk"), holder, ttl_ms: 600_000, take_over: false })
         .await;
     sleep(SETTLE).await;
-    (world, leader)
+    (cluster, leader)
 }
 
 /// Asserts that the group has one outage, which lasted from `since` until the next write.
-async fn assert_one_outage(world: &World, at: u64, since: Instant, cause: OutageCause) {
-    while world.replica(at).propose(vec![Action::Tick]).await[0].is_err() {
+async fn assert_one_outage(cluster: &Cluster, at: u64, since: Instant, cause: OutageCause) {
+    while cluster.replica(at).propose(vec![Action::Tick]).await[0].is_err() {
         assert!(since.elapsed() < Duration::from_secs(60), "the group is still down");
         sleep(Duration::from_millis(20)).await;
     }
     let waited_ms = since.elapsed().as_millis() as i64;
     sleep(Duration::from_secs(1)).await;
-    let state = world.replica(at).local();
+    let state = cluster.replica(at).local();
     let down: Vec<&Outage> =
         state.uptime().expect("records").outages.iter().filter(|it| !it.cause.is_unknown()).collect();
     let [outage] = down[..] else { panic!("{down:?}") };
@@ -39,39 +39,39 @@ async fn assert_one_outage(world: &World, at: u64, since: Instant, cause: Outage
 
 #[tokio::test(start_paused = true)]
 async fn failover_is_timed_despite_clock_skew() {
-    let (mut world, leader) = with_lease().await;
+    let (mut cluster, leader) = with_lease().await;
     let (since, others) = (Instant::now(), Vec::from_iter((1..=3).filter(|id| *id != leader)));
-    world.kill(leader).await;
-    let next = world.leader_among(&others).await;
-    assert_one_outage(&world, next, since, OutageCause::Crash).await;
+    cluster.kill(leader).await;
+    let next = cluster.leader_among(&others).await;
+    assert_one_outage(&cluster, next, since, OutageCause::Crash).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn lost_quorum_is_one_outage() {
-    let (world, leader) = with_lease().await;
+    let (cluster, leader) = with_lease().await;
     let since = Instant::now();
-    (1..=3).for_each(|id| world.isolate(id));
+    (1..=3).for_each(|id| cluster.isolate(id));
     sleep(Duration::from_secs(4)).await;
-    world.heal();
-    assert_one_outage(&world, leader, since, OutageCause::Quorum).await;
+    cluster.heal();
+    assert_one_outage(&cluster, leader, since, OutageCause::Quorum).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn idle_group_records_nothing_more() {
-    let world = World::founded(3).await;
-    let leader = world.leader().await;
+    let cluster = Cluster::founded(3).await;
+    let leader = cluster.leader().await;
     sleep(SETTLE).await;
-    let before = world.replica(leader).local().uptime().cloned();
+    let before = cluster.replica(leader).local().uptime().cloned();
     sleep(Duration::from_secs(10)).await;
-    assert_eq!(world.replica(leader).local().uptime(), before.as_ref());
+    assert_eq!(cluster.replica(leader).local().uptime(), before.as_ref());
     assert!(before.is_some_and(|uptime| uptime.outages.is_empty()));
 }
 
 #[tokio::test(start_paused = true)]
 async fn level_4_records_no_outages() {
-    let mut world = World::new();
-    world.levels.insert(1, FeatureLevel(4));
-    world.found(3).await;
+    let mut cluster = Cluster::new();
+    cluster.levels.insert(1, FeatureLevel(4));
+    cluster.found(3).await;
     sleep(SETTLE).await;
-    assert_eq!(world.replica(world.leader().await).local().uptime(), None);
+    assert_eq!(cluster.replica(cluster.leader().await).local().uptime(), None);
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use consensus::limits::SPARE_FOLLOWER_PAUSE;
 use tokio::time::{Instant, sleep};
 
-use crate::world::World;
+use crate::cluster::Cluster;
 
 const REQUESTS: u32 = 50;
 
@@ -15,16 +15,16 @@ const GAP: Duration = Duration::from_millis(1);
 
 #[tokio::test(start_paused = true)]
 async fn spare_follower_syncs_less_and_catches_up() {
-    let world = World::founded(3).await;
-    let leader = world.leader().await;
+    let cluster = Cluster::founded(3).await;
+    let leader = cluster.leader().await;
     let followers = [1 + leader % 3, 1 + (leader + 1) % 3];
-    let syncs = |id| world.replica(id).log_metrics().syncs.load(Ordering::Relaxed);
+    let syncs = |id| cluster.replica(id).log_metrics().syncs.load(Ordering::Relaxed);
     let before = followers.map(syncs);
     for _ in 0..REQUESTS {
-        world.increment(leader, "n").await;
+        cluster.increment(leader, "n").await;
         sleep(GAP).await;
     }
-    world.agree().await;
+    cluster.agree().await;
     let mut counts = [0, 1].map(|at| syncs(followers[at]) - before[at]);
     counts.sort();
     assert!(counts[0] < u64::from(REQUESTS) * 3 / 4 && counts[1] >= u64::from(REQUESTS) - 1, "{counts:?}");
@@ -32,22 +32,22 @@ async fn spare_follower_syncs_less_and_catches_up() {
 
 #[tokio::test(start_paused = true)]
 async fn stalled_follower_delays_requests_once() {
-    let world = World::founded(3).await;
-    let leader = world.leader().await;
+    let cluster = Cluster::founded(3).await;
+    let leader = cluster.leader().await;
     // Each of them is the faster one when it stalls.
     for stalled in [1 + leader % 3, 1 + (leader + 1) % 3, 1 + leader % 3] {
-        world.hold(stalled, leader);
+        cluster.hold(stalled, leader);
         let mut waited = Duration::ZERO;
         for _ in 0..REQUESTS {
             sleep(GAP).await;
             let begun = Instant::now();
-            world.increment(leader, "n").await;
-            world.replica(leader).read().await.expect("a quorum");
+            cluster.increment(leader, "n").await;
+            cluster.replica(leader).read().await.expect("a quorum");
             waited += begun.elapsed();
         }
         // One pause of the entries, and one of the quorum rounds.
         assert!(waited <= 2 * SPARE_FOLLOWER_PAUSE, "waited {waited:?}");
-        world.heal();
-        world.agree().await;
+        cluster.heal();
+        cluster.agree().await;
     }
 }

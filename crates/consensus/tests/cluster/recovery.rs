@@ -9,7 +9,7 @@ use domain::{Action, Answer, Key, Token};
 use store::FaultyDisk;
 use tokio::time::{sleep, timeout};
 
-use crate::world::{World, key, member};
+use crate::cluster::{Cluster, key, member};
 
 /// Long enough for a node to have asked the others what they know of its past.
 const ASKED_WITHIN: Duration = Duration::from_secs(20);
@@ -21,95 +21,95 @@ fn take(holder: &str) -> Action {
 }
 
 /// Returns the token of the present holder, and whether this attempt took the lease.
-async fn acquire(world: &World, at: u64, holder: &str) -> (bool, Token) {
-    match world.propose(at, take(holder)).await.answer {
+async fn acquire(cluster: &Cluster, at: u64, holder: &str) -> (bool, Token) {
+    match cluster.propose(at, take(holder)).await.answer {
         Answer::Lease { granted, lease: Some(lease) } => (granted, lease.token),
         answer => panic!("{answer:?}"),
     }
 }
 
-async fn kill_all(world: &mut World) {
-    for id in world.nodes.keys().copied().collect::<Vec<_>>() {
-        world.kill(id).await;
+async fn kill_all(cluster: &mut Cluster) {
+    for id in cluster.nodes.keys().copied().collect::<Vec<_>>() {
+        cluster.kill(id).await;
     }
 }
 
-async fn until_fault(world: &World, id: u64, fault: Fault) {
+async fn until_fault(cluster: &Cluster, id: u64, fault: Fault) {
     let seen = async {
-        while world.replica(id).status().fault != Some(fault) {
+        while cluster.replica(id).status().fault != Some(fault) {
             sleep(Duration::from_millis(50)).await;
         }
     };
-    timeout(ASKED_WITHIN, seen).await.unwrap_or_else(|_| panic!("{:?}", world.replica(id).status()));
+    timeout(ASKED_WITHIN, seen).await.unwrap_or_else(|_| panic!("{:?}", cluster.replica(id).status()));
 }
 
 #[tokio::test(start_paused = true)]
 async fn recovered_survivor_grants_greater_tokens() {
-    let mut world = World::founded(3).await;
-    let leader = world.leader().await;
+    let mut cluster = Cluster::founded(3).await;
+    let leader = cluster.leader().await;
     for _ in 0..5 {
-        world.increment(leader, "n").await;
+        cluster.increment(leader, "n").await;
     }
-    let (_, token) = acquire(&world, leader, "a").await;
-    world.agree().await;
-    let before = world.replica(leader).cluster_id();
-    kill_all(&mut world).await;
-    let cluster_id = world.recover(2).await.expect("recovered");
-    world.start(2).await;
-    assert_eq!(world.leader().await, 2);
-    assert_eq!(world.replica(2).cluster_id(), Some(cluster_id));
+    let (_, token) = acquire(&cluster, leader, "a").await;
+    cluster.agree().await;
+    let before = cluster.replica(leader).cluster_id();
+    kill_all(&mut cluster).await;
+    let cluster_id = cluster.recover(2).await.expect("recovered");
+    cluster.start(2).await;
+    assert_eq!(cluster.leader().await, 2);
+    assert_eq!(cluster.replica(2).cluster_id(), Some(cluster_id));
     assert_ne!(Some(cluster_id), before);
-    assert_eq!(world.increment(2, "n").await, 6, "nothing is lost");
+    assert_eq!(cluster.increment(2, "n").await, 6, "nothing is lost");
 
-    assert_eq!(acquire(&world, 2, "b").await, (false, token), "it is blocked");
+    assert_eq!(acquire(&cluster, 2, "b").await, (false, token), "it is blocked");
     let renew = Action::Renew { key: key("desk"), holder: (*b"a").into(), token: Some(token), ttl_ms: None };
-    let renewed = world.propose(2, renew).await.answer;
+    let renewed = cluster.propose(2, renew).await.answer;
     assert!(matches!(renewed, Answer::Lease { granted: false, .. }), "{renewed:?}");
     sleep(Duration::from_millis(TTL_MS)).await;
-    let (granted, next) = acquire(&world, 2, "b").await;
+    let (granted, next) = acquire(&cluster, 2, "b").await;
     assert!(granted && next.epoch() > token.epoch(), "{next} after {token}");
-    assert!(world.replica(2).local().trading().switches.kills.contains_key(&Subject::All));
-    assert!(world.recover(2).await.is_err(), "it is alone already");
+    assert!(cluster.replica(2).local().trading().switches.kills.contains_key(&Subject::All));
+    assert!(cluster.recover(2).await.is_err(), "it is alone already");
 }
 
 #[tokio::test(start_paused = true)]
 async fn old_members_learn_of_replacement() {
-    let mut world = World::founded(3).await;
-    world.agree().await;
-    kill_all(&mut world).await;
-    world.recover(3).await.expect("recovered");
+    let mut cluster = Cluster::founded(3).await;
+    cluster.agree().await;
+    kill_all(&mut cluster).await;
+    cluster.recover(3).await.expect("recovered");
     for id in 1..=3 {
-        world.start(id).await;
+        cluster.start(id).await;
     }
-    until_fault(&world, 1, Fault::Replaced).await;
-    until_fault(&world, 2, Fault::Replaced).await;
-    assert!(world.replica(1).propose(vec![take("a")]).await[0].is_err());
-    assert_eq!(world.replica(3).status().fault, None);
+    until_fault(&cluster, 1, Fault::Replaced).await;
+    until_fault(&cluster, 2, Fault::Replaced).await;
+    assert!(cluster.replica(1).propose(vec![take("a")]).await[0].is_err());
+    assert_eq!(cluster.replica(3).status().fault, None);
 
     // They know it without the node that told them.
-    kill_all(&mut world).await;
+    kill_all(&mut cluster).await;
     for id in 1..=2 {
-        world.start(id).await;
+        cluster.start(id).await;
     }
     sleep(ASKED_WITHIN).await;
     for id in 1..=2 {
-        assert_eq!(world.replica(id).status().fault, Some(Fault::Replaced));
-        assert_ne!(world.replica(id).status().role, Role::Leader);
+        assert_eq!(cluster.replica(id).status().fault, Some(Fault::Replaced));
+        assert_ne!(cluster.replica(id).status().role, Role::Leader);
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn two_survivors_never_grant_the_same_token() {
-    let mut world = World::founded(3).await;
-    world.agree().await;
-    kill_all(&mut world).await;
+    let mut cluster = Cluster::founded(3).await;
+    cluster.agree().await;
+    kill_all(&mut cluster).await;
     let mut epochs = Vec::new();
     for id in 1..=3 {
-        world.recover(id).await.expect("recovered");
-        world.start(id).await;
-        world.leader().await;
-        epochs.push(acquire(&world, id, "a").await.1.epoch());
-        world.kill(id).await;
+        cluster.recover(id).await.expect("recovered");
+        cluster.start(id).await;
+        cluster.leader().await;
+        epochs.push(acquire(&cluster, id, "a").await.1.epoch());
+        cluster.kill(id).await;
     }
     epochs.sort_unstable();
     epochs.dedup();
@@ -119,63 +119,63 @@ async fn two_survivors_never_grant_the_same_token() {
 #[tokio::test(start_paused = true)]
 async fn interrupted_recovery_can_be_repeated() {
     for point in 0..12 {
-        let mut world = World::founded(2).await;
-        world.increment(1, "n").await;
-        world.agree().await;
-        kill_all(&mut world).await;
-        world.disks[&1].lose_power_in(point);
-        let has_recovered = world.recover(1).await.is_ok();
-        world.disks[&1].crash();
+        let mut cluster = Cluster::founded(2).await;
+        cluster.increment(1, "n").await;
+        cluster.agree().await;
+        kill_all(&mut cluster).await;
+        cluster.disks[&1].lose_power_in(point);
+        let has_recovered = cluster.recover(1).await.is_ok();
+        cluster.disks[&1].crash();
         if !has_recovered {
             // The recovery may be complete all the same.
-            let _ = world.recover(1).await;
+            let _ = cluster.recover(1).await;
         }
-        world.start(1).await;
-        world.leader().await;
-        assert_eq!(world.increment(1, "n").await, 2, "point {point}");
-        assert!(acquire(&world, 1, "a").await.1.epoch().get() > 0, "point {point}");
+        cluster.start(1).await;
+        cluster.leader().await;
+        assert_eq!(cluster.increment(1, "n").await, 2, "point {point}");
+        assert!(acquire(&cluster, 1, "a").await.1.epoch().get() > 0, "point {point}");
     }
 }
 
 /// Returns three nodes, their leader, and a follower with a copy of its disk from 50 entries ago.
-async fn copied() -> (World, u64, u64, FaultyDisk) {
-    let mut world = World::founded(3).await;
-    let leader = world.leader().await;
+async fn copied() -> (Cluster, u64, u64, FaultyDisk) {
+    let mut cluster = Cluster::founded(3).await;
+    let leader = cluster.leader().await;
     let node = 1 + leader % 3;
-    world.agree().await;
-    world.kill(node).await;
-    let copy = world.disks[&node].fork(node);
-    world.start(node).await;
+    cluster.agree().await;
+    cluster.kill(node).await;
+    let copy = cluster.disks[&node].fork(node);
+    cluster.start(node).await;
     for _ in 0..50 {
-        world.increment(leader, "n").await;
+        cluster.increment(leader, "n").await;
     }
-    (world, leader, node, copy)
+    (cluster, leader, node, copy)
 }
 
 #[tokio::test(start_paused = true)]
 async fn restored_data_directory_is_detected() {
-    let (mut world, leader, node, copy) = copied().await;
-    world.agree().await;
-    world.kill(node).await;
-    world.disks.insert(node, copy);
-    world.forget(node);
-    world.start(node).await;
-    until_fault(&world, node, Fault::WentBack).await;
-    world.kill(node).await;
-    world.start(node).await;
-    assert_eq!(world.replica(node).status().fault, Some(Fault::WentBack), "it is noted");
+    let (mut cluster, leader, node, copy) = copied().await;
+    cluster.agree().await;
+    cluster.kill(node).await;
+    cluster.disks.insert(node, copy);
+    cluster.forget(node);
+    cluster.start(node).await;
+    until_fault(&cluster, node, Fault::WentBack).await;
+    cluster.kill(node).await;
+    cluster.start(node).await;
+    assert_eq!(cluster.replica(node).status().fault, Some(Fault::WentBack), "it is noted");
     // The others go on, and do not rely on this node.
-    assert_eq!(world.increment(leader, "n").await, 51);
+    assert_eq!(cluster.increment(leader, "n").await, 51);
 }
 
 #[tokio::test(start_paused = true)]
 async fn new_leader_detects_restored_directory() {
-    let (mut world, leader, node, copy) = copied().await;
+    let (mut cluster, leader, node, copy) = copied().await;
     // A checkpoint comes within some seconds, and each node reports its digest there.
-    let index = world.replica(leader).status().applied;
+    let index = cluster.replica(leader).status().applied;
     let reported = async {
         let is_reported = || {
-            world
+            cluster
                 .replica(leader)
                 .local()
                 .members()
@@ -184,53 +184,53 @@ async fn new_leader_detects_restored_directory() {
                 .is_some_and(|it| *it > index)
         };
         while !is_reported() {
-            world.increment(leader, "n").await;
+            cluster.increment(leader, "n").await;
             sleep(Duration::from_millis(500)).await;
         }
     };
     timeout(Duration::from_secs(60), reported).await.expect("a report");
-    world.agree().await;
-    world.kill(node).await;
-    world.kill(leader).await;
-    world.disks.insert(node, copy);
-    world.forget(node);
-    world.start(node).await;
-    until_fault(&world, node, Fault::WentBack).await;
+    cluster.agree().await;
+    cluster.kill(node).await;
+    cluster.kill(leader).await;
+    cluster.disks.insert(node, copy);
+    cluster.forget(node);
+    cluster.start(node).await;
+    until_fault(&cluster, node, Fault::WentBack).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn restarted_nodes_have_no_fault() {
-    let mut world = World::founded(3).await;
+    let mut cluster = Cluster::founded(3).await;
     for round in 1..=6 {
         let node = 1 + round % 3;
-        world.kill(node).await;
-        let others: Vec<u64> = world.nodes.keys().copied().collect();
-        let leader = world.leader_among(&others).await;
+        cluster.kill(node).await;
+        let others: Vec<u64> = cluster.nodes.keys().copied().collect();
+        let leader = cluster.leader_among(&others).await;
         for _ in 0..20 {
-            world.increment(leader, "n").await;
+            cluster.increment(leader, "n").await;
         }
-        world.start(node).await;
-        world.agree().await;
+        cluster.start(node).await;
+        cluster.agree().await;
     }
     sleep(ASKED_WITHIN).await;
     for id in 1..=3 {
-        assert_eq!(world.replica(id).status().fault, None, "node {id}");
+        assert_eq!(cluster.replica(id).status().fault, None, "node {id}");
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn new_cluster_grants_greater_tokens() {
-    let mut world = World::new();
+    let mut cluster = Cluster::new();
     for id in 1..=3 {
-        world.start(id).await;
+        cluster.start(id).await;
     }
     let members: Vec<_> = (1..=3).map(member).collect();
     let greatest = Token::from_u64((7 << 44) + 12_345).expect("a token");
-    world.replica(1).init_above(&members, greatest).await.expect("founded");
-    let leader = world.leader().await;
-    let (granted, token) = acquire(&world, leader, "a").await;
+    cluster.replica(1).init_above(&members, greatest).await.expect("founded");
+    let leader = cluster.leader().await;
+    let (granted, token) = acquire(&cluster, leader, "a").await;
     assert!(granted && token > greatest, "{token}");
     let none = Token::from_u64((1 << 53) - 1).expect("a token");
-    assert!(world.replica(1).init_above(&members, none).await.is_err());
-    assert!(world.replica(leader).local().get(&Key::new(0, *b"desk")).is_some());
+    assert!(cluster.replica(1).init_above(&members, none).await.is_err());
+    assert!(cluster.replica(leader).local().get(&Key::new(0, *b"desk")).is_some());
 }

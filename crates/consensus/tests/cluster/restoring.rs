@@ -7,7 +7,7 @@ use domain::trading::Subject;
 use domain::{Action, Answer, Digest, Epoch, Image, Serial, Token};
 use tokio::time::sleep;
 
-use crate::world::{World, audit, key, member};
+use crate::cluster::{Cluster, audit, key, member};
 
 const TTL_MS: u64 = 10_000;
 
@@ -21,24 +21,24 @@ struct Backup {
     digest: Digest,
 }
 
-async fn back_up(world: &World, id: u64) -> Backup {
-    let (point, _) = world.replica(id).backup_point().await.expect("something was applied");
-    let state = world.replica(id).local();
+async fn back_up(cluster: &Cluster, id: u64) -> Backup {
+    let (point, _) = cluster.replica(id).backup_point().await.expect("something was applied");
+    let state = cluster.replica(id).local();
     Backup { point, image: state.image(), digest: state.digest() }
 }
 
 /// Replaces all nodes with empty ones.
-async fn lose_all(world: &mut World) {
-    for id in world.nodes.keys().copied().collect::<Vec<_>>() {
-        world.kill(id).await;
-        world.wipe(id);
+async fn lose_all(cluster: &mut Cluster) {
+    for id in cluster.nodes.keys().copied().collect::<Vec<_>>() {
+        cluster.kill(id).await;
+        cluster.wipe(id);
     }
     for id in 1..=3 {
-        world.start(id).await;
+        cluster.start(id).await;
     }
 }
 
-async fn restore(world: &World, backup: &Backup, epoch: u16) -> Result<Restored, AdminError> {
+async fn restore(cluster: &Cluster, backup: &Backup, epoch: u16) -> Result<Restored, AdminError> {
     let founders: Vec<Member> = (1..=3).map(member).collect();
     let restoration = Restoration {
         cluster_id: [9; 16],
@@ -49,17 +49,17 @@ async fn restore(world: &World, backup: &Backup, epoch: u16) -> Result<Restored,
         serials_above: Serial(backup.point.serial.0 + SKIPPED),
         audit: audit(),
     };
-    world.replica(1).restore(restoration, backup.image.clone(), backup.digest).await
+    cluster.replica(1).restore(restoration, backup.image.clone(), backup.digest).await
 }
 
-async fn acquire(world: &World, at: u64, holder: &str) -> (bool, Token) {
+async fn acquire(cluster: &Cluster, at: u64, holder: &str) -> (bool, Token) {
     let take = Action::Acquire {
         key: key("desk"),
         holder: holder.as_bytes().into(),
         ttl_ms: TTL_MS,
         take_over: false,
     };
-    match world.propose(at, take).await.answer {
+    match cluster.propose(at, take).await.answer {
         Answer::Lease { granted, lease: Some(lease) } => (granted, lease.token),
         answer => panic!("{answer:?}"),
     }
@@ -67,77 +67,77 @@ async fn acquire(world: &World, at: u64, holder: &str) -> (bool, Token) {
 
 #[tokio::test(start_paused = true)]
 async fn restored_group_fences_the_lost_one() {
-    let mut world = World::founded(3).await;
-    let leader = world.leader().await;
+    let mut cluster = Cluster::founded(3).await;
+    let leader = cluster.leader().await;
     for _ in 0..5 {
-        world.increment(leader, "n").await;
+        cluster.increment(leader, "n").await;
     }
-    let (_, token) = acquire(&world, leader, "a").await;
-    world.agree().await;
-    let backup = back_up(&world, leader).await;
+    let (_, token) = acquire(&cluster, leader, "a").await;
+    cluster.agree().await;
+    let backup = back_up(&cluster, leader).await;
     assert_eq!(backup.digest, backup.point.digest);
-    lose_all(&mut world).await;
+    lose_all(&mut cluster).await;
 
-    let restored = restore(&world, &backup, 3).await.expect("restored");
+    let restored = restore(&cluster, &backup, 3).await.expect("restored");
     assert_eq!(restored.history_files_missing, 0);
-    let leader = world.leader().await;
-    world.agree().await;
-    assert_eq!(world.replica(2).cluster_id(), Some([9; 16]));
-    assert_eq!(world.increment(leader, "n").await, 6, "nothing up to the backup is lost");
-    assert!(world.replica(leader).local().serial() > Serial(backup.point.serial.0 + SKIPPED));
+    let leader = cluster.leader().await;
+    cluster.agree().await;
+    assert_eq!(cluster.replica(2).cluster_id(), Some([9; 16]));
+    assert_eq!(cluster.increment(leader, "n").await, 6, "nothing up to the backup is lost");
+    assert!(cluster.replica(leader).local().serial() > Serial(backup.point.serial.0 + SKIPPED));
 
-    assert_eq!(acquire(&world, leader, "b").await, (false, token), "it is blocked");
+    assert_eq!(acquire(&cluster, leader, "b").await, (false, token), "it is blocked");
     let renew = Action::Renew { key: key("desk"), holder: (*b"a").into(), token: Some(token), ttl_ms: None };
-    let renewed = world.propose(leader, renew).await.answer;
+    let renewed = cluster.propose(leader, renew).await.answer;
     assert!(matches!(renewed, Answer::Lease { granted: false, .. }), "{renewed:?}");
     sleep(Duration::from_millis(TTL_MS)).await;
-    let (granted, next) = acquire(&world, leader, "b").await;
+    let (granted, next) = acquire(&cluster, leader, "b").await;
     assert!(granted && next.epoch().get() == 3, "{next} after {token}");
-    assert!(world.replica(leader).local().trading().switches.kills.contains_key(&Subject::All));
+    assert!(cluster.replica(leader).local().trading().switches.kills.contains_key(&Subject::All));
 
     // No node takes itself for a member of the lost group that has lost its log.
     sleep(Duration::from_secs(20)).await;
-    assert!((1..=3).all(|id| world.replica(id).status().fault.is_none()));
-    restore(&world, &backup, 4).await.expect_err("it has data");
+    assert!((1..=3).all(|id| cluster.replica(id).status().fault.is_none()));
+    restore(&cluster, &backup, 4).await.expect_err("it has data");
 }
 
 #[tokio::test(start_paused = true)]
 async fn restored_group_survives_restarts() {
-    let mut world = World::founded(3).await;
-    let leader = world.leader().await;
-    world.increment(leader, "n").await;
-    world.agree().await;
-    let backup = back_up(&world, leader).await;
-    lose_all(&mut world).await;
-    restore(&world, &backup, 1).await.expect("restored");
-    world.agree().await;
+    let mut cluster = Cluster::founded(3).await;
+    let leader = cluster.leader().await;
+    cluster.increment(leader, "n").await;
+    cluster.agree().await;
+    let backup = back_up(&cluster, leader).await;
+    lose_all(&mut cluster).await;
+    restore(&cluster, &backup, 1).await.expect("restored");
+    cluster.agree().await;
     for id in 1..=3 {
-        world.kill(id).await;
+        cluster.kill(id).await;
     }
     for id in 1..=3 {
-        world.start(id).await;
+        cluster.start(id).await;
     }
-    let leader = world.leader().await;
-    assert_eq!(world.increment(leader, "n").await, 2);
+    let leader = cluster.leader().await;
+    assert_eq!(cluster.increment(leader, "n").await, 2);
 }
 
 #[tokio::test(start_paused = true)]
 async fn token_epoch_of_the_backup_is_refused() {
-    let mut world = World::founded(3).await;
-    let leader = world.leader().await;
-    world.agree().await;
-    let backup = back_up(&world, leader).await;
-    lose_all(&mut world).await;
-    restore(&world, &backup, 2).await.expect("restored");
-    let leader = world.leader().await;
-    world.agree().await;
-    let backup = back_up(&world, leader).await;
-    lose_all(&mut world).await;
+    let mut cluster = Cluster::founded(3).await;
+    let leader = cluster.leader().await;
+    cluster.agree().await;
+    let backup = back_up(&cluster, leader).await;
+    lose_all(&mut cluster).await;
+    restore(&cluster, &backup, 2).await.expect("restored");
+    let leader = cluster.leader().await;
+    cluster.agree().await;
+    let backup = back_up(&cluster, leader).await;
+    lose_all(&mut cluster).await;
     for epoch in 1..=2 {
-        let refused = restore(&world, &backup, epoch).await.expect_err("it was used");
+        let refused = restore(&cluster, &backup, epoch).await.expect_err("it was used");
         assert!(refused.to_string().contains("fencing tokens of epoch 2"), "{refused}");
     }
-    restore(&world, &backup, 3).await.expect("restored");
+    restore(&cluster, &backup, 3).await.expect("restored");
 }
 
 /// Wherever the power fails at the founding node, the group is there after a restart, or the restore can be repeated.
@@ -145,23 +145,23 @@ async fn token_epoch_of_the_backup_is_refused() {
 async fn interrupted_restore_can_be_repeated() {
     let mut repeated = 0;
     for point in (0..24).step_by(4) {
-        let mut world = World::founded(3).await;
-        let leader = world.leader().await;
-        world.increment(leader, "n").await;
-        world.agree().await;
-        let backup = back_up(&world, leader).await;
-        lose_all(&mut world).await;
-        world.disks[&1].lose_power_in(point);
-        let _ = restore(&world, &backup, 1).await;
-        world.kill(1).await;
-        world.disks[&1].crash();
-        world.start(1).await;
-        if restore(&world, &backup, 2).await.is_ok() {
+        let mut cluster = Cluster::founded(3).await;
+        let leader = cluster.leader().await;
+        cluster.increment(leader, "n").await;
+        cluster.agree().await;
+        let backup = back_up(&cluster, leader).await;
+        lose_all(&mut cluster).await;
+        cluster.disks[&1].lose_power_in(point);
+        let _ = restore(&cluster, &backup, 1).await;
+        cluster.kill(1).await;
+        cluster.disks[&1].crash();
+        cluster.start(1).await;
+        if restore(&cluster, &backup, 2).await.is_ok() {
             repeated += 1;
         }
-        let leader = world.leader().await;
-        assert_eq!(world.increment(leader, "n").await, 2, "point {point}");
-        assert!(acquire(&world, leader, "a").await.1.epoch().get() > 0, "point {point}");
+        let leader = cluster.leader().await;
+        assert_eq!(cluster.increment(leader, "n").await, 2, "point {point}");
+        assert!(acquire(&cluster, leader, "a").await.1.epoch().get() > 0, "point {point}");
     }
     assert!(repeated > 0, "{repeated}");
 }

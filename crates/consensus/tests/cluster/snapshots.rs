@@ -7,11 +7,11 @@ use store::{Entry, FaultyDisk, LogId, Wal, WalOptions};
 use tokio::time::{sleep, timeout};
 use wire::Payload;
 
-use crate::world::World;
+use crate::cluster::Cluster;
 
 /// A follower that is down, while the others have purged the log that it needs, in a later term than its own.
 struct Behind {
-    world: World,
+    cluster: Cluster,
     leader: u64,
     node: u64,
     /// Last entry of the follower's log.
@@ -19,37 +19,37 @@ struct Behind {
 }
 
 async fn behind() -> Behind {
-    let mut world = World::new();
-    world.snapshot_entries = 20;
-    world.retain_bytes = 1;
-    world.found(3).await;
-    let leader = world.leader().await;
+    let mut cluster = Cluster::new();
+    cluster.snapshot_entries = 20;
+    cluster.retain_bytes = 1;
+    cluster.found(3).await;
+    let leader = cluster.leader().await;
     let node = 1 + leader % 3;
-    world.agree().await;
-    world.kill(node).await;
-    let last = log_of(&world.disks[&node]).await.log_state().last.expect("an entry");
-    let leader = elect_after(&mut world, last.term).await;
+    cluster.agree().await;
+    cluster.kill(node).await;
+    let last = log_of(&cluster.disks[&node]).await.log_state().last.expect("an entry");
+    let leader = elect_after(&mut cluster, last.term).await;
     for _ in 0..100 {
-        world.increment(leader, "n").await;
+        cluster.increment(leader, "n").await;
     }
     let purged = async {
-        while world.replica(leader).status().purged <= last.index {
+        while cluster.replica(leader).status().purged <= last.index {
             sleep(Duration::from_millis(50)).await;
         }
     };
     timeout(Duration::from_secs(60), purged).await.expect("the log is purged");
-    Behind { world, leader, node, last }
+    Behind { cluster, leader, node, last }
 }
 
 /// Restarts the leader until one leads in a later term.
-async fn elect_after(world: &mut World, term: u64) -> u64 {
+async fn elect_after(cluster: &mut Cluster, term: u64) -> u64 {
     loop {
-        let leader = world.leader().await;
-        if world.replica(leader).status().term > term {
+        let leader = cluster.leader().await;
+        if cluster.replica(leader).status().term > term {
             return leader;
         }
-        world.kill(leader).await;
-        world.start(leader).await;
+        cluster.kill(leader).await;
+        cluster.start(leader).await;
     }
 }
 
@@ -85,70 +85,70 @@ fn copy_snapshot(from: &FaultyDisk, to: &FaultyDisk) -> LogId {
 
 #[tokio::test(start_paused = true)]
 async fn node_starts_when_snapshot_contradicts_log() {
-    let Behind { mut world, leader, node, last } = behind().await;
-    let disk = world.disks[&node].clone();
-    let snapshot = copy_snapshot(&world.disks[&leader], &disk);
+    let Behind { mut cluster, leader, node, last } = behind().await;
+    let disk = cluster.disks[&node].clone();
+    let snapshot = copy_snapshot(&cluster.disks[&leader], &disk);
     // The log is longer than the snapshot, and from an older term.
     append_uncommitted(&disk, last.term, snapshot.index + 5).await;
-    world.start(node).await;
-    world.agree().await;
+    cluster.start(node).await;
+    cluster.agree().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn node_starts_when_snapshot_is_older_than_shorter_log() {
-    let Behind { mut world, leader, node, last } = behind().await;
-    let disk = world.disks[&node].clone();
-    let snapshot = copy_snapshot(&world.disks[&leader], &disk);
+    let Behind { mut cluster, leader, node, last } = behind().await;
+    let disk = cluster.disks[&node].clone();
+    let snapshot = copy_snapshot(&cluster.disks[&leader], &disk);
     // The log is shorter than the snapshot, and from a newer term, in which this node led alone.
     append_uncommitted(&disk, snapshot.term + 1, last.index + 2).await;
-    elect_after(&mut world, snapshot.term + 1).await;
-    world.start(node).await;
-    world.agree().await;
-    let leader = world.leader().await;
-    world.increment(leader, "n").await;
-    world.agree().await;
+    elect_after(&mut cluster, snapshot.term + 1).await;
+    cluster.start(node).await;
+    cluster.agree().await;
+    let leader = cluster.leader().await;
+    cluster.increment(leader, "n").await;
+    cluster.agree().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn survivor_recovers_from_interrupted_snapshot() {
-    let Behind { mut world, leader, node, .. } = behind().await;
-    copy_snapshot(&world.disks[&leader], &world.disks[&node]);
+    let Behind { mut cluster, leader, node, .. } = behind().await;
+    copy_snapshot(&cluster.disks[&leader], &cluster.disks[&node]);
     for id in [leader, 6 - leader - node] {
-        world.kill(id).await;
+        cluster.kill(id).await;
     }
-    world.recover(node).await.expect("recovered");
-    world.start(node).await;
-    assert_eq!(world.leader().await, node);
-    assert!(world.increment(node, "n").await > 80, "the state of the snapshot is kept");
+    cluster.recover(node).await.expect("recovered");
+    cluster.start(node).await;
+    assert_eq!(cluster.leader().await, node);
+    assert!(cluster.increment(node, "n").await > 80, "the state of the snapshot is kept");
 }
 
 #[tokio::test(start_paused = true)]
 async fn crash_at_any_point_of_snapshot_installation_is_recovered() {
-    let Behind { mut world, leader, node, last } = behind().await;
-    append_uncommitted(&world.disks[&node], last.term, last.index + 500).await;
+    let Behind { mut cluster, leader, node, last } = behind().await;
+    append_uncommitted(&cluster.disks[&node], last.term, last.index + 500).await;
     let others = [leader, 6 - leader - node];
     for id in others {
-        world.kill(id).await;
+        cluster.kill(id).await;
     }
-    let before = world.disks.clone();
+    let before = cluster.disks.clone();
     let mut interrupted = 0;
     for point in 0.. {
         // Restored disks: no leader may remember what the follower confirmed at the point before.
         for (id, disk) in &before {
-            world.disks.insert(*id, disk.fork(point));
-            world.forget(*id);
+            cluster.disks.insert(*id, disk.fork(point));
+            cluster.forget(*id);
         }
         for id in others {
-            world.start(id).await;
+            cluster.start(id).await;
         }
-        world.leader().await;
-        world.isolate(node);
-        world.start(node).await;
-        let disk = world.disks[&node].clone();
+        cluster.leader().await;
+        cluster.isolate(node);
+        cluster.start(node).await;
+        let disk = cluster.disks[&node].clone();
         disk.lose_power_in(point);
-        world.heal();
+        cluster.heal();
         // Entries after the snapshot are applied only once the old log has been dropped.
-        let (leading, following) = (world.replica(others[0]).clone(), world.replica(node).clone());
+        let (leading, following) = (cluster.replica(others[0]).clone(), cluster.replica(node).clone());
         let ended = async {
             while !disk.has_lost_power() && following.status().applied < leading.status().applied {
                 sleep(Duration::from_millis(1)).await;
@@ -157,11 +157,11 @@ async fn crash_at_any_point_of_snapshot_installation_is_recovered() {
         timeout(Duration::from_secs(60), ended).await.expect("the snapshot and what follows");
         let has_crashed = disk.has_lost_power();
         disk.crash();
-        world.kill(node).await;
-        world.start(node).await;
-        world.agree().await;
+        cluster.kill(node).await;
+        cluster.start(node).await;
+        cluster.agree().await;
         for id in 1..=3 {
-            world.kill(id).await;
+            cluster.kill(id).await;
         }
         if !has_crashed {
             break;

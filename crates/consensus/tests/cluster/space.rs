@@ -6,25 +6,25 @@ use consensus::{Change, ProposeError};
 use domain::{Action, Answer, NodeId};
 use tokio::time::{sleep, timeout};
 
-use crate::world::{World, audit, key};
+use crate::cluster::{Cluster, audit, key};
 
 const RESERVE: u64 = 1 << 20;
 
 /// Nodes check their disks every 2 s and ask each other every 5 s.
 const NOTICED_WITHIN: Duration = Duration::from_secs(20);
 
-async fn founded() -> World {
-    let mut world = World::new();
-    world.reserve_bytes = RESERVE;
-    world.found(3).await;
-    world
+async fn founded() -> Cluster {
+    let mut cluster = Cluster::new();
+    cluster.reserve_bytes = RESERVE;
+    cluster.found(3).await;
+    cluster
 }
 
 fn set() -> Action {
     Action::Increment { key: key("new"), by: 1 }
 }
 
-impl World {
+impl Cluster {
     /// Leaves half of the reserve on the disk of a node.
     async fn fill_disk(&self, id: u64) {
         let space = self.disks[&id].mount().space().expect("memory does not fail");
@@ -52,55 +52,56 @@ impl World {
 
 #[tokio::test(start_paused = true)]
 async fn leader_without_space_hands_over() {
-    let world = founded().await;
-    let leader = world.leader().await;
+    let cluster = founded().await;
+    let leader = cluster.leader().await;
     // The first follower with space is drained and would not lead.
     let others: Vec<u64> = (1..=3).filter(|id| *id != leader).collect();
     let drain = Change::Drain { node: NodeId(others[0]), undo: false };
-    world.replica(leader).change(drain, audit()).await.expect("drained");
-    world.fill_disk(leader).await;
-    world.until(async || world.leader().await == others[1]).await;
+    cluster.replica(leader).change(drain, audit()).await.expect("drained");
+    cluster.fill_disk(leader).await;
+    cluster.until(async || cluster.leader().await == others[1]).await;
     for id in 1..=3 {
-        assert!(!world.rejects_new_data(id).await, "two of three disks have space");
+        assert!(!cluster.rejects_new_data(id).await, "two of three disks have space");
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn new_data_needs_a_majority_with_space() {
-    let world = founded().await;
-    let leader = world.leader().await;
+    let cluster = founded().await;
+    let leader = cluster.leader().await;
     let spacious = 1 + leader % 3;
-    world.propose(leader, set()).await;
+    cluster.propose(leader, set()).await;
     for id in (1..=3).filter(|id| *id != spacious) {
-        world.fill_disk(id).await;
+        cluster.fill_disk(id).await;
     }
     for id in 1..=3 {
-        world.until(async || world.rejects_new_data(id).await).await;
+        cluster.until(async || cluster.rejects_new_data(id).await).await;
     }
-    world.until(async || world.replica(spacious).local().is_disk_low()).await;
+    cluster.until(async || cluster.replica(spacious).local().is_disk_low()).await;
     // Existing data can be deleted through every node.
     let remove = Action::Remove { keys: vec![key("new")], holder: None };
-    assert_eq!(world.propose(spacious, remove).await.answer, Answer::Count(1));
-    world.disks[&leader].set_capacity(u64::MAX);
+    assert_eq!(cluster.propose(spacious, remove).await.answer, Answer::Count(1));
+    cluster.disks[&leader].set_capacity(u64::MAX);
     for id in 1..=3 {
-        world.until(async || !world.rejects_new_data(id).await).await;
+        cluster.until(async || !cluster.rejects_new_data(id).await).await;
     }
-    world.until(async || !world.replica(spacious).local().is_disk_low()).await;
+    cluster.until(async || !cluster.replica(spacious).local().is_disk_low()).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn low_disk_gives_back_log_and_older_snapshot() {
-    let mut world = World::new();
-    (world.reserve_bytes, world.snapshot_entries) = (RESERVE, 50);
-    world.found(3).await;
-    let leader = world.leader().await;
+    let mut cluster = Cluster::new();
+    (cluster.reserve_bytes, cluster.snapshot_entries) = (RESERVE, 50);
+    cluster.found(3).await;
+    let leader = cluster.leader().await;
     for _ in 0..200 {
-        world.propose(leader, set()).await;
+        cluster.propose(leader, set()).await;
     }
-    let snapshots = |id: u64| world.disks[&id].names().iter().filter(|name| name.ends_with(".snap")).count();
+    let snapshots =
+        |id: u64| cluster.disks[&id].names().iter().filter(|name| name.ends_with(".snap")).count();
     let low = 1 + leader % 3;
-    world.until(async || snapshots(low) == 2).await;
-    assert_eq!(world.replica(low).status().purged, 0, "the log is kept for nodes that were away");
-    world.fill_disk(low).await;
-    world.until(async || snapshots(low) == 1 && world.replica(low).status().purged > 0).await;
+    cluster.until(async || snapshots(low) == 2).await;
+    assert_eq!(cluster.replica(low).status().purged, 0, "the log is kept for nodes that were away");
+    cluster.fill_disk(low).await;
+    cluster.until(async || snapshots(low) == 1 && cluster.replica(low).status().purged > 0).await;
 }

@@ -12,10 +12,10 @@ use store::{History, SealedFile, StoredVersion};
 use tokio::time::{sleep, timeout};
 use wire::StateDecoder;
 
-use crate::world::{World, audit, key};
+use crate::cluster::{Cluster, audit, key};
 
 /// Sets `count` keys and returns the index of the last entry.
-async fn fill(world: &World, at: u64, count: u64) -> u64 {
+async fn fill(cluster: &Cluster, at: u64, count: u64) -> u64 {
     let set = |number: u64| Action::Set {
         key: key(&format!("k{number}")),
         value: number.to_string().as_bytes().into(),
@@ -23,11 +23,11 @@ async fn fill(world: &World, at: u64, count: u64) -> u64 {
         expiry: if number.is_multiple_of(3) { Expiry::InMs(3_600_000) } else { Expiry::Never },
         previous: false,
     };
-    propose(world, at, (0..count).map(set).collect()).await
+    propose(cluster, at, (0..count).map(set).collect()).await
 }
 
-async fn propose(world: &World, at: u64, actions: Vec<Action>) -> u64 {
-    let results = world.replica(at).propose(actions).await;
+async fn propose(cluster: &Cluster, at: u64, actions: Vec<Action>) -> u64 {
+    let results = cluster.replica(at).propose(actions).await;
     results.into_iter().map(|result| result.expect("an outcome").made.index).max().expect("some actions")
 }
 
@@ -41,134 +41,134 @@ pub async fn until(what: &str, mut holds: impl FnMut() -> bool) {
 }
 
 /// Waits until the state store of a node has reached an entry.
-async fn kept(world: &mut World, id: u64, index: u64) {
-    let store = world.store(id);
+async fn kept(cluster: &mut Cluster, id: u64, index: u64) {
+    let store = cluster.store(id);
     until("the state store is up to date", || store.index() >= index).await;
 }
 
-fn metric(world: &World, id: u64, read: impl Fn(&Metrics) -> u64) -> u64 {
-    read(&world.replica(id).metrics())
+fn metric(cluster: &Cluster, id: u64, read: impl Fn(&Metrics) -> u64) -> u64 {
+    read(&cluster.replica(id).metrics())
 }
 
-fn applied(world: &World, id: u64) -> u64 {
-    metric(world, id, |metrics| metrics.commands_applied.get())
+fn applied(cluster: &Cluster, id: u64) -> u64 {
+    metric(cluster, id, |metrics| metrics.commands_applied.get())
 }
 
-fn discarded(world: &World, id: u64) -> u64 {
-    metric(world, id, |metrics| metrics.state_discarded.get())
+fn discarded(cluster: &Cluster, id: u64) -> u64 {
+    metric(cluster, id, |metrics| metrics.state_discarded.get())
 }
 
-async fn restart(world: &mut World, id: u64) {
-    world.kill(id).await;
-    world.start(id).await;
-    world.agree().await;
+async fn restart(cluster: &mut Cluster, id: u64) {
+    cluster.kill(id).await;
+    cluster.start(id).await;
+    cluster.agree().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn restart_applies_only_newer_entries() {
-    let mut world = World::founded(3).await;
-    let leader = world.leader().await;
+    let mut cluster = Cluster::founded(3).await;
+    let leader = cluster.leader().await;
     let node = 1 + leader % 3;
-    let index = fill(&world, leader, 500).await;
-    kept(&mut world, node, index).await;
-    world.kill(node).await;
-    fill(&world, leader, 20).await;
-    world.start(node).await;
-    world.agree().await;
-    assert_eq!(discarded(&world, node), 0);
-    assert!((20..200).contains(&applied(&world, node)), "{}", applied(&world, node));
+    let index = fill(&cluster, leader, 500).await;
+    kept(&mut cluster, node, index).await;
+    cluster.kill(node).await;
+    fill(&cluster, leader, 20).await;
+    cluster.start(node).await;
+    cluster.agree().await;
+    assert_eq!(discarded(&cluster, node), 0);
+    assert!((20..200).contains(&applied(&cluster, node)), "{}", applied(&cluster, node));
     assert_eq!(
-        metric(&world, node, |metrics| metrics.state_rebuilds.get()),
+        metric(&cluster, node, |metrics| metrics.state_rebuilds.get()),
         0,
         "it goes on with what is there"
     );
 
     // Without its store the node applies everything again, which shows that the number above means something.
-    world.forget(node);
-    restart(&mut world, node).await;
-    assert!(applied(&world, node) > 500, "{}", applied(&world, node));
+    cluster.forget(node);
+    restart(&mut cluster, node).await;
+    assert!(applied(&cluster, node) > 500, "{}", applied(&cluster, node));
 
     // All nodes restart at once, each from its own store.
-    let index = fill(&world, leader, 30).await;
+    let index = fill(&cluster, leader, 30).await;
     for id in 1..=3 {
-        kept(&mut world, id, index).await;
+        kept(&mut cluster, id, index).await;
     }
     for id in 1..=3 {
-        world.kill(id).await;
+        cluster.kill(id).await;
     }
     for id in 1..=3 {
-        world.start(id).await;
+        cluster.start(id).await;
     }
-    world.leader().await;
-    world.agree().await;
-    assert!((1..=3).all(|id| applied(&world, id) < 200 && discarded(&world, id) == 0));
-    assert_eq!(world.increment(1, "n").await, 1);
+    cluster.leader().await;
+    cluster.agree().await;
+    assert!((1..=3).all(|id| applied(&cluster, id) < 200 && discarded(&cluster, id) == 0));
+    assert_eq!(cluster.increment(1, "n").await, 1);
 }
 
 #[tokio::test(start_paused = true)]
 async fn orderly_stop_leaves_nothing_to_apply() {
-    let mut world = World::founded(1).await;
-    fill(&world, 1, 500).await;
-    let replica = world.replica(1).clone();
+    let mut cluster = Cluster::founded(1).await;
+    fill(&cluster, 1, 500).await;
+    let replica = cluster.replica(1).clone();
     replica.shutdown().await;
-    let stood = world.store(1).index();
-    world.kill(1).await;
-    world.start(1).await;
-    world.leader().await;
+    let stood = cluster.store(1).index();
+    cluster.kill(1).await;
+    cluster.start(1).await;
+    cluster.leader().await;
     // Only the entries of the new term are applied.
-    assert!(applied(&world, 1) < 10, "{} from {stood}", applied(&world, 1));
-    assert_eq!(world.replica(1).local().key_count(), 500);
+    assert!(applied(&cluster, 1) < 10, "{} from {stood}", applied(&cluster, 1));
+    assert_eq!(cluster.replica(1).local().key_count(), 500);
 }
 
 #[tokio::test(start_paused = true)]
 async fn stuck_state_store_delays_no_stop() {
     for work in ["write state store", "flush state store"] {
-        let mut world = World::founded(3).await;
-        world.hold_up(Some(work));
-        fill(&world, 1, 10).await;
-        let stopped = timeout(Duration::from_secs(10), world.stop(2)).await;
+        let mut cluster = Cluster::founded(3).await;
+        cluster.hold_up(Some(work));
+        fill(&cluster, 1, 10).await;
+        let stopped = timeout(Duration::from_secs(10), cluster.stop(2)).await;
         stopped.unwrap_or_else(|_| panic!("it waits for {work:?}"));
-        world.hold_up(None);
-        world.start(2).await;
-        let index = fill(&world, 1, 10).await;
-        until("it follows", || applied(&world, 2) >= index).await;
+        cluster.hold_up(None);
+        cluster.start(2).await;
+        let index = fill(&cluster, 1, 10).await;
+        until("it follows", || applied(&cluster, 2) >= index).await;
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn store_ahead_of_log_is_discarded() {
-    let mut world = World::founded(3).await;
-    let leader = world.leader().await;
+    let mut cluster = Cluster::founded(3).await;
+    let leader = cluster.leader().await;
     let node = 1 + leader % 3;
-    fill(&world, leader, 10).await;
-    world.agree().await;
-    world.kill(node).await;
-    let before = world.disks[&node].fork(node);
-    world.start(node).await;
-    let index = fill(&world, leader, 100).await;
-    kept(&mut world, node, index).await;
+    fill(&cluster, leader, 10).await;
+    cluster.agree().await;
+    cluster.kill(node).await;
+    let before = cluster.disks[&node].fork(node);
+    cluster.start(node).await;
+    let index = fill(&cluster, leader, 100).await;
+    kept(&mut cluster, node, index).await;
     // A power cut may leave this state: the log has lost what was not synced. All nodes are killed, because a living
     // leader does not accept that a follower's log has become shorter.
     for id in 1..=3 {
-        world.kill(id).await;
+        cluster.kill(id).await;
     }
-    world.disks.insert(node, before);
+    cluster.disks.insert(node, before);
     for id in 1..=3 {
-        world.start(id).await;
+        cluster.start(id).await;
     }
-    assert_eq!(discarded(&world, node), 1);
-    let leader = world.leader().await;
-    world.agree().await;
-    let index = fill(&world, leader, 10).await;
-    kept(&mut world, node, index).await;
-    restart(&mut world, node).await;
-    assert_eq!(discarded(&world, node), 0, "what was written since is good");
+    assert_eq!(discarded(&cluster, node), 1);
+    let leader = cluster.leader().await;
+    cluster.agree().await;
+    let index = fill(&cluster, leader, 10).await;
+    kept(&mut cluster, node, index).await;
+    restart(&mut cluster, node).await;
+    assert_eq!(discarded(&cluster, node), 0, "what was written since is good");
 }
 
 #[tokio::test(start_paused = true)]
 async fn damaged_state_store_is_discarded() {
-    let mut world = World::founded(3).await;
-    let leader = world.leader().await;
+    let mut cluster = Cluster::founded(3).await;
+    let leader = cluster.leader().await;
     let node = 1 + leader % 3;
     let same = |stored: StoredVersion| stored;
     let other_digest = |stored: StoredVersion| StoredVersion { digest: stored.digest ^ 1, ..stored };
@@ -189,62 +189,62 @@ async fn damaged_state_store_is_discarded() {
         ("no place", lost_place, same),
     ];
     for (what, changes, stored) in damages {
-        let index = fill(&world, leader, 10).await;
-        kept(&mut world, node, index).await;
-        world.kill(node).await;
-        let store = world.store(node);
+        let index = fill(&cluster, leader, 10).await;
+        kept(&mut cluster, node, index).await;
+        cluster.kill(node).await;
+        let store = cluster.store(node);
         let now = store.stored().expect("it was written");
         store.tamper(&changes, stored(now));
-        world.start(node).await;
-        assert_eq!(discarded(&world, node), 1, "{what}");
-        world.agree().await;
+        cluster.start(node).await;
+        assert_eq!(discarded(&cluster, node), 1, "{what}");
+        cluster.agree().await;
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn store_behind_purged_log_yields_to_snapshot() {
-    let mut world = World::new();
-    world.snapshot_entries = 100;
-    world.retain_bytes = 1;
-    world.found(3).await;
-    let leader = world.leader().await;
+    let mut cluster = Cluster::new();
+    cluster.snapshot_entries = 100;
+    cluster.retain_bytes = 1;
+    cluster.found(3).await;
+    let leader = cluster.leader().await;
     let node = 1 + leader % 3;
-    let index = fill(&world, leader, 10).await;
-    kept(&mut world, node, index).await;
-    let old = world.store(node).copy();
+    let index = fill(&cluster, leader, 10).await;
+    kept(&mut cluster, node, index).await;
+    let old = cluster.store(node).copy();
     for _ in 0..300 {
-        world.increment(leader, "n").await;
+        cluster.increment(leader, "n").await;
     }
-    let replica = world.replica(node).clone();
+    let replica = cluster.replica(node).clone();
     until("the log is purged beyond the old store", || replica.status().purged > old.index()).await;
-    let index = fill(&world, leader, 10).await;
-    kept(&mut world, node, index).await;
+    let index = fill(&cluster, leader, 10).await;
+    kept(&mut cluster, node, index).await;
 
     // The new store is used, and entries behind the snapshot are not needed.
-    restart(&mut world, node).await;
-    assert_eq!(discarded(&world, node), 0);
-    assert!(applied(&world, node) < 100, "{}", applied(&world, node));
+    restart(&mut cluster, node).await;
+    assert_eq!(discarded(&cluster, node), 0);
+    assert!(applied(&cluster, node) < 100, "{}", applied(&cluster, node));
 
-    world.kill(node).await;
-    world.replace_store(node, old);
-    world.start(node).await;
-    assert_eq!(discarded(&world, node), 0, "a store that lagged is not damaged");
-    assert!(metric(&world, node, |metrics| metrics.snapshots_installed.get()) > 0);
-    world.agree().await;
+    cluster.kill(node).await;
+    cluster.replace_store(node, old);
+    cluster.start(node).await;
+    assert_eq!(discarded(&cluster, node), 0, "a store that lagged is not damaged");
+    assert!(metric(&cluster, node, |metrics| metrics.snapshots_installed.get()) > 0);
+    cluster.agree().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn snapshot_waits_until_log_outgrows_it() {
-    let mut world = World::new();
-    world.snapshot_bytes = 1 << 20;
-    world.found(3).await;
-    let leader = world.leader().await;
-    let replica = world.replica(leader).clone();
+    let mut cluster = Cluster::new();
+    cluster.snapshot_bytes = 1 << 20;
+    cluster.found(3).await;
+    let leader = cluster.leader().await;
+    let replica = cluster.replica(leader).clone();
     let write = async |keys: u64| {
         let value: Arc<[u8]> = vec![b'x'; domain::limits::VALUE_BYTES_MAX].into();
         for n in 0..keys {
             let pairs = vec![(key(&n.to_string()), value.clone())];
-            propose(&world, leader, vec![Action::SetMany { pairs, if_none_exist: false }]).await;
+            propose(&cluster, leader, vec![Action::SetMany { pairs, if_none_exist: false }]).await;
         }
         sleep(Duration::from_secs(10)).await;
         replica.metrics().snapshots_built.get()
@@ -257,59 +257,59 @@ async fn snapshot_waits_until_log_outgrows_it() {
 
 #[tokio::test(start_paused = true)]
 async fn installed_snapshot_rewrites_state_store() {
-    let mut world = World::new();
-    world.snapshot_entries = 100;
-    world.retain_bytes = 1;
-    world.found(3).await;
-    let leader = world.leader().await;
+    let mut cluster = Cluster::new();
+    cluster.snapshot_entries = 100;
+    cluster.retain_bytes = 1;
+    cluster.found(3).await;
+    let leader = cluster.leader().await;
     let node = 1 + leader % 3;
-    fill(&world, leader, 50).await;
-    world.kill(node).await;
-    propose(&world, leader, vec![Action::Flush { database: None, audit: Box::new(audit()) }]).await;
+    fill(&cluster, leader, 50).await;
+    cluster.kill(node).await;
+    propose(&cluster, leader, vec![Action::Flush { database: None, audit: Box::new(audit()) }]).await;
     for _ in 0..300 {
-        world.increment(leader, "n").await;
+        cluster.increment(leader, "n").await;
     }
-    let replica = world.replica(leader).clone();
+    let replica = cluster.replica(leader).clone();
     until("the log is purged", || replica.status().purged > 100).await;
-    world.start(node).await;
-    world.agree().await;
-    assert!(metric(&world, node, |metrics| metrics.snapshots_installed.get()) > 0);
-    let index = fill(&world, leader, 3).await;
-    kept(&mut world, node, index).await;
-    restart(&mut world, node).await;
-    assert_eq!(discarded(&world, node), 0, "no row of the state before the snapshot is left");
-    assert!(applied(&world, node) < 100, "{}", applied(&world, node));
+    cluster.start(node).await;
+    cluster.agree().await;
+    assert!(metric(&cluster, node, |metrics| metrics.snapshots_installed.get()) > 0);
+    let index = fill(&cluster, leader, 3).await;
+    kept(&mut cluster, node, index).await;
+    restart(&mut cluster, node).await;
+    assert_eq!(discarded(&cluster, node), 0, "no row of the state before the snapshot is left");
+    assert!(applied(&cluster, node) < 100, "{}", applied(&cluster, node));
 }
 
 #[tokio::test(start_paused = true)]
 async fn state_store_catches_up_after_load() {
-    let mut world = World::founded(1).await;
-    kept(&mut world, 1, 1).await;
+    let mut cluster = Cluster::founded(1).await;
+    kept(&mut cluster, 1, 1).await;
     let many = |from: u64| {
         let pair = |number: u64| (key(&number.to_string()), b"v".as_slice().into());
         Action::SetMany { pairs: (from..from + 1000).map(pair).collect(), if_none_exist: false }
     };
     // First more rows than are written in a second, then more than the state keeps track of.
     for (count, rebuilds) in [(10, 0), (TOUCHED_ROWS_MAX as u64 / 1000 + 2, 1)] {
-        let before = world.replica(1).metrics();
+        let before = cluster.replica(1).metrics();
         let (put_off, rebuilt) = (before.state_writes_put_off.get(), before.state_rebuilds.get());
         let mut index = 0;
         for number in 0..count {
-            index = propose(&world, 1, vec![many(1000 * number)]).await;
+            index = propose(&cluster, 1, vec![many(1000 * number)]).await;
         }
-        kept(&mut world, 1, index).await;
+        kept(&mut cluster, 1, index).await;
         assert!(before.state_writes_put_off.get() > put_off, "{count} thousand keys");
         assert_eq!(before.state_rebuilds.get() - rebuilt, rebuilds, "{count} thousand keys");
     }
-    let keys = world.replica(1).local().key_count();
-    world.kill(1).await;
-    world.start(1).await;
-    assert_eq!((discarded(&world, 1), world.replica(1).local().key_count()), (0, keys));
+    let keys = cluster.replica(1).local().key_count();
+    cluster.kill(1).await;
+    cluster.start(1).await;
+    assert_eq!((discarded(&cluster, 1), cluster.replica(1).local().key_count()), (0, keys));
 }
 
 /// Returns the state of a store with one value changed. Its rows and its digest match each other.
-fn falsified(world: &mut World, id: u64) -> (store::Changes, StoredVersion) {
-    let store = world.store(id);
+fn falsified(cluster: &mut Cluster, id: u64) -> (store::Changes, StoredVersion) {
+    let store = cluster.store(id);
     let mut decoder = StateDecoder::new();
     for value in wire::TABLES.iter().flat_map(|table| store.values(table)) {
         decoder.push(&value).expect("a row");
@@ -327,31 +327,31 @@ fn falsified(world: &mut World, id: u64) -> (store::Changes, StoredVersion) {
 
 #[tokio::test(start_paused = true)]
 async fn wrong_state_is_not_restored() {
-    let mut world = World::founded(3).await;
-    let leader = world.leader().await;
+    let mut cluster = Cluster::founded(3).await;
+    let leader = cluster.leader().await;
     let node = 1 + leader % 3;
-    let index = fill(&world, leader, 10).await;
-    kept(&mut world, node, index).await;
-    world.kill(node).await;
-    let (changes, stored) = falsified(&mut world, node);
-    world.store(node).tamper(&changes, stored);
-    world.start(node).await;
-    assert_eq!(discarded(&world, node), 0, "nothing in it shows that it is wrong");
-    world.increment(leader, "n").await;
-    let replica = world.replica(node).clone();
+    let index = fill(&cluster, leader, 10).await;
+    kept(&mut cluster, node, index).await;
+    cluster.kill(node).await;
+    let (changes, stored) = falsified(&mut cluster, node);
+    cluster.store(node).tamper(&changes, stored);
+    cluster.start(node).await;
+    assert_eq!(discarded(&cluster, node), 0, "nothing in it shows that it is wrong");
+    cluster.increment(leader, "n").await;
+    let replica = cluster.replica(node).clone();
     until("a checkpoint shows it", || replica.status().out_of_service).await;
-    let store = world.store(node);
+    let store = cluster.store(node);
     until("the state store is empty", || store.stored().is_none()).await;
-    restart(&mut world, node).await;
+    restart(&mut cluster, node).await;
 }
 
 /// Records audits of some size and returns the index of the last entry.
-async fn act(world: &World, at: u64, count: usize) -> u64 {
+async fn act(cluster: &Cluster, at: u64, count: usize) -> u64 {
     let text = |name: &str| format!("{name} {}", "x".repeat(100));
     let one = Audit { actor: text("ops"), subject: text("bot 7"), ..audit() };
     let mut index = 0;
     for part in vec![Action::Audit(Box::new(one)); count].chunks(500) {
-        index = propose(world, at, part.to_vec()).await;
+        index = propose(cluster, at, part.to_vec()).await;
     }
     index
 }
@@ -362,10 +362,10 @@ pub fn file(number: u64) -> String {
 
 /// Checks that the files which the state of a node names are on its disk and whole, and that their records give the
 /// hash chain.
-fn check_history(world: &World, id: u64) {
-    let history = History::open(world.disks[&id].mount()).expect("a directory");
+fn check_history(cluster: &Cluster, id: u64) {
+    let history = History::open(cluster.disks[&id].mount()).expect("a directory");
     let mut chain = 0;
-    for sealed in world.replica(id).local().sealed_history() {
+    for sealed in cluster.replica(id).local().sealed_history() {
         let file = SealedFile { number: sealed.number, records: sealed.records, chain: sealed.chain };
         let records = history.read(&file).expect("it is here and whole");
         let records: Vec<HistoryRecord> =
@@ -376,84 +376,84 @@ fn check_history(world: &World, id: u64) {
     }
 }
 
-fn written(world: &World, id: u64) -> u64 {
-    metric(world, id, |metrics| metrics.history_files_written.get())
+fn written(cluster: &Cluster, id: u64) -> u64 {
+    metric(cluster, id, |metrics| metrics.history_files_written.get())
 }
 
-fn fetched(world: &World, id: u64) -> u64 {
-    metric(world, id, |metrics| metrics.history_files_fetched.get())
+fn fetched(cluster: &Cluster, id: u64) -> u64 {
+    metric(cluster, id, |metrics| metrics.history_files_fetched.get())
 }
 
 #[tokio::test(start_paused = true)]
 async fn sealed_history_is_identical_on_nodes() {
-    let mut world = World::founded(3).await;
-    let leader = world.leader().await;
-    act(&world, leader, 5_000).await;
-    world.agree().await;
-    let bytes = world.disks[&leader].bytes(&file(1)).expect("it was sealed");
+    let mut cluster = Cluster::founded(3).await;
+    let leader = cluster.leader().await;
+    act(&cluster, leader, 5_000).await;
+    cluster.agree().await;
+    let bytes = cluster.disks[&leader].bytes(&file(1)).expect("it was sealed");
     for id in 1..=3 {
-        assert_eq!(world.disks[&id].bytes(&file(1)).as_ref(), Some(&bytes));
-        assert_eq!(written(&world, id), 1);
-        check_history(&world, id);
+        assert_eq!(cluster.disks[&id].bytes(&file(1)).as_ref(), Some(&bytes));
+        assert_eq!(written(&cluster, id), 1);
+        check_history(&cluster, id);
     }
 
     // A node that lost power after it applied the entry and before it wrote the file writes the file when it applies
     // the entry again.
     let node = 1 + leader % 3;
-    let remove = |world: &World| world.disks[&node].mount().remove(&file(1)).expect("it was there");
-    world.kill(node).await;
-    remove(&world);
-    world.forget(node);
-    world.start(node).await;
-    world.agree().await;
-    assert_eq!((written(&world, node), fetched(&world, node)), (1, 0));
-    assert_eq!(world.disks[&node].bytes(&file(1)).as_ref(), Some(&bytes));
+    let remove = |cluster: &Cluster| cluster.disks[&node].mount().remove(&file(1)).expect("it was there");
+    cluster.kill(node).await;
+    remove(&cluster);
+    cluster.forget(node);
+    cluster.start(node).await;
+    cluster.agree().await;
+    assert_eq!((written(&cluster, node), fetched(&cluster, node)), (1, 0));
+    assert_eq!(cluster.disks[&node].bytes(&file(1)).as_ref(), Some(&bytes));
 
     // A node that begins behind the entry fetches the file from a peer.
-    let index = act(&world, leader, 10).await;
-    kept(&mut world, node, index).await;
-    world.kill(node).await;
-    remove(&world);
-    world.start(node).await;
-    let metrics = world.replica(node).metrics();
+    let index = act(&cluster, leader, 10).await;
+    kept(&mut cluster, node, index).await;
+    cluster.kill(node).await;
+    remove(&cluster);
+    cluster.start(node).await;
+    let metrics = cluster.replica(node).metrics();
     until("it is fetched", || metrics.history_files_fetched.get() == 1).await;
-    assert_eq!(world.disks[&node].bytes(&file(1)).as_ref(), Some(&bytes));
+    assert_eq!(cluster.disks[&node].bytes(&file(1)).as_ref(), Some(&bytes));
     until("nothing is missing", || metrics.history_files_missing.get() == 0).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn damaged_history_is_fetched_again() {
-    let mut world = World::founded(3).await;
-    let leader = world.leader().await;
-    let index = act(&world, leader, 5_000).await;
-    world.agree().await;
+    let mut cluster = Cluster::founded(3).await;
+    let leader = cluster.leader().await;
+    let index = act(&cluster, leader, 5_000).await;
+    cluster.agree().await;
     let node = 1 + leader % 3;
-    kept(&mut world, node, index).await;
-    world.kill(node).await;
+    kept(&mut cluster, node, index).await;
+    cluster.kill(node).await;
     // The head is sound.
-    world.disks[&node].flip_bit(&file(1), 8 * 1000);
-    world.start(node).await;
-    let replica = world.replica(node).clone();
+    cluster.disks[&node].flip_bit(&file(1), 8 * 1000);
+    cluster.start(node).await;
+    let replica = cluster.replica(node).clone();
     until("it is indexed", || replica.archive().indexed() == 1).await;
-    assert_eq!(fetched(&world, node), 1);
-    check_history(&world, node);
+    assert_eq!(fetched(&cluster, node), 1);
+    check_history(&cluster, node);
 }
 
 #[tokio::test(start_paused = true)]
 async fn missing_history_is_fetched_and_verified() {
-    let mut world = World::new();
-    world.snapshot_entries = 20;
-    world.retain_bytes = 1;
-    world.found(3).await;
-    let leader = world.leader().await;
+    let mut cluster = Cluster::new();
+    cluster.snapshot_entries = 20;
+    cluster.retain_bytes = 1;
+    cluster.found(3).await;
+    let leader = cluster.leader().await;
     let behind = 1 + leader % 3;
     let third = 6 - leader - behind;
-    world.kill(behind).await;
-    act(&world, leader, 13_000).await;
-    let replica = world.replica(leader).clone();
+    cluster.kill(behind).await;
+    act(&cluster, leader, 13_000).await;
+    let replica = cluster.replica(leader).clone();
     assert_eq!(replica.local().sealed_history().len(), 3);
     for _ in 0..100 {
-        world.increment(leader, "n").await;
+        cluster.increment(leader, "n").await;
     }
     until("the log is purged", || replica.status().purged > 50).await;
     // The leader's second file has other records under the same name, and the chain that is looked for. The third file
@@ -461,34 +461,34 @@ async fn missing_history_is_fetched_and_verified() {
     let sealed = replica.local().sealed_history()[1];
     let wrong = vec![b"nothing of the kind".as_slice().into(); sealed.records as usize];
     let wrong = History::encode(2, sealed.chain, &wrong).expect("it is small");
-    world.disks[&leader].overwrite(&file(2), &wrong);
-    world.disks[&third].mount().remove(&file(3)).expect("it was there");
+    cluster.disks[&leader].overwrite(&file(2), &wrong);
+    cluster.disks[&third].mount().remove(&file(3)).expect("it was there");
 
-    world.isolate(third);
-    world.start(behind).await;
-    let metrics = world.replica(behind).metrics();
+    cluster.isolate(third);
+    cluster.start(behind).await;
+    let metrics = cluster.replica(behind).metrics();
     until("it has what the leader has", || metrics.history_files_fetched.get() == 2).await;
     sleep(Duration::from_secs(30)).await;
     assert_eq!((metrics.history_files_fetched.get(), metrics.history_files_missing.get()), (2, 1));
     assert!(
-        world.disks[&behind].bytes(&file(2)).is_none(),
+        cluster.disks[&behind].bytes(&file(2)).is_none(),
         "records that do not give the chain are not believed"
     );
 
-    world.heal();
+    cluster.heal();
     until("it has them all", || metrics.history_files_fetched.get() == 3).await;
-    world.agree().await;
+    cluster.agree().await;
     assert!(metrics.snapshots_installed.get() > 0);
     assert_eq!(metrics.history_files_written.get(), 0);
-    check_history(&world, behind);
+    check_history(&cluster, behind);
     for number in 1..=3 {
         let whole = if number == 2 { third } else { leader };
-        let bytes = world.disks[&whole].bytes(&file(number));
-        assert_eq!(world.disks[&behind].bytes(&file(number)), bytes, "file {number}");
+        let bytes = cluster.disks[&whole].bytes(&file(number));
+        assert_eq!(cluster.disks[&behind].bytes(&file(number)), bytes, "file {number}");
     }
     // The node continues where the fetched files end.
-    act(&world, leader, 4_000).await;
-    world.agree().await;
+    act(&cluster, leader, 4_000).await;
+    cluster.agree().await;
     assert_eq!(metrics.history_files_written.get(), 1);
-    check_history(&world, behind);
+    check_history(&cluster, behind);
 }

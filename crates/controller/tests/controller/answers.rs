@@ -52,9 +52,9 @@ async fn lose_answers(sender: Sender) {
         Sender::Alive => {}
         Sender::Killed => _ = harness.kill_leader().await,
         Sender::CutOff => {
-            harness.world.isolate(harness.world.leader().await);
+            harness.cluster.isolate(harness.cluster.leader().await);
             sleep(Duration::from_secs(15)).await;
-            harness.world.heal();
+            harness.cluster.heal();
         }
     }
     let begun = Instant::now();

@@ -18,7 +18,7 @@ impl Harness {
     }
 
     async fn note(&self, kind: NoteKind, part: &str) -> Option<Note> {
-        let notes = self.gateways[&self.world.leader().await].controller.notes();
+        let notes = self.gateways[&self.cluster.leader().await].controller.notes();
         notes.into_iter().find(|note| note.kind == kind && note.what.contains(part))
     }
 }

@@ -12,9 +12,9 @@ use domain::{Action, Asset};
 use serde_json::json;
 use tokio::time::sleep;
 
+use crate::cluster::audit;
 use crate::harness::{Harness, name};
 use crate::symbols::{symbol, within};
-use crate::world::audit;
 
 impl Harness {
     pub(crate) async fn balances(&self) -> Balances {

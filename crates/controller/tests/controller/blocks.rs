@@ -9,9 +9,9 @@ use domain::trading::command::TradingAction;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
+use crate::cluster::audit;
 use crate::harness::{Harness, name};
 use crate::symbols::{symbol, within};
-use crate::world::audit;
 
 #[tokio::test(start_paused = true)]
 async fn refused_symbol_closes_alone_and_reopens() {
@@ -198,7 +198,7 @@ async fn harmless_faults_only_leave_notes() {
         [(true, "gets no events"), (true, "unknown kind binance-sopt"), (false, "tick is 0.001 and 0.01")]
     {
         let has_note = async || {
-            let notes = harness.gateways[&harness.world.leader().await].controller.notes();
+            let notes = harness.gateways[&harness.cluster.leader().await].controller.notes();
             notes.iter().any(|note| note.kind.is_warning() == is_warning && note.what.contains(part))
         };
         within(6, part, has_note).await;
@@ -239,7 +239,7 @@ async fn removed_account_with_orders_warns() {
     let mut harness = Harness::open().await;
     harness.rest().await;
     harness.configure(|draft| (draft.accounts, draft.strategies) = Default::default()).await;
-    let notes = harness.gateways[&harness.world.leader().await].controller.notes();
+    let notes = harness.gateways[&harness.cluster.leader().await].controller.notes();
     assert!(
         notes.iter().any(|it| it.kind.is_warning() && it.what.contains("removed with 1 open")),
         "{notes:?}"

@@ -31,7 +31,7 @@ async fn open_orders_survive_kill_of_all() {
         harness.until(*order, &[Status::Open]).await;
     }
     for node in 1..=3 {
-        harness.world.kill(node).await;
+        harness.cluster.kill(node).await;
     }
     // A single node decides nothing, but knows the names of the orders.
     harness.restart(1).await;

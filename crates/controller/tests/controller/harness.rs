@@ -29,8 +29,8 @@ use venue_sim::engine::Symbol;
 use venue_sim::identity::{ACCOUNTS, Identity};
 use venue_sim::memory::Memory;
 
+use crate::cluster::{Cluster, audit, key};
 use crate::lines::{Line, Lines};
-use crate::world::{World, audit, key};
 
 /// A Monday noon, some hours before the wall clocks of the nodes.
 const NOON_MS: i64 = 1_699_963_200_000;
@@ -39,7 +39,7 @@ const NOON_MS: i64 = 1_699_963_200_000;
 const RESOLVED_WITHIN: Duration = Duration::from_secs(60);
 
 pub(crate) struct Harness {
-    pub(crate) world: World,
+    pub(crate) cluster: Cluster,
     pub(crate) exchange: Memory,
     pub(crate) lines: Arc<Lines>,
     pub(crate) gateways: BTreeMap<u64, Gateway>,
@@ -72,31 +72,31 @@ impl Harness {
 
     /// Returns a harness that is open for orders, at an exchange with these settings.
     pub(crate) async fn open_at(settings: Value) -> Self {
-        Self::open_in(World::founded(3).await, settings, 1).await
+        Self::open_in(Cluster::founded(3).await, settings, 1).await
     }
 
     /// Returns a harness that is open for orders, in a cluster at an older feature level.
     pub(crate) async fn open_at_level(level: u32) -> Self {
-        let mut world = World::new();
-        world.levels = (1..=3).map(|node| (node, domain::FeatureLevel(level))).collect();
-        world.found(3).await;
-        Self::open_in(world, json!({}), 1).await
+        let mut cluster = Cluster::new();
+        cluster.levels = (1..=3).map(|node| (node, domain::FeatureLevel(level))).collect();
+        cluster.found(3).await;
+        Self::open_in(cluster, json!({}), 1).await
     }
 
     /// Returns a harness that is open for orders in this many symbols.
     pub(crate) async fn with_symbols(count: usize) -> Self {
-        Self::open_in(World::founded(3).await, json!({}), count).await
+        Self::open_in(Cluster::founded(3).await, json!({}), count).await
     }
 
     /// Returns a harness for tests that last minutes. Heartbeats are most of their cost, so it has a tenth of them.
     pub(crate) async fn with_slow_heartbeat(settings: Value, symbols: usize) -> Self {
-        let mut world = World::new();
-        world.timeouts = Timeouts::from_ms(500, 2_000, 4_000);
-        world.found(3).await;
-        Self::open_in(world, settings, symbols).await
+        let mut cluster = Cluster::new();
+        cluster.timeouts = Timeouts::from_ms(500, 2_000, 4_000);
+        cluster.found(3).await;
+        Self::open_in(cluster, settings, symbols).await
     }
 
-    async fn open_in(world: World, settings: Value, symbols: usize) -> Self {
+    async fn open_in(cluster: Cluster, settings: Value, symbols: usize) -> Self {
         let begun = Instant::now();
         let clock = Arc::new(move || NOON_MS + begun.elapsed().as_millis() as i64);
         let mut options = Options { quoting: None, ..Options::default() };
@@ -104,7 +104,7 @@ impl Harness {
         let (exchange, run) = Memory::new(options, clock);
         tokio::spawn(run);
         let mut harness = Self {
-            world,
+            cluster,
             lines: Lines::new(exchange.clone()),
             gateways: BTreeMap::new(),
             exchange,
@@ -151,7 +151,7 @@ impl Harness {
             ApiKey::new(self.identity.api_key, self.identity.secret).map(KeySlot::from).unwrap_or_default();
         let exchange = Arc::new(binance::Account::new(name("main"), key.clone(), transport.clone()));
         let accounts = Accounts::from([(name("main"), Account { venue: name("sim"), exchange })]);
-        let (replica, spawn) = (self.world.replica(node).clone(), self.world.spawner(node));
+        let (replica, spawn) = (self.cluster.replica(node).clone(), self.cluster.spawner(node));
         let controller = Controller::start(replica, spawn.clone(), &*spawn, accounts, Arc::new(|_| ()));
         self.gateways.insert(node, Gateway { controller, transport, key });
     }
@@ -172,33 +172,33 @@ impl Harness {
 
     pub(crate) async fn restart(&mut self, node: u64) {
         self.gateways.remove(&node);
-        self.world.start(node).await;
+        self.cluster.start(node).await;
         self.control(node);
     }
 
     /// Kills the leader and returns it.
     pub(crate) async fn kill_leader(&mut self) -> u64 {
-        let leader = self.world.leader().await;
-        self.world.kill(leader).await;
+        let leader = self.cluster.leader().await;
+        self.cluster.kill(leader).await;
         leader
     }
 
     /// Returns the node that leads in the newest term. It makes no quorum round, which would be most of the cost of polling.
     pub(crate) async fn leading(&self) -> &Replica {
         let terms =
-            self.world.nodes.keys().filter_map(|id| Some((self.world.replica(*id).stamp()?.term, *id)));
+            self.cluster.nodes.keys().filter_map(|id| Some((self.cluster.replica(*id).stamp()?.term, *id)));
         match terms.max() {
-            Some((_, node)) => self.world.replica(node),
-            None => self.world.replica(self.world.leader().await),
+            Some((_, node)) => self.cluster.replica(node),
+            None => self.cluster.replica(self.cluster.leader().await),
         }
     }
 
     pub(crate) fn any_node(&self) -> u64 {
-        *self.world.nodes.keys().next().expect("a node runs")
+        *self.cluster.nodes.keys().next().expect("a node runs")
     }
 
     pub(crate) async fn propose(&self, action: Action) -> Answer {
-        self.world.propose(self.any_node(), action).await.answer
+        self.cluster.propose(self.any_node(), action).await.answer
     }
 
     /// Waits until the account takes orders in the present term, and returns the time that took.
@@ -360,7 +360,7 @@ impl Harness {
     }
 
     pub(crate) fn client_order_id(&self, order: OrderId) -> String {
-        let mut states = self.world.nodes.keys().map(|node| self.world.replica(*node).local());
+        let mut states = self.cluster.nodes.keys().map(|node| self.cluster.replica(*node).local());
         let id = states.find_map(|state| state.client_order_id(state.orders().get(order)?));
         id.expect("a node has recorded it").to_string()
     }

@@ -18,9 +18,9 @@ const CHECKED: Duration = Duration::from_secs(6);
 
 /// Starts a follower again with the key of `identity`, and lets it check the key.
 async fn follower_with(harness: &mut Harness, identity: Identity) -> (u64, Keys) {
-    let follower = 1 + harness.world.leader().await % 3;
+    let follower = 1 + harness.cluster.leader().await % 3;
     harness.identity = identity;
-    harness.world.kill(follower).await;
+    harness.cluster.kill(follower).await;
     harness.restart(follower).await;
     let keys = Keys::watch(harness.gateways[&follower].controller.clone());
     sleep(CHECKED).await;
@@ -68,7 +68,7 @@ async fn read_only_key_is_reported() {
 #[tokio::test(start_paused = true)]
 async fn invalid_new_key_is_never_used() {
     let mut harness = Harness::open().await;
-    let leader = harness.world.leader().await;
+    let leader = harness.cluster.leader().await;
     let keys = Keys::watch(harness.gateways[&leader].controller.clone());
     for identity in [ACCOUNTS[1], Identity { secret: "x", ..ACCOUNTS[0] }] {
         assert!(!offer(&keys, &harness.gateways[&leader], identity).await);
@@ -80,7 +80,7 @@ async fn invalid_new_key_is_never_used() {
 #[tokio::test(start_paused = true)]
 async fn new_key_ends_failed_authentication() {
     let mut harness = Harness::open_at_level(4).await;
-    let gateway = &harness.gateways[&harness.world.leader().await];
+    let gateway = &harness.gateways[&harness.cluster.leader().await];
     gateway.key.set(ApiKey::new("revoked", "x").expect("a key"));
     harness.until_phase(Phase::Unauthorized).await;
     assert!(offer(&Keys::watch(gateway.controller.clone()), gateway, ACCOUNTS[0]).await);

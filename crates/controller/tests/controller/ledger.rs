@@ -12,7 +12,7 @@ use crate::harness::{Harness, name};
 
 /// Returns the quantity in the log that people have bought by hand on the account.
 async fn bought_by_hand(harness: &Harness) -> Decimal {
-    let replica = harness.world.replica(harness.world.leader().await);
+    let replica = harness.cluster.replica(harness.cluster.leader().await);
     let state = replica.local();
     let rows = state.orders().before(domain::orders::OrderId(Serial(u64::MAX)), |_| true);
     let external = rows.filter(|row| row.is_external()).map(|row| row.venue.fills.traded());
@@ -62,13 +62,13 @@ async fn node_with_wrong_key_does_not_trade() {
     harness.until(order, &[Status::Open]).await;
     harness.identity = ACCOUNTS[1];
     for node in 1..=3 {
-        harness.world.kill(node).await;
+        harness.cluster.kill(node).await;
     }
     for node in 1..=3 {
         harness.restart(node).await;
     }
     sleep(Duration::from_secs(60)).await;
-    let replica = harness.world.replica(harness.world.leader().await).clone();
+    let replica = harness.cluster.replica(harness.cluster.leader().await).clone();
     let term = replica.stamp().expect("it leads").term;
     assert!(!replica.local().trading().reconciled.is_in(&name("main"), term));
     assert_eq!(harness.status(order).await, Status::Open, "the other account says nothing of it");

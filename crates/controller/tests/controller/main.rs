@@ -6,6 +6,9 @@ mod balances;
 mod blocks;
 mod breaker;
 mod ccxt;
+#[allow(dead_code, unreachable_pub, reason = "the same world as in the tests of `consensus`")]
+#[path = "../../../consensus/tests/cluster/cluster.rs"]
+mod cluster;
 mod divergences;
 mod events;
 mod failover;
@@ -24,6 +27,3 @@ mod standby;
 mod stops;
 mod symbols;
 mod take_over;
-#[allow(dead_code, unreachable_pub, reason = "the same world as in the tests of `consensus`")]
-#[path = "../../../consensus/tests/cluster/world.rs"]
-mod world;

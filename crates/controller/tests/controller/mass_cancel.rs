@@ -11,9 +11,9 @@ use domain::trading::mass_cancel::{MassCancel, Stage};
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
+use crate::cluster::{audit, key};
 use crate::harness::{Harness, authorized};
 use crate::symbols::{symbol, within};
-use crate::world::{audit, key};
 
 const RESTING: usize = 2_000;
 const IN_FLIGHT: usize = 20;

@@ -9,9 +9,9 @@ use domain::trading::command::TradingAction;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
+use crate::cluster::audit;
 use crate::harness::{Harness, name};
 use crate::lines::Line;
-use crate::world::audit;
 
 const PAUSES: [&str; 2] = ["too_many_requests", "firewall"];
 
@@ -87,10 +87,10 @@ async fn leader_without_clock_cancels_in_pause() {
     refuse_order(&mut harness, "too_many_requests", 300).await;
     harness.until_phase(Phase::Throttled).await;
     for node in 1..=3 {
-        harness.world.kill(node).await;
+        harness.cluster.kill(node).await;
         harness.restart(node).await;
     }
-    let leader = harness.world.leader().await;
+    let leader = harness.cluster.leader().await;
     assert_eq!(harness.gateways[&leader].controller.clock_differences(0), []);
     harness.cancel(resting).await;
     harness.until(resting, &[Status::Canceled]).await;
@@ -100,7 +100,7 @@ async fn leader_without_clock_cancels_in_pause() {
 async fn pause_met_by_follower_is_logged() {
     for (status, phase) in [(418, Phase::Banned), (429, Phase::Throttled)] {
         let harness = Harness::open().await;
-        harness.set_lines([1 + harness.world.leader().await % 3], Line::Answers { status, bytes: 0 }).await;
+        harness.set_lines([1 + harness.cluster.leader().await % 3], Line::Answers { status, bytes: 0 }).await;
         harness.until_phase(phase).await;
     }
 }

@@ -31,7 +31,7 @@ const COLLAR: Limits = Limits {
 
 /// Returns the price in the log.
 async fn recorded(harness: &Harness) -> Option<MarketPrice> {
-    let replica = harness.world.replica(harness.world.leader().await);
+    let replica = harness.cluster.replica(harness.cluster.leader().await);
     replica.local().trading().market_prices.0.values().next().copied()
 }
 

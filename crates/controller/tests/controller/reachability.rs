@@ -22,13 +22,13 @@ const OUTAGES: [(Line, &str); 5] = [
 ];
 
 fn fault(harness: &Harness, node: u64) -> Option<String> {
-    harness.gateways[&node].controller.ways().remove(0).fault
+    harness.gateways[&node].controller.reachability().remove(0).fault
 }
 
 /// Waits until another node leads, and returns it.
 async fn successor(harness: &Harness, leader: u64) -> u64 {
     for _ in 0..1_000 {
-        match harness.world.leader().await {
+        match harness.cluster.leader().await {
             node if node == leader => sleep(Duration::from_millis(100)).await,
             node => return node,
         }
@@ -63,8 +63,8 @@ async fn short_outage_causes_no_pause() {
 async fn outage_opens_breaker_without_hand_over() {
     for (line, cause) in &OUTAGES[..3] {
         let mut harness = Harness::open().await;
-        let leader = harness.world.leader().await;
-        let term = harness.world.replica(leader).status().term;
+        let leader = harness.cluster.leader().await;
+        let term = harness.cluster.replica(leader).status().term;
         harness.set_lines(1..=3, *line).await;
         sleep(PROBE_INTERVAL * 4).await;
         assert_eq!(harness.phase().await, Some(Phase::Open), "{line:?}");
@@ -79,14 +79,14 @@ async fn outage_opens_breaker_without_hand_over() {
         harness.until_phase(Phase::Closed).await;
         assert!(back.elapsed() < Duration::from_millis(2_500), "{line:?}: {:?}", back.elapsed());
         harness.rest().await;
-        assert_eq!(harness.world.replica(leader).status().term, term, "{line:?}");
+        assert_eq!(harness.cluster.replica(leader).status().term, term, "{line:?}");
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn disconnected_follower_stops_no_trading() {
     let mut harness = Harness::open().await;
-    let follower = 1 + harness.world.leader().await % 3;
+    let follower = 1 + harness.cluster.leader().await % 3;
     for (line, cause) in OUTAGES {
         harness.set_lines([follower], line).await;
         sleep(PROBE_INTERVAL * 3).await;
@@ -100,7 +100,7 @@ async fn disconnected_follower_stops_no_trading() {
 async fn leader_hands_over_to_working_node() {
     for (line, _) in OUTAGES {
         let mut harness = Harness::open().await;
-        let leader = harness.world.leader().await;
+        let leader = harness.cluster.leader().await;
         let working = if leader == 3 { 2 } else { 3 };
         harness.set_lines((1..=3).filter(|node| *node != working), line).await;
         // This makes a probe due. A 403 to another request would first pause all nodes.
@@ -115,7 +115,7 @@ async fn leader_hands_over_to_working_node() {
 #[tokio::test(start_paused = true)]
 async fn second_hand_over_waits_for_cooldown() {
     let harness = Harness::open().await;
-    let first = harness.world.leader().await;
+    let first = harness.cluster.leader().await;
     harness.set_lines([first], Line::Refuses).await;
     let second = successor(&harness, first).await;
     let begun = Instant::now();
@@ -127,8 +127,8 @@ async fn second_hand_over_waits_for_cooldown() {
 #[tokio::test(start_paused = true)]
 async fn slow_exchange_names_the_leader() {
     let harness = Harness::open().await;
-    let leader = harness.world.leader().await;
-    let is_named = || harness.gateways[&leader].controller.ways()[0].slow_round_trip.is_some();
+    let leader = harness.cluster.leader().await;
+    let is_named = || harness.gateways[&leader].controller.reachability()[0].slow_round_trip.is_some();
 
     harness.operate("POST", "/settings", json!({"round_trip_ms": ROUND_TRIP_MAX.as_millis() - 50})).await;
     sleep(PROBE_INTERVAL * 4).await;
@@ -136,7 +136,7 @@ async fn slow_exchange_names_the_leader() {
 
     harness.operate("POST", "/settings", json!({"round_trip_ms": ROUND_TRIP_MAX.as_millis()})).await;
     within(20, "the leader is named", async || is_named()).await;
-    assert_eq!(harness.world.leader().await, leader, "no node is faster");
+    assert_eq!(harness.cluster.leader().await, leader, "no node is faster");
 
     harness.operate("POST", "/settings", json!({"round_trip_ms": 0})).await;
     within(3, "the problem ends", async || !is_named()).await;

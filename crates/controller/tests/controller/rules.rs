@@ -12,17 +12,17 @@ use domain::trading::scope::Subject;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
+use crate::cluster::audit;
 use crate::harness::{Harness, authorized};
-use crate::world::audit;
 
 #[tokio::test(start_paused = true)]
 async fn repeated_request_sends_one_order() {
     let mut harness = Harness::open().await;
     let action = harness.submission();
-    let leader = harness.world.leader().await;
+    let leader = harness.cluster.leader().await;
     let mut outcomes = Vec::new();
     for node in [leader, leader % 3 + 1, leader] {
-        let outcome = harness.world.replica(node).propose_as([7; 16], action.clone()).await;
+        let outcome = harness.cluster.replica(node).propose_as([7; 16], action.clone()).await;
         outcomes.push(outcome.expect("an outcome"));
     }
     assert!(!outcomes[0].repeated && outcomes[1].repeated && outcomes[2].repeated);
@@ -38,7 +38,7 @@ async fn kill_switch_stops_authorised_order() {
     let audit = Box::new(audit());
     let switch = TradingAction::SetKillSwitch { subject: Subject::All, engaged: true, audit };
     // Both are in one entry of the log, so the switch is on before the first byte of the order can leave.
-    let leader = harness.world.replica(harness.world.leader().await).clone();
+    let leader = harness.cluster.replica(harness.cluster.leader().await).clone();
     let outcomes = leader.propose(vec![order, Action::Trading(Box::new(switch))]).await;
     let order = authorized(&outcomes[0].as_ref().expect("an outcome").answer);
     harness.until(order, &[Status::Denied]).await;
@@ -80,7 +80,7 @@ async fn manual_order_can_be_canceled() {
     let order = json!({"symbol": "BTCUSDT", "side": "BUY", "type": "LIMIT", "timeInForce": "GTC", "quantity": "0.5", "price": "58000"});
     harness.operate("POST", "/orders", order).await;
     let external = || {
-        let state = harness.world.replica(harness.any_node()).local();
+        let state = harness.cluster.replica(harness.any_node()).local();
         state.orders().iter().find(|order| order.is_external()).map(|order| order.id)
     };
     let order = loop {

@@ -25,7 +25,7 @@ async fn harness_with_distant_exchange() -> Harness {
 
 /// Returns the round trips from the next election until the first order is answered, and the connections that the order opened.
 async fn take_over(harness: &mut Harness) -> (u128, usize) {
-    while harness.world.nodes.keys().all(|node| harness.world.replica(*node).stamp().is_none()) {
+    while harness.cluster.nodes.keys().all(|node| harness.cluster.replica(*node).stamp().is_none()) {
         sleep(Duration::from_millis(1)).await;
     }
     let elected = Instant::now();
@@ -38,7 +38,7 @@ async fn take_over(harness: &mut Harness) -> (u128, usize) {
 }
 
 async fn followers(harness: &Harness) -> [u64; 2] {
-    let leader = harness.world.leader().await;
+    let leader = harness.cluster.leader().await;
     [1 + leader % 3, 1 + (leader + 1) % 3]
 }
 
@@ -68,7 +68,7 @@ async fn closed_connections_lose_no_order() {
 }
 
 fn streams(harness: &Harness) -> Vec<bool> {
-    let running = harness.world.nodes.keys().map(|node| &harness.gateways[node].controller);
+    let running = harness.cluster.nodes.keys().map(|node| &harness.gateways[node].controller);
     running.flat_map(|it| it.event_streams()).map(|(_, is_up)| is_up).collect()
 }
 

@@ -9,10 +9,10 @@ use domain::trading::{BlockCause, Phase, StopCause};
 use serde_json::json;
 use tokio::time::{Instant, sleep};
 
+use crate::cluster::audit;
 use crate::harness::{Harness, name};
 use crate::lines::Line;
 use crate::symbols::{symbol, within};
-use crate::world::audit;
 
 /// Returns a harness whose records have begun. They do with the first entry of the next tenth of a second.
 async fn harness_with_records() -> Harness {

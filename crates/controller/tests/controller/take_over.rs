@@ -9,9 +9,9 @@ use futures_util::future::join_all;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
+use crate::cluster::audit;
 use crate::harness::{Harness, authorized, name, refused};
 use crate::symbols::{symbol, within};
-use crate::world::audit;
 
 #[tokio::test(start_paused = true)]
 async fn unchanged_symbols_open_without_queries() {
@@ -165,16 +165,16 @@ async fn unknown_order_counts_at_its_worst() {
 async fn hand_over_refuses_no_order() {
     let mut harness = Harness::open_at(json!({"round_trip_ms": 80})).await;
     let submissions: Vec<_> = (0..50).map(|_| harness.submission()).collect();
-    let leader = harness.world.leader().await;
+    let leader = harness.cluster.leader().await;
 
     let orders = join_all((0..).zip(submissions).map(async |(number, action)| {
         sleep(Duration::from_millis(20 * number)).await;
-        authorized(&harness.world.propose(1 + number % 3, action).await.answer)
+        authorized(&harness.cluster.propose(1 + number % 3, action).await.answer)
     }));
     let hand_over = async {
         sleep(Duration::from_millis(210)).await;
         harness
-            .world
+            .cluster
             .replica(leader)
             .change(Change::Transfer(None), audit())
             .await
@@ -182,7 +182,7 @@ async fn hand_over_refuses_no_order() {
     };
     let (orders, ()) = tokio::join!(orders, hand_over);
 
-    assert_ne!(harness.world.leader().await, leader);
+    assert_ne!(harness.cluster.leader().await, leader);
     for order in orders {
         assert!(
             harness.until(order, &[Status::Open]).await < Duration::from_millis(200),

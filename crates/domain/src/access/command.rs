@@ -95,7 +95,7 @@ impl AccessAction {
     }
 
     /// Returns whether the command runs even if disk space is low: only those that add nothing.
-    pub fn frees(&self) -> bool {
+    pub fn frees_space(&self) -> bool {
         !matches!(
             self,
             Self::AddUser { .. } | Self::SetCredential { credential: Credential::Token { .. }, .. }

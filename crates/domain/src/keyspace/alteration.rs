@@ -100,10 +100,10 @@ impl Alteration {
     /// Whether the change never makes the value larger.
     pub(crate) fn only_shrinks(&self) -> bool {
         match self {
-            Self::Hash(change) => change.frees(),
-            Self::List(change) => change.frees(),
-            Self::Set(change) => change.frees(),
-            Self::SortedSet(change) => change.frees(),
+            Self::Hash(change) => change.frees_space(),
+            Self::List(change) => change.frees_space(),
+            Self::Set(change) => change.frees_space(),
+            Self::SortedSet(change) => change.frees_space(),
         }
     }
 

@@ -77,7 +77,7 @@ impl HashChange {
     }
 
     /// Whether the change never makes the hash larger.
-    pub(super) fn frees(&self) -> bool {
+    pub(super) fn frees_space(&self) -> bool {
         matches!(self, Self::Remove { .. })
     }
 

@@ -139,7 +139,7 @@ impl ListChange {
     }
 
     /// Whether the change never makes the list larger.
-    pub(super) fn frees(&self) -> bool {
+    pub(super) fn frees_space(&self) -> bool {
         matches!(self, Self::Pop { .. } | Self::Remove { .. } | Self::Trim { .. })
     }
 

@@ -57,7 +57,7 @@ impl SetChange {
     }
 
     /// Whether the change never makes the set larger.
-    pub(super) fn frees(&self) -> bool {
+    pub(super) fn frees_space(&self) -> bool {
         matches!(self, Self::Remove { .. })
     }
 

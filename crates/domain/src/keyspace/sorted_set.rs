@@ -237,7 +237,7 @@ impl SortedSetChange {
     }
 
     /// Whether the change never makes the sorted set larger.
-    pub(super) fn frees(&self) -> bool {
+    pub(super) fn frees_space(&self) -> bool {
         !self.makes()
     }
 

@@ -164,7 +164,7 @@ impl OrderAction {
     }
 
     /// Returns whether the command frees space rather than uses it.
-    pub fn frees(&self) -> bool {
+    pub fn frees_space(&self) -> bool {
         matches!(self, Self::Cancel(_) | Self::Report(_) | Self::Resolve { .. })
     }
 }

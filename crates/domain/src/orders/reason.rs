@@ -188,7 +188,7 @@ pub enum Limit {
 
 impl Limit {
     /// Returns whether this limits the size or number of orders. The setting `limit_exits` decides if such limits apply to exits.
-    pub fn is_on_size(self) -> bool {
+    pub fn is_size_limit(self) -> bool {
         matches!(self, Self::Quantity | Self::Notional | Self::DailyNotional | Self::OpenOrders)
     }
 }

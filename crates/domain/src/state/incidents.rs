@@ -28,7 +28,7 @@ impl State {
         reasons: &[Reason],
     ) -> Option<(Limit, LimitScope)> {
         let limit = reasons.iter().find_map(|reason| match reason {
-            Reason::Limit { limit, scope, .. } if limit.is_on_size() => Some((*limit, *scope)),
+            Reason::Limit { limit, scope, .. } if limit.is_size_limit() => Some((*limit, *scope)),
             Reason::NoReferencePrice => self.notional_limit_on_exits(intent),
             _ => None,
         })?;

@@ -154,7 +154,7 @@ impl TradingAction {
 
     /// Returns whether the command runs even if disk space is low. Commands that stop trading must, and so must those of the
     /// cluster itself. Only a new configuration is refused then.
-    pub fn frees(&self) -> bool {
+    pub fn frees_space(&self) -> bool {
         !matches!(self, Self::Configure { .. })
     }
 }

@@ -19,7 +19,7 @@ use wire::v1::VenueFinding;
 use super::Inspector;
 use super::visit::Visit;
 use crate::exchanges;
-use crate::world;
+use crate::host;
 
 /// Symbol of the test order. The exchange checks the key first, so the account need not trade it.
 const TEST_SYMBOL: &str = "BTCUSDT";
@@ -64,8 +64,9 @@ pub(super) async fn venue(
     };
     let mut check =
         Check { inspector, visit: Visit::begin(inspector, venue.clone())?, numbers: BTreeMap::new() };
-    let (ways, transport) = check.ways().await?;
-    let mut findings: Vec<_> = ways.into_iter().map(|way| finding("way", venue.as_str(), way)).collect();
+    let (routes, transport) = check.routes().await?;
+    let mut findings: Vec<_> =
+        routes.into_iter().map(|route| finding("way", venue.as_str(), route)).collect();
     let Some(transport) = transport else { return Ok(findings) };
     findings.push(finding("clock", venue.as_str(), clock(&transport)));
     for id in check.accounts().into_iter().filter(is_visible) {
@@ -83,14 +84,14 @@ pub(super) async fn venue(
 
 impl Check<'_> {
     /// Tries each URL. Also returns the exchange at the first one that answers.
-    async fn ways(&self) -> Result<(Vec<Verdict>, Option<Arc<Transport>>), Status> {
+    async fn routes(&self) -> Result<(Vec<Verdict>, Option<Arc<Transport>>), Status> {
         let all = &self.visit.endpoints;
         let (mut verdicts, mut working) = (Vec::new(), None);
         for endpoint in [&all.primary].into_iter().chain(&all.fallbacks) {
             let alone =
                 Endpoints { primary: endpoint.clone(), fallbacks: Vec::new(), events: all.events.clone() };
             let transport = self.visit.transport(alone)?;
-            let verdict = self.way(endpoint, &transport).await;
+            let verdict = self.route(endpoint, &transport).await;
             working = working.or(verdict.is_ok().then_some(transport));
             verdicts.push(verdict);
         }
@@ -100,12 +101,12 @@ impl Check<'_> {
         Ok((verdicts, working))
     }
 
-    async fn way(&self, endpoint: &Endpoint, transport: &Transport) -> Verdict {
+    async fn route(&self, endpoint: &Endpoint, transport: &Transport) -> Verdict {
         let failed = |error| self.failed(Critical, format!("{endpoint}: {error}"), MEND_WAY);
         // The first request also pays for DNS, TCP and TLS.
-        transport.measure_clock(Purpose::Question).await.map_err(failed)?;
+        transport.measure_clock(Purpose::Query).await.map_err(failed)?;
         let started = Instant::now();
-        transport.measure_clock(Purpose::Question).await.map_err(failed)?;
+        transport.measure_clock(Purpose::Query).await.map_err(failed)?;
         Ok(format!("{endpoint} answers in {} ms", started.elapsed().as_millis()))
     }
 
@@ -121,7 +122,7 @@ impl Check<'_> {
         if !account.has_key() {
             return Err(self.missing_key(id));
         }
-        leave_weight(account.allowance())?;
+        leave_weight(account.weight_budget())?;
         let failed = |what: &str, error: ReadError| match error.signal {
             Signal::Unauthorized => critical(format!("the key {what}: {error}"), MEND_KEY),
             _ => self.failed(Critical, format!("the key was not checked: {error}"), "run this again"),
@@ -174,7 +175,7 @@ fn clock(transport: &Transport) -> Verdict {
     let now_ms = transport
         .now_ms()
         .ok_or_else(|| critical("the exchange's time is unknown".into(), "run this again"))?;
-    let difference_ms = now_ms.abs_diff(world::wall_ms());
+    let difference_ms = now_ms.abs_diff(host::wall_ms());
     let found = format!("this machine's clock differs from the exchange's by {difference_ms} ms");
     if difference_ms > EXCHANGE_CLOCK_DIFFERENCE_MAX_MS {
         return Err(Fault { level: Warning, cause: found, remedy: "check its time service (NTP)" });

@@ -49,20 +49,20 @@ impl Visit {
     pub(super) fn transport(&self, endpoints: Endpoints) -> Result<Arc<Transport>, Status> {
         let transport = exchanges::transport(&self.settings, endpoints)
             .map_err(|error| Status::internal(error.to_string()))?;
-        transport.obey(Arc::downgrade(&self.pauses));
+        transport.set_breaker(Arc::downgrade(&self.pauses));
         Ok(transport)
     }
 
     /// Returns why no request may be sent now.
     pub(super) fn pause(&self) -> Option<String> {
-        self.pauses.admit(Purpose::Question).err().map(|NotSentReason(cause)| cause)
+        self.pauses.admit(Purpose::Query).err().map(|NotSentReason(cause)| cause)
     }
 }
 
 impl Breaker for Pauses {
     fn admit(&self, _: Purpose) -> Result<(), NotSentReason> {
         if let Some(breaker) = &self.of_node {
-            breaker.admit(Purpose::Question)?;
+            breaker.admit(Purpose::Query)?;
         }
         self.met.get().cloned().or_else(|| self.logged()).map_or(Ok(()), |cause| Err(NotSentReason(cause)))
     }

@@ -6,15 +6,15 @@
 
 use bytes::Bytes;
 
+use super::assumed_key::{SimulatedKey, Stop, unsupported};
 use super::parser::{Block, Expression, Operator, Statement};
 use super::value::{Remaining, Value};
-use super::world::{SimulatedKey, Stop, unsupported};
 use super::{Inputs, lexer};
 use crate::limits::SCRIPT_STEPS_MAX;
 
-/// Runs the script, which changes `world`, and returns its result.
-pub(super) fn run(body: &Block, inputs: &Inputs, world: &mut SimulatedKey) -> Result<Value, Stop> {
-    let mut evaluation = Evaluator { inputs, world, locals: Vec::new(), steps: 0 };
+/// Runs the script, which changes `assumed_key`, and returns its result.
+pub(super) fn run(body: &Block, inputs: &Inputs, simulated_key: &mut SimulatedKey) -> Result<Value, Stop> {
+    let mut evaluation = Evaluator { inputs, simulated_key, locals: Vec::new(), steps: 0 };
     match evaluation.block(body)? {
         Flow::Return(value) => Ok(value),
         Flow::Next | Flow::Break => Ok(Value::Nil),
@@ -23,7 +23,7 @@ pub(super) fn run(body: &Block, inputs: &Inputs, world: &mut SimulatedKey) -> Re
 
 struct Evaluator<'a> {
     inputs: &'a Inputs,
-    world: &'a mut SimulatedKey,
+    simulated_key: &'a mut SimulatedKey,
     /// Local variables, innermost last. The end of a block removes its own.
     locals: Vec<(&'a str, Value)>,
     steps: usize,
@@ -224,7 +224,7 @@ impl<'a> Evaluator<'a> {
             "redis.pcall" if matches!(&first, Value::Text(name) if name.eq_ignore_ascii_case(b"get")) => {
                 unsupported("it asks for the value in redis.pcall")
             }
-            "redis.call" | "redis.pcall" => self.world.call(&values),
+            "redis.call" | "redis.pcall" => self.simulated_key.call(&values),
             "redis.error_reply" => of_text(|text| Value::Error(error_text(text))),
             "redis.status_reply" => of_text(|text| Value::Status(text.clone())),
             "redis.replicate_commands" => Ok(Value::Bool(true)),
@@ -292,7 +292,7 @@ impl<'a> Evaluator<'a> {
         match (left, right) {
             (Value::Unknown, Value::Unknown) => Ok(true),
             (Value::Unknown, Value::Text(text)) | (Value::Text(text), Value::Unknown) => {
-                self.world.compare(text)
+                self.simulated_key.compare(text)
             }
             (Value::Remaining(left), Value::Number(right))
             | (Value::Number(right), Value::Remaining(left)) => match left.compare(*right) {

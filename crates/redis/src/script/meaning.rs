@@ -9,8 +9,8 @@ use bytes::Bytes;
 use domain::limits::{KEY_BYTES_MAX, VALUE_BYTES_MAX};
 use domain::{Action, Answer, ExpireCondition, Expiry, Key, SetCondition};
 
+use super::assumed_key::{Case, Change, End, SimulatedKey, Stop};
 use super::evaluate;
-use super::world::{Case, Change, End, SimulatedKey, Stop};
 use super::{Inputs, ParsedScript, Unsupported};
 use crate::plan::{Plan, VIRTUAL_PREFIX, View};
 use crate::{Error, Failure, Reply};
@@ -85,12 +85,12 @@ impl StateEffects {
         let mut holders = Vec::new();
         let mut asks = false;
         let mut seen = |case| {
-            let mut world = SimulatedKey::new(case);
-            let value = evaluate::run(&script.body, inputs, &mut world)?;
-            names.extend(world.key.clone());
-            holders.extend(world.compared.clone());
-            asks |= world.asked;
-            Ok::<_, Stop>(StateEffect { change: world.change(), reply: value.reply() })
+            let mut simulated_key = SimulatedKey::new(case);
+            let value = evaluate::run(&script.body, inputs, &mut simulated_key)?;
+            names.extend(simulated_key.key.clone());
+            holders.extend(simulated_key.compared.clone());
+            asks |= simulated_key.asked;
+            Ok::<_, Stop>(StateEffect { change: simulated_key.change(), reply: value.reply() })
         };
         let absent = seen(Case::Absent)?;
         let other = seen(Case::Holding { value: None, ending: false })?;
@@ -100,10 +100,11 @@ impl StateEffects {
             None => (other.clone(), other_ending.clone()),
             Some(_) => {
                 let mut seen = |ending| {
-                    let mut world = SimulatedKey::new(Case::Holding { value: holder.clone(), ending });
-                    let value = evaluate::run(&script.body, inputs, &mut world)?;
-                    names.extend(world.key.clone());
-                    Ok::<_, Stop>(StateEffect { change: world.change(), reply: value.reply() })
+                    let mut simulated_key =
+                        SimulatedKey::new(Case::Holding { value: holder.clone(), ending });
+                    let value = evaluate::run(&script.body, inputs, &mut simulated_key)?;
+                    names.extend(simulated_key.key.clone());
+                    Ok::<_, Stop>(StateEffect { change: simulated_key.change(), reply: value.reply() })
                 };
                 (seen(false)?, seen(true)?)
             }

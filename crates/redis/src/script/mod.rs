@@ -12,9 +12,10 @@
 //! one `Action::Remove` with the holder `ARGV[1]`. A script that writes in none of the states is evaluated once more,
 //! on the real key.
 //!
-//! Read in this order: [`lexer`], [`parser`] (text to a syntax tree), [`world`] (a simulated key and the commands on
+//! Read in this order: [`lexer`], [`parser`] (text to a syntax tree), [`assumed_key`] (a simulated key and the commands on
 //! it), [`evaluate`], [`meaning`], [`cache`].
 
+mod assumed_key;
 #[cfg(test)]
 mod both_ways;
 mod cache;
@@ -28,7 +29,6 @@ mod short_scripts;
 #[cfg(test)]
 mod spellings;
 mod value;
-mod world;
 
 pub(crate) use cache::{Cache, ParsedScript, Script};
 pub(crate) use meaning::{CallContext, plan};

@@ -398,8 +398,8 @@ proptest! {
 }
 
 /// Returns the reply of a script evaluated on the bench's key, and the replies to `GET` and `PTTL` after it.
-fn walk(script: &str, key: &str) -> Result<(String, (String, String)), super::world::Stop> {
-    use super::world::{Case, SimulatedKey};
+fn walk(script: &str, key: &str) -> Result<(String, (String, String)), super::assumed_key::Stop> {
+    use super::assumed_key::{Case, SimulatedKey};
     let inputs = inputs(&[key], &["me", "9000"]);
     let value = |text: &'static str| bytes::Bytes::from_static(text.as_bytes());
     let case = match key {
@@ -410,16 +410,16 @@ fn walk(script: &str, key: &str) -> Result<(String, (String, String)), super::wo
         _ => Case::Absent,
     };
     let read = meaning(script).unwrap();
-    let mut world = SimulatedKey::new(case);
-    let reply = super::evaluate::run(&read.body, &inputs, &mut world)?.reply().unwrap();
+    let mut simulated_key = SimulatedKey::new(case);
+    let reply = super::evaluate::run(&read.body, &inputs, &mut simulated_key)?.reply().unwrap();
     let said = |reply: &crate::Reply| {
         let mut out = bytes::BytesMut::new();
         crate::codec::encode::encode(reply, crate::Protocol::Resp2, &mut out);
         out.escape_ascii().to_string()
     };
-    let get =
-        world.call(&[super::value::Value::text("get"), super::value::Value::Text(inputs.keys[0].clone())])?;
-    let pttl = world
+    let get = simulated_key
+        .call(&[super::value::Value::text("get"), super::value::Value::Text(inputs.keys[0].clone())])?;
+    let pttl = simulated_key
         .call(&[super::value::Value::text("pttl"), super::value::Value::Text(inputs.keys[0].clone())])?;
     Ok((said(&reply), (said(&get.reply().unwrap()), said(&pttl.reply().unwrap()))))
 }

@@ -4,7 +4,7 @@ use hyper_util::rt::TokioIo;
 use tonic::transport::{Channel, Endpoint, Uri};
 use turmoil::net::TcpStream;
 
-use crate::world::API_PORT;
+use crate::nodes::API_PORT;
 
 pub(super) fn connect(host: &str) -> Channel {
     let address = format!("{host}:{API_PORT}");

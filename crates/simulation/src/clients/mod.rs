@@ -27,16 +27,16 @@ use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 use turmoil::Sim;
 
-use self::orders::Desk;
 pub(crate) use self::orders::RESOLVED_WITHIN;
+use self::orders::SharedDesk;
 use self::pubsub::PubSubClients;
 use crate::clock::now_ns;
 use crate::judge::messages::MessageRecord;
 use crate::judge::orders::{self as judged, Record};
 use crate::judge::{Call, History, Operation, Outcome, Reply};
+use crate::nodes::{Place, host};
 use crate::pace::Pace;
 use crate::plan::Plan;
-use crate::world::{Place, host};
 
 /// Timeout of a call. After it the client does not know the outcome.
 const ANSWER_WITHIN: Duration = Duration::from_secs(4);
@@ -77,7 +77,7 @@ pub(crate) enum Phase {
 pub(crate) struct Clients {
     shared: Arc<Shared>,
     news: PubSubClients,
-    desk: Option<Arc<Desk>>,
+    desk: Option<Arc<SharedDesk>>,
     phase: watch::Sender<Phase>,
     /// Number of acknowledged operations when the faults ended.
     acknowledged_before: AtomicU64,
@@ -175,7 +175,7 @@ impl Clients {
         let all: Vec<Client> = (1..=plan.clients + READERS).map(client).collect();
         let (loaded, news) = (Arc::default(), PubSubClients::new(shared.clone()));
         let (people, chance) = (news.clone(), StdRng::seed_from_u64(random.random()));
-        let desk = plan.trading.map(|trading| Desk::new(trading, shared.clone()));
+        let desk = plan.trading.map(|trading| SharedDesk::new(trading, shared.clone()));
         // Traders have random numbers of their own, so that those of other clients stay as they were.
         let trade = trade(desk.clone(), phases.clone(), StdRng::seed_from_u64(plan.seed ^ TRADING_SEED));
         // One host for all clients: each host costs time at every step, and no fault affects this one.
@@ -254,7 +254,7 @@ impl Clients {
     }
 }
 
-async fn trade(desk: Option<Arc<Desk>>, phases: watch::Receiver<Phase>, mut random: StdRng) {
+async fn trade(desk: Option<Arc<SharedDesk>>, phases: watch::Receiver<Phase>, mut random: StdRng) {
     if let Some(desk) = desk {
         desk.clone().work(phases, StdRng::from_rng(&mut random)).await;
         desk.leave();

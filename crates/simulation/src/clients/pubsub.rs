@@ -17,7 +17,7 @@ use super::resp::{Connection, Value};
 use super::{ANSWER_WITHIN, Answered, PAUSE, Phase, Shared};
 use crate::clock::now_ns;
 use crate::judge::messages::{MessageRecord, PublishOutcome, PublishedMessage, ReceivedMessages};
-use crate::world::REDIS_PORT;
+use crate::nodes::REDIS_PORT;
 
 const CHANNEL: &str = "news";
 

@@ -10,8 +10,8 @@ use super::resp::{Connection, Value};
 use super::{Answered, Calls, Client, Family, Protocol, lease, returned};
 use crate::clock::now_ns;
 use crate::judge::{Call, Condition, Lease, Operation, Reply, TimeLeft};
+use crate::nodes::REDIS_PORT;
 use crate::plan::Plan;
-use crate::world::REDIS_PORT;
 
 const DELETE_IF: &str =
     "if redis.call('get',KEYS[1]) == ARGV[1] then return redis.call('del',KEYS[1]) else return 0 end";

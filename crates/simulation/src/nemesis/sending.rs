@@ -10,8 +10,8 @@ use turmoil::Sim;
 use super::{Nemesis, draw};
 use crate::exchange;
 use crate::gateway::Boundary;
+use crate::nodes::Place;
 use crate::plan::Fault;
-use crate::world::Place;
 
 /// Interval between two traps. After a trap the account takes no order until the outcome of the last one is known,
 /// which takes up to 24 seconds. Orders must get through between two traps.

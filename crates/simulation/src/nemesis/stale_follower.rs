@@ -9,7 +9,7 @@ use consensus::{Role, Status};
 use turmoil::Sim;
 
 use super::{ActiveFault, Nemesis, draw};
-use crate::world::Place;
+use crate::nodes::Place;
 
 /// Time after which the fault gives up waiting for a suitable commit.
 const SEARCH_TIMEOUT: Duration = Duration::from_millis(1500);

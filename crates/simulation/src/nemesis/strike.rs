@@ -11,8 +11,8 @@ use turmoil::Sim;
 
 use super::stale_follower::StaleFollower;
 use super::{ActiveFault, FAULT_MS, Nemesis, STALL_MS, SUSPICION_MS, draw};
+use crate::nodes::{Node, NodeRequest, Place};
 use crate::plan::Fault;
-use crate::world::{Node, NodeRequest, Place};
 
 impl Nemesis {
     /// Injects a fault. Returns false if it is not possible now.

@@ -242,7 +242,7 @@ pub(crate) struct Run {
     pub(crate) bug: Option<Bug>,
 }
 
-struct World {
+struct Scheduler {
     chance: Chance,
     server: Server,
     /// Older state of the server.
@@ -271,7 +271,7 @@ pub(crate) fn run(seed: u64, run: &Run) -> History {
         from_ns = until_ns;
     }
     let agenda = (0..run.clients as usize).map(|client| (client as u64, Step::Invoke, client)).collect();
-    let mut world = World {
+    let mut scheduler = Scheduler {
         chance,
         server: Server { bug: run.bug, ..Server::default() },
         old: Server::default(),
@@ -281,13 +281,13 @@ pub(crate) fn run(seed: u64, run: &Run) -> History {
         tokens: BTreeMap::new(),
         stalls,
     };
-    while let Some((at_ns, step, number)) = world.agenda.pop_first() {
-        world.step(run, at_ns, step, number);
+    while let Some((at_ns, step, number)) = scheduler.agenda.pop_first() {
+        scheduler.step(run, at_ns, step, number);
     }
-    History { operations: world.operations }
+    History { operations: scheduler.operations }
 }
 
-impl World {
+impl Scheduler {
     fn step(&mut self, run: &Run, at_ns: u64, step: Step, number: usize) {
         match step {
             Step::Invoke if self.operations.len() < run.operations => self.invoke(run, at_ns, number),

@@ -8,7 +8,7 @@ use anyhow::Result;
 use clap::Subcommand;
 use cli_common::audit::audit_reason;
 use cli_common::output::{Format, Table, or_dash, rfc3339};
-use node::world::wall_ms;
+use node::host::wall_ms;
 use serde::Serialize;
 use tenure_client::{Client, request_id};
 use wire::v1;

@@ -139,7 +139,7 @@ fn backup(directory: &Path, max_age: Duration) -> Answer {
         Err(error @ ::backup::Error::Io(_)) => return answer(Level::Unknown, error.to_string()),
         Err(error) => return answer(Level::Critical, error.to_string()),
     };
-    let age = Timestamp(node::world::wall_ms()).since(last.time);
+    let age = Timestamp(node::host::wall_ms()).since(last.time);
     let said =
         |duration: Duration| humantime::format_duration(Duration::from_secs(duration.as_secs())).to_string();
     let message = format!("the last backup is {} old", said(age));

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 use cli_common::output::{Format, Table, or_dash, rfc3339};
-use node::world::wall_ms;
+use node::host::wall_ms;
 use serde::Serialize;
 use tenure_client::Client;
 use wire::v1;

@@ -15,7 +15,7 @@ use cli_common::output::{Format, Table};
 use consensus::{Member, StoppedNode};
 use domain::Audit;
 use node::config::Config;
-use node::world;
+use node::host;
 use serde::Serialize;
 use tokio::net::TcpStream;
 use tokio::runtime::Builder;
@@ -72,7 +72,7 @@ async fn recover(config: &Config, why: Why, stopped: StoppedNode) -> Result<Reco
     );
     let reason = confirmed(why, &question)?;
     let audit = Audit {
-        wall_ms: world::wall_ms(),
+        wall_ms: host::wall_ms(),
         actor: reason.actor,
         action: "recover".into(),
         subject: format!("node {node}"),

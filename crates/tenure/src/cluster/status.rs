@@ -9,7 +9,7 @@ use cli_common::failure::{Exit, Failure};
 use cli_common::output::{Format, Table, or_dash};
 use diagnosis::Survey;
 use diagnosis::limits::QUORUM_WAIT;
-use node::world;
+use node::host;
 use tenure_client::Client;
 use tenure_json::diagnosis::{Diagnosis, Problem};
 use wire::v1;
@@ -62,7 +62,7 @@ pub async fn diagnose(client: &Client) -> Result<Diagnosis> {
     {
         return Ok(answer.diagnosis.unwrap_or_default().into());
     }
-    Ok(diagnosis::diagnose(survey, world::wall_ms()).into())
+    Ok(diagnosis::diagnose(survey, host::wall_ms()).into())
 }
 
 fn table(cluster: &Diagnosis) -> String {

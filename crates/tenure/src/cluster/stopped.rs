@@ -11,7 +11,7 @@ use anyhow::{Context, Result, anyhow, ensure};
 use consensus::{Member, StoppedNode};
 use domain::NodeId;
 use node::config::Config;
-use node::world;
+use node::host;
 use store::RealDisk;
 use tokio::runtime::Handle;
 use wire::v1;
@@ -30,7 +30,7 @@ pub async fn at<T>(config: &Config, work: impl AsyncFnOnce(StoppedNode) -> Resul
         let stopped = StoppedNode::open(
             disk,
             node::log_options(config),
-            world::environment(Handle::current(), tls::Dialer::plain()),
+            host::environment(Handle::current(), tls::Dialer::plain()),
         )?;
         let (found, configured) = (stopped.node(), config.node.id);
         ensure!(

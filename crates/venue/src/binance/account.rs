@@ -126,7 +126,7 @@ impl Account {
         let terms = [("symbol", symbol.as_str()), ("side", "BUY"), ("type", "MARKET"), ("quantity", "1")];
         let terms = terms.map(|(name, value)| (name, value.to_owned())).to_vec();
         let build = || request(Method::POST, TEST_ORDER, &self.query_with_time(terms)?, Some(&self.key));
-        let reply = self.transport.read_once(Purpose::Question, build).await?;
+        let reply = self.transport.read_once(Purpose::Query, build).await?;
 
         // Binance checks the key first, so a refusal for the order's terms or for the order count shows that the key may trade.
         let Some(refusal) = Refusal::of(&reply) else { return Ok(()) };
@@ -286,8 +286,8 @@ impl Exchange for Account {
         Box::pin(self.send_test_order(symbol))
     }
 
-    fn obey(&self, breaker: Weak<dyn Breaker>) {
-        self.transport.obey(breaker);
+    fn set_breaker(&self, breaker: Weak<dyn Breaker>) {
+        self.transport.set_breaker(breaker);
     }
 
     fn endpoint(&self) -> Endpoint {
@@ -306,8 +306,8 @@ impl Exchange for Account {
         weight::cost(kind)
     }
 
-    fn allowance(&self) -> WeightBudget {
-        self.transport.allowance()
+    fn weight_budget(&self) -> WeightBudget {
+        self.transport.weight_budget()
     }
 
     fn clock_age(&self) -> Option<Duration> {

@@ -86,7 +86,7 @@ impl Standby {
             state.answer_pings(transport);
 
             let is_early = state.next_attempt.is_some_and(|at| Instant::now() < at);
-            if state.open.is_some() || is_early || transport.admit(Purpose::Question).is_err() {
+            if state.open.is_some() || is_early || transport.admit(Purpose::Query).is_err() {
                 return;
             }
             state.next_attempt = Some(Instant::now() + STANDBY_CONNECT_INTERVAL);
@@ -156,7 +156,7 @@ pub(super) async fn subscribe(account: &Account) -> Result<Events, ReadError> {
 /// Returns a connection with a subscription: the standby's connection if there is one, or else a new one.
 async fn open_subscribed(account: &Account) -> Result<Connection, ReadError> {
     let transport = &account.transport;
-    transport.admit(Purpose::Question).map_err(|why| stream_error(&why.0))?;
+    transport.admit(Purpose::Query).map_err(|why| stream_error(&why.0))?;
     let key = account.key.get().map_err(|why| stream_error(&why.0))?;
 
     let (route, mut connection) = match account.standby.take(transport) {
@@ -278,7 +278,7 @@ fn report_refusal(transport: &Transport, refusal: &Refusal) -> ReadError {
         return stream_error(&message);
     }
 
-    transport.observe(Purpose::Question, signal, &message);
+    transport.observe(Purpose::Query, signal, &message);
     ReadError { message, signal }
 }
 

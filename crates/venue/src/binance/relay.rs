@@ -87,8 +87,8 @@ impl Transport {
         &self,
         build: impl FnOnce() -> Result<Request<Body>, NotSentReason>,
     ) -> Result<RawAnswer, ReadError> {
-        let sent = self.send(Purpose::Question, build).await;
-        let reply = sent.map_err(|failure| describe(Purpose::Question, &failure))?;
+        let sent = self.send(Purpose::Query, build).await;
+        let reply = sent.map_err(|failure| describe(Purpose::Query, &failure))?;
 
         let retry_after = reply.number(RETRY_AFTER).map(Duration::from_secs);
         let is_gzip = reply.headers.get(CONTENT_ENCODING).is_some_and(|encoding| encoding == GZIP);

@@ -85,8 +85,8 @@ impl Transport {
         self.breaker.get().and_then(Weak::upgrade)
     }
 
-    /// See [`Exchange::obey`](crate::Exchange::obey).
-    pub fn obey(&self, breaker: Weak<dyn Breaker>) {
+    /// See [`Exchange::set_breaker`](crate::Exchange::set_breaker).
+    pub fn set_breaker(&self, breaker: Weak<dyn Breaker>) {
         self.breaker.get_or_init(|| breaker);
     }
 
@@ -106,7 +106,7 @@ impl Transport {
     }
 
     /// Returns the rate limit, and the weight used in the exchange's current minute; 0 if that minute is unknown.
-    pub(super) fn allowance(&self) -> WeightBudget {
+    pub(super) fn weight_budget(&self) -> WeightBudget {
         let used = self.clock.now_ms().map_or(0, |now_ms| self.weight.used(now_ms));
         WeightBudget { weight_per_minute: self.weight.per_minute(), used }
     }
@@ -121,7 +121,7 @@ impl Transport {
     ) -> Result<Reply, ReadError> {
         let backoff =
             ExponentialBuilder::default().with_min_delay(READ_RETRY_PAUSE).with_max_times(READ_RETRIES);
-        let attempt = || self.read_once(Purpose::Question, || request(Method::GET, path, &query()?, key));
+        let attempt = || self.read_once(Purpose::Query, || request(Method::GET, path, &query()?, key));
         attempt.retry(backoff).when(|error: &ReadError| error.signal == Signal::Failing).await
     }
 
@@ -159,7 +159,7 @@ impl Transport {
     /// Opens a connection for each of the two queries that a new leader begins with (open orders and balances), and one for
     /// its first order.
     pub(super) async fn open_connections(&self) {
-        if self.admit(Purpose::Question).is_ok() {
+        if self.admit(Purpose::Query).is_ok() {
             join3(self.reads.open_ahead(), self.reads.open_ahead(), self.orders.open_ahead()).await;
         }
     }
@@ -226,7 +226,7 @@ impl Transport {
             // The first order or cancel after a quiet time must not pay for DNS, TCP and TLS.
             Purpose::Probe if self.orders.needs_keep_alive() => &self.orders,
             Purpose::Probe if self.cancels.needs_keep_alive() => &self.cancels,
-            Purpose::Probe | Purpose::Question => &self.reads,
+            Purpose::Probe | Purpose::Query => &self.reads,
         }
     }
 
@@ -272,7 +272,7 @@ fn reply_limits(purpose: Purpose) -> ReplyLimits {
         Purpose::Order => short(CHANGE_TIMEOUT),
         Purpose::Cancel => short(CANCEL_TIMEOUT),
         Purpose::Probe => short(CLOCK_TIMEOUT),
-        Purpose::Question => {
+        Purpose::Query => {
             ReplyLimits { silence: READ_TIMEOUT, total: DOWNLOAD_TIMEOUT, bytes: DOWNLOAD_BYTES_MAX }
         }
     }

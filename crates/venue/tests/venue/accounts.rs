@@ -5,28 +5,28 @@ use serde_json::json;
 use tokio::time::sleep;
 use venue::{Exchange, OrderRef, Outcome, Signal};
 
-use crate::world::{OPEN, World, client, name, named};
+use crate::fixture::{Fixture, OPEN, client, name, named};
 
 #[tokio::test(start_paused = true)]
 async fn only_trading_key_passes_check() {
-    let (world, refused) = (World::new().await, Some(Signal::Unauthorized));
+    let (fixture, refused) = (Fixture::new().await, Some(Signal::Unauthorized));
     for (permission, signal) in [("trade", None), ("read_only", refused), ("revoked", refused)] {
-        world.operate("POST", "/keys", json!({"permission": permission})).await;
+        fixture.operate("POST", "/keys", json!({"permission": permission})).await;
         for symbol in ["BTCUSDT", "MISTYPED"] {
-            let checked = world.account.check_key(&name(symbol)).await;
+            let checked = fixture.account.check_key(&name(symbol)).await;
             assert_eq!(checked.err().map(|error| error.signal), signal, "{permission} {symbol}");
         }
     }
-    assert_eq!(world.operate("GET", "/ledger", json!(null)).await["orders"], json!([]));
+    assert_eq!(fixture.operate("GET", "/ledger", json!(null)).await["orders"], json!([]));
 }
 
 #[tokio::test(start_paused = true)]
 async fn known_order_limit_pauses_before_refusal() {
-    let world = World::new().await;
-    world.operate("POST", "/settings", json!({"orders_per_10_seconds": 2})).await;
+    let fixture = Fixture::new().await;
+    fixture.operate("POST", "/settings", json!({"orders_per_10_seconds": 2})).await;
     let mut answers = Vec::new();
     for serial in 1..=7 {
-        let answer = world.account.place(&world.limit_buy(serial), OPEN).await;
+        let answer = fixture.account.place(&fixture.limit_buy(serial), OPEN).await;
         answers.push(matches!(answer.outcome, Outcome::Accepted(_)));
         if let Signal::OrderCount(pause) = answer.signal {
             sleep(pause).await;
@@ -37,19 +37,19 @@ async fn known_order_limit_pauses_before_refusal() {
 
 #[tokio::test(start_paused = true)]
 async fn amended_order_is_canceled_and_replaced() {
-    let world = World::new().await;
+    let fixture = Fixture::new().await;
     let amended = async |serial| {
-        let order = world.limit_buy(serial);
-        let Outcome::Accepted(reports) = world.account.place(&order, OPEN).await.outcome else {
+        let order = fixture.limit_buy(serial);
+        let Outcome::Accepted(reports) = fixture.account.place(&order, OPEN).await.outcome else {
             panic!("not accepted")
         };
         let amendment =
             json!({"symbol": "BTCUSDT", "client_order_id": client(serial).to_string(), "quantity": "0.005"});
-        world.operate("POST", "/amend", amendment).await;
+        fixture.operate("POST", "/amend", amendment).await;
         OrderRef { venue_order_id: reports[0].venue_order_id.clone(), ..named(&order) }
     };
-    let canceled = world.account.cancel(&amended(1).await, Serial(1), OPEN).await;
+    let canceled = fixture.account.cancel(&amended(1).await, Serial(1), OPEN).await;
     assert!(matches!(canceled.outcome, Outcome::Accepted(_)), "{canceled:?}");
-    let replaced = world.account.replace(&amended(2).await, Serial(2), &world.limit_buy(3), OPEN).await;
+    let replaced = fixture.account.replace(&amended(2).await, Serial(2), &fixture.limit_buy(3), OPEN).await;
     assert!(matches!(replaced.order, Outcome::Accepted(_)), "{replaced:?}");
 }

@@ -9,8 +9,8 @@ use tokio::time::sleep;
 use venue::limits::{EVENTS_SILENCE_MAX, STANDBY_CONNECT_INTERVAL};
 use venue::{Event, Events, Exchange, Signal};
 
+use crate::fixture::{FOREIGN_SYMBOL, Fixture, OPEN, client, named};
 use crate::lines::Line;
-use crate::world::{FOREIGN_SYMBOL, OPEN, World, client, named};
 
 async fn next(events: &mut Events) -> Vec<Report> {
     let event = events.next().await.expect("the stream goes on").expect("it can be read");
@@ -25,17 +25,17 @@ fn status(reports: &[Report]) -> &VenueStatus {
 
 #[tokio::test(start_paused = true)]
 async fn stream_reports_order_until_cancel() {
-    let world = World::new().await;
-    let mut events = world.account.events().await.expect("the exchange takes a subscription");
-    let order = world.limit_buy(1);
-    world.account.place(&order, OPEN).await;
+    let fixture = Fixture::new().await;
+    let mut events = fixture.account.events().await.expect("the exchange takes a subscription");
+    let order = fixture.limit_buy(1);
+    fixture.account.place(&order, OPEN).await;
     assert_eq!(status(&next(&mut events).await), &VenueStatus::Open);
     let fill = json!({"symbol": "BTCUSDT", "client_order_id": client(1).to_string(), "quantity": "0.004"});
-    world.operate("POST", "/fill", fill).await;
+    fixture.operate("POST", "/fill", fill).await;
     let filled = next(&mut events).await;
     let Fact::Trades(trades) = &filled[1].fact else { panic!("{filled:?}") };
     assert_eq!((trades[0].1.quantity.to_string().as_str(), trades[0].1.maker), ("0.00400000", Some(true)));
-    world.account.cancel(&named(&order), domain::Serial(1), OPEN).await;
+    fixture.account.cancel(&named(&order), domain::Serial(1), OPEN).await;
     let canceled = next(&mut events).await;
     assert_eq!(status(&canceled), &VenueStatus::Canceled);
     assert_eq!(canceled[0].order, filled[0].order, "the event names the cancel too");
@@ -43,82 +43,86 @@ async fn stream_reports_order_until_cancel() {
 
 #[tokio::test(start_paused = true)]
 async fn unreadable_event_is_skipped() {
-    let world = World::new().await;
-    let mut events = world.account.events().await.expect("the exchange takes a subscription");
+    let fixture = Fixture::new().await;
+    let mut events = fixture.account.events().await.expect("the exchange takes a subscription");
     let by_hand = json!({"symbol": FOREIGN_SYMBOL, "side": "BUY", "type": "LIMIT", "timeInForce": "GTC", "quantity": "0.5", "price": "58000"});
-    world.operate("POST", "/orders", by_hand).await;
-    world.account.place(&world.limit_buy(1), OPEN).await;
+    fixture.operate("POST", "/orders", by_hand).await;
+    fixture.account.place(&fixture.limit_buy(1), OPEN).await;
     assert_eq!(next(&mut events).await[0].symbol.as_str(), "BTCUSDT");
 }
 
 #[tokio::test(start_paused = true)]
 async fn idle_stream_survives_until_exchange_shutdown() {
-    let world = World::new().await;
-    let mut events = world.account.events().await.expect("the exchange takes a subscription");
+    let fixture = Fixture::new().await;
+    let mut events = fixture.account.events().await.expect("the exchange takes a subscription");
     let idle = tokio::time::timeout(Duration::from_secs(600), events.next()).await;
     assert!(idle.is_err(), "{idle:?}");
-    world.operate("POST", "/maintenance", json!({"on": true})).await;
+    fixture.operate("POST", "/maintenance", json!({"on": true})).await;
     assert!(events.next().await.expect("the reason is told").is_err());
     assert!(events.next().await.is_none());
 }
 
 #[tokio::test(start_paused = true)]
 async fn banned_subscription_reports_the_ban() {
-    let world = World::new().await;
+    let fixture = Fixture::new().await;
     let banned = json!({"signal": "banned", "executed": false, "retry_after_s": 120});
     let fault = json!({"on": "request", "match": {"ws_method": "userDataStream.subscribe.signature"}, "do": {"answer": banned}});
-    world.operate("POST", "/faults", json!({"faults": [fault]})).await;
-    let error = world.account.events().await.err().expect("the exchange refuses");
+    fixture.operate("POST", "/faults", json!({"faults": [fault]})).await;
+    let error = fixture.account.events().await.err().expect("the exchange refuses");
     assert_eq!(error.signal, Signal::Banned(Duration::from_secs(120)));
 }
 
 #[tokio::test(start_paused = true)]
 async fn subscription_reports_weight_limit() {
-    let world = World::new().await;
-    world.operate("POST", "/settings", json!({"weight_per_minute": 1_200})).await;
-    assert_eq!(world.account.allowance().weight_per_minute, 6_000, "unless the exchange says otherwise");
-    drop(world.account.events().await.expect("the exchange takes a subscription"));
-    assert_eq!(world.account.allowance().weight_per_minute, 1_200);
+    let fixture = Fixture::new().await;
+    fixture.operate("POST", "/settings", json!({"weight_per_minute": 1_200})).await;
+    assert_eq!(
+        fixture.account.weight_budget().weight_per_minute,
+        6_000,
+        "unless the exchange says otherwise"
+    );
+    drop(fixture.account.events().await.expect("the exchange takes a subscription"));
+    assert_eq!(fixture.account.weight_budget().weight_per_minute, 1_200);
 }
 
 /// Calls `stand_by` as a standby does, for this many seconds. Returns the number of connections that it opened.
-async fn stand_by(world: &World, seconds: u64) -> usize {
-    let before = world.lines.dialed.lock().len();
+async fn stand_by(fixture: &Fixture, seconds: u64) -> usize {
+    let before = fixture.lines.dialed.lock().len();
     for _ in 0..seconds / 5 {
-        world.account.stand_by().await;
+        fixture.account.stand_by().await;
         sleep(Duration::from_secs(5)).await;
     }
-    world.lines.dialed.lock().len() - before
+    fixture.lines.dialed.lock().len() - before
 }
 
 #[tokio::test(start_paused = true)]
 async fn subscription_takes_the_standby_connection() {
-    let world = World::new().await;
-    assert_eq!(stand_by(&world, 250).await, 1, "the pings are answered");
-    let usage = world.operate("GET", "/usage", Value::Null).await;
+    let fixture = Fixture::new().await;
+    assert_eq!(stand_by(&fixture, 250).await, 1, "the pings are answered");
+    let usage = fixture.operate("GET", "/usage", Value::Null).await;
     assert_eq!(usage["requests"], json!({"GET /api/v3/time": 1}));
-    world.lines.dialed.lock().clear();
-    let mut events = world.account.events().await.expect("the exchange takes a subscription");
-    assert_eq!(world.lines.dialed.lock().len(), 0);
-    world.account.place(&world.limit_buy(1), OPEN).await;
+    fixture.lines.dialed.lock().clear();
+    let mut events = fixture.account.events().await.expect("the exchange takes a subscription");
+    assert_eq!(fixture.lines.dialed.lock().len(), 0);
+    fixture.account.place(&fixture.limit_buy(1), OPEN).await;
     assert_eq!(status(&next(&mut events).await), &VenueStatus::Open);
 }
 
 #[tokio::test(start_paused = true)]
 async fn dead_standby_connection_is_not_used() {
     for (line, seconds) in [(Line::Works, 0), (Line::Forgets, EVENTS_SILENCE_MAX.as_secs() + 5)] {
-        let world = World::new().await;
-        world.account.stand_by().await;
-        world.lines.set("sim", line).await;
-        stand_by(&world, seconds).await;
-        assert!(world.account.events().await.is_ok(), "{line:?}");
+        let fixture = Fixture::new().await;
+        fixture.account.stand_by().await;
+        fixture.lines.set("sim", line).await;
+        stand_by(&fixture, seconds).await;
+        assert!(fixture.account.events().await.is_ok(), "{line:?}");
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn refused_standby_waits_before_connecting_again() {
-    let world = World::new().await;
-    world.operate("POST", "/firewall", json!({"block": "websockets"})).await;
-    assert_eq!(stand_by(&world, STANDBY_CONNECT_INTERVAL.as_secs()).await, 1);
-    assert_eq!(stand_by(&world, 5).await, 1);
+    let fixture = Fixture::new().await;
+    fixture.operate("POST", "/firewall", json!({"block": "websockets"})).await;
+    assert_eq!(stand_by(&fixture, STANDBY_CONNECT_INTERVAL.as_secs()).await, 1);
+    assert_eq!(stand_by(&fixture, 5).await, 1);
 }

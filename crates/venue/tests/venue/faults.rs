@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use venue::{Exchange, NotSentReason, Outcome, Signal};
 
-use crate::world::{OPEN, World, client, named};
+use crate::fixture::{Fixture, OPEN, client, named};
 
 /// Signals of the simulated exchange that are possible although the order was executed.
 const AMBIGUOUS: [&str; 9] = [
@@ -58,11 +58,11 @@ fn faults() -> Vec<Value> {
 #[tokio::test(start_paused = true)]
 async fn order_is_sent_once_despite_faults() {
     for fault in faults() {
-        let world = World::new().await;
-        world.fault("POST", fault.clone()).await;
-        let placement = world.limit_buy(1);
-        let answer = world.account.place(&placement, OPEN).await;
-        let (requests, is_there) = world.truth(client(1)).await;
+        let fixture = Fixture::new().await;
+        fixture.fault("POST", fault.clone()).await;
+        let placement = fixture.limit_buy(1);
+        let answer = fixture.account.place(&placement, OPEN).await;
+        let (requests, is_there) = fixture.truth(client(1)).await;
         assert!(requests <= 1, "{fault}: {requests} requests");
         match answer.outcome {
             Outcome::NotSent(_) => assert_eq!(requests, 0, "{fault}"),
@@ -75,38 +75,38 @@ async fn order_is_sent_once_despite_faults() {
 
 #[tokio::test(start_paused = true)]
 async fn clear_answers_give_certain_outcomes() {
-    let world = World::new().await;
-    let answer = world.account.place(&world.limit_buy(1), OPEN).await;
+    let fixture = Fixture::new().await;
+    let answer = fixture.account.place(&fixture.limit_buy(1), OPEN).await;
     assert!(matches!(answer.outcome, Outcome::Accepted(_)), "{answer:?}");
     assert_eq!(answer.signal, Signal::Healthy);
-    world.fault("POST", json!({"answer": {"signal": "insufficient_balance", "executed": false}})).await;
-    let answer = world.account.place(&world.limit_buy(2), OPEN).await;
+    fixture.fault("POST", json!({"answer": {"signal": "insufficient_balance", "executed": false}})).await;
+    let answer = fixture.account.place(&fixture.limit_buy(2), OPEN).await;
     assert!(matches!(answer.outcome, Outcome::Refused(_)), "{answer:?}");
 }
 
 #[tokio::test(start_paused = true)]
 async fn closed_gate_stops_the_order() {
-    let world = World::new().await;
+    let fixture = Fixture::new().await;
     let refusal = NotSentReason("the lease is lost".into());
     let gate = || Err(refusal.clone());
-    let answer = world.account.place(&world.limit_buy(1), &gate).await;
+    let answer = fixture.account.place(&fixture.limit_buy(1), &gate).await;
     assert_eq!(answer.outcome, Outcome::NotSent(refusal.clone()));
-    assert_eq!(world.truth(client(1)).await, (0, false));
+    assert_eq!(fixture.truth(client(1)).await, (0, false));
 }
 
 #[tokio::test(start_paused = true)]
 async fn cancel_passes_while_orders_are_stuck() {
-    let world = World::new().await;
-    let first = world.limit_buy(1);
-    world.account.place(&first, OPEN).await;
+    let fixture = Fixture::new().await;
+    let first = fixture.limit_buy(1);
+    fixture.account.place(&first, OPEN).await;
     let hang = json!({"on": "request", "match": {"method": "POST"}, "count": null, "do": {"hang": {"ms": 60_000, "executed": true}}});
-    world.operate("POST", "/faults", json!({"faults": [hang]})).await;
-    let stuck: Vec<_> = (2..100).map(|serial| world.limit_buy(serial)).collect();
-    let stuck = futures_util::future::join_all(stuck.iter().map(|order| world.account.place(order, OPEN)));
+    fixture.operate("POST", "/faults", json!({"faults": [hang]})).await;
+    let stuck: Vec<_> = (2..100).map(|serial| fixture.limit_buy(serial)).collect();
+    let stuck = futures_util::future::join_all(stuck.iter().map(|order| fixture.account.place(order, OPEN)));
     let order = named(&first);
     let cancel = async {
         let begun = tokio::time::Instant::now();
-        let answer = world.account.cancel(&order, domain::Serial(1), OPEN).await;
+        let answer = fixture.account.cancel(&order, domain::Serial(1), OPEN).await;
         (answer, begun.elapsed())
     };
     let (_, (answer, took)) = futures_util::future::join(stuck, cancel).await;
@@ -116,35 +116,35 @@ async fn cancel_passes_while_orders_are_stuck() {
 
 #[tokio::test(start_paused = true)]
 async fn lost_cancel_times_out_after_3_seconds() {
-    let world = World::new().await;
-    let order = world.limit_buy(1);
-    world.account.place(&order, OPEN).await;
-    world.fault("DELETE", json!({"hang": {"ms": 60_000, "executed": false}})).await;
+    let fixture = Fixture::new().await;
+    let order = fixture.limit_buy(1);
+    fixture.account.place(&order, OPEN).await;
+    fixture.fault("DELETE", json!({"hang": {"ms": 60_000, "executed": false}})).await;
     let begun = tokio::time::Instant::now();
-    let answer = world.account.cancel(&named(&order), domain::Serial(1), OPEN).await;
+    let answer = fixture.account.cancel(&named(&order), domain::Serial(1), OPEN).await;
     assert!(matches!(answer.outcome, Outcome::Unknown(_)), "{answer:?}");
     assert!(begun.elapsed().as_millis() < 3_500, "{:?}", begun.elapsed());
 }
 
 #[tokio::test(start_paused = true)]
 async fn cancel_passes_after_a_wrong_timestamp() {
-    let world = World::new().await;
-    let order = world.limit_buy(1);
-    world.account.place(&order, OPEN).await;
-    world.fault("POST", json!({"answer": {"signal": "bad_timestamp", "executed": false}})).await;
-    let answer = world.account.place(&world.limit_buy(2), OPEN).await;
-    assert_eq!((answer.signal, world.account.clock_age()), (Signal::ClockWrong, None));
-    let answer = world.account.cancel(&named(&order), domain::Serial(1), OPEN).await;
+    let fixture = Fixture::new().await;
+    let order = fixture.limit_buy(1);
+    fixture.account.place(&order, OPEN).await;
+    fixture.fault("POST", json!({"answer": {"signal": "bad_timestamp", "executed": false}})).await;
+    let answer = fixture.account.place(&fixture.limit_buy(2), OPEN).await;
+    assert_eq!((answer.signal, fixture.account.clock_age()), (Signal::ClockWrong, None));
+    let answer = fixture.account.cancel(&named(&order), domain::Serial(1), OPEN).await;
     assert!(matches!(answer.outcome, Outcome::Accepted(_)), "{answer:?}");
 }
 
 #[tokio::test(start_paused = true)]
 async fn cancel_passes_after_clock_has_expired() {
-    let world = World::new().await;
-    let order = world.limit_buy(1);
-    world.account.place(&order, OPEN).await;
+    let fixture = Fixture::new().await;
+    let order = fixture.limit_buy(1);
+    fixture.account.place(&order, OPEN).await;
     tokio::time::sleep(venue::limits::CLOCK_AGE_MAX * 2).await;
-    assert_eq!(world.account.now_ms(), None);
-    let answer = world.account.cancel(&named(&order), domain::Serial(1), OPEN).await;
+    assert_eq!(fixture.account.now_ms(), None);
+    let answer = fixture.account.cancel(&named(&order), domain::Serial(1), OPEN).await;
     assert!(matches!(answer.outcome, Outcome::Accepted(_)), "{answer:?}");
 }

@@ -3,9 +3,9 @@
 mod accounts;
 mod events;
 mod faults;
+mod fixture;
 mod lines;
 mod prices;
 mod relay;
 mod resolving;
 mod routes;
-mod world;

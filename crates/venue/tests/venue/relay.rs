@@ -3,7 +3,7 @@
 use serde_json::json;
 use venue::{RawRead, Relay, UnlistedRead};
 
-use crate::world::World;
+use crate::fixture::Fixture;
 
 fn read(path: &str, parameters: &[(&str, &str)]) -> RawRead {
     let parameters = parameters.iter().map(|(name, value)| ((*name).into(), (*value).into())).collect();
@@ -12,8 +12,8 @@ fn read(path: &str, parameters: &[(&str, &str)]) -> RawRead {
 
 #[tokio::test(start_paused = true)]
 async fn listed_read_returns_any_answer() {
-    let world = World::new().await;
-    let status = async |read| world.account.relay(&read).await.unwrap().status;
+    let fixture = Fixture::new().await;
+    let status = async |read| fixture.account.relay(&read).await.unwrap().status;
     assert_eq!(status(read("/api/v3/account", &[("omitZeroBalances", "true")])).await, 200);
     // A value cannot add a parameter.
     assert_eq!(status(read("/api/v3/account/commission", &[("symbol", "BTCUSDT&recvWindow=1")])).await, 400);
@@ -21,13 +21,13 @@ async fn listed_read_returns_any_answer() {
 
 #[tokio::test(start_paused = true)]
 async fn unlisted_read_is_never_sent() {
-    let world = World::new().await;
-    let usage = async || world.operate("GET", "/usage", json!(null)).await;
+    let fixture = Fixture::new().await;
+    let usage = async || fixture.operate("GET", "/usage", json!(null)).await;
     let before = usage().await;
     for path in ["/api/v3/openOrders", "/api/v3/account/../myTrades", "/api/v3/account?a=b"] {
-        assert_eq!(world.account.relay_cost(&read(path, &[])), Err(UnlistedRead::Path(path.into())));
-        world.account.relay(&read(path, &[])).await.unwrap_err();
+        assert_eq!(fixture.account.relay_cost(&read(path, &[])), Err(UnlistedRead::Path(path.into())));
+        fixture.account.relay(&read(path, &[])).await.unwrap_err();
     }
-    world.account.relay(&read("/api/v3/account", &[("timestamp", "1")])).await.unwrap_err();
+    fixture.account.relay(&read("/api/v3/account", &[("timestamp", "1")])).await.unwrap_err();
     assert_eq!(usage().await, before);
 }

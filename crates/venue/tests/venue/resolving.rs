@@ -7,13 +7,13 @@ use serde_json::json;
 use tokio::time::{Instant, sleep};
 use venue::{Exchange, Outcome, Placement, Queries, Resolution};
 
-use crate::world::{FOREIGN_SYMBOL, OPEN, World, client, named, question};
+use crate::fixture::{FOREIGN_SYMBOL, Fixture, OPEN, client, named, question};
 
 /// Asks at the intervals that the adapter returns. Returns the resolution and the time it took.
-async fn resolve(world: &World, placement: &Placement) -> (Resolution, Duration) {
+async fn resolve(fixture: &Fixture, placement: &Placement) -> (Resolution, Duration) {
     let (begun, mut question) = (Instant::now(), question(placement));
     while begun.elapsed() < Duration::from_secs(60) {
-        match world.account.resolve(&question).await.expect("the exchange answers") {
+        match fixture.account.resolve(&question).await.expect("the exchange answers") {
             Resolution::NotYet { ask_after, not_found_ms } => {
                 question.not_found_ms = not_found_ms;
                 sleep(ask_after).await;
@@ -24,20 +24,20 @@ async fn resolve(world: &World, placement: &Placement) -> (Resolution, Duration)
     panic!("not resolved within a minute");
 }
 
-async fn lose(world: &World, act: serde_json::Value) -> Placement {
-    world.fault("POST", act).await;
-    let placement = world.limit_buy(1);
-    let answer = world.account.place(&placement, OPEN).await;
+async fn lose(fixture: &Fixture, act: serde_json::Value) -> Placement {
+    fixture.fault("POST", act).await;
+    let placement = fixture.limit_buy(1);
+    let answer = fixture.account.place(&placement, OPEN).await;
     assert!(matches!(answer.outcome, Outcome::Unknown(_)), "{answer:?}");
     placement
 }
 
 #[tokio::test(start_paused = true)]
 async fn lost_answer_resolves_to_found() {
-    let world = World::new().await;
-    world.operate("POST", "/settings", json!({"memory_lag_ms": 3_000, "database_lag_ms": 8_000})).await;
-    let placement = lose(&world, json!("drop_response")).await;
-    let (resolution, took) = resolve(&world, &placement).await;
+    let fixture = Fixture::new().await;
+    fixture.operate("POST", "/settings", json!({"memory_lag_ms": 3_000, "database_lag_ms": 8_000})).await;
+    let placement = lose(&fixture, json!("drop_response")).await;
+    let (resolution, took) = resolve(&fixture, &placement).await;
     let Resolution::Found(reports) = resolution else { panic!("{resolution:?}") };
     assert!(matches!(reports[0].fact, Fact::Status { status: VenueStatus::Open, .. }), "{reports:?}");
     assert!(took < Duration::from_secs(6), "{took:?}");
@@ -45,21 +45,21 @@ async fn lost_answer_resolves_to_found() {
 
 #[tokio::test(start_paused = true)]
 async fn lost_request_is_absent_after_24_seconds() {
-    let world = World::new().await;
-    world.operate("POST", "/settings", json!({"memory_lag_ms": 3_000, "database_lag_ms": 8_000})).await;
-    let placement = lose(&world, json!("drop_request")).await;
-    let (resolution, took) = resolve(&world, &placement).await;
+    let fixture = Fixture::new().await;
+    fixture.operate("POST", "/settings", json!({"memory_lag_ms": 3_000, "database_lag_ms": 8_000})).await;
+    let placement = lose(&fixture, json!("drop_request")).await;
+    let (resolution, took) = resolve(&fixture, &placement).await;
     assert!(matches!(resolution, Resolution::Absent(_)), "{resolution:?}");
     assert!((24..26).contains(&took.as_secs()), "{took:?}");
 }
 
 #[tokio::test(start_paused = true)]
 async fn resolved_order_reports_its_trades() {
-    let world = World::new().await;
-    let placement = lose(&world, json!({"cut_body": {"after_bytes": 5}})).await;
+    let fixture = Fixture::new().await;
+    let placement = lose(&fixture, json!({"cut_body": {"after_bytes": 5}})).await;
     let name = client(1).to_string();
-    world.operate("POST", "/fill", json!({"symbol": "BTCUSDT", "client_order_id": name})).await;
-    let (resolution, _) = resolve(&world, &placement).await;
+    fixture.operate("POST", "/fill", json!({"symbol": "BTCUSDT", "client_order_id": name})).await;
+    let (resolution, _) = resolve(&fixture, &placement).await;
     let Resolution::Found(reports) = resolution else { panic!("{resolution:?}") };
     assert!(matches!(reports[0].fact, Fact::Status { status: VenueStatus::Filled, .. }), "{reports:?}");
     let Fact::Trades(trades) = &reports[1].fact else { panic!("{reports:?}") };
@@ -68,15 +68,15 @@ async fn resolved_order_reports_its_trades() {
 
 #[tokio::test(start_paused = true)]
 async fn order_with_1001_trades_is_complete() {
-    let world = World::new().await;
-    let mut placement = world.limit_buy(1);
+    let fixture = Fixture::new().await;
+    let mut placement = fixture.limit_buy(1);
     placement.intent.quantity = "0.02".parse().expect("a number");
-    world.account.place(&placement, OPEN).await;
+    fixture.account.place(&placement, OPEN).await;
     let fill = json!({"symbol": "BTCUSDT", "client_order_id": client(1).to_string(), "quantity": "0.00001"});
     for _ in 0..1001 {
-        world.operate("POST", "/fill", fill.clone()).await;
+        fixture.operate("POST", "/fill", fill.clone()).await;
     }
-    let (resolution, _) = resolve(&world, &placement).await;
+    let (resolution, _) = resolve(&fixture, &placement).await;
     let Resolution::Found(reports) = resolution else { panic!("{resolution:?}") };
     let trades = reports.iter().map(|report| match &report.fact {
         Fact::Trades(trades) => trades.len(),
@@ -87,24 +87,24 @@ async fn order_with_1001_trades_is_complete() {
 
 #[tokio::test(start_paused = true)]
 async fn unreadable_open_order_is_skipped() {
-    let world = World::new().await;
+    let fixture = Fixture::new().await;
     let by_hand = json!({"symbol": FOREIGN_SYMBOL, "side": "BUY", "type": "LIMIT", "timeInForce": "GTC", "quantity": "0.5", "price": "58000"});
-    world.operate("POST", "/orders", by_hand).await;
-    world.account.place(&world.limit_buy(1), OPEN).await;
-    let listed = world.account.open_orders().await.expect("one order can be read");
+    fixture.operate("POST", "/orders", by_hand).await;
+    fixture.account.place(&fixture.limit_buy(1), OPEN).await;
+    let listed = fixture.account.open_orders().await.expect("one order can be read");
     assert_eq!(listed.iter().map(|report| report.symbol.as_str()).collect::<Vec<_>>(), ["BTCUSDT"]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn order_is_found_after_refused_cancel() {
-    let world = World::new().await;
-    let placement = world.limit_buy(1);
-    world.account.place(&placement, OPEN).await;
+    let fixture = Fixture::new().await;
+    let placement = fixture.limit_buy(1);
+    fixture.account.place(&placement, OPEN).await;
     let name = client(1).to_string();
-    world.operate("POST", "/fill", json!({"symbol": "BTCUSDT", "client_order_id": name})).await;
-    let answer = world.account.cancel(&named(&placement), domain::Serial(1), OPEN).await;
+    fixture.operate("POST", "/fill", json!({"symbol": "BTCUSDT", "client_order_id": name})).await;
+    let answer = fixture.account.cancel(&named(&placement), domain::Serial(1), OPEN).await;
     let Outcome::Refused(why) = answer.outcome else { panic!("{answer:?}") };
     assert_eq!(why.code.as_str(), "-2011");
-    let (resolution, _) = resolve(&world, &placement).await;
+    let (resolution, _) = resolve(&fixture, &placement).await;
     assert!(matches!(resolution, Resolution::Found(_)), "{resolution:?}");
 }

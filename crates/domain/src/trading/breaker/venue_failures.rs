@@ -10,7 +10,7 @@ use std::collections::VecDeque;
 use crate::LogTime;
 use crate::limits::{
     BREAKER_CALLS_MIN, BREAKER_FAILED_PERCENT, BREAKER_FAILURES_IN_A_ROW, BREAKER_PAUSE_MS,
-    BREAKER_PAUSE_MS_MAX, BREAKER_WELL_MS, BREAKER_WINDOW_MS, TRIAL_MS_MAX, TRIAL_ORDERS,
+    BREAKER_PAUSE_MS_MAX, BREAKER_RECOVERY_MS, BREAKER_WINDOW_MS, TRIAL_MS_MAX, TRIAL_ORDERS,
 };
 use crate::trading::breaker::{Breaker, BreakerTransition, Phase};
 
@@ -19,14 +19,14 @@ use crate::trading::breaker::{Breaker, BreakerTransition, Phase};
 pub enum Call {
     Order,
     Cancel,
-    Question,
+    Query,
 }
 
 /// Result of a request, as far as it concerns the health of the venue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum VenueCallResult {
     /// The venue answered, whatever the answer was.
-    Well,
+    Answered,
     Failed,
     /// The venue rejects every API key of this node.
     Unauthorized,
@@ -74,7 +74,7 @@ impl VenueFailures {
                 // A rejected key must not end a pause that the venue has demanded.
                 Phase::Throttled | Phase::Banned | Phase::Unauthorized => None,
             },
-            VenueCallResult::Well => self.count_answer(now, call, phase),
+            VenueCallResult::Answered => self.count_answer(now, call, phase),
             VenueCallResult::Failed => self.count_failure(now, call, breaker),
         };
 
@@ -229,10 +229,10 @@ fn transition_to(phase: Phase, last: Option<&Breaker>) -> BreakerTransition {
     BreakerTransition { phase, pause_ms: 0, openings: last.map_or(0, |last| last.openings) }
 }
 
-/// Opens the breaker for twice as long as the last time, unless it has been closed for [`BREAKER_WELL_MS`] since.
+/// Opens the breaker for twice as long as the last time, unless it has been closed for [`BREAKER_RECOVERY_MS`] since.
 fn open(now: LogTime, last: Option<&Breaker>) -> BreakerTransition {
     let openings = match last {
-        Some(last) if last.phase == Phase::Closed && last.since.plus_ms(BREAKER_WELL_MS) <= now => 0,
+        Some(last) if last.phase == Phase::Closed && last.since.plus_ms(BREAKER_RECOVERY_MS) <= now => 0,
         Some(last) => last.openings,
         None => 0,
     };
@@ -309,7 +309,7 @@ mod tests {
     fn consecutive_failures_open_breaker() {
         let mut bench = Bench::default();
         assert_eq!(bench.fail(4), Phase::Closed);
-        bench.see(Call::Order, VenueCallResult::Well);
+        bench.see(Call::Order, VenueCallResult::Answered);
         assert_eq!(bench.fail(4), Phase::Closed);
         assert_eq!(bench.fail(1), Phase::Open);
     }
@@ -319,9 +319,9 @@ mod tests {
         let mut bench = Bench::default();
         for _ in 0..4 {
             assert_eq!(bench.see(Call::Order, VenueCallResult::Failed), Phase::Closed);
-            assert_eq!(bench.see(Call::Order, VenueCallResult::Well), Phase::Closed);
+            assert_eq!(bench.see(Call::Order, VenueCallResult::Answered), Phase::Closed);
         }
-        bench.see(Call::Order, VenueCallResult::Well);
+        bench.see(Call::Order, VenueCallResult::Answered);
         assert_eq!(bench.fail(1), Phase::Open, "5 of 10");
     }
 
@@ -331,7 +331,7 @@ mod tests {
         for _ in 0..4 {
             bench.fail(1);
             for _ in 0..100 {
-                bench.see(Call::Question, VenueCallResult::Well);
+                bench.see(Call::Query, VenueCallResult::Answered);
             }
         }
         assert_eq!(bench.fail(1), Phase::Open);
@@ -342,10 +342,10 @@ mod tests {
         let mut bench = Bench::default();
         for _ in 0..5 {
             bench.fail(1);
-            bench.see(Call::Order, VenueCallResult::Well);
+            bench.see(Call::Order, VenueCallResult::Answered);
             bench.now_ms += BREAKER_WINDOW_MS;
         }
-        assert_eq!(bench.see(Call::Order, VenueCallResult::Well), Phase::Closed);
+        assert_eq!(bench.see(Call::Order, VenueCallResult::Answered), Phase::Closed);
     }
 
     #[test]
@@ -366,12 +366,12 @@ mod tests {
         let mut bench = Bench::default();
         bench.fail(5);
         bench.pause();
-        assert_eq!(bench.see(Call::Question, VenueCallResult::Well), Phase::HalfOpen);
+        assert_eq!(bench.see(Call::Query, VenueCallResult::Answered), Phase::HalfOpen);
         assert_eq!(bench.fail(1), Phase::Open);
         assert!(bench.pause() > 50_000, "twice as long");
-        bench.see(Call::Order, VenueCallResult::Well);
-        assert_eq!(bench.see(Call::Order, VenueCallResult::Well), Phase::HalfOpen);
-        assert_eq!(bench.see(Call::Order, VenueCallResult::Well), Phase::Closed);
+        bench.see(Call::Order, VenueCallResult::Answered);
+        assert_eq!(bench.see(Call::Order, VenueCallResult::Answered), Phase::HalfOpen);
+        assert_eq!(bench.see(Call::Order, VenueCallResult::Answered), Phase::Closed);
     }
 
     #[test]

@@ -14,11 +14,11 @@ use wire::v1::order_service_client::OrderServiceClient;
 
 use super::caller::Caller;
 use super::operator::{compare, switched};
-use super::{Desk, convert, exchange, mass_cancel, settling};
+use super::{SharedDesk, convert, exchange, mass_cancel, settling};
 use crate::judge::orders::is_settled;
 use crate::judge::orders::record::{Ledger, Listing, Positions};
+use crate::nodes::Place;
 use crate::plan::LastingFault;
-use crate::world::Place;
 
 /// Maximum number of reports in a call: each has at most three facts, and a call 32.
 const REPORTS_AT_ONCE: usize = 10;
@@ -32,7 +32,7 @@ const TOLD_AGAIN_ONE_IN: u32 = 5;
 /// Maximum number of rounds in which all nodes are read. The last one is judged even if orders changed during it.
 const ROUNDS_MAX: usize = 5;
 
-pub(super) async fn look(desk: &Arc<Desk>, mut random: StdRng) {
+pub(super) async fn look(desk: &Arc<SharedDesk>, mut random: StdRng) {
     let mut caller = desk.caller(StdRng::seed_from_u64(random.random()));
     if !*desk.configured.borrow() {
         return;
@@ -84,7 +84,7 @@ pub(super) async fn look(desk: &Arc<Desk>, mut random: StdRng) {
 ///
 /// They are read in turn, and an order can change in between: its lease expires, or the leader repeats its cancel. So a round is
 /// repeated unless its first node still shows the same after it, and no cancel is on its way back from the exchange.
-async fn ledger_and_listings(desk: &Desk, caller: &mut Caller) -> (Ledger, Vec<(Place, Listing)>) {
+async fn ledger_and_listings(desk: &SharedDesk, caller: &mut Caller) -> (Ledger, Vec<(Place, Listing)>) {
     let hosts = desk.shared.hosts.lock().clone();
     let mut listing_at = async |host: &String| {
         let page = async |before| caller.call_at(host, async |channel| list(channel, before).await).await;
@@ -109,7 +109,7 @@ async fn ledger_and_listings(desk: &Desk, caller: &mut Caller) -> (Ledger, Vec<(
 }
 
 /// Returns the positions of the gateway account, except in a symbol with a lasting fault.
-async fn positions(desk: &Desk, caller: &mut Caller) -> Positions {
+async fn positions(desk: &SharedDesk, caller: &mut Caller) -> Positions {
     let list =
         async |channel| AccountServiceClient::new(channel).positions(v1::PositionsRequest::default()).await;
     let is_checked = |it: &v1::Position| {

@@ -16,7 +16,7 @@ use wire::v1;
 use wire::v1::order_service_client::OrderServiceClient;
 
 use super::convert::AMENDED;
-use super::{Alive, Desk, exchange};
+use super::{Alive, SharedDesk, exchange};
 use crate::exchange::ORDERS_PER_10_SECONDS;
 use crate::gateway::IDENTITY;
 use crate::plan::{Incident, LastingFault};
@@ -35,7 +35,7 @@ const SYMBOL: &str = "A0003USDT";
 const CHANGED_ORDERS: u32 = 3;
 
 /// Causes incidents until `end`, and the lasting fault at some time before. Then fills orders while all nodes are without power.
-pub(super) async fn cause(desk: &Desk, end: Instant, mut random: StdRng) {
+pub(super) async fn cause(desk: &SharedDesk, end: Instant, mut random: StdRng) {
     if !desk.plan.has_gateway {
         return;
     }
@@ -79,7 +79,7 @@ pub(super) async fn cause(desk: &Desk, end: Instant, mut random: StdRng) {
     .await;
 }
 
-async fn begin(desk: &Desk, incident: Incident, random: &mut StdRng) {
+async fn begin(desk: &SharedDesk, incident: Incident, random: &mut StdRng) {
     let account = IDENTITY.account;
     let (path, body) = match incident {
         Incident::SlowNetwork => {
@@ -107,7 +107,7 @@ async fn begin(desk: &Desk, incident: Incident, random: &mut StdRng) {
 }
 
 /// Ends every incident that does not end by itself.
-async fn end_all(desk: &Desk) {
+async fn end_all(desk: &SharedDesk) {
     post("/settings", json!({"round_trip_ms": desk.plan.exchange.round_trip_ms})).await;
     post("/firewall", json!({"block": "nothing"})).await;
     post("/keys", json!({"account": IDENTITY.account, "permission": "trade"})).await;
@@ -116,13 +116,13 @@ async fn end_all(desk: &Desk) {
 }
 
 /// Loses all events from now on, and fills some orders.
-async fn fill_unseen(desk: &Desk, random: &mut StdRng) {
+async fn fill_unseen(desk: &SharedDesk, random: &mut StdRng) {
     let lose = json!({"name": "incident", "on": "event", "count": null, "do": "lose"});
     post("/faults", json!({"faults": [lose]})).await;
     change_orders(desk, random, "/fill", |_| json!({})).await;
 }
 
-async fn block_some_nodes(desk: &Desk, block: &str, random: &mut StdRng) {
+async fn block_some_nodes(desk: &SharedDesk, block: &str, random: &mut StdRng) {
     let hosts = desk.shared.hosts.lock().clone();
     for (_, address) in hosts.iter().filter(|_| random.random_ratio(2, 3)) {
         post("/firewall", json!({"address": address, "block": block})).await;
@@ -132,7 +132,7 @@ async fn block_some_nodes(desk: &Desk, block: &str, random: &mut StdRng) {
 /// Sends a request for each of the latest open orders. `change` returns its further fields for a client order id.
 ///
 /// Orders with an unknown outcome are left alone: after an amendment, no id would be left by which the cluster finds them.
-async fn change_orders(desk: &Desk, random: &mut StdRng, path: &str, change: impl Fn(&str) -> Value) {
+async fn change_orders(desk: &SharedDesk, random: &mut StdRng, path: &str, change: impl Fn(&str) -> Value) {
     let request = v1::ListOrdersRequest {
         account: IDENTITY.account.into(),
         statuses: vec![v1::OrderStatus::Open.into()],

@@ -9,7 +9,7 @@ use wire::v1::order_service_client::OrderServiceClient;
 
 use super::caller::Caller;
 use super::operator::{reason, to_wire};
-use super::{Desk, RESOLVED_WITHIN, convert, exchange};
+use super::{RESOLVED_WITHIN, SharedDesk, convert, exchange};
 use crate::clock::{now_ns, true_ms};
 use crate::judge::orders::record::{MassCancel, Subject, Switch, SwitchKind};
 use crate::plan::LastingFault;
@@ -21,7 +21,7 @@ const WATCH_TIMEOUT: Duration = Duration::from_secs(3);
 const POLL_PAUSE: Duration = Duration::from_millis(200);
 
 /// Engages the kill switch, and records it as one.
-pub(super) async fn engage(desk: &Desk, caller: &mut Caller, subject: Subject) -> MassCancel {
+pub(super) async fn engage(desk: &SharedDesk, caller: &mut Caller, subject: Subject) -> MassCancel {
     let (request, invoked_ns) = (request(caller, &subject), now_ns());
     let engage = async |channel| ConfigServiceClient::new(channel).set_kill_switch(request.clone()).await;
     let (_, got) = caller.call(engage).await;
@@ -53,7 +53,7 @@ pub(super) async fn watch(caller: &mut Caller, mass_cancel: &mut MassCancel) {
 }
 
 /// Cancels all orders after the faults have ended, and records those that the exchange still has open afterwards.
-pub(super) async fn cancel_all(desk: &Desk, caller: &mut Caller) {
+pub(super) async fn cancel_all(desk: &SharedDesk, caller: &mut Caller) {
     let request = request(caller, &Subject::All);
     let engage = async |channel| ConfigServiceClient::new(channel).set_kill_switch(request.clone()).await;
     let engaged = caller.call_until_answered(engage).await.header.map(|header| header.serial);
@@ -75,7 +75,7 @@ pub(super) async fn cancel_all(desk: &Desk, caller: &mut Caller) {
     record.after_last_mass_cancel = ledger.orders;
 }
 
-async fn has_open_orders(desk: &Desk, caller: &mut Caller) -> bool {
+async fn has_open_orders(desk: &SharedDesk, caller: &mut Caller) -> bool {
     let open = [v1::OrderStatus::Open, v1::OrderStatus::PartiallyFilled, v1::OrderStatus::PendingCancel];
     let request = v1::ListOrdersRequest {
         account: convert::gateway(&desk.plan).into(),

@@ -1,7 +1,7 @@
 //! Trading load. Traders have orders authorised by the log, send them to the exchange and report its answers; an
 //! operator changes switches; `final_reads` collects the final record.
 //!
-//! [`Desk`] is shared by all of them and keeps the record that `judge/orders` checks.
+//! [`SharedDesk`] is shared by all of them and keeps the record that `judge/orders` checks.
 
 mod caller;
 mod configuration;
@@ -36,7 +36,7 @@ use crate::judge::orders::record::Listing;
 use crate::plan::{Fault, LastingFault, Trading};
 
 /// State that the traders, the operator and the final reads share.
-pub(super) struct Desk {
+pub(super) struct SharedDesk {
     plan: Trading,
     shared: Arc<Shared>,
     record: Mutex<Record>,
@@ -61,7 +61,7 @@ struct Alive {
     client_order_id: String,
 }
 
-impl Desk {
+impl SharedDesk {
     pub(super) fn new(plan: Trading, shared: Arc<Shared>) -> Arc<Self> {
         Arc::new(Self {
             plan,

@@ -9,7 +9,7 @@ use rand::seq::IteratorRandom;
 use wire::v1;
 use wire::v1::order_service_client::OrderServiceClient;
 
-use super::Desk;
+use super::SharedDesk;
 use super::caller::Caller;
 use super::convert::new_order;
 use crate::clock::{LEAP, true_ms};
@@ -18,7 +18,7 @@ use crate::judge::orders::record::{CallOutcome, KeyProbe, OrderTerms};
 /// Number of random orders that are repeated, and of the newest ones, whose keys are evicted last.
 const REPEATED: usize = 10;
 
-pub(in crate::clients) async fn repeat(desk: &Arc<Desk>, mut random: StdRng) {
+pub(in crate::clients) async fn repeat(desk: &Arc<SharedDesk>, mut random: StdRng) {
     let authorized = authorized_orders(desk);
     let newest = authorized.iter().rev().take(REPEATED);
     let repeated: Vec<_> =
@@ -36,7 +36,7 @@ pub(in crate::clients) async fn repeat(desk: &Arc<Desk>, mut random: StdRng) {
 }
 
 /// Returns id and terms of the orders that were acknowledged as authorised, the oldest first.
-fn authorized_orders(desk: &Desk) -> Vec<(u64, OrderTerms)> {
+fn authorized_orders(desk: &SharedDesk) -> Vec<(u64, OrderTerms)> {
     let mut orders = Vec::new();
     for request in &desk.record.lock().asked {
         let Some(order) = request.got.answer() else { continue };
@@ -47,7 +47,7 @@ fn authorized_orders(desk: &Desk) -> Vec<(u64, OrderTerms)> {
     orders
 }
 
-async fn probe(desk: &Desk, caller: &mut Caller, wanted: OrderTerms, used_by: Option<u64>) {
+async fn probe(desk: &SharedDesk, caller: &mut Caller, wanted: OrderTerms, used_by: Option<u64>) {
     let order = Some(new_order(&wanted, 0));
     let request = v1::SubmitRequest { order, request_id: caller.request_id().into() };
     let submit = async |channel| OrderServiceClient::new(channel).submit(request.clone()).await;

@@ -17,12 +17,12 @@ use wire::v1::config_service_client::ConfigServiceClient;
 use super::caller::Caller;
 use super::configuration::configuration;
 use super::convert::{ACCOUNT, VENUE, gateway};
-use super::{Alive, Desk, exchange, incidents, is_on, mass_cancel};
+use super::{Alive, SharedDesk, exchange, incidents, is_on, mass_cancel};
 use crate::clients::Phase;
 use crate::clock::now_ns;
 use crate::judge::orders::record::{ActiveSwitches, CallOutcome, Subject, Switch, SwitchKind};
+use crate::nodes::{Place, host};
 use crate::plan::{Plan, SPARES};
-use crate::world::{Place, host};
 
 /// Pause between two actions in milliseconds: short enough for some dozen switches a run, long enough that most of it
 /// is traded.
@@ -35,13 +35,13 @@ const SWITCHED_MS: std::ops::Range<u64> = 100..1500;
 const FILL_MS: std::ops::Range<u64> = 100..1000;
 
 pub(super) struct Operator {
-    desk: Arc<Desk>,
+    desk: Arc<SharedDesk>,
     caller: Caller,
     random: StdRng,
 }
 
 impl Operator {
-    pub(super) fn new(desk: Arc<Desk>, mut random: StdRng) -> Self {
+    pub(super) fn new(desk: Arc<SharedDesk>, mut random: StdRng) -> Self {
         let caller = desk.caller(StdRng::seed_from_u64(random.random()));
         Self { desk, caller, random }
     }
@@ -208,7 +208,7 @@ pub(super) fn switched(response: v1::SwitchesResponse) -> ActiveSwitches {
 }
 
 /// Records a difference between the shown configuration and the applied one.
-pub(super) fn compare(desk: &Desk, node: u64, shown: v1::ShowResponse) {
+pub(super) fn compare(desk: &SharedDesk, node: u64, shown: v1::ShowResponse) {
     let applied = configuration(&desk.plan);
     if shown.configuration.as_ref() != Some(&applied) {
         let found = format!("node {node} shows {:?}, but {applied:?} was applied", shown.configuration);
@@ -281,7 +281,7 @@ fn faults_of_node(place: Place) -> Vec<serde_json::Value> {
 }
 
 /// Fills resting orders at random, as other participants of the market would.
-async fn fill_by_hand(desk: Arc<Desk>, mut phases: watch::Receiver<Phase>, mut random: StdRng) {
+async fn fill_by_hand(desk: Arc<SharedDesk>, mut phases: watch::Receiver<Phase>, mut random: StdRng) {
     while is_on(&mut phases).await {
         sleep(Duration::from_millis(random.random_range(FILL_MS))).await;
         let (orders, account) = match desk.plan.has_gateway && random.random() {

@@ -19,7 +19,7 @@ use tokio::time::sleep;
 use super::caller::Caller;
 use super::configuration::GUARDED_STRATEGY;
 use super::convert::ACCOUNT;
-use super::{Desk, is_on};
+use super::{SharedDesk, is_on};
 use crate::clients::lease::Leases;
 use crate::clients::redis::Redis;
 use crate::clients::{Client, Phase};
@@ -50,7 +50,7 @@ const SYMBOLS: [(&str, i64, u32); 4] =
     [("BTCUSDT", 60_000, 3), ("ETHUSDT", 3_000, 3), ("A0003USDT", 100, 1), ("A0004USDT", 100, 1)];
 
 pub(super) struct Trader {
-    desk: Arc<Desk>,
+    desk: Arc<SharedDesk>,
     name: String,
     strategy: String,
     lease: String,
@@ -79,7 +79,7 @@ struct Held {
 
 impl Trader {
     /// Returns a trader; `id` is its client id, and `at` counts traders from 0.
-    pub(super) fn new(desk: Arc<Desk>, id: u32, at: u32, mut random: StdRng) -> Self {
+    pub(super) fn new(desk: Arc<SharedDesk>, id: u32, at: u32, mut random: StdRng) -> Self {
         let strategies = desk.plan.traders - 1;
         let strategy = at % strategies + 1;
         let caller = desk.caller(StdRng::seed_from_u64(random.random()));

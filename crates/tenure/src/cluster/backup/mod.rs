@@ -15,7 +15,7 @@ use backup::{Cluster, Error, Gap, Keep, Point, Pruned, Repository, Timestamp, Ve
 use clap::Subcommand;
 use cli_common::failure::{Exit, Failure};
 use cli_common::output::{Format, Table, or_dash, warn};
-use node::world;
+use node::host;
 use serde::Serialize;
 use store::RealDisk;
 use tenure_client::Client;
@@ -84,7 +84,7 @@ pub async fn run(client: &Client, command: BackupCommand, format: Format) -> Res
 
 /// Returns the repository in a directory, which need not exist.
 pub fn repository(directory: &Path) -> Repository {
-    Repository::new(Arc::new(RealDisk::shared(directory)), Timestamp(world::wall_ms()), rand::random())
+    Repository::new(Arc::new(RealDisk::shared(directory)), Timestamp(host::wall_ms()), rand::random())
 }
 
 /// A restore point as `list` and `run` show it.

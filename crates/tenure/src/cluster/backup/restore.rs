@@ -13,7 +13,7 @@ use backup::{Beginning, ClusterId, Replayed, Repository, Target, Timestamp};
 use cli_common::failure::{Exit, Failure};
 use cli_common::output::{Format, Table, warn};
 use domain::{Access, Serial, Token, User, UserName};
-use node::world;
+use node::host;
 use serde::Serialize;
 use tenure_client::Client;
 use tokio::net::TcpStream;
@@ -115,7 +115,7 @@ pub async fn run(client: &Client, restore: Restore, format: Format) -> Result<()
     let (replayed, digest, kept_out) = tokio::task::spawn_blocking(replay).await?.map_err(failure)?;
     refuse_if_alive(client, &repository, &replayed).await?;
     let (serial, time) = (replayed.state.serial(), replayed.time);
-    let age = Timestamp(world::wall_ms()).since(time);
+    let age = Timestamp(host::wall_ms()).since(time);
     let question = format!(
         "Create a new cluster of {} nodes from serial {serial} of {time}? All that happened in the {} since then is lost.",
         founders.members.len(),
@@ -164,7 +164,7 @@ pub async fn rehearse(
 }
 
 fn logins(access: &Access) -> Vec<Login> {
-    let now_ms = world::wall_ms();
+    let now_ms = host::wall_ms();
     let login = |(name, user): (&UserName, &User)| {
         let valid = access.tokens.values().filter(|token| token.user == *name && !token.is_expired(now_ms));
         let tokens = BTreeSet::from_iter(valid.map(|token| token.id.0)).into_iter().collect();

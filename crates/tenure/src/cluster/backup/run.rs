@@ -62,7 +62,7 @@ pub async fn run(
         && let Ok(last) = repository.last_point()
         && !last.unproven
         && repository.history_files_missing(&last).is_ok_and(|missing| missing == 0)
-        && Timestamp(node::world::wall_ms()).since(last.time) < limit
+        && Timestamp(node::host::wall_ms()).since(last.time) < limit
     {
         let view = View { done: false, point: PointView::new(&last, None) };
         return print(format, &view, format!("nothing to do: the last backup is of {}", last.time));

@@ -12,7 +12,7 @@ use cli_common::audit::audit_reason;
 use cli_common::failure::{Exit, Failure};
 use cli_common::output::Format;
 use node::config::Size;
-use node::world;
+use node::host;
 use serde::Serialize;
 use tenure_client::Client;
 use tokio::sync::oneshot;
@@ -156,7 +156,7 @@ impl Rehearsal<'_> {
         point: Result<Point, Error>,
         scratch: &mut Scratch,
     ) -> Option<()> {
-        let (started, now) = (Instant::now(), Timestamp(world::wall_ms()));
+        let (started, now) = (Instant::now(), Timestamp(host::wall_ms()));
         let point = self.steps.require("backup", point.map_err(unusable))?;
         let source = repository.clone();
         let replayed = in_background(move || source.replay(Target::Latest).map_err(unusable)).await;

@@ -88,7 +88,7 @@ pub async fn run(client: &Client, command: ReportCommand, format: Format) -> Res
 }
 
 fn check_period(from_ms: i64, to_ms: Option<i64>) -> Result<(), Failure> {
-    let to_ms = to_ms.unwrap_or(i64::MAX).min(node::world::wall_ms());
+    let to_ms = to_ms.unwrap_or(i64::MAX).min(node::host::wall_ms());
     if from_ms < to_ms {
         return Ok(());
     }

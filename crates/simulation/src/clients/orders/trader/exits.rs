@@ -19,7 +19,7 @@ use super::requests::answered;
 use crate::clients::Phase;
 use crate::clients::orders::configuration::{EXIT_LEASE, EXIT_STRATEGY};
 use crate::clients::orders::convert::{self, gateway, new_order};
-use crate::clients::orders::{Desk, is_on};
+use crate::clients::orders::{SharedDesk, is_on};
 use crate::clock::now_ns;
 use crate::judge::orders::FEE_RATE;
 use crate::judge::orders::record::{CallOutcome, OrderRequest, OrderTerms};
@@ -40,7 +40,7 @@ const REST: i64 = 20;
 const SMALL_EXIT: i64 = 2;
 
 impl Trader {
-    pub(in crate::clients::orders) fn for_exits(desk: Arc<Desk>, id: u32, random: StdRng) -> Self {
+    pub(in crate::clients::orders) fn for_exits(desk: Arc<SharedDesk>, id: u32, random: StdRng) -> Self {
         let (name, strategy, lease) = ("closer".into(), EXIT_STRATEGY.into(), EXIT_LEASE.into());
         Self { name, strategy, lease, ..Self::new(desk, id, 0, random) }
     }

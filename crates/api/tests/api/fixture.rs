@@ -19,7 +19,7 @@ use tokio::runtime::{Builder, Runtime};
 use tonic::{Request, Response, Status};
 use wire::v1::{self, order_service_server::OrderService};
 
-pub(crate) struct World {
+pub(crate) struct Fixture {
     pub(crate) replica: Replica,
     pub(crate) orders: Orders,
     /// Fencing token of the lease `desk`, which authorises all trades.
@@ -27,18 +27,18 @@ pub(crate) struct World {
     clock: TestClock,
 }
 
-impl World {
+impl Fixture {
     /// Starts a cluster with an active leader and a desk, and acquires the desk's lease.
     pub(crate) async fn new() -> Self {
         Self::with_index(Box::<MemoryIndex>::default()).await
     }
 
-    /// Like [`World::new`], with this index of the history.
+    /// Like [`Fixture::new`], with this index of the history.
     pub(crate) async fn with_index(index: Box<dyn HistoryIndex>) -> Self {
         Self::found(index, FeatureLevel::NEWEST).await
     }
 
-    /// Like [`World::new`], at this feature level.
+    /// Like [`Fixture::new`], at this feature level.
     pub(crate) async fn at_level(level: FeatureLevel) -> Self {
         Self::found(Box::<MemoryIndex>::default(), level).await
     }
@@ -49,10 +49,10 @@ impl World {
         replica.init(&[member(1)]).await.unwrap();
         wait_for_active(&replica).await;
         let orders = Orders::new(replica.clone(), Arc::new(|| WALL_MS));
-        let mut world = Self { replica, orders, token: 0, clock };
-        world.configure(draft("desk")).await;
-        world.take_the_lease().await;
-        world
+        let mut fixture = Self { replica, orders, token: 0, clock };
+        fixture.configure(draft("desk")).await;
+        fixture.take_the_lease().await;
+        fixture
     }
 
     pub(crate) async fn take_the_lease(&mut self) {
@@ -174,7 +174,7 @@ impl World {
 /// Starts a node whose tasks then stand still, because nothing polls their runtime. Every request waits.
 pub(crate) fn stuck() -> (Replica, Runtime) {
     let runtime = Builder::new_current_thread().enable_all().build().unwrap();
-    std::thread::spawn(|| (runtime.block_on(World::new()).replica, runtime)).join().unwrap()
+    std::thread::spawn(|| (runtime.block_on(Fixture::new()).replica, runtime)).join().unwrap()
 }
 
 async fn start(clock: TestClock, index: Box<dyn HistoryIndex>, level: FeatureLevel) -> Replica {

@@ -25,13 +25,13 @@ pub(crate) const WINDOW_MS: u64 = 2_000;
 /// A symbol with an invisible character, which no name in a cluster may have.
 pub(crate) const FOREIGN_SYMBOL: &str = "BTC\u{200b}USDT";
 
-pub(crate) struct World {
+pub(crate) struct Fixture {
     exchange: Memory,
     pub(crate) lines: Arc<Lines>,
     pub(crate) account: Account,
 }
 
-impl World {
+impl Fixture {
     /// Starts an exchange without a market maker, and an adapter that has measured its clock.
     pub(crate) async fn new() -> Self {
         Self::at(name::<venue::Endpoint>("http://sim").into()).await

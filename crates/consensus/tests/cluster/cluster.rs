@@ -23,7 +23,7 @@ use tokio_stream::wrappers::ReceiverStream;
 /// Channel that passes new connections to a listener.
 type Incoming = mpsc::Sender<io::Result<Accepted>>;
 
-/// The network of this world. A cut connection holds bytes back, as a network that loses packets does to TCP.
+/// The network of this cluster. A cut connection holds bytes back, as a network that loses packets does to TCP.
 #[derive(Default)]
 struct Wires {
     listeners: Mutex<BTreeMap<String, (u64, Incoming)>>,
@@ -233,7 +233,7 @@ pub struct Node {
     stopped: oneshot::Receiver<()>,
 }
 
-pub struct World {
+pub struct Cluster {
     wires: Arc<Wires>,
     pub disks: BTreeMap<u64, FaultyDisk>,
     stores: BTreeMap<u64, Kept>,
@@ -263,15 +263,15 @@ pub fn audit() -> Audit {
     Audit { wall_ms: 0, actor: text("test"), action: text("test"), subject: text(""), reason: text("") }
 }
 
-impl World {
-    /// Returns a world of `founders` nodes that form a group with a leader.
+impl Cluster {
+    /// Returns a cluster of `founders` nodes that form a group with a leader.
     pub async fn founded(founders: u64) -> Self {
-        let mut world = Self::new();
-        world.found(founders).await;
-        world
+        let mut cluster = Self::new();
+        cluster.found(founders).await;
+        cluster
     }
 
-    /// Founds the group as [`World::founded`] does, after the limits of the world were set.
+    /// Founds the group as [`Cluster::founded`] does, after the limits of the cluster were set.
     pub async fn found(&mut self, founders: u64) {
         for id in 1..=founders {
             self.start(id).await;
@@ -465,7 +465,7 @@ impl World {
             .send_modify(|cut| cut.extend(others.iter().flat_map(|other| [(id, *other), (*other, id)])));
     }
 
-    /// Holds back what `from` sends to `to` until [`World::heal`] or [`World::release`].
+    /// Holds back what `from` sends to `to` until [`Cluster::heal`] or [`Cluster::release`].
     pub fn hold(&self, from: u64, to: u64) {
         self.wires.cut.send_modify(|cut| {
             cut.insert((from, to));
