@@ -28,7 +28,7 @@ impl Controller {
             let configuration = self.0.replica.local().trading().configuration.clone();
 
             // Refused orders or cancels shorten the interval: a halt may have begun or ended.
-            let is_doubted = exchange.are_rules_doubted.swap(false, Ordering::Relaxed);
+            let is_doubted = exchange.are_rules_doubted.load(Ordering::Relaxed);
             let interval = if is_doubted { RULES_INTERVAL_IN_DOUBT } else { RULES_INTERVAL };
             let is_fresh = last_read.is_some_and(|(read_at, revision)| {
                 read_at.elapsed() < interval && revision == configuration.revision()
@@ -44,6 +44,9 @@ impl Controller {
             let Some(_reservation) = exchange.reserve(&[ReadKind::SymbolRules], Priority::Urgent) else {
                 continue;
             };
+
+            // The doubt lasts until a read begins, because the refusal that raised it may be the only one.
+            exchange.are_rules_doubted.store(false, Ordering::Relaxed);
 
             // A read that fails waits for the interval too.
             last_read = Some((Instant::now(), configuration.revision()));

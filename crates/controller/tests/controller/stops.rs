@@ -77,12 +77,16 @@ async fn only_symbols_in_use_have_stops() {
 
 #[tokio::test(start_paused = true)]
 async fn refused_order_reveals_a_halt() {
-    let mut harness = Harness::with_symbols(5).await;
-    sleep(Duration::from_secs(8)).await;
-    harness.operate("POST", "/halt", json!({"symbol": symbol(3)})).await;
+    // The rules are first read after 2 s. A refusal right after that read must wait for the next one, and must not be forgotten.
+    for (refused_after_s, closed_within_s) in [(3, 7), (8, 3)] {
+        let mut harness = Harness::with_symbols(5).await;
+        sleep(Duration::from_secs(refused_after_s)).await;
+        harness.operate("POST", "/halt", json!({"symbol": symbol(3)})).await;
 
-    harness.submit(&symbol(3), Side::Buy, "1").await;
-    within(3, "the symbol closes", async || harness.closed(&symbol(3)).await.is_some()).await;
+        harness.submit(&symbol(3), Side::Buy, "1").await;
+        within(closed_within_s, "the symbol closes", async || harness.closed(&symbol(3)).await.is_some())
+            .await;
+    }
 }
 
 #[tokio::test(start_paused = true)]
