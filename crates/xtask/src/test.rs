@@ -37,7 +37,15 @@ const LONG: &str = "long::";
 const PARALLEL_THREADS: usize = 4;
 
 /// The end-to-end tests of a quick run, by a part of their names: a few for each interface.
-const QUICK_END_TO_END: [&str; 0] = [];
+const QUICK_END_TO_END: [&str; 7] = [
+    "parallel::cluster::leadership::",
+    "parallel::cluster::recovery::",
+    "parallel::interfaces::health::",
+    "parallel::leases::commands::",
+    "parallel::redis::bad_input::",
+    "parallel::redis::clients::redis_py",
+    "parallel::trading::gateway::dev_prints",
+];
 
 /// Niceness of the work in the background: the lowest priority.
 const BACKGROUND: i32 = 19;
