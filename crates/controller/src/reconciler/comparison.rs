@@ -105,6 +105,8 @@ impl Reconciler<'_> {
 
     /// Returns the time from one comparison to the next routine one.
     fn interval(&self, mismatches: &Mismatches) -> Duration {
+        // Many orders with an unknown outcome get the shortest interval: one comparison weighs less than a query for each.
+        // Without events, only a comparison finds a fill.
         let has_events = self.progress.lock().stream == Stream::Up;
         let mut interval = if self.has_many_unknown_orders() {
             COMPARE_INTERVAL_IN_DOUBT
@@ -173,6 +175,8 @@ impl Reconciler<'_> {
     /// Makes one comparison: queries balances and open orders, records what is new, and marks the symbols to read.
     async fn compare(&self, occasion: Occasion, mismatches: &mut Mismatches) -> Result<(), ReadError> {
         let adapter = &self.handle.adapter;
+
+        // The balances describe some moment around the query. Trades have the exchange's time, and changes of the log have its own.
         let asked_ms =
             adapter.now_ms().ok_or_else(|| local_error("the exchange's clock was not measured"))?;
         let asked_at = self.controller.term_and_time(self.term).now;

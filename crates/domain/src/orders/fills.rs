@@ -140,6 +140,7 @@ impl Fills {
             notional = notional.plus(if fill.is_bust { part.negated() } else { part })?;
         }
 
+        // Fills beyond the kept ones have no price, so their quantity must not count either.
         let quantity = self.kept.traded().minus(self.kept.busted())?;
         if quantity.is_positive() { notional.divided_by(quantity) } else { None }
     }

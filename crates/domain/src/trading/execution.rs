@@ -147,6 +147,8 @@ impl<'a> Executions<'a> {
     fn changed_keys<'b>(&'b self, after: &'b Self, trades: &'b [(FillKey, Fill)]) -> BTreeSet<&'b FillKey> {
         // In the listed layout, a new fill can displace any other.
         let are_others_kept = trades.is_empty() || self.fills.layout == Layout::Summed;
+
+        // Fills that only an untrusted bot has reported, the hints, are dropped all at once, and `trades` does not name them.
         let are_hints_kept = after.has_hinted_fills() || !self.has_hinted_fills();
 
         // An order can have thousands of fills, so only the reported ones are compared where that is enough.

@@ -429,7 +429,7 @@ const STATE: &[Instrument] = &[
     ),
     gauge(
         "tenure_history_files_unindexed",
-        "Sealed history files that are not indexed yet. The orders of the last 64 files that were sealed \
+        "Sealed history files that are not indexed yet. The orders of the last 16 files that were sealed \
          since the start are in memory. Queries that need others are refused with `HISTORY_INCOMPLETE`.",
         |seen| one(seen.raft.history_files_unindexed.get()),
     ),
