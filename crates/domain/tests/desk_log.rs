@@ -64,10 +64,10 @@ scripts! { Script, "tests/desk_log",
     assigned
     balances
     batches
+    blocks
     breaker
     cancels
     change_of_leader
-    blocks
     coins_missing
     configure
     crashing_bot
