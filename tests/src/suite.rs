@@ -163,7 +163,7 @@ pub fn times(full: usize) -> usize {
     if is_quick() { full.div_ceil(20) } else { full }
 }
 
-/// Returns the number of rounds of a test that has the machine for itself: `full` in a whole run and when goals are checked, and
+/// Returns the number of rounds of a slow test: `full` in a whole run and when goals are checked, and
 /// otherwise a third of [`times`]. Each round makes all of the test's checks.
 pub fn rounds(full: usize) -> usize {
     if env::var_os("TENURE_WHOLE").is_some() || crate::figures::checks_goals() {

@@ -22,6 +22,7 @@ use crate::harness::{Harness, name};
 use crate::lines::Line;
 use crate::symbols::{symbol, within};
 
+/// Number of seeds in a whole test run. Any other runs a third of them.
 const SEEDS: u64 = 20;
 const SEEDS_WITH_CCXT: u64 = 10;
 const STEPS: usize = 12;
@@ -44,7 +45,7 @@ struct Run {
 fn log_agrees_after_seeded_divergences() {
     let number = |variable| env::var(variable).ok().map(|text| name::<u64>(&text));
     let first = number("DIVERGENCE_SEED").unwrap_or(0);
-    for seed in first..first + number("DIVERGENCE_SEEDS").unwrap_or(SEEDS) {
+    for seed in first..first + number("DIVERGENCE_SEEDS").unwrap_or(seeds(SEEDS)) {
         run(seed, async |_| ());
     }
 }
@@ -59,9 +60,13 @@ fn ccxt_agrees_after_seeded_divergences() {
         }
         return eprintln!("SKIPPED ccxt: {why}");
     };
-    for seed in 0..SEEDS_WITH_CCXT {
+    for seed in 0..seeds(SEEDS_WITH_CCXT) {
         run(seed, async |harness| harness.compare_with_ccxt(&python).await);
     }
+}
+
+fn seeds(whole: u64) -> u64 {
+    if env::var_os("TENURE_WHOLE").is_some() { whole } else { whole.div_ceil(3) }
 }
 
 /// Runs one seed, and then a further check.

@@ -15,7 +15,7 @@ use tokio::task::JoinSet;
 /// Number of parallel streams. Each has its own database, and every other one uses RESP3.
 const STREAMS: u64 = 12;
 
-/// Number of steps of all streams together; a quick test has fewer.
+/// Number of steps of all streams together, in a whole run.
 const STEPS: usize = 100_000;
 
 /// Largest percentage of errors among the replies: more of them would prove nothing.
@@ -32,7 +32,7 @@ pub(crate) const SEED: &str = "TENURE_DIFFERENTIAL_SEED";
 fn replies_equal_redis() {
     let Some(cli) = suite::tool("differential", "TENURE_REDIS_CLI") else { return };
     suite::parallel("differential", async move {
-        run(Path::new(&cli), suite::times(STEPS), SEED_OF_EVERY_RUN).await
+        run(Path::new(&cli), suite::rounds(STEPS), SEED_OF_EVERY_RUN).await
     });
 }
 

@@ -34,7 +34,7 @@ fn election(name: &str, kind: &str) {
         let seed =
             u32::from_le_bytes(*uuid::Uuid::now_v7().as_bytes().last_chunk().context("sixteen bytes")?);
         let mut command = Command::new(python);
-        command.arg(program).args([kind, &ports, &suite::times(TURNS).to_string(), &seed.to_string()]);
+        command.arg(program).args([kind, &ports, &suite::rounds(TURNS).to_string(), &seed.to_string()]);
         command.stdin(Stdio::null()).stderr(Stdio::inherit()).kill_on_drop(true);
         let output = tokio::time::timeout(LIMIT, command.output()).await;
         let output = output.with_context(|| format!("seed {seed}: no end within {LIMIT:?}"))??;
