@@ -13,7 +13,7 @@ use serde::Serialize;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub enum Format {
     Table,
-    /// One JSON document.
+    /// One JSON document. A stream, such as `order export`, has one a line.
     Json,
     /// One JSON document a line.
     Jsonl,

@@ -69,10 +69,10 @@ pub enum Order {
         #[command(flatten)]
         filter: Filter,
         /// Submitted at or after this time: 2026-12-01T08:00:00Z, or an age such as 24h.
-        #[arg(long, value_parser = instant)]
+        #[arg(long, alias = "from", value_parser = instant)]
         since: Option<i64>,
         /// Submitted before this time.
-        #[arg(long, value_parser = instant)]
+        #[arg(long, alias = "to", value_parser = instant)]
         until: Option<i64>,
         /// At most this many orders. Default: all.
         #[arg(long)]
@@ -253,10 +253,10 @@ pub struct Export {
     #[command(flatten)]
     pub filter: Filter,
     /// Submitted at or after this time: 2026-12-01T08:00:00Z, or an age such as 24h.
-    #[arg(long, value_parser = instant)]
+    #[arg(long, alias = "since", value_parser = instant)]
     pub from: Option<i64>,
     /// Submitted before this time.
-    #[arg(long, value_parser = instant)]
+    #[arg(long, alias = "until", value_parser = instant)]
     pub to: Option<i64>,
     /// One JSON document a line, or CSV as in RFC 4180.
     #[arg(long, ignore_case = true, default_value = "jsonl")]
@@ -441,6 +441,16 @@ mod tests {
         let Fill(fill) = "t1, 0.5, 100, 0.1, BNB".parse().unwrap();
         assert_eq!(fill.commission_asset.as_deref(), Some("BNB"));
         assert!("t1,0.5".parse::<Fill>().is_err() && "t1,0.5,100,1".parse::<Fill>().is_err());
+    }
+
+    #[test]
+    fn list_and_export_take_both_periods() {
+        for command in ["list", "export"] {
+            for [start, end] in [["--since", "--until"], ["--from", "--to"]] {
+                let words = ["tenure", "order", command, start, "2h", end, "1h"];
+                assert!(<crate::args::Args as clap::Parser>::try_parse_from(words).is_ok(), "{words:?}");
+            }
+        }
     }
 
     #[test]
