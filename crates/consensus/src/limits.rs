@@ -171,7 +171,7 @@ pub const INDEX_PAUSE: Duration = Duration::from_secs(5);
 pub const STATE_WRITE_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Changed rows in one interval above which the state store lags. Writing this number was measured to take 0.1 to
-/// 0.15 s of processor time, 5 ms of it on the thread of Raft.
+/// 0.15 s of CPU time, 5 ms of it on the thread of Raft.
 pub const STATE_ROWS_PER_WRITE_MAX: u64 = 8192;
 
 /// Entries without a changed row, mostly idle ticks, after which the state store gets the new log position. Applying

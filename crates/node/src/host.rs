@@ -109,7 +109,7 @@ pub fn wall_ms() -> i64 {
     SystemClock.wall_ms()
 }
 
-/// Returns the processor time of this thread. Scripts are limited by it, so that load of other processes does not count.
+/// Returns the CPU time of this thread. Scripts are limited by it, so that load of other processes does not count.
 pub fn thread_time() -> Duration {
     let time = clock_gettime(ClockId::ThreadCPUTime);
     Duration::try_from(time).unwrap_or_default()

@@ -43,7 +43,7 @@ pub struct Environment {
     pub spawn: Spawn,
     /// Runs scripts on threads of their own.
     pub aside: Aside,
-    /// Time since any fixed instant, such as the thread's processor time; limits how long a script runs.
+    /// Time since any fixed instant, such as the thread's CPU time; limits how long a script runs.
     pub clock: lua::Clock,
     /// Elapsed real time since any fixed instant; measures how old a quorum probe is.
     pub monotonic: lua::Clock,

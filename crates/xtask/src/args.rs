@@ -56,7 +56,7 @@ pub(crate) enum Task {
         #[command(subcommand)]
         suite: Option<Suite>,
     },
-    /// Keep up full load while nodes lag, freeze, are killed and stopped, and lack processor time
+    /// Keep up full load while nodes lag, freeze, are killed and stopped, and lack CPU time
     Soak {
         /// Duration of the test
         #[arg(long, global = true, default_value_t = 30, value_parser = value_parser!(u64).range(1..=MINUTES_MAX))]
@@ -265,7 +265,7 @@ pub(crate) enum Bench {
         #[arg(allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
-    /// Compare the processor time of lease writes and orders with that of another build (2 minutes)
+    /// Compare the CPU time of lease writes and orders with that of another build (2 minutes)
     Cost {
         /// The other program, and `--rounds N`
         #[arg(allow_hyphen_values = true)]
