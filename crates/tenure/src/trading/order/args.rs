@@ -448,7 +448,7 @@ mod tests {
         for command in ["list", "export"] {
             for [start, end] in [["--since", "--until"], ["--from", "--to"]] {
                 let words = ["tenure", "order", command, start, "2h", end, "1h"];
-                assert!(<crate::args::Args as clap::Parser>::try_parse_from(words).is_ok(), "{words:?}");
+                assert!(Args::try_parse_from(words).is_ok(), "{words:?}");
             }
         }
     }
