@@ -1,6 +1,6 @@
 //! `cargo xtask test`: runs every kind of test and ends with the line `N passed, N failed, N skipped`.
 //!
-//! One build comes first. The tests of the crates and the end-to-end tests then run in the foreground, and mostly wait. The simulation,
+//! One build comes first. The tests of the crates and the end-to-end tests then run in the foreground. The simulation,
 //! the checker of the risk rules and the lints run at the lowest priority, in the CPU time that is left. A failure does not stop the
 //! others; a failed build does.
 

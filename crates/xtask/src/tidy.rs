@@ -12,7 +12,7 @@ use crate::run::{repository_files, root};
 use crate::wording::unclear;
 
 /// Maximum number of lines of a source file, without the tests at its end.
-const LINES_MAX: usize = 700;
+const LINES_MAX: usize = 550;
 
 /// Maximum number of lines of `ARCHITECTURE.md`.
 const ARCHITECTURE_LINES_MAX: usize = 250;
