@@ -48,7 +48,7 @@ impl Clock for TestClock {
     }
 }
 
-struct Counting(AtomicU64);
+pub(crate) struct Counting(pub(crate) AtomicU64);
 
 impl Random for Counting {
     fn u64(&self) -> u64 {

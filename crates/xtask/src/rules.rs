@@ -9,7 +9,7 @@ use serde_json::Value;
 use crate::run::{cargo, output};
 
 /// Each crate with the workspace crates that it may use. Crates of the same level never use each other.
-const OURS: [(&str, &[&str]); 35] = [
+const OURS: [(&str, &[&str]); 36] = [
     // Below all others; it leaves nothing in the product.
     ("planted", &[]),
     ("domain", &["planted"]),
@@ -36,8 +36,9 @@ const OURS: [(&str, &[&str]); 35] = [
     ("venue-sim", &[]),
     ("redis", &["domain", "text", "observe", "consensus", "access", "lua"]),
     ("api", &["domain", "observe", "wire", "consensus", "access", "diagnosis"]),
-    // Only tests use it: no crate lists it here.
+    // Only tests use these two: no crate lists them here.
     ("testing", &["domain", "store", "consensus"]),
+    ("venue-testing", &["venue", "venue-sim"]),
     ("tenure-http", &["domain", "observe", "wire", "consensus", "access", "tenure-json"]),
     (
         "tenure-node",

@@ -3,8 +3,7 @@
 use consensus::AuditQuery;
 use domain::Audit;
 use domain::{Action, Serial};
-
-use crate::cluster::{Cluster, audit};
+use testing::cluster::{Cluster, audit};
 
 /// Some thousand acts fit into one file.
 const ACTS: u64 = 9_000;

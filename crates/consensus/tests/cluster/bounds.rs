@@ -8,9 +8,8 @@ use domain::limits::{OUTCOME_BYTES, OUTCOMES_BYTES_MAX, VALID_MS, VALUE_BYTES_MA
 use domain::trading::command::TradingAction;
 use domain::trading::scope::Subject;
 use domain::{Action, Answer, Expiry, Outcome, SetCondition};
+use testing::cluster::{Cluster, key};
 use tokio::time::{Instant, sleep, sleep_until};
-
-use crate::cluster::{Cluster, key};
 
 const FULL: ProposeError = ProposeError::Overloaded("too many outcomes kept for deduplication");
 

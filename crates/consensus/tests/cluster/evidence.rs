@@ -4,9 +4,8 @@ use std::time::Duration;
 
 use consensus::{Change, Timeouts};
 use domain::{Cause, NodeId};
+use testing::cluster::{Cluster, audit};
 use tokio::time::{Instant, sleep, timeout};
-
-use crate::cluster::{Cluster, audit};
 
 const HEARTBEAT: Duration = Timeouts::LAN.heartbeat;
 

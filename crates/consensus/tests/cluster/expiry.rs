@@ -4,9 +4,9 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use domain::{Action, Expiry, SetCondition};
+use testing::cluster::{Cluster, key};
 use tokio::time::sleep;
 
-use crate::cluster::{Cluster, key};
 use crate::failover::acquire;
 
 /// Each node's wall clock is different.

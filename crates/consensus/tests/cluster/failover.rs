@@ -4,9 +4,8 @@ use std::time::Duration;
 
 use consensus::{Change, ReadError};
 use domain::{Action, Answer, Cause, NodeId, RequestId};
+use testing::cluster::{Cluster, audit, key};
 use tokio::time::{Instant, timeout};
-
-use crate::cluster::{Cluster, audit, key};
 
 pub(crate) fn acquire(name: &str, holder: &str, ttl_ms: u64) -> Action {
     Action::Acquire { key: key(name), holder: holder.as_bytes().into(), ttl_ms, take_over: false }
@@ -306,7 +305,7 @@ async fn follower_behind_purge_gets_snapshot() {
     for id in 1..=3 {
         cluster.start(id).await;
     }
-    let members: Vec<_> = (1..=3).map(crate::cluster::member).collect();
+    let members: Vec<_> = (1..=3).map(testing::cluster::member).collect();
     cluster.replica(1).init(&members).await.expect("founded");
     let leader = cluster.leader().await;
     let behind = 1 + leader % 3;

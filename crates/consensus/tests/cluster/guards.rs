@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use consensus::{AdminError, Change};
 use domain::NodeId;
+use testing::cluster::{Cluster, audit};
 use tokio::time::{sleep, timeout};
 
-use crate::cluster::{Cluster, audit};
 use crate::membership::add_learner;
 
 /// Longer than an election takes after a vote was given away.

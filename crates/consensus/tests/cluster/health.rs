@@ -5,9 +5,8 @@ use std::time::Duration;
 use consensus::limits::{COMMIT_PAUSE_MAX, LEADER_WAIT, PROGRESS_INTERVAL, STANDBY_TIMEOUT};
 use consensus::{ProposeError, ReadError};
 use domain::Action;
+use testing::cluster::{Cluster, key};
 use tokio::time::{Instant, advance, sleep};
-
-use crate::cluster::{Cluster, key};
 
 #[tokio::test(start_paused = true)]
 async fn cut_off_node_refuses_at_once() {

@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use consensus::{Change, ProposeError};
 use domain::{Action, NodeId, Token};
+use testing::cluster::{Cluster, audit, key};
 use tokio::time::{sleep, timeout};
 
-use crate::cluster::{Cluster, audit, key};
 use crate::orders::{acquire, configure, draft, submission};
 
 /// Long enough for the other nodes to elect a leader.

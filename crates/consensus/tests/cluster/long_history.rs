@@ -6,9 +6,9 @@ use consensus::AuditQuery;
 use domain::limits::{HISTORY_FILES_LISTED_MAX, HISTORY_RECORDS_PER_FILE};
 use domain::{Action, Audit, HistoryRecord, Serial};
 use store::History;
+use testing::cluster::{Cluster, audit};
 use tokio::time::sleep;
 
-use crate::cluster::{Cluster, audit};
 use crate::storage::{file, until};
 
 const FILES: u64 = HISTORY_FILES_LISTED_MAX as u64 + 3;

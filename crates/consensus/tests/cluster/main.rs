@@ -4,7 +4,6 @@
 
 mod audits;
 mod bounds;
-mod cluster;
 mod evidence;
 mod expiry;
 mod failover;

@@ -4,9 +4,8 @@ use std::time::Duration;
 
 use consensus::{AdminError, Change};
 use domain::NodeId;
+use testing::cluster::{Cluster, audit, member};
 use tokio::time::{sleep, timeout};
-
-use crate::cluster::{Cluster, audit, member};
 
 /// Adds a member that has caught up and does not vote.
 pub(crate) async fn add_learner(cluster: &mut Cluster, leader: u64) -> u64 {

@@ -16,9 +16,8 @@ use domain::trading::strategy::Strategy;
 use domain::trading::venue::{Instrument, Venue};
 use domain::trading::{Day, Draft};
 use domain::{Action, Answer, Decimal, LeaseName, Token};
+use testing::cluster::{Cluster, audit, key};
 use tokio::time::{Instant, sleep, timeout};
-
-use crate::cluster::{Cluster, audit, key};
 
 const MINUTES_OF_A_DAY: i32 = 24 * 60;
 

@@ -3,9 +3,8 @@
 use std::time::Duration;
 
 use domain::{Action, FeatureLevel, Outage, OutageCause};
+use testing::cluster::{Cluster, key};
 use tokio::time::{Instant, sleep};
-
-use crate::cluster::{Cluster, key};
 
 /// Time in which the leader compares the clocks, and records them.
 const SETTLE: Duration = Duration::from_secs(6);

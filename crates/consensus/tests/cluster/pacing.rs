@@ -4,9 +4,8 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use consensus::limits::SPARE_FOLLOWER_PAUSE;
+use testing::cluster::Cluster;
 use tokio::time::{Instant, sleep};
-
-use crate::cluster::Cluster;
 
 const REQUESTS: u32 = 50;
 

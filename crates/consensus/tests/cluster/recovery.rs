@@ -7,9 +7,8 @@ use consensus::{Fault, Role};
 use domain::trading::Subject;
 use domain::{Action, Answer, Key, Token};
 use store::FaultyDisk;
+use testing::cluster::{Cluster, key, member};
 use tokio::time::{sleep, timeout};
-
-use crate::cluster::{Cluster, key, member};
 
 /// Long enough for a node to have asked the others what they know of its past.
 const ASKED_WITHIN: Duration = Duration::from_secs(20);

@@ -5,9 +5,8 @@ use std::time::Duration;
 use consensus::{AdminError, BackupPoint, Member, Restoration, Restored};
 use domain::trading::Subject;
 use domain::{Action, Answer, Digest, Epoch, Image, Serial, Token};
+use testing::cluster::{Cluster, audit, key, member};
 use tokio::time::sleep;
-
-use crate::cluster::{Cluster, audit, key, member};
 
 const TTL_MS: u64 = 10_000;
 

@@ -4,10 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use store::{Entry, FaultyDisk, LogId, Wal, WalOptions};
+use testing::cluster::Cluster;
 use tokio::time::{sleep, timeout};
 use wire::Payload;
-
-use crate::cluster::Cluster;
 
 /// A follower that is down, while the others have purged the log that it needs, in a later term than its own.
 struct Behind {

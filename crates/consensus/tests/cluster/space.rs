@@ -4,9 +4,8 @@ use std::time::Duration;
 
 use consensus::{Change, ProposeError};
 use domain::{Action, Answer, NodeId};
+use testing::cluster::{Cluster, audit, key};
 use tokio::time::{sleep, timeout};
-
-use crate::cluster::{Cluster, audit, key};
 
 const RESERVE: u64 = 1 << 20;
 
@@ -24,29 +23,27 @@ fn set() -> Action {
     Action::Increment { key: key("new"), by: 1 }
 }
 
-impl Cluster {
-    /// Leaves half of the reserve on the disk of a node.
-    async fn fill_disk(&self, id: u64) {
-        let space = self.disks[&id].mount().space().expect("memory does not fail");
-        self.disks[&id].set_capacity(space.total - space.available + RESERVE / 2);
-        self.until(async || self.replica(id).status().disk_low).await;
-    }
+/// Leaves half of the reserve on the disk of a node.
+async fn fill_disk(cluster: &Cluster, id: u64) {
+    let space = cluster.disks[&id].mount().space().expect("memory does not fail");
+    cluster.disks[&id].set_capacity(space.total - space.available + RESERVE / 2);
+    until(async || cluster.replica(id).status().disk_low).await;
+}
 
-    async fn until(&self, holds: impl AsyncFn() -> bool) {
-        let held = async {
-            while !holds().await {
-                sleep(Duration::from_millis(50)).await;
-            }
-        };
-        timeout(NOTICED_WITHIN, held).await.expect("in time");
-    }
-
-    async fn rejects_new_data(&self, at: u64) -> bool {
-        match self.replica(at).propose(vec![set()]).await.remove(0) {
-            Ok(_) => false,
-            Err(ProposeError::DiskLow) => true,
-            Err(error) => panic!("node {at}: {error}"),
+async fn until(holds: impl AsyncFn() -> bool) {
+    let held = async {
+        while !holds().await {
+            sleep(Duration::from_millis(50)).await;
         }
+    };
+    timeout(NOTICED_WITHIN, held).await.expect("in time");
+}
+
+async fn rejects_new_data(cluster: &Cluster, at: u64) -> bool {
+    match cluster.replica(at).propose(vec![set()]).await.remove(0) {
+        Ok(_) => false,
+        Err(ProposeError::DiskLow) => true,
+        Err(error) => panic!("node {at}: {error}"),
     }
 }
 
@@ -58,10 +55,10 @@ async fn leader_without_space_hands_over() {
     let others: Vec<u64> = (1..=3).filter(|id| *id != leader).collect();
     let drain = Change::Drain { node: NodeId(others[0]), undo: false };
     cluster.replica(leader).change(drain, audit()).await.expect("drained");
-    cluster.fill_disk(leader).await;
-    cluster.until(async || cluster.leader().await == others[1]).await;
+    fill_disk(&cluster, leader).await;
+    until(async || cluster.leader().await == others[1]).await;
     for id in 1..=3 {
-        assert!(!cluster.rejects_new_data(id).await, "two of three disks have space");
+        assert!(!rejects_new_data(&cluster, id).await, "two of three disks have space");
     }
 }
 
@@ -72,20 +69,20 @@ async fn new_data_needs_a_majority_with_space() {
     let spacious = 1 + leader % 3;
     cluster.propose(leader, set()).await;
     for id in (1..=3).filter(|id| *id != spacious) {
-        cluster.fill_disk(id).await;
+        fill_disk(&cluster, id).await;
     }
     for id in 1..=3 {
-        cluster.until(async || cluster.rejects_new_data(id).await).await;
+        until(async || rejects_new_data(&cluster, id).await).await;
     }
-    cluster.until(async || cluster.replica(spacious).local().is_disk_low()).await;
+    until(async || cluster.replica(spacious).local().is_disk_low()).await;
     // Existing data can be deleted through every node.
     let remove = Action::Remove { keys: vec![key("new")], holder: None };
     assert_eq!(cluster.propose(spacious, remove).await.answer, Answer::Count(1));
     cluster.disks[&leader].set_capacity(u64::MAX);
     for id in 1..=3 {
-        cluster.until(async || !cluster.rejects_new_data(id).await).await;
+        until(async || !rejects_new_data(&cluster, id).await).await;
     }
-    cluster.until(async || !cluster.replica(spacious).local().is_disk_low()).await;
+    until(async || !cluster.replica(spacious).local().is_disk_low()).await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -100,8 +97,8 @@ async fn low_disk_gives_back_log_and_older_snapshot() {
     let snapshots =
         |id: u64| cluster.disks[&id].names().iter().filter(|name| name.ends_with(".snap")).count();
     let low = 1 + leader % 3;
-    cluster.until(async || snapshots(low) == 2).await;
+    until(async || snapshots(low) == 2).await;
     assert_eq!(cluster.replica(low).status().purged, 0, "the log is kept for nodes that were away");
-    cluster.fill_disk(low).await;
-    cluster.until(async || snapshots(low) == 1 && cluster.replica(low).status().purged > 0).await;
+    fill_disk(&cluster, low).await;
+    until(async || snapshots(low) == 1 && cluster.replica(low).status().purged > 0).await;
 }

@@ -9,10 +9,9 @@ use domain::Audit;
 use domain::limits::TOUCHED_ROWS_MAX;
 use domain::{Action, Changes, Digest, Expiry, HistoryRecord, SetCondition, State};
 use store::{History, SealedFile, StoredVersion};
+use testing::cluster::{Cluster, audit, key};
 use tokio::time::{sleep, timeout};
 use wire::StateDecoder;
-
-use crate::cluster::{Cluster, audit, key};
 
 /// Sets `count` keys and returns the index of the last entry.
 async fn fill(cluster: &Cluster, at: u64, count: u64) -> u64 {

@@ -4,9 +4,8 @@ use std::time::Duration;
 
 use consensus::AdminError;
 use domain::{Action, FeatureLevel};
+use testing::cluster::Cluster;
 use tokio::time::{sleep, timeout};
-
-use crate::cluster::Cluster;
 
 const OLD: FeatureLevel = FeatureLevel::UNRECORDED;
 const NEWEST: FeatureLevel = FeatureLevel::NEWEST;

@@ -10,9 +10,9 @@ use domain::trading::command::TradingAction;
 use domain::trading::{BlockCause, Total};
 use domain::{Action, Asset};
 use serde_json::json;
+use testing::cluster::audit;
 use tokio::time::sleep;
 
-use crate::cluster::audit;
 use crate::harness::{Harness, name};
 use crate::symbols::{symbol, within};
 

@@ -7,9 +7,9 @@ use domain::orders::{Side, Status};
 use domain::trading::BlockCause;
 use domain::trading::command::TradingAction;
 use serde_json::{Value, json};
+use testing::cluster::audit;
 use tokio::time::sleep;
 
-use crate::cluster::audit;
 use crate::harness::{Harness, name};
 use crate::symbols::{symbol, within};
 

@@ -16,10 +16,10 @@ use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
+use venue_testing::Line;
 
 use crate::ccxt;
 use crate::harness::{Harness, name};
-use crate::lines::Line;
 use crate::symbols::{symbol, within};
 
 /// Number of seeds in a whole test run. Any other runs a third of them.

@@ -20,6 +20,7 @@ use domain::trading::venue::{Instrument, Venue};
 use domain::trading::{Draft, Phase};
 use domain::{Action, Answer, Decimal, LeaseName, Serial, Token};
 use serde_json::{Value, json};
+use testing::cluster::{Cluster, audit, key};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::{Instant, sleep, timeout};
 use venue::Endpoint;
@@ -28,9 +29,7 @@ use venue_sim::Options;
 use venue_sim::engine::Symbol;
 use venue_sim::identity::{ACCOUNTS, Identity};
 use venue_sim::memory::Memory;
-
-use crate::cluster::{Cluster, audit, key};
-use crate::lines::{Line, Lines};
+use venue_testing::{Line, Lines};
 
 /// A Monday noon, some hours before the wall clocks of the nodes.
 const NOON_MS: i64 = 1_699_963_200_000;

@@ -6,17 +6,12 @@ mod balances;
 mod blocks;
 mod breaker;
 mod ccxt;
-#[allow(dead_code, unreachable_pub, reason = "the same world as in the tests of `consensus`")]
-#[path = "../../../consensus/tests/cluster/cluster.rs"]
-mod cluster;
 mod divergences;
 mod events;
 mod failover;
 mod harness;
 mod keys;
 mod ledger;
-#[path = "../../../venue/tests/venue/lines.rs"]
-mod lines;
 mod mass_cancel;
 mod pauses;
 mod prices;

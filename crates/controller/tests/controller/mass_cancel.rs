@@ -9,9 +9,9 @@ use domain::trading::Subject;
 use domain::trading::command::TradingAction;
 use domain::trading::mass_cancel::{MassCancel, Stage};
 use serde_json::{Value, json};
+use testing::cluster::{audit, key};
 use tokio::time::sleep;
 
-use crate::cluster::{audit, key};
 use crate::harness::{Harness, authorized};
 use crate::symbols::{symbol, within};
 

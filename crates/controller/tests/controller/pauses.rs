@@ -7,11 +7,11 @@ use domain::orders::{OrderId, Status};
 use domain::trading::Phase;
 use domain::trading::command::TradingAction;
 use serde_json::{Value, json};
+use testing::cluster::audit;
 use tokio::time::sleep;
+use venue_testing::Line;
 
-use crate::cluster::audit;
 use crate::harness::{Harness, name};
-use crate::lines::Line;
 
 const PAUSES: [&str; 2] = ["too_many_requests", "firewall"];
 

@@ -7,9 +7,9 @@ use controller::limits::{PROBE_INTERVAL, ROUND_TRIP_MAX};
 use domain::trading::Phase;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
+use venue_testing::Line;
 
 use crate::harness::Harness;
-use crate::lines::Line;
 use crate::symbols::{symbol, within};
 
 /// Each kind of outage, with a word of its cause.

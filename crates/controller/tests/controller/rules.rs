@@ -10,9 +10,9 @@ use domain::trading::Phase;
 use domain::trading::command::TradingAction;
 use domain::trading::scope::Subject;
 use serde_json::json;
+use testing::cluster::audit;
 use tokio::time::{Instant, sleep};
 
-use crate::cluster::audit;
 use crate::harness::{Harness, authorized};
 
 #[tokio::test(start_paused = true)]

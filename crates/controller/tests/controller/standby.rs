@@ -7,9 +7,9 @@ use std::time::Duration;
 use domain::orders::Status;
 use serde_json::json;
 use tokio::time::{Instant, sleep};
+use venue_testing::Line;
 
 use crate::harness::Harness;
-use crate::lines::Line;
 
 const ROUND_TRIP: Duration = Duration::from_millis(80);
 

@@ -7,11 +7,11 @@ use controller::limits::{LATE_ORDERS_MAX, LATE_ORDERS_PAUSE};
 use domain::orders::{Side, Status};
 use domain::trading::{BlockCause, Phase, StopCause};
 use serde_json::json;
+use testing::cluster::audit;
 use tokio::time::{Instant, sleep};
+use venue_testing::Line;
 
-use crate::cluster::audit;
 use crate::harness::{Harness, name};
-use crate::lines::Line;
 use crate::symbols::{symbol, within};
 
 /// Returns a harness whose records have begun. They do with the first entry of the next tenth of a second.

@@ -7,9 +7,9 @@ use domain::orders::{Side, Status};
 use domain::trading::BlockCause;
 use futures_util::future::join_all;
 use serde_json::{Value, json};
+use testing::cluster::audit;
 use tokio::time::sleep;
 
-use crate::cluster::audit;
 use crate::harness::{Harness, authorized, name, refused};
 use crate::symbols::{symbol, within};
 

@@ -8,9 +8,9 @@ use serde_json::{Value, json};
 use tokio::time::sleep;
 use venue::limits::{EVENTS_SILENCE_MAX, STANDBY_CONNECT_INTERVAL};
 use venue::{Event, Events, Exchange, Signal};
+use venue_testing::Line;
 
 use crate::fixture::{FOREIGN_SYMBOL, Fixture, OPEN, client, named};
-use crate::lines::Line;
 
 async fn next(events: &mut Events) -> Vec<Report> {
     let event = events.next().await.expect("the stream goes on").expect("it can be read");

@@ -13,8 +13,7 @@ use venue_sim::Options;
 use venue_sim::engine::Symbol;
 use venue_sim::identity::{API_KEY, SECRET};
 use venue_sim::memory::Memory;
-
-use crate::lines::Lines;
+use venue_testing::Lines;
 
 /// The exchange's time at the start of each test.
 const NOON_MS: i64 = 1_700_000_000_000;

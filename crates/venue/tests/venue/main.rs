@@ -4,7 +4,6 @@ mod accounts;
 mod events;
 mod faults;
 mod fixture;
-mod lines;
 mod prices;
 mod relay;
 mod resolving;

@@ -7,9 +7,9 @@ use serde_json::json;
 use tokio::time::{Instant, sleep};
 use venue::limits::{CONNECT_TIMEOUT, DOWNLOAD_BYTES_MAX, NEXT_URL_DELAY};
 use venue::{Endpoints, Exchange, Outcome, Signal};
+use venue_testing::Line;
 
 use crate::fixture::{Fixture, OPEN, client, name, named};
-use crate::lines::Line;
 
 async fn with_fallback() -> Fixture {
     let (fallbacks, events) = (vec![name("http://second")], Some(name("http://events")));

@@ -1,229 +1,31 @@
 //! Test cluster: several nodes in one task, under paused time. Disks are in memory, connections can be cut, and time
 //! moves only when nothing else can run.
 
+mod environment;
+mod network;
+mod state_store;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
-use std::io;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, Ordering};
 use std::time::Duration;
 
-use consensus::environment::{Accepted, BoxFuture, Clock, Connect, Random, Socket, Spawn};
-use consensus::{Contact, Environment, Member, Options, Replica, Start, StoppedNode, Timeouts};
-use domain::Audit;
-use domain::{Action, Answer, FeatureLevel, Key, NodeId, Outcome};
+use consensus::environment::Spawn;
+use consensus::{Environment, Member, Options, Replica, Start, StoppedNode, Timeouts};
+use domain::{Action, Answer, Audit, FeatureLevel, Key, NodeId, Outcome};
 use parking_lot::Mutex;
-use store::{Changes, FaultyDisk, MemoryIndex, MemoryState, StateStore, StoredVersion, WalOptions};
-use tokio::io::{AsyncReadExt, AsyncWriteExt, DuplexStream, duplex};
-use tokio::sync::{mpsc, oneshot, watch};
-use tokio::task::{AbortHandle, JoinSet};
+use store::{FaultyDisk, MemoryIndex, StateStore, WalOptions};
+use tokio::sync::{mpsc, oneshot};
+use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
 use tokio_stream::wrappers::ReceiverStream;
 
-/// Channel that passes new connections to a listener.
-type Incoming = mpsc::Sender<io::Result<Accepted>>;
-
-/// The network of this cluster. A cut connection holds bytes back, as a network that loses packets does to TCP.
-#[derive(Default)]
-struct Wires {
-    listeners: Mutex<BTreeMap<String, (u64, Incoming)>>,
-    cut: watch::Sender<BTreeSet<(u64, u64)>>,
-    /// Latency of each direction of a new connection.
-    latency: Mutex<Duration>,
-    /// Tasks that carry bytes, each with the two nodes that it connects.
-    pumps: Mutex<Vec<(u64, u64, AbortHandle)>>,
-}
-
-impl Wires {
-    /// Breaks every connection of a node, as happens when its process ends.
-    fn unplug(&self, node: u64) {
-        self.listeners.lock().retain(|_, (at, _)| *at != node);
-        self.pumps.lock().retain(|(from, to, pump)| {
-            let concerned = *from == node || *to == node;
-            if concerned {
-                pump.abort();
-            }
-            !concerned
-        });
-    }
-
-    fn connect(self: &Arc<Self>, from: u64, address: &str) -> Option<DuplexStream> {
-        let (to, listener) = self.listeners.lock().get(address)?.clone();
-        let (near, near_end) = duplex(256 * 1024);
-        let (far, far_end) = duplex(256 * 1024);
-        listener.try_send(Ok(far.into())).ok()?;
-        let (near_read, near_write) = tokio::io::split(near_end);
-        let (far_read, far_write) = tokio::io::split(far_end);
-        let latency = *self.latency.lock();
-        let there = tokio::spawn(pump(self.cut.subscribe(), (from, to), latency, near_read, far_write));
-        let back = tokio::spawn(pump(self.cut.subscribe(), (to, from), latency, far_read, near_write));
-        self.pumps.lock().extend([(from, to, there.abort_handle()), (from, to, back.abort_handle())]);
-        Some(near)
-    }
-}
-
-/// Carries bytes in one direction. Each piece arrives `latency` after it was sent, however many are on the way.
-async fn pump(
-    mut cut: watch::Receiver<BTreeSet<(u64, u64)>>,
-    way: (u64, u64),
-    latency: Duration,
-    mut from: tokio::io::ReadHalf<DuplexStream>,
-    mut to: tokio::io::WriteHalf<DuplexStream>,
-) {
-    let (sent, mut under_way) = mpsc::channel::<(Instant, Vec<u8>)>(1024);
-    let send = async move {
-        let mut bytes = vec![0; 64 * 1024];
-        while let Ok(count @ 1..) = from.read(&mut bytes).await {
-            if sent.send((Instant::now() + latency, bytes[..count].to_vec())).await.is_err() {
-                return;
-            }
-        }
-    };
-    let deliver = async move {
-        while let Some((at, bytes)) = under_way.recv().await {
-            tokio::time::sleep_until(at).await;
-            if cut.wait_for(|cut| !cut.contains(&way)).await.is_err() || to.write_all(&bytes).await.is_err() {
-                return;
-            }
-        }
-    };
-    tokio::join!(send, deliver);
-}
-
-struct Cable {
-    from: u64,
-    alive: Arc<AtomicBool>,
-    wires: Arc<Wires>,
-}
-
-impl Connect for Cable {
-    fn connect(&self, _: NodeId, address: String) -> BoxFuture<'static, io::Result<Box<dyn Socket>>> {
-        let (from, wires, alive) = (self.from, self.wires.clone(), self.alive.clone());
-        Box::pin(async move {
-            let socket = alive.load(Ordering::Relaxed).then(|| wires.connect(from, &address)).flatten();
-            socket
-                .map(|socket| Box::new(socket) as Box<dyn Socket>)
-                .ok_or(io::ErrorKind::ConnectionRefused.into())
-        })
-    }
-}
-
-/// Clock that stands still while anything can run.
-struct Paused {
-    since: Instant,
-    /// Nanoseconds by which its wall clock is fast.
-    fast_ns: Arc<AtomicI64>,
-}
-
-impl Clock for Paused {
-    fn monotonic_ns(&self) -> u64 {
-        self.since.elapsed().as_nanos() as u64
-    }
-
-    fn wall_ns(&self) -> i64 {
-        1_700_000_000_000_000_000
-            + self.fast_ns.load(Ordering::Relaxed)
-            + self.since.elapsed().as_nanos() as i64
-    }
-}
-
-struct Counted(AtomicU64);
-
-impl Random for Counted {
-    fn u64(&self) -> u64 {
-        self.0.fetch_add(0x9e37_79b9_7f4a_7c15, Ordering::Relaxed)
-    }
-}
-
-/// The tasks of one node. They end together when it is killed.
-struct Tasks {
-    running: Arc<Mutex<JoinSet<()>>>,
-    stuck: Arc<Mutex<Stuck>>,
-}
-
-/// File operations that begin and do not end.
-#[derive(Default)]
-struct Stuck {
-    name: Option<&'static str>,
-    work: Vec<Box<dyn FnOnce() + Send>>,
-}
-
-impl Spawn for Tasks {
-    fn task(&self, _name: &'static str, task: BoxFuture<'static, ()>) {
-        self.running.lock().spawn(task);
-    }
-
-    fn blocking(&self, name: &'static str, work: Box<dyn FnOnce() + Send>) {
-        let mut stuck = self.stuck.lock();
-        if stuck.name == Some(name) {
-            return stuck.work.push(work);
-        }
-        drop(stuck);
-        work();
-    }
-
-    fn log_writer(&self, writer: store::Writer) {
-        self.running.lock().spawn(writer.run_async(async || ()));
-    }
-}
-
-/// A state store that outlives its node, as a directory does.
-#[derive(Clone, Default)]
-pub struct Kept(Arc<Mutex<MemoryState>>);
-
-impl Kept {
-    /// Returns the index of the last entry in the stored state; 0 if the store is empty.
-    pub fn index(&self) -> u64 {
-        self.stored().map_or(0, |stored| stored.last_applied.index)
-    }
-
-    pub fn stored(&self) -> Option<StoredVersion> {
-        self.0.lock().load().expect("memory does not fail")
-    }
-
-    /// Copies the present contents to a new store.
-    pub fn copy(&self) -> Self {
-        Self(Arc::new(Mutex::new(self.0.lock().clone())))
-    }
-
-    /// Returns the values of a tree.
-    pub fn values(&self, tree: &str) -> Vec<Vec<u8>> {
-        let mut values = Vec::new();
-        self.0.lock().scan(tree, &mut |_, value| values.push(value.to_vec())).expect("memory does not fail");
-        values
-    }
-
-    /// Writes to the store without the node's knowledge.
-    pub fn tamper(&self, changes: &Changes, stored: StoredVersion) {
-        self.0.lock().write(changes, stored).expect("memory does not fail");
-    }
-}
-
-impl StateStore for Kept {
-    fn load(&mut self) -> Result<Option<StoredVersion>, store::Error> {
-        self.0.lock().load()
-    }
-
-    fn confirm(&mut self) -> Result<(), store::Error> {
-        self.0.lock().confirm()
-    }
-
-    fn write(&mut self, changes: &Changes, stored: StoredVersion) -> Result<(), store::Error> {
-        self.0.lock().write(changes, stored)
-    }
-
-    fn scan(&self, tree: &str, each: &mut dyn FnMut(&[u8], &[u8])) -> Result<(), store::Error> {
-        self.0.lock().scan(tree, each)
-    }
-
-    fn rebuild(&mut self) -> Result<(), store::Error> {
-        self.0.lock().rebuild()
-    }
-
-    fn flush(&mut self) -> Result<(), store::Error> {
-        self.0.lock().flush()
-    }
-}
+use self::environment::{Paused, Stuck, Tasks};
+use self::network::{Cable, Wires};
+pub use self::state_store::Kept;
+use crate::node::Counting;
+pub use crate::node::member;
 
 pub struct Node {
     pub replica: Replica,
@@ -241,7 +43,7 @@ pub struct Cluster {
     origin: Instant,
     /// Nanoseconds by which the wall clock of each node is fast.
     clocks: Mutex<BTreeMap<u64, Arc<AtomicI64>>>,
-    random: Arc<Counted>,
+    random: Arc<Counting>,
     stuck: Arc<Mutex<Stuck>>,
     pub timeouts: Timeouts,
     pub snapshot_entries: u64,
@@ -261,6 +63,12 @@ pub fn key(name: &str) -> Key {
 pub fn audit() -> Audit {
     let text = |text: &str| text.to_owned();
     Audit { wall_ms: 0, actor: text("test"), action: text("test"), subject: text(""), reason: text("") }
+}
+
+impl Default for Cluster {
+    fn default() -> Self {
+        Self::new()
+    }
 }
 
 impl Cluster {
@@ -289,7 +97,7 @@ impl Cluster {
             nodes: BTreeMap::new(),
             origin: Instant::now(),
             clocks: Mutex::default(),
-            random: Arc::new(Counted(AtomicU64::new(1))),
+            random: Arc::new(Counting(AtomicU64::new(1))),
             stuck: Arc::default(),
             timeouts: Timeouts::LAN,
             snapshot_entries: 50_000,
@@ -302,7 +110,6 @@ impl Cluster {
     }
 
     /// Sets the network's latency, and the timeouts that fit it.
-    #[allow(dead_code, reason = "the tests of `controller` have this world too")]
     pub fn spread(&mut self, round_trip: Duration) {
         *self.wires.latency.lock() = round_trip / 2;
         self.timeouts = Timeouts::wan(round_trip);
@@ -379,7 +186,6 @@ impl Cluster {
     }
 
     /// Makes a stopped node a cluster of its own, as `tenure recover` does.
-    #[allow(dead_code, reason = "the tests of `controller` have this world too")]
     pub async fn recover(&self, id: u64) -> Result<[u8; 16], Box<dyn Error>> {
         let (tasks, alive) = (Arc::default(), Arc::default());
         let environment = self.environment(id, &tasks, &alive);
@@ -388,7 +194,6 @@ impl Cluster {
     }
 
     /// Stores the new address of another member at a stopped node, as `tenure member update --config` does.
-    #[allow(dead_code, reason = "the tests of `controller` have this world too")]
     pub fn tell_moved(&self, id: u64, moved: u64, address: u64) {
         let (tasks, alive) = (Arc::default(), Arc::default());
         let environment = self.environment(id, &tasks, &alive);
@@ -426,7 +231,6 @@ impl Cluster {
     }
 
     /// Kills a node and starts it again before its old connections break.
-    #[allow(dead_code, reason = "the tests of `controller` have this world too")]
     pub async fn restart_unseen(&mut self, id: u64) {
         self.isolate(id);
         let old = std::mem::take(&mut *self.wires.pumps.lock());
@@ -499,7 +303,6 @@ impl Cluster {
     }
 
     /// Returns a spawner of tasks that end with the node.
-    #[allow(dead_code, reason = "the tests of `controller` have this world too")]
     pub fn spawner(&self, id: u64) -> Arc<dyn Spawn> {
         Arc::new(Tasks { running: self.nodes[&id].tasks.clone(), stuck: self.stuck.clone() })
     }
@@ -559,17 +362,4 @@ impl Cluster {
         };
         timeout(Duration::from_secs(60), agreed).await.expect("equal digests within 60 s");
     }
-}
-
-pub fn member(id: u64) -> Member {
-    let at = |door: &str| format!("{door}{id}");
-    Contact {
-        name: at("node"),
-        peer: at("peer"),
-        api: at("api"),
-        redis: at("redis"),
-        sentinel: at("sentinel"),
-        http: at("http"),
-    }
-    .member(NodeId(id), true)
 }

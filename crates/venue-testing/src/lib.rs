@@ -1,5 +1,7 @@
-//! The network between adapters and the simulated exchange: one line for each host name, which a test can break. The tests of
-//! `controller` use it too.
+//! The network between adapters and the simulated exchange: one line for each host name, which a test can break.
+//!
+//! Only tests use this crate. It stands apart from `testing`, so that the tests of `venue` build no Raft, and those of `consensus` no
+//! exchange.
 
 use std::collections::BTreeMap;
 use std::future::pending;
@@ -16,7 +18,7 @@ use venue::{Connect, Endpoint, Socket};
 use venue_sim::memory::Memory;
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum Line {
+pub enum Line {
     #[default]
     Works,
     /// Closes its connections, and refuses new ones.
@@ -29,17 +31,17 @@ pub(crate) enum Line {
     Answers { status: u16, bytes: usize },
 }
 
-pub(crate) struct Lines {
+pub struct Lines {
     exchange: Memory,
     by_host: Mutex<BTreeMap<String, watch::Sender<Line>>>,
     /// The host of each attempt to connect.
-    pub(crate) dialed: Mutex<Vec<String>>,
+    pub dialed: Mutex<Vec<String>>,
     /// Time for the handshakes of TCP and TLS.
-    pub(crate) handshake: Mutex<Duration>,
+    pub handshake: Mutex<Duration>,
 }
 
 impl Lines {
-    pub(crate) fn new(exchange: Memory) -> Arc<Self> {
+    pub fn new(exchange: Memory) -> Arc<Self> {
         Arc::new(Self {
             exchange,
             by_host: Mutex::default(),
@@ -48,7 +50,7 @@ impl Lines {
         })
     }
 
-    pub(crate) async fn set(&self, host: &str, line: Line) {
+    pub async fn set(&self, host: &str, line: Line) {
         self.by_host.lock().entry(host.into()).or_default().send_replace(line);
         // Under paused time this returns when the open connections have seen the change.
         sleep(Duration::from_millis(1)).await;
