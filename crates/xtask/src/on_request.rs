@@ -16,6 +16,9 @@ use crate::{compatibility, libraries, test, tools};
 /// Commit of the last release, whose nodes must agree with those of this build.
 const RELEASED: &str = "1077e67c";
 
+/// Name of the test that cuts the power. An ordinary test run has it too, with few cuts.
+pub(crate) const POWER_TEST: &str = "long::power::acknowledged_writes_survive_power_cuts";
+
 /// Sends the same requests to a cluster and to redis-server, and compares the replies.
 pub(crate) fn differential(steps: u64, seed: Option<u64>) -> Result<bool> {
     let mut environment = tools::install()?;
@@ -42,12 +45,17 @@ pub(crate) fn soak_stalls(minutes: u64) -> Result<bool> {
 pub(crate) fn power(program: &Path, cuts: u64, seed: Option<u64>) -> Result<bool> {
     check_disks()?;
     profile::build(&[])?;
-    let mut environment = vec![
+    let mut environment = power_environment(cuts);
+    environment.extend(seed.map(|seed| ("TENURE_POWER_SEED", seed.to_string().into())));
+    run_test(program, POWER_TEST, environment)
+}
+
+/// Returns the variables that [`POWER_TEST`] needs.
+pub(crate) fn power_environment(cuts: u64) -> Environment {
+    vec![
         ("TENURE_BARE_LOG", Profile::Ci.directory().join("examples/bare_log").into()),
         ("TENURE_POWER_CUTS", cuts.to_string().into()),
-    ];
-    environment.extend(seed.map(|seed| ("TENURE_POWER_SEED", seed.to_string().into())));
-    run_on(program, "power::acknowledged_writes_survive_power_cuts", environment)
+    ]
 }
 
 /// Follows orders from their authorisation to the history, and measures the memory that they take and how soon they are

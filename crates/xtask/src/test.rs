@@ -5,7 +5,7 @@
 //! others; a failed build does.
 
 use std::hash::{BuildHasher, RandomState};
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 use std::thread::{Scope, ScopedJoinHandle};
 
@@ -56,7 +56,7 @@ type Background<'scope> = (&'static str, ScopedJoinHandle<'scope, Result<Vec<boo
 /// Runs the tests whose name contains `filter`, and with `checks` also `cargo xtask check`. Returns whether all passed.
 pub(crate) fn test(extent: Extent, filter: Option<&str>, checks: bool) -> Result<bool> {
     let mut parts = Timing::begin();
-    let (program, mut runner) = prepare(extent)?;
+    let mut runner = prepare(extent)?;
     parts.end("build of the program and its tests, and installation of foreign clients");
 
     // A quick run has such a part only if the filter names it.
@@ -85,7 +85,7 @@ pub(crate) fn test(extent: Extent, filter: Option<&str>, checks: bool) -> Result
 
         run_tests(&mut runner, &mut parts, extent, filter)?;
         if is_wanted("power") {
-            cut_power(&mut runner, &program)?;
+            cut_power(&mut runner)?;
             parts.end("power cuts");
         }
 
@@ -103,8 +103,8 @@ pub(crate) fn test(extent: Extent, filter: Option<&str>, checks: bool) -> Result
     Ok(if tools::is_ci() { totals.all_passed() } else { totals.none_failed() })
 }
 
-/// Builds everything while the foreign clients are installed. Returns the program under test, and a runner that passes it to the tests.
-fn prepare(extent: Extent) -> Result<(PathBuf, Runner)> {
+/// Builds everything while the foreign clients are installed. Returns a runner that passes the programs to the tests.
+fn prepare(extent: Extent) -> Result<Runner> {
     let (program, mut environment) = std::thread::scope(|scope| {
         let installed = scope.spawn(tools::install);
         profile::build(&["--bin", "tenure", "--bin", sim::PROGRAM, "--bin", risk::PROGRAM, "--tests"])?;
@@ -113,13 +113,14 @@ fn prepare(extent: Extent) -> Result<(PathBuf, Runner)> {
         anyhow::Ok((profile.program()?, join(installed)?))
     })?;
 
-    environment.push(("TENURE_BIN", program.clone().into()));
+    environment.push(("TENURE_BIN", program.into()));
+    environment.extend(on_request::power_environment(POWER_CUTS));
     match extent {
         Extent::Quick => environment.push(("TENURE_QUICK", "1".into())),
         Extent::Standard => {}
         Extent::Whole => environment.extend([("TENURE_WHOLE", "1".into()), new_seed()]),
     }
-    Ok((program, Runner::new(environment)?))
+    Runner::new(environment)
 }
 
 /// Runs the tests of the crates, the end-to-end tests that may share the machine, and those that run one at a time.
@@ -180,12 +181,14 @@ fn simulate(extent: Extent) -> Result<Vec<bool>> {
     Ok(vec![sim::sim(&program, seeds, None)?, planted::check_common_bugs(&program)?])
 }
 
-fn cut_power(runner: &mut Runner, program: &Path) -> Result<()> {
-    match on_request::check_disks() {
-        Ok(()) => runner.add(on_request::power(program, POWER_CUTS, None)?),
-        Err(why) => runner.add_skipped("power", &format!("{why:#}")),
+fn cut_power(runner: &mut Runner) -> Result<()> {
+    if let Err(why) = on_request::check_disks() {
+        runner.add_skipped("power", &format!("{why:#}"));
+        return Ok(());
     }
-    Ok(())
+
+    let filters = &[on_request::POWER_TEST];
+    runner.run(&Selection { program: Some(END_TO_END), filters, except: &[], threads: Some(1) })
 }
 
 /// Runs the end-to-end tests whose name contains one of `filters`, one at a time, on a program that was built elsewhere.
