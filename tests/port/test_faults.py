@@ -1,4 +1,7 @@
-"""The port while nodes and the exchange fail. An error must mean that the order is not placed."""
+"""The port while nodes and the exchange fail. An error must mean that the order is not placed.
+
+These tests mostly wait for timeouts. Each class has a cluster of its own, so that `exclusive/port.rs` can run them side by side.
+"""
 
 import unittest
 from concurrent.futures import ThreadPoolExecutor
@@ -23,6 +26,8 @@ class Faults(DeskTest):
     def tearDown(self):
         eventually(self.desk.agreed)
 
+
+class Failover(Faults):
     def test_stream_outlasts_a_killed_leader(self):
         order = self.port.ok("POST order", RESTING)
         self.desk.kill_leader()
@@ -65,11 +70,29 @@ class Faults(DeskTest):
         self.assertEqual(serials, sorted(serials))
         self.assertNotIn("INTENT", [order["status"] for order in self.desk.orders().values()])
 
+
+class LateAnswers(Faults):
     def test_late_order_is_shown_as_new(self):
         self.desk.fault({"engine_delay": {**LATE["engine_delay"], "ms": 10_000}})
         order = self.port.ok("POST order", MARKET)
         self.assertEqual((order["status"], self.stream.executions(2)), ("NEW", ["NEW NEW", "TRADE FILLED"]))
 
+    def test_unconfirmed_replacement_is_no_error(self):
+        def replace(order):
+            return self.port.send("POST order/cancelReplace", RESTING, cancelReplaceMode="STOP_ON_FAILURE", cancelOrderId=order["orderId"])
+
+        old = self.port.ok("POST order", RESTING)
+        self.desk.fault({"engine_delay": {**LATE["engine_delay"], "ms": 11_000}}, {"path": "/api/v3/order/cancelReplace"})
+        self.desk.fault("drop_request", CANCEL, count=None)
+        status, body, _ = replace(old)
+        self.assertEqual((status, body["cancelResponse"]["code"], body["newOrderResponse"]["status"]), (200, -1007, "NEW"))
+        # Neither order is gone, so neither is "unknown".
+        for order in (old, body["newOrderResponse"]):
+            self.assert_refused(replace(order), -1008, "ORDER_STATE")
+        self.assertEqual(self.stream.executions(3), ["NEW NEW", "NEW NEW", "CANCELED CANCELED"])
+
+
+class LostOrder(Faults):
     def test_lost_order_expires(self):
         self.desk.fault("drop_request")
         order = self.port.ok("POST order", RESTING)
@@ -81,6 +104,18 @@ class Faults(DeskTest):
         self.assertEqual(self.stream.executions(3), ["NEW NEW", "NEW NEW", "EXPIRED EXPIRED"])
         self.assertEqual(self.desk.orders()[order["orderId"]]["status"], "NEVER_PLACED")
 
+
+class LostCancel(Faults):
+    def test_cancel_needs_evidence(self):
+        order = self.port.ok("POST order", RESTING)
+        self.desk.fault("drop_request", CANCEL, count=None)
+        self.assert_refused(self.port.send("DELETE order", symbol="BTCUSDT", orderId=order["orderId"]), -1007, status=408)
+        self.assertEqual(self.port.query(order)["status"], "NEW")
+        self.desk.end_faults()
+        self.assertEqual(self.stream.executions(2), ["NEW NEW", "CANCELED CANCELED"])
+
+
+class LostQuorum(Faults):
     def test_unknown_commit_gets_no_answer(self):
         before = len(self.port.ok("GET openOrders"))
         with frozen([node["pid"] for node in self.desk.healthy()[1:]]):
@@ -111,28 +146,8 @@ class Faults(DeskTest):
             eventually(lambda: self.desk.command(f"--endpoints {endpoint} lease get grid").returncode == 5)
             self.assert_refused(port.send("POST order", MARKET, recvWindow=1000), -1008, "tenure: NO_QUORUM: ")
 
-    def test_cancel_needs_evidence(self):
-        order = self.port.ok("POST order", RESTING)
-        self.desk.fault("drop_request", CANCEL, count=None)
-        self.assert_refused(self.port.send("DELETE order", symbol="BTCUSDT", orderId=order["orderId"]), -1007, status=408)
-        self.assertEqual(self.port.query(order)["status"], "NEW")
-        self.desk.end_faults()
-        self.assertEqual(self.stream.executions(2), ["NEW NEW", "CANCELED CANCELED"])
 
-    def test_unconfirmed_replacement_is_no_error(self):
-        def replace(order):
-            return self.port.send("POST order/cancelReplace", RESTING, cancelReplaceMode="STOP_ON_FAILURE", cancelOrderId=order["orderId"])
-
-        old = self.port.ok("POST order", RESTING)
-        self.desk.fault({"engine_delay": {**LATE["engine_delay"], "ms": 11_000}}, {"path": "/api/v3/order/cancelReplace"})
-        self.desk.fault("drop_request", CANCEL, count=None)
-        status, body, _ = replace(old)
-        self.assertEqual((status, body["cancelResponse"]["code"], body["newOrderResponse"]["status"]), (200, -1007, "NEW"))
-        # Neither order is gone, so neither is "unknown".
-        for order in (old, body["newOrderResponse"]):
-            self.assert_refused(replace(order), -1008, "ORDER_STATE")
-        self.assertEqual(self.stream.executions(3), ["NEW NEW", "NEW NEW", "CANCELED CANCELED"])
-
+class RateLimits(Faults):
     def test_exchange_429_is_temporary(self):
         self.desk.fault({"answer": {"signal": "too_many_requests", "executed": False, "retry_after_s": 1}})
         self.assert_refused(self.port.send("POST order", RESTING), -1008, "-1003")
@@ -147,6 +162,8 @@ class Faults(DeskTest):
         self.assertIn("Retry-After", answer.headers)
         self.assertEqual(self.desk.control("ledger")["requests_while_banned"], before)
         eventually(lambda: self.port.raw("GET", "/api/v3/ping").status == 200)
+        # Without orders the breaker would stay half open for a minute.
+        eventually(lambda: self.desk.command("breaker reset sim --reason test").returncode == 0 and not self.desk.run("status")["breakers"])
 
     def test_relayed_reads_have_a_share(self):
         other = Port(self, self.desk, strategy="other")
