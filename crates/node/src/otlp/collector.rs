@@ -1,36 +1,26 @@
-//! Sends one OTLP message to the collector, over gRPC or HTTP, on a connection of its own.
+//! Delivers OTLP messages to the collector: finds its protocol, retries transient failures, and obeys its pauses.
 //!
-//! A message that fails is counted and dropped, never repeated: the next metrics replace it, and spans must not pile up.
+//! A message that is refused, or not accepted within the timeout, is counted and dropped: spans must not pile up.
 
-use std::sync::Arc;
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering::Relaxed};
+use std::time::Duration;
 
-use anyhow::{Context, Result, bail, ensure};
 use bytes::Bytes;
-use http_body_util::{BodyExt, Collected, Full, Limited};
-use hyper::body::Incoming;
-use hyper::client::conn::{http1, http2};
-use hyper::header::{CONTENT_TYPE, HOST, TE};
-use hyper::{HeaderMap, Request, Response};
-use hyper_util::rt::{TokioExecutor, TokioIo};
-use opentelemetry_proto::tonic::collector::trace::v1::ExportTraceServiceResponse;
+use parking_lot::Mutex;
 use prost::Message;
 use tokio::runtime::Builder;
-use tokio::time::timeout;
-use tokio_rustls::TlsConnector;
-use tokio_rustls::rustls::pki_types::pem::PemObject;
-use tokio_rustls::rustls::pki_types::{CertificateDer, ServerName};
-use tokio_rustls::rustls::{ClientConfig, RootCertStore};
-use venue::Socket;
+use tokio::time::{Instant, sleep_until, timeout};
 
-use super::settings::{Protocol, Settings, Signal};
-use crate::outbound::{dial, machine_roots, tls_client};
+use super::attempt::{Failure, Source, Target};
+use super::settings::{Protocol, Settings};
 
-/// Maximum size of a collector's answer, which has a few bytes.
-const ANSWER_BYTES_MAX: usize = 64 << 10;
+/// Pause before the first retry. It doubles up to the maximum, which lets the default timeout cover a restart of 7 s.
+const BACKOFF_MIN: Duration = Duration::from_millis(100);
+const BACKOFF_MAX: Duration = Duration::from_secs(2);
 
-/// Length of the prefix of a gRPC message: whether it is compressed, and its length.
-const GRPC_PREFIX_BYTES: usize = 5;
+/// Longest pause that a collector can demand. One wrong header must not end the telemetry until the node restarts.
+const PAUSE_MAX: Duration = Duration::from_secs(3_600);
 
 static FAILURES: AtomicU64 = AtomicU64::new(0);
 
@@ -40,157 +30,278 @@ pub(crate) fn failures() -> u64 {
 
 #[derive(Debug)]
 pub(super) struct Collector {
-    settings: Settings,
-    tls: Option<ClientConfig>,
-    /// Whether the last message that the collector accepted went over HTTP.
-    prefers_http: AtomicBool,
+    target: Target,
+    /// The configured protocol, or else the first in which the collector has answered.
+    protocol: OnceLock<Protocol>,
+    /// The earliest time of the next attempt. A pause holds for later messages too.
+    paused_until: Mutex<Instant>,
     is_failing: AtomicBool,
 }
 
 impl Collector {
     pub(super) fn new(settings: Settings) -> Result<Self, String> {
-        let roots = || {
-            let Some(file) = &settings.authority else { return Ok(machine_roots()) };
-            let pem = text::file::read(file).map_err(|error| format!("{}: {error}", file.display()))?;
-            let mut roots = RootCertStore::empty();
-            match roots.add_parsable_certificates(CertificateDer::pem_slice_iter(pem.as_bytes()).flatten()) {
-                (0, _) => Err(format!("{} contains no certificate", file.display())),
-                _ => Ok(roots),
-            }
-        };
-        let tls = settings.address.endpoint.is_encrypted.then(roots).transpose()?.map(tls_client);
-        Ok(Self { settings, tls, prefers_http: AtomicBool::default(), is_failing: AtomicBool::default() })
+        Ok(Self {
+            protocol: settings.protocol.map(OnceLock::from).unwrap_or_default(),
+            target: Target::new(settings)?,
+            paused_until: Mutex::new(Instant::now()),
+            is_failing: AtomicBool::default(),
+        })
     }
 
-    /// Blocks until the collector has answered, or until the timeout. Logs when exports begin or cease to fail.
+    /// Blocks until the collector has accepted or refused the message, or until the timeout. Logs when exports begin or cease to fail.
     pub(super) fn send(&self, message: &impl Message) {
-        let message = Bytes::from(message.encode_to_vec());
-        let sent =
-            Builder::new_current_thread().enable_all().build().map_err(Into::into).and_then(|runtime| {
-                let sent =
-                    runtime.block_on(async { timeout(self.settings.timeout, self.deliver(message)).await });
-                // Does not wait for a name lookup that hangs.
-                runtime.shutdown_background();
-                sent.with_context(|| format!("no answer within {:?}", self.settings.timeout))?
-            });
+        let runtime = Builder::new_current_thread().enable_all().build().map_err(|error| error.to_string());
+        let sent = runtime.and_then(|runtime| {
+            let sent = runtime.block_on(self.deliver(message.encode_to_vec().into()));
+            // Does not wait for a name lookup that hangs.
+            runtime.shutdown_background();
+            sent
+        });
         FAILURES.fetch_add(sent.is_err().into(), Relaxed);
-        let (signal, address) = (self.settings.signal.name(), &self.settings.address.endpoint);
+
+        let signal = self.target.settings.signal.name();
+        let address = &self.target.settings.address.endpoint;
         match (self.is_failing.swap(sent.is_err(), Relaxed), sent) {
-            (false, Err(error)) => {
-                tracing::warn!(signal, %address, error = format!("{error:#}"), "exports to the collector fail")
-            }
+            (false, Err(error)) => tracing::warn!(signal, %address, error, "exports to the collector fail"),
             (true, Ok(())) => tracing::info!(signal, %address, "the collector accepts exports again"),
             _ => {}
         }
     }
 
-    async fn deliver(&self, message: Bytes) -> Result<()> {
-        let protocols = match self.settings.protocol {
-            Some(protocol) => &[protocol][..],
-            None if self.prefers_http.load(Relaxed) => &[Protocol::Http, Protocol::Grpc],
-            None => &[Protocol::Grpc, Protocol::Http],
-        };
-        let mut errors = Vec::new();
-        for &protocol in protocols {
-            let sent = match protocol {
-                Protocol::Grpc => self.call(&message).await.context("gRPC"),
-                Protocol::Http => self.post(message.clone()).await.context("HTTP"),
-            };
-            match sent {
-                Ok(answer) => {
-                    self.prefers_http.store(protocol == Protocol::Http, Relaxed);
-                    return check_rejections(answer);
-                }
-                Err(error) => errors.push(format!("{error:#}")),
+    async fn deliver(&self, message: Bytes) -> Result<(), String> {
+        let mut last_cause = "no answer".to_owned();
+        let attempts = async {
+            let mut backoff = BACKOFF_MIN;
+            loop {
+                let paused_until = *self.paused_until.lock();
+                sleep_until(paused_until).await;
+
+                let Err(failure) = self.attempt(&message).await else { return Ok(()) };
+                let Some(demanded) = failure.retry_after else { return Err(failure.cause) };
+                last_cause = failure.cause;
+
+                *self.paused_until.lock() = Instant::now() + pause(demanded, backoff);
+                backoff = (backoff * 2).min(BACKOFF_MAX);
             }
-        }
-        bail!("{}", errors.join("; "))
-    }
-
-    async fn post(&self, message: Bytes) -> Result<Bytes> {
-        let address = &self.settings.address;
-        let request = Request::post(&address.path).header(HOST, address.endpoint.to_string());
-        let request = self.request(request.header(CONTENT_TYPE, "application/x-protobuf"), message)?;
-        let (mut sender, connection) = http1::handshake(self.connect(b"http/1.1").await?).await?;
-        tokio::spawn(connection);
-        Ok(read(sender.send_request(request).await?).await?.1.to_bytes())
-    }
-
-    async fn call(&self, message: &[u8]) -> Result<Bytes> {
-        let service = match self.settings.signal {
-            Signal::Traces => "trace.v1.TraceService",
-            Signal::Metrics => "metrics.v1.MetricsService",
         };
-        let (scheme, endpoint) =
-            (if self.tls.is_some() { "https" } else { "http" }, &self.settings.address.endpoint);
-        let request =
-            Request::post(format!("{scheme}://{endpoint}/opentelemetry.proto.collector.{service}/Export"));
-        let frame = [&[0][..], &u32::try_from(message.len())?.to_be_bytes(), message].concat();
-        let request = self
-            .request(request.header(CONTENT_TYPE, "application/grpc").header(TE, "trailers"), frame.into())?;
-        let (mut sender, connection) =
-            http2::handshake(TokioExecutor::new(), self.connect(b"h2").await?).await?;
-        tokio::spawn(connection);
-        let (headers, body) = read(sender.send_request(request).await?).await?;
-        let status = tonic::Status::from_header_map(body.trailers().unwrap_or(&headers))
-            .context("the answer has no status")?;
-        ensure!(status.code() == tonic::Code::Ok, "{:?}: {}", status.code(), status.message());
-        Ok(body.to_bytes().into_iter().skip(GRPC_PREFIX_BYTES).collect())
+
+        let limit = self.target.settings.timeout;
+        let delivered = timeout(limit, attempts).await;
+        delivered.unwrap_or_else(|_| Err(format!("not accepted within {limit:?}: {last_cause}")))
     }
 
-    fn request(&self, request: hyper::http::request::Builder, body: Bytes) -> Result<Request<Full<Bytes>>> {
-        let mut request = request.body(Full::new(body))?;
-        request.headers_mut().extend(self.settings.headers.clone());
-        Ok(request)
+    /// Sends the message once. While the protocol is unknown, it tries gRPC first, because only gRPC has answers that no other
+    /// server gives: an HTTP status can come from a proxy in front of either kind of collector.
+    async fn attempt(&self, message: &Bytes) -> Result<(), Failure> {
+        if let Some(protocol) = self.protocol.get() {
+            return self.attempt_over(*protocol, message).await;
+        }
+
+        let grpc = match self.attempt_over(Protocol::Grpc, message).await {
+            Err(failure) if failure.source == Source::Unknown => failure,
+            answered => return answered,
+        };
+        let sent = self.attempt_over(Protocol::Http, message).await;
+        sent.map_err(|http| Failure { cause: format!("{}; {}", grpc.cause, http.cause), ..http })
     }
 
-    async fn connect(&self, application: &[u8]) -> Result<TokioIo<Box<dyn Socket>>> {
-        let endpoint = &self.settings.address.endpoint;
-        let socket = dial(endpoint).await?;
-        let Some(mut tls) = self.tls.clone() else { return Ok(TokioIo::new(Box::new(socket))) };
-        tls.alpn_protocols = vec![application.to_vec()];
-        let socket = TlsConnector::from(Arc::new(tls))
-            .connect(ServerName::try_from(endpoint.host.clone())?, socket)
-            .await?;
-        Ok(TokioIo::new(Box::new(socket)))
+    async fn attempt_over(&self, protocol: Protocol, message: &Bytes) -> Result<(), Failure> {
+        let (name, sent) = match protocol {
+            Protocol::Grpc => ("gRPC", self.target.send_grpc(message).await),
+            Protocol::Http => ("HTTP", self.target.send_http(message.clone()).await),
+        };
+        if matches!(sent, Ok(()) | Err(Failure { source: Source::Collector, .. })) {
+            self.protocol.get_or_init(|| protocol);
+        }
+        sent.map_err(|failure| Failure { cause: format!("{name}: {}", failure.cause), ..failure })
     }
 }
 
-async fn read(response: Response<Incoming>) -> Result<(HeaderMap, Collected<Bytes>)> {
-    let (head, body) = response.into_parts();
-    ensure!(head.status.is_success(), "the collector answered {}", head.status);
-    Ok((head.headers, Limited::new(body, ANSWER_BYTES_MAX).collect().await.map_err(anyhow::Error::msg)?))
-}
-
-/// Fails if the collector has accepted the message but rejects a part of it. The answer for metrics has the same fields.
-fn check_rejections(answer: Bytes) -> Result<()> {
-    let partial =
-        ExportTraceServiceResponse::decode(answer).ok().and_then(|it| it.partial_success).unwrap_or_default();
-    ensure!(
-        partial.rejected_spans == 0,
-        "the collector rejected {} items: {}",
-        partial.rejected_spans,
-        partial.error_message
-    );
-    Ok(())
+/// Returns the time until the next attempt. The jitter keeps the nodes from returning to a collector at the same moment.
+fn pause(demanded: Duration, backoff: Duration) -> Duration {
+    demanded.min(PAUSE_MAX) + backoff.mul_f64(rand::random_range(0.5..=1.0))
 }
 
 #[cfg(test)]
 mod tests {
-    use opentelemetry_proto::tonic::collector::metrics::v1::{
-        ExportMetricsPartialSuccess, ExportMetricsServiceResponse,
-    };
+    use std::collections::VecDeque;
+    use std::sync::Arc;
 
+    use http_body_util::{BodyExt, Empty};
+    use hyper::body::Incoming;
+    use hyper::server::conn::{http1, http2};
+    use hyper::service::service_fn;
+    use hyper::{Request, Response};
+    use hyper_util::rt::{TokioExecutor, TokioIo};
+    use tokio::net::{TcpListener, TcpStream};
+    use tonic::{Code, Status};
+    use tonic_types::{ErrorDetails, StatusExt};
+
+    use super::super::settings::Signal;
+    use super::Protocol::{Grpc, Http};
     use super::*;
+    use crate::config::Telemetry;
 
-    #[test]
-    fn partial_success_is_a_failure() {
-        let partial = ExportMetricsPartialSuccess { rejected_data_points: 99, error_message: "quota".into() };
-        let answer = ExportMetricsServiceResponse { partial_success: Some(partial) }.encode_to_vec();
-        assert_eq!(
-            check_rejections(answer.into()).unwrap_err().to_string(),
-            "the collector rejected 99 items: quota"
+    /// An answer of the mock. After its script it accepts every message.
+    enum Reply {
+        Status(Status),
+        /// An HTTP status with its `Retry-After`.
+        Plain(u16, &'static str),
+        Lost,
+    }
+
+    /// A collector on loopback.
+    struct Mock {
+        protocols: &'static [Protocol],
+        script: Mutex<VecDeque<Reply>>,
+        received: Mutex<Vec<Protocol>>,
+    }
+
+    impl Mock {
+        /// Returns the mock, and a client with the endpoint `PREFIX127.0.0.1:PORT` and this timeout.
+        async fn start(
+            protocols: &'static [Protocol],
+            script: impl Into<VecDeque<Reply>>,
+            prefix: &str,
+            timeout_ms: u64,
+        ) -> (Arc<Self>, Collector) {
+            let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+            let address = listener.local_addr().unwrap();
+            let mock =
+                Arc::new(Self { protocols, script: Mutex::new(script.into()), received: Mutex::default() });
+            let serving = mock.clone();
+            tokio::spawn(async move {
+                loop {
+                    tokio::spawn(serving.clone().serve(listener.accept().await.unwrap().0));
+                }
+            });
+
+            let variable = |name: &str| match name {
+                "OTEL_EXPORTER_OTLP_ENDPOINT" => Some(format!("{prefix}{address}")),
+                "OTEL_EXPORTER_OTLP_TIMEOUT" => Some(timeout_ms.to_string()),
+                "OTEL_EXPORTER_OTLP_INSECURE" => Some("true".into()),
+                _ => None,
+            };
+            let settings = Settings::read(Signal::Traces, &Telemetry::default(), &variable).unwrap().unwrap();
+            (mock, Collector::new(settings).unwrap())
+        }
+
+        async fn serve(self: Arc<Self>, socket: TcpStream) {
+            // HTTP/2 begins with `PRI`, and the other with `POST`.
+            let mut start = [0; 2];
+            socket.peek(&mut start).await.unwrap();
+            let protocol = if &start == b"PR" { Grpc } else { Http };
+            if !self.protocols.contains(&protocol) {
+                return;
+            }
+
+            let service = service_fn(move |request| self.clone().answer(protocol, request));
+            let socket = TokioIo::new(socket);
+            let _ = match protocol {
+                Grpc => http2::Builder::new(TokioExecutor::new()).serve_connection(socket, service).await,
+                Http => http1::Builder::new().serve_connection(socket, service).await,
+            };
+        }
+
+        async fn answer(
+            self: Arc<Self>,
+            protocol: Protocol,
+            request: Request<Incoming>,
+        ) -> Result<Response<Empty<Bytes>>, &'static str> {
+            assert!(request.collect().await.unwrap().to_bytes().ends_with(b"spans"));
+            self.received.lock().push(protocol);
+
+            let reply = self.script.lock().pop_front();
+            match reply.unwrap_or(Reply::Status(Status::ok(""))) {
+                Reply::Status(status) => Ok(status.into_http()),
+                Reply::Plain(status, pause) => Ok(Response::builder()
+                    .status(status)
+                    .header("retry-after", pause)
+                    .body(Empty::new())
+                    .unwrap()),
+                Reply::Lost => Err("lost"),
+            }
+        }
+
+        fn received(&self) -> Vec<Protocol> {
+            self.received.lock().clone()
+        }
+    }
+
+    /// A timeout that no test reaches.
+    const LONG_MS: u64 = 30_000;
+
+    async fn export(collector: &Collector) -> Result<(), String> {
+        collector.deliver(Bytes::from_static(b"spans")).await
+    }
+
+    #[tokio::test]
+    async fn transient_failures_are_retried_with_backoff() {
+        let script = [Reply::Plain(503, "0"), Reply::Lost, Reply::Plain(502, "0")];
+        let (mock, collector) = Mock::start(&[Http], script, "http://", LONG_MS).await;
+        let started = Instant::now();
+        assert_eq!(export(&collector).await, Ok(()));
+        assert_eq!(mock.received(), [Http; 4]);
+        assert!(started.elapsed() >= BACKOFF_MIN * (1 + 2 + 4) / 2);
+    }
+
+    #[tokio::test]
+    async fn refused_data_is_sent_once() {
+        let script = [Reply::Status(Status::invalid_argument("bad span"))];
+        let (mock, collector) = Mock::start(&[Grpc, Http], script, "http://", LONG_MS).await;
+        assert_eq!(export(&collector).await, Err("gRPC: InvalidArgument: bad span".into()));
+        assert_eq!(mock.received(), [Grpc]);
+
+        let (mock, collector) = Mock::start(&[Http], [Reply::Plain(400, "0")], "http://", LONG_MS).await;
+        assert!(
+            export(&collector).await.unwrap_err().ends_with("HTTP: the collector answered 400 Bad Request")
         );
-        assert!(check_rejections(Bytes::new()).is_ok());
+        assert_eq!(mock.received(), [Http]);
+    }
+
+    #[tokio::test]
+    async fn protocol_stays_after_first_answer() {
+        let script = [Reply::Status(Status::unavailable("")), Reply::Lost];
+        let (mock, collector) = Mock::start(&[Grpc, Http], script, "http://", LONG_MS).await;
+        assert_eq!(export(&collector).await, Ok(()));
+        assert_eq!(mock.received(), [Grpc; 3]);
+
+        let (mock, collector) =
+            Mock::start(&[Grpc, Http], [Reply::Plain(404, "0")], "http://", LONG_MS).await;
+        assert_eq!([export(&collector).await, export(&collector).await], [Ok(()), Ok(())]);
+        assert_eq!(mock.received(), [Grpc, Http, Http]);
+    }
+
+    #[tokio::test]
+    async fn retry_waits_for_demanded_pause() {
+        let demanded = Duration::from_millis(400);
+        let busy = Status::with_error_details(
+            Code::ResourceExhausted,
+            "",
+            ErrorDetails::with_retry_info(Some(demanded)),
+        );
+        let (mock, collector) = Mock::start(&[Grpc, Http], [Reply::Status(busy)], "http://", LONG_MS).await;
+        let started = Instant::now();
+        assert_eq!(export(&collector).await, Ok(()));
+        assert!(started.elapsed() >= demanded);
+        assert_eq!(mock.received(), [Grpc; 2]);
+    }
+
+    #[tokio::test]
+    async fn long_pause_holds_for_later_messages() {
+        let (mock, collector) = Mock::start(&[Grpc, Http], [Reply::Plain(429, "600")], "http://", 500).await;
+        while mock.received().is_empty() {
+            assert!(export(&collector).await.is_err());
+        }
+        assert!(export(&collector).await.unwrap_err().starts_with("not accepted within 500ms"));
+        assert_eq!(mock.received(), [Grpc]);
+        assert_eq!(pause(Duration::MAX, Duration::ZERO), PAUSE_MAX);
+    }
+
+    #[tokio::test]
+    async fn endpoint_without_scheme_uses_grpc() {
+        let (mock, collector) = Mock::start(&[Grpc, Http], [Reply::Lost], "", LONG_MS).await;
+        assert_eq!(export(&collector).await, Ok(()));
+        assert_eq!(mock.received(), [Grpc; 2]);
     }
 }

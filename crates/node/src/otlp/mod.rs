@@ -6,6 +6,7 @@
 //! The SDK samples and batches spans. The crate `opentelemetry-otlp` is not used: it exports only metrics that the SDK has recorded,
 //! whose histograms do not exist before their first value.
 
+mod attempt;
 mod collector;
 mod metrics;
 pub(crate) mod settings;

@@ -76,17 +76,28 @@ impl Settings {
         let exporters = variable(&exporter).map_or_else(|| "otlp".to_owned(), |it| it.to_lowercase());
         let is_disabled = variable("OTEL_SDK_DISABLED").is_some_and(|it| it.eq_ignore_ascii_case("true"))
             || exporters == "none";
-        let Some(url) = setting("ENDPOINT").or_else(|| file.endpoint.clone()).filter(|_| !is_disabled) else {
+        let Some(mut url) = setting("ENDPOINT").or_else(|| file.endpoint.clone()).filter(|_| !is_disabled)
+        else {
             return Ok(None);
         };
         if !exporters.contains("otlp") {
             return Err(format!("{exporter} is {exporters:?}; it must be \"otlp\" or \"none\""));
         }
+        let protocol = setting("PROTOCOL").or_else(|| file.protocol.clone());
+        let mut protocol = protocol.as_deref().map(Protocol::parse).transpose().map_err(wrong("PROTOCOL"))?;
+
+        // `HOST:PORT` is gRPC's own form of an address. Only there does the variable INSECURE count.
+        if is_host_and_port(&url) && protocol != Some(Protocol::Http) {
+            let is_insecure = setting("INSECURE").is_some_and(|value| value.eq_ignore_ascii_case("true"));
+            url.insert_str(0, if is_insecure { "http://" } else { "https://" });
+            protocol = Some(Protocol::Grpc);
+        }
+
         let mut address = Address::parse(&url).map_err(wrong("ENDPOINT"))?;
         if own("ENDPOINT").is_none() {
             address.path = format!("{}/v1/{}", address.path.trim_end_matches('/'), signal.name());
         }
-        let protocol = setting("PROTOCOL").or_else(|| file.protocol.clone());
+
         let headers = match (setting("HEADERS"), &file.headers) {
             (None, Some(secret)) => secret
                 .read()
@@ -97,7 +108,7 @@ impl Settings {
         Ok(Some(Self {
             signal,
             address,
-            protocol: protocol.as_deref().map(Protocol::parse).transpose().map_err(wrong("PROTOCOL"))?,
+            protocol,
             headers,
             authority: setting("CERTIFICATE").map(PathBuf::from).or_else(|| file.authority.clone()),
             timeout: milliseconds("OTEL_EXPORTER_OTLP_TIMEOUT", setting("TIMEOUT")).unwrap_or(TIMEOUT),
@@ -126,6 +137,10 @@ pub(super) fn batches() -> BatchConfig {
 /// Returns a variable of the environment. An empty one counts as not set.
 pub(super) fn variable(name: &str) -> Option<String> {
     std::env::var(name).ok().map(|value| value.trim().to_owned()).filter(|value| !value.is_empty())
+}
+
+fn is_host_and_port(url: &str) -> bool {
+    !url.contains('/') && url.rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok())
 }
 
 fn milliseconds(name: &str, text: Option<String>) -> Option<Duration> {
@@ -211,6 +226,19 @@ mod tests {
         let headers =
             read(&[("OTEL_EXPORTER_OTLP_HEADERS", "a=Basic%20x==, b = 2,")]).unwrap().unwrap().headers;
         assert_eq!([&headers["a"], &headers["b"]], ["Basic x==", "2"]);
+    }
+
+    #[test]
+    fn insecure_applies_only_without_scheme() {
+        let insecure = ("OTEL_EXPORTER_OTLP_TRACES_INSECURE", "True");
+        let bare = ("OTEL_EXPORTER_OTLP_ENDPOINT", "[::1]:4317");
+        let is_encrypted = |variables: &[_]| read(variables).unwrap().unwrap().address.endpoint.is_encrypted;
+        assert!(is_encrypted(&[bare]));
+        assert!(!is_encrypted(&[bare, insecure]));
+        assert!(is_encrypted(&[("OTEL_EXPORTER_OTLP_ENDPOINT", "https://collector:4317"), insecure]));
+
+        let error = read(&[bare, ("OTEL_EXPORTER_OTLP_PROTOCOL", "http/protobuf")]).unwrap_err();
+        assert!(error.contains("must be http://HOST:PORT"), "{error}");
     }
 
     #[test]
