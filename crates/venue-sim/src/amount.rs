@@ -6,10 +6,33 @@
 
 use rust_decimal::{Decimal, RoundingStrategy};
 
+use crate::wire_enum::words;
+
 /// Decimal places of every amount on the wire, and of the smallest unit of every asset.
 pub const PLACES: u32 = 8;
 
 const BOUNDED: &str = "amounts are bounded by the filters of their symbol";
+
+words! {
+    /// The direction in which an amount is rounded to the smallest unit of an asset.
+    Rounding {
+        Down = "down",
+        Up = "up",
+        /// A half rounds up.
+        Nearest = "nearest",
+    }
+}
+
+impl Rounding {
+    pub(crate) fn apply(self, amount: Decimal) -> Decimal {
+        let strategy = match self {
+            Rounding::Down => RoundingStrategy::ToZero,
+            Rounding::Up => RoundingStrategy::AwayFromZero,
+            Rounding::Nearest => RoundingStrategy::MidpointAwayFromZero,
+        };
+        amount.round_dp_with_strategy(PLACES, strategy)
+    }
+}
 
 /// Parses `[0-9]{1,20}(\.[0-9]{1,20})?`, as the exchange does; `None` for anything else.
 pub fn parse(text: &str) -> Option<Decimal> {
@@ -47,7 +70,7 @@ pub(crate) fn div(a: Decimal, b: Decimal) -> Decimal {
 
 /// Returns a fraction of an amount, rounded down to the smallest unit of an asset.
 pub(crate) fn share(amount: Decimal, rate: Decimal) -> Decimal {
-    mul(amount, rate).round_dp_with_strategy(PLACES, RoundingStrategy::ToZero)
+    Rounding::Down.apply(mul(amount, rate))
 }
 
 /// Returns the largest multiple of `step` that is at most `amount / price`.

@@ -22,8 +22,11 @@ pub(crate) struct RequestRow {
     /// The endpoint: `POST /api/v3/order`, or a method of the WebSocket API.
     pub(crate) door: String,
     pub(crate) symbol: Option<String>,
-    /// `newClientOrderId` of a new order, `origClientOrderId` of a cancel.
+    /// `newClientOrderId` of a new order, `origClientOrderId` of a cancel, `listClientOrderId` of a list.
     pub(crate) client_order_id: Option<String>,
+    /// The client order ids that a new list has for its legs: above and below, or stop and limit.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) leg_client_order_ids: Vec<String>,
     pub(crate) order_id: Option<String>,
     pub(crate) side: Option<String>,
     pub(crate) order_type: Option<String>,

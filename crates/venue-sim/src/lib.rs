@@ -9,7 +9,8 @@
 //! * [`engine`]: the matching engine, pure; `market_maker`: the market maker;
 //! * `view`: queries that lag behind the engine; `candle`; `rate`: rate limits and bans; `signature`, `params`, `refusal`;
 //! * `api`: the table of endpoints and their handlers; `venue`: the whole exchange without a socket ([`Venue`]);
-//! * [`fault`]: fault scripts; `ledger`: requests as they really went; [`Network`]: delay and firewalls;
+//! * [`fault`]: fault scripts; `deviation`: planted differences from Binance; `ledger`: requests as they really went;
+//!   `wallet`: its histories; [`Network`]: delay and firewalls;
 //! * [`Journal`]: the write-ahead log that survives a restart, in a [`Storage`] that the caller passes in;
 //! * `server`: [`serve`], the exchange on connections that the caller passes in; [`memory`]: the same within one process, for
 //!   tests.
@@ -28,13 +29,17 @@
 //!
 //! # Endpoints
 //! REST follows Binance's `rest-api.md`: the general, market data, trading and account endpoints of a plain account, and those
-//! wallet endpoints that trading clients call. Order lists, icebergs, trailing stops, pegged orders and amendments are refused
-//! with Binance's messages, as on a symbol that does not allow them. The WebSocket API is at `/ws-api/v3`, market streams
-//! (`@trade`, `@bookTicker`, `@depth`) are at `/ws` and `/stream`.
+//! wallet endpoints that trading clients call. Of the order lists there is OCO. Icebergs and pegged orders are refused with
+//! Binance's messages, as on a symbol that does not allow them. `GET /api/v3/simulator` exists only here. The WebSocket API is at
+//! `/ws-api/v3`, market streams (`@trade`, `@bookTicker`, `@depth`) are at `/ws` and `/stream`.
 //!
 //! Where Binance's documentation leaves something open, this exchange does the following:
 //! * A client order id is free again as soon as its order is closed, for whatever reason.
 //! * A stop order without a limit price locks a seller's quantity at once, and a buyer's money when it triggers.
+//! * The quote amount of each spot trade is rounded down to eight places, or as `quote_rounding` says. A buy locks its amount
+//!   rounded up.
+//! * A list locks what its greater leg needs; a buy without a limit price counts at its stop price. The list is done when both
+//!   legs are closed. Its `listStatus` precedes the reports of its legs from the same command.
 //! * An address is banned at the eleventh request beyond its weight within a minute.
 //! * A halted symbol accepts neither orders nor cancels.
 //!
@@ -63,8 +68,9 @@
 //! timeout if it is shorter than a minute.
 //!
 //! # Restarts
-//! With a [`Journal`], an exchange continues where it stopped, also after `kill -9`: every order, trade, balance, position,
-//! leverage and countdown that a client was told of is still there. New ids are above all earlier ones, with a gap. A restart
+//! With a [`Journal`], an exchange continues where it stopped, also after `kill -9`: every order, list, trade, balance,
+//! position, leverage, countdown and row of the wallet's histories that a client was told of is still there.
+//! New ids are above all earlier ones, with a gap. A restart
 //! loses the market maker's orders, market trades and candles, `requests` of the ledger, faults, settings, limits and bans,
 //! sessions, listen keys, and requests that a fault holds back from the engine.
 //!
@@ -75,25 +81,39 @@
 //! | request | body | answer |
 //! |---|---|---|
 //! | `GET /identity` | | `accounts`, each with `account`, `uid`, `api_key`, `secret`, `ed25519_api_key` and `ed25519_private_key`; the same fields of `sim` at the top; `symbols`, `futures_symbols` |
-//! | `GET /ledger` | | `now_ms`, `seed`, `requests` for orders in order of arrival (with `fault`, `executed_ms`, and the real `status` and `code`, whatever the caller was told), all `orders`, all `trades`, the number of dropped rows of each as `…_forgotten`, `requests_while_banned`, `balances` of `sim`, `accounts` with the `balances` of each, `faults`; `futures` with its own orders, trades, balances, `positions` and `accounts`. Each request, order and trade names its `account` |
+//! | `GET /ledger` | | `now_ms`, `seed`, `requests` for orders in order of arrival (with `fault`, `executed_ms`, and the real `status` and `code`, whatever the caller was told), all `orders`, all `trades`, the number of dropped rows of each as `…_forgotten`, `lists`, the rows of the `wallet`, `requests_while_banned`, `balances` of `sim`, `accounts` with the `balances` of each, `faults`; `futures` with its own orders, trades, balances, `positions` and `accounts`. Each request, order and trade names its `account` |
 //! | `POST /faults` | `{"faults": [FAULT, …]}`, all or none | `{"ids": […]}` |
 //! | `GET /faults` | | `{"faults": […]}`, each with `seen` (matches) and `met` (matches that the fault affected) |
 //! | `DELETE /faults[?name=N]` | | `{"forgotten": n}`, the number of deleted faults |
 //! | `POST /fill` | `{"product"?, "account"?, "symbol", "order_id"?, "client_order_id"?, "quantity"?, "sor"?}`: fills a resting order at its own price, by default completely; with `sor` as an allocation | the order |
+//! | `POST /price` | `{"symbol", "price"}`, from half to twice the opening price: a spot market trades there; the quotes follow, resting orders on the way fill, and stops trigger | `{"last_price"}` |
 //! | `POST /amend` | the order as for `/fill`, `"quantity"`, `"new_client_order_id"?`: reduces a resting spot order and changes its client order id | the order |
 //! | `POST /expire` | the order as for `/fill` | the order |
 //! | `POST /wipe` | `{"symbol"?, "restart_ids"?}`: removes all spot orders and trades without an event, also from the ledger | `{"symbols"}` |
-//! | `POST /keys` | `{"account"?, "api_key"?, "permission"}`: `trade`, `read_only` or `revoked` | `{"api_keys"}` |
+//! | `POST /keys` | `{"account"?, "api_key"?, "permission"?, "wallet"?, "withdrawals"?}`: `trade`, `read_only` or `revoked`; whether the key reads the histories; whether `apiRestrictions` shows withdrawals | `{"api_keys"}` |
 //! | `POST /order-count` | `{"account"?, "per_10_seconds"?, "per_day"?}`: sets the spot order counts of the current intervals | both counts |
 //! | `POST /firewall` | `{"address"?, "block"}`: `nothing`, `websockets` (403), `location` (451) or `connections` | `{"block"}` |
 //! | `GET /usage` | | the spot `weight` of all addresses, and `requests` by endpoint, since the start |
-//! | `POST /orders` | `{"product"?, "account"?, …}` with the parameters of `POST /api/v3/order` or `/fapi/v1/order`: places an order for the account without a client | as there |
-//! | `POST /deposit` | `{"product"?, "account"?, "asset", "amount"}`; a negative amount withdraws | `{"balances"}` |
+//! | `POST /orders` | `{"product"?, "account"?, …}` with the parameters of `POST /api/v3/order`, `/api/v3/orderList/oco` or `/fapi/v1/order`: places an order for the account without a client | as there |
+//! | `POST /deposit` | `{"product"?, "account"?, "asset", "amount"}`; a negative amount withdraws. It is a transfer between wallets, and in no history | `{"balances"}` |
+//! | `POST /wallet` | `{"account"?, "events"?, "kind", …}`, see below | `{"balances", "id"?}` |
 //! | `POST /halt` | `{"product"?, "symbol"?, "status"?}`, by default all symbols and `HALT`; or `TRADING`, `BREAK`, `CANCEL_ONLY`, `DELISTED` | `{"symbols", "futures_symbols"}` |
 //! | `POST /maintenance` | `{"on", "expire_orders"?, "close_connections"?}`: answers only status requests; expires all orders; closes all WebSockets | `{"maintenance"}` |
-//! | `POST /settings` | any of `round_trip_ms`, `require_content_length`, `memory_lag_ms`, `database_lag_ms`, `clock_skew_ms`, `quoting`, `allow_self_trades`, `fee_asset`, `pong_timeout_ms`, `weight_per_minute`, `requests_per_5_minutes`, `orders_per_10_seconds`, `orders_per_day`, `futures_weight_per_minute`, `futures_orders_per_10_seconds`, `futures_orders_per_minute` | all settings |
+//! | `POST /settings` | any of `round_trip_ms`, `require_content_length`, `memory_lag_ms`, `database_lag_ms`, `clock_skew_ms`, `quoting`, `allow_self_trades`, `fee_asset`, `waive_fees`, `quote_rounding`, `test_network`, `delist_schedule`, `deviations`, `pong_timeout_ms`, `weight_per_minute`, `requests_per_5_minutes`, `orders_per_10_seconds`, `orders_per_day`, `futures_weight_per_minute`, `futures_orders_per_10_seconds`, `futures_orders_per_minute` | all settings |
 //!
 //! `product` is `spot` (the default) or `futures`. `account` is `sim` by default.
+//!
+//! | `kind` of `/wallet` | fields | effect | `events` by default |
+//! |---|---|---|---|
+//! | `deposit` | `asset`, `amount`, `pending`? | credits the amount, unless it is pending | yes |
+//! | `withdrawal` | `asset`, `amount`, `fee`?, `pending`? | debits amount and fee at once | yes |
+//! | `settle` | `id`, `failed`? | credits a pending deposit, or refunds a withdrawal that has failed | yes |
+//! | `dust` | `asset`, `amount`, `bnb`, `fee`? | exchanges the amount for `bnb`, which is net of the fee | no |
+//! | `earn` | `asset`, `amount` | moves the amount to `LD` + asset, or back if it is negative; in no history | no |
+//! | `reward` | `asset`, `amount` | credits the amount; in no history | no |
+//!
+//! `deviations` lists the rules of Binance that the exchange breaks: `ignore_recv_window`, `replace_despite_failed_cancel`,
+//! `oco_cancel_leaves_leg`, `cancel_leaves_order` (once), `hidden_fee` and `coarse_quote_amount`.
 //!
 //! # Faults
 //! ```json
@@ -101,7 +121,8 @@
 //!  "chance": "0.5", "do": "drop_response"}
 //! ```
 //! `on` is `request` or `event` (of the user data stream). `match` lists the conditions: `method` and `path`, or `ws_method`;
-//! `symbol`, `client_order_id`, `account`, `address`; for an event `event`, `execution`, `symbol`, `client_order_id`.
+//! `symbol`, `client_order_id`, `account`, `address`, `parameter` (a name that the request has); for an event `event`,
+//! `execution`, `symbol`, `client_order_id`. A new list matches by its own client id and by those of its legs.
 //! The fault affects matches from the `nth` (default 1) on, `count` of them (default 1, null for all), each with probability
 //! `chance`. If several faults match, only the first in the list applies. `do` is the effect:
 //!
@@ -116,6 +137,7 @@
 //! | `{"engine_delay": {"ms", "answer": {"signal"?, …}, "answer_after_ms"?}}` | `ms` later | `answer`, with the fields of the row above, at once or after `answer_after_ms` |
 //! | `"close"` | yes | the answer, then the connection closes |
 //! | `{"redirect": {"status", "location"}}` | no | a redirect |
+//! | `{"rewrite": {"where"?, "set"?, "remove"?}}` | yes | the answer with other fields ([`fault::Rewrite`]) |
 //!
 //! `engine_delay` simulates an order that appears after its window. The exchange checks signature, timestamp, parameters, filters
 //! and order limits when the request arrives, and answers a refusal at once. The engine executes the request `ms` later and does
@@ -128,11 +150,13 @@
 //! and its connections to the WebSocket API are closed. `requests_while_banned` in the ledger counts requests of any kind, and
 //! connections to the WebSocket API, from an address during its ban.
 //!
-//! `do` of an event: `"lose"`, `"duplicate"`, `"reorder"` (after the next one), `{"delay": {"ms"}}`, `"close_stream"`.
+//! `do` of an event: `"lose"`, `"duplicate"`, `"reorder"` (after the next one), `{"delay": {"ms"}}`, `"close_stream"`,
+//! `{"rewrite": {…}}`.
 
 pub mod amount;
 mod api;
 mod candle;
+mod deviation;
 pub mod engine;
 pub mod fault;
 pub mod identity;
@@ -150,6 +174,7 @@ mod server;
 mod signature;
 mod venue;
 mod view;
+mod wallet;
 mod wire_enum;
 
 pub use journal::{Journal, JournalError, Storage};

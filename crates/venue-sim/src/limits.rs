@@ -43,6 +43,15 @@ pub const ORDERS_PER_10_SECONDS: u32 = 100;
 /// Unfilled orders per account and day, as at Binance.
 pub const ORDERS_PER_DAY: u32 = 200_000;
 
+/// Open order lists per account and symbol, as at Binance.
+pub const OPEN_LISTS_MAX: usize = 20;
+
+/// Minimum `trailingDelta` in basis points, as in Binance's filters.
+pub const TRAILING_DELTA_MIN: i64 = 10;
+
+/// Maximum `trailingDelta` in basis points, as in Binance's filters.
+pub const TRAILING_DELTA_MAX: i64 = 2000;
+
 /// Futures request weight per address and minute, as at Binance.
 pub const FUTURES_WEIGHT_PER_MINUTE: u32 = 2400;
 
@@ -92,8 +101,14 @@ pub const LEVELS_MAX: usize = 5000;
 /// Maximum time between `startTime` and `endTime` of a listing.
 pub const LISTED_MS_MAX: i64 = 24 * 3600 * 1000;
 
-/// Maximum number of stored order requests, closed orders and fills, each: seven hours at ten a second, in some hundred
-/// megabytes. Beyond it the oldest are dropped, and the ledger reports how many.
+/// Maximum and default time range of the deposit and withdrawal histories, as at Binance.
+pub const WALLET_HISTORY_MS_MAX: i64 = 90 * 24 * 3600 * 1000;
+
+/// Maximum number of conversions in the dust log, as at Binance.
+pub const DUST_ROWS_MAX: usize = 100;
+
+/// Maximum number of stored order requests, closed orders, lists, fills and wallet movements, each: seven hours at ten a
+/// second, in some hundred megabytes. Beyond it the oldest are dropped, and the ledger reports how many.
 pub const HISTORY_ROWS_MAX: usize = 250_000;
 
 /// Maximum number of pending faults.

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use rust_decimal::Decimal;
 
-use crate::amount::{add, lots, mul, sub};
+use crate::amount::{PLACES, add, lots, mul, sub};
 use crate::engine::{
     Command, HOUSE, MarketMarks, NewOrder, OrderType, SelfTradePrevention, Side, Symbol, Terms, TimeInForce,
 };
@@ -80,6 +80,14 @@ impl MarketMaker {
     /// Returns the commands that replace all quotes on a symbol.
     pub(crate) fn quotes(&mut self, symbol: &Symbol) -> Vec<Command> {
         let price = self.wander(symbol);
+        let mut commands = self.quotes_around(symbol, price);
+        commands.extend(self.trade(symbol, price).map(Command::Place));
+        commands
+    }
+
+    /// Returns the commands that move all quotes on a symbol to a price. The random walk continues from there.
+    pub(crate) fn quotes_around(&mut self, symbol: &Symbol, price: Decimal) -> Vec<Command> {
+        self.prices.insert(symbol.name.clone(), price);
         let mut commands = vec![cancel_quotes(symbol)];
         for level in 0..self.quoting.levels {
             let away = self.quoting.half_spread + level * self.quoting.gap;
@@ -88,7 +96,6 @@ impl MarketMaker {
                 commands.extend(self.order(symbol, side, price).map(Command::Place));
             }
         }
-        commands.extend(self.trade(symbol, price).map(Command::Place));
         commands
     }
 
@@ -109,10 +116,12 @@ impl MarketMaker {
         let drawn = self.chance.below(step.unsigned_abs() * 2 + 1);
         let parts = i64::try_from(drawn).expect("a few parts") - step;
         let moved = add(price, part(price, parts));
-        let moved = moved.clamp(mul(opening, Decimal::new(5, 1)), mul(opening, Decimal::TWO));
-        let moved = lots(moved, Decimal::ONE, symbol.price.step);
-        self.prices.insert(symbol.name.clone(), moved);
-        moved
+        let (lowest, highest) = price_range(symbol);
+
+        // Rounding down to a tick of more than a basis point would undo each step up, and the price would only fall.
+        let is_coarse = symbol.price.step > part(opening, 1);
+        let grid = if is_coarse { Decimal::new(1, PLACES) } else { symbol.price.step };
+        lots(moved.clamp(lowest, highest), Decimal::ONE, grid)
     }
 
     fn order(&mut self, symbol: &Symbol, side: Side, price: Decimal) -> Option<NewOrder> {
@@ -151,6 +160,11 @@ impl MarketMaker {
             terms: Terms::default(),
         })
     }
+}
+
+/// Returns the lowest and the highest price of the random walk.
+pub(crate) fn price_range(symbol: &Symbol) -> (Decimal, Decimal) {
+    (mul(symbol.opening_price, Decimal::new(5, 1)), mul(symbol.opening_price, Decimal::TWO))
 }
 
 /// Returns the command that cancels all quotes on a symbol.

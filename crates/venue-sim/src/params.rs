@@ -167,9 +167,9 @@ mod tests {
         assert_eq!(code("a=1e5"), Some(-1100));
         assert_eq!(code("a="), Some(-1105));
         assert_eq!(code("a=0.123456789"), Some(-1111));
-        assert_eq!(code("a=9999999999999"), Some(-1108));
+        assert_eq!(code("a=9999999999999"), Some(-1018));
         assert_eq!(code("n=-1"), Some(-1100));
-        assert_eq!(code("n=99999999999999999999"), Some(-1108));
+        assert_eq!(code("n=99999999999999999999"), Some(-1018));
     }
 
     #[test]

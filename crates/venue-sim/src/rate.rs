@@ -6,6 +6,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::engine::Product;
 use crate::limits::{
     BAN_MS_MAX, BAN_MS_MIN, FUTURES_ORDERS_PER_10_SECONDS, FUTURES_ORDERS_PER_MINUTE,
     FUTURES_WEIGHT_PER_MINUTE, ORDERS_PER_10_SECONDS, ORDERS_PER_DAY, RAW_REQUESTS_PER_5_MINUTES,
@@ -176,18 +177,24 @@ impl Usage {
         *self.addresses.entry(address.into()).or_default().weight.at(at_ms, MINUTE_MS)
     }
 
-    /// Counts an order, or rejects it if the limit of an interval is reached.
-    pub(crate) fn count_order(&mut self, account: &str, at_ms: i64) -> Result<(), Refusal> {
+    /// Counts the new orders of a request, or rejects all of them if they exceed the limit of an interval.
+    pub(crate) fn count_orders(
+        &mut self,
+        product: Product,
+        account: &str,
+        at_ms: i64,
+        orders: u32,
+    ) -> Result<(), Refusal> {
         let limits = self.allowance.orders();
         let counts = self.accounts.entry(account.into()).or_default();
         for (count, (interval, limit)) in counts.iter_mut().zip(limits) {
-            if *count.at(at_ms, interval.length_ms) >= limit {
+            if count.at(at_ms, interval.length_ms).saturating_add(orders) > limit {
                 let name = format!("{} {}", interval.number, interval.unit);
-                return Err(Refusal::too_many_orders(limit, &name, next(at_ms, interval.length_ms)));
+                return Err(Refusal::too_many_orders(product, limit, &name, next(at_ms, interval.length_ms)));
             }
         }
         for (count, (interval, _)) in counts.iter_mut().zip(limits) {
-            *count.at(at_ms, interval.length_ms) += 1;
+            *count.at(at_ms, interval.length_ms) += orders;
         }
         Ok(())
     }
@@ -259,12 +266,13 @@ mod tests {
     fn unfilled_orders_count_in_each_interval() {
         let mut usage = Usage::default();
         for _ in 0..ORDERS_PER_10_SECONDS {
-            usage.count_order("sim", 5_000).unwrap();
+            usage.count_orders(Product::Spot, "sim", 5_000, 1).unwrap();
         }
-        let refusal = usage.count_order("sim", 5_000).unwrap_err();
-        assert_eq!(refusal.msg, "Too many new orders; current limit is 100 orders per 10 SECOND.");
+        let refusal = usage.count_orders(Product::Spot, "sim", 5_000, 1).unwrap_err();
+        assert!(refusal.msg.contains("100 non-trading orders per 10 SECOND. Unable"), "{}", refusal.msg);
         usage.filled("sim", 6_000);
-        usage.count_order("sim", 7_000).unwrap();
+        usage.count_orders(Product::Spot, "sim", 7_000, 2).unwrap_err();
+        usage.count_orders(Product::Spot, "sim", 7_000, 1).unwrap();
         assert_eq!(usage.orders("sim", 10_000), [0, ORDERS_PER_10_SECONDS]);
     }
 }

@@ -4,7 +4,7 @@
 
 use serde_json::{Value, json};
 
-use crate::engine::Rejection;
+use crate::engine::{Product, Rejection};
 
 /// An error answer.
 #[derive(Clone, Debug, PartialEq)]
@@ -57,8 +57,16 @@ impl Refusal {
         Refusal { retry_at_ms: Some(until_ms), ..Refusal::new(418, -1003, msg) }
     }
 
-    pub(crate) fn too_many_orders(limit: u32, interval: &str, retry_at_ms: i64) -> Refusal {
-        let msg = format!("Too many new orders; current limit is {limit} orders per {interval}.");
+    pub(crate) fn too_many_orders(product: Product, limit: u32, interval: &str, retry_at_ms: i64) -> Refusal {
+        let msg = match product {
+            Product::Spot => format!(
+                "Too many orders placed without trading; current limit is {limit} non-trading orders per {interval}. \
+                 Unable to place new orders until trades occur or window resets."
+            ),
+            Product::Futures => {
+                format!("Too many new orders; current limit is {limit} orders per {interval}.")
+            }
+        };
         Refusal { retry_at_ms: Some(retry_at_ms), ..Refusal::new(429, -1015, msg) }
     }
 
@@ -131,7 +139,7 @@ impl Refusal {
     }
 
     pub(crate) fn overflowed(parameter: &str) -> Refusal {
-        Refusal::bad(-1108, format!("Parameter '{parameter}' overflowed."))
+        Refusal::bad(-1018, format!("Parameter '{parameter}' overflowed."))
     }
 
     pub(crate) fn too_precise(parameter: &str) -> Refusal {
@@ -166,6 +174,13 @@ impl Refusal {
         Refusal::bad(-1128, "Combination of optional parameters invalid.")
     }
 
+    pub(crate) fn also_needed(parameter: &str) -> Refusal {
+        let msg = format!(
+            "Combination of optional parameters invalid. Recommendation: '{parameter}' should also be sent."
+        );
+        Refusal::bad(-1128, msg)
+    }
+
     pub(crate) fn invalid(parameter: &str) -> Refusal {
         Refusal::bad(-1130, format!("Data sent for parameter '{parameter}' is not valid."))
     }
@@ -184,6 +199,11 @@ impl Refusal {
 
     pub(crate) fn no_such_order() -> Refusal {
         Refusal::bad(-2013, "Order does not exist.")
+    }
+
+    /// Binance's list of errors lacks this answer; clients report it.
+    pub(crate) fn no_such_list() -> Refusal {
+        Refusal::bad(-2018, "Order list does not exist.")
     }
 
     /// Returns the answer to a new order that the engine or one of its filters rejects.

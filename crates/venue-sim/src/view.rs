@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 
-use crate::engine::{Balance, Event, Execution, Fill, HOUSE, Order, Position};
+use crate::engine::{Balance, Event, Execution, Fill, HOUSE, Order, OrderList, Position};
 use crate::limits::HISTORY_ROWS_MAX;
 
 /// Orders, fills and balances of all accounts except the market maker.
@@ -20,9 +20,10 @@ pub(crate) struct View {
     by_client_id: BTreeMap<(String, String, String), u64>,
     /// Fills by symbol, trade id and order id: a self-trade has two fills.
     fills: BTreeMap<(String, u64, u64), Fill>,
+    lists: BTreeMap<u64, OrderList>,
     accounts: BTreeMap<String, Holdings>,
     open: BTreeSet<(String, u64)>,
-    /// Maximum number of closed orders, and of fills.
+    /// Maximum number of closed orders, of lists, and of fills.
     rows_max: usize,
     /// Keys of closed orders and of fills, oldest first.
     closed: VecDeque<(String, u64)>,
@@ -60,6 +61,8 @@ impl View {
                     self.learn_fill(fill);
                 }
             }
+            Event::List(list) => self.learn_list(list),
+            Event::Trailed(order) => self.learn_order(order),
             Event::Account { account, at_ms, balances, positions, .. } => {
                 let holdings = self.accounts.entry(account.clone()).or_default();
                 holdings.updated_ms = *at_ms;
@@ -98,6 +101,15 @@ impl View {
         }
     }
 
+    pub(crate) fn learn_list(&mut self, list: &OrderList) {
+        self.lists.insert(list.id, list.clone());
+        if self.lists.len() > self.rows_max
+            && let Some(oldest) = self.lists.values().find(|list| list.is_done).map(|list| list.id)
+        {
+            self.lists.remove(&oldest);
+        }
+    }
+
     pub(crate) fn learn_fill(&mut self, fill: &Fill) {
         let place = (fill.symbol.clone(), fill.trade_id, fill.order_id);
         self.fills.insert(place.clone(), fill.clone());
@@ -115,6 +127,7 @@ impl View {
         self.by_client_id.retain(|(_, symbol, _), _| stays(symbol));
         self.open.retain(|(symbol, _)| stays(symbol));
         self.closed.retain(|(symbol, _)| stays(symbol));
+        self.lists.retain(|_, list| stays(&list.symbol));
         self.fills.retain(|(symbol, ..), _| stays(symbol));
         self.filled.retain(|(symbol, ..)| stays(symbol));
     }
@@ -166,6 +179,15 @@ impl View {
     pub(crate) fn orders_from(&self, symbol: &str, id: u64) -> impl DoubleEndedIterator<Item = &Order> {
         let range = (symbol.to_owned(), id)..=(symbol.to_owned(), u64::MAX);
         self.orders.range(range).map(|(_, order)| order)
+    }
+
+    pub(crate) fn list(&self, id: u64) -> Option<&OrderList> {
+        self.lists.get(&id)
+    }
+
+    /// Returns all lists, sorted by id.
+    pub(crate) fn lists(&self) -> impl DoubleEndedIterator<Item = &OrderList> {
+        self.lists.values()
     }
 
     pub(crate) fn fills(&self) -> impl Iterator<Item = &Fill> {
@@ -228,13 +250,7 @@ impl LaggingView {
 
 /// Returns whether an event concerns only the market maker, whose account nobody queries.
 pub(crate) fn is_of_house(event: &Event) -> bool {
-    match event {
-        Event::Report(report) => report.order.account == HOUSE,
-        Event::Account { account, .. }
-        | Event::Leverage { account, .. }
-        | Event::Transfer { account, .. } => account == HOUSE,
-        Event::Trade(_) => false,
-    }
+    event.account() == Some(HOUSE)
 }
 
 #[cfg(test)]

@@ -8,6 +8,8 @@ use sha2::Sha256;
 use venue_sim::identity::{ACCOUNTS, API_KEY, Identity, SECRET};
 use venue_sim::{Arrival, Body, Call, Frame, Options, Reply, Venue};
 
+use crate::sessions::with_signature;
+
 /// The start time of all tests: Tuesday, 2023-11-14, 22:13:20 UTC. The tests call it noon.
 pub(crate) const NOON_MS: i64 = 1_700_000_000_000;
 
@@ -27,6 +29,14 @@ impl Client {
         Client::of(Venue::new(options, NOON_MS), NOON_MS)
     }
 
+    /// Returns a client that is subscribed to the events of the first account.
+    pub(crate) fn subscribed(options: Options) -> Client {
+        let mut client = Client::new(options);
+        let session = client.venue.connect(NOON_MS, "local", false);
+        client.ws(session, "userDataStream.subscribe.signature", with_signature(json!({})));
+        client
+    }
+
     pub(crate) fn of(venue: Venue, now_ms: i64) -> Client {
         Client { venue, now_ms, frames: VecDeque::new() }
     }
@@ -40,6 +50,13 @@ impl Client {
     pub(crate) fn signed(&mut self, method: &str, path: &str, query: &str) -> (u16, Value) {
         let call = signed_call(method, path, query, self.now_ms);
         self.send(&call)
+    }
+
+    /// Sends a signed request that must succeed.
+    pub(crate) fn ok(&mut self, method: &str, path: &str, query: &str) -> Value {
+        let (status, answer) = self.signed(method, path, query);
+        assert_eq!(status, 200, "{method} {path}?{query}: {answer}");
+        answer
     }
 
     /// Sends a signed request with the HMAC key of an account.
@@ -74,6 +91,26 @@ impl Client {
         let call = Call::ws("local", session, method, Some(&params));
         let arrival = self.arrive(&call);
         self.venue.execute_ws(self.now_ms, &arrival, &call, &json!("id"))
+    }
+
+    pub(crate) fn set(&mut self, settings: &Value) {
+        self.venue.change_settings(&settings.to_string()).expect("the settings are valid");
+    }
+
+    pub(crate) fn arm(&mut self, fault: &Value) {
+        self.venue.arm(&json!({"faults": [fault]}).to_string()).expect("the fault is valid");
+    }
+
+    /// Lets BTCUSDT trade at a price.
+    pub(crate) fn move_price(&mut self, price: &str) {
+        let body = json!({"symbol": "BTCUSDT", "price": price});
+        self.venue.move_price(&body.to_string()).expect("the price is valid");
+    }
+
+    /// Returns the free and the locked balance of the first account.
+    pub(crate) fn balance(&self, asset: &str) -> [Value; 2] {
+        let balance = &self.venue.ledger()["balances"]["sim"][asset];
+        [balance["free"].clone(), balance["locked"].clone()]
     }
 
     pub(crate) fn wait(&mut self, ms: i64) {

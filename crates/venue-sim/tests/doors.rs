@@ -80,7 +80,7 @@ fn self_trade_expires_the_resting_order() {
     let (_, info) = client.ask("GET", "/api/v3/exchangeInfo", "symbol=BTCUSDT");
     let symbol = &info["symbols"][0];
     assert_eq!(symbol["defaultSelfTradePreventionMode"], "EXPIRE_MAKER");
-    let allowed = json!(["EXPIRE_TAKER", "EXPIRE_MAKER", "EXPIRE_BOTH"]);
+    let allowed = json!(["EXPIRE_TAKER", "EXPIRE_MAKER", "EXPIRE_BOTH", "DECREMENT"]);
     assert_eq!(symbol["allowedSelfTradePreventionModes"], allowed);
     client.signed("POST", ORDER, &limit("bid"));
     let ask = limit("ask").replace("BUY", "SELL");
@@ -275,7 +275,9 @@ fn weight_and_orders_are_limited() {
     assert_eq!(header("x-mbx-order-count-10s"), Some("1".into()));
     client.venue.change_settings(r#"{"orders_per_10_seconds": 1, "weight_per_minute": 45}"#).unwrap();
     let refused = error(client.signed("POST", ORDER, &limit("b")));
-    assert_eq!(refused, (429, -1015, "Too many new orders; current limit is 1 orders per 10 SECOND.".into()));
+    let msg = "Too many orders placed without trading; current limit is 1 non-trading orders per 10 SECOND. \
+               Unable to place new orders until trades occur or window resets.";
+    assert_eq!(refused, (429, -1015, msg.into()));
     let (_, counts) = client.signed("GET", "/api/v3/rateLimit/order", "");
     assert_eq!(
         counts[0],

@@ -4,8 +4,8 @@
 use proptest::prelude::*;
 use rust_decimal::Decimal;
 use venue_sim::engine::{
-    Command, Commission, Engine, Event, NewOrder, OrderSelector, OrderType, Product, SelfTradePrevention,
-    Side, Symbol, SymbolStatus, Terms, TimeInForce,
+    Command, Commission, Engine, Event, NewList, NewOrder, OrderSelector, OrderType, Product, Rounding,
+    SelfTradePrevention, Side, Symbol, SymbolStatus, Terms, TimeInForce,
 };
 
 const SYMBOL: &str = "BTCUSDT";
@@ -20,15 +20,17 @@ const ORDER_TYPES: [OrderType; 7] = [
     OrderType::TakeProfitLimit,
 ];
 const TIMES: [TimeInForce; 3] = [TimeInForce::Gtc, TimeInForce::Ioc, TimeInForce::Fok];
-const PREVENTIONS: [SelfTradePrevention; 4] = [
+const PREVENTIONS: [SelfTradePrevention; 5] = [
     SelfTradePrevention::None,
     SelfTradePrevention::ExpireTaker,
     SelfTradePrevention::ExpireMaker,
     SelfTradePrevention::ExpireBoth,
+    SelfTradePrevention::Decrement,
 ];
 
 fn orders() -> impl Strategy<Value = Command> {
-    let shape = (0..ACCOUNTS.len(), any::<bool>(), 0..ORDER_TYPES.len(), 0..TIMES.len(), 0..4_usize);
+    let shape =
+        (0..ACCOUNTS.len(), any::<bool>(), 0..ORDER_TYPES.len(), 0..TIMES.len(), 0..PREVENTIONS.len());
     // Few prices around the opening price, so that orders match.
     let amounts = (59_990..60_010_i64, 59_990..60_010_i64, 1..60_i64, 0..12_u32, any::<bool>());
     (shape, amounts).prop_map(
@@ -80,10 +82,55 @@ fn commands() -> impl Strategy<Value = Command> {
     ]
 }
 
+/// Adds what only spot has: lists, trailing stops, and moves of the price.
+fn spot_commands() -> impl Strategy<Value = Command> {
+    let price = || (59_900..60_100_i64).prop_map(Decimal::from);
+    prop_oneof![
+        12 => commands(),
+        3 => (orders(), 0..5_i64).prop_map(|(order, shape)| list_around(order, shape)),
+        2 => price().prop_map(|price| Command::MovePrice { symbol: SYMBOL.into(), price }),
+    ]
+}
+
+/// Returns a list with the account, side and quantity of an order, around the opening price.
+fn list_around(order: Command, shape: i64) -> Command {
+    let Command::Place(new) = order else { return order };
+    let losing = if new.side == Side::Buy { 1 + shape } else { -1 - shape };
+    let leg = |name: &str, order_type: OrderType, price: Decimal| NewOrder {
+        client_order_id: format!("{}-{name}", new.client_order_id),
+        order_type,
+        price: if order_type.has_price() { price } else { Decimal::ZERO },
+        stop_price: if order_type.has_stop() { price } else { Decimal::ZERO },
+        time_in_force: TimeInForce::Gtc,
+        quote_quantity: Decimal::ZERO,
+        ..new.clone()
+    };
+
+    let (loss_type, profit_type) = match shape {
+        0 | 1 => (OrderType::StopLoss, OrderType::LimitMaker),
+        2 => (OrderType::StopLossLimit, OrderType::LimitMaker),
+        3 => (OrderType::StopLoss, OrderType::TakeProfit),
+        _ => (OrderType::StopLossLimit, OrderType::TakeProfitLimit),
+    };
+    let mut stop_loss = leg("loss", loss_type, Decimal::from(60_000 + losing));
+    stop_loss.terms.trailing_delta = (shape == 0).then_some(10);
+    let take_profit = leg("profit", profit_type, Decimal::from(60_000 - losing));
+    Command::PlaceList(Box::new(NewList { client_id: new.client_order_id.clone(), stop_loss, take_profit }))
+}
+
+/// Gives a quantity nine decimal places, so that its quote amounts are rounded.
+fn with_odd_quantity(mut command: Command) -> Command {
+    if let Command::Place(new) = &mut command {
+        new.quantity *= Decimal::new(1_000_001, 6);
+    }
+    command
+}
+
 /// Creates an engine whose accounts can pay for some dozen orders, so that some orders are refused for lack of balance.
 fn engine() -> Engine {
-    let mut engine =
-        Engine::new(Product::Spot, vec![Symbol::btcusdt()], &["sim", "other"], Commission::default());
+    let mut symbol = Symbol::btcusdt();
+    symbol.lot.step = Decimal::new(1, 9);
+    let mut engine = Engine::new(Product::Spot, vec![symbol], &["sim", "other"], Commission::default());
     for account in ["sim", "other"] {
         for (asset, amount) in [("BTC", 1), ("USDT", 60_000)] {
             let change = Decimal::from(amount);
@@ -102,6 +149,11 @@ fn judge(engine: &Engine) {
         let paid_in = if asset == "BTC" { 2 } else { 120_000 };
         assert_eq!(total, Decimal::from(paid_in), "the total of {asset} has changed");
     }
+    for leg in open.iter().filter(|order| order.list_id.is_some()) {
+        let has_begun = !leg.executed.is_zero() || (leg.is_working && leg.order_type.has_stop());
+        let open_legs = open.iter().filter(|order| order.list_id == leg.list_id).count();
+        assert!(!has_begun || open_legs == 1, "both legs of a list can trade");
+    }
     for account in ["sim", "other"] {
         for (asset, balance) in engine.balances(account) {
             let own = open.iter().filter(|order| {
@@ -110,6 +162,7 @@ fn judge(engine: &Engine) {
             });
             let locked: Decimal = own.map(|order| order.locked).sum();
             assert_eq!(balance.locked, locked, "{account} has {asset} locked without an order");
+            assert!(asset == "BTC" || balance.free.normalize().scale() <= 8, "{asset} has too many places");
         }
     }
 }
@@ -135,7 +188,8 @@ fn on_futures(command: Command, only_reduces: bool) -> Option<Command> {
     // The market maker places no reduce-only orders, and the engine does not check them against its position.
     let reduce_only = only_reduces && new.account != "house";
     let terms = Terms { reduce_only, ..Terms::default() };
-    let wanted = has_price || new.quote_quantity.is_zero();
+    let is_of_futures = new.self_trade_prevention != SelfTradePrevention::Decrement;
+    let wanted = is_of_futures && (has_price || new.quote_quantity.is_zero());
     wanted.then_some(Command::Place(NewOrder { order_type, terms, ..new }))
 }
 
@@ -172,10 +226,14 @@ proptest! {
     }
 
     #[test]
-    fn balances_are_conserved_and_limits_hold(script in prop::collection::vec(commands(), 1..120)) {
+    fn balances_are_conserved_and_limits_hold(
+        script in prop::collection::vec(spot_commands(), 1..120),
+        rounding in prop::sample::select(vec![Rounding::Down, Rounding::Up, Rounding::Nearest]),
+    ) {
         let mut engine = engine();
+        engine.set_rounding(rounding);
         for (second, command) in script.into_iter().enumerate() {
-            let _refused = engine.apply(second as i64 * 1000, command);
+            let _refused = engine.apply(second as i64 * 1000, with_odd_quantity(command));
             for event in engine.take_events() {
                 let Event::Report(report) = event else { continue };
                 let order = &report.order;
@@ -193,7 +251,7 @@ proptest! {
     }
 
     #[test]
-    fn same_commands_give_same_events(script in prop::collection::vec(commands(), 1..60)) {
+    fn same_commands_give_same_events(script in prop::collection::vec(spot_commands(), 1..60)) {
         let play = || {
             let mut engine = engine();
             for (second, command) in script.iter().enumerate() {

@@ -10,7 +10,9 @@ use venue_sim::identity::{ACCOUNTS, Identity};
 use venue_sim::{Journal, JournalError, Options, Quoting, Storage};
 
 use crate::client::{Client, NOON_MS, quiet};
+use crate::lists::{OCO, SELL};
 use crate::serving::run_venue;
+use crate::spot_rules::TRAILING_SELL;
 use crate::wild::{DOORS, query};
 
 const ORDER: &str = "/api/v3/order";
@@ -80,7 +82,7 @@ fn truth(client: &Client) -> Value {
     let ledger = client.venue.ledger();
     let of =
         |part: &Value| json!([part["orders"], part["trades"], part["accounts"], part["orders_forgotten"]]);
-    json!([of(&ledger), of(&ledger["futures"])])
+    json!([of(&ledger), of(&ledger["futures"]), ledger["lists"], ledger["wallet"]])
 }
 
 fn limit(side: &str, price: &str, client_order_id: &str) -> String {
@@ -292,6 +294,29 @@ async fn failed_journal_prevents_acknowledgement() {
     let ids: Vec<&Value> =
         ledger["orders"].as_array().unwrap().iter().map(|order| &order["clientOrderId"]).collect();
     assert_eq!(ids, ["a"]);
+}
+
+#[test]
+fn lists_trails_and_histories_survive_restart() {
+    let mut kept = Kept::open(&Memory::default(), quiet(), NOON_MS);
+    kept.act(|client| client.ok("POST", OCO, SELL));
+    kept.order(&SIM, TRAILING_SELL);
+    kept.act(|client| client.move_price("60900"));
+    let deposit = r#"{"kind": "deposit", "asset": "BTC", "amount": "1", "pending": true}"#;
+    kept.act(|client| client.venue.change_wallet(deposit)).unwrap();
+    let before = truth(&kept.client);
+
+    // The first start reads the appended lines, the second the rewritten journal.
+    let mut client = kept.restart(quiet()).restart(quiet()).client;
+    assert_eq!(truth(&client), before);
+
+    // The stop has kept its highest price. It triggers, and expires in the empty book.
+    client.move_price("60291");
+    assert_eq!(client.ok("GET", ORDER, "symbol=BTCUSDT&orderId=3")["status"], "EXPIRED");
+    client.ok("DELETE", ORDER, "symbol=BTCUSDT&origClientOrderId=stop");
+    assert_eq!(client.balance("BTC"), ["100.00000000", "0.00000000"]);
+    assert!(client.ok("POST", OCO, SELL)["orderListId"].as_u64() > Some(1));
+    client.venue.change_wallet(r#"{"kind": "settle", "id": 1}"#).unwrap();
 }
 
 proptest! {

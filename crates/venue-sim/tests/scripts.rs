@@ -251,6 +251,16 @@ fn write_event(out: &mut String, event: &Event) -> Result<()> {
     match event {
         Event::Report(report) if report.order.account == "house" => Ok(()),
         Event::Report(report) => write_report(out, report),
+        Event::List(list) => Ok(writeln!(
+            out,
+            "list {} {}: {}",
+            list.id,
+            list.client_id,
+            if list.is_done { "done" } else { "placed" }
+        )?),
+        Event::Trailed(order) => {
+            Ok(writeln!(out, "order {} trails {}", order.id, order.trailed_price.normalize())?)
+        }
         Event::Trade(trade) => {
             let maker = if trade.is_buyer_maker { "buyer" } else { "seller" };
             let (quantity, price) = (trade.quantity.normalize(), trade.price.normalize());

@@ -6,8 +6,12 @@
 mod account;
 mod candles;
 mod endpoints;
+mod event_filter;
 pub(crate) mod futures;
+mod history;
+mod lists;
 mod market;
+mod order_fields;
 mod query;
 mod session;
 mod symbols;
@@ -17,6 +21,7 @@ pub(crate) mod wire;
 
 pub(crate) use account::order_limits;
 pub(crate) use endpoints::{Endpoint, FUTURES_PATH, Operation, Security, by_method, by_path, is_path};
+pub(crate) use event_filter::EventFilter;
 pub(crate) use futures::Act;
 pub(crate) use market::levels;
 
@@ -55,6 +60,7 @@ pub(crate) fn run(
     let answer = match operation {
         Operation::Ping => Ok(json!({})),
         Operation::Time => Ok(json!({"serverTime": venue.now_ms()})),
+        Operation::Simulator => Ok(json!({"simulator": true})),
         Operation::ExchangeInfo => symbols::exchange_info(venue, visitor),
         Operation::Depth => market::depth(venue, visitor),
         Operation::Trades => market::trades(venue, visitor),
@@ -70,6 +76,12 @@ pub(crate) fn run(
         Operation::CancelOrder => return trading::cancel(venue, visitor).map(Handled::ForEngine),
         Operation::CancelReplace => return trading::cancel_replace(venue, visitor).map(Handled::ForEngine),
         Operation::CancelOpenOrders => return trading::cancel_all(venue, visitor).map(Handled::ForEngine),
+        Operation::PlaceList => return lists::place(venue, visitor).map(Handled::ForEngine),
+        Operation::PlaceOlderList => return lists::place_older(venue, visitor).map(Handled::ForEngine),
+        Operation::CancelList => return lists::cancel(venue, visitor).map(Handled::ForEngine),
+        Operation::QueryList => query::list(venue, visitor),
+        Operation::OpenLists => Ok(query::open_lists(venue, visitor)),
+        Operation::AllLists => query::all_lists(venue, visitor),
         Operation::QueryOrder => query::order(venue, visitor, wire::order),
         Operation::OpenOrders => query::open_orders(venue, visitor, wire::order),
         Operation::AllOrders => query::all_orders(venue, visitor, wire::order),
@@ -81,7 +93,15 @@ pub(crate) fn run(
         Operation::SystemStatus => Ok(wallet::system_status(venue)),
         Operation::Coins => Ok(wallet::coins(venue, visitor)),
         Operation::TradeFees => wallet::trade_fees(venue, visitor),
-        Operation::NoMarginPairs | Operation::NoOrderLists => Ok(json!([])),
+        Operation::UserAssets => wallet::user_assets(venue, visitor),
+        Operation::KeyPermissions => Ok(wallet::key_permissions(venue, visitor)),
+        Operation::AccountStatus => Ok(json!({"data": "Normal"})),
+        Operation::TradingStatus => Ok(wallet::trading_status()),
+        Operation::DelistSchedule => Ok(wallet::delist_schedule(venue)),
+        Operation::Deposits => history::deposits(venue, visitor),
+        Operation::Withdrawals => history::withdrawals(venue, visitor),
+        Operation::DustLog => history::dust_log(venue, visitor),
+        Operation::NoMarginPairs => Ok(json!([])),
         Operation::NoCoinFutures => Ok(
             json!({"timezone": "UTC", "serverTime": venue.now_ms(), "rateLimits": [], "exchangeFilters": [], "symbols": []}),
         ),

@@ -1,4 +1,4 @@
-//! Queries of orders and trades. They read from the lagging views and never from the engine, as at Binance, so a recent change
+//! Queries of orders, lists and trades. They read from the lagging views and never from the engine, as at Binance, so a recent change
 //! can be missing.
 //!
 //! An order that is not in the views is refused with -2013.
@@ -6,8 +6,8 @@
 use serde_json::Value;
 
 use super::trading::{symbol, which};
-use super::wire;
-use crate::engine::{Fill, Order, OrderSelector};
+use super::{lists, wire};
+use crate::engine::{Fill, Order, OrderSelector, Product};
 use crate::limits::{LISTED_MS_MAX, ROWS_DEFAULT, ROWS_MAX};
 use crate::params::Params;
 use crate::refusal::Refusal;
@@ -77,6 +77,28 @@ pub(crate) fn all_orders(
         order.account == visitor.account() && (first.is_some() || span.holds(order.created_ms))
     });
     Ok(span.rows(own).iter().map(|order: &&Order| shown(order)).collect())
+}
+
+/// Returns a list from the database view. Of several lists with one client id it returns the newest.
+pub(crate) fn list(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
+    let which = lists::which(visitor.params, "origClientOrderId")?;
+    let found = venue.database(Product::Spot).lists().rfind(|list| which.selects(visitor.account(), list));
+    found.map(wire::list).ok_or_else(Refusal::no_such_list)
+}
+
+pub(crate) fn open_lists(venue: &mut Venue, visitor: &RequestContext<'_>) -> Value {
+    let lists = venue.memory(Product::Spot).lists();
+    lists.filter(|list| list.account == visitor.account() && !list.is_done).map(wire::list).collect()
+}
+
+pub(crate) fn all_lists(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
+    let span = Span::of(visitor.params, "fromId")?;
+    let first = visitor.params.id("fromId")?;
+    span.refuse_with(first)?;
+    let own = venue.database(Product::Spot).lists().filter(|list| {
+        list.account == visitor.account() && list.id >= first.unwrap_or(0) && span.holds(list.created_ms)
+    });
+    Ok(span.rows(own).into_iter().map(wire::list).collect())
 }
 
 pub(crate) fn my_trades(

@@ -5,6 +5,7 @@
 
 use serde_json::{Value, json};
 
+use super::EventFilter;
 use crate::refusal::Refusal;
 use crate::signature::Scheme;
 use crate::venue::{Logon, RequestContext, Subscription, Venue};
@@ -62,7 +63,8 @@ pub(crate) fn subscriptions(venue: &mut Venue, visitor: &RequestContext<'_>) -> 
 pub(crate) fn subscribe(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
     let logon = venue.session_mut(visitor)?.logon.clone();
     let logon = logon.ok_or_else(Refusal::unknown_api_key)?;
-    begin(venue, visitor, Subscription { account: logon.account, by_logon: true })
+    let filter = EventFilter::of(visitor.params, venue.engine(visitor.product))?;
+    begin(venue, visitor, Subscription { account: logon.account, by_logon: true, filter })
 }
 
 pub(crate) fn subscribe_by_signature(
@@ -70,7 +72,8 @@ pub(crate) fn subscribe_by_signature(
     visitor: &RequestContext<'_>,
 ) -> Result<Value, Refusal> {
     let key = visitor.key.ok_or_else(Refusal::unknown_api_key)?;
-    begin(venue, visitor, Subscription { account: key.account, by_logon: false })
+    let filter = EventFilter::of(visitor.params, venue.engine(visitor.product))?;
+    begin(venue, visitor, Subscription { account: key.account, by_logon: false, filter })
 }
 
 fn begin(

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::amount::show;
 use crate::engine::{OrderType, Product, Range, SelfTradePrevention, Symbol, SymbolStatus};
-use crate::limits::AVERAGE_MINUTES;
+use crate::limits::{AVERAGE_MINUTES, OPEN_LISTS_MAX, TRAILING_DELTA_MAX, TRAILING_DELTA_MIN};
 use crate::refusal::Refusal;
 use crate::venue::{RequestContext, Venue};
 
@@ -34,6 +34,7 @@ const SELF_TRADES_PREVENTED: SelfTradeRules = SelfTradeRules {
         SelfTradePrevention::ExpireTaker,
         SelfTradePrevention::ExpireMaker,
         SelfTradePrevention::ExpireBoth,
+        SelfTradePrevention::Decrement,
     ],
 };
 
@@ -45,6 +46,7 @@ const SELF_TRADES_ALLOWED: SelfTradeRules = SelfTradeRules {
         SelfTradePrevention::ExpireTaker,
         SelfTradePrevention::ExpireMaker,
         SelfTradePrevention::ExpireBoth,
+        SelfTradePrevention::Decrement,
     ],
 };
 
@@ -137,11 +139,11 @@ fn rules(venue: &Venue, symbol: &Symbol, status: SymbolStatus) -> Value {
         "quoteCommissionPrecision": 8,
         "orderTypes": ORDER_TYPES.map(OrderType::as_str),
         "icebergAllowed": false,
-        "ocoAllowed": false,
+        "ocoAllowed": true,
         "otoAllowed": false,
         "opoAllowed": false,
         "quoteOrderQtyMarketAllowed": true,
-        "allowTrailingStop": false,
+        "allowTrailingStop": true,
         "cancelReplaceAllowed": true,
         "amendAllowed": false,
         "pegInstructionsAllowed": false,
@@ -176,6 +178,13 @@ fn filters(symbol: &Symbol) -> Value {
         lot("LOT_SIZE", &symbol.lot),
         lot("MARKET_LOT_SIZE", &symbol.market_lot),
         {
+            "filterType": "TRAILING_DELTA",
+            "minTrailingAboveDelta": TRAILING_DELTA_MIN,
+            "maxTrailingAboveDelta": TRAILING_DELTA_MAX,
+            "minTrailingBelowDelta": TRAILING_DELTA_MIN,
+            "maxTrailingBelowDelta": TRAILING_DELTA_MAX,
+        },
+        {
             "filterType": "PERCENT_PRICE_BY_SIDE",
             "bidMultiplierUp": percent.bid_up.to_string(),
             "bidMultiplierDown": percent.bid_down.to_string(),
@@ -192,6 +201,7 @@ fn filters(symbol: &Symbol) -> Value {
             "avgPriceMins": AVERAGE_MINUTES,
         },
         {"filterType": "MAX_NUM_ORDERS", "maxNumOrders": symbol.orders_max},
+        {"filterType": "MAX_NUM_ORDER_LISTS", "maxNumOrderLists": OPEN_LISTS_MAX},
         {"filterType": "MAX_NUM_ALGO_ORDERS", "maxNumAlgoOrders": symbol.algo_orders_max},
     ])
 }

@@ -4,27 +4,21 @@
 //! [`EngineStep`] that a handler returns. A refused request changes no order, with one exception: a cancel-replace can cancel the
 //! old order and fail to place the new one.
 
-use rust_decimal::Decimal;
 use serde_json::{Value, json};
 
 use super::EngineStep;
-use super::symbols::self_trade_rules;
+use super::order_fields::new_order;
 use super::wire::{self, ResponseType};
-use crate::engine::{
-    CancelRestriction, Command, NewOrder, OrderSelector, OrderType, Outcome, SelfTradePrevention, Side,
-    Terms, TimeInForce,
-};
+use crate::deviation::Deviation;
+use crate::engine::{CancelRestriction, Command, Order, OrderSelector, OrderType, Outcome};
 use crate::params::Params;
 use crate::refusal::Refusal;
 use crate::venue::{RequestContext, Venue};
 
-/// Minimum strategy type. Lower ones are reserved for the exchange.
-const STRATEGY_TYPE_MIN: i64 = 1_000_000;
-
 pub(crate) fn place(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<EngineStep, Refusal> {
     let order = new_order(venue, visitor)?;
     let telling = telling(visitor.params, order.order_type)?;
-    venue.count_order(visitor)?;
+    venue.count_orders(visitor, 1)?;
     let product = visitor.product;
     venue.examine(product, &order).map_err(Refusal::of_order)?;
     Ok(Box::new(move |venue| {
@@ -67,8 +61,12 @@ pub(crate) fn cancel(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<
     };
     let product = visitor.product;
     Ok(Box::new(move |venue| {
-        let outcome = venue.command(product, command).map_err(Refusal::of_cancel)?;
-        Ok(wire::canceled(&outcome.orders[0], &cancel_id))
+        let outcome = if venue.segment_mut(product).engine.take_deviation(Deviation::CancelLeavesOrder) {
+            venue.engine(product).clone().apply(venue.now_ms(), command)
+        } else {
+            venue.command(product, command)
+        };
+        Ok(canceled(venue, &outcome.map_err(Refusal::of_cancel)?, &cancel_id).remove(0))
     }))
 }
 
@@ -80,15 +78,29 @@ pub(crate) fn cancel_all(venue: &mut Venue, visitor: &RequestContext<'_>) -> Res
     let product = visitor.product;
     Ok(Box::new(move |venue| {
         let outcome = venue.command(product, command).map_err(Refusal::of_cancel)?;
-        Ok(outcome.orders.iter().map(|order| wire::canceled(order, &cancel_id)).collect())
+        Ok(Value::Array(canceled(venue, &outcome, &cancel_id)))
     }))
+}
+
+/// Formats the orders that a cancel has closed. The legs of a list share one row, which has the fields of the list.
+pub(super) fn canceled(venue: &Venue, outcome: &Outcome, cancel_id: &str) -> Vec<Value> {
+    // The legs of a list have consecutive ids.
+    let groups = outcome.orders.chunk_by(|one, next| one.list_id.is_some() && one.list_id == next.list_id);
+    let row = |orders: &[Order]| {
+        let mut reports: Vec<Value> = orders.iter().map(|order| wire::canceled(order, cancel_id)).collect();
+        match venue.list_of(&orders[0]) {
+            Some(list) => wire::list_with_reports(list, reports),
+            None => reports.remove(0),
+        }
+    };
+    groups.map(row).collect()
 }
 
 /// Cancels an order, then places another. The answer reports both results.
 pub(crate) fn cancel_replace(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<EngineStep, Refusal> {
     let params = visitor.params;
     let goes_on = match params.need("cancelReplaceMode")? {
-        "STOP_ON_FAILURE" => false,
+        "STOP_ON_FAILURE" => venue.deviates(Deviation::ReplaceDespiteFailedCancel),
         "ALLOW_FAILURE" => true,
         _ => return Err(Refusal::invalid("cancelReplaceMode")),
     };
@@ -102,7 +114,7 @@ pub(crate) fn cancel_replace(venue: &mut Venue, visitor: &RequestContext<'_>) ->
     let which = which(params, "cancelOrderId", "cancelOrigClientOrderId")?;
     let restriction = restriction(params)?;
     venue.examine(visitor.product, &order).map_err(Refusal::of_order)?;
-    let beyond_limit = venue.count_order(visitor).err();
+    let beyond_limit = venue.count_orders(visitor, 1).err();
     if let Some(refusal) = &beyond_limit
         && !cancels_beyond_limit
     {
@@ -119,8 +131,8 @@ pub(crate) fn cancel_replace(venue: &mut Venue, visitor: &RequestContext<'_>) ->
     };
     let product = visitor.product;
     Ok(Box::new(move |venue| {
-        let canceled = venue.command(product, command).map_err(Refusal::of_cancel);
-        let canceled = canceled.map(|outcome| wire::canceled(&outcome.orders[0], &cancel_id));
+        let outcome = venue.command(product, command).map_err(Refusal::of_cancel);
+        let canceled = outcome.map(|outcome| canceled(venue, &outcome, &cancel_id).remove(0));
         let mut place = |command| Some(venue.command(product, command).map_err(Refusal::of_order));
         let placed = match (&canceled, beyond_limit) {
             (Ok(_), Some(refusal)) => Some(Err(refusal)),
@@ -185,118 +197,19 @@ fn restriction(params: &Params) -> Result<Option<CancelRestriction>, Refusal> {
     CancelRestriction::parse(word).map(Some).ok_or_else(Refusal::bad_cancel_restrictions)
 }
 
+/// Returns the requested level of detail, by default that of the order type.
 fn telling(params: &Params, order_type: OrderType) -> Result<ResponseType, Refusal> {
+    let is_plain = matches!(order_type, OrderType::Limit | OrderType::Market);
+    let default = if is_plain { ResponseType::Full } else { ResponseType::Ack };
+    Ok(response_type(params)?.unwrap_or(default))
+}
+
+pub(super) fn response_type(params: &Params) -> Result<Option<ResponseType>, Refusal> {
     match params.text("newOrderRespType")? {
-        Some("ACK") => Ok(ResponseType::Ack),
-        Some("RESULT") => Ok(ResponseType::Result),
-        Some("FULL") => Ok(ResponseType::Full),
+        Some("ACK") => Ok(Some(ResponseType::Ack)),
+        Some("RESULT") => Ok(Some(ResponseType::Result)),
+        Some("FULL") => Ok(Some(ResponseType::Full)),
         Some(_) => Err(Refusal::invalid("newOrderRespType")),
-        None if matches!(order_type, OrderType::Limit | OrderType::Market) => Ok(ResponseType::Full),
-        None => Ok(ResponseType::Ack),
+        None => Ok(None),
     }
-}
-
-/// Parses a new order. The required and the forbidden parameters depend on its type.
-fn new_order(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<NewOrder, Refusal> {
-    let params = visitor.params;
-    let symbol = symbol(venue, visitor)?;
-    let side = Side::parse(params.need("side")?).ok_or_else(Refusal::bad_side)?;
-    let order_type = OrderType::parse(params.need("type")?).ok_or_else(Refusal::bad_order_type)?;
-    refuse_unsupported(params)?;
-    let (quantity, quote_quantity) = quantities(params, order_type)?;
-    Ok(NewOrder {
-        account: visitor.account().into(),
-        symbol,
-        client_order_id: params
-            .client_order_id("newClientOrderId")?
-            .unwrap_or_else(|| venue.draw_client_order_id()),
-        side,
-        order_type,
-        time_in_force: time_in_force(params, order_type)?,
-        price: if_wanted(params, "price", order_type.has_price())?,
-        quantity,
-        quote_quantity,
-        stop_price: if_wanted(params, "stopPrice", order_type.has_stop())?,
-        self_trade_prevention: self_trade_prevention(venue, params)?,
-        strategy_id: params.number("strategyId")?,
-        strategy_type: strategy_type(params)?,
-        terms: Terms::default(),
-    })
-}
-
-fn refuse_unsupported(params: &Params) -> Result<(), Refusal> {
-    for (name, msg) in [
-        ("icebergQty", "Iceberg orders are not supported for this symbol."),
-        ("trailingDelta", "Trailing stop orders are not supported for this symbol."),
-        ("pegPriceType", "Pegged orders are not supported for this symbol."),
-        ("pegOffsetType", "Pegged orders are not supported for this symbol."),
-        ("pegOffsetValue", "Pegged orders are not supported for this symbol."),
-    ] {
-        if params.raw(name).is_some() {
-            return Err(Refusal::new(400, -2010, msg));
-        }
-    }
-    Ok(())
-}
-
-fn time_in_force(params: &Params, order_type: OrderType) -> Result<TimeInForce, Refusal> {
-    if !order_type.has_time_in_force() {
-        return match params.raw("timeInForce") {
-            Some(_) => Err(Refusal::not_required("timeInForce")),
-            None => Ok(TimeInForce::Gtc),
-        };
-    }
-    let known = TimeInForce::parse(params.need("timeInForce")?);
-    known.filter(|known| *known != TimeInForce::Gtx).ok_or_else(Refusal::bad_time_in_force)
-}
-
-/// Returns an amount that is either required or forbidden.
-fn if_wanted(params: &Params, name: &str, is_wanted: bool) -> Result<Decimal, Refusal> {
-    match (params.amount(name)?, is_wanted) {
-        (Some(amount), true) if amount.is_zero() => Err(Refusal::message(format!("Invalid {name}."))),
-        (Some(amount), true) => Ok(amount),
-        (None, true) => Err(Refusal::missing(name)),
-        (Some(_), false) => Err(Refusal::not_required(name)),
-        (None, false) => Ok(Decimal::ZERO),
-    }
-}
-
-/// Returns the quantity in the base asset and, for a market order, the amount in the quote asset. One of them is zero.
-fn quantities(params: &Params, order_type: OrderType) -> Result<(Decimal, Decimal), Refusal> {
-    let by_quote = params.raw("quoteOrderQty").is_some();
-    let by_base = params.raw("quantity").is_some();
-    if order_type != OrderType::Market {
-        if_wanted(params, "quoteOrderQty", false)?;
-        return Ok((if_wanted(params, "quantity", true)?, Decimal::ZERO));
-    }
-    match (by_base, by_quote) {
-        (true, true) => Err(Refusal::bad_combination()),
-        (false, false) => Err(Refusal::missing_either("quantity", "quoteOrderQty")),
-        (true, false) => Ok((if_wanted(params, "quantity", true)?, Decimal::ZERO)),
-        (false, true) => Ok((Decimal::ZERO, if_wanted(params, "quoteOrderQty", true)?)),
-    }
-}
-
-/// Returns the self-trade prevention of the order, by default that of its symbol.
-fn self_trade_prevention(venue: &Venue, params: &Params) -> Result<SelfTradePrevention, Refusal> {
-    let rules = self_trade_rules(venue);
-    let Some(word) = params.text("selfTradePreventionMode")? else { return Ok(rules.default) };
-    let mode = match word {
-        // Binance has these modes, but the engine does not.
-        "DECREMENT" | "TRANSFER" => None,
-        _ => Some(
-            SelfTradePrevention::parse(word).ok_or_else(|| Refusal::invalid("selfTradePreventionMode"))?,
-        ),
-    };
-    let allowed = mode.filter(|mode| rules.allowed.contains(mode));
-    let not_allowed = "This symbol does not allow the specified self-trade prevention mode.";
-    allowed.ok_or_else(|| Refusal::message(not_allowed))
-}
-
-fn strategy_type(params: &Params) -> Result<Option<i64>, Refusal> {
-    let strategy_type = params.number("strategyType")?;
-    if strategy_type.is_some_and(|strategy_type| strategy_type < STRATEGY_TYPE_MIN) {
-        return Err(Refusal::new(400, -1134, "`strategyType` was less than 1000000."));
-    }
-    Ok(strategy_type)
 }

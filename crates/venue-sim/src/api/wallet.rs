@@ -1,14 +1,15 @@
 //! The wallet endpoints that trading clients call.
 //!
-//! These endpoints change nothing. Only `tradeFee` can be refused, for an unknown symbol.
+//! These endpoints change nothing. The histories are in [`history`](super::history).
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
+use super::history::plain;
 use super::symbols::named;
-use crate::amount::show;
-use crate::engine::{Product, Symbol};
+use crate::amount::{add, show};
+use crate::engine::{Balance, Product, Symbol};
 use crate::refusal::Refusal;
 use crate::venue::{RequestContext, Venue};
 
@@ -64,4 +65,66 @@ pub(crate) fn trade_fees(venue: &Venue, visitor: &RequestContext<'_>) -> Result<
         .filter(|symbol| wanted.as_ref().is_none_or(|names| names.contains(&symbol.name)))
         .map(fees)
         .collect())
+}
+
+/// Returns the balances that are not zero. Their value in BTC is not computed.
+pub(crate) fn user_assets(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
+    let row = |(asset, balance): (&String, &Balance)| {
+        json!({
+            "asset": asset,
+            "free": plain(balance.free),
+            "locked": plain(balance.locked),
+            "freeze": "0",
+            "withdrawing": "0",
+            "ipoable": "0",
+            "btcValuation": "0",
+        })
+    };
+
+    let wanted = visitor.params.text("asset")?;
+    let holdings = venue.memory(Product::Spot).holdings(visitor.account());
+    let balances = holdings.into_iter().flat_map(|holdings| &holdings.balances);
+    let held = balances.filter(|(asset, balance)| {
+        wanted.is_none_or(|wanted| wanted == *asset) && !add(balance.free, balance.locked).is_zero()
+    });
+    Ok(held.map(row).collect())
+}
+
+/// Returns the permissions of the request's API key.
+pub(crate) fn key_permissions(venue: &Venue, visitor: &RequestContext<'_>) -> Value {
+    let key = visitor.known_key();
+    json!({
+        "ipRestrict": key.may_withdraw,
+        "createTime": venue.begun_ms(),
+        "enableReading": true,
+        "enableWithdrawals": key.may_withdraw,
+        "enableInternalTransfer": false,
+        "enableMargin": false,
+        "enableFutures": key.may_trade(),
+        "permitsUniversalTransfer": false,
+        "enableVanillaOptions": false,
+        "enableFixApiTrade": false,
+        "enableFixReadOnly": false,
+        "enableSpotAndMarginTrading": key.may_trade(),
+        "enablePortfolioMarginTrading": false,
+    })
+}
+
+/// Returns the status of an account that Binance's trading rules have not locked.
+pub(crate) fn trading_status() -> Value {
+    json!({"data": {
+        "isLocked": false,
+        "plannedRecoverTime": 0,
+        "triggerCondition": {"GCR": 150, "IFER": 150, "UFR": 300},
+        "updateTime": 0,
+    }})
+}
+
+/// Returns the announced delistings, one row for each time.
+pub(crate) fn delist_schedule(venue: &Venue) -> Value {
+    let mut by_time: BTreeMap<i64, Vec<&String>> = BTreeMap::new();
+    for (symbol, at_ms) in venue.delist_schedule() {
+        by_time.entry(*at_ms).or_default().push(symbol);
+    }
+    by_time.iter().map(|(at_ms, symbols)| json!({"delistTime": at_ms, "symbols": symbols})).collect()
 }

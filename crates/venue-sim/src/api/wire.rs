@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::{extend, levels};
 use crate::amount::show;
-use crate::engine::{Depth, Event, ExpiryReason, Fill, Order, Rejection, Report, Trade};
+use crate::engine::{Depth, Event, ExpiryReason, Fill, Leg, Order, OrderList, Rejection, Report, Trade};
 use crate::venue::DepthChange;
 
 /// Formats an order as a query returns it.
@@ -15,7 +15,7 @@ pub(crate) fn order(order: &Order) -> Value {
     let mut value = json!({
         "symbol": order.symbol,
         "orderId": order.id,
-        "orderListId": -1,
+        "orderListId": list_id(order.list_id),
         "clientOrderId": order.client_order_id,
         "price": show(order.price),
         "origQty": show(order.quantity),
@@ -46,6 +46,9 @@ fn conditional(value: &mut Value, order: &Order) {
     if let Some(strategy_type) = order.strategy_type {
         value["strategyType"] = json!(strategy_type);
     }
+    if let Some(delta) = order.terms.trailing_delta {
+        extend(value, json!({"trailingDelta": delta, "trailingTime": order.trailing_ms.unwrap_or(-1)}));
+    }
     if order.used_sor {
         extend(value, json!({"usedSor": true, "workingFloor": "SOR"}));
     }
@@ -56,6 +59,56 @@ fn conditional(value: &mut Value, order: &Order) {
     if let Some(reason) = order.expiry_reason {
         value["expiryReason"] = json!(reason.as_str());
     }
+}
+
+/// Formats the id of a list; -1 for an order without one.
+fn list_id(id: Option<u64>) -> Value {
+    id.map_or(json!(-1), Value::from)
+}
+
+/// Formats a list as a query returns it.
+pub(crate) fn list(list: &OrderList) -> Value {
+    let leg = |leg: &Leg| json!({"symbol": list.symbol, "orderId": leg.order_id, "clientOrderId": leg.client_order_id});
+    let (status_type, order_status) = list_status(list);
+    json!({
+        "orderListId": list.id,
+        "contingencyType": "OCO",
+        "listStatusType": status_type,
+        "listOrderStatus": order_status,
+        "listClientOrderId": list.client_id,
+        "transactionTime": list.updated_ms,
+        "symbol": list.symbol,
+        "orders": list.legs.iter().map(leg).collect::<Value>(),
+    })
+}
+
+/// Formats the answer to the placement or the cancel of a list.
+pub(crate) fn list_with_reports(order_list: &OrderList, reports: Vec<Value>) -> Value {
+    let mut value = list(order_list);
+    value["orderReports"] = Value::Array(reports);
+    value
+}
+
+fn list_status(list: &OrderList) -> (&'static str, &'static str) {
+    if list.is_done { ("ALL_DONE", "ALL_DONE") } else { ("EXEC_STARTED", "EXECUTING") }
+}
+
+fn list_event(list: &OrderList, at_ms: i64) -> Value {
+    let leg = |leg: &Leg| json!({"s": list.symbol, "i": leg.order_id, "c": leg.client_order_id});
+    let (status_type, order_status) = list_status(list);
+    json!({
+        "e": "listStatus",
+        "E": at_ms,
+        "s": list.symbol,
+        "g": list.id,
+        "c": "OCO",
+        "l": status_type,
+        "L": order_status,
+        "r": "NONE",
+        "C": list.client_id,
+        "T": list.updated_ms,
+        "O": list.legs.iter().map(leg).collect::<Value>(),
+    })
 }
 
 /// The level of detail in the answer to a new order.
@@ -71,7 +124,7 @@ pub(crate) fn placed(order: &Order, fills: &[Fill], telling: ResponseType) -> Va
     let mut value = json!({
         "symbol": order.symbol,
         "orderId": order.id,
-        "orderListId": -1,
+        "orderListId": list_id(order.list_id),
         "clientOrderId": order.client_order_id,
         "transactTime": order.updated_ms,
     });
@@ -92,7 +145,7 @@ pub(crate) fn canceled(order: &Order, cancel_id: &str) -> Value {
         "symbol": order.symbol,
         "origClientOrderId": order.client_order_id,
         "orderId": order.id,
-        "orderListId": -1,
+        "orderListId": list_id(order.list_id),
         "clientOrderId": cancel_id,
         "transactTime": order.updated_ms,
     });
@@ -120,12 +173,16 @@ fn amounts(value: &mut Value, order: &Order) {
     conditional(value, order);
 }
 
+fn commission_asset(fill: &Fill) -> Option<&str> {
+    Some(fill.commission_asset.as_str()).filter(|asset| !asset.is_empty())
+}
+
 fn fill_of_answer(fill: &Fill) -> Value {
     json!({
         "price": show(fill.price),
         "qty": show(fill.quantity),
         "commission": show(fill.commission),
-        "commissionAsset": fill.commission_asset,
+        "commissionAsset": commission_asset(fill),
         "tradeId": fill.trade_id,
     })
 }
@@ -135,12 +192,12 @@ pub(crate) fn fill(fill: &Fill) -> Value {
     let mut value = json!({
         "symbol": fill.symbol,
         "orderId": fill.order_id,
-        "orderListId": -1,
+        "orderListId": list_id(fill.list_id),
         "price": show(fill.price),
         "qty": show(fill.quantity),
         "quoteQty": show(fill.quote),
         "commission": show(fill.commission),
-        "commissionAsset": fill.commission_asset,
+        "commissionAsset": commission_asset(fill),
         "time": fill.at_ms,
         "isBuyer": fill.is_buyer,
         "isMaker": fill.is_maker,
@@ -153,10 +210,11 @@ pub(crate) fn fill(fill: &Fill) -> Value {
     value
 }
 
-/// Formats an event of the user data stream; `None` for public trades and leverage changes, which it does not contain.
+/// Formats an event of the user data stream; `None` for an event that it does not contain.
 pub(crate) fn event(event: &Event, at_ms: i64) -> Option<Value> {
     match event {
         Event::Report(report) => Some(execution_report(report, at_ms)),
+        Event::List(list) => Some(list_event(list, at_ms)),
         Event::Account { at_ms: changed_ms, balances, .. } => {
             let balance = |(asset, balance): &(String, crate::engine::Balance)| json!({"a": asset, "f": show(balance.free), "l": show(balance.locked)});
             let balances: Vec<Value> = balances.iter().map(balance).collect();
@@ -169,7 +227,7 @@ pub(crate) fn event(event: &Event, at_ms: i64) -> Option<Value> {
             "d": show(*change),
             "T": changed_ms,
         })),
-        Event::Leverage { .. } | Event::Trade(_) => None,
+        Event::Trailed(_) | Event::Leverage { .. } | Event::Trade(_) => None,
     }
 }
 
@@ -230,7 +288,7 @@ fn execution_report(report: &Report, at_ms: i64) -> Value {
         "p": show(order.price),
         "P": show(order.stop_price),
         "F": "0.00000000",
-        "g": -1,
+        "g": list_id(order.list_id),
         "C": report.cancel_id.as_ref().map_or("", |_| order.client_order_id.as_str()),
         "x": report.execution.as_str(),
         "X": order.status.as_str(),
@@ -240,7 +298,7 @@ fn execution_report(report: &Report, at_ms: i64) -> Value {
         "z": show(order.executed),
         "L": last(|fill| fill.price),
         "n": fill.map_or("0".into(), |fill| show(fill.commission)),
-        "N": fill.map(|fill| &fill.commission_asset),
+        "N": fill.and_then(commission_asset),
         "T": report.at_ms,
         "t": fill.map_or(-1, |fill| i64::try_from(fill.trade_id).unwrap_or(i64::MAX)),
         "I": report.id,
@@ -261,6 +319,12 @@ fn conditional_of_report(value: &mut Value, report: &Report) {
     let order = &report.order;
     if let Some(working_ms) = order.working_ms {
         value["W"] = json!(working_ms);
+    }
+    if let Some(delta) = order.terms.trailing_delta {
+        value["d"] = json!(delta);
+    }
+    if let Some(trailing_ms) = order.trailing_ms {
+        value["D"] = json!(trailing_ms);
     }
     if let Some(id) = order.strategy_id {
         value["j"] = json!(id);

@@ -62,10 +62,6 @@ impl Account {
         });
     }
 
-    pub(crate) fn pay_from_locked(&mut self, asset: &str, amount: Decimal) {
-        self.change(asset, |balance| balance.locked = sub(balance.locked, amount));
-    }
-
     pub(crate) fn receive(&mut self, asset: &str, amount: Decimal) {
         self.change(asset, |balance| balance.free = add(balance.free, amount));
     }

@@ -4,7 +4,7 @@
 
 use rust_decimal::Decimal;
 
-use super::{Fill, NewOrder, Order, SymbolStatus};
+use super::{Fill, ListSelector, NewList, NewOrder, Order, SymbolStatus};
 use crate::wire_enum::words;
 
 words! {
@@ -29,6 +29,15 @@ pub enum Command {
     /// Places an order whose request has cancelled another one. Only for such an order does the account's stream report a
     /// rejection, as at Binance (enums.md, execution type `REJECTED`).
     Replace(NewOrder),
+    PlaceList(Box<NewList>),
+    /// Cancels the open legs of a list.
+    CancelList {
+        account: String,
+        symbol: String,
+        which: ListSelector,
+        cancel_id: String,
+    },
+    /// Cancels an order, and with a leg its whole list.
     Cancel {
         account: String,
         symbol: String,
@@ -54,6 +63,11 @@ pub enum Command {
         symbol: String,
         order_id: u64,
         quantity: Decimal,
+    },
+    /// Lets the market trade at this price: fills the resting orders up to it, and triggers stops.
+    MovePrice {
+        symbol: String,
+        price: Decimal,
     },
     /// Reduces a resting spot order to `quantity`. It keeps its id and its priority, and gets a new client order id.
     Amend {

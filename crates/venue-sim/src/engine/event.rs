@@ -5,6 +5,7 @@
 use rust_decimal::Decimal;
 use serde::{Deserialize, Serialize};
 
+use super::list::OrderList;
 use super::order::{Order, Side};
 use super::position::Position;
 use super::rejection::Rejection;
@@ -28,6 +29,10 @@ words! {
 #[derive(Clone, Debug, PartialEq)]
 pub enum Event {
     Report(Box<Report>),
+    /// A list was placed, or has ended.
+    List(Box<OrderList>),
+    /// A trailing stop has followed the price. Queries show that; no stream reports it.
+    Trailed(Box<Order>),
     /// The balances and positions of an account that a command may have changed.
     Account {
         account: String,
@@ -53,6 +58,21 @@ pub enum Event {
     },
     /// A trade between two orders, as the public market data shows it.
     Trade(Trade),
+}
+
+impl Event {
+    /// Returns the account that the event concerns; `None` for public market data.
+    pub(crate) fn account(&self) -> Option<&str> {
+        match self {
+            Event::Report(report) => Some(&report.order.account),
+            Event::List(list) => Some(&list.account),
+            Event::Trailed(order) => Some(&order.account),
+            Event::Account { account, .. }
+            | Event::Leverage { account, .. }
+            | Event::Transfer { account, .. } => Some(account),
+            Event::Trade(_) => None,
+        }
+    }
 }
 
 /// The cause of a change in an account.
@@ -94,6 +114,8 @@ pub struct Fill {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub allocation_id: Option<u64>,
     pub order_id: u64,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub list_id: Option<u64>,
     pub account: String,
     pub symbol: String,
     #[serde(with = "text")]
@@ -104,6 +126,7 @@ pub struct Fill {
     pub quote: Decimal,
     #[serde(with = "text")]
     pub commission: Decimal,
+    /// Empty if the fee was waived.
     pub commission_asset: String,
     /// Realized profit of the position that this fill closed; futures only.
     #[serde(with = "text")]
@@ -120,6 +143,7 @@ impl Fill {
             trade_id: trade.id,
             allocation_id: None,
             order_id: order.id,
+            list_id: order.list_id,
             account: order.account.clone(),
             symbol: order.symbol.clone(),
             price: trade.price,

@@ -6,11 +6,13 @@
 use rust_decimal::Decimal;
 
 use super::account::HOUSE;
+use super::list::NewList;
 use super::market::Market;
 use super::order::{NewOrder, OrderType, Side};
 use super::rejection::{Breach, Rejection};
 use super::symbol::{PercentBySide, Product, Range};
 use crate::amount::{is_multiple, mul};
+use crate::limits::{OPEN_LISTS_MAX, TRAILING_DELTA_MAX, TRAILING_DELTA_MIN};
 
 /// Checks a new order against every filter of its symbol.
 pub(crate) fn check(new: &NewOrder, market: &Market, at_ms: i64) -> Result<(), Rejection> {
@@ -24,8 +26,13 @@ pub(crate) fn check(new: &NewOrder, market: &Market, at_ms: i64) -> Result<(), R
             percent(new.side, new.price, reference, &symbol.percent)?;
         }
     }
-    if new.order_type.has_stop() {
+    if new.has_stop_price() {
         within(new.stop_price, &symbol.price, "PRICE_FILTER")?;
+    }
+    if let Some(delta) = new.terms.trailing_delta {
+        let range =
+            Range { min: TRAILING_DELTA_MIN.into(), max: TRAILING_DELTA_MAX.into(), step: Decimal::ZERO };
+        within(delta.into(), &range, "TRAILING_DELTA")?;
     }
     if new.quote_quantity.is_zero() && !new.terms.close_position {
         within(new.quantity, &symbol.lot, "LOT_SIZE")?;
@@ -36,7 +43,15 @@ pub(crate) fn check(new: &NewOrder, market: &Market, at_ms: i64) -> Result<(), R
     if !new.terms.reduce_only && !new.terms.close_position {
         notional(new, market, reference)?;
     }
-    if new.account != HOUSE { counts(new, market) } else { Ok(()) }
+    if new.account != HOUSE { counts(&[new], market) } else { Ok(()) }
+}
+
+/// Checks the limits that count both legs of a list, or the list itself.
+pub(crate) fn check_list(new: &NewList, market: &Market) -> Result<(), Rejection> {
+    counts(&[&new.stop_loss, &new.take_profit], market)?;
+
+    let open_lists = market.lists.values().filter(|list| list.account == new.stop_loss.account);
+    at_most(open_lists.count() + 1, OPEN_LISTS_MAX, "MAX_NUM_ORDER_LISTS")
 }
 
 fn within(amount: Decimal, range: &Range, filter: &'static str) -> Result<(), Rejection> {
@@ -69,16 +84,19 @@ fn notional(new: &NewOrder, market: &Market, average: Decimal) -> Result<(), Rej
     within(notional, &Range { min: market.symbol.notional_min, max, step: Decimal::ZERO }, "NOTIONAL")
 }
 
-fn counts(new: &NewOrder, market: &Market) -> Result<(), Rejection> {
-    let own = || market.open.values().filter(|order| order.account == new.account);
-    if own().count() >= market.symbol.orders_max {
-        let most = Decimal::from(market.symbol.orders_max);
-        return Err(Rejection::Filter("MAX_NUM_ORDERS", Breach::Above(most)));
+/// Checks that the account has room for these new orders.
+fn counts(new: &[&NewOrder], market: &Market) -> Result<(), Rejection> {
+    let own = || market.open.values().filter(|order| order.account == new[0].account);
+    at_most(own().count() + new.len(), market.symbol.orders_max, "MAX_NUM_ORDERS")?;
+
+    let new_stops = new.iter().filter(|order| order.order_type.has_stop()).count();
+    if new_stops == 0 {
+        return Ok(());
     }
-    let waiting = || own().filter(|order| !order.is_working).count();
-    if new.order_type.has_stop() && waiting() >= market.symbol.algo_orders_max {
-        let most = Decimal::from(market.symbol.algo_orders_max);
-        return Err(Rejection::Filter("MAX_NUM_ALGO_ORDERS", Breach::Above(most)));
-    }
-    Ok(())
+    let pending_stops = own().filter(|order| !order.is_working).count();
+    at_most(pending_stops + new_stops, market.symbol.algo_orders_max, "MAX_NUM_ALGO_ORDERS")
+}
+
+fn at_most(count: usize, max: usize, filter: &'static str) -> Result<(), Rejection> {
+    if count > max { Err(Rejection::Filter(filter, Breach::Above(max.into()))) } else { Ok(()) }
 }

@@ -10,10 +10,12 @@ use rust_decimal::Decimal;
 
 use super::book::Book;
 use super::event::Trade;
-use super::order::{Order, OrderType, Side};
+use super::list::OrderList;
+use super::order::{Order, Side};
 use super::position::Position;
 use super::symbol::{Product, Symbol, SymbolStatus};
-use crate::amount::{add, mul, sub};
+use crate::amount::{Rounding, add, mul, sub};
+use crate::deviation::COARSE_PLACES;
 use crate::limits::{AVERAGE_MINUTES, TRADES_KEPT};
 
 /// A symbol with its open orders.
@@ -25,7 +27,13 @@ pub(crate) struct Market {
     pub(crate) product: Product,
     pub(crate) symbol: Symbol,
     pub(crate) status: SymbolStatus,
+    /// The direction in which the quote amount of a spot trade is rounded.
+    pub(crate) rounding: Rounding,
+    /// Whether the deviation `coarse_quote_amount` is active.
+    pub(crate) has_coarse_amounts: bool,
     pub(crate) open: BTreeMap<u64, Order>,
+    /// The lists that have an open leg.
+    pub(crate) lists: BTreeMap<u64, OrderList>,
     pub(crate) book: Book,
     /// Orders that have not reached their stop price yet.
     pub(crate) stops: BTreeSet<u64>,
@@ -50,7 +58,10 @@ impl Market {
         Market {
             product,
             status: SymbolStatus::Trading,
+            rounding: Rounding::Down,
+            has_coarse_amounts: false,
             open: BTreeMap::new(),
+            lists: BTreeMap::new(),
             book: Book::default(),
             stops: BTreeSet::new(),
             by_client_id: BTreeMap::new(),
@@ -129,6 +140,12 @@ impl Market {
         self.open.get(id)
     }
 
+    /// Returns the order ids of the open legs of a list.
+    pub(crate) fn open_legs(&self, list_id: u64) -> Vec<u64> {
+        let legs = self.lists.get(&list_id).into_iter().flat_map(|list| &list.legs);
+        legs.map(|leg| leg.order_id).filter(|id| self.open.contains_key(id)).collect()
+    }
+
     pub(crate) fn record(&mut self, trade: Trade) {
         self.last_price = trade.price;
         self.trades.push_back(trade);
@@ -162,30 +179,37 @@ impl Market {
         prices.map(|(price, _)| (price, self.quantity_at(side, price))).collect()
     }
 
-    /// Returns whether the last price has reached `stop_price`.
-    pub(crate) fn is_reached(&self, order_type: OrderType, side: Side, stop_price: Decimal) -> bool {
-        let is_loss = matches!(order_type, OrderType::StopLoss | OrderType::StopLossLimit);
-        if is_loss == (side == Side::Buy) {
-            self.last_price >= stop_price
-        } else {
-            self.last_price <= stop_price
+    /// Returns the oldest stop that triggers at the last price.
+    pub(crate) fn reached(&self) -> Option<u64> {
+        self.stops.iter().copied().find(|id| self.open[id].triggers_at(self.last_price))
+    }
+
+    /// Returns the first resting order that a move of the market to `price` fills.
+    pub(crate) fn first_passed(&self, price: Decimal) -> Option<u64> {
+        let bid = self.book.levels(Side::Buy).next().filter(|(bid, _)| *bid >= price);
+        let ask = self.book.levels(Side::Sell).next().filter(|(ask, _)| *ask <= price);
+        bid.or(ask).and_then(|(_, ids)| ids.front().copied())
+    }
+
+    /// Returns the quote amount of a trade. On spot it changes balances, which have eight decimal places.
+    pub(crate) fn amount(&self, price: Decimal, quantity: Decimal) -> Decimal {
+        match self.product {
+            Product::Spot if self.has_coarse_amounts => mul(price, quantity).trunc_with_scale(COARSE_PLACES),
+            Product::Spot => self.rounding.apply(mul(price, quantity)),
+            Product::Futures => mul(price, quantity),
         }
     }
 
-    /// Returns the oldest stop that the last price has reached.
-    pub(crate) fn reached(&self) -> Option<u64> {
-        let reached = |id: &&u64| {
-            let order = &self.open[id];
-            self.is_reached(order.order_type, order.side, order.stop_price)
-        };
-        self.stops.iter().find(reached).copied()
+    /// Returns the most that one trade of this quantity costs, in any direction of rounding.
+    pub(crate) fn cost_max(price: Decimal, quantity: Decimal) -> Decimal {
+        Rounding::Up.apply(mul(price, quantity))
     }
 
     /// Returns the amount that an order must lock to be accepted. `planned_quote` is what a market buy spends at once.
     pub(crate) fn needs(order: &Order, planned_quote: Decimal) -> Decimal {
         match order.side {
             Side::Sell => order.remaining(),
-            Side::Buy if order.order_type.has_price() => mul(order.price, order.remaining()),
+            Side::Buy if order.order_type.has_price() => Market::cost_max(order.price, order.remaining()),
             Side::Buy => planned_quote,
         }
     }
@@ -203,14 +227,16 @@ impl Market {
         self.pays(side.other())
     }
 
-    /// Returns the part of `locked` that a fill of `quantity` uses up.
+    /// Returns the part of `locked` that an order no longer needs after a fill. The order does not contain the fill yet.
     pub(crate) fn used(product: Product, order: &Order, quantity: Decimal, quote: Decimal) -> Decimal {
         if product == Product::Futures {
             return Decimal::ZERO;
         }
         match order.side {
             Side::Sell => quantity,
-            Side::Buy if order.order_type.has_price() => mul(order.price, quantity),
+            Side::Buy if order.order_type.has_price() => {
+                sub(order.locked, Market::cost_max(order.price, sub(order.remaining(), quantity)))
+            }
             Side::Buy => quote,
         }
     }

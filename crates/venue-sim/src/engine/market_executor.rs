@@ -15,9 +15,11 @@ use super::order::{ExpiryReason, NewOrder, Order, OrderStatus, OrderType, SelfTr
 use super::plan::{Plan, Step};
 use super::position::Margin;
 use super::rejection::Rejection;
+use super::stop;
 use super::symbol::{Product, SymbolStatus};
-use super::{Commission, HOUSE, Terms};
-use crate::amount::{add, mul, share, sub};
+use super::{Charges, Commission, HOUSE, Side, Terms};
+use crate::amount::{Rounding, add, mul, share, sub};
+use crate::deviation::HIDDEN_FEE_RATE;
 
 /// Units of the fee asset that one unit of any quote asset buys: its price is 500.
 const FEE_ASSET_PER_QUOTE: Decimal = Decimal::from_parts(2, 0, 0, false, 3);
@@ -30,9 +32,13 @@ pub(crate) struct MarketExecutor<'a> {
     pub(crate) accounts: &'a mut BTreeMap<String, Account>,
     pub(crate) fees: &'a mut BTreeMap<String, Decimal>,
     pub(crate) commission: Commission,
-    pub(crate) fee_asset: Option<&'a str>,
+    pub(crate) charges: &'a Charges,
+    /// Whether the deviation `hidden_fee` is active.
+    pub(crate) hides_fee: bool,
     pub(crate) report_ids: &'a mut u64,
     pub(crate) events: &'a mut Vec<Event>,
+    /// The place in `events` at which those of this command begin.
+    pub(crate) first_event: usize,
     pub(crate) at_ms: i64,
     /// Whether the account's stream reports a rejected new order. The caller gets the rejection in any case.
     pub(crate) reports_rejections: bool,
@@ -73,7 +79,7 @@ impl MarketExecutor<'_> {
         Ok(id)
     }
 
-    fn check(&self, new: &NewOrder) -> Result<(), Rejection> {
+    pub(super) fn check(&self, new: &NewOrder) -> Result<(), Rejection> {
         if self.market.status != SymbolStatus::Trading {
             return Err(Rejection::MarketClosed);
         }
@@ -81,8 +87,8 @@ impl MarketExecutor<'_> {
             return Err(Rejection::DuplicateOrder);
         }
         filter::check(new, self.market, self.at_ms)?;
-        let reached = |market: &Market| market.is_reached(new.order_type, new.side, new.stop_price);
-        if new.order_type.has_stop() && reached(self.market) {
+        let last_price = self.market.last_price;
+        if new.has_stop_price() && stop::is_reached(new.order_type, new.side, new.stop_price, last_price) {
             return Err(Rejection::WouldTriggerImmediately);
         }
         Ok(())
@@ -91,7 +97,10 @@ impl MarketExecutor<'_> {
     /// Checks that the account can pay for the order, and locks the money on spot.
     fn secure(&mut self, order: &mut Order, planned_quote: Decimal) -> Result<(), Rejection> {
         let (can, otherwise) = match self.market.product {
-            Product::Spot => (self.lock(order, planned_quote), Rejection::InsufficientBalance),
+            Product::Spot => {
+                let needs = Market::needs(order, planned_quote);
+                (self.lock(order, needs), Rejection::InsufficientBalance)
+            }
             Product::Futures => (self.affords(order, planned_quote), Rejection::InsufficientMargin),
         };
         if can { Ok(()) } else { Err(otherwise) }
@@ -123,9 +132,9 @@ impl MarketExecutor<'_> {
         !order.quantity.is_zero()
     }
 
-    /// Locks what the order needs beyond its locked amount. Returns false if the account does not have it.
-    fn lock(&mut self, order: &mut Order, planned_quote: Decimal) -> bool {
-        let needs = sub(Market::needs(order, planned_quote), order.locked);
+    /// Raises or lowers the locked balance of an order to `total`. Returns false if the account does not have it.
+    pub(super) fn lock(&mut self, order: &mut Order, total: Decimal) -> bool {
+        let needs = sub(total, order.locked);
         let asset = self.market.pays(order.side);
         let account = self.accounts.get_mut(&order.account).expect("an order has an account");
         if !account.can_lock(asset, needs) {
@@ -136,7 +145,7 @@ impl MarketExecutor<'_> {
         true
     }
 
-    fn admit(&mut self, mut order: Order, is_working: bool) {
+    pub(super) fn admit(&mut self, mut order: Order, is_working: bool) {
         order.is_working = is_working;
         order.working_ms = is_working.then_some(self.at_ms);
         self.market.admit(order.clone());
@@ -184,40 +193,77 @@ impl MarketExecutor<'_> {
             Step::Trade { maker, price, quantity } => self.trade(taker, maker, price, quantity),
             Step::Prevent { maker, price, mode } => {
                 let match_id = self.market.next_match_id();
+                let [of_taker, of_maker] = [taker, maker].map(|id| self.market.open[&id].remaining());
                 if mode != SelfTradePrevention::ExpireMaker {
-                    self.prevent(taker, maker, match_id, price);
+                    self.prevent(
+                        taker,
+                        Prevention { match_id, counter_order_id: maker, price, quantity: of_taker },
+                    );
                 }
                 if mode != SelfTradePrevention::ExpireTaker {
-                    self.prevent(maker, taker, match_id, price);
+                    self.prevent(
+                        maker,
+                        Prevention { match_id, counter_order_id: taker, price, quantity: of_maker },
+                    );
                 }
+            }
+            Step::Decrement { maker, price, quantity } => {
+                let match_id = self.market.next_match_id();
+                self.prevent(taker, Prevention { match_id, counter_order_id: maker, price, quantity });
+                self.prevent(maker, Prevention { match_id, counter_order_id: taker, price, quantity });
             }
         }
     }
 
     /// Executes a trade between two open orders.
     pub(crate) fn trade(&mut self, taker: u64, maker: u64, price: Decimal, quantity: Decimal) {
+        let is_buyer_maker = self.market.open[&maker].side == Side::Buy;
+        let buyer = if is_buyer_maker { maker } else { taker };
         let trade = Trade {
             id: self.market.next_trade_id(),
             symbol: self.market.symbol.name.clone(),
             price,
             quantity,
-            quote: mul(price, quantity),
+            quote: self.payable_amount(buyer, price, quantity),
             at_ms: self.at_ms,
-            is_buyer_maker: self.market.open[&maker].side == super::Side::Buy,
+            is_buyer_maker,
         };
-        self.market.record(trade.clone());
         self.settle(taker, &trade, false);
         self.settle(maker, &trade, true);
+        self.publish(trade);
+    }
+
+    /// Returns the quote amount of a trade. Fills that are each rounded up can cost more than their order has locked; if the
+    /// buyer has nothing else, the amount is rounded down.
+    fn payable_amount(&self, buyer: u64, price: Decimal, quantity: Decimal) -> Decimal {
+        let amount = self.market.amount(price, quantity);
+        let order = &self.market.open[&buyer];
+        let beyond_lock = sub(amount, Market::used(self.market.product, order, quantity, amount));
+        if self.accounts[&order.account].can_lock(&self.market.symbol.quote, beyond_lock) {
+            return amount;
+        }
+        Rounding::Down.apply(mul(price, quantity))
+    }
+
+    /// Makes a trade the last one of the market, which trailing stops follow.
+    fn publish(&mut self, trade: Trade) {
+        for id in &self.market.stops {
+            let order = self.market.open.get_mut(id).expect("a pending stop is open");
+            if order.trail(trade.price, self.at_ms) {
+                self.events.push(Event::Trailed(Box::new(order.clone())));
+            }
+        }
+        self.market.record(trade.clone());
         self.events.push(Event::Trade(trade));
     }
 
     /// Settles one side of a trade: updates the order and its account, and reports the fill.
     fn settle(&mut self, id: u64, trade: &Trade, is_maker: bool) {
         let order = self.market.open.get_mut(&id).expect("only open orders trade");
+        let used = Market::used(self.market.product, order, trade.quantity, trade.quote);
         order.executed = add(order.executed, trade.quantity);
         order.executed_quote = add(order.executed_quote, trade.quote);
         order.updated_ms = self.at_ms;
-        let used = Market::used(self.market.product, order, trade.quantity, trade.quote);
         order.locked = sub(order.locked, used);
         let is_filled = order.remaining().is_zero();
         order.status = if is_filled { OrderStatus::Filled } else { OrderStatus::PartiallyFilled };
@@ -235,26 +281,38 @@ impl MarketExecutor<'_> {
         } else if is_maker {
             self.market.book.touch(&order);
         }
-        self.report(order, Execution::Trade, |report| report.fill = Some(fill));
+        self.report(order.clone(), Execution::Trade, |report| report.fill = Some(fill));
+        self.expire_other_leg(&order);
+        self.end_list(&order);
     }
 
     fn pay(&mut self, order: &Order, trade: &Trade, used: Decimal, is_maker: bool) -> Fill {
-        let is_buyer = order.side == super::Side::Buy;
+        let is_buyer = order.side == Side::Buy;
         let (paid, got) =
             if is_buyer { (trade.quote, trade.quantity) } else { (trade.quantity, trade.quote) };
         let (pays, gets) = (self.market.pays(order.side), self.market.gets(order.side));
         let rate = self.commission.rate(&order.account, is_maker);
         let account = self.accounts.get_mut(&order.account).expect("an order has an account");
-        account.pay_from_locked(pays, paid);
-        account.unlock(pays, sub(used, paid));
-        let in_fee_asset =
-            self.fee_asset.map(|asset| (asset, share(trade.quote, rate * FEE_ASSET_PER_QUOTE)));
+        account.unlock(pays, used);
+        account.withdraw(pays, paid);
+        if self.charges.are_waived {
+            account.receive(gets, got);
+            return Fill::of(order, trade, is_maker);
+        }
+
+        let fee_asset = self.charges.fee_asset.as_deref();
+        let in_fee_asset = fee_asset.map(|asset| (asset, share(trade.quote, rate * FEE_ASSET_PER_QUOTE)));
         let (asset, commission) = in_fee_asset
             .filter(|(asset, fee)| !fee.is_zero() && account.of(asset).free >= *fee)
             .unwrap_or((gets, share(got, rate)));
-        account.receive(gets, got);
+        let hidden = if self.hides_fee { share(got, HIDDEN_FEE_RATE) } else { Decimal::ZERO };
+        account.receive(gets, sub(got, hidden));
         account.withdraw(asset, commission);
+
         let asset = asset.to_owned();
+        if !hidden.is_zero() {
+            self.keep(gets.to_owned(), hidden);
+        }
         self.keep(asset.clone(), commission);
         Fill { commission, commission_asset: asset, ..Fill::of(order, trade, is_maker) }
     }
@@ -278,23 +336,33 @@ impl MarketExecutor<'_> {
         *fees = add(*fees, commission);
     }
 
-    /// Expires an order that would have traded with its own account.
-    fn prevent(&mut self, id: u64, counter_order_id: u64, match_id: u64, price: Decimal) {
+    /// Expires the quantity with which an order would have traded with its own account.
+    fn prevent(&mut self, id: u64, prevention: Prevention) {
         let order = self.market.open.get_mut(&id).expect("only open orders meet");
-        let quantity = order.remaining();
-        order.prevented = add(order.prevented, quantity);
-        order.prevented_match_id = Some(match_id);
-        let prevention = Prevention { match_id, counter_order_id, price, quantity };
-        self.close(id, OrderStatus::ExpiredInMatch, Execution::TradePrevention, |report| {
-            report.prevention = Some(prevention);
-        });
+        order.prevented = add(order.prevented, prevention.quantity);
+        order.prevented_match_id = Some(prevention.match_id);
+        order.updated_ms = self.at_ms;
+        let mut order = order.clone();
+        let with = |report: &mut Report| report.prevention = Some(prevention);
+
+        if order.remaining().is_zero() {
+            self.close(id, OrderStatus::ExpiredInMatch, Execution::TradePrevention, with);
+        } else {
+            let needs = Market::needs(&order, order.locked);
+            assert!(self.lock(&mut order, needs), "a smaller order needs no more balance");
+            self.market.amend(order.clone());
+            self.report(order.clone(), Execution::TradePrevention, with);
+        }
+        self.expire_other_leg(&order);
     }
 
-    /// Cancels an open order on request of the account.
-    pub(crate) fn cancel(&mut self, id: u64, cancel_id: String) {
-        self.close(id, OrderStatus::Canceled, Execution::Canceled, |report| {
-            report.cancel_id = Some(cancel_id);
-        });
+    /// Cancels open orders on request of the account.
+    pub(crate) fn cancel(&mut self, ids: &[u64], cancel_id: &str) {
+        for id in ids {
+            self.close(*id, OrderStatus::Canceled, Execution::Canceled, |report| {
+                report.cancel_id = Some(cancel_id.into());
+            });
+        }
     }
 
     /// Reduces a resting spot order to `quantity`, and gives it a new client order id.
@@ -324,9 +392,7 @@ impl MarketExecutor<'_> {
     pub(crate) fn cancel_all(&mut self, account: &str, cancel_id: &str) -> Vec<u64> {
         let own = self.market.open.values().filter(|order| order.account == account);
         let ids: Vec<u64> = own.map(|order| order.id).collect();
-        for id in &ids {
-            self.cancel(*id, cancel_id.into());
-        }
+        self.cancel(&ids, cancel_id);
         ids
     }
 
@@ -334,10 +400,28 @@ impl MarketExecutor<'_> {
     pub(crate) fn expire(&mut self, id: u64, reason: ExpiryReason) {
         let order = self.market.open.get_mut(&id).expect("only an open order expires");
         order.expiry_reason = Some(reason);
-        self.close(id, OrderStatus::Expired, Execution::Expired, |_| {});
+        let order = self.close(id, OrderStatus::Expired, Execution::Expired, |_| {});
+        if reason != ExpiryReason::OcoTrigger {
+            self.expire_other_leg(&order);
+        }
     }
 
-    fn close(&mut self, id: u64, status: OrderStatus, execution: Execution, with: impl FnOnce(&mut Report)) {
+    /// Expires every order of the market, and returns their ids.
+    pub(crate) fn expire_all(&mut self) -> Vec<u64> {
+        let ids = self.market.open.keys().copied().collect();
+        while let Some(id) = self.market.open.keys().next().copied() {
+            self.expire(id, ExpiryReason::ExchangeCanceled);
+        }
+        ids
+    }
+
+    fn close(
+        &mut self,
+        id: u64,
+        status: OrderStatus,
+        execution: Execution,
+        with: impl FnOnce(&mut Report),
+    ) -> Order {
         let mut order = self.market.forget(id);
         if self.market.product == Product::Spot {
             let pays = self.market.pays(order.side);
@@ -347,7 +431,9 @@ impl MarketExecutor<'_> {
         }
         order.status = status;
         order.updated_ms = self.at_ms;
-        self.report(order, execution, with);
+        self.report(order.clone(), execution, with);
+        self.end_list(&order);
+        order
     }
 
     /// Triggers every stop that the last price has reached. One stop can trigger the next.
@@ -355,6 +441,7 @@ impl MarketExecutor<'_> {
         while let Some(id) = self.market.reached() {
             self.market.stops.remove(&id);
             let mut order = self.market.open[&id].clone();
+            self.expire_other_leg(&order);
             let reduces = self.cut(&mut order);
             let plan = Plan::of(&order, self.market);
             let may_work = reduces && (!order.only_makes() || plan.steps.is_empty());
@@ -395,6 +482,26 @@ impl MarketExecutor<'_> {
         self.admit(taker, true);
         self.trade(taker_id, id, price, quantity);
         self.hold_to_positions();
+        self.trigger();
+    }
+
+    /// Lets the market trade at `price`, after it has filled the resting orders on its way there.
+    pub(crate) fn move_price(&mut self, price: Decimal) {
+        while let Some(id) = self.market.first_passed(price) {
+            self.fill(id, self.market.open[&id].remaining());
+        }
+
+        let quantity = self.market.symbol.lot.min;
+        let trade = Trade {
+            id: self.market.next_trade_id(),
+            symbol: self.market.symbol.name.clone(),
+            price,
+            quantity,
+            quote: self.market.amount(price, quantity),
+            at_ms: self.at_ms,
+            is_buyer_maker: price < self.market.last_price,
+        };
+        self.publish(trade);
         self.trigger();
     }
 

@@ -9,6 +9,7 @@ mod book;
 mod command;
 mod event;
 mod filter;
+mod list;
 mod market;
 mod market_executor;
 mod order;
@@ -17,15 +18,18 @@ mod position;
 mod queries;
 mod rejection;
 mod resume;
+mod stop;
 mod symbol;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use rust_decimal::Decimal;
 
+pub use crate::amount::Rounding;
 pub use account::HOUSE;
 pub use command::{CancelRestriction, Command, OrderSelector, Outcome};
 pub use event::{Balance, Cause, Event, Execution, Fill, Prevention, Report, Trade};
+pub use list::{Leg, ListSelector, NewList, OrderList};
 pub use order::{
     ExpiryReason, NewOrder, Order, OrderStatus, OrderType, SelfTradePrevention, Side, Terms, TimeInForce,
     WorkingType,
@@ -37,6 +41,7 @@ pub use resume::UnknownSymbol;
 pub(crate) use resume::{EngineMarks, MarketMarks};
 pub use symbol::{PercentBySide, Product, Range, Symbol, SymbolStatus};
 
+use crate::deviation::Deviation;
 use account::Account;
 use market::Market;
 use market_executor::MarketExecutor;
@@ -73,6 +78,15 @@ impl Commission {
     }
 }
 
+/// The settings that change how spot fees are charged.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Charges {
+    /// Asset in which fees are paid while an account has enough of it, as BNB at Binance.
+    pub(crate) fee_asset: Option<String>,
+    /// Whether fills have neither a commission nor a commission asset.
+    pub(crate) are_waived: bool,
+}
+
 /// All markets and accounts of one product.
 ///
 /// Invariant: for each asset, all balances and fees add up to the deposits; for futures, minus the cost of open positions.
@@ -83,9 +97,11 @@ pub struct Engine {
     accounts: BTreeMap<String, Account>,
     fees: BTreeMap<String, Decimal>,
     commission: Commission,
-    /// Asset in which Spot fees are paid while an account has enough of it, as BNB at Binance.
-    pub(crate) fee_asset: Option<String>,
+    pub(crate) charges: Charges,
+    deviations: BTreeSet<Deviation>,
     report_ids: u64,
+    /// Each list also uses report ids, so its id is never the highest.
+    list_ids: u64,
     events: Vec<Event>,
 }
 
@@ -101,10 +117,39 @@ impl Engine {
             accounts: accounts.iter().chain(&[HOUSE]).map(named).collect(),
             fees: BTreeMap::new(),
             commission,
-            fee_asset: None,
+            charges: Charges::default(),
+            deviations: BTreeSet::new(),
             report_ids: 0,
+            list_ids: 0,
             events: Vec::new(),
         }
+    }
+
+    /// Sets the direction in which the quote amounts of new spot trades are rounded. The default is down.
+    pub fn set_rounding(&mut self, rounding: Rounding) {
+        for market in self.markets.values_mut() {
+            market.rounding = rounding;
+        }
+    }
+
+    pub fn rounding(&self) -> Rounding {
+        self.markets.values().next().map_or(Rounding::Down, |market| market.rounding)
+    }
+
+    pub(crate) fn deviations(&self) -> &BTreeSet<Deviation> {
+        &self.deviations
+    }
+
+    pub(crate) fn set_deviations(&mut self, deviations: BTreeSet<Deviation>) {
+        for market in self.markets.values_mut() {
+            market.has_coarse_amounts = deviations.contains(&Deviation::CoarseQuoteAmount);
+        }
+        self.deviations = deviations;
+    }
+
+    /// Ends a deviation that applies only once. Returns whether it was active.
+    pub(crate) fn take_deviation(&mut self, deviation: Deviation) -> bool {
+        self.deviations.remove(&deviation)
     }
 
     /// Executes a command at `at_ms`, in milliseconds since 1970.
@@ -134,9 +179,24 @@ impl Engine {
                 Ok(vec![self.execute_on(&symbol, at_ms, place)??])
             }
             Command::Cancel { account, symbol, which, cancel_id, restriction } => {
-                let id = self.cancellable(&account, &symbol, &which, restriction)?;
-                self.execute_on(&symbol, at_ms, |floor| floor.cancel(id, cancel_id))?;
-                Ok(vec![id])
+                let ids = self.cancellable(&account, &symbol, &which, restriction)?;
+                self.execute_on(&symbol, at_ms, |floor| floor.cancel(&ids, &cancel_id))?;
+                Ok(ids)
+            }
+            Command::PlaceList(new) => {
+                let symbol = new.stop_loss.symbol.clone();
+                let list_id = self.list_ids + 1;
+                let ids = self.execute_on(&symbol, at_ms, |floor| floor.place_list(list_id, *new))??;
+                self.list_ids = list_id;
+                Ok(ids)
+            }
+            Command::CancelList { account, symbol, which, cancel_id } => {
+                let market = self.closable(&symbol)?;
+                let list = market.lists.values().find(|list| which.selects(&account, list));
+                let legs = market.open_legs(list.ok_or(Rejection::UnknownList)?.id);
+                let ids = self.canceled_with(market, &market.open[&legs[0]]);
+                self.execute_on(&symbol, at_ms, |floor| floor.cancel(&ids, &cancel_id))?;
+                Ok(ids)
             }
             Command::CancelAll { account, symbol, cancel_id } => {
                 self.closable(&symbol)?;
@@ -171,6 +231,10 @@ impl Engine {
                 floor.fill(order_id, quantity);
                 vec![order_id]
             }),
+            Command::MovePrice { symbol, price } => {
+                self.execute_on(&symbol, at_ms, |floor| floor.move_price(price))?;
+                Ok(Vec::new())
+            }
             Command::Amend { symbol, order_id, quantity, client_order_id } => {
                 self.execute_on(&symbol, at_ms, |floor| floor.amend(order_id, quantity, client_order_id))??;
                 Ok(vec![order_id])
@@ -187,13 +251,7 @@ impl Engine {
                 market.skip_ids(0);
                 Ok(Vec::new())
             }
-            Command::ExpireAll { symbol } => self.execute_on(&symbol, at_ms, |floor| {
-                let ids: Vec<u64> = floor.market.open.keys().copied().collect();
-                for id in &ids {
-                    floor.expire(*id, ExpiryReason::ExchangeCanceled);
-                }
-                ids
-            }),
+            Command::ExpireAll { symbol } => self.execute_on(&symbol, at_ms, |floor| floor.expire_all()),
             Command::SetStatus { symbol, status } => {
                 self.market_mut(&symbol)?.status = status;
                 Ok(Vec::new())
@@ -205,13 +263,14 @@ impl Engine {
         }
     }
 
+    /// Returns the orders that a cancel closes.
     fn cancellable(
         &self,
         account: &str,
         symbol: &str,
         which: &OrderSelector,
         restriction: Option<CancelRestriction>,
-    ) -> Result<u64, Rejection> {
+    ) -> Result<Vec<u64>, Rejection> {
         let market = self.closable(symbol)?;
         let by_client_id = |id: &String| market.find(account, id);
         let found = match which.order_id {
@@ -228,7 +287,19 @@ impl Engine {
             Some(CancelRestriction::OnlyNew) => order.status == OrderStatus::New,
             Some(CancelRestriction::OnlyPartiallyFilled) => order.status == OrderStatus::PartiallyFilled,
         };
-        if wanted { Ok(order.id) } else { Err(Rejection::CancelRestricted) }
+        if !wanted {
+            return Err(Rejection::CancelRestricted);
+        }
+        Ok(self.canceled_with(market, order))
+    }
+
+    /// Returns the id of an order, or the ids of all open legs if it is in a list.
+    fn canceled_with(&self, market: &Market, order: &Order) -> Vec<u64> {
+        let leaves_leg = self.deviations.contains(&Deviation::OcoCancelLeavesLeg);
+        match order.list_id {
+            Some(list_id) if !leaves_leg => market.open_legs(list_id),
+            _ => vec![order.id],
+        }
     }
 
     /// Cancels the orders of every account whose countdown has ended.
@@ -305,8 +376,10 @@ impl Engine {
             accounts: &mut self.accounts,
             fees: &mut self.fees,
             commission: self.commission,
-            fee_asset: self.fee_asset.as_deref(),
+            charges: &self.charges,
+            hides_fee: self.deviations.contains(&Deviation::HiddenFee),
             report_ids: &mut self.report_ids,
+            first_event: self.events.len(),
             events: &mut self.events,
             at_ms,
             reports_rejections: false,

@@ -76,6 +76,8 @@ words! {
         ExpireTaker = "EXPIRE_TAKER",
         ExpireMaker = "EXPIRE_MAKER",
         ExpireBoth = "EXPIRE_BOTH",
+        /// Spot: both orders lose the quantity that they would have traded.
+        Decrement = "DECREMENT",
     }
 }
 
@@ -104,6 +106,8 @@ words! {
     ExpiryReason {
         Rejected = "REJECTED",
         ExchangeCanceled = "EXCHANGE_CANCELED",
+        /// The other leg of the list has traded, triggered or expired.
+        OcoTrigger = "OCO_TRIGGER",
         UnfilledIoc = "UNFILLED_IOC_QUANTITY_EXPIRED",
         UnfilledFok = "UNFILLED_FOK_ORDER_EXPIRED",
         InsufficientLiquidity = "INSUFFICIENT_LIQUIDITY",
@@ -120,7 +124,7 @@ words! {
     }
 }
 
-/// Additional fields of a futures order, with defaults for spot. Stored in journals, as [`Order`] is.
+/// The fields that only some orders have: those of futures, and the trailing delta. Stored in journals, as [`Order`] is.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Terms {
     /// The order may only reduce a position.
@@ -130,6 +134,9 @@ pub struct Terms {
     pub working_type: WorkingType,
     /// Without effect, because last price and mark price are the same here.
     pub price_protect: bool,
+    /// Makes a spot stop trail the price at this distance, in basis points.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trailing_delta: Option<i64>,
 }
 
 impl Default for Terms {
@@ -139,6 +146,7 @@ impl Default for Terms {
             close_position: false,
             working_type: WorkingType::ContractPrice,
             price_protect: false,
+            trailing_delta: None,
         }
     }
 }
@@ -159,7 +167,7 @@ pub struct NewOrder {
     pub quantity: Decimal,
     /// Amount that a market order spends or receives, in the quote asset; otherwise zero.
     pub quote_quantity: Decimal,
-    /// Zero if the type has no stop price.
+    /// Zero if the type has no stop price, and for a trailing stop that tracks the price at once.
     pub stop_price: Decimal,
     pub self_trade_prevention: SelfTradePrevention,
     /// A label that the caller chooses.
@@ -167,6 +175,13 @@ pub struct NewOrder {
     /// A label that the caller chooses.
     pub strategy_type: Option<i64>,
     pub terms: Terms,
+}
+
+impl NewOrder {
+    /// Returns whether the order has a stop price. A trailing stop needs none.
+    pub(crate) fn has_stop_price(&self) -> bool {
+        self.order_type.has_stop() && !(self.terms.trailing_delta.is_some() && self.stop_price.is_zero())
+    }
 }
 
 /// An order in the engine.
@@ -217,6 +232,15 @@ pub struct Order {
     /// Whether smart order routing (SOR) has filled a part of the order.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub used_sor: bool,
+    /// The list of which the order is a leg.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub list_id: Option<u64>,
+    /// The time since which a trailing stop tracks the price.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub trailing_ms: Option<i64>,
+    /// The best price that a trailing stop has tracked; zero before its first trade.
+    #[serde(default, with = "text", skip_serializing_if = "Decimal::is_zero")]
+    pub trailed_price: Decimal,
     pub created_ms: i64,
     pub updated_ms: i64,
     pub working_ms: Option<i64>,
@@ -224,6 +248,7 @@ pub struct Order {
 
 impl Order {
     pub(crate) fn new(id: u64, new: NewOrder, at_ms: i64) -> Order {
+        let trails_at_once = new.terms.trailing_delta.is_some() && !new.has_stop_price();
         Order {
             id,
             account: new.account,
@@ -249,6 +274,9 @@ impl Order {
             locked: Decimal::ZERO,
             is_working: false,
             used_sor: false,
+            list_id: None,
+            trailing_ms: trails_at_once.then_some(at_ms),
+            trailed_price: Decimal::ZERO,
             created_ms: at_ms,
             updated_ms: at_ms,
             working_ms: None,

@@ -10,7 +10,7 @@ use rust_decimal::Decimal;
 use super::account::HOUSE;
 use super::market::Market;
 use super::order::{Order, SelfTradePrevention, Side};
-use crate::amount::{add, lots, mul, sub};
+use crate::amount::{add, lots, sub};
 
 /// One step of a taker order through the book.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -26,6 +26,12 @@ pub(crate) enum Step {
         price: Decimal,
         mode: SelfTradePrevention,
     },
+    /// The order met another one of its own account, and both lose this quantity.
+    Decrement {
+        maker: u64,
+        price: Decimal,
+        quantity: Decimal,
+    },
 }
 
 /// The steps of a taker order, with their totals.
@@ -36,8 +42,10 @@ pub(crate) struct Plan {
     pub(crate) quantity: Decimal,
     /// Traded amount, in the quote asset.
     pub(crate) quote: Decimal,
-    /// Remaining quantity when the order met one of its own account and expired, in the base asset.
+    /// Quantity that expires because the order meets its own account, in the base asset.
     pub(crate) prevented: Decimal,
+    /// The value of the decremented quantity, in the quote asset.
+    decremented_quote: Decimal,
     /// The quantity that each maker account trades in this plan.
     makers: BTreeMap<String, Decimal>,
 }
@@ -63,9 +71,9 @@ impl Plan {
     /// Returns the quantity still wanted at a price, in the base asset.
     fn wanted(&self, order: &Order, price: Decimal, step: Decimal) -> Decimal {
         if order.quote_quantity.is_zero() {
-            sub(order.remaining(), self.quantity)
+            sub(order.remaining(), add(self.quantity, self.prevented))
         } else {
-            lots(sub(order.quote_quantity, self.quote), price, step)
+            lots(sub(order.quote_quantity, add(self.quote, self.decremented_quote)), price, step)
         }
     }
 
@@ -81,6 +89,13 @@ impl Plan {
         let maker = &market.open[&maker];
         let mode = order.self_trade_prevention;
         let is_own = maker.account == order.account && order.account != HOUSE;
+        if is_own && mode == SelfTradePrevention::Decrement {
+            let quantity = wanted.min(maker.remaining());
+            self.steps.push(Step::Decrement { maker: maker.id, price, quantity });
+            self.prevented = add(self.prevented, quantity);
+            self.decremented_quote = add(self.decremented_quote, market.amount(price, quantity));
+            return Some(());
+        }
         if is_own && mode != SelfTradePrevention::None {
             self.steps.push(Step::Prevent { maker: maker.id, price, mode });
             if mode == SelfTradePrevention::ExpireMaker {
@@ -97,7 +112,7 @@ impl Plan {
         *traded = add(*traded, quantity);
         self.steps.push(Step::Trade { maker: maker.id, price, quantity });
         self.quantity = add(self.quantity, quantity);
-        self.quote = add(self.quote, mul(price, quantity));
+        self.quote = add(self.quote, market.amount(price, quantity));
         Some(())
     }
 

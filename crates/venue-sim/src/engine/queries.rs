@@ -1,15 +1,15 @@
 //! Read access to the engine: symbols, orders, balances, margin and market data.
 //!
 //! The endpoints, the market streams and the tests call these functions. None of them changes an order or a balance. An unknown
-//! symbol or account gives `None` or an empty result; only [`Engine::examine`] returns a [`Rejection`].
+//! symbol or account gives `None` or an empty result; only the checks of new orders return a [`Rejection`].
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use rust_decimal::Decimal;
 
 use super::{
-    Balance, Commission, Engine, Margin, NewOrder, Order, Position, Rejection, Side, Symbol, SymbolStatus,
-    Trade, filter,
+    Balance, Commission, Engine, Margin, NewList, NewOrder, Order, Position, Rejection, Side, Symbol,
+    SymbolStatus, Trade, filter,
 };
 use crate::amount::{add, sub};
 
@@ -57,6 +57,18 @@ impl Engine {
     pub fn examine(&self, at_ms: i64, new: &NewOrder) -> Result<(), Rejection> {
         let market = self.markets.get(&new.symbol).ok_or(Rejection::NoSuchSymbol)?;
         filter::check(new, market, at_ms)
+    }
+
+    /// Checks a list against the filters without placing it.
+    pub fn examine_list(&self, at_ms: i64, new: &NewList) -> Result<(), Rejection> {
+        self.examine(at_ms, &new.stop_loss)?;
+        self.examine(at_ms, &new.take_profit)?;
+        filter::check_list(new, &self.markets[&new.stop_loss.symbol])
+    }
+
+    /// Returns whether an asset is the base or the quote of a listed symbol.
+    pub(crate) fn lists_asset(&self, asset: &str) -> bool {
+        self.symbols().any(|(symbol, _)| symbol.base == asset || symbol.quote == asset)
     }
 
     /// Returns the open orders on a symbol, sorted by id.

@@ -38,10 +38,14 @@ pub enum Rejection {
     WouldTriggerImmediately,
     #[error("Order would immediately match and take.")]
     WouldMatchImmediately,
+    #[error("The relationship of the prices for the orders is not correct.")]
+    BadListPrices,
     #[error("Order book liquidity is less than `LOT_SIZE` filter minimum quantity.")]
     LiquidityTooLow,
     #[error("Unknown order sent.")]
     UnknownOrder,
+    #[error("Unknown order list sent.")]
+    UnknownList,
     #[error("Order was not canceled due to cancel restrictions.")]
     CancelRestricted,
 }

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use thiserror::Error;
 
 use super::account::Account;
-use super::{Balance, Engine, HOUSE, Market, Order, Position, Product};
+use super::{Balance, Engine, HOUSE, Market, Order, OrderList, Position, Product};
 use crate::amount::{sub, text};
 
 /// The journaled state of an engine apart from orders, balances and positions.
@@ -67,6 +67,7 @@ impl Engine {
     /// Continues with ids above the used ones, and with the earlier prices and countdowns.
     pub(crate) fn resume(&mut self, marks: &EngineMarks) -> Result<(), UnknownSymbol> {
         self.report_ids = marks.ids;
+        self.list_ids = marks.ids;
         for market in self.markets.values_mut() {
             market.skip_ids(marks.ids);
         }
@@ -87,6 +88,12 @@ impl Engine {
             market.stops.insert(order.id);
         }
         market.admit(order.clone());
+        Ok(())
+    }
+
+    /// Restores a list that has an open leg.
+    pub(crate) fn resume_list(&mut self, list: &OrderList) -> Result<(), UnknownSymbol> {
+        self.kept_market(&list.symbol)?.lists.insert(list.id, list.clone());
         Ok(())
     }
 

@@ -1,11 +1,9 @@
 //! Symbols and their trading rules.
 //!
-//! The defaults copy BTCUSDT and ETHUSDT at Binance. `filter` applies the rules, and `exchangeInfo` shows them to clients. A
-//! price step and a lot step with more than eight decimal places together are a bug, and panic at the start.
+//! The defaults copy BTCUSDT and ETHUSDT at Binance. `filter` applies the rules, and `exchangeInfo` shows them to clients.
 
 use rust_decimal::Decimal;
 
-use crate::amount::PLACES;
 use crate::wire_enum::words;
 
 words! {
@@ -84,6 +82,15 @@ impl Symbol {
         Symbol::spot("ETH", "USDT", 3_000, (1, 2), (1, 4), 90_000)
     }
 
+    /// Returns ETHBTC with its filters at Binance. Price times quantity has nine decimal places, so most amounts are rounded.
+    pub fn ethbtc() -> Symbol {
+        Symbol {
+            opening_price: Decimal::new(5, 2),
+            notional_min: Decimal::new(1, 4),
+            ..Symbol::spot("ETH", "BTC", 0, (1, 5), (1, 4), 100_000)
+        }
+    }
+
     /// Returns the pair of an asset with USDT. It opens at 100, with a tick size of 0.01 and a lot step of 0.001.
     pub fn of_asset(base: &str) -> Symbol {
         Symbol::spot(base, "USDT", 100, (1, 2), (1, 3), 900_000)
@@ -126,10 +133,6 @@ impl Symbol {
     ) -> Symbol {
         let tick = Decimal::new(tick.0, tick.1);
         let step = Decimal::new(step.0, step.1);
-        assert!(
-            tick.scale() + step.scale() <= PLACES,
-            "a product of price and quantity is exact on the wire"
-        );
         Symbol {
             name: format!("{base}{quote}"),
             base: base.into(),

@@ -3,12 +3,14 @@
 //! Tests set the script over the control API before they act. Every request and event is checked against the list, and only the
 //! first fault that applies takes effect. The same script, seed and requests give the same faults.
 
+mod rewrite;
 mod script;
 mod signal;
 
 use rust_decimal::Decimal;
 use serde::Serialize;
 
+pub use rewrite::Rewrite;
 pub use script::{
     Answer, CutBody, Delay, EngineDelay, EventAct, EventDelay, EventMatch, Fault, Hang, Redirect, RequestAct,
     RequestMatch, Rule,
@@ -17,6 +19,7 @@ pub use signal::Signal;
 
 use crate::amount;
 use crate::limits::FAULTS_MAX;
+use crate::params::Params;
 use crate::random::Random;
 
 /// A fault in the list, with its counters.
@@ -47,6 +50,8 @@ pub(crate) struct RequestFacts<'a> {
     pub(crate) ws_method: Option<&'a str>,
     pub(crate) symbol: Option<&'a str>,
     pub(crate) client_order_id: Option<&'a str>,
+    pub(crate) leg_client_order_ids: [Option<&'a str>; 2],
+    pub(crate) params: Option<&'a Params>,
     pub(crate) account: Option<&'a str>,
     pub(crate) address: &'a str,
 }
@@ -132,11 +137,15 @@ impl<M, A> Rule<M, A> {
 
 impl RequestMatch {
     fn matches(&self, facts: &RequestFacts<'_>) -> bool {
+        let names_order = is(&self.client_order_id, facts.client_order_id)
+            || facts.leg_client_order_ids.iter().any(|id| is(&self.client_order_id, *id));
+        let has_parameter = |name: &String| facts.params.is_some_and(|params| params.raw(name).is_some());
         is(&self.method, facts.method)
             && is(&self.path, facts.path)
             && is(&self.ws_method, facts.ws_method)
             && is(&self.symbol, facts.symbol)
-            && is(&self.client_order_id, facts.client_order_id)
+            && names_order
+            && self.parameter.as_ref().is_none_or(has_parameter)
             && is(&self.account, facts.account)
             && is(&self.address, Some(facts.address))
     }

@@ -7,6 +7,7 @@ use rust_decimal::Decimal;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
+use super::rewrite::Rewrite;
 use super::signal::Signal;
 use crate::amount;
 
@@ -50,8 +51,10 @@ pub struct RequestMatch {
     /// A method of the WebSocket API.
     pub ws_method: Option<String>,
     pub symbol: Option<String>,
-    /// `newClientOrderId` of a new order, `origClientOrderId` of a cancel or a query.
+    /// `newClientOrderId` of a new order, `origClientOrderId` of a cancel or a query; the id of a list or of either leg.
     pub client_order_id: Option<String>,
+    /// The name of a parameter that the request has.
+    pub parameter: Option<String>,
     /// The account of the API key.
     pub account: Option<String>,
     /// The address of the client.
@@ -62,8 +65,8 @@ pub struct RequestMatch {
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct EventMatch {
-    /// `executionReport`, `outboundAccountPosition` or `balanceUpdate`; for futures `ORDER_TRADE_UPDATE`, `ACCOUNT_UPDATE` or
-    /// `ACCOUNT_CONFIG_UPDATE`.
+    /// `executionReport`, `listStatus`, `outboundAccountPosition` or `balanceUpdate`; for futures `ORDER_TRADE_UPDATE`,
+    /// `ACCOUNT_UPDATE` or `ACCOUNT_CONFIG_UPDATE`.
     pub event: Option<String>,
     /// The execution type of an order event: `NEW`, `TRADE`, `CANCELED` …
     pub execution: Option<String>,
@@ -94,6 +97,8 @@ pub enum RequestAct {
     Close,
     /// Never executes the request, and answers with a redirect. Over WebSocket the same as `drop_request`.
     Redirect(Redirect),
+    /// Executes the request, and changes fields of a successful answer.
+    Rewrite(Rewrite),
 }
 
 /// See [`RequestAct::Hang`].
@@ -179,6 +184,8 @@ pub enum EventAct {
     Delay(EventDelay),
     /// Drops the event and closes the connections of its subscribers.
     CloseStream,
+    /// Changes fields of the event.
+    Rewrite(Rewrite),
 }
 
 /// See [`EventAct::Delay`].

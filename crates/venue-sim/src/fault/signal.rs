@@ -81,9 +81,11 @@ impl Signal {
                 -1008,
                 "Server is currently overloaded with other requests. Please try again in a few minutes.",
             ),
-            Signal::TooManyOrders => {
-                of_exchange(429, -1015, "Too many new orders; current limit is 100 orders per 10 SECOND.")
-            }
+            Signal::TooManyOrders => of_exchange(
+                429,
+                -1015,
+                "Too many orders placed without trading; current limit is 100 non-trading orders per 10 SECOND. Unable to place new orders until trades occur or window resets.",
+            ),
             Signal::ShuttingDown => of_exchange(503, -1016, "This service is no longer available."),
             Signal::BadTimestamp => {
                 of_exchange(400, -1021, "Timestamp for this request is outside of the recvWindow.")

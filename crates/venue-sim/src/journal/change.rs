@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use crate::engine::{Engine, EngineMarks, Event, Execution, Fill, Order};
+use crate::engine::{Engine, EngineMarks, Event, Execution, Fill, Order, OrderList};
 use crate::limits::{IDS_RESERVED, JOURNAL_ROWS_PER_LINE};
 use crate::view::{DroppedRows, Holdings, View};
 
@@ -22,6 +22,8 @@ pub(crate) struct Change {
     pub(crate) orders: Vec<Order>,
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) trades: Vec<Fill>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) lists: Vec<OrderList>,
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) accounts: BTreeMap<String, Holdings>,
     /// The number of orders and trades that were already dropped when the journal was rewritten.
@@ -34,6 +36,7 @@ pub(crate) struct Change {
 pub(crate) struct Recorder {
     orders: Vec<Order>,
     trades: Vec<Fill>,
+    lists: Vec<OrderList>,
     accounts: BTreeSet<String>,
     /// The last written marks. `ids` is ahead of the engine: the market maker's orders are not written, and without the reserve
     /// each of their ids would need a line.
@@ -45,17 +48,23 @@ impl Recorder {
     pub(crate) fn learn(&mut self, event: &Event) {
         match event {
             Event::Report(report) if report.execution != Execution::Rejected => {
-                let order = &report.order;
-                self.orders.retain(|known| known.id != order.id || known.symbol != order.symbol);
-                self.orders.push(order.clone());
+                self.learn_order(&report.order);
                 self.trades.extend(report.fill.clone());
             }
+            Event::Trailed(order) => self.learn_order(order),
+            // A report of a leg comes with each event of a list.
+            Event::List(list) => self.lists.push(OrderList::clone(list)),
             Event::Account { account, .. } | Event::Leverage { account, .. } => {
                 self.accounts.insert(account.clone());
             }
             // An account event follows each transfer.
             Event::Report(_) | Event::Transfer { .. } | Event::Trade(_) => {}
         }
+    }
+
+    fn learn_order(&mut self, order: &Order) {
+        self.orders.retain(|known| known.id != order.id || known.symbol != order.symbol);
+        self.orders.push(order.clone());
     }
 
     /// Returns the changes since the last call; `None` if there are none.
@@ -70,6 +79,7 @@ impl Recorder {
             marks: Some(self.reserve(marks)),
             orders: std::mem::take(&mut self.orders),
             trades: std::mem::take(&mut self.trades),
+            lists: std::mem::take(&mut self.lists),
             accounts: truth.all_holdings().filter(|(name, _)| accounts.contains(name)).collect(),
             forgotten: None,
         })
@@ -87,6 +97,10 @@ impl Recorder {
         let orders: Vec<&Order> = truth.orders_as_closed().collect();
         for orders in orders.chunks(JOURNAL_ROWS_PER_LINE) {
             write(Change { orders: orders.iter().copied().cloned().collect(), ..Change::default() });
+        }
+        let lists: Vec<&OrderList> = truth.lists().collect();
+        for lists in lists.chunks(JOURNAL_ROWS_PER_LINE) {
+            write(Change { lists: lists.iter().copied().cloned().collect(), ..Change::default() });
         }
         let trades: Vec<&Fill> = truth.fills_as_filled().collect();
         for trades in trades.chunks(JOURNAL_ROWS_PER_LINE) {

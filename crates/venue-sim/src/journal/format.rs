@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use super::{Change, JournalError};
 use crate::engine::{EngineMarks, Product};
 use crate::view::View;
+use crate::wallet::{Movement, WalletHistory};
 
 /// The version of the format. A new version must still read all earlier ones.
 pub(super) const VERSION: u64 = 1;
@@ -27,6 +28,9 @@ pub(crate) struct Line {
     pub(crate) spot: Option<Change>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) futures: Option<Change>,
+    /// New and changed rows of the wallet's histories.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) wallet: Vec<Movement>,
 }
 
 impl Line {
@@ -54,6 +58,7 @@ pub(crate) struct RestoredState {
     pub(crate) names: Option<u64>,
     pub(crate) spot: RestoredMarket,
     pub(crate) futures: RestoredMarket,
+    pub(crate) wallet: WalletHistory,
 }
 
 /// The restored state of one market.
@@ -76,6 +81,9 @@ impl RestoredState {
             let damaged = |reason| JournalError::Damaged { line: place + 2, reason };
             let line: Line = serde_json::from_slice(line).map_err(|error| damaged(error.to_string()))?;
             kept.names = line.names.or(kept.names);
+            for movement in line.wallet {
+                kept.wallet.store(movement);
+            }
             for (market, change) in [(&mut kept.spot, line.spot), (&mut kept.futures, line.futures)] {
                 market.learn(change.unwrap_or_default()).map_err(damaged)?;
             }
@@ -110,6 +118,9 @@ impl RestoredMarket {
         }
         for trade in &change.trades {
             self.view.learn_fill(trade);
+        }
+        for list in &change.lists {
+            self.view.learn_list(list);
         }
         self.view.resume(change.accounts, change.forgotten);
         Ok(())

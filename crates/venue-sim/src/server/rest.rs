@@ -38,7 +38,7 @@ async fn treat(hub: Arc<Hub>, call: Call) -> Response {
     let arrival = hub.with(|venue, now_ms| venue.arrive(now_ms, &call));
     let execute = || hub.with(|venue, now_ms| venue.execute(now_ms, &arrival, &call));
     match &arrival.act {
-        None | Some(RequestAct::Answer(_)) => shown(execute()),
+        None | Some(RequestAct::Answer(_) | RequestAct::Rewrite(_)) => shown(execute()),
         Some(RequestAct::DropRequest) => abandoned(),
         Some(RequestAct::DropResponse) => {
             execute();

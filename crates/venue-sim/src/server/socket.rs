@@ -212,7 +212,7 @@ impl Api {
         let arrival = self.hub.with(|venue, now_ms| venue.arrive(now_ms, call));
         let execute = || self.hub.with(|venue, now_ms| venue.execute_ws(now_ms, &arrival, call, id));
         match &arrival.act {
-            None | Some(RequestAct::Answer(_)) => self.say(&execute()),
+            None | Some(RequestAct::Answer(_) | RequestAct::Rewrite(_)) => self.say(&execute()),
             Some(RequestAct::DropRequest | RequestAct::Redirect(_)) => SocketAnswer::Never,
             Some(RequestAct::DropResponse | RequestAct::CutBody(_)) => {
                 execute();

@@ -14,6 +14,9 @@ use crate::params::Params;
 use crate::refusal::Refusal;
 use crate::signature::payload;
 
+/// The parameters that name the order or the list of a request. The first one that the request has counts.
+const CLIENT_ORDER_ID: &[&str] = &["origClientOrderId", "listClientOrderId", "newClientOrderId"];
+
 /// An accepted request, as the handlers see it.
 pub(crate) struct RequestContext<'a> {
     pub(crate) product: Product,
@@ -33,7 +36,7 @@ impl RequestContext<'_> {
         self.known_key().uid
     }
 
-    fn known_key(&self) -> Key {
+    pub(crate) fn known_key(&self) -> Key {
         self.key.expect("a signed endpoint requires an API key")
     }
 }
@@ -111,6 +114,13 @@ impl Call {
         names.iter().find_map(|name| params.raw(name))
     }
 
+    fn leg_client_order_ids(&self) -> [Option<&str>; 2] {
+        [
+            self.raw(&["aboveClientOrderId", "stopClientOrderId"]),
+            self.raw(&["belowClientOrderId", "limitClientOrderId"]),
+        ]
+    }
+
     /// Returns the request weight that Binance documents.
     pub(super) fn weight(&self) -> u32 {
         match (self.door, &self.params) {
@@ -130,7 +140,9 @@ impl Call {
             path: self.path.as_deref(),
             ws_method: self.ws_method.as_deref(),
             symbol: self.raw(&["symbol"]),
-            client_order_id: self.raw(&["origClientOrderId", "newClientOrderId"]),
+            client_order_id: self.raw(CLIENT_ORDER_ID),
+            leg_client_order_ids: self.leg_client_order_ids(),
+            params: self.params.as_ref().ok(),
             address: &self.address,
         }
     }
@@ -149,7 +161,13 @@ impl Call {
             account,
             door: self.name.clone(),
             symbol: text(&["symbol"]),
-            client_order_id: text(&["origClientOrderId", "newClientOrderId"]),
+            client_order_id: text(CLIENT_ORDER_ID),
+            leg_client_order_ids: self
+                .leg_client_order_ids()
+                .into_iter()
+                .flatten()
+                .map(str::to_owned)
+                .collect(),
             order_id: text(&["orderId", "cancelOrderId"]),
             side: text(&["side"]),
             order_type: text(&["type"]),

@@ -3,7 +3,7 @@
 //!
 //! Each operation takes the JSON body of the request. An invalid body returns an error text and changes nothing.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use rust_decimal::Decimal;
 use serde::Deserialize;
@@ -13,7 +13,8 @@ use super::inspection::shown_balances;
 use super::segment::Segment;
 use super::{PRODUCTS, Venue};
 use crate::amount;
-use crate::engine::{Command, Product, SymbolStatus};
+use crate::deviation::Deviation;
+use crate::engine::{Command, Product, Rounding, SymbolStatus};
 use crate::fault::Fault;
 use crate::limits::{DEPOSIT_MAX, PONG_TIMEOUT_MS_MIN};
 use crate::market_maker::Quoting;
@@ -90,6 +91,12 @@ struct Settings {
     allow_self_trades: Option<bool>,
     /// Empty: fees are paid in the asset that a trade receives.
     fee_asset: Option<String>,
+    waive_fees: Option<bool>,
+    quote_rounding: Option<Rounding>,
+    test_network: Option<bool>,
+    /// The announced time of each delisting, by symbol. It only informs: `POST /halt` delists.
+    delist_schedule: Option<BTreeMap<String, i64>>,
+    deviations: Option<BTreeSet<Deviation>>,
     pong_timeout_ms: Option<u32>,
     weight_per_minute: Option<u32>,
     requests_per_5_minutes: Option<u32>,
@@ -104,6 +111,20 @@ struct Settings {
 pub(super) fn product(word: Option<&str>) -> Result<Product, String> {
     let Some(word) = word else { return Ok(Product::Spot) };
     Product::parse(word).ok_or(format!("product {word:?} is neither \"spot\" nor \"futures\""))
+}
+
+/// Parses a change of a balance, which can be negative.
+pub(super) fn signed_amount(text: &str) -> Result<Decimal, String> {
+    let parsed = match text.strip_prefix('-') {
+        Some(positive) => amount::parse(positive).map(|amount| -amount),
+        None => amount::parse(text),
+    };
+    let change = parsed.ok_or(format!("amount {text:?} is not an amount"))?;
+    if change.abs() > Decimal::from(DEPOSIT_MAX) || change.scale() > amount::PLACES {
+        let places = amount::PLACES;
+        return Err(format!("amount {text} is above {DEPOSIT_MAX} or has more than {places} decimal places"));
+    }
+    Ok(change)
 }
 
 pub(super) fn read<'a, T: Deserialize<'a>>(body: &'a str) -> Result<T, String> {
@@ -154,17 +175,7 @@ impl Venue {
         let Deposit { product: word, account, asset, amount } = read(body)?;
         let product = product(word.as_deref())?;
         let account = self.key_of_account(account.as_deref())?.account;
-        let parsed = match amount.strip_prefix('-') {
-            Some(positive) => amount::parse(positive).map(|amount| -amount),
-            None => amount::parse(&amount),
-        };
-        let change = parsed.ok_or(format!("amount {amount:?} is not an amount"))?;
-        if change.abs() > Decimal::from(DEPOSIT_MAX) || change.scale() > amount::PLACES {
-            let places = amount::PLACES;
-            return Err(format!(
-                "amount {amount} is above {DEPOSIT_MAX} or has more than {places} decimal places"
-            ));
-        }
+        let change = signed_amount(&amount)?;
         let is_spot = product == Product::Spot;
         let known =
             |symbol: &crate::engine::Symbol| (is_spot && symbol.base == asset) || symbol.quote == asset;
@@ -257,9 +268,7 @@ impl Venue {
             memory.lag_ms = settings.memory_lag_ms.map_or(memory.lag_ms, i64::from);
             database.lag_ms = settings.database_lag_ms.map_or(database.lag_ms, i64::from);
         }
-        if let Some(asset) = &settings.fee_asset {
-            self.spot.engine.fee_asset = Some(asset.clone()).filter(|it| !it.is_empty());
-        }
+        self.change_spot_rules(&settings);
         if let Some(skew_ms) = settings.clock_skew_ms {
             self.now_ms += i64::from(skew_ms) - self.skew_ms;
             self.skew_ms = skew_ms.into();
@@ -294,6 +303,25 @@ impl Venue {
         Ok(self.settings())
     }
 
+    fn change_spot_rules(&mut self, settings: &Settings) {
+        let engine = &mut self.spot.engine;
+        if let Some(asset) = &settings.fee_asset {
+            engine.charges.fee_asset = Some(asset.clone()).filter(|asset| !asset.is_empty());
+        }
+        engine.charges.are_waived = settings.waive_fees.unwrap_or(engine.charges.are_waived);
+        if let Some(rounding) = settings.quote_rounding {
+            engine.set_rounding(rounding);
+        }
+        if let Some(deviations) = &settings.deviations {
+            engine.set_deviations(deviations.clone());
+        }
+
+        self.is_test_network = settings.test_network.unwrap_or(self.is_test_network);
+        if let Some(schedule) = &settings.delist_schedule {
+            self.delist_schedule.clone_from(schedule);
+        }
+    }
+
     fn settings(&self) -> Value {
         let network = self.network.borrow();
         let (spot, futures) = (self.allowance(Product::Spot), self.allowance(Product::Futures));
@@ -305,6 +333,11 @@ impl Venue {
             "clock_skew_ms": self.skew_ms,
             "quoting": self.spot.house.is_some(),
             "allow_self_trades": self.allows_self_trades,
+            "waive_fees": self.spot.engine.charges.are_waived,
+            "quote_rounding": self.spot.engine.rounding(),
+            "test_network": self.is_test_network,
+            "delist_schedule": self.delist_schedule,
+            "deviations": self.spot.engine.deviations(),
             "pong_timeout_ms": self.pong_timeout_ms,
             "weight_per_minute": spot.weight_per_minute,
             "requests_per_5_minutes": spot.raw_requests_per_5_minutes,

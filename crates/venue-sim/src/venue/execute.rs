@@ -17,6 +17,9 @@ use crate::fault::{EngineDelay, RequestAct};
 use crate::limits::LATE_REQUESTS_MAX;
 use crate::refusal::Refusal;
 
+/// The prefix of all REST paths that Binance's test network serves.
+const SPOT_PATH: &str = "/api/";
+
 /// A request that has arrived and is recorded.
 #[derive(Clone, Debug)]
 pub struct Arrival {
@@ -80,6 +83,9 @@ impl Venue {
 
     fn answer(&mut self, now_ms: i64, arrival: &Arrival, call: &Call) -> RawAnswer {
         self.advance(now_ms);
+        if self.is_test_network && call.path.as_deref().is_some_and(|path| !path.starts_with(SPOT_PATH)) {
+            return RawAnswer::Machine { status: 404, text: "Not Found".into(), retry_at_ms: None };
+        }
         match &arrival.act {
             Some(RequestAct::Answer(answer)) => {
                 if answer.executed == Some(true) {
@@ -88,6 +94,13 @@ impl Venue {
                 self.forge(call, answer)
             }
             Some(RequestAct::EngineDelay(delay)) => self.delay_execution(arrival, call, delay),
+            Some(RequestAct::Rewrite(rewrite)) => {
+                let mut result = self.carry_out(arrival, call);
+                if let Ok(answer) = &mut result {
+                    rewrite.apply(answer);
+                }
+                RawAnswer::Exchange(result)
+            }
             _ => RawAnswer::Exchange(self.carry_out(arrival, call)),
         }
     }

@@ -9,7 +9,7 @@ use serde_json::{Map, Value, json};
 use super::Venue;
 use super::segment::Segment;
 use crate::amount::show;
-use crate::api::{extend, shown_fill, shown_order};
+use crate::api::{extend, shown_fill, shown_order, wire};
 use crate::engine::{Balance, Engine, Fill, Order, Position, Product};
 use crate::identity::{ACCOUNT, ACCOUNTS, Identity};
 
@@ -44,6 +44,9 @@ impl Venue {
             "faults": self.faults.list(),
         });
         extend(&mut ledger, self.truth(Product::Spot));
+        let lists = self.spot.truth.lists();
+        ledger["lists"] = lists.map(|list| with_account(wire::list(list), &list.account)).collect();
+        ledger["wallet"] = self.wallet.movements().map(|movement| json!(movement)).collect();
         let mut futures = self.truth(Product::Futures);
         futures["positions"] = json!({ACCOUNT: shown_positions(&self.futures.engine, ACCOUNT)});
         for identity in &self.accounts {

@@ -10,7 +10,8 @@ use super::control::{product, read};
 use super::{RequestContext, Venue};
 use crate::amount::{self, show};
 use crate::api::{Act, Operation, run, shown_order};
-use crate::engine::{Command, Order, Product};
+use crate::engine::{Command, Order, Product, SymbolStatus};
+use crate::market_maker::price_range;
 use crate::params::Params;
 
 /// The fields of a body that name an open order.
@@ -34,6 +35,14 @@ struct Fill {
     /// Makes the fill an allocation of smart order routing.
     #[serde(default)]
     sor: bool,
+}
+
+/// The body of `POST /price`.
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct Price {
+    symbol: String,
+    price: String,
 }
 
 /// The body of `POST /amend`.
@@ -67,8 +76,8 @@ struct Wipe {
 }
 
 impl Venue {
-    /// Places an order for an account without a client. The parameters are those of `POST /api/v3/order`, but without signature
-    /// and timestamp.
+    /// Places an order for an account without a client. The parameters are those of `POST /api/v3/order` or of
+    /// `POST /api/v3/orderList/oco`, but without signature and timestamp.
     pub fn place_manual_order(&mut self, body: &str) -> Result<Value, String> {
         let mut body: Value = read(body)?;
         let product = product(take_word(&mut body, "product")?.as_deref())?;
@@ -76,6 +85,7 @@ impl Venue {
         let params = Params::from_json(Some(&body)).map_err(|refusal| refusal.msg)?;
         let visitor = RequestContext { product, params: &params, key: Some(key), session: None };
         let operation = match product {
+            Product::Spot if params.raw("aboveType").is_some() => Operation::PlaceList,
             Product::Spot => Operation::PlaceOrder,
             Product::Futures => Operation::Futures(Act::PlaceOrder),
         };
@@ -100,12 +110,38 @@ impl Venue {
         self.change_order(product, command)
     }
 
+    /// Lets a spot market trade at a price. Resting orders on the way fill, and stops trigger.
+    pub fn move_price(&mut self, body: &str) -> Result<Value, String> {
+        let Price { symbol: name, price: text } = read(body)?;
+        let listed = self.spot.engine.symbols().find(|(symbol, _)| symbol.name == name);
+        let symbol = match listed {
+            Some((symbol, SymbolStatus::Trading)) => symbol.clone(),
+            Some((_, status)) => return Err(format!("symbol {name} does not trade: its status is {status}")),
+            None => return Err(format!("unknown symbol {name:?}")),
+        };
+
+        let (lowest, highest) = price_range(&symbol);
+        let tick = symbol.price.step;
+        let is_valid =
+            |price: &Decimal| (lowest..=highest).contains(price) && amount::is_multiple(*price, tick);
+        let Some(price) = amount::parse(&text).filter(is_valid) else {
+            return Err(format!("price {text:?} must be a multiple of {tick} from {lowest} to {highest}"));
+        };
+
+        self.spot.move_price(self.now_ms, &symbol, price);
+        self.spread(Product::Spot);
+        Ok(json!({"last_price": self.spot.engine.last_price(&name).map(show)}))
+    }
+
     /// Reduces a resting spot order and gives it a new client order id, as `order/amend/keepPriority` does at Binance.
     pub fn amend(&mut self, body: &str) -> Result<Value, String> {
         let Amend { target, quantity, new_client_order_id } = read(body)?;
         let (Product::Spot, order) = self.resting_order(&target)? else {
             return Err("only spot orders can be amended".into());
         };
+        if order.list_id.is_some() {
+            return Err("the order is a leg of a list, which this exchange cannot amend".into());
+        }
         let quantity = parse_quantity(&quantity)?;
         if quantity <= order.executed || quantity >= order.quantity {
             let (executed, ordered) = (show(order.executed), show(order.quantity));

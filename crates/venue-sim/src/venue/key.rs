@@ -11,6 +11,7 @@ use super::Venue;
 use super::call::Call;
 use super::control::read;
 use crate::api::{Endpoint, Operation};
+use crate::deviation::Deviation;
 use crate::identity::{ACCOUNT, Identity};
 use crate::limits::{AHEAD_MS_MAX, RECEIVE_WINDOW_MS_DEFAULT, RECEIVE_WINDOW_MS_MAX};
 use crate::params::Params;
@@ -25,6 +26,9 @@ pub(crate) struct Key {
     pub(crate) uid: u64,
     pub(crate) scheme: Scheme,
     permission: Permission,
+    reads_histories: bool,
+    /// Shown among the key's permissions. No endpoint withdraws.
+    pub(crate) may_withdraw: bool,
 }
 
 /// The requests that a key may send.
@@ -37,14 +41,17 @@ enum Permission {
     Revoked,
 }
 
-/// The body of `POST /keys`.
+/// The body of `POST /keys`. Missing permissions keep their value.
 #[derive(Debug, Deserialize)]
 #[serde(deny_unknown_fields)]
 struct KeyChange {
     account: Option<String>,
     /// Both keys of the account by default.
     api_key: Option<String>,
-    permission: Permission,
+    permission: Option<Permission>,
+    /// Whether the key may read the wallet's histories.
+    wallet: Option<bool>,
+    withdrawals: Option<bool>,
 }
 
 impl Key {
@@ -52,11 +59,26 @@ impl Key {
     pub(super) fn both(of: &Identity) -> [Key; 2] {
         let Identity { account, uid, .. } = *of;
         [(of.api_key, Scheme::Hmac(of.secret)), (of.ed25519_api_key, Scheme::Ed25519(of.ed25519_public_key))]
-            .map(|(api_key, scheme)| Key { api_key, account, uid, scheme, permission: Permission::Trade })
+            .map(|(api_key, scheme)| Key {
+                api_key,
+                account,
+                uid,
+                scheme,
+                permission: Permission::Trade,
+                reads_histories: true,
+                may_withdraw: false,
+            })
+    }
+
+    pub(crate) fn may_trade(&self) -> bool {
+        self.permission == Permission::Trade
     }
 
     /// Refuses an operation that the key has no permission for. Binance gives the same answer as to an unknown key.
     pub(super) fn permit(&self, operation: Operation) -> Result<(), Refusal> {
+        if operation.reads_history() && !self.reads_histories {
+            return Err(Refusal::unknown_api_key());
+        }
         match self.permission {
             Permission::Trade => Ok(()),
             Permission::ReadOnly if !operation.needs_trade_permission() => Ok(()),
@@ -85,7 +107,8 @@ impl Venue {
         if timestamp_ms >= arrived_ms + AHEAD_MS_MAX {
             return Err(Refusal::ahead_of_time());
         }
-        if arrived_ms - timestamp_ms > window_ms || self.now_ms - timestamp_ms > window_ms {
+        let is_late = arrived_ms - timestamp_ms > window_ms || self.now_ms - timestamp_ms > window_ms;
+        if is_late && !self.deviates(Deviation::IgnoreRecvWindow) {
             return Err(Refusal::outside_window());
         }
         if by_logon.is_none() && !key.scheme.verify(&call.payload, params.need("signature")?) {
@@ -132,12 +155,17 @@ impl Venue {
 
     /// Sets the permission of an account's keys, and returns these keys.
     pub fn change_keys(&mut self, body: &str) -> Result<Value, String> {
-        let KeyChange { account, api_key, permission } = read(body)?;
+        let KeyChange { account, api_key, permission, wallet, withdrawals } = read(body)?;
+        if permission.is_none() && wallet.is_none() && withdrawals.is_none() {
+            return Err("missing field `permission`, `wallet` or `withdrawals`".into());
+        }
         let account = self.key_of_account(account.as_deref())?.account;
         let mut changed = Vec::new();
         for key in self.keys.iter_mut().filter(|key| key.account == account) {
             if api_key.as_ref().is_none_or(|api_key| api_key == key.api_key) {
-                key.permission = permission;
+                key.permission = permission.unwrap_or(key.permission);
+                key.reads_histories = wallet.unwrap_or(key.reads_histories);
+                key.may_withdraw = withdrawals.unwrap_or(key.may_withdraw);
                 changed.push(key.api_key);
             }
         }

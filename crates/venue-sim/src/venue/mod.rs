@@ -17,7 +17,9 @@ mod resume;
 mod segment;
 mod session;
 mod stream;
+mod wallet;
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use serde_json::json;
@@ -34,7 +36,10 @@ pub use session::Frame;
 pub(crate) use session::{Logon, Subscription};
 
 use crate::candle::Candles;
-use crate::engine::{Command, Engine, NewOrder, Outcome, Product, Rejection, UnknownSymbol};
+use crate::deviation::Deviation;
+use crate::engine::{
+    Command, Engine, NewOrder, Order, OrderList, Outcome, Product, Rejection, Rounding, UnknownSymbol,
+};
 use crate::fault::Faults;
 use crate::identity::{ACCOUNTS, DEPOSITS, FUTURES_DEPOSITS, Identity};
 use crate::journal::RestoredState;
@@ -46,6 +51,7 @@ use crate::random::Random;
 use crate::rate::RateLimits;
 use crate::refusal::Refusal;
 use crate::view::View;
+use crate::wallet::WalletHistory;
 use execute::LateRequests;
 use key::Key;
 use listen_key::ListenKeys;
@@ -70,6 +76,10 @@ pub struct Options {
     pub database_lag_ms: i64,
     /// Whether spot symbols allow self-trade prevention `NONE` and have it as their default.
     pub allow_self_trades: bool,
+    /// The direction in which the quote amount of a spot trade is rounded to eight places. Binance does not document its own.
+    pub quote_rounding: Rounding,
+    /// Whether REST has only the paths below `/api`, as Binance's test network.
+    pub test_network: bool,
 }
 
 impl Default for Options {
@@ -84,6 +94,8 @@ impl Default for Options {
             memory_lag_ms: 0,
             database_lag_ms: 0,
             allow_self_trades: false,
+            quote_rounding: Rounding::Down,
+            test_network: false,
         }
     }
 }
@@ -127,6 +139,9 @@ pub struct Venue {
     is_wiped: bool,
     in_maintenance: bool,
     allows_self_trades: bool,
+    is_test_network: bool,
+    delist_schedule: BTreeMap<String, i64>,
+    wallet: WalletHistory,
     pong_timeout_ms: u32,
     names: Random,
     faults: Faults,
@@ -165,6 +180,9 @@ impl Venue {
             is_wiped: false,
             in_maintenance: false,
             allows_self_trades: options.allow_self_trades,
+            is_test_network: options.test_network,
+            delist_schedule: BTreeMap::new(),
+            wallet: kept.wallet.clone(),
             pong_timeout_ms: PONG_TIMEOUT_MS,
             names: kept.names.map_or_else(|| Stream::Names.chance(seed), Random::at),
             faults: Faults::new(Stream::Faults.chance(seed)),
@@ -176,6 +194,7 @@ impl Venue {
             listen_keys: ListenKeys::new(Stream::ListenKeys.chance(seed)),
             late: LateRequests::default(),
         };
+        venue.spot.engine.set_rounding(options.quote_rounding);
         venue.spot.resume(&kept.spot)?;
         venue.futures.resume(&kept.futures)?;
         venue.spot.endow(now_ms, &options.accounts, &DEPOSITS);
@@ -249,6 +268,23 @@ impl Venue {
         self.allows_self_trades
     }
 
+    pub(crate) fn deviates(&self, deviation: Deviation) -> bool {
+        self.spot.engine.deviations().contains(&deviation)
+    }
+
+    pub(crate) fn delist_schedule(&self) -> &BTreeMap<String, i64> {
+        &self.delist_schedule
+    }
+
+    pub(crate) fn wallet(&self) -> &WalletHistory {
+        &self.wallet
+    }
+
+    /// Returns the list of a spot order, without the lag of queries.
+    pub(crate) fn list_of(&self, order: &Order) -> Option<&OrderList> {
+        self.spot.truth.list(order.list_id?)
+    }
+
     pub(crate) fn engine(&self, product: Product) -> &Engine {
         &self.segment(product).engine
     }
@@ -280,9 +316,9 @@ impl Venue {
         self.segment_mut(product).usage.orders(account, now_ms)
     }
 
-    pub(crate) fn count_order(&mut self, visitor: &RequestContext<'_>) -> Result<(), Refusal> {
-        let now_ms = self.now_ms;
-        self.segment_mut(visitor.product).usage.count_order(visitor.account(), now_ms)
+    pub(crate) fn count_orders(&mut self, visitor: &RequestContext<'_>, orders: u32) -> Result<(), Refusal> {
+        let (product, now_ms) = (visitor.product, self.now_ms);
+        self.segment_mut(product).usage.count_orders(product, visitor.account(), now_ms, orders)
     }
 
     pub(crate) fn draw_client_order_id(&mut self) -> String {

@@ -4,6 +4,7 @@
 
 use super::{PRODUCTS, Venue};
 use crate::journal::{Line, Recorder};
+use crate::limits::JOURNAL_ROWS_PER_LINE;
 
 impl Venue {
     /// Starts to collect changes for a journal.
@@ -24,13 +25,21 @@ impl Venue {
             let segment = self.segment_mut(product);
             segment.recorder.as_mut()?.take(&segment.engine, &segment.truth)
         });
-        let has_changed = spot.is_some() || futures.is_some();
-        has_changed.then(|| Line { names: Some(self.names.state()), spot, futures })
+        let wallet = self.wallet.take_changed();
+        let has_changed = spot.is_some() || futures.is_some() || !wallet.is_empty();
+        has_changed.then(|| Line { names: Some(self.names.state()), spot, futures, wallet })
     }
 
     /// Writes the complete state, line by line.
     pub(crate) fn write_everything(&mut self, write: &mut dyn FnMut(&Line)) {
         write(&Line { names: Some(self.names.state()), ..Line::default() });
+
+        self.wallet.take_changed();
+        let movements: Vec<_> = self.wallet.movements().cloned().collect();
+        for movements in movements.chunks(JOURNAL_ROWS_PER_LINE) {
+            write(&Line { wallet: movements.to_vec(), ..Line::default() });
+        }
+
         for product in PRODUCTS {
             let segment = self.segment_mut(product);
             if let Some(recorder) = &mut segment.recorder {

@@ -53,6 +53,8 @@ pub(crate) enum Audience<'a> {
     Sessions(&'a mut Sessions),
     /// Subscribers by listen key, which are connections of the market's own feed.
     KeyHolders(&'a ListenKeys),
+    /// For changes that only queries show.
+    Nobody,
 }
 
 #[derive(Debug)]
@@ -104,6 +106,9 @@ impl Segment {
         open.sort_by_key(|order| (order.working_ms, order.id));
         for order in open {
             self.engine.resume_order(order)?;
+        }
+        for list in view.lists().filter(|list| !list.is_done) {
+            self.engine.resume_list(list)?;
         }
         self.truth = view.clone();
         self.memory.resume(view.clone());
@@ -173,6 +178,17 @@ impl Segment {
         }
     }
 
+    /// Moves the market maker's quotes to a price, and lets the market trade there.
+    pub(crate) fn move_price(&mut self, now_ms: i64, symbol: &Symbol, price: Decimal) {
+        let quotes = self.house.as_mut().map(|house| house.quotes_around(symbol, price));
+        for command in quotes.into_iter().flatten() {
+            // There may be nothing to cancel.
+            let _refused = self.engine.apply(now_ms, command);
+        }
+        let command = Command::MovePrice { symbol: symbol.name.clone(), price };
+        self.engine.apply(now_ms, command).expect("the caller has checked the symbol");
+    }
+
     /// Advances the time. `told_ms` is the caller's clock, `now_ms` the exchange's own.
     pub(crate) fn advance(&mut self, told_ms: i64, now_ms: i64) {
         self.engine.apply(now_ms, Command::Elapse).expect("the clock can always advance");
@@ -214,6 +230,7 @@ impl Segment {
                 Audience::KeyHolders(keys) => {
                     stream.tell(now_ms, &event, engine, faults, &mut keys.listeners(feed));
                 }
+                Audience::Nobody => {}
             }
         }
         self.feed.tell_quotes(&self.engine, now_ms);
@@ -226,6 +243,7 @@ impl Segment {
             Audience::KeyHolders(keys) => {
                 self.stream.tell_due(now_ms, &mut keys.listeners(&mut self.feed));
             }
+            Audience::Nobody => {}
         }
     }
 

@@ -8,6 +8,7 @@ use serde_json::{Value, json};
 
 use super::stream::Listeners;
 use super::{RequestContext, Venue};
+use crate::api::EventFilter;
 use crate::limits::CONNECTION_WEIGHT;
 use crate::refusal::Refusal;
 
@@ -42,11 +43,12 @@ pub(crate) struct Logon {
 }
 
 /// A session's subscription to the events of an account.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Subscription {
     pub(crate) account: &'static str,
     /// Whether the subscription ends when the session logs out.
     pub(crate) by_logon: bool,
+    pub(crate) filter: EventFilter,
 }
 
 /// All open sessions, and their outgoing messages.
@@ -85,7 +87,7 @@ impl Listeners for Sessions {
     fn tell(&mut self, account: &str, event: &Value) {
         for (id, session) in &self.open {
             for (subscription, wanted) in &session.subscriptions {
-                if wanted.account == account {
+                if wanted.account == account && wanted.filter.passes(event) {
                     let text = json!({"subscriptionId": subscription, "event": event}).to_string();
                     self.frames.push((*id, Frame::Text(text)));
                 }

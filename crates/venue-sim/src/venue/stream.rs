@@ -45,7 +45,7 @@ impl UserStream {
             Product::Spot => wire::event(event, now_ms),
             Product::Futures => futures::event(event, now_ms, engine),
         };
-        let (Some(account), Some(value)) = (account(event), value) else { return };
+        let (Some(account), Some(mut value)) = (event.account(), value) else { return };
         let account = account.to_owned();
         match faults.meet_event(&facts(event, &value)) {
             None => self.tell_now(listeners, &account, &value),
@@ -61,6 +61,10 @@ impl UserStream {
                 self.delayed.insert((due_ms, self.numbers), (account, value));
             }
             Some(EventAct::CloseStream) => listeners.close(&account),
+            Some(EventAct::Rewrite(rewrite)) => {
+                rewrite.apply(&mut value);
+                self.tell_now(listeners, &account, &value);
+            }
         }
     }
 
@@ -83,24 +87,18 @@ impl UserStream {
     }
 }
 
-fn account(event: &Event) -> Option<&str> {
-    match event {
-        Event::Report(report) => Some(&report.order.account),
-        Event::Account { account, .. }
-        | Event::Leverage { account, .. }
-        | Event::Transfer { account, .. } => Some(account),
-        Event::Trade(_) => None,
-    }
-}
-
 /// Returns the properties of an event that a fault can match, as they are on the wire.
 fn facts<'a>(event: &'a Event, value: &'a Value) -> EventFacts<'a> {
     let kind = value["e"].as_str().unwrap_or_default();
-    let Event::Report(report) = event else { return EventFacts { event: kind, ..EventFacts::default() } };
+    let (symbol, client_order_id) = match event {
+        Event::Report(report) => (&report.order.symbol, &report.order.client_order_id),
+        Event::List(list) => (&list.symbol, &list.client_id),
+        _ => return EventFacts { event: kind, ..EventFacts::default() },
+    };
     EventFacts {
         event: kind,
         execution: value["x"].as_str().or(value["o"]["x"].as_str()),
-        symbol: Some(&report.order.symbol),
-        client_order_id: Some(&report.order.client_order_id),
+        symbol: Some(symbol),
+        client_order_id: Some(client_order_id),
     }
 }

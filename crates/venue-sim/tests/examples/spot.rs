@@ -8,7 +8,7 @@ use super::Examples;
 use crate::client::{Client, quiet};
 use crate::sessions::{logon, with_signature};
 
-/// Fields of icebergs, trailing stops, smart order routing and pegged orders, which the exchange does not support.
+/// Fields of trailing stops, smart order routing and pegged orders, which these cases do not place.
 const NO_SUCH_ORDERS: [&str; 8] = [
     "trailingDelta",
     "trailingTime",
@@ -249,7 +249,7 @@ fn events_of_an_account() {
     let heard: Vec<Value> =
         std::iter::from_fn(|| client.heard()).map(|frame| frame["event"].clone()).collect();
     let of = |kind: &str| heard.iter().filter(|event| event["e"] == kind).collect::<Vec<_>>();
-    // Fields of trailing stops (d, D), allocations of smart order routing (a, b, k, uS) and pegged orders (g…) do not exist, nor
+    // Fields of trailing stops (d, D), allocations of smart order routing (a, b, k, uS) and pegged orders (g…) do not occur, nor
     // the quantity that a prevented order would have bought on another market (pl, pY).
     let absent = ["d", "D", "a", "b", "k", "uS", "gP", "gOT", "gOV", "gp", "pl", "pY"];
     examples.compare_event("executionReport", &of("executionReport"), &absent);

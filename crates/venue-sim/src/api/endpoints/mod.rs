@@ -6,6 +6,7 @@ mod futures;
 mod spot;
 
 use super::futures::Act;
+use super::order_fields::{ABOVE, BELOW, LIMIT, STOP};
 use crate::params::Params;
 
 /// Prefix of all futures paths.
@@ -16,6 +17,7 @@ pub(crate) const FUTURES_PATH: &str = "/fapi/";
 pub(crate) enum Operation {
     Ping,
     Time,
+    Simulator,
     ExchangeInfo,
     Depth,
     Trades,
@@ -31,6 +33,12 @@ pub(crate) enum Operation {
     CancelOrder,
     CancelReplace,
     CancelOpenOrders,
+    PlaceList,
+    PlaceOlderList,
+    CancelList,
+    QueryList,
+    OpenLists,
+    AllLists,
     QueryOrder,
     OpenOrders,
     AllOrders,
@@ -42,8 +50,15 @@ pub(crate) enum Operation {
     SystemStatus,
     Coins,
     TradeFees,
+    UserAssets,
+    KeyPermissions,
+    AccountStatus,
+    TradingStatus,
+    DelistSchedule,
+    Deposits,
+    Withdrawals,
+    DustLog,
     NoMarginPairs,
-    NoOrderLists,
     NoCoinFutures,
     Logon,
     Logout,
@@ -58,18 +73,17 @@ pub(crate) enum Operation {
 impl Operation {
     /// Returns whether the operation changes orders. The ledger records each such request.
     pub(crate) fn is_of_orders(self) -> bool {
-        matches!(
-            self,
-            Operation::PlaceOrder
-                | Operation::CancelOrder
-                | Operation::CancelReplace
-                | Operation::CancelOpenOrders
-        ) || matches!(self, Operation::Futures(act) if act.is_of_orders())
+        self.weighs_only_if_refused() || matches!(self, Operation::Futures(act) if act.is_of_orders())
     }
 
     /// Returns whether a read-only key is refused.
     pub(crate) fn needs_trade_permission(self) -> bool {
         self.is_of_orders() || matches!(self, Operation::TestOrder | Operation::Futures(Act::TestOrder))
+    }
+
+    /// Returns whether the operation reads one of the wallet's histories.
+    pub(crate) fn reads_history(self) -> bool {
+        matches!(self, Operation::Deposits | Operation::Withdrawals | Operation::DustLog)
     }
 
     /// Returns whether only a refused request has weight (change log of Binance Spot, 2026-03-27).
@@ -80,6 +94,9 @@ impl Operation {
                 | Operation::CancelOrder
                 | Operation::CancelReplace
                 | Operation::CancelOpenOrders
+                | Operation::PlaceList
+                | Operation::PlaceOlderList
+                | Operation::CancelList
         )
     }
 
@@ -89,6 +106,8 @@ impl Operation {
             self,
             Operation::PlaceOrder
                 | Operation::CancelReplace
+                | Operation::PlaceList
+                | Operation::PlaceOlderList
                 | Operation::Futures(Act::PlaceOrder | Act::PlaceBatch)
         )
     }
@@ -99,6 +118,7 @@ impl Operation {
             self,
             Operation::Ping
                 | Operation::Time
+                | Operation::Simulator
                 | Operation::SystemStatus
                 | Operation::Futures(Act::Ping | Act::Time)
         )
@@ -198,10 +218,15 @@ impl Endpoint {
 
     /// Returns whether the endpoint reads this parameter.
     pub(crate) fn reads(&self, name: &str) -> bool {
-        let is_replace = self.operation == Operation::CancelReplace;
-        self.parameters.contains(&name)
-            || COMMON.contains(&name)
-            || (is_replace && REPLACE.contains(&name))
-            || (self.operation == Operation::TestOrder && name == "computeCommissionRates")
+        let is_of_operation = match self.operation {
+            Operation::CancelReplace => REPLACE.contains(&name),
+            Operation::TestOrder => name == "computeCommissionRates",
+            Operation::PlaceList => {
+                matches!(name, "aboveType" | "belowType") || ABOVE.contains(name) || BELOW.contains(name)
+            }
+            Operation::PlaceOlderList => LIMIT.contains(name) || STOP.contains(name),
+            _ => false,
+        };
+        is_of_operation || self.parameters.contains(&name) || COMMON.contains(&name)
     }
 }

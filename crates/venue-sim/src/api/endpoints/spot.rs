@@ -3,7 +3,7 @@
 //! Each row has the operation, REST endpoint, WebSocket method, security, request weight and parameters. A request without a row
 //! is refused with -1020.
 
-use super::Security::{Anybody, Session, Signed};
+use super::Security::{Anybody, Keyed, Session, Signed};
 use super::{Endpoint, Operation, door, get};
 
 const ORDER: &[&str] = &[
@@ -26,6 +26,10 @@ const ORDER: &[&str] = &[
     "pegOffsetValue",
     "pegOffsetType",
 ];
+/// The parameters of a new list that belong to neither leg.
+const LIST: &[&str] =
+    &["symbol", "side", "quantity", "listClientOrderId", "newOrderRespType", "selfTradePreventionMode"];
+const HISTORY: &[&str] = &["coin", "status", "startTime", "endTime", "offset", "limit"];
 const TICKER: &[&str] = &["symbol", "symbols", "symbolStatus", "type"];
 const TRADES: &[&str] = &["symbol", "fromId", "startTime", "endTime", "limit"];
 const CANDLES: &[&str] = &["symbol", "interval", "startTime", "endTime", "timeZone", "limit"];
@@ -33,6 +37,8 @@ const ROWS: &[&str] = &["symbol", "orderId", "startTime", "endTime", "fromId", "
 pub(super) const DOORS: &[Endpoint] = &[
     door(Operation::Ping, get("/api/v3/ping"), Some("ping"), Anybody, 1, &[]),
     door(Operation::Time, get("/api/v3/time"), Some("time"), Anybody, 1, &[]),
+    // Binance has no such endpoint. By it a client tells this exchange from a tunnel to the real one.
+    door(Operation::Simulator, get("/api/v3/simulator"), None, Anybody, 1, &[]),
     door(
         Operation::ExchangeInfo,
         get("/api/v3/exchangeInfo"),
@@ -99,6 +105,47 @@ pub(super) const DOORS: &[Endpoint] = &[
         &["symbol"],
     ),
     door(
+        Operation::PlaceList,
+        Some(("POST", "/api/v3/orderList/oco")),
+        Some("orderList.place.oco"),
+        Signed,
+        1,
+        LIST,
+    ),
+    door(
+        Operation::PlaceOlderList,
+        Some(("POST", "/api/v3/order/oco")),
+        Some("orderList.place"),
+        Signed,
+        1,
+        LIST,
+    ),
+    door(
+        Operation::CancelList,
+        Some(("DELETE", "/api/v3/orderList")),
+        Some("orderList.cancel"),
+        Signed,
+        1,
+        &["symbol", "orderListId", "listClientOrderId", "newClientOrderId"],
+    ),
+    door(
+        Operation::QueryList,
+        get("/api/v3/orderList"),
+        Some("orderList.status"),
+        Signed,
+        4,
+        &["orderListId", "origClientOrderId"],
+    ),
+    door(Operation::OpenLists, get("/api/v3/openOrderList"), Some("openOrderLists.status"), Signed, 6, &[]),
+    door(
+        Operation::AllLists,
+        get("/api/v3/allOrderList"),
+        Some("allOrderLists"),
+        Signed,
+        20,
+        &["fromId", "startTime", "endTime", "limit"],
+    ),
+    door(
         Operation::QueryOrder,
         get("/api/v3/order"),
         Some("order.status"),
@@ -145,14 +192,28 @@ pub(super) const DOORS: &[Endpoint] = &[
     door(Operation::Coins, get("/sapi/v1/capital/config/getall"), None, Signed, 10, &[]),
     door(Operation::TradeFees, get("/sapi/v1/asset/tradeFee"), None, Signed, 1, &["symbol"]),
     door(
-        Operation::NoOrderLists,
-        get("/api/v3/openOrderList"),
-        Some("openOrderLists.status"),
+        Operation::UserAssets,
+        Some(("POST", "/sapi/v3/asset/getUserAsset")),
+        None,
         Signed,
-        6,
-        &[],
+        5,
+        &["asset", "needBtcValuation"],
     ),
-    door(Operation::NoOrderLists, get("/api/v3/allOrderList"), Some("allOrderLists"), Signed, 20, ROWS),
+    door(Operation::KeyPermissions, get("/sapi/v1/account/apiRestrictions"), None, Signed, 1, &[]),
+    door(Operation::AccountStatus, get("/sapi/v1/account/status"), None, Signed, 1, &[]),
+    door(Operation::TradingStatus, get("/sapi/v1/account/apiTradingStatus"), None, Signed, 1, &[]),
+    door(Operation::DelistSchedule, get("/sapi/v1/spot/delist-schedule"), None, Keyed, 100, &[]),
+    door(Operation::Deposits, get("/sapi/v1/capital/deposit/hisrec"), None, Signed, 1, HISTORY),
+    // Binance charges this request to a limit of the account, which this exchange does not have.
+    door(Operation::Withdrawals, get("/sapi/v1/capital/withdraw/history"), None, Signed, 1, HISTORY),
+    door(
+        Operation::DustLog,
+        get("/sapi/v1/asset/dribblet"),
+        None,
+        Signed,
+        1,
+        &["accountType", "startTime", "endTime"],
+    ),
     door(Operation::NoMarginPairs, get("/sapi/v1/margin/allPairs"), None, Anybody, 1, &["symbol"]),
     door(Operation::NoMarginPairs, get("/sapi/v1/margin/isolated/allPairs"), None, Anybody, 10, &["symbol"]),
     // ccxt loads the markets of all products.
@@ -161,7 +222,14 @@ pub(super) const DOORS: &[Endpoint] = &[
     door(Operation::Logout, None, Some("session.logout"), Session, 2, &[]),
     door(Operation::SessionStatus, None, Some("session.status"), Session, 2, &[]),
     door(Operation::Subscriptions, None, Some("session.subscriptions"), Session, 2, &[]),
-    door(Operation::Subscribe, None, Some("userDataStream.subscribe"), Session, 2, &[]),
-    door(Operation::SubscribeBySignature, None, Some("userDataStream.subscribe.signature"), Signed, 2, &[]),
+    door(Operation::Subscribe, None, Some("userDataStream.subscribe"), Session, 2, &["filter"]),
+    door(
+        Operation::SubscribeBySignature,
+        None,
+        Some("userDataStream.subscribe.signature"),
+        Signed,
+        2,
+        &["filter"],
+    ),
     door(Operation::Unsubscribe, None, Some("userDataStream.unsubscribe"), Session, 2, &["subscriptionId"]),
 ];

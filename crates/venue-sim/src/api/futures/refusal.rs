@@ -25,7 +25,7 @@ pub(super) fn of_order(rejection: Rejection) -> Refusal {
              will not be recorded in the order history"
                 .into(),
         ),
-        Rejection::LiquidityTooLow | Rejection::UnknownOrder | Rejection::CancelRestricted => {
+        Rejection::LiquidityTooLow | Rejection::BadListPrices | Rejection::UnknownList | Rejection::UnknownOrder | Rejection::CancelRestricted => {
             (-2010, rejection.to_string())
         }
     };

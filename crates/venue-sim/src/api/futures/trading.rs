@@ -28,7 +28,7 @@ pub(super) fn place(venue: &mut Venue, visitor: &RequestContext<'_>) -> Result<E
         Some("RESULT") => true,
         Some(_) => return Err(Refusal::invalid("newOrderRespType")),
     };
-    venue.count_order(visitor)?;
+    venue.count_orders(visitor, 1)?;
     let product = visitor.product;
     venue.examine(product, &order).map_err(of_order)?;
     Ok(Box::new(move |venue| {
@@ -234,6 +234,7 @@ fn terms(params: &Params, order_type: OrderType) -> Result<Terms, Refusal> {
         close_position,
         working_type,
         price_protect: params.flag("priceProtect")?.unwrap_or(false),
+        trailing_delta: None,
     })
 }
 
@@ -264,7 +265,9 @@ fn self_trade_prevention(params: &Params) -> Result<SelfTradePrevention, Refusal
     match params.text("selfTradePreventionMode")? {
         None => Ok(SelfTradePrevention::ExpireMaker),
         Some(word) => {
-            SelfTradePrevention::parse(word).ok_or_else(|| Refusal::invalid("selfTradePreventionMode"))
+            let mode =
+                SelfTradePrevention::parse(word).filter(|mode| *mode != SelfTradePrevention::Decrement);
+            mode.ok_or_else(|| Refusal::invalid("selfTradePreventionMode"))
         }
     }
 }

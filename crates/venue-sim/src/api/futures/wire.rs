@@ -183,7 +183,7 @@ pub(crate) fn event(event: &Event, now_ms: i64, engine: &Engine) -> Option<Value
             "ac": {"s": symbol, "l": leverage},
         })),
         // The account event already reports it.
-        Event::Transfer { .. } | Event::Trade(_) => None,
+        Event::List(_) | Event::Trailed(_) | Event::Transfer { .. } | Event::Trade(_) => None,
     }
 }
 

@@ -1,0 +1,179 @@
+//! The wallet's histories: deposits, withdrawals and the dust log, newest first.
+//!
+//! The fields are those of Binance's wallet documentation. A row is found by the time of its creation, also if it has completed
+//! later. No request changes anything here.
+
+use rust_decimal::Decimal;
+use serde_json::{Value, json};
+
+use crate::limits::{DUST_ROWS_MAX, ROWS_MAX, WALLET_HISTORY_MS_MAX};
+use crate::refusal::Refusal;
+use crate::venue::{RequestContext, Venue};
+use crate::wallet::{Movement, MovementKind, MovementStatus};
+
+/// The address of every deposit and withdrawal.
+const ADDRESS: &str = "simulated";
+
+pub(crate) fn deposits(venue: &Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
+    let deposit = |movement: &Movement| {
+        let is_completed = movement.status == MovementStatus::Completed;
+        let mut row = json!({
+            "id": movement.id.to_string(),
+            "amount": plain(movement.amount),
+            "coin": movement.asset,
+            "network": movement.asset,
+            "status": status_code(movement),
+            "address": ADDRESS,
+            "addressTag": "",
+            "txId": transaction_id(movement),
+            "insertTime": movement.created_ms,
+            "transferType": 0,
+            "confirmTimes": if is_completed { "1/1" } else { "0/1" },
+            "unlockConfirm": 0,
+            "walletType": 0,
+        });
+        if is_completed {
+            row["completeTime"] = json!(movement.updated_ms);
+        }
+        row
+    };
+    Ok(page(venue, visitor, MovementKind::Deposit)?.into_iter().map(deposit).collect())
+}
+
+pub(crate) fn withdrawals(venue: &Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
+    let withdrawal = |movement: &Movement| {
+        let mut row = json!({
+            "id": format!("{:032x}", movement.id),
+            "amount": plain(movement.amount),
+            "transactionFee": plain(movement.fee),
+            "coin": movement.asset,
+            "status": status_code(movement),
+            "address": ADDRESS,
+            "applyTime": utc_text(movement.created_ms),
+            "network": movement.asset,
+            "transferType": 0,
+            "info": "",
+            "walletType": 0,
+        });
+        if movement.status == MovementStatus::Completed {
+            row["txId"] = json!(transaction_id(movement));
+            row["completeTime"] = json!(utc_text(movement.updated_ms));
+        }
+        row
+    };
+    Ok(page(venue, visitor, MovementKind::Withdrawal)?.into_iter().map(withdrawal).collect())
+}
+
+pub(crate) fn dust_log(venue: &Venue, visitor: &RequestContext<'_>) -> Result<Value, Refusal> {
+    let conversion = |movement: &Movement| {
+        json!({
+            "operateTime": movement.created_ms,
+            "totalTransferedAmount": plain(movement.bnb),
+            "totalServiceChargeAmount": plain(movement.fee),
+            "transId": movement.id,
+            "userAssetDribbletDetails": [{
+                "transId": movement.id,
+                "serviceChargeAmount": plain(movement.fee),
+                "amount": plain(movement.amount),
+                "operateTime": movement.created_ms,
+                "transferedAmount": plain(movement.bnb),
+                "fromAsset": movement.asset,
+            }],
+        })
+    };
+
+    let from_ms = visitor.params.time_ms("startTime")?.unwrap_or(0);
+    let to_ms = visitor.params.time_ms("endTime")?.unwrap_or(i64::MAX);
+    let in_range = newest_first(venue, visitor.account(), MovementKind::Dust)
+        .filter(|movement| (from_ms..=to_ms).contains(&movement.created_ms));
+    let rows: Vec<Value> = in_range.take(DUST_ROWS_MAX).map(conversion).collect();
+    Ok(json!({"total": rows.len(), "userAssetDribblets": rows}))
+}
+
+/// Returns the deposits or withdrawals that a request selects.
+fn page<'a>(
+    venue: &'a Venue,
+    visitor: &RequestContext<'_>,
+    kind: MovementKind,
+) -> Result<Vec<&'a Movement>, Refusal> {
+    let params = visitor.params;
+    let to_ms = params.time_ms("endTime")?.unwrap_or(venue.now_ms());
+    let from_ms = params.time_ms("startTime")?.unwrap_or(to_ms - WALLET_HISTORY_MS_MAX);
+    if !(0..=WALLET_HISTORY_MS_MAX).contains(&to_ms.saturating_sub(from_ms)) {
+        return Err(Refusal::new(400, -4047, "Time interval must be within 0-90 days"));
+    }
+
+    let (coin, status) = (params.text("coin")?, params.number("status")?);
+    let selected = newest_first(venue, visitor.account(), kind).filter(|movement| {
+        (from_ms..=to_ms).contains(&movement.created_ms)
+            && coin.is_none_or(|coin| coin == movement.asset)
+            && status.is_none_or(|status| status == status_code(movement))
+    });
+    let offset = usize::try_from(params.id("offset")?.unwrap_or(0)).unwrap_or(usize::MAX);
+    Ok(selected.skip(offset).take(params.limit(ROWS_MAX, ROWS_MAX)?).collect())
+}
+
+fn newest_first<'a>(
+    venue: &'a Venue,
+    account: &'static str,
+    kind: MovementKind,
+) -> impl Iterator<Item = &'a Movement> {
+    let movements = venue.wallet().movements().rev();
+    movements.filter(move |movement| movement.account == account && movement.kind == kind)
+}
+
+/// Returns Binance's number for the status. Deposits and withdrawals have different ones.
+fn status_code(movement: &Movement) -> i64 {
+    match (movement.kind, movement.status) {
+        (MovementKind::Withdrawal, MovementStatus::Pending) => 4,
+        (MovementKind::Withdrawal, MovementStatus::Failed) => 5,
+        (MovementKind::Withdrawal, MovementStatus::Completed) => 6,
+        (_, MovementStatus::Pending) => 0,
+        (_, MovementStatus::Completed) => 1,
+        (_, MovementStatus::Failed) => 7,
+    }
+}
+
+fn transaction_id(movement: &Movement) -> String {
+    format!("{:064x}", movement.id)
+}
+
+/// Formats an amount without trailing zeros, as the wallet does.
+pub(super) fn plain(amount: Decimal) -> String {
+    amount.normalize().to_string()
+}
+
+/// Formats a time since 1970 such as `2023-11-14 22:13:20`.
+fn utc_text(at_ms: i64) -> String {
+    let (mut days, seconds) = (at_ms / 1000 / 86_400, at_ms / 1000 % 86_400);
+    let (mut year, mut month) = (1970, 1);
+    while days >= days_of_month(year, month) {
+        days -= days_of_month(year, month);
+        (year, month) = if month == 12 { (year + 1, 1) } else { (year, month + 1) };
+    }
+
+    let (hour, minute, second) = (seconds / 3600, seconds / 60 % 60, seconds % 60);
+    format!("{year}-{month:02}-{:02} {hour:02}:{minute:02}:{second:02}", days + 1)
+}
+
+fn days_of_month(year: i64, month: i64) -> i64 {
+    let is_leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
+    match month {
+        2 if is_leap => 29,
+        2 => 28,
+        4 | 6 | 9 | 11 => 30,
+        _ => 31,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn utc_text_knows_leap_days() {
+        assert_eq!(utc_text(0), "1970-01-01 00:00:00");
+        assert_eq!(utc_text(1_709_251_199_999), "2024-02-29 23:59:59");
+        assert_eq!(utc_text(1_735_689_600_000), "2025-01-01 00:00:00");
+    }
+}

@@ -1,0 +1,156 @@
+//! Tests the wallet: balance changes that are not trades, their histories, the permissions of a key, and the test network.
+
+use serde_json::{Value, json};
+use venue_sim::identity::ACCOUNTS;
+use venue_sim::limits::{DUST_ROWS_MAX, WALLET_HISTORY_MS_MAX};
+use venue_sim::{Body, Options};
+
+use crate::client::{Client, NOON_MS, quiet, signed_call};
+
+const DEPOSITS: &str = "/sapi/v1/capital/deposit/hisrec";
+const WITHDRAWALS: &str = "/sapi/v1/capital/withdraw/history";
+const DUST: &str = "/sapi/v1/asset/dribblet";
+
+fn change(client: &mut Client, body: &Value) -> Value {
+    client.venue.change_wallet(&body.to_string()).unwrap_or_else(|error| panic!("{body}: {error}"))
+}
+
+#[test]
+fn pending_deposit_is_credited_when_settled() {
+    let mut client = Client::subscribed(quiet());
+    change(&mut client, &json!({"kind": "deposit", "asset": "BTC", "amount": "2", "pending": true}));
+    assert_eq!(client.ok("GET", DEPOSITS, "")[0]["status"], 0);
+    assert_eq!(client.balance("BTC")[0], "100.00000000");
+
+    client.wait(5000);
+    change(&mut client, &json!({"kind": "settle", "id": 1}));
+    assert_eq!(client.all_heard(), ["balanceUpdate", "outboundAccountPosition"]);
+    assert_eq!(client.balance("BTC")[0], "102.00000000");
+    let row = &client.ok("GET", DEPOSITS, "coin=BTC&status=1")[0];
+    let shown = json!([row["amount"], row["insertTime"], row["completeTime"]]);
+    assert_eq!(shown, json!(["2", NOON_MS, NOON_MS + 5000]));
+    assert!(client.venue.change_wallet(r#"{"kind": "settle", "id": 1}"#).is_err());
+}
+
+#[test]
+fn failed_withdrawal_is_refunded_with_fee() {
+    let mut client = Client::subscribed(quiet());
+    let withdrawal = json!({
+        "kind": "withdrawal", "asset": "BTC", "amount": "1", "fee": "0.5", "pending": true, "events": false,
+    });
+    change(&mut client, &withdrawal);
+    assert_eq!(client.heard(), None);
+    assert_eq!(client.balance("BTC")[0], "98.50000000");
+    let row = &client.ok("GET", WITHDRAWALS, "")[0];
+    let shown = json!([row["amount"], row["transactionFee"], row["status"], row["applyTime"]]);
+    assert_eq!(shown, json!(["1", "0.5", 4, "2023-11-14 22:13:20"]));
+
+    change(&mut client, &json!({"kind": "settle", "id": 1, "failed": true}));
+    assert_eq!(client.balance("BTC")[0], "100.00000000");
+    assert_eq!(client.ok("GET", WITHDRAWALS, "")[0]["status"], 5);
+}
+
+#[test]
+fn earn_and_dust_send_no_event() {
+    let mut client = Client::subscribed(quiet());
+    change(&mut client, &json!({"kind": "earn", "asset": "USDT", "amount": "100"}));
+    change(&mut client, &json!({"kind": "dust", "asset": "ETH", "amount": "0.001", "bnb": "0.005"}));
+    assert_eq!(client.heard(), None);
+
+    let assets = client.ok("POST", "/sapi/v3/asset/getUserAsset", "");
+    let free: Value =
+        assets.as_array().unwrap().iter().map(|row| json!([row["asset"], row["free"]])).collect();
+    let expected =
+        json!([["BNB", "0.005"], ["BTC", "100"], ["ETH", "999.999"], ["LDUSDT", "100"], ["USDT", "9999900"]]);
+    assert_eq!(free, expected);
+    let detail = &client.ok("GET", DUST, "")["userAssetDribblets"][0]["userAssetDribbletDetails"][0];
+    assert_eq!(
+        json!([detail["fromAsset"], detail["amount"], detail["transferedAmount"]]),
+        json!(["ETH", "0.001", "0.005"])
+    );
+}
+
+#[test]
+fn refused_change_leaves_no_trace() {
+    let mut client = Client::new(quiet());
+    let before = client.venue.ledger();
+    for body in [
+        json!({"kind": "dust", "asset": "ETH", "amount": "1001", "bnb": "1"}),
+        json!({"kind": "earn", "asset": "USDT", "amount": "-1"}),
+        json!({"kind": "deposit", "asset": "BTC", "amount": "-1"}),
+        json!({"kind": "reward", "asset": "BTC", "amount": "1", "fee": "1"}),
+    ] {
+        assert!(client.venue.change_wallet(&body.to_string()).is_err(), "{body}");
+    }
+    assert_eq!(client.venue.ledger(), before);
+}
+
+#[test]
+fn histories_are_paged_newest_first() {
+    let mut client = Client::new(quiet());
+    for amount in ["1", "2", "3"] {
+        change(&mut client, &json!({"kind": "deposit", "asset": "BTC", "amount": amount}));
+        client.wait(1000);
+    }
+    client.venue.deposit(r#"{"asset": "BTC", "amount": "4"}"#).unwrap();
+    let mut amounts = |query: &str| -> Value {
+        client
+            .ok("GET", DEPOSITS, query)
+            .as_array()
+            .unwrap()
+            .iter()
+            .map(|row| row["amount"].clone())
+            .collect()
+    };
+    assert_eq!(amounts(""), json!(["3", "2", "1"]));
+    assert_eq!(amounts("offset=1&limit=1"), json!(["2"]));
+    assert_eq!(amounts(&format!("startTime={}", NOON_MS + 1000)), json!(["3", "2"]));
+
+    let span = |ms: i64| format!("startTime={}&endTime={NOON_MS}", NOON_MS - ms);
+    assert_eq!(amounts(&span(WALLET_HISTORY_MS_MAX)), json!(["1"]));
+    assert_eq!(client.signed("GET", DEPOSITS, &span(WALLET_HISTORY_MS_MAX + 1)).1["code"], -4047);
+    assert_eq!(client.signed_by(&ACCOUNTS[1], "GET", DEPOSITS, "").1, json!([]));
+
+    for _ in 0..=DUST_ROWS_MAX {
+        change(&mut client, &json!({"kind": "dust", "asset": "ETH", "amount": "0.001", "bnb": "0.005"}));
+    }
+    assert_eq!(client.ok("GET", DUST, "")["total"], DUST_ROWS_MAX);
+}
+
+#[test]
+fn key_shows_and_obeys_its_permissions() {
+    let mut client = Client::new(quiet());
+    let permissions = |client: &mut Client| {
+        let answer = client.ok("GET", "/sapi/v1/account/apiRestrictions", "");
+        json!([answer["enableSpotAndMarginTrading"], answer["enableWithdrawals"]])
+    };
+    assert_eq!(permissions(&mut client), json!([true, false]));
+
+    client.venue.change_keys(r#"{"permission": "read_only", "wallet": false, "withdrawals": true}"#).unwrap();
+    assert_eq!(permissions(&mut client), json!([false, true]));
+    for path in [DEPOSITS, WITHDRAWALS, DUST] {
+        assert_eq!(client.signed("GET", path, "").1["code"], -2015, "{path}");
+    }
+    assert_eq!(client.ok("GET", "/sapi/v1/account/status", ""), json!({"data": "Normal"}));
+}
+
+#[test]
+fn delistings_are_grouped_by_time() {
+    let mut client = Client::new(quiet());
+    client.set(&json!({"delist_schedule": {"BTCUSDT": 7, "ETHUSDT": 7}}));
+    let schedule = json!([{"delistTime": 7, "symbols": ["BTCUSDT", "ETHUSDT"]}]);
+    assert_eq!(client.ask("GET", "/sapi/v1/spot/delist-schedule", ""), (200, schedule));
+}
+
+#[test]
+fn test_network_serves_only_api() {
+    let mut client = Client::new(Options { test_network: true, ..quiet() });
+    for path in [DEPOSITS, "/sapi/v1/capital/config/getall", "/fapi/v1/exchangeInfo"] {
+        let reply = client.reply(&signed_call("GET", path, "", NOON_MS));
+        assert!(reply.status == 404 && matches!(reply.body, Body::Html(_)), "{reply:?}");
+    }
+    assert_eq!(client.ask("GET", "/api/v3/simulator", ""), (200, json!({"simulator": true})));
+
+    client.set(&json!({"test_network": false}));
+    client.ok("GET", DEPOSITS, "");
+}
