@@ -1,7 +1,8 @@
 //! Harness of the end-to-end tests: the real binary in processes, clients, faults, judges and figures.
 //!
 //! Read [`suite`] first: it decides when a test runs and what it may assume. The other modules by purpose:
-//! - processes: [`cluster`], [`desk`], [`node`], [`exchange`], [`redis_server`], [`monitoring`], [`process`] (signals), [`ports`];
+//! - processes: [`desk`] (nodes and an exchange that trade), [`cluster`] (`tenure dev`), [`node`], [`exchange`], [`redis_server`],
+//!   [`monitoring`], [`process`] (signals), [`ports`];
 //! - clients: [`cli`], [`resp`], [`grpc`], [`http`], and [`authority`] for their certificates;
 //! - load: [`load`] with the checks of [`ledger`], [`idle_clients`] (idle clients), [`differential`] (comparison with
 //!   redis-server);

@@ -1,8 +1,7 @@
-//! Trader on a gateway account, as an operator on the command line, with a simulated exchange of its own.
+//! Trader on a gateway account, as an operator on the command line.
 //!
 //! The desk must have the strategy `manual` under the lease of that name.
 
-use std::path::Path;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
@@ -10,9 +9,8 @@ use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 
 use crate::cli::{Cli, CommandResult};
-use crate::cluster::Cluster;
-use crate::exchange::Exchange;
-use crate::gateway::{self, ACCOUNT};
+use crate::exchange::Control;
+use crate::gateway::ACCOUNT;
 use crate::wait;
 
 /// Terms of an order that rests in the book.
@@ -27,55 +25,22 @@ const KNOWN_WITHIN: Duration = Duration::from_secs(90);
 /// Time for the cluster to learn an outcome that needs no proof.
 const KNOWN_SOON: Duration = Duration::from_secs(15);
 
+/// Number of keys that were used. All traders share it, so two of one desk never use the same key.
+static ORDERS: AtomicU64 = AtomicU64::new(0);
+
 pub struct Trader {
-    pub exchange: Exchange,
+    pub exchange: Control,
     pub cli: Cli,
     pub account: &'static str,
     /// The `trader` of its orders.
     pub person: &'static str,
     /// Fencing token of the lease `manual`.
     token: u64,
-    orders: AtomicU64,
-}
-
-/// Starts the example desk at an exchange of its own, and waits until its account is reconciled.
-pub async fn open_desk() -> Result<(Cluster, Trader)> {
-    let exchange = Exchange::start().await?;
-    let cluster = gateway::cluster_at(format!("http://{}", exchange.address())).await?;
-    gateway::wait_settled(&cluster).await?;
-    let trader = Trader::begin(exchange, cluster.cli()).await?;
-    Ok((cluster, trader))
-}
-
-/// Returns the settings with which a node trades on accounts of the exchange, and writes their API keys into `directory`.
-pub async fn settings(
-    exchange: &Exchange,
-    venue: &str,
-    accounts: &[&str],
-    directory: &Path,
-) -> Result<String> {
-    let identity: Value = exchange.control().get("/identity").await?;
-    let mut settings = format!("[venues.{venue}]\nurl = \"http://{}\"\n", exchange.address());
-    for name in accounts {
-        let mut all = identity["accounts"].as_array().into_iter().flatten();
-        let account =
-            all.find(|account| account["account"] == *name).context("the exchange has the account")?;
-        settings += &format!("[accounts.{name}]\nvenue = {venue:?}\n");
-        for part in ["api_key", "secret"] {
-            let file = directory.join(format!("{part}.{name}"));
-            std::fs::write(&file, account[part].as_str().context("the account has a key")?)?;
-            settings += &format!("{part} = {{ file = {file:?} }}\n");
-        }
-    }
-    Ok(settings)
 }
 
 impl Trader {
-    /// Acquires the lease for longer than any test.
-    pub async fn begin(exchange: Exchange, cli: Cli) -> Result<Self> {
-        let lease = cli.json(&["lease", "acquire", "manual", "--holder", "test", "--ttl", "30days"]).await?;
-        let token = lease["token"].as_u64().context("a token")?;
-        Ok(Self { exchange, cli, account: ACCOUNT, person: "ann", token, orders: AtomicU64::new(0) })
+    pub(crate) fn new(exchange: Control, cli: Cli, token: u64) -> Self {
+        Self { exchange, cli, account: ACCOUNT, person: "ann", token }
     }
 
     /// Runs a command line with `-o json`.
@@ -160,21 +125,18 @@ impl Trader {
     /// Applies a fault to the next new order.
     pub async fn fail_next_order(&self, act: Value) -> Result<()> {
         let fault = json!({"on": "request", "match": {"method": "POST", "path": "/api/v3/order"}, "do": act});
-        self.exchange.control().arm(&[fault]).await
+        self.exchange.arm(&[fault]).await
     }
 
     /// Applies a fault to every new order from now on.
     pub async fn fail_orders(&self, act: Value) -> Result<()> {
         let matched = json!({"method": "POST", "path": "/api/v3/order"});
-        self.exchange
-            .control()
-            .arm(&[json!({"on": "request", "match": matched, "count": null, "do": act})])
-            .await
+        self.exchange.arm(&[json!({"on": "request", "match": matched, "count": null, "do": act})]).await
     }
 
     /// Sends a request to the control API of the exchange.
     pub async fn control(&self, path: &str, body: &Value) -> Result<()> {
-        self.exchange.control().post(path, body).await.map(drop)
+        self.exchange.post(path, body).await.map(drop)
     }
 
     /// Returns the options that name the lease and its fencing token.
@@ -183,6 +145,6 @@ impl Trader {
     }
 
     fn next_key(&self) -> String {
-        format!("--key gateway-{}", self.orders.fetch_add(1, Ordering::Relaxed))
+        format!("--key gateway-{}", ORDERS.fetch_add(1, Ordering::Relaxed))
     }
 }

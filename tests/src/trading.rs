@@ -12,6 +12,7 @@ use tonic::{Code, Request, Status};
 use wire::v1::order_service_client::OrderServiceClient;
 use wire::v1::{self, get_order_request::Which};
 
+use crate::desk::Setup;
 use crate::grpc;
 
 /// Accounts, strategies and symbols. Each order has one of each, in turn.
@@ -63,54 +64,25 @@ impl LogClock {
     }
 }
 
-/// Configures a desk that trusts the reports of its bots. Returns the token of its lease, which is held for an hour.
-pub async fn open_desk(port: u16) -> Result<u64> {
-    let symbols = SYMBOLS.map(|symbol| v1::Instrument {
-        symbol: symbol.into(),
-        base: symbol.trim_end_matches("USDT").into(),
-        quote: "USDT".into(),
-        tick: "0.01".into(),
-        step: "0.001".into(),
-        quantity_min: "0.001".into(),
-        quantity_max: "1000".into(),
-        notional_min: "1".into(),
-        order_types: vec![v1::OrderType::Limit.into()],
-        reference_price: Some("100".into()),
-        contract_size: None,
-    });
-    let venue = v1::Venue { id: "sim".into(), kind: "simulated".into(), symbols: symbols.to_vec() };
-    let account = |id: &str| v1::Account {
-        id: id.into(),
-        venue: "sim".into(),
-        mode: v1::AccountMode::Direct.into(),
-        trust_bot_reports: true,
-        limits: Some(v1::Limits { quantity_max: Some("10".into()), ..Default::default() }),
-        ..Default::default()
-    };
-    let strategy = |id: &str| v1::Strategy {
-        id: id.into(),
-        accounts: ACCOUNTS.map(str::to_owned).to_vec(),
-        lease: "desk".into(),
-        ..Default::default()
-    };
-    let configuration = v1::Configuration {
-        venues: vec![venue],
-        accounts: ACCOUNTS.map(account).to_vec(),
-        strategies: STRATEGIES.map(strategy).to_vec(),
-        day_offset_minutes: 0,
-    };
-    let mut config = grpc::config(port)?;
-    let reason = Some(v1::Reason { actor: "test".into(), text: "many orders".into() });
-    let request = v1::ApplyRequest {
-        configuration: Some(configuration),
-        dry_run: false,
-        expected: None,
-        reason,
-        request_id: grpc::request_id(),
-    };
-    config.apply(request).await?;
-    let granted = grpc::leases(port)?.acquire(grpc::acquire("desk", "bots", 3_600_000)).await?;
-    grpc::token(&granted.into_inner())
+/// Returns the setup of a desk whose direct accounts trust the reports of their bots. The test holds the lease `desk`.
+pub fn setup() -> Setup {
+    const RULES: &str = "quote = 'USDT'\ntick = '0.01'\nstep = '0.001'\nquantity_min = '0.001'\nquantity_max = '1000'\n\
+        notional_min = '1'\norder_types = ['LIMIT']\nreference_price = '100'";
+    const TERMS: &str =
+        "venue = 'sim'\nmode = 'direct'\ntrust_bot_reports = true\nlimits = { quantity_max = '10' }";
+
+    let mut text = "day_offset_minutes = 0\n[venues.sim]\nkind = 'simulated'\n".to_owned();
+    for symbol in SYMBOLS {
+        let base = symbol.trim_end_matches("USDT");
+        text += &format!("[venues.sim.symbols.{symbol}]\nbase = '{base}'\n{RULES}\n");
+    }
+    for account in ACCOUNTS {
+        text += &format!("[accounts.{account}]\n{TERMS}\n");
+    }
+    for strategy in STRATEGIES {
+        text += &format!("[strategies.{strategy}]\naccounts = {ACCOUNTS:?}\nlease = 'desk'\n");
+    }
+    Setup { desk_file: Some(text), lease: "desk", ..Setup::example() }
 }
 
 /// Returns the next number, from this one on, whose order is neither denied nor cancelled.

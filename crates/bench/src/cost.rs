@@ -45,10 +45,9 @@ pub(crate) async fn run(settings: Settings) -> Result<()> {
 
 async fn compare(Settings { other, rounds, data }: Settings) -> Result<()> {
     std::fs::create_dir_all(&data)?;
-    let other = Setup { program: other, ..Setup::default() };
-    let desks = [Desk::start(&data, SIZE).await?, Desk::start_with(&data, SIZE, other).await?];
+    let setup = || Setup { data: Some(data.clone()), ..Setup::generated(SIZE) };
+    let desks = [Desk::start(setup()).await?, Desk::start(Setup { program: other, ..setup() }).await?];
     for desk in &desks {
-        desk.wait_open().await?;
         let unlimited = json!({"orders_per_10_seconds": u32::MAX, "weight_per_minute": 1_000_000});
         desk.control("/settings", unlimited).await?;
         round(desk).await?;
@@ -80,7 +79,7 @@ async fn compare(Settings { other, rounds, data }: Settings) -> Result<()> {
 /// Returns the microseconds of a renewal and of an order. One client sends them to the leader, one at a time.
 async fn round(desk: &Desk) -> Result<[f64; 2]> {
     let leader = desk.leader().await?;
-    let (port, token) = (desk.nodes[leader].file.first_port, desk.orders.token);
+    let (port, token) = (desk.nodes[leader].file.first_port, desk.token);
     let (mut leases, mut orders) = (grpc::leases(port)?, grpc::orders(port)?);
     let used = async || {
         sleep(SETTLE_TIME).await;
@@ -94,7 +93,7 @@ async fn round(desk: &Desk) -> Result<[f64; 2]> {
     let arrived = desk.orders_arrived().await?;
     for number in 0..ORDERS {
         // Each symbol is bought and sold in turn, so that no balance runs out.
-        let order = Some(desk.orders.next_filled((number as usize / SIZE.pairs).is_multiple_of(2)));
+        let order = Some(desk.orders().next_filled((number as usize / SIZE.pairs).is_multiple_of(2)));
         orders.submit(v1::SubmitRequest { order, request_id: grpc::request_id() }).await?;
     }
     let ordered = used().await?;

@@ -1,30 +1,36 @@
-//! A desk in real processes: three nodes with gateway accounts, and a simulated exchange with Binance's rate limits.
+//! A desk in real processes: nodes, a simulated exchange with Binance's rate limits, a desk file, and a lease that the test holds.
 //!
-//! All nodes have one address, so a new leader inherits the request weight that the old one has used. The processes end when the
-//! desk is dropped; their directory is removed only by [`Desk::finish`].
+//! [`Desk::start`] is the only code that assembles these, and a [`Setup`] says how one desk differs from another. Nothing restarts a
+//! node but the test. All nodes have one address, so a new leader inherits the request weight that the old one has used. The
+//! processes end when the desk is dropped.
 
+pub mod generated;
+mod launch;
 pub mod orders;
+mod setup;
 
-use std::fmt::Write;
-use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant, SystemTime};
+use std::path::PathBuf;
+use std::time::{Duration, SystemTime};
 
+use anyhow::{Context, Result, ensure};
+use futures_util::future::try_join_all;
+use serde_json::Value;
+use tokio::time::sleep;
+
+pub use self::generated::Size;
+use self::orders::Orders;
+pub use self::setup::{EXAMPLE, Setup};
 use crate::audit::{Audit, Logged};
 use crate::cli::Cli;
 use crate::exchange::Exchange;
 use crate::exchange::ledger::NEW_ORDER;
+use crate::links::Links;
 use crate::node::{Node, NodeFile};
 use crate::ports::Ports;
-use crate::{grpc, http, suite, trading, wait};
-use anyhow::{Context, Result, ensure};
-use futures_util::future::try_join_all;
-use serde_json::{Value, json};
-use tokio::time::sleep;
+use crate::trader::Trader;
+use crate::{trading, wait};
 
-use self::orders::{Kind, Orders, asset};
-use crate::links::Links;
-
-/// Timeout of every wait: twice the longest goal.
+/// Timeout of every wait: twice the longest bound of a benchmark.
 pub const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Pause between two checks that start a process or place an order.
@@ -33,80 +39,76 @@ const POLL_PAUSE: Duration = Duration::from_millis(100);
 /// Pause between two audits, each of which reads all orders.
 const AUDIT_PAUSE: Duration = Duration::from_secs(2);
 
-const BATCH_ORDERS: usize = 20;
-
-/// Time after which an order of a batch will not be sent any more.
-const BATCH_TIMEOUT: Duration = Duration::from_secs(3);
-
-/// Binance's limit of unfilled orders.
-const ORDERS_PER_10_SECONDS: u32 = 100;
-
-#[derive(Clone, Copy)]
-pub struct Size {
-    pub accounts: usize,
-    pub symbols: usize,
-    /// Pairs of account and symbol that get orders.
-    pub pairs: usize,
-    pub round_trip_ms: u32,
-}
-
-pub struct Setup {
-    /// Program of the nodes.
-    pub program: PathBuf,
-    /// Limit of the position in each symbol.
-    pub position_max: u32,
-    /// Whether the connections of the nodes pass [`Links`], which can fail.
-    pub has_links: bool,
-}
-
-impl Default for Setup {
-    fn default() -> Self {
-        Self { program: suite::binary(), position_max: 1_000_000, has_links: false }
-    }
-}
-
 pub struct Desk {
+    /// The running nodes, at first in the order of their ids.
     pub nodes: Vec<Node>,
+    pub exchange: Exchange,
+    /// Fencing token of [`Setup::lease`].
+    pub token: u64,
+    /// Directory with the data, the config files and the logs of the nodes.
+    pub directory: PathBuf,
+    pub ports: Ports,
     links: Option<Links>,
-    pub orders: Orders,
-    size: Size,
-    exchange: Exchange,
-    directory: PathBuf,
-    _ports: Ports,
+    orders: Option<Orders>,
+    /// Gateway accounts of the desk file that was applied last.
+    gateway_accounts: Vec<String>,
 }
 
 impl Desk {
-    /// Starts the processes and applies the desk file. The accounts may not be open yet.
-    pub async fn start(data: &Path, size: Size) -> Result<Self> {
-        Self::start_with(data, size, Setup::default()).await
+    /// Starts a desk. Returns when the lease is held and every gateway account takes orders.
+    pub async fn start(setup: Setup) -> Result<Self> {
+        let directory = launch::directory(&setup)?;
+        let ports = Ports::claim()?;
+        let exchange = Exchange::start_with_flags(&setup.exchange_flags).await?;
+        let (nodes, links) = launch::nodes(&setup, &directory, &ports, &exchange).await?;
+        let mut desk = Self {
+            nodes,
+            exchange,
+            token: 0,
+            directory,
+            ports,
+            links,
+            orders: None,
+            gateway_accounts: Vec::new(),
+        };
+
+        desk.cli().json(&["init"]).await?;
+        desk.leader().await?;
+
+        desk.token = desk.acquire(setup.lease).await?;
+        desk.orders = setup.size.map(|size| Orders::new(size, desk.token));
+
+        if let Some(desk_file) = &setup.desk_file {
+            desk.apply(desk_file).await?;
+            desk.wait_open().await?;
+        }
+        Ok(desk)
     }
 
-    pub async fn start_with(data: &Path, size: Size, setup: Setup) -> Result<Self> {
-        let directory = tempfile::Builder::new().prefix("desk-").tempdir_in(data)?.keep();
-        // The desk leaves out the two symbols and the two accounts that every simulated exchange has.
-        let exchange = Exchange::start_sized(size.symbols + 2, size.accounts + 2, size.round_trip_ms).await?;
-        let (ports, accounts) = (Ports::claim()?, Orders::accounts(size));
+    /// Applies a desk file. Its accounts may not be open yet.
+    pub async fn apply(&mut self, desk_file: &str) -> Result<()> {
+        let path = self.directory.join("desk.toml");
+        std::fs::write(&path, desk_file)?;
+        self.cli().json(&["desk", "apply", &path.to_string_lossy(), "--reason", "test", "--yes"]).await?;
 
-        let files = NodeFile::three(&directory, ports.base)
-            .map(|file| NodeFile { binary: setup.program.clone(), ..file });
-        let links = match setup.has_links {
-            true => Some(Links::start(&directory, &files, &exchange.address()).await?),
-            false => None,
-        };
-        let start = |mut file: NodeFile| {
-            let exchange = links.as_ref().map_or_else(|| exchange.address(), |links| links.attach(&mut file));
-            with_keys(file, &exchange, &accounts).start()
-        };
-        let nodes = try_join_all(files.map(start)).await?;
+        self.gateway_accounts = gateway_accounts(desk_file)?;
+        Ok(())
+    }
 
-        let cli = Cli::of_nodes(&nodes);
-        cli.json(&["init"]).await?;
-        let file = directory.join("desk.toml");
-        std::fs::write(&file, desk_file(&accounts, size.symbols, setup.position_max)?)?;
-        cli.json(&["desk", "apply", &file.to_string_lossy(), "--reason", "benchmark", "--yes"]).await?;
-        let lease = grpc::acquire("bench", "bench", 7_200_000);
-        let token = grpc::token(grpc::leases(nodes[0].file.first_port)?.acquire(lease).await?.get_ref())?;
-        Ok(Self { nodes, links, orders: Orders::new(size, token), size, exchange, directory, _ports: ports })
+    /// Acquires a lease for longer than any test, also one that skips a day. Returns its fencing token.
+    pub async fn acquire(&self, lease: &str) -> Result<u64> {
+        let grant =
+            self.cli().json(&["lease", "acquire", lease, "--holder", lease, "--ttl", "30days"]).await?;
+        grant["token"].as_u64().context("a grant has a token")
+    }
+
+    /// Returns a trader for a desk whose lease is `manual`.
+    pub fn trader(&self) -> Trader {
+        Trader::new(self.exchange.control(), self.cli(), self.token)
+    }
+
+    pub fn orders(&self) -> &Orders {
+        self.orders.as_ref().expect("the desk is a generated one")
     }
 
     pub fn links(&self) -> &Links {
@@ -117,67 +119,26 @@ impl Desk {
         Cli::of_nodes(&self.nodes)
     }
 
+    pub fn api_ports(&self) -> Vec<u16> {
+        self.nodes.iter().map(|node| node.file.first_port).collect()
+    }
+
     pub fn http_ports(&self) -> Vec<u16> {
         self.nodes.iter().map(|node| node.file.http_port()).collect()
     }
 
-    /// Places `count` more resting orders, with the exchange close by and without its order limit.
-    pub async fn rest(&self, count: usize) -> Result<()> {
-        self.wait_open().await?;
-        self.control("/settings", json!({"round_trip_ms": 0, "orders_per_10_seconds": u32::MAX})).await?;
-        let (port, begun) = (self.nodes[self.leader().await?].file.http_port(), Instant::now());
-        let mut arrived = self.orders_arrived().await?;
-        let goal = arrived + count;
-        while arrived < goal {
-            let next = goal.min(arrived + BATCH_ORDERS);
-            let batch: Vec<Value> = (arrived..next).map(|_| self.orders.next(Kind::Resting)).collect();
-            let answer = http::post(port, "/api/v1/orders/batch", &json!({"orders": batch})).await?;
-            ensure!(
-                begun.elapsed() < TIMEOUT,
-                "only {arrived} of {goal} orders were placed: {}",
-                answer.body
-            );
-            let sent = Instant::now();
-            while arrived < next && sent.elapsed() < BATCH_TIMEOUT {
-                sleep(Duration::from_millis(2)).await;
-                arrived = self.orders_arrived().await?;
-            }
-        }
-        self.reset_order_counts().await?;
-        let (round_trip_ms, limit) = (self.size.round_trip_ms, ORDERS_PER_10_SECONDS);
-        self.control("/settings", json!({"round_trip_ms": round_trip_ms, "orders_per_10_seconds": limit}))
-            .await
-    }
-
-    async fn reset_order_counts(&self) -> Result<()> {
-        for account in Orders::accounts(self.size) {
-            self.control("/order-count", json!({"account": account, "per_10_seconds": 0})).await?;
-        }
-        Ok(())
-    }
-
-    /// Submits orders until one reaches the exchange.
-    pub async fn wait_trading(&self) -> Result<()> {
-        let before = self.orders_arrived().await?;
-        wait::until(TIMEOUT, "an order at the exchange", || async {
-            let order = self.orders.next(Kind::Expiring);
-            let answer = http::post(self.nodes[0].file.http_port(), "/api/v1/orders", &order).await?;
-            sleep(POLL_PAUSE).await;
-            ensure!(self.orders_arrived().await? > before, "{}", answer.body);
-            Ok(Some(()))
-        })
-        .await
-    }
-
-    /// Waits until every symbol of every account takes orders.
+    /// Waits until every symbol of every gateway account takes orders.
     pub async fn wait_open(&self) -> Result<()> {
         wait::until(TIMEOUT, "all symbols to open", || async {
             sleep(POLL_PAUSE).await;
             let status = self.cli().json(&["reconcile", "status"]).await?;
-            let is_open =
-                |account: &&Value| account["reconciled"] == true && account["closed_symbols"][0].is_null();
-            let open = status.as_array().into_iter().flatten().filter(is_open).count();
-            ensure!(open == self.size.accounts, "{status}");
+            for id in &self.gateway_accounts {
+                let account =
+                    status.as_array().into_iter().flatten().find(|account| account["account"] == *id);
+                let is_open =
+                    |account: &Value| account["reconciled"] == true && account["closed_symbols"][0].is_null();
+                ensure!(account.is_some_and(is_open), "{status}");
+            }
             Ok(Some(()))
         })
         .await
@@ -197,6 +158,17 @@ impl Desk {
         let leader = self.leader().await?;
         let killed = SystemTime::now();
         Ok((self.nodes.remove(leader).kill().await?, killed))
+    }
+
+    /// Stops all nodes with SIGTERM, and returns their files for [`Self::start_again`].
+    pub async fn stop(&mut self) -> Result<Vec<NodeFile>> {
+        try_join_all(self.nodes.drain(..).map(Node::stop)).await
+    }
+
+    /// Starts stopped nodes, and waits for an active leader.
+    pub async fn start_again(&mut self, files: Vec<NodeFile>) -> Result<()> {
+        self.nodes.extend(try_join_all(files.into_iter().map(NodeFile::start)).await?);
+        self.leader().await.map(drop)
     }
 
     /// Freezes all nodes for a fixed time, as a pause of their host does.
@@ -255,30 +227,11 @@ impl Desk {
     }
 }
 
-fn with_keys(mut file: NodeFile, exchange: &str, accounts: &[String]) -> NodeFile {
-    file.settings += &format!("[venues.sim]\nurl = 'http://{exchange}'\n");
-    for account in accounts {
-        let (key, secret) = (format!("{account}HmacKey"), format!("{account}HmacSecret"));
-        file.settings +=
-            &format!("[accounts.{account}]\nvenue = 'sim'\napi_key.env = '{key}'\nsecret.env = '{secret}'\n");
-        file.environment.extend([key, secret].map(|name| (name.clone().into(), name.into())));
-    }
-    file
-}
-
-fn desk_file(accounts: &[String], symbols: usize, position_max: u32) -> Result<String> {
-    const RULES: &str = "quote = 'USDT'\ntick = '0.01'\nstep = '0.001'\nquantity_min = '0.001'\nquantity_max = '9000'\n\
-        notional_min = '5'\norder_types = ['LIMIT']\nreference_price = '100'";
-    const LIMITS: &str =
-        "price_collar_bps = 1000, open_orders_max = 100000, daily_notional_max = '1000000000'";
-    let mut text = "day_offset_minutes = 0\n[venues.sim]\nkind = 'binance-spot'\n".to_owned();
-    for base in (0..symbols).map(asset) {
-        writeln!(text, "[venues.sim.symbols.{base}USDT]\nbase = '{base}'\n{RULES}")?;
-    }
-    for account in accounts {
-        writeln!(text, "[accounts.{account}]\nvenue = 'sim'\nmode = 'gateway'")?;
-        writeln!(text, "limits = {{ {LIMITS}, position_max = '{position_max}' }}")?;
-    }
-    writeln!(text, "[strategies.bench]\naccounts = {accounts:?}\nlease = 'bench'")?;
-    Ok(text)
+/// Returns the ids of the gateway accounts in a desk file.
+fn gateway_accounts(desk_file: &str) -> Result<Vec<String>> {
+    let desk: toml::Table = desk_file.parse()?;
+    let accounts = desk.get("accounts").and_then(toml::Value::as_table).into_iter().flatten();
+    let is_gateway =
+        |account: &toml::Value| account.get("mode").and_then(toml::Value::as_str) == Some("gateway");
+    Ok(accounts.filter(|(_, account)| is_gateway(account)).map(|(id, _)| id.clone()).collect())
 }

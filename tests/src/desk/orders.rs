@@ -1,4 +1,4 @@
-//! The orders of a desk: its pairs of account and symbol take turns. Every symbol trades near 100.
+//! The orders of a generated desk: its pairs of account and symbol take turns. Every symbol trades near 100.
 
 use std::cell::Cell;
 use std::convert::Infallible;
@@ -34,7 +34,7 @@ pub enum Kind {
 /// A source of orders. Its clones share one counter, so no key is used twice.
 #[derive(Clone)]
 pub struct Orders {
-    size: Size,
+    pub(super) size: Size,
     pub token: u64,
     count: Rc<Cell<usize>>,
 }

@@ -35,14 +35,9 @@ impl Exchange {
         Exchange::start_with(Ports::claim()?, &[OsStr::new("--seed"), OsStr::new(&seed.to_string())]).await
     }
 
-    /// Starts an exchange with this many symbols and accounts, at this distance.
-    pub async fn start_sized(symbols: usize, accounts: usize, round_trip_ms: u32) -> Result<Exchange> {
-        let flags = [
-            format!("--symbols={symbols}"),
-            format!("--accounts={accounts}"),
-            format!("--round-trip-ms={round_trip_ms}"),
-        ];
-        Exchange::start_with(Ports::claim()?, &flags.each_ref().map(OsStr::new)).await
+    /// Starts an exchange with further flags of `tenure venue-sim`.
+    pub async fn start_with_flags(flags: &[String]) -> Result<Exchange> {
+        Exchange::start_with(Ports::claim()?, &Vec::from_iter(flags.iter().map(OsStr::new))).await
     }
 
     /// Starts an exchange that keeps its data in a directory.

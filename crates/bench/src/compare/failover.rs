@@ -59,10 +59,10 @@ pub(super) async fn writes(mut cluster: Cluster, fault: Fault, count: u32) -> Re
 
 /// Kills the leader of a desk `count` times, and returns the times to each next write and order.
 pub(super) async fn orders(program: &Path, data: &Path, count: u32) -> Result<Samples> {
-    let setup = Setup { program: program.into(), ..Setup::default() };
-    let mut desk = Desk::start_with(data, DESK, setup).await?;
+    let setup = Setup { program: program.into(), data: Some(data.into()), ..Setup::generated(DESK) };
+    let mut desk = Desk::start(setup).await?;
     desk.rest(RESTING_ORDERS).await?;
-    let (mut failovers, token) = (Vec::new(), desk.orders.token);
+    let (mut failovers, token) = (Vec::new(), desk.token);
     for number in 0..count {
         sleep(DESK_SETTLE_TIME).await;
         let leader = desk.nodes.remove(desk.leader().await?);
@@ -132,7 +132,7 @@ async fn fail_over(
 /// Submits orders, one at a time, until the desk takes one.
 async fn next_order(desk: &Desk) -> Result<()> {
     let port = desk.nodes[0].file.http_port();
-    while http::post(port, "/api/v1/orders", &desk.orders.next(Kind::Expiring)).await?.code >= 300 {
+    while http::post(port, "/api/v1/orders", &desk.orders().next(Kind::Expiring)).await?.code >= 300 {
         sleep(ATTEMPT_INTERVAL).await;
     }
     Ok(())

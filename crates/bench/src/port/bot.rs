@@ -41,14 +41,14 @@ impl Bot {
         let release = v1::ReleaseRequest {
             name: "bench".into(),
             holder: "bench".into(),
-            token: desk.orders.token,
+            token: desk.token,
             ..Default::default()
         };
         grpc::leases(desk.nodes[0].file.first_port)?.release(release).await?;
         // The leader is first, as it is for the port of a bot that has read its balances.
         let mut endpoints = Vec::from_iter(desk.nodes.iter().map(|node| node.file.api()));
         endpoints.swap(0, desk.leader().await?);
-        let (account, _) = desk.orders.next_pair();
+        let (account, _) = desk.orders().next_pair();
         let flags = format!(
             "lease exec bench --exchange-port 0 --strategy bench --account {account} --exchange-url http://{market}"
         );

@@ -18,7 +18,7 @@ use wire::v1::{self, OrderStatus};
 
 use crate::machine::Machine;
 use bot::{Bot, Connection};
-use tests::desk::{Desk, Size};
+use tests::desk::{Desk, Setup, Size};
 
 const SIZE: Size = Size { accounts: 1, symbols: 8, pairs: 8, round_trip_ms: 0 };
 
@@ -54,8 +54,7 @@ async fn measure(Settings { orders, data }: Settings) -> Result<()> {
     std::fs::create_dir_all(&data)?;
     let Machine { processor, cores, file_system, .. } = Machine::describe(&data)?;
     println!("{processor}, {cores} cores, {file_system}\n\n| | figure | goal | met |\n|---|---|---|---|");
-    let desk = Desk::start(&data, SIZE).await?;
-    desk.wait_open().await?;
+    let desk = Desk::start(Setup { data: Some(data.clone()), ..Setup::generated(SIZE) }).await?;
     for limit in ["requests_per_5_minutes", "orders_per_10_seconds", "orders_per_day"] {
         desk.control("/settings", json!({limit: 1_000_000_000})).await?;
     }
@@ -84,7 +83,7 @@ async fn times(desk: &Desk, bot: &Bot) -> Result<bool> {
     let (mut by_port, mut by_grpc) = (Vec::new(), Vec::new());
     for round in 0..2 * ROUNDS {
         let (mut connection, mut times) = (bot.connect().await?, Vec::new());
-        let (_, symbol) = desk.orders.next_pair();
+        let (_, symbol) = desk.orders().next_pair();
         if matches!(round % 4, 0 | 3) {
             for _ in 0..ROUND_ORDERS {
                 let began = Instant::now();
@@ -136,7 +135,7 @@ async fn over_grpc(desk: &Desk, token: u64, symbol: &str) -> Result<Vec<Duration
         let (symbol, quantity, price) = (symbol.to_owned(), QUANTITY.to_owned(), Some(PRICE.to_owned()));
         let time_in_force = v1::TimeInForce::Gtc.into();
         let order =
-            v1::NewOrder { symbol, quantity, price, time_in_force, token, ..desk.orders.next_filled(true) };
+            v1::NewOrder { symbol, quantity, price, time_in_force, token, ..desk.orders().next_filled(true) };
         let began = Instant::now();
         let submitted =
             orders.submit(v1::SubmitRequest { order: Some(order), request_id: grpc::request_id() }).await?;
@@ -161,7 +160,7 @@ async fn memory(desk: &Desk, bot: &Bot, orders: u64) -> Result<bool> {
     let events = bot.count_events(2 * 5 * each * SIZE.symbols as u64).await?;
     let fifths = async {
         for _ in 0..5 {
-            try_join_all((0..SIZE.symbols).map(|_| send(desk.orders.next_pair()))).await?;
+            try_join_all((0..SIZE.symbols).map(|_| send(desk.orders().next_pair()))).await?;
             resident.push(process::resident_bytes(bot.pid)? as f64 / f64::from(1 << 20));
         }
         anyhow::Ok(())

@@ -11,7 +11,7 @@ use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
 use serde_json::{Value, json};
 use tests::desk::orders::{Kind, Orders};
-use tests::desk::{Desk, Setup, Size};
+use tests::desk::{Desk, Setup, Size, generated};
 use tests::figures::median_and_worst;
 use tests::http;
 use tests::links::Flow;
@@ -74,15 +74,17 @@ pub(super) async fn run(settings: &Settings) -> Result<Vec<Figure>> {
 }
 
 async fn measure(settings: &Settings, failure: Failure) -> Result<Measured> {
-    let setup =
-        Setup { position_max: POSITION_MAX, has_links: failure == Failure::CutOff, ..Setup::default() };
-    let mut desk = Desk::start_with(&settings.data, DESK, setup).await?;
-    desk.wait_open().await?;
+    let setup = Setup {
+        desk_file: Some(generated::desk_file(DESK, POSITION_MAX)),
+        has_links: failure == Failure::CutOff,
+        ..settings.setup(DESK)
+    };
+    let mut desk = Desk::start(setup).await?;
     let exchange = json!({"orders_per_10_seconds": u32::MAX, "memory_lag_ms": QUERY_LAG_MS, "database_lag_ms": QUERY_LAG_MS});
     desk.control("/settings", exchange).await?;
 
     let (mut failures, mut refusals) = (Vec::new(), Vec::new());
-    let load = trade(desk.orders.clone(), desk.http_ports(), &mut refusals);
+    let load = trade(desk.orders().clone(), desk.http_ports(), &mut refusals);
     let fail = async {
         sleep(RECOVERY_TIME).await;
         for _ in 0..settings.kills {

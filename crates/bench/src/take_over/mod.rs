@@ -13,6 +13,7 @@ use std::path::PathBuf;
 use anyhow::{Result, ensure};
 use clap::{Parser, ValueEnum, value_parser};
 use futures_util::future::join_all;
+use tests::desk::{Setup, Size};
 use tests::suite;
 
 use crate::machine::Machine;
@@ -114,6 +115,10 @@ impl Scenario {
 }
 
 impl Settings {
+    fn setup(&self, size: Size) -> Setup {
+        Setup { data: Some(self.data.clone()), ..Setup::generated(size) }
+    }
+
     /// Returns the number of orders or trades of this run for that of a full one.
     fn scaled(&self, full: usize) -> usize {
         if self.trial { full / 10 } else { full }

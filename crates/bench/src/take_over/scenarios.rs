@@ -55,7 +55,7 @@ pub(super) async fn kills(settings: &Settings) -> Result<Vec<Figure>> {
 
 /// Returns the time from each kill to the next accepted order. `offset` shifts the kills.
 async fn failovers(mut desk: Desk, count: u32, offset: Duration) -> Result<Vec<Duration>> {
-    let load = desk.orders.clone().load(desk.http_ports());
+    let load = desk.orders().clone().load(desk.http_ports());
     let mut kills = Vec::new();
     let kill = async {
         sleep(DOWN_TIME).await;
@@ -84,7 +84,7 @@ pub(super) async fn outage(settings: &Settings) -> Result<Vec<Figure>> {
     desk.control("/firewall", json!({"block": "connections"})).await?;
     desk.kill_leader().await?;
     for _ in 0..trades {
-        let (account, symbol) = desk.orders.next_pair();
+        let (account, symbol) = desk.orders().next_pair();
         let order =
             json!({"account": account, "symbol": symbol, "side": "BUY", "type": "MARKET", "quantity": "0.1"});
         desk.control("/orders", order).await?;
@@ -108,7 +108,11 @@ pub(super) async fn outage(settings: &Settings) -> Result<Vec<Figure>> {
 
 /// Opens a desk without orders, and kills its leader at the start of a minute.
 pub(super) async fn empty(settings: &Settings) -> Result<Vec<Figure>> {
-    let mut desk = Desk::start(&settings.data, Size { accounts: 1, symbols: 400, pairs: 1, ..DESK }).await?;
+    // The time counts from the desk file, so the desk starts without one.
+    let mut setup = settings.setup(Size { accounts: 1, symbols: 400, pairs: 1, ..DESK });
+    let desk_file = setup.desk_file.take().expect("a generated desk has a file");
+    let mut desk = Desk::start(setup).await?;
+    desk.apply(&desk_file).await?;
     let applied = Instant::now();
     desk.wait_trading().await?;
     let first_order = applied.elapsed();
@@ -135,7 +139,7 @@ pub(super) async fn idle(settings: &Settings) -> Result<Vec<Figure>> {
 }
 
 async fn desk_with_orders(settings: &Settings, size: Size) -> Result<Desk> {
-    let desk = Desk::start(&settings.data, size).await?;
+    let desk = Desk::start(settings.setup(size)).await?;
     desk.rest(settings.scaled(RESTING_ORDERS)).await?;
     Ok(desk)
 }

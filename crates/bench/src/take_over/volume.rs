@@ -38,7 +38,7 @@ struct Cost {
 
 pub(super) async fn run(settings: &Settings) -> Result<Vec<Figure>> {
     let [few, many, most] = [100, 10_000, 20_000].map(|orders| settings.scaled(orders));
-    let mut desk = Desk::start(&settings.data, DESK).await?;
+    let mut desk = Desk::start(settings.setup(DESK)).await?;
     desk.rest(few).await?;
     let low = cost(&desk).await?;
     desk.rest(many - few).await?;

@@ -43,7 +43,7 @@ pub(super) struct Load {
 impl Load {
     pub(super) fn new(desk: &Desk) -> Self {
         let (authorised, canceled, first, refusals) = Default::default();
-        Self { orders: desk.orders.clone(), began: Instant::now(), authorised, canceled, first, refusals }
+        Self { orders: desk.orders().clone(), began: Instant::now(), authorised, canceled, first, refusals }
     }
 
     pub(super) fn authorised(&self) -> u64 {

@@ -14,7 +14,6 @@ use std::time::Instant;
 use anyhow::{Result, ensure};
 use clap::{Parser, value_parser};
 use domain::limits::{SETTLED_ORDERS_MAX, TOMBSTONES_MAX};
-use futures_util::future::try_join_all;
 use serde_json::json;
 use tests::node::Node;
 use tests::{grpc, process};
@@ -25,7 +24,7 @@ use crate::machine::Machine;
 use follower::Costs;
 use load::Load;
 use report::{Disk, Stage};
-use tests::desk::{Desk, Size};
+use tests::desk::{Desk, Setup, Size};
 
 /// Orders after which the key store is full.
 const FILLED_AT: u64 = (TOMBSTONES_MAX + SETTLED_ORDERS_MAX) as u64;
@@ -81,14 +80,15 @@ async fn measure(Settings { orders, data }: Settings) -> Result<()> {
 
 /// Starts a desk whose exchange has no rate limits, and no market maker: in an hour its price would reach the orders.
 async fn start(data: &Path) -> Result<Desk> {
-    let mut desk = Desk::start(data, Size { accounts: 2, symbols: 4, pairs: 4, round_trip_ms: 0 }).await?;
+    let size = Size { accounts: 2, symbols: 4, pairs: 4, round_trip_ms: 0 };
+    let mut desk = Desk::start(Setup { data: Some(data.into()), ..Setup::generated(size) }).await?;
     for limit in ["weight_per_minute", "requests_per_5_minutes", "orders_per_10_seconds", "orders_per_day"] {
         desk.control("/settings", json!({limit: 1_000_000_000})).await?;
     }
     desk.control("/settings", json!({"quoting": false})).await?;
     // The nodes have read the old limits.
-    let files = try_join_all(desk.nodes.drain(..).map(Node::stop)).await?;
-    desk.nodes = try_join_all(files.into_iter().map(|file| file.start())).await?;
+    let files = desk.stop().await?;
+    desk.start_again(files).await?;
     desk.wait_open().await?;
     Ok(desk)
 }

@@ -1,16 +1,13 @@
 //! Writes a data directory in the present format, which later builds must open: `cargo xtask fixture N`.
 
 use std::fs::File;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use tests::cli::Cli;
-use tests::exchange::Exchange;
+use tests::desk::{Desk, Setup};
 use tests::node::NodeFile;
-use tests::ports::Ports;
 use tests::resp::Connection;
-use tests::trader::{self, Trader};
 use tests::trading::{LogClock, TEST_STOPWATCH};
 use tests::{grpc, suite, wait};
 use wire::v1::StatusRequest;
@@ -131,8 +128,7 @@ fn fixture_of_present_format_is_written() {
             formats::directory().join(number.parse::<u32>().context("the format's number")?.to_string());
         ensure!(!place.exists(), "{} exists: the format of a release must not change", place.display());
         let directory = tempfile::Builder::new().prefix("tenure-e2e-").tempdir()?;
-        let data = directory.path().join("node1");
-        let expected = write(&data).await?;
+        let (data, expected) = write(directory.path()).await?;
         std::fs::create_dir_all(&place)?;
         pack(&data, &place.join(DATA))?;
         std::fs::write(place.join(EXPECTED), serde_json::to_string_pretty(&expected)? + "\n")?;
@@ -142,21 +138,25 @@ fn fixture_of_present_format_is_written() {
 }
 
 /// Writes the directory in two lives of a node: it is killed after its snapshot, started again, and killed while it works.
-async fn write(data: &Path) -> Result<Expected> {
-    let ports = Ports::claim()?;
-    let place = data.parent().context("the data has a place")?;
-    let (days, exchange) = (LogClock::new(place)?, Exchange::start().await?);
-    let gateway = trader::settings(&exchange, "sim", &["main"], place).await?;
-    let mut file = NodeFile::new(1, data.to_owned(), ports.base + 101);
-    file.settings = format!("{SNAPSHOT_SOON}{SETTINGS}{gateway}");
-    file.environment = vec![(TEST_STOPWATCH.into(), days.file().into())];
-    let cli = Cli::new(&[file.api()]);
-    let mut expected = Expected::default();
+/// Returns the data directory, which is below `place`, and its contents.
+async fn write(place: &Path) -> Result<(PathBuf, Expected)> {
+    let days = LogClock::new(place)?;
+    let setup = Setup {
+        desk_file: Some(fixture_desk::desk_file()),
+        node_count: 1,
+        settings: format!("{SNAPSHOT_SOON}{SETTINGS}"),
+        environment: vec![(TEST_STOPWATCH.into(), days.file().into())],
+        data: Some(place.into()),
+        ..Setup::example()
+    };
+    let mut desk = Desk::start(setup).await?;
+    let cli = desk.cli();
+    let mut trader = desk.trader();
+    let node = desk.nodes.remove(0);
+    let data = node.file.data.clone();
 
-    let node = file.start().await?;
-    cli.json(&["init"]).await?;
-    formats::active(&cli).await?;
-    expected.cluster_id = cli.status().await?.cluster_id.context("a founded cluster has an id")?;
+    let cluster_id = cli.status().await?.cluster_id.context("a founded cluster has an id")?;
+    let mut expected = Expected { cluster_id, ..Expected::default() };
     let mut redis = Connection::open(node.file.redis_port()).await?;
     set(&mut redis, &mut expected, 0, "plain", "value").await?;
     set(&mut redis, &mut expected, 3, "in:database:3", "other").await?;
@@ -165,10 +165,9 @@ async fn write(data: &Path) -> Result<Expected> {
     redis.ask(&["LEASE.RELEASE", "venue", "bob"]).await?;
     expected.leases.pop();
     lease(&mut redis, &mut expected, "venue", "carol").await?;
-    let desk = expected.leases[0].token;
-    fixture_desk::open(&cli, place).await?;
-    let mut trader = Trader::begin(exchange, cli.clone()).await?;
-    let mut closed = fixture_desk::trade(&cli, "first", desk).await?;
+    let token = expected.leases[0].token;
+    fixture_desk::set_switches(&cli).await?;
+    let mut closed = fixture_desk::trade(&cli, "first", token).await?;
     closed.extend(fixture_gateway::trade(&trader).await?);
     fixture_books::rest_as(&mut trader, "bob").await?;
     fixture_books::cancel_all(&trader, node.file.http_port(), "bob", "canceled").await?;
@@ -197,7 +196,7 @@ async fn write(data: &Path) -> Result<Expected> {
     count_on(&mut redis).await?;
     let mut file = node.kill().await?;
 
-    file.settings = format!("{SETTINGS}{gateway}");
+    file.settings = file.settings.replace(SNAPSHOT_SOON, "");
     // Log time continues where it was, and orders held at the desk must not expire.
     file.environment.clear();
     let node = file.start().await?;
@@ -207,7 +206,7 @@ async fn write(data: &Path) -> Result<Expected> {
     let mut redis = Connection::open(node.file.redis_port()).await?;
     set(&mut redis, &mut expected, 0, "last", "after the snapshot").await?;
     everything(&mut redis, &mut expected, "second").await?;
-    fixture_desk::trade(&cli, "second", desk).await?;
+    fixture_desk::trade(&cli, "second", token).await?;
     fixture_gateway::trade(&trader).await?;
     fixture_books::rest_as(&mut trader, "carol").await?;
     fixture_books::keep(&trader, node.file.http_port(), "ETH").await?;
@@ -228,11 +227,11 @@ async fn write(data: &Path) -> Result<Expected> {
     // Later builds open the directory without the exchange, too.
     let file = NodeFile { settings: SETTINGS.into(), ..node.kill().await? };
     fixture_desk::record_output(file, &cli, &mut expected).await?;
-    expected.sealed = names(data, "history")?;
+    expected.sealed = names(&data, "history")?;
     for directory in ["history", "snap", "wal"] {
-        ensure!(!names(data, directory)?.is_empty(), "{directory} is empty");
+        ensure!(!names(&data, directory)?.is_empty(), "{directory} is empty");
     }
-    Ok(expected)
+    Ok((data, expected))
 }
 
 async fn set(

@@ -6,12 +6,11 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 use tests::cli::Cli;
+use tests::desk::EXAMPLE;
 use tests::node::NodeFile;
 use tests::wait;
 
 use crate::parallel::interfaces::formats::{self, Expected, Fetched, Printed, TradingDay};
-
-const DESK: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../cluster/desk.toml");
 
 /// Limits on the gateway account, whose use shows the counters of the day.
 const LIMITS: &str = r#"
@@ -76,15 +75,16 @@ const LAST_ENTRY_AGE_S_MAX: u64 = 5;
 
 const ARCHIVED_WITHIN: Duration = Duration::from_secs(60);
 
-/// Configures the desk, and stops one trader, one symbol and, for a while, one venue.
-pub(crate) async fn open(cli: &Cli, place: &Path) -> Result<()> {
-    let desk = std::fs::read_to_string(DESK)?
+/// Returns the example desk with further limits.
+pub(crate) fn desk_file() -> String {
+    let example = EXAMPLE
         .replace("# daily_loss_max", "daily_loss_max")
         .replace("# cancel_after_lease_loss_ms", "cancel_after_lease_loss_ms");
-    let file = place.join("desk.toml");
-    std::fs::write(&file, desk + LIMITS)?;
-    cli.json(&["config", "apply", &file.to_string_lossy(), "--reason", "fixture"]).await?;
+    example + LIMITS
+}
 
+/// Stops one trader, one symbol and, for a while, one venue.
+pub(crate) async fn set_switches(cli: &Cli) -> Result<()> {
     run(cli, &format!("kill-switch engage --scope trader:{STOPPED} --yes --reason drill")).await?;
     run(cli, "mode set reduce-only --scope symbol:ETHUSDT --yes --reason drill").await?;
     run(cli, "breaker trip sim --yes --reason drill").await?;
@@ -92,7 +92,7 @@ pub(crate) async fn open(cli: &Cli, place: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Creates the orders of one life of the node, under the lease `exclusive_bots`. Returns the numbers of those that are closed.
+/// Creates the orders of one life of the node, under the lease `desk`. Returns the numbers of those that are closed.
 pub(crate) async fn trade(cli: &Cli, life: &str, token: i64) -> Result<Vec<String>> {
     let new = |key: &str, other: &str| {
         format!(

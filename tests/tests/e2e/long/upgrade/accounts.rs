@@ -3,7 +3,7 @@
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 use tests::cli::Cli;
-use tests::exchange::Exchange;
+use tests::desk::Desk;
 use tests::gateway::{self, ACCOUNT, Verdict};
 use tests::http::{self, Response};
 use tests::node::NodeFile;
@@ -31,8 +31,10 @@ pub(super) struct GatewayAccounts {
 }
 
 impl GatewayAccounts {
-    pub(super) async fn open(exchange: Exchange, node: &NodeFile, token: u64) -> Result<Self> {
-        let mut trader = Trader::begin(exchange, Cli::new(&[node.api()])).await?;
+    pub(super) async fn open(desk: &Desk, token: u64) -> Result<Self> {
+        let node = &desk.nodes[0].file;
+        let mut trader = desk.trader();
+        trader.cli = Cli::new(&[node.api()]);
         let port = node.http_port();
         accepted(&propose(port, add_gateway_accounts).await?)?;
         trader.account = STUCK;
@@ -94,7 +96,7 @@ impl GatewayAccounts {
     /// Fails unless the log equals the ledger of the exchange, and no order was sent twice.
     pub(super) async fn judge(&self) -> Result<Verdict> {
         let orders = self.trader.run(&format!("order list --account {ACCOUNT} --limit 1000")).await?;
-        let ledger = self.trader.exchange.control().ledger().await?;
+        let ledger = self.trader.exchange.ledger().await?;
         gateway::judge(serde_json::from_value(orders)?, ledger)
     }
 }

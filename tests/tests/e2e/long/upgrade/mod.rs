@@ -19,12 +19,11 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, Result, ensure};
 use serde_json::json;
 use tests::cli::{Cli, Status};
-use tests::exchange::Exchange;
+use tests::desk::{Desk, Setup};
 use tests::gateway::ACCOUNT;
-use tests::node::{self, Node, NodeFile};
-use tests::ports::Ports;
+use tests::node::{Node, NodeFile};
 use tests::resp::Connection;
-use tests::trader::{self, RESTING};
+use tests::trader::RESTING;
 use tests::{figures, grpc, suite, trading, wait};
 use wire::v1::StatusRequest;
 
@@ -80,7 +79,7 @@ const SYMBOLS: usize = 6;
 const REFUSES: &str = "newer";
 
 struct Group {
-    nodes: Vec<Node>,
+    desk: Desk,
     cli: Cli,
     load: Load,
     accounts: GatewayAccounts,
@@ -94,17 +93,14 @@ struct Group {
 #[test]
 fn nodes_upgrade_one_by_one_under_load() {
     suite::long("upgrade", "TENURE_RELEASED", |released| async move {
-        let (ports, place) = (Ports::claim()?, tempfile::Builder::new().prefix("tenure-e2e-").tempdir()?);
-        let directory = place.path().to_owned();
-        suite::keep_on_failure(place);
-        let mut group = Group::found(&ports, &directory, released.into()).await?;
+        let mut group = Group::found(released.into()).await?;
         let present = suite::binary();
 
         // One node of the new build works with two old ones, as follower and as leader.
         group.replace(1, &present).await?;
         for (round, leader) in [1, 2].into_iter().enumerate() {
             group.lead(leader).await?;
-            let port = group.nodes[0].file.first_port;
+            let port = group.desk.nodes[0].file.first_port;
             refusals::refuse_everything(&group.cli, port, group.accounts.token, round).await?;
             group.agree().await.context("after refusals")?;
             group.meet_changes(1).await?;
@@ -112,7 +108,7 @@ fn nodes_upgrade_one_by_one_under_load() {
         let refused = group.cli.run_json(&["upgrade", "finish", "--reason", "too early", "--yes"]).await?;
         let why = refused.expect(6, "REFUSED")?.stderr;
         ensure!(why.contains("node 2") && why.contains("runs 0.3.0"), "{why}");
-        let diagnosis = tests::http::get(group.nodes[0].file.http_port(), "/api/v1/cluster").await?.body;
+        let diagnosis = tests::http::get(group.desk.nodes[0].file.http_port(), "/api/v1/cluster").await?.body;
         ensure!(
             diagnosis.contains("versions_differ") && !diagnosis.contains("node_unreachable"),
             "{diagnosis}"
@@ -142,7 +138,7 @@ fn nodes_upgrade_one_by_one_under_load() {
             status.problems.iter().any(|problem| problem["next"] == "tenure upgrade finish"),
             "{status:?}"
         );
-        refusals::remove_gateway_account(group.nodes[0].file.first_port).await?;
+        refusals::remove_gateway_account(group.desk.nodes[0].file.first_port).await?;
         let finished = group.cli.json(&["upgrade", "finish", "--reason", "all is well", "--yes"]).await?;
         ensure!(finished == json!({ "level": wire::FORMAT_VERSION }), "{finished}");
         group.meet_changes(1).await?;
@@ -153,7 +149,8 @@ fn nodes_upgrade_one_by_one_under_load() {
         let upgraded = group.load.finish().await?;
         group.refuse_old_release().await?;
 
-        group.load = Load::start(ports_of(&group.nodes), group.accounts.token, SECOND_LOAD);
+        group.load = Load::start(ports_of(&group.desk.nodes), group.accounts.token, SECOND_LOAD);
+        let directory = group.desk.directory.clone();
         group.secure(&directory).await?;
         let secured = group.load.finish().await?;
         figures::record("upgrade", &json!({ "upgraded": upgraded, "secured": secured, "gateway": gateway }))
@@ -162,30 +159,34 @@ fn nodes_upgrade_one_by_one_under_load() {
 
 impl Group {
     /// Starts three nodes of the last release under load.
-    async fn found(ports: &Ports, place: &Path, released: PathBuf) -> Result<Self> {
-        let exchange = Exchange::start_sized(SYMBOLS, 2, 0).await?;
-        let settings = trader::settings(&exchange, VENUE, &[ACCOUNT, STUCK], place).await? + SETTINGS;
-        let files = NodeFile::three(place, ports.base).map(|file| NodeFile {
-            settings: settings.clone(),
-            binary: released.clone(),
-            ..file
-        });
-        let nodes = node::start_all(files).await?;
-        let cli = Cli::of_nodes(&nodes);
-        cli.json(&["init"]).await?;
-        crate::parallel::interfaces::formats::active(&cli).await?;
-        let token = trading::open_desk(nodes[0].file.first_port).await?;
-        let accounts = GatewayAccounts::open(exchange, &nodes[0].file, token).await?;
-        let load = Load::start(ports_of(&nodes), token, 0);
-        Ok(Self { nodes, cli, load, accounts, settings, rounds: 0, released })
+    async fn found(released: PathBuf) -> Result<Self> {
+        let setup = Setup {
+            venue: VENUE,
+            accounts: vec![ACCOUNT.into(), STUCK.into()],
+            exchange_flags: vec![format!("--symbols={SYMBOLS}")],
+            program: released.clone(),
+            settings: SETTINGS.into(),
+            lease: "manual",
+            ..trading::setup()
+        };
+        let desk = Desk::start(setup).await?;
+
+        // The trader has the lease `manual`. The load authorises direct orders under a second one.
+        let token = desk.acquire("desk").await?;
+        let accounts = GatewayAccounts::open(&desk, token).await?;
+        let load = Load::start(ports_of(&desk.nodes), token, 0);
+
+        let settings = desk.nodes[0].file.settings.clone();
+        Ok(Self { cli: desk.cli(), desk, load, accounts, settings, rounds: 0, released })
     }
 
     /// Causes each change of the newest level through a node, and compares the digests.
     async fn meet_changes(&mut self, through: usize) -> Result<()> {
         self.rounds += 1;
-        self.accounts.turn_to(&self.nodes[through - 1].file);
+        self.accounts.turn_to(&self.desk.nodes[through - 1].file);
         let before = self.cli.json(&["status"]).await?;
-        let leader = self.nodes.iter().find(|node| before["leader"] == node.file.id).context("a leader")?;
+        let leader =
+            self.desk.nodes.iter().find(|node| before["leader"] == node.file.id).context("a leader")?;
         let is_raised = before["level"] == wire::FORMAT_VERSION;
         let what = format!("changes at level {} under {}", before["level"], leader.file.binary.display());
         eprintln!("{what}");
@@ -200,7 +201,7 @@ impl Group {
     async fn replace(&mut self, id: u64, binary: &Path) -> Result<()> {
         let order = self.accounts.trader.place(RESTING, "OPEN").await?;
         let file = self.stop(id).await?;
-        self.accounts.turn_to(&self.nodes[0].file);
+        self.accounts.turn_to(&self.desk.nodes[0].file);
         self.accounts.trader.fill(order, 2, "0.0005").await?;
         self.start(file, binary).await?;
         self.accounts.trader.wait_status(order, "FILLED").await.map(drop)
@@ -210,7 +211,7 @@ impl Group {
     /// leader's snapshot and its history files.
     async fn replace_far_behind(&mut self, id: u64, leader: u64, binary: &Path) -> Result<()> {
         let file = self.stop(id).await?;
-        let leader = self.nodes.iter().find(|node| node.file.id == leader).context("the leader runs")?;
+        let leader = self.desk.nodes.iter().find(|node| node.file.id == leader).context("the leader runs")?;
         let leader = leader.file.clone();
         let mut redis = Connection::open(leader.redis_port()).await?;
         redis.ask(&["SELECT", "5"]).await?;
@@ -238,16 +239,18 @@ impl Group {
 
     async fn stop(&mut self, id: u64) -> Result<NodeFile> {
         self.load.restarts(id);
-        let node =
-            self.nodes.remove(self.nodes.iter().position(|node| node.file.id == id).context("it runs")?);
+        let node = self
+            .desk
+            .nodes
+            .remove(self.desk.nodes.iter().position(|node| node.file.id == id).context("it runs")?);
         node.stop().await.with_context(|| format!("node {id}"))
     }
 
     /// Starts a build on the data of a stopped node, and waits until it has caught up.
     async fn start(&mut self, file: NodeFile, binary: &Path) -> Result<()> {
         let id = file.id;
-        self.nodes.push(NodeFile { binary: binary.to_owned(), ..file }.launch()?);
-        self.nodes.sort_by_key(|node| node.file.id);
+        self.desk.nodes.push(NodeFile { binary: binary.to_owned(), ..file }.launch()?);
+        self.desk.nodes.sort_by_key(|node| node.file.id);
         wait::until(SETTLED_WITHIN, "a node that has caught up", || async {
             let status = self.cli.status().await?;
             let caught_up = |node: &tests::cli::NodeStatus| node.lag.is_some_and(|lag| lag <= LAG_MAX);
@@ -289,7 +292,7 @@ impl Group {
     async fn refuse_old_release(&mut self) -> Result<()> {
         for purged in [false, true] {
             if purged {
-                purge(&self.nodes[0].file).await?;
+                purge(&self.desk.nodes[0].file).await?;
             }
             for unused in [None, Some("sled")] {
                 let file = self.stop(1).await?;

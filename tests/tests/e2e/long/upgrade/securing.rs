@@ -13,7 +13,7 @@ const BOT: &str = "bot";
 
 impl Group {
     pub(super) async fn secure(&mut self, place: &Path) -> Result<()> {
-        let files = self.nodes.iter().map(|node| &node.file);
+        let files = self.desk.nodes.iter().map(|node| &node.file);
         let authority = Authority::create(place.join("authority"), files).await?;
         self.switch("optional", &authority).await?;
         self.load.connect_by(authority.client()?).await?;
@@ -37,7 +37,7 @@ impl Group {
 
         self.cli.json(&["user", "enforce", "on", "--reason", "test"]).await?;
         let mut anyone =
-            Connection::open_secured(self.nodes[0].file.redis_port(), &authority.client()?).await?;
+            Connection::open_secured(self.desk.nodes[0].file.redis_port(), &authority.client()?).await?;
         let refused = anyone.call(&["GET", "load"]).await?;
         ensure!(refused.error().is_some_and(|error| error.starts_with("NOAUTH")), "{refused:?}");
         self.agree().await?;

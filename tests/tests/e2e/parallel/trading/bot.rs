@@ -31,9 +31,6 @@ const SEED: &str = "TENURE_BOT_SEED";
 const CYCLES: &str = "TENURE_BOT_CYCLES";
 const CYCLES_DEFAULT: usize = 2;
 
-/// The desk of the example, which allows the bots to trade.
-const DESK: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../cluster/desk.toml");
-
 const BOTS: usize = 3;
 const LEASE: &str = "desk";
 const STRATEGY: &str = "mm";
@@ -161,8 +158,7 @@ async fn run(python: OsString) -> Result<()> {
 
 impl Floor {
     async fn open(python: OsString, seed: u64) -> Result<Self> {
-        let cluster = Cluster::start().await?;
-        cluster.cli().json(&["config", "apply", DESK, "--reason", "a desk"]).await?;
+        let cluster = Cluster::start_with_desk().await?;
         let reigns: Arc<Mutex<Reigns>> = Arc::default();
         let mut watches = JoinSet::new();
         for node in 1..=3 {

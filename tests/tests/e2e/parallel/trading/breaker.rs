@@ -4,10 +4,10 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use rustix::process::Signal;
 use serde_json::{Value, json};
-use tests::gateway::{ACCOUNT, wait_settled};
-use tests::trader::{RESTING, Trader, open_desk};
+use tests::desk::{Desk, Setup};
+use tests::gateway::ACCOUNT;
+use tests::trader::{RESTING, Trader};
 use tests::{suite, wait};
 
 /// The breaker opens after five failures in a row.
@@ -43,7 +43,8 @@ async fn refused(trader: &Trader) -> Result<()> {
 #[test]
 fn breaker_opens_and_closes_by_itself() {
     suite::parallel("breaker", async {
-        let (mut cluster, trader) = open_desk().await?;
+        let mut desk = Desk::start(Setup::example()).await?;
+        let trader = desk.trader();
         let resting = trader.submit_accepted(RESTING).await?;
         // The order must reach the exchange before the fault is set.
         trader.wait_status_soon(resting, "OPEN").await?;
@@ -58,16 +59,16 @@ fn breaker_opens_and_closes_by_itself() {
         trader.cancel(resting).await?.expect(0, "")?.json()?;
         trader.wait_status_soon(resting, "CANCELED").await?;
 
-        let leader = cluster.leader().await?;
-        cluster.signal(leader, Signal::KILL).await?;
-        cluster.wait_ready().await?;
+        let (file, _) = desk.kill_leader().await?;
+        desk.start_again(vec![file]).await?;
         ensure!(breaker(&trader).await?["state"] == "open", "the breaker did not stay open after a failover");
-        wait_settled(&cluster).await?;
+        let is_settled = |account: &Value| account["reconciled"] == true && account["unresolved"] == 0;
+        trader.wait_for("status", |status| is_settled(&status["accounts"][0])).await?;
         let history = trader.cli.json(&["history"]).await?;
         let last = history.as_array().and_then(|changes| changes.last()).context("a change")?;
         ensure!(last["accounts"][0]["account"] == ACCOUNT && last["accounts"][0]["at"].is_string(), "{last}");
 
-        trader.exchange.control().disarm().await?;
+        trader.exchange.disarm().await?;
         until_breaker(&trader, PAUSE, "half_open").await?;
         for _ in 0..3 {
             trader.submit(RESTING).await?.json()?;

@@ -2,33 +2,34 @@
 //! spares orders that a person placed at the exchange.
 
 use anyhow::{Result, ensure};
-use rustix::process::Signal;
 use serde_json::{Value, json};
-use tests::cluster::Cluster;
+use tests::desk::{Desk, Setup};
 use tests::gateway::ACCOUNT;
+use tests::node::Node;
 use tests::suite;
-use tests::trader::{RESTING, Trader, open_desk};
+use tests::trader::{RESTING, Trader};
 
 /// More than one, so that a command that stops early is noticed.
 const ORDERS: usize = 3;
 
 /// Returns a desk, its resting orders, and one that was placed by hand.
-async fn open() -> Result<(Cluster, Trader, Vec<u64>, Value)> {
-    let (cluster, trader) = open_desk().await?;
+async fn open() -> Result<(Desk, Trader, Vec<u64>, Value)> {
+    let desk = Desk::start(Setup::example()).await?;
+    let trader = desk.trader();
     let by_hand = json!({"account": ACCOUNT, "symbol": "BTCUSDT", "side": "BUY", "type": "LIMIT", "timeInForce": "GTC",
                              "quantity": "0.001", "price": "56000"});
-    let by_hand: Value = serde_json::from_str(&trader.exchange.control().post("/orders", &by_hand).await?)?;
+    let by_hand: Value = serde_json::from_str(&trader.exchange.post("/orders", &by_hand).await?)?;
     let mut placed = Vec::new();
     for _ in 0..ORDERS {
         let order = trader.submit_accepted(RESTING).await?;
         trader.wait_status_soon(order, "OPEN").await?;
         placed.push(order);
     }
-    Ok((cluster, trader, placed, by_hand))
+    Ok((desk, trader, placed, by_hand))
 }
 
 async fn only_rests(trader: &Trader, by_hand: &Value) -> Result<()> {
-    let ledger: Value = trader.exchange.control().get("/ledger").await?;
+    let ledger: Value = trader.exchange.get("/ledger").await?;
     let orders = ledger["orders"].as_array().into_iter().flatten();
     let open: Vec<_> =
         orders.filter(|order| order["account"] == ACCOUNT && order["status"] == "NEW").collect();
@@ -39,7 +40,7 @@ async fn only_rests(trader: &Trader, by_hand: &Value) -> Result<()> {
 #[test]
 fn cancel_all_spares_orders_placed_by_hand() {
     suite::parallel("cancel_all", async {
-        let (_cluster, trader, mut placed, by_hand) = open().await?;
+        let (_desk, trader, mut placed, by_hand) = open().await?;
         let all = format!("order cancel --all --strategy manual {}", trader.lease());
         let canceled = trader.run(&all).await?;
         let canceled =
@@ -59,7 +60,7 @@ fn cancel_all_spares_orders_placed_by_hand() {
 #[test]
 fn kill_switch_cancels_without_lease() {
     suite::parallel("kill_switch_cancel", async {
-        let (_cluster, trader, _, by_hand) = open().await?;
+        let (_desk, trader, _, by_hand) = open().await?;
         let engaged =
             trader.cli.json(&["kill-switch", "engage", "--cancel", "--reason", "drill", "--yes"]).await?;
         ensure!(engaged["stage"] == "canceled" && engaged["canceled"] == ORDERS, "{engaged}");
@@ -70,15 +71,13 @@ fn kill_switch_cancels_without_lease() {
 #[test]
 fn break_glass_cancels_without_cluster() {
     suite::parallel("break_glass", async {
-        let (mut cluster, trader, _, by_hand) = open().await?;
-        for (node, pid) in cluster.pids().await? {
-            cluster.signal_pid(node, pid, Signal::STOP)?;
-        }
-        let file = cluster.data().join("node1.toml").display().to_string();
+        let (desk, trader, _, by_hand) = open().await?;
+        let frozen = desk.nodes.iter().map(Node::freeze).collect::<Result<Vec<_>>>()?;
+        let file = desk.nodes[0].file.path().display().to_string();
         let canceled =
             trader.cli.json(&["venue", "cancel-all", "--break-glass", "--config", &file, "--yes"]).await?;
         ensure!(canceled[0]["canceled"] == ORDERS && canceled[0]["by_hand"] == 1, "{canceled}");
-        (1..=3).try_for_each(|node| cluster.thaw(node))?;
+        drop(frozen);
         only_rests(&trader, &by_hand).await
     });
 }

@@ -5,9 +5,8 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context, Result, ensure};
-use rustix::process::Signal;
 use serde_json::{Value, json};
-use tests::cluster::{Cluster, Options};
+use tests::desk::{Desk, Setup};
 use tests::resp::Connection;
 use tests::trading::{self, LogClock, Query};
 use tests::{figures, grpc, http, process, suite, wait};
@@ -26,6 +25,9 @@ pub(crate) const QUERY_MAX: Duration = Duration::from_millis(50);
 /// Time limit for one step of the longest version.
 const STEP: Duration = Duration::from_secs(900);
 
+/// A short log, so that a frozen node soon needs a snapshot.
+const SETTINGS: &str = "[log]\nsegment = \"4MiB\"\nretain = \"8MiB\"\nreserve = \"64MiB\"\n";
+
 /// Size of each write that fills the log.
 const FILLER_BYTES: usize = 16 * 1024;
 
@@ -41,18 +43,16 @@ fn every_node_returns_archived_orders() {
 pub(crate) async fn run(count: usize) -> Result<(Value, Duration)> {
     let directory = tempfile::Builder::new().prefix("tenure-days-").tempdir()?;
     let days = LogClock::new(directory.path())?;
-    let set = vec!["log.segment = \"4MiB\"", "log.retain = \"8MiB\""];
     let environment = vec![(trading::TEST_STOPWATCH.into(), days.file().into())];
-    let mut cluster = Cluster::start_with(Options { set, environment, ..Options::default() }).await?;
-    cluster.wait_ready().await?;
-    let ports = [1, 2, 3].map(|node| cluster.api(node));
-    let empty = memory_mib(&cluster).await?;
+    let mut desk = Desk::start(Setup { settings: SETTINGS.into(), environment, ..trading::setup() }).await?;
+    let ports = desk.api_ports();
+    let token = desk.token;
+    let empty = memory_mib(&desk)?;
 
-    let token = trading::open_desk(ports[0]).await?;
     let began = Instant::now();
     let authorized = trading::authorize(&ports, token, 0..count).await?;
     let authorize_s = began.elapsed().as_secs_f64();
-    let open = memory_mib(&cluster).await?;
+    let open = memory_mib(&desk)?;
     let began = Instant::now();
     trading::close(&ports, &authorized).await?;
     let close_s = began.elapsed().as_secs_f64();
@@ -61,7 +61,7 @@ pub(crate) async fn run(count: usize) -> Result<(Value, Duration)> {
     let last = trading::authorize(&ports, token, number..number + 1).await?;
     trading::close(&ports, &last).await?;
     let (last, total) = (last[0].1, count + 1);
-    let closed = memory_mib(&cluster).await?;
+    let closed = memory_mib(&desk)?;
     let (in_memory, list_memory) = trading::all(ports[0]).await?;
     ensure!(in_memory.len() == total, "{} orders of {total} were returned", in_memory.len());
     let middle_ms = in_memory[total / 2].submitted_at_ms.context("the order has no time of submission")?;
@@ -69,64 +69,66 @@ pub(crate) async fn run(count: usize) -> Result<(Value, Duration)> {
     let queries_memory = measure(&asked, &ports).await?;
 
     // One node is frozen while the orders move to the history.
-    let leader = cluster.leader().await?;
-    let away = cluster.followers().await?[0];
-    let stopped_at = node_status(&cluster, away).await?.last_log;
-    cluster.signal(away, Signal::STOP).await?;
-    let there: Vec<u64> = [1, 2, 3].into_iter().filter(|node| *node != away).collect();
+    let leader = desk.leader().await?;
+    let away = (leader + 1) % 3;
+    let stopped_at = node_status(&desk, away).await?.last_log;
+    let frozen = desk.nodes[away].freeze()?;
+    let there = [leader, (leader + 2) % 3];
     days.pass(1)?;
     let began = Instant::now();
-    fill_until(&cluster, leader, "the history", async || {
+    fill_until(&desk, leader, "the history", async || {
         let mut archived = true;
         for node in &there {
-            archived &= trading::get(cluster.api(*node), last)
-                .await?
-                .is_some_and(|order| trading::is_archived(&order));
+            archived &=
+                trading::get(ports[*node], last).await?.is_some_and(|order| trading::is_archived(&order));
         }
         Ok(archived)
     })
     .await?;
     let archive_s = began.elapsed().as_secs_f64();
     for node in &there {
-        wait_indexed(&cluster, *node).await?;
+        wait_indexed(&desk, *node).await?;
     }
     let indexed_s = began.elapsed().as_secs_f64();
-    let archived_ports = [cluster.api(there[0]), cluster.api(there[1])];
+    let archived_ports = [ports[there[0]], ports[there[1]]];
     let queries_history = measure(&asked, &archived_ports).await?;
     let (from_history, list_history) = trading::all(archived_ports[0]).await?;
     ensure!(from_history.iter().all(trading::is_archived), "some orders are not in the history");
     compare_without_where(&in_memory, &from_history)?;
 
-    fill_until(&cluster, leader, "a log that begins after the frozen node's last entry", async || {
-        Ok(node_status(&cluster, leader).await?.purged_index > stopped_at)
+    fill_until(&desk, leader, "a log that begins after the frozen node's last entry", async || {
+        Ok(node_status(&desk, leader).await?.purged_index > stopped_at)
     })
     .await?;
-    let purged = node_status(&cluster, leader).await?.purged_index;
-    cluster.thaw(away)?;
+    let purged = node_status(&desk, leader).await?.purged_index;
+    drop(frozen);
     let began = Instant::now();
     wait::until(STEP, "a snapshot at the node that was frozen", || async {
-        let status = node_status(&cluster, away).await?;
+        let status = node_status(&desk, away).await?;
         Ok((status.snapshot_index >= purged && status.applied > purged).then_some(()))
     })
     .await?;
-    wait_indexed(&cluster, away).await?;
+    wait_indexed(&desk, away).await?;
     let restored_s = began.elapsed().as_secs_f64();
-    for node in [1, 2, 3] {
-        let (told, _) = trading::all(cluster.api(node)).await?;
-        ensure!(told == from_history, "node {node} returns other orders than node {}", there[0]);
+    for (node, port) in ports.iter().enumerate() {
+        let (told, _) = trading::all(*port).await?;
+        ensure!(told == from_history, "node {} returns other orders than the leader", node + 1);
     }
-    let history = memory_mib(&cluster).await?;
+    let history = memory_mib(&desk)?;
 
-    let stop = cluster.stop().await?;
-    let disk = disk_bytes(cluster.data())?;
-    cluster.start_again().await?;
-    let restart = cluster.ready_after;
-    for node in [1, 2, 3] {
-        wait_indexed(&cluster, node).await?;
-        let (told, _) = trading::all(cluster.api(node)).await?;
-        ensure!(told == from_history, "node {node} returns other orders after its restart");
+    let began = Instant::now();
+    let files = desk.stop().await?;
+    let stop = began.elapsed();
+    let disk = disk_bytes(&desk.directory)?;
+    let began = Instant::now();
+    desk.start_again(files).await?;
+    let restart = began.elapsed();
+    for (node, port) in ports.iter().enumerate() {
+        wait_indexed(&desk, node).await?;
+        let (told, _) = trading::all(*port).await?;
+        ensure!(told == from_history, "node {} returns other orders after its restart", node + 1);
     }
-    let restarted = memory_mib(&cluster).await?;
+    let restarted = memory_mib(&desk)?;
     let slowest =
         [&queries_memory, &queries_history].into_iter().map(Queries::worst).max().unwrap_or_default();
     let figure = json!({
@@ -140,7 +142,7 @@ pub(crate) async fn run(count: usize) -> Result<(Value, Duration)> {
         "list_all_ms": { "memory": figures::millis(list_memory), "history": figures::millis(list_history) },
         "queries_in_memory": queries_memory.json(), "queries_in_history": queries_history.json(),
     });
-    drop(cluster);
+    drop(desk);
     suite::keep_on_failure(directory);
     Ok((figure, slowest))
 }
@@ -160,15 +162,15 @@ fn compare_without_where(memory: &[v1::Order], history: &[v1::Order]) -> Result<
 
 /// Writes through the leader until the condition holds: due orders move to the history with new entries, and the log grows.
 async fn fill_until(
-    cluster: &Cluster,
-    leader: u64,
+    desk: &Desk,
+    leader: usize,
     what: &str,
     mut is_so: impl AsyncFnMut() -> Result<bool>,
 ) -> Result<()> {
     let value = "x".repeat(FILLER_BYTES);
     let fill = async {
         loop {
-            let mut connection = Connection::open(cluster.redis(leader)).await?;
+            let mut connection = Connection::open(desk.nodes[leader].file.redis_port()).await?;
             for _ in 0..64 {
                 // A request that was sent just before the log's clock advanced by a day has expired.
                 if connection.ask(&["SET", "filler", &value]).await.is_err() {
@@ -183,9 +185,9 @@ async fn fill_until(
     timeout(STEP, fill).await.with_context(|| format!("waited {STEP:?} for {what}"))?
 }
 
-async fn wait_indexed(cluster: &Cluster, node: u64) -> Result<()> {
+async fn wait_indexed(desk: &Desk, node: usize) -> Result<()> {
     wait::until(STEP, "an index of the whole history", || async {
-        let metrics = http::get(cluster.http(node), "/metrics").await?.body;
+        let metrics = http::get(desk.http_ports()[node], "/metrics").await?.body;
         let lacking = ["missing", "unindexed"]
             .map(|what| http::metric(&metrics, &format!("tenure_history_files_{what}")));
         let [missing, unindexed] = lacking;
@@ -194,7 +196,7 @@ async fn wait_indexed(cluster: &Cluster, node: u64) -> Result<()> {
     .await?;
     // The node may have checked its index before it knew all history files.
     wait::until(STEP, "an answer from the history", || async {
-        let mut client = grpc::orders(cluster.api(node))?;
+        let mut client = grpc::orders(desk.api_ports()[node])?;
         Ok(client.list(v1::ListOrdersRequest { limit: 1, ..Default::default() }).await.ok().map(drop))
     })
     .await
@@ -239,8 +241,8 @@ async fn measure(asked: &[(&'static str, Query)], ports: &[u16]) -> Result<Queri
     Ok(Queries(queries))
 }
 
-async fn memory_mib(cluster: &Cluster) -> Result<Vec<u64>> {
-    cluster.pids().await?.values().map(|pid| Ok(process::resident_bytes(*pid)? >> 20)).collect()
+fn memory_mib(desk: &Desk) -> Result<Vec<u64>> {
+    desk.nodes.iter().map(|node| Ok(process::resident_bytes(node.pid()?)? >> 20)).collect()
 }
 
 /// Returns the size of each kind of file of a node and of the newest snapshot, in MiB.
@@ -274,8 +276,8 @@ fn tree_bytes(directory: &Path) -> Result<u64> {
     Ok(bytes)
 }
 
-async fn node_status(cluster: &Cluster, node: u64) -> Result<v1::NodeStatus> {
-    let mut client = grpc::cluster(cluster.api(node))?;
+async fn node_status(desk: &Desk, node: usize) -> Result<v1::NodeStatus> {
+    let mut client = grpc::cluster(desk.api_ports()[node])?;
     let status = client.status(v1::StatusRequest { quorum_wait_ms: 0 }).await?.into_inner();
     status.node.context("a status has a node")
 }

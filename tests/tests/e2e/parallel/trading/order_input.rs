@@ -136,7 +136,7 @@ fn invalid_order_gets_every_reason() {
         }
         ensure!(differs.is_empty(), "{differs:#?}");
         let cli = entry.cli();
-        let token = entry.token.to_string();
+        let token = entry.desk.token.to_string();
 
         // The command names the missing option, and the service the missing field.
         let missing = entry.ask("authorize", "bots", "k2", &[("--lease", "")]).await?.expect(2, "USAGE")?;
@@ -172,8 +172,8 @@ fn invalid_order_gets_every_reason() {
         ] {
             let cancel = ["order", "cancel", name, "--lease", "mm", "--token", &token];
             cli.run_json(&cancel).await?.expect(exit, reason)?;
-            let body = json!({"lease": "mm", "token": entry.token});
-            let answer = tests::http::post(entry.cluster.http(3), &path(name), &body).await?;
+            let body = json!({"lease": "mm", "token": entry.desk.token});
+            let answer = tests::http::post(entry.desk.http_ports()[2], &path(name), &body).await?;
             let refused: Value = serde_json::from_str(&answer.body)?;
             ensure!(
                 answer.code == status && refused["reason"] == reason,

@@ -4,11 +4,11 @@ use std::process::Stdio;
 use std::time::Duration;
 
 use anyhow::{Context, Result, ensure};
-use rustix::process::Signal;
 use serde_json::{Value, json};
+use tests::desk::{Desk, Setup};
 use tests::order_entry::OrderEntry;
 use tests::suite;
-use tests::trader::{RESTING, open_desk};
+use tests::trader::RESTING;
 use tokio::io::{AsyncBufReadExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdout, Command};
 use tokio::time::timeout;
@@ -26,7 +26,8 @@ impl Tail {
     fn start(entry: &OrderEntry, after: u64) -> Result<Self> {
         let mut command = Command::new(suite::binary());
         command.args(["-o", "jsonl", "order", "tail", "--strategy", "mm", "--after", &after.to_string()]);
-        command.env("TENURE_ENDPOINTS", entry.cluster.endpoints().join(","));
+        let endpoints = Vec::from_iter(entry.desk.nodes.iter().map(|node| node.file.api()));
+        command.env("TENURE_ENDPOINTS", endpoints.join(","));
         command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::null()).kill_on_drop(true);
         let mut child = command.spawn().context("`tenure order tail` cannot be started")?;
         let stdout = child.stdout.take().context("standard output is not piped")?;
@@ -56,7 +57,7 @@ fn order_tail_survives_node_kill() {
         for round in 0..3 {
             let keys = [0, 1, 2].map(|at| format!("r{round}-{at}"));
             if round == 1 {
-                entry.cluster.signal(1, Signal::KILL).await?;
+                entry.desk.nodes.remove(0).kill().await?;
             }
             for key in &keys {
                 entry.authorized(key).await?;
@@ -75,7 +76,8 @@ fn order_tail_survives_node_kill() {
 #[test]
 fn submit_waits_for_venue_outcome() {
     suite::parallel("order_wait", async {
-        let (_cluster, trader) = open_desk().await?;
+        let desk = Desk::start(Setup::example()).await?;
+        let trader = desk.trader();
         // Once one order is open, the account takes orders.
         trader.place(RESTING, "OPEN").await?;
 

@@ -41,22 +41,22 @@ fn id(order: &Value) -> Result<String> {
 fn order_commands_return_documented_output() {
     suite::parallel("order_verbs", async {
         let entry = OrderEntry::open().await?;
-        let (cli, token) = (entry.cli(), entry.token.to_string());
+        let (cli, token) = (entry.cli(), entry.desk.token.to_string());
 
         // Gateway account: an order is submitted once per key.
-        let first = entry.ask("submit", "desk", "k1", &[]).await?.expect(0, "")?.json()?;
+        let first = entry.ask("submit", "main", "k1", &[]).await?.expect(0, "")?.json()?;
         for key in KEYS {
             ensure!(first.get(key).is_some(), "{key} is missing in {first}");
         }
         ensure!(first["status"] == "SUBMITTING" && first["existing"] == false, "{first}");
         ensure!((&first["side"], &first["type"]) == (&json!("BUY"), &json!("LIMIT")), "{first}");
         ensure!((&first["quantity"], &first["algorithm"]) == (&json!("1"), &json!("manual")), "{first}");
-        let again = entry.ask("submit", "desk", "k1", &[]).await?.expect(0, "")?.json()?;
+        let again = entry.ask("submit", "main", "k1", &[]).await?.expect(0, "")?.json()?;
         ensure!(again["order_id"] == first["order_id"] && again["existing"] == true, "{again}");
-        entry.ask("submit", "desk", "k1", &[("--quantity", "2")]).await?.expect(6, "DUPLICATE_KEY")?;
+        entry.ask("submit", "main", "k1", &[("--quantity", "2")]).await?.expect(6, "DUPLICATE_KEY")?;
         // Without an answer of the venue the outcome is unknown.
         let wait = [("--wait", "acknowledged"), ("--wait-timeout", "300ms")];
-        let unknown = entry.ask("submit", "desk", "k1", &wait).await?.expect(7, "OUTCOME_UNKNOWN")?;
+        let unknown = entry.ask("submit", "main", "k1", &wait).await?.expect(7, "OUTCOME_UNKNOWN")?;
         ensure!(unknown.json()?["status"] == "SUBMITTING", "{unknown:?}");
 
         // Direct account: the order is authorised, and the bot sends it.
@@ -147,12 +147,12 @@ fn reasons(error: &Value) -> Vec<String> {
 fn order_list_and_export_apply_filters() {
     suite::parallel("order_lists", async {
         let entry = OrderEntry::open().await?;
-        let (cli, token) = (entry.cli(), entry.token.to_string());
+        let (cli, token) = (entry.cli(), entry.desk.token.to_string());
         let mut ids = Vec::new();
         for key in ["k1", "k2", "k3"] {
             ids.push(id(&entry.authorized(key).await?)?);
         }
-        let gateway = id(&entry.ask("submit", "desk", "k4", &[]).await?.expect(0, "")?.json()?)?;
+        let gateway = id(&entry.ask("submit", "main", "k4", &[]).await?.expect(0, "")?.json()?)?;
         cli.json(&[
             "order",
             "report",
@@ -185,13 +185,13 @@ fn order_list_and_export_apply_filters() {
         for (words, expected) in [
             (&["list"][..], vec![&gateway, open, unknown, filled]),
             (&["list", "--limit", "2"], vec![&gateway, open]),
-            (&["list", "--account", "desk"], vec![&gateway]),
+            (&["list", "--account", "main"], vec![&gateway]),
             (&["list", "--strategy", "other"], vec![]),
             (&["list", "--symbol", "BTCUSDT", "--status", "open,FILLED"], vec![open, filled]),
             (&["list", "--since", "1h", "--account", "bots"], vec![open, unknown, filled]),
             (&["list", "--until", "2020-01-01"], vec![]),
             (&["unresolved"], vec![unknown]),
-            (&["unresolved", "--account", "desk"], vec![]),
+            (&["unresolved", "--account", "main"], vec![]),
         ] {
             let listed = listed(words).await?;
             ensure!(listed.iter().collect::<Vec<_>>() == expected, "{words:?}: {listed:?}, not {expected:?}");
@@ -233,8 +233,8 @@ fn updated_at_survives_restart() {
         let mut entry = OrderEntry::open().await?;
         let order = id(&entry.authorized("k1").await?)?;
         let before = entry.cli().json(&["order", "get", &order]).await?;
-        entry.cluster.stop().await?;
-        entry.cluster.start_again().await?;
+        let files = entry.desk.stop().await?;
+        entry.desk.start_again(files).await?;
         let after = entry.cli().json(&["order", "get", &order]).await?;
         ensure!(
             before["updated_at"].is_string() && after["updated_at"] == before["updated_at"],

@@ -42,7 +42,7 @@ fn bench_does_not_change_existing_desk() {
     suite::parallel("order_bench_desk", async {
         let entry = OrderEntry::open().await?;
         let show = async || -> Result<_> {
-            let shown = grpc::config(entry.cluster.api(1))?.show(v1::ShowRequest {}).await?;
+            let shown = grpc::config(entry.desk.api_ports()[0])?.show(v1::ShowRequest {}).await?;
             Ok(shown.into_inner().configuration)
         };
         let before = show().await?;

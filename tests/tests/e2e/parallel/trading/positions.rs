@@ -2,8 +2,9 @@
 
 use anyhow::{Context, ensure};
 use serde_json::{Value, json};
+use tests::desk::{Desk, Setup};
 use tests::gateway::ACCOUNT;
-use tests::trader::{MARKET, open_desk};
+use tests::trader::MARKET;
 use tests::{http, suite};
 
 fn rows(list: &Value) -> impl Iterator<Item = &Value> {
@@ -13,7 +14,8 @@ fn rows(list: &Value) -> impl Iterator<Item = &Value> {
 #[test]
 fn position_counts_fees_and_adjustments() {
     suite::parallel("positions", async {
-        let (cluster, trader) = open_desk().await?;
+        let desk = Desk::start(Setup::example()).await?;
+        let trader = desk.trader();
         let order = trader.get(trader.place(MARKET, "FILLED").await?).await?;
         ensure!(order["fees"] == json!({"BTC": "0.000001"}) && order["average_price"].is_string(), "{order}");
         let own = trader.run("position list --strategy manual").await?;
@@ -22,7 +24,7 @@ fn position_counts_fees_and_adjustments() {
         let adjust = "position adjust --account main --strategy manual --symbol BTCUSDT --by 0.5 --reason holdings --yes";
         trader.attempt(&format!("{adjust} --from by-hand")).await?.expect(6, "REFUSED")?;
         trader.run(adjust).await?;
-        let shown = http::get(cluster.http(2), "/api/v1/positions?strategy=manual").await?;
+        let shown = http::get(desk.http_ports()[1], "/api/v1/positions?strategy=manual").await?;
         let shown: Value = serde_json::from_str(&shown.body)?;
         ensure!(shown[0]["quantity"] == "0.500999", "{shown}");
         ensure!(
@@ -36,16 +38,17 @@ fn position_counts_fees_and_adjustments() {
 #[test]
 fn unreported_withdrawal_becomes_finding() {
     suite::parallel("findings", async {
-        let (cluster, trader) = open_desk().await?;
+        let desk = Desk::start(Setup::example()).await?;
+        let trader = desk.trader();
         trader.control("/deposit", &json!({"account": ACCOUNT, "asset": "USDT", "amount": "7"})).await?;
         trader.wait_for("balance transfers", |transfers| transfers[0]["amount"] == "7").await?;
         trader.control("/faults", &json!({"faults": [{"on": "event", "do": "lose"}]})).await?;
         trader.control("/deposit", &json!({"account": ACCOUNT, "asset": "USDT", "amount": "-900"})).await?;
         let found = trader.wait_for("reconcile findings", |findings| findings[0]["asset"] == "USDT").await?;
 
-        let problems = cluster.status().await?.problems;
+        let problems = desk.cli().status().await?.problems;
         ensure!(problems.iter().any(|problem| problem.to_string().contains("USDT")), "{problems:?}");
-        let metrics = http::get(cluster.http(cluster.leader().await?), "/metrics").await?.body;
+        let metrics = http::get(desk.http_ports()[desk.leader().await?], "/metrics").await?.body;
         let is_one = |line: &str| line.starts_with("tenure_account_findings") && line.ends_with(" 1");
         ensure!(metrics.lines().any(is_one), "{metrics}");
         ensure!(trader.run("reconcile report").await?[0]["agrees"] == false, "the report has no finding");

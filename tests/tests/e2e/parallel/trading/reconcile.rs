@@ -4,8 +4,9 @@ use std::time::Duration;
 
 use anyhow::ensure;
 use serde_json::json;
+use tests::desk::{Desk, Setup};
 use tests::gateway::ACCOUNT;
-use tests::trader::{RESTING, open_desk};
+use tests::trader::RESTING;
 use tests::{suite, wait};
 
 /// Open orders are compared every 30 s, and a missing one counts as forgotten after the read lag.
@@ -14,13 +15,14 @@ const FORGOTTEN_WITHIN: Duration = Duration::from_secs(90);
 #[test]
 fn early_resolution_is_refused() {
     suite::parallel("reconcile", async {
-        let (_cluster, trader) = open_desk().await?;
+        let desk = Desk::start(Setup::example()).await?;
+        let trader = desk.trader();
         // The exchange never receives the order, and the proof of that takes 24 s.
         trader.fail_orders(json!("drop_request")).await?;
         let order = trader.submit_accepted(RESTING).await?;
         // The leader sends the order after the reply.
         trader.wait_status_soon(order, "SUBMIT_UNKNOWN").await?;
-        trader.exchange.control().disarm().await?;
+        trader.exchange.disarm().await?;
         let accounts = trader.cli.json(&["reconcile", "status"]).await?;
         ensure!(accounts[0]["account"] == ACCOUNT && accounts[0]["reconciled"] == true, "{accounts}");
         ensure!(accounts[0]["orders"] == json!([order]), "{accounts}");
@@ -39,7 +41,8 @@ fn early_resolution_is_refused() {
 #[test]
 fn operator_resolves_forgotten_order() {
     suite::parallel("reconcile-forgotten", async {
-        let (_cluster, trader) = open_desk().await?;
+        let desk = Desk::start(Setup::example()).await?;
+        let trader = desk.trader();
         let order = trader.submit_accepted(RESTING).await?;
         trader.wait_status_soon(order, "OPEN").await?;
         trader.control("/wipe", &json!({})).await?;

@@ -3,18 +3,19 @@
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 use tests::cli::CommandResult;
-use tests::cluster::Cluster;
+use tests::desk::{Desk, Setup};
 use tests::suite;
-use tests::trader::{Trader, open_desk};
+use tests::trader::Trader;
 
 const STOP: &str = "--symbol BTCUSDT --side sell --type stop_loss_limit --quantity 0.01 --stop-price 50000 --price 49900 --tif gtc";
 const BID: &str = "--symbol BTCUSDT --side buy --type limit --quantity 0.001 --price 56000 --tif gtc";
 
 /// Returns a desk whose strategy `manual` is long 0.01 BTC.
-async fn open() -> Result<(Cluster, Trader)> {
-    let (cluster, trader) = open_desk().await?;
+async fn open() -> Result<(Desk, Trader)> {
+    let desk = Desk::start(Setup::example()).await?;
+    let trader = desk.trader();
     trader.run("position adjust --account main --strategy manual --symbol BTCUSDT --by 0.01 --reason stock --yes").await?;
-    Ok((cluster, trader))
+    Ok((desk, trader))
 }
 
 /// Applies the present desk file with a change.
@@ -42,7 +43,7 @@ fn problem<'a>(status: &'a Value, code: &str) -> Option<&'a Value> {
 #[test]
 fn refused_exit_names_its_way_out() {
     suite::parallel("refused_exit", async {
-        let (_cluster, trader) = open().await?;
+        let (_desk, trader) = open().await?;
         let applied = limit_strategy(&trader, toml::toml! { notional_max = "100" }).await?;
         ensure!(applied.stderr.contains("strategies.manual.limits: limit_exits is not set"), "{applied:?}");
 
@@ -61,7 +62,7 @@ fn refused_exit_names_its_way_out() {
 #[test]
 fn kill_switch_counts_and_keeps_stops() {
     suite::parallel("keep_stops", async {
-        let (_cluster, trader) = open().await?;
+        let (_desk, trader) = open().await?;
         let (stop, bid) = (trader.place(STOP, "OPEN").await?, trader.place(BID, "OPEN").await?);
         let asked = trader.attempt("kill-switch engage --cancel").await?.expect(2, "USAGE")?;
         ensure!(asked.stderr.contains("cancels 1 protective stops"), "{asked:?}");
@@ -81,7 +82,7 @@ fn kill_switch_counts_and_keeps_stops() {
 #[test]
 fn stranded_position_ends_by_named_commands() {
     suite::parallel("stranded", async {
-        let (_cluster, trader) = open().await?;
+        let (_desk, trader) = open().await?;
         let bid = trader.place(BID, "OPEN").await?;
         let applied = change_desk(&trader, |desk| {
             let strategies = desk["strategies"].as_table_mut().expect("a table");
@@ -111,12 +112,12 @@ fn stranded_position_ends_by_named_commands() {
 #[test]
 fn crashes_under_exec_lose_the_orders() {
     suite::parallel("crashing_bot", async {
-        let (_cluster, trader) = open().await?;
+        let (_desk, trader) = open().await?;
         change_desk(&trader, |desk| set_for_strategy(desk, "cancel_after_lease_loss_ms", 5_000.into()))
             .await?;
         let stop = trader.place(STOP, "OPEN").await?;
         let token = trader.run("lease get manual").await?["token"].clone();
-        trader.run(&format!("lease release manual --holder test --token {token}")).await?;
+        trader.run(&format!("lease release manual --holder manual --token {token}")).await?;
 
         // The lease is never free for as long as the delay, so only the mark of a failure can end the order.
         tests::wait::until(std::time::Duration::from_secs(60), "the cancel of the stop", || async {
@@ -135,7 +136,7 @@ fn crashes_under_exec_lose_the_orders() {
 #[test]
 fn set_day_cannot_reset_a_right_day() {
     suite::parallel("set_day", async {
-        let (_cluster, trader) = open().await?;
+        let (_desk, trader) = open().await?;
         let set = trader.run("desk set-day --reason test").await?;
         ensure!(
             set["changed"] == false && set["day"].as_str().is_some_and(|day| day.starts_with("20")),

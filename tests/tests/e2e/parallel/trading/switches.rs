@@ -10,8 +10,6 @@ use tests::cluster::{Cluster, Options};
 use tests::resp::{Connection, Value as Reply};
 use tests::{suite, wait};
 
-const EXAMPLE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../cluster/desk.toml");
-
 /// Command, exit code, reason code, and a part of the message.
 type Wrong = (&'static [&'static str], i32, &'static str, &'static str);
 
@@ -48,9 +46,8 @@ const WRONG: [Wrong; 14] = [
 ];
 
 async fn with_desk(options: Options) -> Result<(Cluster, Cli)> {
-    let cluster = Cluster::start_with(options).await?;
+    let cluster = Cluster::start_with(Options { with_desk: true, ..options }).await?;
     let cli = cluster.cli();
-    cli.json(&["config", "apply", EXAMPLE, "--reason", "test"]).await?;
     Ok((cluster, cli))
 }
 

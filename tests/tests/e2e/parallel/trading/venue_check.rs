@@ -3,13 +3,10 @@
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 use tests::cli::{Cli, CommandResult};
-use tests::exchange::Exchange;
-use tests::node::{Node, NodeFile};
-use tests::ports::Ports;
+use tests::desk::{Desk, Setup};
+use tests::node::NodeFile;
 use tests::suite;
-use tests::trader::{self, RESTING, Trader};
-
-use crate::parallel::interfaces::formats;
+use tests::trader::{RESTING, Trader};
 
 /// Desk without symbols.
 const DESK: &str = r#"
@@ -24,18 +21,17 @@ const ALL_WELL: &str = "way ok, clock ok, key ok, events ok";
 
 /// Cluster of one node without a desk.
 struct SingleNode {
-    node: Node,
+    desk: Desk,
     trader: Trader,
-    ports: Ports,
 }
 
 #[test]
 fn printed_symbols_make_a_desk() {
     suite::parallel("desk_symbols", async {
         let single = SingleNode::start().await?;
-        let SingleNode { trader, node, .. } = &single;
+        let trader = &single.trader;
         trader.control("/halt", &json!({"symbol": "ETHUSDT"})).await?;
-        for source in ["".into(), format!("--config {}", node.file.path().display())] {
+        for source in ["".into(), format!("--config {}", single.file().path().display())] {
             let trading = trader.run(&format!("desk symbols sim {source}")).await?;
             ensure!(trading[0]["symbol"] == "BTCUSDT" && trading[0]["tick"] == "0.01", "{trading}");
             ensure!(trading[1].is_null(), "a halted symbol is listed: {trading}");
@@ -85,7 +81,7 @@ fn check_names_faults_of_file() {
     suite::parallel("venue_check_file", async {
         let single = SingleNode::start().await?;
         let (exchange, closed) =
-            (single.trader.exchange.address(), format!("127.0.0.1:{}", single.ports.base + 900));
+            (single.desk.exchange.address(), format!("127.0.0.1:{}", single.desk.ports.base + 900));
         finds(&single.check_file(|file| file.replace(&exchange, &closed)).await?, "way critical", &closed)?;
 
         let routes = format!("{closed}\"\nfallback_urls = [\"http://{exchange}\"]");
@@ -96,12 +92,11 @@ fn check_names_faults_of_file() {
         finds(&checked, "way ok, clock ok, key critical", "/lost")?;
 
         let (_, key) =
-            single.node.file.settings.split_once("[accounts.main]").context("the file has the account")?;
+            single.file().settings.split_once("[accounts.main]").context("the file has the account")?;
         let checked = single.check_file(|file| format!("{file}[accounts.twin]{key}")).await?;
         finds(&checked, &format!("{ALL_WELL}, key critical"), "as does that of main")?;
 
-        let one_down =
-            Cli::new(&[single.node.file.api(), closed.clone()]).run_json(&["venue", "check"]).await?;
+        let one_down = Cli::new(&[single.file().api(), closed.clone()]).run_json(&["venue", "check"]).await?;
         finds(&one_down, &format!("{ALL_WELL}, node critical"), &closed)?;
         Cli::new(&[closed]).run_json(&["venue", "check"]).await?.expect(5, "UNREACHABLE")?;
 
@@ -157,34 +152,31 @@ fn check_leaves_out_foreign_accounts() {
 
 impl SingleNode {
     async fn start() -> Result<Self> {
-        let (ports, place) = (Ports::claim()?, tempfile::Builder::new().prefix("tenure-e2e-").tempdir()?);
-        let exchange = Exchange::start().await?;
-        let mut file = NodeFile::numbered(1, place.path(), ports.base);
-        file.settings += &trader::settings(&exchange, "sim", &["main"], place.path()).await?;
-        suite::keep_on_failure(place);
-        let (cli, node) = (Cli::new(&[file.api()]), file.start().await?);
-        cli.json(&["init"]).await?;
-        formats::active(&cli).await?;
-        Ok(Self { node, trader: Trader::begin(exchange, cli).await?, ports })
+        let desk = Desk::start(Setup { desk_file: None, node_count: 1, ..Setup::example() }).await?;
+        Ok(Self { trader: desk.trader(), desk })
+    }
+
+    fn file(&self) -> &NodeFile {
+        &self.desk.nodes[0].file
     }
 
     /// Applies a desk with the symbols that the exchange publishes.
     async fn apply(&self, desk: &str) -> Result<()> {
         let symbols = self.trader.cli.run(&["desk", "symbols", "sim"]).await?.expect(0, "")?.stdout;
-        let file = self.node.file.data.with_file_name("desk.toml");
+        let file = self.file().data.with_file_name("desk.toml");
         std::fs::write(&file, format!("{desk}{symbols}"))?;
         self.trader.run(&format!("desk apply {} --reason test", file.display())).await.map(drop)
     }
 
     /// Checks a changed copy of the node's file.
     async fn check_file(&self, change: impl FnOnce(&str) -> String) -> Result<CommandResult> {
-        let copy = self.node.file.data.with_file_name("copy.toml");
-        std::fs::write(&copy, change(&std::fs::read_to_string(self.node.file.path())?))?;
+        let copy = self.file().data.with_file_name("copy.toml");
+        std::fs::write(&copy, change(&std::fs::read_to_string(self.file().path())?))?;
         self.trader.attempt(&format!("venue check --config {}", copy.display())).await
     }
 
     async fn ledger(&self) -> Result<Value> {
-        self.trader.exchange.control().get("/ledger").await
+        self.trader.exchange.get("/ledger").await
     }
 }
 

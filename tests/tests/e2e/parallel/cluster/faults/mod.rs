@@ -6,7 +6,6 @@
 mod bot;
 mod catalogue;
 
-use std::path::Path;
 use std::time::{Duration, SystemTime};
 
 use anyhow::{Context, Result, ensure};
@@ -92,13 +91,9 @@ fn draw(count: usize, rng: &mut Rng) -> Vec<Fault> {
 
 /// Runs a test on a new desk with a bot. Afterwards the log must equal the exchange's ledger.
 async fn while_trading(test: impl AsyncFnOnce(&mut Desk, &Bot) -> Result<()>) -> Result<()> {
-    let directory = tempfile::tempdir()?;
-    let data = Path::to_owned(directory.path());
-    suite::keep_on_failure(directory);
-
-    let mut desk = Desk::start_with(&data, DESK, Setup { has_links: true, ..Setup::default() }).await?;
+    let mut desk = Desk::start(Setup { has_links: true, ..Setup::generated(DESK) }).await?;
     desk.control("/settings", json!({"orders_per_10_seconds": 1000})).await?;
-    let bot = Bot::new(desk.orders.clone(), desk.http_ports());
+    let bot = Bot::new(desk.orders().clone(), desk.http_ports());
     let work = async {
         wait_recovered(&desk, &bot).await?;
         test(&mut desk, &bot).await
