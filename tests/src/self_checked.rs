@@ -9,15 +9,18 @@ use anyhow::{Context, Result, ensure};
 use rustix::process::Signal;
 use serde_json::Value;
 use tokio::process::{Child, Command};
-use tokio::time::{sleep, timeout};
+use tokio::time::timeout;
 
 use crate::cluster::Cluster;
-use crate::{figures, suite};
+use crate::{figures, resp, suite, wait};
 
 const KILLS: usize = 5;
 
-/// Pause before each kill: enough for several hundred operations.
-const BETWEEN_KILLS: Duration = Duration::from_millis(1500);
+/// Operations of all workers before each kill, and after the last one.
+const OPERATIONS_PER_ROUND: i64 = 100;
+
+/// Time for the operations of a round, with the start of Python on a busy machine.
+const WORKS_WITHIN: Duration = Duration::from_secs(90);
 
 /// Time for the program to end after its input was closed.
 const ENDS_WITHIN: Duration = Duration::from_secs(60);
@@ -25,37 +28,96 @@ const ENDS_WITHIN: Duration = Duration::from_secs(60);
 /// Each expected event must happen more often than this, or the run has shown nothing.
 const ENOUGH: u64 = 20;
 
-/// Runs `clients/python/NAME.py` on a new cluster and returns its report.
+/// A program in `clients/python`, and the signs of its work in the cluster.
 ///
-/// The program gets the Redis ports, `arguments` and a seed. It works until its input ends and then prints a JSON report.
-/// The test fails if the list `wrong` in the report is not empty, or if an event that `happened` names is too rare.
-pub async fn program(name: &str, python: OsString, arguments: &[String], happened: &[&str]) -> Result<Value> {
-    let mut cluster = Cluster::start().await?;
-    let ports = cluster.redis_ports().map(|port| port.to_string()).join(",");
-    let seed = u32::from_le_bytes(*uuid::Uuid::now_v7().as_bytes().last_chunk().context("sixteen bytes")?);
-    let mut command = Command::new(python);
-    command.arg(Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("clients/python/{name}.py")));
-    command.arg(ports).args(arguments).arg(seed.to_string());
-    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::inherit()).kill_on_drop(true);
-    let program = command.spawn().context("python cannot be run")?;
-    let kills = suite::times(KILLS);
-    for _ in 0..kills {
-        sleep(BETWEEN_KILLS).await;
-        let leader = cluster.wait_ready().await?.leader.context("a ready cluster has a leader")?;
-        let pid = cluster.pid(leader).await?;
-        cluster.signal_pid(leader, pid, Signal::KILL)?;
+/// It gets the Redis ports, its arguments and a seed. It works until its input ends, and then prints a JSON report.
+pub struct Program {
+    /// Name of its file, without `.py`.
+    pub name: &'static str,
+    pub arguments: Vec<String>,
+    /// For each worker, the key whose number grows with its operations.
+    pub counters: Vec<String>,
+    /// A channel that has a subscriber at each node while the program works.
+    pub channel: Option<&'static str>,
+    /// Counts in the report that must not be rare.
+    pub events: &'static [&'static str],
+}
+
+impl Program {
+    /// Runs the program on a new cluster, and returns its report. Fails if the report's list `wrong` is not empty.
+    pub async fn run(&self, python: OsString) -> Result<Value> {
+        let mut cluster = Cluster::start().await?;
+        let ports = cluster.redis_ports().map(|port| port.to_string()).join(",");
+        let seed =
+            u32::from_le_bytes(*uuid::Uuid::now_v7().as_bytes().last_chunk().context("sixteen bytes")?);
+
+        let mut command = Command::new(python);
+        command.arg(Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("clients/python/{}.py", self.name)));
+        command.arg(ports).args(&self.arguments).arg(seed.to_string());
+        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::inherit()).kill_on_drop(true);
+        let process = command.spawn().context("python cannot be run")?;
+
+        let kills = suite::times(KILLS);
+        let killed = self.kill_leaders(&mut cluster, kills).await;
+
+        // A worker that sees something wrong stops working, so its report comes before the failed wait for it.
+        let (mut seen, ended_well) = said(process).await.with_context(|| format!("seed {seed}"))?;
+        seen["kills"] = kills.into();
+        figures::record(self.name, &seen)?;
+        ensure!(seen["wrong"] == serde_json::json!([]), "{seen:#}");
+        ensure!(ended_well, "the program failed: {seen:#}");
+        killed.with_context(|| format!("{seen:#}"))?;
+
+        for event in self.events {
+            ensure!(seen[event].as_u64() > Some(ENOUGH), "inconclusive, too few {event}: {seen:#}");
+        }
+        Ok(seen)
     }
-    cluster.wait_ready().await?;
-    sleep(BETWEEN_KILLS).await;
-    let (mut seen, ended_well) = said(program).await.with_context(|| format!("seed {seed}"))?;
-    seen["kills"] = kills.into();
-    figures::record(name, &seen)?;
-    ensure!(seen["wrong"] == serde_json::json!([]), "{seen:#}");
-    ensure!(ended_well, "the program failed: {seen:#}");
-    for what in happened {
-        ensure!(seen[what].as_u64() > Some(ENOUGH), "inconclusive, too few {what}: {seen:#}");
+
+    /// Kills `count` leaders, each while the program works. Returns when it works again after the last kill.
+    async fn kill_leaders(&self, cluster: &mut Cluster, count: usize) -> Result<()> {
+        for _ in 0..count {
+            self.wait_at_work(cluster).await?;
+            let leader = cluster.leader().await?;
+            cluster.signal(leader, Signal::KILL).await?;
+        }
+        self.wait_at_work(cluster).await
     }
-    Ok(seen)
+
+    /// Waits for three ready nodes, then for the subscribers, and then for further operations of every worker.
+    async fn wait_at_work(&self, cluster: &Cluster) -> Result<()> {
+        cluster.wait_ready().await?;
+        let port = cluster.redis(1);
+
+        if let Some(channel) = self.channel {
+            wait::until(WORKS_WITHIN, "a subscriber at each node", || async {
+                let counts = resp::ask(port, &["PUBSUB", "NUMSUB", channel]).await?;
+                Ok((counts.array()?[1].integer()? >= 3).then_some(()))
+            })
+            .await?;
+        }
+
+        let before =
+            wait::until(WORKS_WITHIN, "the counters", || async { self.counts(port).await.map(Some) }).await?;
+        wait::until(WORKS_WITHIN, "operations of every worker", || async {
+            let counts = self.counts(port).await?;
+            let gains: Vec<i64> = counts.iter().zip(&before).map(|(now, before)| now - before).collect();
+            let is_enough = !gains.contains(&0) && gains.iter().sum::<i64>() >= OPERATIONS_PER_ROUND;
+            ensure!(is_enough, "{:?} have grown only by {gains:?}", self.counters);
+            Ok(Some(()))
+        })
+        .await
+    }
+
+    /// Returns the value of each counter; 0 for one that is not set yet.
+    async fn counts(&self, port: u16) -> Result<Vec<i64>> {
+        let mut request = vec!["MGET"];
+        request.extend(self.counters.iter().map(String::as_str));
+
+        let reply = resp::ask(port, &request).await?;
+        let count = |value: &resp::Value| if *value == resp::Value::Null { Ok(0) } else { value.integer() };
+        reply.array()?.iter().map(count).collect()
+    }
 }
 
 /// Ends the program. Returns its report, and whether it exited with success.

@@ -4,7 +4,8 @@
 use anyhow::ensure;
 use tests::cluster::Cluster;
 use tests::resp::{Connection, ask};
-use tests::{self_checked, suite};
+use tests::self_checked::Program;
+use tests::suite;
 
 #[test]
 fn numsub_counts_all_nodes() {
@@ -27,7 +28,14 @@ fn numsub_counts_all_nodes() {
 fn messages_arrive_once_and_in_order() {
     let Some(python) = suite::tool("messages", "TENURE_PYTHON") else { return };
     suite::parallel("messages", async {
-        let seen = self_checked::program("messages", python, &[], &["published", "heard", "looks"]).await?;
+        let program = Program {
+            name: "messages",
+            arguments: Vec::new(),
+            counters: (0..3).map(|speaker| format!("speaker:s{speaker}")).collect(),
+            channel: Some("messages"),
+            events: &["published", "heard", "looks"],
+        };
+        let seen = program.run(python).await?;
         ensure!(seen["lives"].as_u64() > Some(3), "inconclusive, no connection ended: {seen:#}");
         Ok(())
     });
