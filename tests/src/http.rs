@@ -77,6 +77,22 @@ impl Sent {
         Response::parse(&bytes)
     }
 
+    /// Returns the response, or only the head of a stream of events, which has no end.
+    pub async fn response_or_stream(mut self) -> Result<Response> {
+        let is_stream = |bytes: &[u8]| {
+            let text = String::from_utf8_lossy(bytes);
+            text.split_once("\r\n\r\n").is_some_and(|(head, _)| head.contains("text/event-stream"))
+        };
+
+        let mut bytes = Vec::new();
+        let complete = async {
+            while !is_stream(&bytes) && self.0.read_buf(&mut bytes).await? > 0 {}
+            anyhow::Ok(())
+        };
+        timeout(LIMIT, complete).await.context("no answer")??;
+        Response::parse(&bytes)
+    }
+
     /// Returns the first part of a response without an end, once it has this many events with data.
     pub async fn events(mut self, count: usize) -> Result<Response> {
         let mut bytes = Vec::new();

@@ -28,8 +28,8 @@ const ROUTER: &str = include_str!("../../../../../crates/http/src/router.rs");
 
 pub(super) const ROLES: [&str; 4] = ["viewer", "trader", "operator", "admin"];
 
-/// Time in which a denial arrives. A request that is allowed may take longer.
-const DENIED_WITHIN: Duration = Duration::from_secs(2);
+/// Time for a method to answer, or to open its stream.
+const ANSWERS_WITHIN: Duration = Duration::from_secs(30);
 
 /// A command as a user: with an access token, and with text on standard input.
 pub(crate) async fn run_as(
@@ -148,11 +148,7 @@ async fn is_route_allowed(port: u16, verb: &str, path: &str, token: &str) -> Res
         if token.is_empty() { String::new() } else { format!("authorization: Bearer {token}\r\n") };
     // Without a body no request changes anything.
     let sent = http::send_as(port, &format!("{verb} {path}"), &authorization, "").await?;
-    let answer = match tokio::time::timeout(DENIED_WITHIN, sent.response()).await {
-        Ok(answer) => answer?,
-        // A stream of events.
-        Err(_) => return Ok(true),
-    };
+    let answer = sent.response_or_stream().await.with_context(|| format!("{verb} {path}"))?;
     Ok(!["LOGIN_REQUIRED", "ACCESS_DENIED"].iter().any(|reason| answer.body.contains(reason)))
 }
 
@@ -172,14 +168,11 @@ async fn is_method_allowed(port: u16, method: Method, token: &str) -> Result<boo
         request.metadata_mut().insert("authorization", value);
     }
     let path = PathAndQuery::from_static(method.path());
-    let call = async {
-        let mut answers = client.server_streaming(request, path, Raw).await?.into_inner();
-        answers.message().await
-    };
-    let refused = match tokio::time::timeout(DENIED_WITHIN, call).await {
-        Ok(Err(refused)) => grpc::reason(&refused),
-        Ok(Ok(_)) | Err(_) => None,
-    };
+
+    // A denial comes instead of the response's headers, so a stream need not send a message.
+    let answer = tokio::time::timeout(ANSWERS_WITHIN, client.server_streaming(request, path, Raw)).await;
+    let answer = answer.with_context(|| format!("{} does not answer", method.name()))?;
+    let refused = answer.err().and_then(|status| grpc::reason(&status));
     Ok(!matches!(refused.as_deref(), Some("LOGIN_REQUIRED" | "ACCESS_DENIED")))
 }
 
