@@ -12,8 +12,17 @@ use crate::{test, tools};
 const PROGRAM: &str = "TENURE_BIN";
 
 /// End-to-end tests with goals for their times.
-const WITH_GOALS: [&str; 6] =
-    ["exclusive::", "::report::", "::tls_cost::", "::exec::", "::scripts::", "::status::"];
+const WITH_GOALS: [&str; 9] = [
+    "exclusive::",
+    "::report::",
+    "::tls_cost::",
+    "::exec::",
+    "::scripts::",
+    "::status::",
+    "::cluster::dev::",
+    "::gateway_leader_killed::",
+    "::holder_and_leader_killed::",
+];
 
 /// Measures Tenure beside etcd and Redis, which are installed first.
 pub(crate) fn compare(arguments: &[String]) -> Result<bool> {

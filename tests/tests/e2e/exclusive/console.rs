@@ -1,40 +1,36 @@
-//! The console in Chromium. The tests are in `tests/console`; each file starts a cluster of its own.
+//! The console in Chromium. The tests are in `tests/console`; each file starts a cluster and a browser of its own.
 //!
-//! They run alone, because the browser would take the processors from the nodes of other tests.
+//! No other test runs beside them, because the browsers would take the CPUs from its nodes. The files run at the same time, because
+//! each mostly waits for the console's next refresh.
 
 use std::path::Path;
 
-use anyhow::{Context, ensure};
+use anyhow::{Context, Result, ensure};
+use futures_util::future::join_all;
 use tests::ports::Ports;
 use tests::suite;
 use tokio::process::Command;
 
-#[test]
-fn views_equal_the_command_line() {
-    run("views");
-}
+const FILES: [&str; 3] = ["views", "faults", "access"];
 
 #[test]
-fn faults_appear_without_a_reload() {
-    run("faults");
-}
-
-#[test]
-fn rights_limit_views_and_actions() {
-    run("access");
-}
-
-fn run(file: &str) {
-    let name = format!("console_{file}");
-    if ["TENURE_CHROMIUM", "TENURE_CONSOLE_MODULES"].iter().any(|tool| suite::tool(&name, tool).is_none()) {
+fn console_shows_views_faults_and_permissions() {
+    if ["TENURE_CHROMIUM", "TENURE_CONSOLE_MODULES"].iter().any(|tool| suite::tool("console", tool).is_none())
+    {
         return;
     }
-    suite::exclusive(&name, async {
-        let ports = Ports::claim()?;
-        let mut node = Command::new("node");
-        node.arg(Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("console/{file}.test.js")));
-        let status = node.env("TENURE_BASE_PORT", ports.base.to_string()).kill_on_drop(true).status();
-        ensure!(status.await.context("node cannot be run")?.success(), "see the output above");
-        Ok(())
-    });
+    suite::exclusive("console", async { join_all(FILES.map(run)).await.into_iter().collect() });
+}
+
+/// Runs one file, and prints its output in one piece.
+async fn run(file: &str) -> Result<()> {
+    let ports = Ports::claim()?;
+    let mut node = Command::new("node");
+    node.arg(Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("console/{file}.test.js")));
+    node.env("TENURE_BASE_PORT", ports.base.to_string()).kill_on_drop(true);
+
+    let output = node.output().await.context("node cannot be run")?;
+    println!("{}{}", String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
+    ensure!(output.status.success(), "{file}.test.js failed; see its output above");
+    Ok(())
 }

@@ -21,15 +21,21 @@ const STALL_MAX: Duration = Duration::from_secs(1);
 /// Duration of the same load without a stop, for comparison.
 const UNDISTURBED: Duration = Duration::from_secs(10);
 
+/// Number of stops. It is more when goals are checked, whose median needs the samples.
+const STOPS: usize = 9;
+const STOPS_FOR_GOALS: usize = 20;
+
 #[test]
 fn planned_leader_stop_disturbs_no_client() {
     suite::exclusive("leader_stopped", async {
         let mut cluster = Cluster::start().await?;
-        let undisturbed = undisturbed(&cluster).await?;
+        // Only the goals compare with the load without a stop.
+        let undisturbed = if figures::checks_goals() { Some(undisturbed(&cluster).await?) } else { None };
         let pulse = StallMonitor::start()?;
         let (mut gaps, mut stalls, mut return_gaps) = (Vec::new(), Vec::new(), Vec::new());
         let (mut answered, mut unread) = (0, 0);
-        for round in 0..suite::rounds(20) {
+        let stops = if figures::checks_goals() { STOPS_FOR_GOALS } else { suite::rounds(STOPS) };
+        for round in 0..stops {
             let stopped =
                 stop_the_leader(&mut cluster, round).await.with_context(|| format!("round {round}"))?;
             gaps.push(stopped.gap);
@@ -40,7 +46,7 @@ fn planned_leader_stop_disturbs_no_client() {
         }
         let (median, worst) = figures::median_and_worst(&gaps);
         let figure = serde_json::json!({
-            "stops": gaps.len(), "undisturbed_gap_ms": figures::millis(undisturbed),
+            "stops": gaps.len(), "undisturbed_gap_ms": undisturbed.map(figures::millis),
             "median_gap_ms": figures::millis(median), "worst_gap_ms": figures::millis(worst),
             "worst_gap_of_a_return_ms": figures::millis(figures::median_and_worst(&return_gaps).1),
             "answered_by_the_stopping": answered, "unread_by_the_stopping": unread,
@@ -48,6 +54,7 @@ fn planned_leader_stop_disturbs_no_client() {
             "machine_stalls_ms": stalls.iter().map(|d| figures::millis(*d)).collect::<Vec<_>>(),
         });
         figures::record("leader_stopped", &figure)?;
+        let undisturbed = undisturbed.unwrap_or_default();
         goal!(median <= GAP_MORE_MAX + undisturbed, "the median gap is {median:?}");
         for (round, (gap, stall)) in gaps.iter().zip(stalls).enumerate() {
             goal!(stall <= STALL_MAX, "round {round}: the machine stood still for {stall:?}");
@@ -67,7 +74,7 @@ async fn undisturbed(cluster: &Cluster) -> Result<Duration> {
     let mut load = load(cluster, "undisturbed".into());
     load.run_until(5000, 0).await?;
     let from = Instant::now();
-    sleep(if suite::is_quick() { UNDISTURBED / 4 } else { UNDISTURBED }).await;
+    sleep(UNDISTURBED).await;
     let to = Instant::now();
     let accounts = load.finish().await?;
     accounts.iter().map(|account| longest_gap(account, from, to)).max().context("the load had no clients")

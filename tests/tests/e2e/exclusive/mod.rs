@@ -4,10 +4,6 @@
 mod all_killed;
 mod connections;
 mod console;
-mod dev;
-mod exec;
-mod gateway_leader_killed;
-mod holder_and_leader_killed;
 mod idle_flood;
 mod leader_frozen;
 mod leader_killed;

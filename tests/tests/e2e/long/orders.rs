@@ -5,11 +5,14 @@ use tests::{figures, suite};
 
 use crate::parallel::trading::closed_orders;
 
+/// Number of times that each query runs at each node.
+const ROUNDS: usize = 20;
+
 #[test]
 fn order_queries_take_under_fifty_milliseconds() {
     suite::long("orders", "TENURE_ORDERS", |count| async move {
         let count: usize = count.parse().context("orders")?;
-        let (figure, slowest) = closed_orders::run(count).await?;
+        let (figure, slowest) = closed_orders::run(count, ROUNDS).await?;
         figures::record("orders", &figure)?;
         let limit = closed_orders::QUERY_MAX;
         ensure!(slowest <= limit, "a query took {slowest:?}, at most {limit:?} is allowed");

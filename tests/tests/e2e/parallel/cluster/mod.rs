@@ -2,6 +2,7 @@
 
 mod backup;
 mod checks;
+mod dev;
 mod diagnosis;
 mod drills;
 pub(crate) mod faults;

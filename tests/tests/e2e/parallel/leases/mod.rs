@@ -3,5 +3,7 @@
 mod clocks;
 mod commands;
 mod exec;
+mod exec_failover;
 mod exec_faults;
+mod holder_and_leader_killed;
 mod standbys;

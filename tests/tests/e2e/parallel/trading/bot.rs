@@ -31,6 +31,9 @@ const SEED: &str = "TENURE_BOT_SEED";
 const CYCLES: &str = "TENURE_BOT_CYCLES";
 const CYCLES_DEFAULT: usize = 2;
 
+/// Further rounds in which a bot is frozen before it asks for an order, if the log has refused none yet.
+const LATE_ASK_ATTEMPTS_MAX: usize = 5;
+
 const BOTS: usize = 3;
 const LEASE: &str = "desk";
 const STRATEGY: &str = "mm";
@@ -140,8 +143,7 @@ async fn run(python: OsString) -> Result<()> {
     eprintln!("{SEED}={seed}");
     let cycles = match std::env::var(CYCLES) {
         Ok(cycles) => cycles.parse().with_context(|| format!("{CYCLES}={cycles}"))?,
-        Err(_) if suite::is_quick() => 1,
-        Err(_) => CYCLES_DEFAULT,
+        Err(_) => suite::rounds(CYCLES_DEFAULT),
     };
     let mut floor = Floor::open(python, seed).await?;
     let mut rounds = 0;
@@ -153,6 +155,16 @@ async fn run(python: OsString) -> Result<()> {
             rounds += 1;
         }
     }
+
+    // A frozen bot may renew its lease before it asks for an order, and the run needs one that asks.
+    for _ in 0..LATE_ASK_ATTEMPTS_MAX {
+        if floor.refused_late > 0 {
+            break;
+        }
+        floor.play(Round::FrozenBeforeAsking).await.with_context(|| format!("{SEED}={seed}"))?;
+        rounds += 1;
+    }
+
     floor.close(seed, rounds).await.with_context(|| format!("{SEED}={seed}"))
 }
 

@@ -1,5 +1,5 @@
 //! Circuit breaker of an exchange, as an operator and a bot see it: it opens by itself, survives a failover, and closes
-//! again.
+//! again. The tests of `controller` wait out its pauses, and the proof that a failed order was never placed, under paused time.
 
 use std::time::Duration;
 
@@ -16,16 +16,13 @@ const FAILURES: usize = 5;
 /// Time for the effect of an answer of the exchange.
 const SOON: Duration = Duration::from_secs(15);
 
-/// The first pause takes up to 33 s, and the venue is probed after it.
-const PAUSE: Duration = Duration::from_secs(60);
-
 async fn breaker(trader: &Trader) -> Result<Value> {
     let breakers = trader.cli.json(&["breaker", "list"]).await?;
     breakers.get(0).cloned().context("the venue has a breaker")
 }
 
-async fn until_breaker(trader: &Trader, limit: Duration, state: &str) -> Result<Value> {
-    wait::until(limit, state, || async {
+async fn until_breaker(trader: &Trader, state: &str) -> Result<Value> {
+    wait::until(SOON, state, || async {
         let breaker = breaker(trader).await?;
         Ok((breaker["state"] == state).then_some(breaker))
     })
@@ -48,11 +45,11 @@ fn breaker_opens_and_closes_by_itself() {
         let resting = trader.submit_accepted(RESTING).await?;
         // The order must reach the exchange before the fault is set.
         trader.wait_status_soon(resting, "OPEN").await?;
-        trader.fail_orders(json!({"answer": {"status": 503, "executed": false}})).await?;
+        trader.fail_orders(json!({"answer": {"status": 503, "executed": true}})).await?;
         for _ in 0..FAILURES {
             trader.submit(RESTING).await?;
         }
-        let open = until_breaker(&trader, SOON, "open").await?;
+        let open = until_breaker(&trader, "open").await?;
         ensure!(open["retry_after_ms"].is_u64() && open["reason"].is_string(), "{open}");
         refused(&trader).await?;
 
@@ -68,16 +65,24 @@ fn breaker_opens_and_closes_by_itself() {
         let last = history.as_array().and_then(|changes| changes.last()).context("a change")?;
         ensure!(last["accounts"][0]["account"] == ACCOUNT && last["accounts"][0]["at"].is_string(), "{last}");
 
+        // The pause after failures takes 30 s. That of a ban is as short as the exchange says.
         trader.exchange.disarm().await?;
-        until_breaker(&trader, PAUSE, "half_open").await?;
+        trader.run("breaker reset sim --reason over").await?;
+        trader
+            .fail_next_order(json!({"answer": {"signal": "banned", "retry_after_s": 1, "executed": false}}))
+            .await?;
+        trader.place(RESTING, "REJECTED").await?;
+        until_breaker(&trader, "half_open").await?;
         for _ in 0..3 {
             trader.submit(RESTING).await?.json()?;
         }
-        until_breaker(&trader, SOON, "closed").await?;
+        until_breaker(&trader, "closed").await?;
         let turns = trader.cli.json(&["breaker", "history", "sim"]).await?;
         let turns: Vec<&str> =
             turns.as_array().context("a list")?.iter().filter_map(|turn| turn["action"].as_str()).collect();
-        ensure!(turns == ["breaker closed", "breaker half_open", "breaker open"], "{turns:?}");
+        let expected =
+            ["closed", "half_open", "banned", "reset", "open"].map(|turn| format!("breaker {turn}"));
+        ensure!(turns == expected, "{turns:?}");
         Ok(())
     });
 }

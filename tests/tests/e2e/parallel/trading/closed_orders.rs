@@ -16,9 +16,6 @@ use wire::v1;
 /// Number of orders in the version that runs with all tests: enough to seal a history file. `cargo xtask orders` uses more.
 const ORDERS: usize = 4200;
 
-/// Number of times that each query runs at each node.
-const ROUNDS: usize = 20;
-
 /// Longest time of a query when the test runs alone.
 pub(crate) const QUERY_MAX: Duration = Duration::from_millis(50);
 
@@ -34,13 +31,14 @@ const FILLER_BYTES: usize = 16 * 1024;
 #[test]
 fn every_node_returns_archived_orders() {
     suite::parallel("closed_orders", async {
-        let (figure, _) = run(ORDERS).await?;
+        let (figure, _) = run(ORDERS, 1).await?;
         figures::record("closed_orders", &figure)
     });
 }
 
-/// Runs the test with `count` orders. Returns the figures and the time of the slowest query.
-pub(crate) async fn run(count: usize) -> Result<(Value, Duration)> {
+/// Runs the test with `count` orders, and times each query `rounds` times at each node. Returns the figures and the
+/// time of the slowest query.
+pub(crate) async fn run(count: usize, rounds: usize) -> Result<(Value, Duration)> {
     let directory = tempfile::Builder::new().prefix("tenure-days-").tempdir()?;
     let days = LogClock::new(directory.path())?;
     let environment = vec![(trading::TEST_STOPWATCH.into(), days.file().into())];
@@ -66,7 +64,7 @@ pub(crate) async fn run(count: usize) -> Result<(Value, Duration)> {
     ensure!(in_memory.len() == total, "{} orders of {total} were returned", in_memory.len());
     let middle_ms = in_memory[total / 2].submitted_at_ms.context("the order has no time of submission")?;
     let asked = trading::queries(&in_memory[total / 2], middle_ms);
-    let queries_memory = measure(&asked, &ports).await?;
+    let queries_memory = measure(&asked, &ports, rounds).await?;
 
     // One node is frozen while the orders move to the history.
     let leader = desk.leader().await?;
@@ -91,7 +89,7 @@ pub(crate) async fn run(count: usize) -> Result<(Value, Duration)> {
     }
     let indexed_s = began.elapsed().as_secs_f64();
     let archived_ports = [ports[there[0]], ports[there[1]]];
-    let queries_history = measure(&asked, &archived_ports).await?;
+    let queries_history = measure(&asked, &archived_ports, rounds).await?;
     let (from_history, list_history) = trading::all(archived_ports[0]).await?;
     ensure!(from_history.iter().all(trading::is_archived), "some orders are not in the history");
     compare_without_where(&in_memory, &from_history)?;
@@ -222,7 +220,7 @@ impl Queries {
     }
 }
 
-async fn measure(asked: &[(&'static str, Query)], ports: &[u16]) -> Result<Queries> {
+async fn measure(asked: &[(&'static str, Query)], ports: &[u16], rounds: usize) -> Result<Queries> {
     let mut queries = Vec::new();
     for (name, asked) in asked {
         let (mut took, mut orders) = (Vec::new(), 0);
@@ -230,7 +228,7 @@ async fn measure(asked: &[(&'static str, Query)], ports: &[u16]) -> Result<Queri
             let mut client = grpc::orders(*port)?;
             // The first query opens the connection.
             asked.ask(&mut client).await?;
-            for _ in 0..ROUNDS {
+            for _ in 0..rounds {
                 let (count, time) = asked.ask(&mut client).await?;
                 took.push(time);
                 orders = count;

@@ -9,6 +9,7 @@ mod exchange;
 mod experiments;
 pub(crate) mod gateway;
 mod gateway_clients;
+mod gateway_leader_killed;
 mod keys;
 mod order_input;
 mod order_watch;
