@@ -3,7 +3,7 @@
 //! Each measurement has a new cluster, and no other cluster runs beside it. The systems take turns, so that other work on the
 //! machine affects all alike. Only ratios are meaningful, and only if they differ little from round to round.
 //!
-//! Modules in reading order: [`scenario`] (workloads and goals), [`system`] with [`tenure`], [`etcd`] and [`redis`] (servers and
+//! Modules in reading order: [`scenario`] (workloads), [`system`] with [`tenure`], [`etcd`] and [`redis`] (servers and
 //! their clients), [`load`], [`failover`] and [`idle`] (measurements), [`results`], [`report`] and [`plot`].
 
 pub(crate) mod elections;
@@ -76,7 +76,7 @@ pub(crate) struct Settings {
     data: PathBuf,
 }
 
-/// Runs the scenarios and prints their figures. Fails if a measurement fails, but not if a goal is missed.
+/// Runs the scenarios and prints their figures. Fails if a measurement fails.
 #[tokio::main(flavor = "current_thread")]
 pub(crate) async fn run(settings: Settings) -> Result<()> {
     LocalSet::new().run_until(suite::unless_stopped(compare(&settings))).await
@@ -108,11 +108,12 @@ async fn compare(settings: &Settings) -> Result<()> {
         }
         programs.rotate_left(1);
     }
-    let (goals, loads) = (report::goals(&notes, &scenarios, &results), report::loads(&scenarios, &results));
-    println!("\n{goals}\n{loads}");
+    let summary = report::summary(&notes, &scenarios, &results);
+    let loads = report::loads(&scenarios, &results);
+    println!("\n{summary}\n{loads}");
     if settings.page {
         std::fs::write(page::path().with_extension("svg"), plot::draw(&scenarios, &results))?;
-        page::write("goals", &format!("![Tenure beside etcd](benchmarks.svg)\n\n{goals}"))?;
+        page::write("summary", &format!("![Tenure beside etcd](benchmarks.svg)\n\n{summary}"))?;
         page::write("loads", &loads)?;
     }
     ensure!(failures == 0, "{failures} of the measurements failed; see the errors above");

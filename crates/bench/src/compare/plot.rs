@@ -1,6 +1,6 @@
-//! The plot of the page, as SVG: a panel for each goal, with a bar for each system.
+//! The plot of the page, as SVG: a panel for each main figure, with a bar for each system.
 
-use super::report::{Line, with_goals};
+use super::report::{Line, headlines};
 use super::results::{Results, number};
 use super::scenario::Scenario;
 use super::system::System;
@@ -15,7 +15,7 @@ const BAR_WIDTH_MAX: f64 = 280.0;
 const LINE_HEIGHT: usize = 18;
 
 pub(super) fn draw(scenarios: &[Scenario], results: &Results) -> String {
-    let mut lines = with_goals(scenarios, results);
+    let mut lines = headlines(scenarios, results);
     lines.retain(|line| line.row.value(System::Etcd).is_some());
     let bars = lines.iter().map(|line| line.row.systems().len()).max().unwrap_or_default();
     let panel_height = (bars + 2) * LINE_HEIGHT;
@@ -32,8 +32,8 @@ pub(super) fn draw(scenarios: &[Scenario], results: &Results) -> String {
     svg + "</svg>\n"
 }
 
-/// Draws the bars of one goal. Their scale begins at 0.
-fn panel(Line { label, row, .. }: &Line<'_>) -> String {
+/// Draws the bars of one figure. Their scale begins at 0.
+fn panel(Line { label, row }: &Line<'_>) -> String {
     let bars = Vec::from_iter(row.systems().into_iter().filter_map(|it| Some((it, row.value(it)?))));
     let greatest = bars.iter().map(|(_, value)| *value).fold(f64::MIN_POSITIVE, f64::max);
     let mut svg = format!("<text y='10' font-weight='bold'>{}</text>\n", label.replace('`', ""));

@@ -1,8 +1,8 @@
-//! Figures of all rounds: their medians, their ratios, and whether a goal is met.
+//! Figures of all rounds: their medians and their ratios.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::scenario::{Goal, Metric, Scenario};
+use super::scenario::{Metric, Scenario};
 use super::system::System;
 
 /// Figures of one measurement. A failover has one for each kill.
@@ -60,16 +60,6 @@ impl Row<'_> {
         let range = [ratios.clone().fold(f64::INFINITY, f64::min), ratios.fold(0.0, f64::max)];
         Some(Ratio { value, range })
     }
-
-    /// Returns `None` if a figure that the goal needs was not measured.
-    pub(super) fn meets(&self, goal: Goal) -> Option<bool> {
-        match goal {
-            Goal::AtMost(most, to) => Some(self.ratio(to)?.value <= most),
-            Goal::AtLeast(least, to) => Some(self.ratio(to)?.value >= least),
-            Goal::Limit(most) => Some(self.value(System::Tenure)? <= most),
-            Goal::None => None,
-        }
-    }
 }
 
 /// Returns the figures of one measurement in a line.
@@ -114,15 +104,11 @@ mod tests {
     }
 
     #[test]
-    fn goals_are_compared_with_medians() {
+    fn ratio_compares_medians() {
         let rounds = rounds([200.0, 270.0, 900.0], [100.0, 90.0, 900.0]);
         let row = Row { metric: Metric::PerSecond, rounds: &rounds };
         assert_eq!(row.ratio(System::Etcd), Some(Ratio { value: 2.7, range: [1.0, 3.0] }));
-        assert_eq!(row.meets(Goal::AtLeast(2.7, System::Etcd)), Some(true));
-        assert_eq!(row.meets(Goal::AtLeast(2.71, System::Etcd)), Some(false));
-        assert_eq!(row.meets(Goal::AtMost(2.69, System::Etcd)), Some(false));
-        assert_eq!(row.meets(Goal::Limit(270.0)), Some(true));
-        assert_eq!(row.meets(Goal::AtMost(1.0, System::Other)), None);
+        assert_eq!(row.ratio(System::Other), None);
     }
 
     #[test]

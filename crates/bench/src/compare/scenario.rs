@@ -1,4 +1,4 @@
-//! Scenarios of the comparison, the figures that they yield, and their goals.
+//! Scenarios of the comparison, and the figures that they yield.
 
 use anyhow::{Result, ensure};
 
@@ -7,14 +7,12 @@ use super::system::System;
 /// Distance of the simulated exchange in the scenario `order`.
 pub(super) const ROUND_TRIP_MS: u32 = 80;
 
-/// Goal for the time from the first write after a failover to the first order at the exchange.
-const ORDER_DELAY_MS_MAX: u32 = 5 * ROUND_TRIP_MS + 50;
-
 pub(super) struct Scenario {
     pub(super) name: String,
     pub(super) label: String,
     pub(super) kind: Kind,
-    pub(super) goals: Vec<(Metric, Goal)>,
+    /// Figures of the first table and of the plot.
+    pub(super) headlines: Vec<Metric>,
 }
 
 #[derive(Clone, Copy)]
@@ -74,18 +72,6 @@ pub(super) enum Metric {
     IdleDisk,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) enum Goal {
-    /// Maximum ratio to another system.
-    AtMost(f64, System),
-    /// Minimum ratio to another system.
-    AtLeast(f64, System),
-    /// Maximum of the figure itself.
-    Limit(f64),
-    /// The figure is shown among the goals, and has none.
-    None,
-}
-
 /// Returns the scenarios that have one of these parts in their name; all for no parts.
 pub(super) fn select(parts: &[String]) -> Result<Vec<Scenario>> {
     let mut scenarios = all();
@@ -107,23 +93,19 @@ fn all() -> Vec<Scenario> {
     use Operation::{Read, Write};
     use Setting::*;
 
-    let most = |metric, ratio| (metric, Goal::AtMost(ratio, System::Etcd));
-    let least = |ratio| [(PerSecond, Goal::AtLeast(ratio, System::Etcd))];
-    let order =
-        [(Failover, Goal::None), (Order, Goal::None), (OrderDelay, Goal::Limit(ORDER_DELAY_MS_MAX.into()))];
     vec![
-        scenario("kill", "`kill -9`", Kind::Kill, &[most(Failover, 0.05), most(FailoverWorst, 0.3)]),
-        scenario("freeze", "frozen leader", Kind::Freeze, &[most(Failover, 0.35)]),
-        scenario("order", "`kill -9` at a desk", Kind::Order, &order),
-        load(Write, 1, 1, Leader, &[most(Median, 0.55), most(Cpu, 0.4)]),
+        scenario("kill", "`kill -9`", Kind::Kill, &[Failover, FailoverWorst]),
+        scenario("freeze", "frozen leader", Kind::Freeze, &[Failover]),
+        scenario("order", "`kill -9` at a desk", Kind::Order, &[Failover, Order, OrderDelay]),
+        load(Write, 1, 1, Leader, &[Median, Cpu]),
         // A well-written client uses few connections; many small programs use many.
-        load(Write, 64, 4, Leader, &least(3.5)),
-        load(Write, 64, 64, Leader, &least(3.5)),
-        load(Write, 256, 4, Leader, &least(3.5)),
-        load(Write, 256, 64, Leader, &least(3.5)),
+        load(Write, 64, 4, Leader, &[PerSecond]),
+        load(Write, 64, 64, Leader, &[PerSecond]),
+        load(Write, 256, 4, Leader, &[PerSecond]),
+        load(Write, 256, 64, Leader, &[PerSecond]),
         load(Read, 1, 1, Leader, &[]),
-        load(Read, 64, 4, Leader, &least(5.0)),
-        load(Read, 256, 4, Leader, &least(5.0)),
+        load(Read, 64, 4, Leader, &[PerSecond]),
+        load(Read, 256, 4, Leader, &[PerSecond]),
         load(Write, 64, 64, Spread, &[]),
         load(Read, 64, 64, Spread, &[]),
         load(Write, 1, 1, SlowFollower, &[]),
@@ -133,12 +115,12 @@ fn all() -> Vec<Scenario> {
         load(Write, 64, 64, Redis, &[]),
         load(Read, 1, 1, Redis, &[]),
         load(Read, 64, 64, Redis, &[]),
-        scenario("idle", "idle, one lease", Kind::Idle, &[most(IdleCpu, 1.2), (IdleDisk, Goal::Limit(2.1))]),
+        scenario("idle", "idle, one lease", Kind::Idle, &[IdleCpu, IdleDisk]),
     ]
 }
 
-fn scenario(name: &str, label: &str, kind: Kind, goals: &[(Metric, Goal)]) -> Scenario {
-    Scenario { name: name.into(), label: label.into(), kind, goals: goals.into() }
+fn scenario(name: &str, label: &str, kind: Kind, headlines: &[Metric]) -> Scenario {
+    Scenario { name: name.into(), label: label.into(), kind, headlines: headlines.into() }
 }
 
 /// Returns a load with a name such as `write-64-4`: 64 clients on 4 connections.
@@ -147,7 +129,7 @@ fn load(
     clients: usize,
     connections: usize,
     setting: Setting,
-    goals: &[(Metric, Goal)],
+    headlines: &[Metric],
 ) -> Scenario {
     let (verb, noun) = match (operation, setting) {
         (Operation::Write, Setting::Redis) => ("set", "`SET`"),
@@ -165,7 +147,7 @@ fn load(
         _ => format!("{noun}, {clients} clients on {connections} connections{remark}"),
     };
     let kind = Kind::Load(Load { operation, clients, connections, setting });
-    scenario(&format!("{verb}-{clients}-{connections}{suffix}"), &label, kind, goals)
+    scenario(&format!("{verb}-{clients}-{connections}{suffix}"), &label, kind, headlines)
 }
 
 impl Scenario {

@@ -19,7 +19,7 @@ pub(super) enum System {
     Tenure,
     /// The build of `--other`.
     Other,
-    /// The program in TENURE_ETCD. The goals compare with it.
+    /// The program in TENURE_ETCD. The ratios compare with it.
     Etcd,
     /// The program in TENURE_ETCD_CURRENT.
     EtcdCurrent,

@@ -3,7 +3,11 @@
 use std::fmt;
 use std::time::Duration;
 
+/// Head of the table in the terminal.
 pub(super) const HEAD: &str = "| | measured | at most | |\n|---|---|---|---|";
+
+/// Head of the table on the page, which has no goals.
+pub(super) const PAGE_HEAD: &str = "| | measured |\n|---|---|";
 
 pub(super) struct Figure {
     name: String,
@@ -19,6 +23,10 @@ impl Figure {
 
     pub(super) fn seconds(name: impl Into<String>, took: Duration, goal: f64) -> Self {
         Self::new(name, took.as_secs_f64(), goal, "s")
+    }
+
+    pub(super) fn page_row(&self) -> String {
+        format!("| {} | {:.2} {} |\n", self.name, self.value, self.unit)
     }
 
     pub(super) fn is_met(&self) -> bool {

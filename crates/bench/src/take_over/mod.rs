@@ -74,8 +74,10 @@ async fn run_stages(settings: Settings) -> Result<()> {
     std::fs::create_dir_all(&settings.data)?;
     let (machine, build) = (Machine::describe(&settings.data)?, page::build(settings.page)?);
     let version = page::version(&suite::binary())?;
-    let mut table = format!("Tenure: {version}, {build}. Machine: {machine}.\n\n{}\n", figure::HEAD);
-    print!("{table}");
+    let run = format!("Tenure: {version}, {build}. Machine: {machine}.");
+    println!("{run}\n\n{}", figure::HEAD);
+
+    let mut table = format!("{run}\n\n{}\n", figure::PAGE_HEAD);
     let mut failures = 0;
     for stage in STAGES {
         let wanted =
@@ -83,7 +85,7 @@ async fn run_stages(settings: Settings) -> Result<()> {
         let results = join_all(wanted.map(|scenario| scenario.report(&settings))).await;
         let has_passed = |figures: &&Vec<Figure>| figures.iter().all(Figure::is_met);
         failures += results.len() - results.iter().flatten().filter(has_passed).count();
-        table.extend(results.iter().flatten().flatten().map(|figure| format!("{figure}\n")));
+        table.extend(results.iter().flatten().flatten().map(Figure::page_row));
     }
     if settings.page {
         page::write("take-over", &table)?;
