@@ -48,6 +48,9 @@ pub fn permission(method: Method) -> Permission {
         Method::OrderGet | Method::OrderList | Method::OrderWatch => Read,
         Method::OrderSubmit
         | Method::OrderSubmitBatch
+        | Method::OrderSubmitOco
+        | Method::OrderAuthorizeOco
+        | Method::OrderCheck
         | Method::OrderCancel
         | Method::OrderReplace
         | Method::OrderAuthorize

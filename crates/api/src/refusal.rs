@@ -10,12 +10,12 @@ use std::time::Duration;
 use consensus::{AdminError, ArchiveError, ProposeError, ReadError};
 use domain::Refusal;
 use domain::orders::OrderId;
-use domain::orders::reason::Reason as OrderReason;
+use domain::orders::reason::{Field, Reason as OrderReason};
 use tonic::Status;
 use tonic_types::{ErrorDetails, StatusExt};
 
-use wire::reason::of_order;
 pub use wire::reason::{DOMAIN, Reason, all_reasons, reason_of, retry_after};
+use wire::reason::{FIELDS, LIMITS, of_order};
 
 use crate::limits::REFUSAL_BYTES_MAX;
 
@@ -54,6 +54,15 @@ pub(crate) fn from_reasons(reasons: &[OrderReason], denied: Option<OrderId>, rep
     let mut metadata = HashMap::new();
     metadata.extend(denied.map(|order| (ORDER_ID.to_owned(), order.to_string())));
     metadata.extend(repeated.then(|| (REPEATED.to_owned(), "true".to_owned())));
+
+    let limits: Vec<_> = reasons.iter().map(|reason| reason.limit_name().unwrap_or_default()).collect();
+    let fields: Vec<_> = reasons.iter().map(|reason| reason.field().map_or("", Field::as_str)).collect();
+    for (key, names) in [(LIMITS, limits), (FIELDS, fields)] {
+        if names.iter().any(|name| !name.is_empty()) {
+            metadata.insert(key.to_owned(), names.join(","));
+        }
+    }
+
     let mut details = ErrorDetails::with_error_info(first.name(), DOMAIN, metadata);
     // A retry helps only if every reason passes with time.
     let pauses: Option<Vec<u64>> = reasons.iter().map(OrderReason::retry_ms).collect();

@@ -315,6 +315,7 @@ impl StateDriver {
             price: Some(name("100.01")),
             stop_price: None,
             reduce_only: false,
+            options: Default::default(),
             lease: LeaseName::new("desk").expect("a name"),
             token: self.token,
         }
@@ -325,6 +326,7 @@ fn filled(number: usize, order: OrderId) -> Report {
     let fill = Fill {
         quantity: name("0.125"),
         price: name("100.01"),
+        quote_quantity: None,
         is_bust: false,
         commission: Some(Commission { amount: name("0.0001"), asset: name("BNB") }),
         maker: Some(true),

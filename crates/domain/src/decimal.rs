@@ -46,6 +46,11 @@ impl Decimal {
     pub const ZERO: Self = Self(rust_decimal::Decimal::ZERO);
     pub const ONE: Self = Self(rust_decimal::Decimal::ONE);
 
+    /// Returns the least positive number with so many decimal places: 0.01 for two.
+    pub(crate) const fn unit(places: u32) -> Self {
+        Self(rust_decimal::Decimal::from_parts(1, 0, 0, false, places))
+    }
+
     pub fn is_zero(self) -> bool {
         self.0.is_zero()
     }

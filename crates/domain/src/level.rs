@@ -131,6 +131,18 @@ pub const UNKNOWN_ORDERS_CLOSE_NOTHING: FeatureLevel = FeatureLevel(6);
 /// From this level on, stops of trading and the loss of the third voter are recorded.
 pub const TRADING_STOPS: FeatureLevel = FeatureLevel(6);
 
+/// From this level on, a fill can carry the amount that the venue has booked in the quote asset, and balances count that amount.
+pub const QUOTE_QUANTITIES: FeatureLevel = FeatureLevel(6);
+
+/// From this level on, a finding stops an account only in an asset of the desk's symbols, or of its fees.
+pub const FOREIGN_ASSETS_STOP_NOTHING: FeatureLevel = FeatureLevel(6);
+
+/// From this level on, an order can have [`Options`](crate::orders::options::Options).
+pub const ORDER_OPTIONS: FeatureLevel = FeatureLevel(6);
+
+/// From this level on, two orders can be submitted as an OCO list.
+pub const ORDER_LISTS: FeatureLevel = FeatureLevel(6);
+
 impl Default for FeatureLevel {
     fn default() -> Self {
         Self::UNRECORDED

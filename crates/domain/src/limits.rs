@@ -188,7 +188,7 @@ pub const VENUE_ORDER_IDS_MAX: usize = 8;
 /// risk.
 pub const CANCELS_PER_ORDER_MAX: usize = 16;
 
-/// Memory of an order without its texts, fills and cancels: a dozen shared texts of the intent, two sets of evidence, and entries
+/// Memory of an order without its texts, options, fills and cancels: a dozen shared texts of the intent, two sets of evidence, and entries
 /// in maps. It decides where history files are sealed, and must therefore not change while nodes of two builds run.
 pub const ORDER_BYTES: usize = 1536;
 
@@ -305,6 +305,9 @@ pub const BALANCE_ASSETS_MAX: usize = 2 * INSTRUMENTS_MAX;
 
 /// Number of deposits and withdrawals that an account lists. Older ones stay in its sums.
 pub const TRANSFERS_KEPT: usize = 100;
+
+/// Unit to which a venue rounds the quote amount of a fill: Binance's balances have eight decimal places.
+pub const BALANCE_UNIT: crate::Decimal = crate::Decimal::unit(8);
 
 /// Maximum number of assets in which a position sums fees. Exchanges use three; bots can report any.
 pub const FEE_ASSETS_MAX: usize = 8;

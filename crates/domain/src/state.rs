@@ -25,6 +25,7 @@ mod sending;
 mod snapshot;
 mod stops;
 mod stray_reports;
+mod submit;
 mod trading;
 mod transaction;
 
@@ -233,7 +234,8 @@ impl State {
             Action::Transaction { guards, actions } => self.transaction(at, guards, actions)?,
 
             Action::Order(action) => match *action {
-                OrderAction::Submit(submit) => self.submit_order(at, submit)?,
+                OrderAction::Submit(submit) => self.submit_order(at, &submit)?,
+                OrderAction::SubmitOco(oco) => self.submit_oco(at, &oco)?,
                 OrderAction::Cancel(cancel) => self.cancel_order(at, cancel)?,
                 OrderAction::Replace(replace) => self.replace_order(at, replace)?,
                 OrderAction::Report(report) => self.report_order(&report)?,

@@ -222,6 +222,7 @@ impl Order {
             remaining,
             is_open: true,
             valuation: self.valuation.as_ref(),
+            amount: None,
         })
     }
 }
@@ -298,6 +299,7 @@ pub(crate) fn intent() -> Intent {
         price: Some(decimal("100")),
         stop_price: None,
         reduce_only: false,
+        options: Default::default(),
         lease: lease_name("desk"),
         token: token(7),
     }

@@ -89,6 +89,11 @@ pub(crate) fn show(state: &State, what: &str, wall_ms: i64) -> Result<Vec<String
         "balances" => {
             for balances in state.trading().balances.values() {
                 lines.extend(balances.assets.iter().map(|(asset, it)| format!("{asset}: {}", it.expected())));
+                for (asset, balance) in
+                    balances.assets.iter().filter(|(_, balance)| balance.unrounded_fills > 0)
+                {
+                    lines.push(format!("{asset} may differ by {}", balance.tolerance()));
+                }
                 for (asset, finding) in &balances.findings {
                     lines.push(format!("finding {}: {} {asset}", finding.id, finding.difference.amount()));
                 }

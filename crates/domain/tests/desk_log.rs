@@ -13,6 +13,7 @@
 //! | `at TIME`, `term N` | sets the log time or the term of the following entries |
 //! | `take LEASE HOLDER [ttl=TIME]`, `free LEASE HOLDER [failed]` | acquires a lease, releases it |
 //! | `buy Q SYMBOL [at P] [FIELD=V…]`, `sell …`, `replace KEY buy …` | submits an order, as in `tests/trading.rs`; the token is that of the lease unless `token=N`; also `hold=TIME`, `wall=MS`, `mode=direct` |
+//! | `oco sell Q SYMBOL … target=P [target_type=T] [target_stop=P] [target_key=K]` | submits an OCO list: the stop leg as an order, and a target whose key is that of the stop with `.t` |
 //! | `cancel KEY [lease=L] [token=N] [mode=M]`, `cancel KEY by=NAME` | requests a cancel under a lease, as an operator, or with `by=cluster` as the leader |
 //! | `venue KEY FACT…`, `bot KEY FACT…` | reports a fact, as in `tests/orders.rs`; `as=client` names the order by its client order id. Without KEY, `as=venue` names it by the venue order id `id=V`, and `client=TEXT` by a client order id of any cluster; `account=A`, `symbol=S` report it for another account or symbol |
 //! | `resolve KEY` | resolves an order as an operator |
@@ -36,12 +37,13 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use domain::Audit;
-use domain::orders::command::{Authority, Cancel, OrderAction, OrderAnswer, Replace, Submit};
+use domain::orders::command::{Authority, Cancel, OrderAction, OrderAnswer, Replace, Submit, SubmitOco};
 use domain::orders::id::{ClientOrderId, Tag};
+use domain::orders::oco::{Oco, Target};
 use domain::orders::order::{Denial, Sender};
 use domain::orders::reason::{Mode, Reason};
 use domain::orders::report::{OrderName, ReportSource};
-use domain::orders::{Fact, Order, OrderId, Report};
+use domain::orders::{Fact, Order, OrderId, Report, TimeInForce};
 use domain::trading::account::AccountMode;
 use domain::trading::command::{TradingAction, TradingAnswer};
 use domain::trading::{
@@ -82,6 +84,7 @@ scripts! { Script, "tests/desk_log",
     exits
     external
     fees_in_third_asset
+    finding_in_foreign_asset
     found_covered_sale
     found_day_offset
     found_full_key_store
@@ -100,6 +103,13 @@ scripts! { Script, "tests/desk_log",
     message_rate
     misnamed_asset
     nodes_differ
+    oco_counts_once
+    oco_is_canceled_whole
+    oco_is_held_whole
+    oco_is_one_stop
+    oco_keys
+    oco_leg_is_replaced
+    order_by_amount
     orphaned
     positions
     reference_price
@@ -111,6 +121,7 @@ scripts! { Script, "tests/desk_log",
     resolve_quarantined
     resolve_unknown
     restored
+    rounded_amounts
     sale_by_hand
     stop_is_moved
     stop_is_moved_again
@@ -121,6 +132,7 @@ scripts! { Script, "tests/desk_log",
     sums
     switches
     trading_day
+    trailing_stops
     trusted_bots
     two_claims
     undated_fills
@@ -348,6 +360,7 @@ impl Script {
                 let submit = self.submit(command, args)?;
                 Action::Order(Box::new(OrderAction::Submit(submit)))
             }
+            "oco" => Action::Order(Box::new(OrderAction::SubmitOco(self.oco(args)?))),
             "replace" => {
                 let cancel = self.order(args)?;
                 let submit = self.submit(next(args)?, args)?;
@@ -388,6 +401,22 @@ impl Script {
             None => self.lease(intent.lease.as_str()).map_or(token(0), |lease| lease.token),
         };
         Ok(Submit { intent, sender: sender(args)?, hold_ms: u64::try_from(hold_ms)?, wall_ms: None })
+    }
+
+    fn oco(&mut self, args: &mut ArgumentConsumer<'_>) -> Result<SubmitOco> {
+        let stop = self.submit(next(args)?, args)?;
+        let order_type = trading::order_type(args.take_key("target_type").unwrap_or("LIMIT_MAKER"))?;
+        let target = Target {
+            key: args.take_key("target_key").map_or_else(|| name(&format!("{}.t", stop.intent.key)), name),
+            order_type,
+            time_in_force: order_type.has_time_in_force().then_some(TimeInForce::Gtc),
+            price: args.take_key("target").map(str::parse).transpose()?,
+            stop_price: args.take_key("target_stop").map(str::parse).transpose()?,
+            trailing_delta_bps: None,
+            venue_strategy_id: None,
+            venue_strategy_type: None,
+        };
+        Ok(SubmitOco { stop, target, name: name("list") })
     }
 
     fn cancel(&mut self, args: &mut ArgumentConsumer<'_>) -> Result<Cancel> {
@@ -543,12 +572,7 @@ impl Script {
     }
 
     fn of_order(&mut self, action: &OrderAction, answer: &OrderAnswer) -> String {
-        let submitted = match action {
-            OrderAction::Submit(submit) | OrderAction::Replace(Replace { submit, .. }) => {
-                Some(submit.intent.key.as_str().to_owned())
-            }
-            OrderAction::Cancel(_) | OrderAction::Report(_) | OrderAction::Resolve { .. } => None,
-        };
+        let submitted = action.submit().map(|submit| submit.intent.key.to_string());
         let known = match answer {
             OrderAnswer::Authorized { order, .. }
             | OrderAnswer::Held { order, .. }
@@ -558,6 +582,9 @@ impl Script {
         };
         if let (Some(key), Some(order)) = (submitted, known) {
             self.by_key.insert(key, order);
+        }
+        if let (OrderAction::SubmitOco(list), Some(stop)) = (action, known) {
+            self.by_key.insert(list.target.key.to_string(), Oco { stop }.target());
         }
         let with = |what: String, reasons: &[Reason]| {
             let line = |reason: &Reason| format!("\n    {}: {reason}", reason.code());

@@ -82,7 +82,18 @@ fn report(fact: Fact) -> Report {
 fn trade(number: u64) -> (FillKey, Fill) {
     let key = FillKey { trade: name(&number.to_string()), venue_order_id: name("v1") };
     let (quantity, price) = (Decimal::ONE, Decimal::ONE);
-    (key, Fill { quantity, price, is_bust: false, commission: None, maker: None, venue_ms: None })
+    (
+        key,
+        Fill {
+            quantity,
+            price,
+            quote_quantity: None,
+            is_bust: false,
+            commission: None,
+            maker: None,
+            venue_ms: None,
+        },
+    )
 }
 
 #[test]

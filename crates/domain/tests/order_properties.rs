@@ -47,6 +47,7 @@ fn order() -> Order {
         price: None,
         stop_price: None,
         reduce_only: false,
+        options: Default::default(),
         lease: LeaseName::new("desk").expect("a name"),
         token: Token::new(Epoch::default(), Serial(0)),
     };
@@ -96,6 +97,7 @@ impl Choices {
         let fill = Fill {
             quantity: self.quantity(),
             price: parsed(self.of(&["100", "100", "100", "99"])),
+            quote_quantity: self.of(&[None, None, Some(parsed("100")), Some(parsed("99.5"))]),
             is_bust: self.of(&[false, false, false, false, true]),
             commission: self.of(&[None, fee("0.1"), fee("0.1"), fee("0.2")]),
             maker: self.of(&[None, Some(true), Some(true), Some(false)]),

@@ -136,6 +136,7 @@ impl Script {
             price,
             stop_price: None,
             reduce_only: false,
+            options: Default::default(),
             lease: LeaseName::new("desk").ok_or("no lease")?,
             token: Token::new(Epoch::default(), Serial(0)),
         };
@@ -354,6 +355,7 @@ fn trade(
     let trade = args.next_pos().ok_or("which trade?")?.parse()?;
     let quantity = quantity(args)?;
     let price = args.take_key("at").unwrap_or("100").parse()?;
+    let quote_quantity = args.take_key("amount").map(str::parse).transpose()?;
     let commission = args.take_key("fee").map(commission).transpose()?;
     let venue_order_id = match args.take_key("order") {
         Some(order) => order.parse()?,
@@ -366,7 +368,7 @@ fn trade(
         Some(word) => return Err(format!("unknown argument: {word}").into()),
     };
     let key = FillKey { trade, venue_order_id };
-    Ok((key, Fill { quantity, price, is_bust, commission, maker, venue_ms: None }))
+    Ok((key, Fill { quantity, price, quote_quantity, is_bust, commission, maker, venue_ms: None }))
 }
 
 fn commission(text: &str) -> Result<Commission> {

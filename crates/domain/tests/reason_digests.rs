@@ -47,6 +47,9 @@ fn reasons() -> Vec<(String, Reason)> {
         ("not of this venue", Fault::NotOfThisVenue),
         ("would not reduce", Fault::WouldNotReduce),
         ("not as replaced", Fault::NotAsReplaced),
+        ("only for buys", Fault::OnlyForBuys),
+        ("not of this leg", Fault::NotOfThisLeg),
+        ("as other leg", Fault::AsOtherLeg),
     ];
     for (fault_name, fault) in faults {
         reasons.push((format!("{fault_name} quantity"), Reason::Invalid(Field::Quantity, fault)));
@@ -88,6 +91,7 @@ fn refused(reason: Reason) -> Order {
         price: Some(decimal("100")),
         stop_price: None,
         reduce_only: false,
+        options: Default::default(),
         lease: lease_name("desk"),
         token: token(7),
     };
@@ -100,5 +104,6 @@ fn refused(reason: Reason) -> Order {
 fn refused_orders_keep_their_released_digest() {
     let digests: Vec<String> =
         reasons().into_iter().map(|(name, reason)| format!("{name}: {}", refused(reason).digest())).collect();
+    digests.iter().filter(|line| !RELEASED.contains(*line)).for_each(|line| println!("new: {line}"));
     assert_eq!(digests, RELEASED.lines().collect::<Vec<_>>());
 }

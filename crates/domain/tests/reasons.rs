@@ -60,6 +60,8 @@ fn fault_kind(fault: &Fault) -> &'static str {
         Fault::NotOfThisVenue => "not of this venue",
         Fault::WouldNotReduce => "would not reduce",
         Fault::NotAsReplaced => "not as replaced",
+        // These need feature level 6; the scripts `order_by_amount` and `oco_keys` have them.
+        Fault::OnlyForBuys | Fault::NotOfThisLeg | Fault::AsOtherLeg => "of level 6",
     }
 }
 

@@ -178,6 +178,9 @@ impl Script {
             order.time_in_force = TimeInForce::ALL.into_iter().find(|it| it.as_str() == word);
         }
         order.stop_price = args.take_key("stop").map(str::parse).transpose()?;
+        order.options.trailing_delta_bps = args.take_key("trail").map(str::parse).transpose()?;
+        order.options.quote_quantity = args.take_key("amount").map(str::parse).transpose()?;
+        order.options.venue_strategy_id = args.take_key("label").map(str::parse).transpose()?;
         args.take_key("account").into_iter().for_each(|it| order.account = name(it));
         args.take_key("strategy").into_iter().for_each(|it| order.strategy = name(it));
         args.take_key("trader").into_iter().for_each(|it| order.trader = name(it));
@@ -400,7 +403,7 @@ impl Script {
     }
 }
 
-fn order_type(word: &str) -> Result<OrderType> {
+pub(crate) fn order_type(word: &str) -> Result<OrderType> {
     OrderType::ALL.into_iter().find(|it| it.as_str() == word).ok_or_else(|| "no such type".into())
 }
 

@@ -372,7 +372,7 @@ impl Port {
             reduce_only: false,
             lease: settings.lease.clone(),
             token: self.token,
-            hold_ms: 0,
+            ..Default::default()
         })
     }
 

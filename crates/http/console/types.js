@@ -187,6 +187,7 @@
  *   maker: boolean | null,
  *   price: string,
  *   quantity: string,
+ *   quote_quantity: string | null,
  *   trade_id: string,
  *   venue_order_id: string,
  * }} Fill
@@ -400,11 +401,17 @@
  *   flags: Array<string>,
  *   key: string | null,
  *   lease: string | null,
+ *   list_id: number | null,
+ *   list_name: string | null,
  *   order_id: number,
+ *   other_leg_id: number | null,
  *   price: string | null,
  *   quantity: string | null,
+ *   quote_quantity: string | null,
  *   reason: string | null,
  *   reduce_only: boolean,
+ *   replaced_id: number | null,
+ *   self_trade_prevention: SelfTradePrevention | null,
  *   serial: number,
  *   side: Side | null,
  *   status: OrderStatus | null,
@@ -416,10 +423,13 @@
  *   timestamp_ms: number | null,
  *   token: number | null,
  *   trader: string | null,
+ *   trailing_delta_bps: number | null,
  *   type: OrderType | null,
  *   updated_at: string | null,
  *   venue: string | null,
  *   venue_order_id: string | null,
+ *   venue_strategy_id: number | null,
+ *   venue_strategy_type: number | null,
  *   window_ms: number | null,
  * }} Order
  */
@@ -482,6 +492,10 @@
  *   stops_kept?: number,
  *   unknown?: number,
  * }} Progress
+ */
+
+/**
+ * @typedef {"NONE" | "EXPIRE_MAKER" | "EXPIRE_TAKER" | "EXPIRE_BOTH" | "DECREMENT" | "TRANSFER"} SelfTradePrevention
  */
 
 /**

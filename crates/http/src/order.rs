@@ -5,8 +5,8 @@
 use axum::extract::State;
 use futures_util::TryStreamExt;
 use serde::Deserialize;
-use tenure_json::order::{BatchResult, Canceled, Replaced, Submitted, View};
-use tenure_json::order_request::{Batch, Cancel, NewOrder, Reports};
+use tenure_json::order::{BatchResult, Canceled, CheckedOrder, Replaced, Submitted, SubmittedOco, View};
+use tenure_json::order_request::{Batch, Cancel, NewOco, NewOrder, Reports};
 use tenure_json::request::{ChangeReason, parse_request_id};
 use tonic::Request;
 use utoipa::IntoParams;
@@ -73,6 +73,31 @@ pub(crate) async fn authorize(
     let request = v1::AuthorizeRequest { order: Some(order), request_id };
     let mut reply = orders.authorize(Request::new(request)).await?.into_inner();
     Ok(Reply::new(reply.header.take(), Submitted::from(reply)))
+}
+
+pub(crate) async fn submit_oco(
+    State(orders): State<Orders>,
+    Body(body): Body<NewOco>,
+) -> Result<Reply<SubmittedOco>, Refusal> {
+    let mut reply = orders.submit_oco(Request::new(body.into_wire()?)).await?.into_inner();
+    Ok(Reply::new(reply.header.take(), SubmittedOco::from(reply)))
+}
+
+pub(crate) async fn authorize_oco(
+    State(orders): State<Orders>,
+    Body(body): Body<NewOco>,
+) -> Result<Reply<SubmittedOco>, Refusal> {
+    let mut reply = orders.authorize_oco(Request::new(body.into_wire()?)).await?.into_inner();
+    Ok(Reply::new(reply.header.take(), SubmittedOco::from(reply)))
+}
+
+pub(crate) async fn check(
+    State(orders): State<Orders>,
+    Body(body): Body<NewOrder>,
+) -> Result<Reply<CheckedOrder>, Refusal> {
+    let (order, _) = body.into_wire()?;
+    let reply = orders.check(Request::new(v1::CheckOrderRequest { order: Some(order) })).await?.into_inner();
+    Ok(Reply::new(reply.header, CheckedOrder { passes: true }))
 }
 
 /// Submits a batch. The status is 200 even if orders are refused; the body has the result of each.

@@ -8,7 +8,7 @@ use wire::v1;
 
 use crate::convert::{list, non_empty, optional_time, rfc3339, sorted};
 use crate::record::record;
-use crate::words::{OrderStatus, OrderType, Side, TimeInForce};
+use crate::words::{OrderStatus, OrderType, SelfTradePrevention, Side, TimeInForce};
 
 record! {
     /// An order. Decimals are strings, times are RFC 3339 in UTC, and unknown values are null.
@@ -58,6 +58,19 @@ record! {
         /// The fees of the fills, by asset.
         pub fees: BTreeMap<String, String> = sorted(fees),
         pub fills: Vec<Fill> = list(fills),
+        pub trailing_delta_bps: Option<u32>,
+        #[schema(value_type = Option<SelfTradePrevention>)]
+        pub self_trade_prevention: Option<&'static str> = SelfTradePrevention::word(self_trade_prevention),
+        pub venue_strategy_id: Option<i64>,
+        pub venue_strategy_type: Option<i32>,
+        /// The amount that a market buy spends. Its `quantity` is an estimate until it is closed.
+        pub quote_quantity: Option<String>,
+        /// For a leg of an OCO list: the id of its stop leg.
+        pub list_id: Option<u64>,
+        pub list_name: Option<String>,
+        pub other_leg_id: Option<u64>,
+        /// For a conditional replacement: the id of the old order.
+        pub replaced_id: Option<u64>,
     }
 }
 
@@ -74,6 +87,8 @@ record! {
         pub maker: Option<bool>,
         pub bust: bool,
         pub at: Option<String> = optional_time(time_ms),
+        /// The amount in the quote asset, as the exchange has rounded it.
+        pub quote_quantity: Option<String>,
     }
 }
 
@@ -86,6 +101,23 @@ pub struct Submitted {
     pub existing: bool,
     /// For a held order: the reasons why it is not sent yet.
     pub waits_for: Vec<Denial>,
+}
+
+/// The result of submitting an OCO list.
+#[derive(Serialize, ToSchema)]
+pub struct SubmittedOco {
+    pub stop: View,
+    pub target: View,
+    /// The keys were in use: this is that list, and nothing was sent again.
+    pub existing: bool,
+    /// For a held list: the reasons why it is not sent yet.
+    pub waits_for: Vec<Denial>,
+}
+
+/// The result of checking an order. One that does not pass is an error.
+#[derive(Serialize, ToSchema)]
+pub struct CheckedOrder {
+    pub passes: bool,
 }
 
 /// The canceled order and its replacement.
@@ -118,6 +150,10 @@ record! {
     pub struct Denial from v1::Denial {
         pub reason: String,
         pub message: String,
+        /// The setting whose limit refuses the order.
+        pub limit: Option<String> = non_empty(limit),
+        /// The field that is invalid, unknown or not permitted.
+        pub field: Option<String> = non_empty(field),
     }
 }
 
@@ -137,6 +173,14 @@ impl From<v1::SubmitResponse> for Submitted {
 impl From<v1::AuthorizeResponse> for Submitted {
     fn from(reply: v1::AuthorizeResponse) -> Self {
         Self::new(reply.order, reply.existing, reply.waits_for)
+    }
+}
+
+impl From<v1::OcoResponse> for SubmittedOco {
+    fn from(reply: v1::OcoResponse) -> Self {
+        let v1::OcoResponse { header: _, stop, target, existing, waits_for } = reply;
+        let [stop, target] = [stop, target].map(|leg| leg.unwrap_or_default().into());
+        Self { stop, target, existing, waits_for: list(waits_for) }
     }
 }
 

@@ -11,7 +11,7 @@ use utoipa::openapi::{RefOr, Schema};
 use wire::v1;
 
 use crate::request::{InvalidRequest, parse_request_id};
-use crate::words::{OrderType, Side, TimeInForce};
+use crate::words::{OrderType, SelfTradePrevention, Side, TimeInForce};
 
 #[derive(Default, Deserialize, ToSchema)]
 #[serde(default, deny_unknown_fields)]
@@ -38,8 +38,8 @@ pub struct NewOrder {
     /// Default: `GTC`.
     #[schema(value_type = TimeInForce)]
     time_in_force: String,
-    /// A decimal, and a multiple of the symbol's `step`.
-    #[schema(required, examples("0.001"))]
+    /// A decimal, and a multiple of the symbol's `step`. Required without `quote_quantity`.
+    #[schema(examples("0.001"))]
     quantity: String,
     /// The limit price, for the types that have one. A multiple of the symbol's `tick`.
     price: Option<String>,
@@ -55,7 +55,48 @@ pub struct NewOrder {
     token: u64,
     /// Holds the order for so long while trading is stopped, instead of refusing it. At most 3600000.
     hold_ms: u64,
+    /// Makes a stop or a take-profit trail the best price by so many basis points. `stop_price` is optional then.
+    trailing_delta_bps: Option<u32>,
+    /// Default: that of the symbol at the exchange.
+    #[schema(value_type = SelfTradePrevention)]
+    self_trade_prevention: String,
+    /// A label that the exchange keeps with the order: `strategyId` at Binance.
+    venue_strategy_id: Option<i64>,
+    /// A second label: `strategyType` at Binance.
+    venue_strategy_type: Option<i32>,
+    /// For a `MARKET` `BUY`: the amount of the quote asset to spend. `quantity` is an optional estimate then.
+    quote_quantity: Option<String>,
     request_id: Option<String>,
+}
+
+/// An OCO list: two orders of which one cancels the other.
+#[derive(Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub struct NewOco {
+    stop: NewOrder,
+    target: OcoTarget,
+    /// A name for the list. Default: the key of the stop leg.
+    #[serde(default)]
+    list_name: String,
+    request_id: Option<String>,
+}
+
+/// The leg that takes the profit. Its other fields are those of the stop leg.
+#[derive(Default, Deserialize, ToSchema)]
+#[serde(default, deny_unknown_fields)]
+struct OcoTarget {
+    #[schema(required, examples("1798088894946-2"))]
+    key: String,
+    /// `LIMIT_MAKER`, `TAKE_PROFIT` or `TAKE_PROFIT_LIMIT`.
+    #[schema(required, value_type = OrderType)]
+    r#type: String,
+    #[schema(value_type = TimeInForce)]
+    time_in_force: String,
+    price: Option<String>,
+    stop_price: Option<String>,
+    trailing_delta_bps: Option<u32>,
+    venue_strategy_id: Option<i64>,
+    venue_strategy_type: Option<i32>,
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -139,10 +180,10 @@ impl NewOrder {
     pub fn into_wire(self) -> Result<(v1::NewOrder, Bytes), InvalidRequest> {
         let request_id = parse_request_id(self.request_id.as_deref())?;
         let side = word("side", &self.side, |word| v1::Side::from_str_name(&format!("SIDE_{word}")))?;
-        let order_type =
-            word("type", &self.r#type, |word| v1::OrderType::from_str_name(&format!("ORDER_TYPE_{word}")))?;
-        let time_in_force = word("time_in_force", &self.time_in_force, |word| {
-            v1::TimeInForce::from_str_name(&format!("TIME_IN_FORCE_{word}"))
+        let order_type = order_type(&self.r#type)?;
+        let time_in_force = time_in_force(&self.time_in_force)?;
+        let self_trade_prevention = word("self_trade_prevention", &self.self_trade_prevention, |word| {
+            v1::SelfTradePrevention::from_str_name(&format!("SELF_TRADE_PREVENTION_{word}"))
         })?;
         let Self {
             key,
@@ -161,6 +202,11 @@ impl NewOrder {
             lease,
             token,
             hold_ms,
+            trailing_delta_bps,
+            self_trade_prevention: _,
+            venue_strategy_id,
+            venue_strategy_type,
+            quote_quantity,
             request_id: _,
         } = self;
         let order = v1::NewOrder {
@@ -180,8 +226,41 @@ impl NewOrder {
             lease,
             token,
             hold_ms,
+            trailing_delta_bps,
+            self_trade_prevention,
+            venue_strategy_id,
+            venue_strategy_type,
+            quote_quantity,
         };
         Ok((order, request_id))
+    }
+}
+
+impl NewOco {
+    pub fn into_wire(self) -> Result<v1::OcoRequest, InvalidRequest> {
+        let Self { stop, target, list_name, request_id } = self;
+        let request_id = parse_request_id(request_id.as_deref())?;
+        if stop.request_id.is_some() {
+            return Err(InvalidRequest("request_id: set it once for the whole list, next to `stop`".into()));
+        }
+
+        let (stop, _) = stop.into_wire()?;
+        Ok(v1::OcoRequest { stop: Some(stop), target: Some(target.into_wire()?), list_name, request_id })
+    }
+}
+
+impl OcoTarget {
+    fn into_wire(self) -> Result<v1::OcoTarget, InvalidRequest> {
+        Ok(v1::OcoTarget {
+            key: self.key,
+            r#type: order_type(&self.r#type)?,
+            time_in_force: time_in_force(&self.time_in_force)?,
+            price: self.price,
+            stop_price: self.stop_price,
+            trailing_delta_bps: self.trailing_delta_bps,
+            venue_strategy_id: self.venue_strategy_id,
+            venue_strategy_type: self.venue_strategy_type,
+        })
     }
 }
 
@@ -264,6 +343,7 @@ impl Fill {
             maker,
             time_ms,
             bust,
+            quote_quantity: None,
         }
     }
 }
@@ -292,6 +372,14 @@ fn string_or_number<'de, D: Deserializer<'de>>(input: D) -> Result<Option<String
         StringOrNumber::Positive(number) => number.to_string(),
         StringOrNumber::Negative(number) => number.to_string(),
     }))
+}
+
+fn order_type(text: &str) -> Result<i32, InvalidRequest> {
+    word("type", text, |word| v1::OrderType::from_str_name(&format!("ORDER_TYPE_{word}")))
+}
+
+fn time_in_force(text: &str) -> Result<i32, InvalidRequest> {
+    word("time_in_force", text, |word| v1::TimeInForce::from_str_name(&format!("TIME_IN_FORCE_{word}")))
 }
 
 /// Parses a word of an enum in upper or lower case. Returns 0 for an empty one.

@@ -36,6 +36,7 @@ words! {
     Side = "SIDE_", "The side of an order. A request can have it in lower case.";
     OrderType = "ORDER_TYPE_", "The type of an order. `LIMIT_MAKER` is post-only. A request can have it in lower case.";
     TimeInForce = "TIME_IN_FORCE_", "The time in force of a limit order. A request can have it in lower case.";
+    SelfTradePrevention = "SELF_TRADE_PREVENTION_", "What the exchange does when an order would trade with another one of its owner. A request can have it in lower case.";
     OrderStatus = "ORDER_STATUS_", "The status of an order.";
 }
 

@@ -134,6 +134,14 @@ bugs! {
     SaleByHandIsShort = "sale-by-hand-is-short",
     /// Every grant restarts `cancel_after_lease_loss_ms`, however it ends.
     CrashRestartsDelay = "crash-restarts-delay",
+
+    // OCO lists and rounded amounts.
+    /// Both legs of a list count towards limits.
+    ListCountsTwice = "list-counts-twice",
+    /// `keep_stops` keeps only the stop leg of a list, so that the cancel of the target takes the stop with it.
+    KeptListLosesTarget = "kept-list-loses-target",
+    /// Balances count quantity × price, although the exchange has reported its amount.
+    QuoteAmountIgnored = "quote-amount-ignored",
 }
 
 /// Whether this bug is the active one.

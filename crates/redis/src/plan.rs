@@ -324,7 +324,9 @@ impl View<'_> {
         let trading = self.state.trading();
         let value = match name.split_once(':') {
             None if name == "leader" => self.leader.to_string(),
-            Some(("mode", account)) => trading.account_mode(&account.parse().ok()?)?.to_string(),
+            Some(("mode", account)) => {
+                trading.account_mode(&account.parse().ok()?, self.state.level())?.to_string()
+            }
             Some(("breaker", venue)) => trading.breaker_state(&venue.parse().ok()?)?.to_owned(),
             _ => return None,
         };

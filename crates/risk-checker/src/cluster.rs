@@ -162,6 +162,7 @@ impl Cluster {
             price: limit.map(price),
             stop_price: stop.map(price),
             reduce_only,
+            options: Default::default(),
             lease: NAMES.lease(lease_of(place)),
             token: token(place, is_fenced, model),
         }
@@ -203,6 +204,7 @@ impl Cluster {
                 let fill = Fill {
                     quantity: decimal(trade.quantity),
                     price: price(trade.price),
+                    quote_quantity: None,
                     is_bust: false,
                     commission: (trade.fee != 0).then_some(fee),
                     maker: None,

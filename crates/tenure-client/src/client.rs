@@ -3,6 +3,7 @@
 //! The methods for requests, leases and watches choose the right one themselves.
 
 use std::sync::Arc;
+use std::sync::atomic::AtomicU32;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -28,6 +29,8 @@ pub struct Client {
     pub(crate) nodes: Arc<Nodes>,
     /// Connections for leases alone, so that other calls cannot delay a renewal.
     pub(crate) lease_nodes: Arc<Nodes>,
+    /// Highest feature level that a node has shown.
+    pub(crate) seen_level: Arc<AtomicU32>,
     options: ConnectOptions,
 }
 
@@ -64,7 +67,7 @@ impl Client {
     fn open(endpoints: &[String], options: ConnectOptions, keepalive: bool) -> Result<Self, Error> {
         let nodes = Arc::new(Nodes::open(endpoints, &options, keepalive)?);
         let lease_nodes = Arc::new(Nodes::open(endpoints, &options, true)?);
-        Ok(Self { nodes, lease_nodes, options })
+        Ok(Self { nodes, lease_nodes, seen_level: Arc::default(), options })
     }
 
     /// Sends a call to the first node that accepts it. The next node is tried only if this one certainly did nothing: it was

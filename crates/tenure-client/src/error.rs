@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use tenure_proto::reason::{all_reasons, retry_after};
+use tenure_proto::reason::{all_reasons, denials, retry_after};
 use tenure_proto::{Reason, reason_of};
 use tonic::{Code, ConnectError, Status};
 
@@ -54,6 +54,11 @@ impl Error {
     /// Returns code and message of every reason, for a refusal that can have several, such as that of an order.
     pub fn reasons(&self) -> Vec<(String, String)> {
         self.status().map(all_reasons).unwrap_or_default()
+    }
+
+    /// Returns every reason of a refused order, each with the limit or the field that it is about.
+    pub fn denials(&self) -> Vec<crate::v1::Denial> {
+        self.status().map(denials).unwrap_or_default()
     }
 
     /// Returns the time until a retry can succeed, if the cluster knows it.

@@ -10,7 +10,7 @@
 //! |---|---|
 //! | connect, with TLS or an access token | [`Client::new`], [`ConnectOptions`] |
 //! | hold a lease | [`Client::acquire`], [`LeaseGuard`] |
-//! | place and cancel orders | [`Client::submit`], [`Client::cancel`] |
+//! | place and cancel orders | [`Client::submit`], [`Client::submit_oco`], [`Client::cancel`] |
 //! | stop trading | [`Client::set_kill_switch`], [`Client::set_mode`] |
 //! | follow changes | [`Client::watch_orders`], [`Client::watch_lease`] |
 //! | call any other method of [`v1`] | [`Client::call`], [`Client::call_repeatable`], [`Client::call_any`], [`Client::call_until`] |
@@ -22,6 +22,7 @@ mod connection;
 mod error;
 mod failover;
 mod lease;
+mod level;
 mod limits;
 mod requests;
 mod watch;
@@ -33,6 +34,7 @@ pub use error::{Error, is_unreachable};
 pub use lease::{Acquisition, LeaseGuard, LeaseLost, LeaseOptions};
 pub use limits::{CALL_TIMEOUT, TTL_MIN};
 pub use requests::order_key;
+pub use tenure_proto::level::ORDER_OPTIONS_LEVEL;
 pub use tenure_proto::{Reason, v1};
 pub use tonic;
 pub use watch::{LeaseWatch, OrderWatch};

@@ -1,6 +1,7 @@
 //! Orders and switches. Each method chooses the failover that is safe for its request.
 
 use bytes::Bytes;
+use tenure_proto::level::OCO_LIST;
 
 use crate::{Client, Error, request_id, v1};
 
@@ -15,17 +16,40 @@ impl Client {
     ///
     /// After [`Error::Unknown`], submit the same order again: under the same key it is placed at most once.
     pub async fn submit(&self, order: v1::NewOrder) -> Result<v1::SubmitResponse, Error> {
+        self.check_support(&order).await?;
         let request = &v1::SubmitRequest { order: Some(order), request_id: request_id() };
         self.call_repeatable(|node| async move { Self::orders(node).submit(request.clone()).await }).await
     }
 
     /// Authorises an order of a direct account. The bot then sends it to the exchange, and [reports](Self::report) the answer.
     pub async fn authorize(&self, order: v1::NewOrder) -> Result<v1::AuthorizeResponse, Error> {
+        self.check_support(&order).await?;
         let request = &v1::AuthorizeRequest { order: Some(order), request_id: request_id() };
         self.call_repeatable(|node| async move { Self::orders(node).authorize(request.clone()).await }).await
     }
 
-    /// Authorises the cancel of an order.
+    /// Submits an OCO list of a gateway account, as [`Self::submit`] does an order.
+    pub async fn submit_oco(&self, request: v1::OcoRequest) -> Result<v1::OcoResponse, Error> {
+        self.require_level(&[OCO_LIST]).await?;
+        let request = &v1::OcoRequest { request_id: or_new(request.request_id), ..request };
+        self.call_repeatable(|node| async move { Self::orders(node).submit_oco(request.clone()).await }).await
+    }
+
+    /// Authorises an OCO list of a direct account. The bot then sends it to the exchange, and reports each leg.
+    pub async fn authorize_oco(&self, request: v1::OcoRequest) -> Result<v1::OcoResponse, Error> {
+        self.require_level(&[OCO_LIST]).await?;
+        let request = &v1::OcoRequest { request_id: or_new(request.request_id), ..request };
+        self.call_repeatable(|node| async move { Self::orders(node).authorize_oco(request.clone()).await })
+            .await
+    }
+
+    /// Checks an order against all controls, and places nothing. Fails as its submission would. Needs a node of 0.4.0 or later.
+    pub async fn check_order(&self, order: v1::NewOrder) -> Result<v1::CheckOrderResponse, Error> {
+        let request = &v1::CheckOrderRequest { order: Some(order) };
+        self.call_repeatable(|node| async move { Self::orders(node).check(request.clone()).await }).await
+    }
+
+    /// Authorises the cancel of an order, or of the whole list of which it is a leg.
     pub async fn cancel(&self, request: v1::CancelRequest) -> Result<v1::CancelResponse, Error> {
         let request = &v1::CancelRequest { request_id: or_new(request.request_id), ..request };
         self.call(|node| async move { Self::orders(node).cancel(request.clone()).await }).await
@@ -33,6 +57,9 @@ impl Client {
 
     /// Cancels an order and submits another one in its place. Both are authorised or neither.
     pub async fn replace(&self, request: v1::ReplaceRequest) -> Result<v1::ReplaceResponse, Error> {
+        if let Some(order) = &request.order {
+            self.check_support(order).await?;
+        }
         let request = &v1::ReplaceRequest { request_id: or_new(request.request_id), ..request };
         self.call(|node| async move { Self::orders(node).replace(request.clone()).await }).await
     }

@@ -4,6 +4,7 @@
 //! ids, a lease guard and watches that resume.
 
 mod codec;
+pub mod level;
 pub mod reason;
 
 pub use reason::{Reason, reason_of};

@@ -182,6 +182,26 @@ pub fn all_reasons(status: &Status) -> Vec<(String, String)> {
     violations.map(|violation| (violation.r#type, violation.description)).collect()
 }
 
+/// Keys in the metadata of a refused order: `limit` and `field` of each of its reasons, separated by commas.
+pub const LIMITS: &str = "limits";
+pub const FIELDS: &str = "fields";
+
+/// Returns all reasons of a refused order, each with its limit or its field. A node before 0.4.0 names neither.
+pub fn denials(status: &Status) -> Vec<crate::v1::Denial> {
+    let metadata = status.get_details_error_info().map(|info| info.metadata).unwrap_or_default();
+    let name = |key: &str, index| {
+        metadata.get(key).and_then(|names| names.split(',').nth(index)).unwrap_or_default()
+    };
+
+    let denial = |(index, (reason, message))| crate::v1::Denial {
+        reason,
+        message,
+        limit: name(LIMITS, index).to_owned(),
+        field: name(FIELDS, index).to_owned(),
+    };
+    all_reasons(status).into_iter().enumerate().map(denial).collect()
+}
+
 /// Returns the time until a retry can succeed, if known.
 pub fn retry_after(status: &Status) -> Option<Duration> {
     status.get_details_retry_info()?.retry_delay

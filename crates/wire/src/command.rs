@@ -253,6 +253,7 @@ impl TryFrom<kind::Action> for Action {
             },
 
             kind::Action::SubmitOrder(submit) => order(OrderAction::Submit(submit.try_into()?)),
+            kind::Action::SubmitOco(oco) => order(OrderAction::SubmitOco(oco.try_into()?)),
             kind::Action::CancelOrder(cancel) => order(OrderAction::Cancel(cancel.try_into()?)),
             kind::Action::ReplaceOrder(replace) => order(OrderAction::Replace(replace.try_into()?)),
             kind::Action::ReportOrder(report) => order(OrderAction::Report(report.try_into()?)),
@@ -365,6 +366,7 @@ fn trading(action: TradingAction) -> Action {
 fn order_kind(action: &OrderAction) -> kind::Action {
     match action {
         OrderAction::Submit(submit) => kind::Action::SubmitOrder(submit.into()),
+        OrderAction::SubmitOco(oco) => kind::Action::SubmitOco(oco.into()),
         OrderAction::Cancel(cancel) => kind::Action::CancelOrder(cancel.into()),
         OrderAction::Replace(replace) => kind::Action::ReplaceOrder(replace.into()),
         OrderAction::Report(report) => kind::Action::ReportOrder(report.into()),

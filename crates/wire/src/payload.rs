@@ -28,7 +28,7 @@ use crate::{DecodeError, level, log};
 /// | 3 | orders, desk configuration, trading controls | 0.1.0 |
 /// | 4 | feature levels, automatic circuit breakers, account ledgers, market prices, token epochs, users | 0.2.0 |
 /// | 5 | resolved orders, closed symbols and accounts, futures accounts, symbols and assets beyond ASCII, balances, adjustments, mass cancels, wall clocks, backups and drills | 0.3.0 |
-/// | 6 | `limit_exits`, `long_only`, `keep_stops`, releases after a failure, setting the day | 0.4.0 |
+/// | 6 | `limit_exits`, `long_only`, `keep_stops`, releases after a failure, setting the day, options of orders, OCO lists, quote amounts of fills | 0.4.0 |
 ///
 /// A released format never changes: new kinds of entries get the next number.
 pub const FORMAT_VERSION: u32 = FeatureLevel::NEWEST.0;
@@ -80,7 +80,18 @@ fn is_order_of_level_5(action: &OrderAction) -> bool {
             matches!(report.fact, Fact::Withheld(_) | Fact::Forgotten | Fact::Listed(_))
         }
         OrderAction::Resolve { .. } | OrderAction::Cancel(Cancel { by: Authority::Cluster, .. }) => true,
-        OrderAction::Submit(_) | OrderAction::Cancel(_) | OrderAction::Replace(_) => false,
+        OrderAction::Submit(_)
+        | OrderAction::SubmitOco(_)
+        | OrderAction::Cancel(_)
+        | OrderAction::Replace(_) => false,
+    }
+}
+
+fn is_order_of_level_6(action: &OrderAction) -> bool {
+    match action {
+        OrderAction::SubmitOco(_) => true,
+        OrderAction::Report(report) => report.trades().iter().any(|(_, fill)| fill.quote_quantity.is_some()),
+        _ => action.submit().is_some_and(|submit| !submit.intent.options.is_empty()),
     }
 }
 
@@ -141,6 +152,7 @@ pub(crate) fn format_of(action: &Action) -> u32 {
         Action::Release { is_failure: true, .. }
         | Action::AcceptFewerVoters { .. }
         | Action::RecordDiskLow(_) => 6,
+        Action::Order(order) if is_order_of_level_6(order) => 6,
         Action::Trading(trading) if is_of_level_6(trading) => 6,
         Action::Transaction { actions, .. } => actions.iter().map(format_of).fold(2, u32::max),
         _ if has_unicode_name(action) => 5,

@@ -3,7 +3,10 @@
 //! The table of reason codes is in `tenure-proto`, which clients share; the server's crates use it through this module.
 
 use domain::orders::reason::{Field, Reason as OrderReason};
-pub use tenure_proto::reason::{DOMAIN, Reason, all_reasons, reason_of, retry_after};
+pub use tenure_proto::level::{OCO_LIST, level_too_low, newer_fields};
+pub use tenure_proto::reason::{
+    DOMAIN, FIELDS, LIMITS, Reason, all_reasons, denials, reason_of, retry_after,
+};
 
 /// Returns the reason code of a reason to refuse an order.
 pub fn of_order(reason: &OrderReason) -> Reason {

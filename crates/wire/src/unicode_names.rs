@@ -2,7 +2,7 @@
 //!
 //! The result decides the format of an entry.
 
-use domain::orders::command::{OrderAction, Replace};
+use domain::orders::command::OrderAction;
 use domain::trading::command::TradingAction;
 use domain::trading::scope::Subject;
 use domain::trading::{Draft, LedgerEntry};
@@ -18,11 +18,8 @@ pub(crate) fn has_unicode_name(action: &Action) -> bool {
 
 fn is_order_ascii(action: &OrderAction) -> bool {
     match action {
-        OrderAction::Submit(submit) | OrderAction::Replace(Replace { submit, .. }) => {
-            submit.intent.symbol.is_ascii()
-        }
         OrderAction::Report(report) => report.has_ascii_names(),
-        OrderAction::Cancel(_) | OrderAction::Resolve { .. } => true,
+        _ => action.submit().is_none_or(|submit| submit.intent.symbol.is_ascii()),
     }
 }
 

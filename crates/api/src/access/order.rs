@@ -20,6 +20,9 @@ guarded! {
         submit(SubmitRequest) -> SubmitResponse = |guard, request| guard.new_orders(request.order.iter());
         authorize(AuthorizeRequest) -> AuthorizeResponse = |guard, request| guard.new_orders(request.order.iter());
         submit_batch(SubmitBatchRequest) -> SubmitBatchResponse = |guard, request| guard.new_orders(request.orders.iter());
+        submit_oco(OcoRequest) -> OcoResponse = |guard, request| guard.new_orders(request.stop.iter());
+        authorize_oco(OcoRequest) -> OcoResponse = |guard, request| guard.new_orders(request.stop.iter());
+        check(CheckOrderRequest) -> CheckOrderResponse = |guard, request| guard.new_orders(request.order.iter());
     }
 
     type WatchStream = BoxStream<'static, Result<v1::WatchOrdersResponse, Status>>;

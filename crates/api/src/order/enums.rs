@@ -3,6 +3,7 @@
 //! A missing value without a default becomes an error of the request, and the client gets all errors at once.
 
 use domain::orders::intent::{OrderType, Side, TimeInForce};
+use domain::orders::options::SelfTradePrevention;
 use domain::orders::status::Status;
 use wire::v1;
 
@@ -52,6 +53,30 @@ pub(super) fn time_in_force(
         v1::TimeInForce::Unspecified => {
             order_type.filter(|order_type| order_type.has_time_in_force()).map(|_| TimeInForce::Gtc)
         }
+    }
+}
+
+pub(super) fn self_trade_prevention(mode: v1::SelfTradePrevention) -> Option<SelfTradePrevention> {
+    Some(match mode {
+        v1::SelfTradePrevention::Unspecified => return None,
+        v1::SelfTradePrevention::None => SelfTradePrevention::None,
+        v1::SelfTradePrevention::ExpireMaker => SelfTradePrevention::ExpireMaker,
+        v1::SelfTradePrevention::ExpireTaker => SelfTradePrevention::ExpireTaker,
+        v1::SelfTradePrevention::ExpireBoth => SelfTradePrevention::ExpireBoth,
+        v1::SelfTradePrevention::Decrement => SelfTradePrevention::Decrement,
+        v1::SelfTradePrevention::Transfer => SelfTradePrevention::Transfer,
+    })
+}
+
+pub(super) fn self_trade_prevention_to_wire(mode: Option<SelfTradePrevention>) -> v1::SelfTradePrevention {
+    match mode {
+        None => v1::SelfTradePrevention::Unspecified,
+        Some(SelfTradePrevention::None) => v1::SelfTradePrevention::None,
+        Some(SelfTradePrevention::ExpireMaker) => v1::SelfTradePrevention::ExpireMaker,
+        Some(SelfTradePrevention::ExpireTaker) => v1::SelfTradePrevention::ExpireTaker,
+        Some(SelfTradePrevention::ExpireBoth) => v1::SelfTradePrevention::ExpireBoth,
+        Some(SelfTradePrevention::Decrement) => v1::SelfTradePrevention::Decrement,
+        Some(SelfTradePrevention::Transfer) => v1::SelfTradePrevention::Transfer,
     }
 }
 

@@ -14,7 +14,7 @@ use domain::orders::reason::{Field, Reason as OrderReason};
 use domain::orders::table::Row;
 use domain::orders::tombstone::StrategyKey;
 use domain::trading::account::AccountMode;
-use domain::{Action, Answer, Outcome, State, WallClockOffset};
+use domain::{AccountId, Action, Answer, Outcome, State, WallClockOffset};
 use tokio::sync::Semaphore;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
@@ -31,8 +31,11 @@ use crate::order::request::OrderRef;
 use crate::order::view::{Grant, View, archived, denials, granted};
 use crate::refusal::{Reason, from_read, from_reasons};
 
+mod check;
 pub(crate) mod enums;
 mod get;
+mod level;
+mod oco;
 mod page;
 mod refused;
 mod replace;
@@ -77,18 +80,13 @@ impl Orders {
         let submit = request::submit(order, sender, &mut faults);
         faults.into_result(Reason::InvalidOrder)?;
         let submit = submit.expect("the request has no errors");
+        self.check_support(order).await?;
+
         let intent = submit.intent.clone();
         let outcome = propose(&self.replica, request_id, action(OrderAction::Submit(submit))).await?;
         let Answer::Order(answer) = &outcome.answer else { return Err(reused_request_id()) };
-        let refused = match &**answer {
-            OrderAnswer::Authorized { .. } | OrderAnswer::Held { .. } | OrderAnswer::Existing { .. } => None,
-            OrderAnswer::Denied { order, reasons } => Some((reasons, Some(*order))),
-            OrderAnswer::Refused { reasons } => Some((reasons, None)),
-            _ => return Err(reused_request_id()),
-        };
-        if let Some((reasons, denied)) = refused {
-            return Err(self.refused(&outcome, (&intent, None), reasons, denied).await);
-        }
+        self.accepted(&outcome, answer, &intent).await?;
+
         let result = match self.granted(&outcome, answer, sender, &intent) {
             Some(order) => v1::OrderResult { order: Some(order), ..v1::OrderResult::default() },
             None => {
@@ -97,6 +95,26 @@ impl Orders {
             }
         };
         Ok(Submitted { header: header(&self.replica, &outcome), result })
+    }
+
+    /// Returns the id of a submitted order that is authorised, held or known already, or else its refusal.
+    async fn accepted(
+        &self,
+        outcome: &Outcome,
+        answer: &OrderAnswer,
+        intent: &Intent,
+    ) -> Result<OrderId, Status> {
+        let (reasons, denied) = match answer {
+            OrderAnswer::Authorized { order, .. }
+            | OrderAnswer::Held { order, .. }
+            | OrderAnswer::Existing { order } => {
+                return Ok(*order);
+            }
+            OrderAnswer::Denied { order, reasons } => (reasons, Some(*order)),
+            OrderAnswer::Refused { reasons } => (reasons, None),
+            _ => return Err(reused_request_id()),
+        };
+        Err(self.refused(outcome, (intent, None), reasons, denied).await)
     }
 
     /// Builds the reply to an authorised order from the outcome alone, so that the sender need not wait until this node has
@@ -112,7 +130,10 @@ impl Orders {
         let grant = Grant { order: *order, made: outcome.made, sender, signing: *signing };
         let state = self.replica.local();
         let is_known = state.trading().configuration.account(&intent.account).is_some();
-        (is_known && !outcome.repeated).then(|| granted(&state, grant, intent.clone()))
+
+        // Only the state has the quantity of an order by amount.
+        (is_known && !outcome.repeated && !intent.is_by_amount())
+            .then(|| granted(&state, grant, intent.clone()))
     }
 
     /// Reads the state after a write. Makes a quorum round only if this node lags behind or the write was repeated.
@@ -202,12 +223,15 @@ fn find(state: &State, name: &OrderRef) -> Option<Found> {
         OrderRef::Client(client) => state.by_client_order_id(*client),
         OrderRef::Key(key) => state.orders().by_key(key),
     }?;
-    let account = state.trading().configuration.account(row.account());
-    let sender = match account.map(|account| account.mode) {
+    Some(Found { row: row.clone(), sender: sender_of(state, row.account()) })
+}
+
+/// Returns the process that sends the requests of an account.
+fn sender_of(state: &State, account: &AccountId) -> Sender {
+    match state.trading().configuration.account(account).map(|account| account.mode) {
         Some(AccountMode::Direct) => Sender::Bot,
         Some(AccountMode::Gateway) | None => Sender::Cluster,
-    };
-    Some(Found { row: row.clone(), sender })
+    }
 }
 
 /// Returns an order from memory, or what its tombstone has if it is in the history.
@@ -292,6 +316,27 @@ impl OrderService for Orders {
         Ok(Response::new(v1::AuthorizeResponse { header, order, existing, waits_for: denials }))
     }
 
+    async fn submit_oco(
+        &self,
+        request: Request<v1::OcoRequest>,
+    ) -> Result<Response<v1::OcoResponse>, Status> {
+        self.submit_oco_as(Sender::Cluster, request.into_inner()).await.map(Response::new)
+    }
+
+    async fn authorize_oco(
+        &self,
+        request: Request<v1::OcoRequest>,
+    ) -> Result<Response<v1::OcoResponse>, Status> {
+        self.submit_oco_as(Sender::Bot, request.into_inner()).await.map(Response::new)
+    }
+
+    async fn check(
+        &self,
+        request: Request<v1::CheckOrderRequest>,
+    ) -> Result<Response<v1::CheckOrderResponse>, Status> {
+        self.check_order(request.into_inner()).await.map(Response::new)
+    }
+
     async fn submit_batch(
         &self,
         request: Request<v1::SubmitBatchRequest>,
@@ -305,6 +350,7 @@ impl OrderService for Orders {
             submits.extend(request::submit(Some(order), Sender::Cluster, &mut faults));
         }
         faults.into_result(Reason::InvalidOrder)?;
+        self.check_support(&orders).await?;
         let keys: Vec<_> = submits.iter().map(|submit| submit.intent.strategy_key()).collect();
         let actions = submits.into_iter().map(|submit| action(OrderAction::Submit(submit))).collect();
         let batch = Action::Transaction { guards: Vec::new(), actions };

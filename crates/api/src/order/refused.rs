@@ -42,7 +42,8 @@ impl Orders {
         let explain = |view: View<'_>| {
             let advice =
                 view.state.advice(intent, replaced, reasons).into_iter().map(|advice| advice.to_string());
-            let quantity = replaced.is_none().then(|| passing_quantity(view, intent, reasons)).flatten();
+            let is_by_quantity = replaced.is_none() && !intent.is_by_amount();
+            let quantity = is_by_quantity.then(|| passing_quantity(view, intent, reasons)).flatten();
             quantity.into_iter().chain(advice).collect::<Vec<_>>()
         };
         let hints = self.show(outcome, explain).await.unwrap_or_default();
@@ -65,7 +66,7 @@ impl Orders {
 /// Returns a hint at the greatest quantity that would pass, if every reason is about the position.
 fn passing_quantity(view: View<'_>, intent: &Intent, reasons: &[Reason]) -> Option<String> {
     let trading = view.state.trading();
-    let reducible = match trading.difference_stop(&intent.account) {
+    let reducible = match trading.difference_stop(&intent.account, view.state.level()) {
         Some((Mode::CancelOnly, _)) => Total::ZERO,
         _ => view.state.desk().reducible(intent),
     };

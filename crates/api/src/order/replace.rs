@@ -31,6 +31,7 @@ impl Orders {
         let submit = request::submit(new.as_ref(), Sender::Cluster, &mut faults);
         faults.into_result(Reason::InvalidOrder)?;
         let (name, mut submit) = name.zip(submit).expect("the request has no errors");
+        self.check_support(&new).await?;
         let Found { row, sender } = self.find_or_refuse(&name).await?;
         submit.sender = sender;
         let (key, intent) = (submit.intent.strategy_key(), submit.intent.clone());

@@ -149,5 +149,16 @@ fn trade(fill: &v1::Fill, of: Option<&VenueOrderId>, faults: &mut RequestErrors)
     let commission = amount.zip(asset).map(|(amount, asset)| Commission { amount, asset });
     let key = FillKey { trade: trade?, venue_order_id: venue_order_id? };
     let (maker, venue_ms, is_bust) = (fill.maker, fill.time_ms, fill.bust);
-    Some((key, Fill { quantity: quantity?, price: price?, is_bust, commission, maker, venue_ms }))
+    Some((
+        key,
+        Fill {
+            quantity: quantity?,
+            price: price?,
+            quote_quantity: None,
+            is_bust,
+            commission,
+            maker,
+            venue_ms,
+        },
+    ))
 }

@@ -7,13 +7,14 @@ use domain::limits::HOLD_MS_MAX;
 use domain::orders::command::Submit;
 use domain::orders::id::{ClientOrderId, OrderId};
 use domain::orders::intent::Intent;
+use domain::orders::options::Options;
 use domain::orders::order::Sender;
 use domain::orders::tombstone::StrategyKey;
-use domain::{LeaseName, Serial, Token};
+use domain::{Decimal, LeaseName, Serial, Token};
 use wire::v1;
 
 use crate::faults::RequestErrors;
-use crate::order::enums::{order_type, side, time_in_force};
+use crate::order::enums::{order_type, self_trade_prevention, side, time_in_force};
 
 /// Parses a new order. Returns `None` if it is malformed, after adding the errors.
 pub(super) fn submit(
@@ -35,6 +36,7 @@ pub(super) fn submit(
 
 fn intent(order: &v1::NewOrder, faults: &mut RequestErrors) -> Option<Intent> {
     faults.known::<v1::TimeInForce>("time_in_force", order.time_in_force);
+    faults.known::<v1::SelfTradePrevention>("self_trade_prevention", order.self_trade_prevention);
     let side = side(order.side(), faults);
     let order_type = order_type("type", order.r#type(), faults);
     let v1::NewOrder {
@@ -54,6 +56,11 @@ fn intent(order: &v1::NewOrder, faults: &mut RequestErrors) -> Option<Intent> {
         lease,
         token,
         hold_ms: _,
+        trailing_delta_bps,
+        self_trade_prevention: _,
+        venue_strategy_id,
+        venue_strategy_type,
+        quote_quantity,
     } = order;
     let time_in_force = time_in_force(order.time_in_force(), order_type);
     let key = faults.parse("key", key);
@@ -62,9 +69,18 @@ fn intent(order: &v1::NewOrder, faults: &mut RequestErrors) -> Option<Intent> {
     let algorithm = faults.parse("algorithm", algorithm);
     let trader = faults.parse("trader", trader);
     let symbol = faults.parse("symbol", symbol);
-    let quantity = faults.parse("quantity", quantity);
+    let has_no_estimate = quote_quantity.is_some() && quantity.is_empty();
+    let quantity = if has_no_estimate { Some(Decimal::ZERO) } else { faults.parse("quantity", quantity) };
     let price = faults.optional("price", price.as_ref());
     let stop_price = faults.optional("stop_price", stop_price.as_ref());
+    let options = Options {
+        trailing_delta_bps: *trailing_delta_bps,
+        self_trade_prevention: self_trade_prevention(order.self_trade_prevention()),
+        venue_strategy_id: *venue_strategy_id,
+        venue_strategy_type: *venue_strategy_type,
+        quote_quantity: faults.optional("quote_quantity", quote_quantity.as_ref()),
+        list_name: None,
+    };
     let (lease, token) = authority(lease, *token, faults).unzip();
     Some(Intent {
         key: key?,
@@ -80,6 +96,7 @@ fn intent(order: &v1::NewOrder, faults: &mut RequestErrors) -> Option<Intent> {
         price,
         stop_price,
         reduce_only: *reduce_only,
+        options,
         lease: lease?,
         token: token?,
     })

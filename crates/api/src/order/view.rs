@@ -10,6 +10,7 @@ use domain::orders::fill::{Commission, Fill, FillKey};
 use domain::orders::fills::Fills;
 use domain::orders::id::OrderId;
 use domain::orders::intent::Intent;
+use domain::orders::options::Options;
 use domain::orders::order::{Authorization, Denial, Order, Sender, TermAndTime};
 use domain::orders::reason::Reason;
 use domain::orders::report::Terms;
@@ -20,7 +21,9 @@ use domain::{AccountId, Asset, LogTime, Made, State, WallClockOffset, level};
 use wire::v1;
 
 use crate::limits::REPLY_FILLS_MAX;
-use crate::order::enums::{order_type_to_wire, side_to_wire, status_to_wire, time_in_force_to_wire};
+use crate::order::enums::{
+    order_type_to_wire, self_trade_prevention_to_wire, side_to_wire, status_to_wire, time_in_force_to_wire,
+};
 
 /// Flag of an order whose status or filled quantity only a bot has reported, not the exchange.
 const UNCONFIRMED: &str = "unconfirmed";
@@ -85,10 +88,21 @@ impl View<'_> {
             reduce_only,
             lease,
             token,
+            trailing_delta_bps,
+            self_trade_prevention,
+            venue_strategy_id,
+            venue_strategy_type,
+            quote_quantity,
             account: _,
             symbol: _,
             hold_ms: _,
         } = requested;
+
+        // The quantity of an order by amount is known once it is closed.
+        let is_quantity_known =
+            quote_quantity.is_some() && !order.is_open() && evidence.filled().is_positive();
+        let quantity = if is_quantity_known { evidence.filled().to_string() } else { quantity };
+
         v1::Order {
             order_id: order.id.0.0,
             key,
@@ -122,6 +136,18 @@ impl View<'_> {
             submitted_at_ms: order.submitted_ms(),
             average_price: listed.and_then(Fills::average_price).map(|price| Total::from(price).to_string()),
             fees: listed.map(fees).unwrap_or_default(),
+            trailing_delta_bps,
+            self_trade_prevention,
+            venue_strategy_id,
+            venue_strategy_type,
+            quote_quantity,
+            list_id: order.oco.map(|oco| oco.stop.0.0),
+            list_name: order
+                .intent()
+                .and_then(|intent| intent.options.list_name.as_ref())
+                .map(ToString::to_string),
+            other_leg_id: order.other_leg().map(|leg| leg.0.0),
+            replaced_id: order.chain.as_ref().and_then(|chain| chain.replaces).map(|replaced| replaced.0.0),
         }
     }
 
@@ -220,7 +246,16 @@ fn requested_by_bot(intent: &Intent) -> v1::NewOrder {
         reduce_only,
         lease,
         token,
+        options,
     } = intent;
+    let Options {
+        trailing_delta_bps,
+        self_trade_prevention,
+        venue_strategy_id,
+        venue_strategy_type,
+        quote_quantity,
+        list_name: _,
+    } = options;
     v1::NewOrder {
         key: key.to_string(),
         account: account.to_string(),
@@ -238,6 +273,11 @@ fn requested_by_bot(intent: &Intent) -> v1::NewOrder {
         lease: lease.to_string(),
         token: token.as_u64(),
         hold_ms: 0,
+        trailing_delta_bps: *trailing_delta_bps,
+        self_trade_prevention: self_trade_prevention_to_wire(*self_trade_prevention).into(),
+        venue_strategy_id: *venue_strategy_id,
+        venue_strategy_type: *venue_strategy_type,
+        quote_quantity: quote_quantity.map(|amount| amount.to_string()),
     }
 }
 
@@ -257,7 +297,12 @@ fn described_by_venue(evidence: &Evidence) -> v1::NewOrder {
 }
 
 pub(super) fn denials(reasons: &[Reason]) -> Vec<v1::Denial> {
-    let denial = |reason: &Reason| v1::Denial { reason: reason.code().into(), message: reason.to_string() };
+    let denial = |reason: &Reason| v1::Denial {
+        reason: reason.code().into(),
+        message: reason.to_string(),
+        limit: reason.limit_name().unwrap_or_default().into(),
+        field: reason.field().map(|field| field.to_string()).unwrap_or_default(),
+    };
     reasons.iter().map(denial).collect()
 }
 
@@ -274,7 +319,7 @@ fn fees(fills: &Fills) -> HashMap<String, String> {
 }
 
 fn fill((key, fill): (&FillKey, &Fill)) -> v1::Fill {
-    let Fill { quantity, price, is_bust, commission, maker, venue_ms } = fill;
+    let Fill { quantity, price, quote_quantity, is_bust, commission, maker, venue_ms } = fill;
     let (commission, asset) = commission.clone().map(|Commission { amount, asset }| (amount, asset)).unzip();
     v1::Fill {
         trade_id: key.trade.to_string(),
@@ -286,5 +331,6 @@ fn fill((key, fill): (&FillKey, &Fill)) -> v1::Fill {
         maker: *maker,
         time_ms: *venue_ms,
         bust: *is_bust,
+        quote_quantity: quote_quantity.map(|amount| amount.to_string()),
     }
 }

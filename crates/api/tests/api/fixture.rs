@@ -107,7 +107,7 @@ impl Fixture {
             reduce_only: false,
             lease: "desk".into(),
             token: self.token,
-            hold_ms: 0,
+            ..v1::NewOrder::default()
         }
     }
 

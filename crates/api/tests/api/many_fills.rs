@@ -19,7 +19,18 @@ fn trade(number: usize) -> (FillKey, Fill) {
     let key = FillKey { trade: name(&format!("{number:064}")), venue_order_id: name(&"v".repeat(64)) };
     let (quantity, price) = (name("0.000000000000000001"), name("12345678901234567.890"));
     let commission = Some(Commission { amount: price, asset: name(&"A".repeat(64)) });
-    (key, Fill { quantity, price, is_bust: false, commission, maker: Some(true), venue_ms: Some(-1) })
+    (
+        key,
+        Fill {
+            quantity,
+            price,
+            quote_quantity: None,
+            is_bust: false,
+            commission,
+            maker: Some(true),
+            venue_ms: Some(-1),
+        },
+    )
 }
 
 async fn fill(fixture: &Fixture, order_id: u64, numbers: Range<usize>) {

@@ -6,7 +6,6 @@
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-use domain::orders::command::{OrderAction, Replace, Submit};
 use domain::orders::intent::Intent;
 use domain::{Action, Command, State};
 use parking_lot::Mutex;
@@ -69,11 +68,7 @@ pub(crate) fn has_new_order(commands: &[Command]) -> bool {
 /// Returns whether an action submits an order or a replacement that matches.
 pub(crate) fn any_new_order(action: &Action, matches: &impl Fn(&Intent) -> bool) -> bool {
     match action {
-        Action::Order(order) => match &**order {
-            OrderAction::Submit(Submit { intent, .. })
-            | OrderAction::Replace(Replace { submit: Submit { intent, .. }, .. }) => matches(intent),
-            _ => false,
-        },
+        Action::Order(order) => order.submit().is_some_and(|submit| matches(&submit.intent)),
         Action::Transaction { actions, .. } => actions.iter().any(|action| any_new_order(action, matches)),
         _ => false,
     }

@@ -113,6 +113,7 @@ pub fn submission(account: &str, number: u32, token: Token) -> OrderAction {
         price: Some(name("100")),
         stop_price: None,
         reduce_only: false,
+        options: Default::default(),
         lease: LeaseName::new("desk").expect("a name"),
         token,
     };

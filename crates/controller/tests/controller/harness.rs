@@ -235,6 +235,7 @@ impl Harness {
             price: Some(name("59000")),
             stop_price: None,
             reduce_only: false,
+            options: Default::default(),
             lease: LeaseName::new("desk").expect("a name"),
             token: self.token,
         };

@@ -50,6 +50,7 @@ impl Order {
             remaining,
             is_open,
             valuation: self.valuation.as_ref(),
+            amount: self.intent().and_then(|intent| intent.amount_for(remaining)),
         };
         (is_open || remaining.is_positive()).then_some(exposure)
     }
@@ -92,7 +93,7 @@ impl Order {
         let Some(confirmed) = self.venue.fills.get(key) else { return joined.clone() };
 
         let commission = confirmed.commission.as_ref().or(joined.commission.as_ref()).cloned();
-        Fill { price: confirmed.price, commission, ..*joined }
+        Fill { price: confirmed.price, quote_quantity: confirmed.quote_quantity, commission, ..*joined }
     }
 
     /// Returns the booking for fills that are beyond the limit of the order, or that an operator has given up on.

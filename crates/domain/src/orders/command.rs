@@ -11,16 +11,18 @@ use crate::digest::Hasher;
 use crate::limits::{ORDER_ANSWER_BYTES_MAX, REASON_BYTES, REPORT_ANSWER_BYTES_MAX};
 use crate::orders::id::{ClientOrderId, OrderId};
 use crate::orders::intent::Intent;
+use crate::orders::oco::Target;
 use crate::orders::order::Sender;
 use crate::orders::reason::Reason;
 use crate::orders::reason_digest::feed_reasons;
 use crate::orders::report::Report;
-use crate::{AccountId, LeaseName, Serial, Token};
+use crate::{AccountId, LeaseName, OrderKey, Serial, Token};
 
 /// Command on an order.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum OrderAction {
     Submit(Submit),
+    SubmitOco(SubmitOco),
     Cancel(Cancel),
     Replace(Replace),
     /// Adds a report to the evidence of an order. A repetition is harmless.
@@ -44,7 +46,28 @@ pub struct Submit {
     pub wall_ms: Option<i64>,
 }
 
-/// Cancels an order.
+/// Records an OCO list, and authorises both its legs or neither. The answer names the stop leg, and holds for both.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct SubmitOco {
+    /// The stop leg, with all that the legs share.
+    pub stop: Submit,
+    pub target: Target,
+    /// Bot's name for the list. Only the keys of the legs must be unique.
+    pub name: OrderKey,
+}
+
+impl SubmitOco {
+    /// Returns the intents of the stop leg and of the target leg.
+    pub fn legs(&self) -> [Intent; 2] {
+        let mut stop = self.stop.intent.clone();
+        stop.options.list_name = Some(self.name.clone());
+
+        let target = self.target.beside(&stop);
+        [stop, target]
+    }
+}
+
+/// Cancels an order, and with a leg of an OCO list also the other leg.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Cancel {
     pub order: OrderId,
@@ -108,10 +131,21 @@ pub struct Signing {
 }
 
 impl OrderAction {
+    /// Returns the submission of the new order, if the command has one. That of an OCO list is its stop leg.
+    pub fn submit(&self) -> Option<&Submit> {
+        match self {
+            Self::Submit(submit)
+            | Self::SubmitOco(SubmitOco { stop: submit, .. })
+            | Self::Replace(Replace { submit, .. }) => Some(submit),
+            Self::Cancel(_) | Self::Report(_) | Self::Resolve { .. } => None,
+        }
+    }
+
     /// Sets the timestamp that the sender signs to the leader's wall clock time.
     pub fn resolve_wall_clock(&mut self, now_ms: i64) {
         match self {
             Self::Submit(Submit { wall_ms, .. })
+            | Self::SubmitOco(SubmitOco { stop: Submit { wall_ms, .. }, .. })
             | Self::Cancel(Cancel { wall_ms, .. })
             | Self::Replace(Replace { submit: Submit { wall_ms, .. }, .. }) => *wall_ms = Some(now_ms),
             Self::Report(_) | Self::Resolve { .. } => {}
@@ -127,7 +161,9 @@ impl OrderAction {
     ) {
         self.resolve_wall_clock(majority_ms);
 
-        if let Self::Submit(submit) | Self::Replace(Replace { submit, .. }) = self
+        if let Self::Submit(submit)
+        | Self::SubmitOco(SubmitOco { stop: submit, .. })
+        | Self::Replace(Replace { submit, .. }) = self
             && submit.sender == Sender::Cluster
             && let Some(now_ms) = exchange_ms(&submit.intent.account)
         {
@@ -139,10 +175,16 @@ impl OrderAction {
     pub fn bytes(&self) -> usize {
         // Three decimals, a token, a time, and their framing.
         const FIXED_BYTES: usize = 224;
+        // A decimal, four numbers, and their framing.
+        const OPTIONS_BYTES: usize = 96;
 
+        let intent_bytes = |intent: &Intent| {
+            intent.text_bytes() + FIXED_BYTES + if intent.options.is_empty() { 0 } else { OPTIONS_BYTES }
+        };
         match self {
-            Self::Submit(submit) | Self::Replace(Replace { submit, .. }) => {
-                submit.intent.text_bytes() + FIXED_BYTES
+            Self::Submit(submit) | Self::Replace(Replace { submit, .. }) => intent_bytes(&submit.intent),
+            Self::SubmitOco(oco) => {
+                intent_bytes(&oco.stop.intent) + oco.legs().iter().map(intent_bytes).sum::<usize>()
             }
             Self::Cancel(Cancel { by: Authority::Lease { lease, .. }, .. }) => {
                 lease.as_str().len() + FIXED_BYTES
@@ -159,6 +201,7 @@ impl OrderAction {
     pub(crate) fn answer_bytes_max(&self) -> usize {
         match self {
             Self::Submit(_) | Self::Cancel(_) | Self::Replace(_) => ORDER_ANSWER_BYTES_MAX,
+            Self::SubmitOco(_) => 2 * ORDER_ANSWER_BYTES_MAX,
             Self::Report(_) | Self::Resolve { .. } => REPORT_ANSWER_BYTES_MAX,
         }
     }

@@ -22,6 +22,8 @@ pub struct Fill {
     /// Above zero, also for a bust.
     pub quantity: Decimal,
     pub price: Decimal,
+    /// Amount that the venue has booked in the quote asset: quantity × price, as it has rounded that. `None`: not reported yet.
+    pub quote_quantity: Option<Decimal>,
     /// Whether the venue has busted a trade of this quantity and price.
     pub is_bust: bool,
     /// `None`: not reported yet.
@@ -49,7 +51,8 @@ impl FillKey {
 impl Fill {
     /// Joins another report of the same fill. Returns true if the two contradict each other.
     pub(super) fn join(&mut self, other: &Self) -> bool {
-        // Different times are no contradiction: the answers and the event streams of a venue report different ones.
+        // Different times are no contradiction: the answers and the event streams of a venue report different ones. Nor are
+        // different quote amounts: the comparison of balances shows whether the kept one is right.
         let conflict = self.is_bust != other.is_bust
             || self.quantity != other.quantity
             || self.price != other.price
@@ -60,6 +63,7 @@ impl Fill {
         self.is_bust = self.is_bust.min(other.is_bust);
         self.quantity = self.quantity.min(other.quantity);
         self.price = self.price.min(other.price);
+        least(&mut self.quote_quantity, &other.quote_quantity);
         least(&mut self.commission, &other.commission);
         least(&mut self.maker, &other.maker);
         least(&mut self.venue_ms, &other.venue_ms);
@@ -69,8 +73,8 @@ impl Fill {
 
     /// Returns an upper bound of the encoded size of the fill in a report.
     pub(super) fn encoded_bytes(&self, key: &FillKey) -> usize {
-        // Three decimals, a time, and their framing.
-        self.text_bytes(key) + 176
+        // Three decimals, a time, and their framing; and a fourth decimal.
+        self.text_bytes(key) + 176 + self.quote_quantity.map_or(0, |_| 40)
     }
 
     /// Returns an estimate of the memory that the fill takes.
@@ -94,6 +98,11 @@ impl Fill {
             hasher.bytes(asset.as_str().as_bytes());
         }
         hasher.option(self.maker.map(u64::from)).option(self.venue_ms.map(i64::cast_unsigned));
+
+        // A fill from before this field existed keeps its digest.
+        if let Some(amount) = self.quote_quantity {
+            amount.feed(hasher.bytes(b"quote quantity"));
+        }
     }
 }
 

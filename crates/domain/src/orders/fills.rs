@@ -337,6 +337,7 @@ mod tests {
         Fill {
             quantity: quantity.parse().unwrap(),
             price: price.parse().unwrap(),
+            quote_quantity: None,
             is_bust: false,
             commission: None,
             maker: None,

@@ -90,6 +90,7 @@ mod tests {
             price: Some(Decimal::ONE),
             stop_price: None,
             reduce_only: false,
+            options: Default::default(),
             lease: crate::LeaseName::new("desk").unwrap(),
             token: Token::from_u64(1).unwrap(),
         };

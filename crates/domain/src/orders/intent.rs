@@ -1,11 +1,14 @@
 //! Intent: an order as a bot requested it, from symbol and side to price and time in force.
 //!
 //! An intent must never be rounded or corrected: the log records it unchanged, and exactly these numbers are sent to the venue.
+//! Only an order *by amount* has a quantity that is not sent: the estimate with which it counts towards limits.
+//!
 //! An order with a *fault*, an invalid field, is refused, and the bot gets every fault as a reason.
 
 use planted::Bug;
 
 use crate::digest::Hasher;
+use crate::orders::options::Options;
 use crate::orders::reason::{Fault, Field, Reason};
 use crate::orders::tombstone::StrategyKey;
 use crate::{AccountId, AlgorithmId, Decimal, LeaseName, OrderKey, StrategyId, Symbol, Token, TraderId};
@@ -60,11 +63,13 @@ pub struct Intent {
     pub order_type: OrderType,
     /// Set for types that can rest; `None` for the others.
     pub time_in_force: Option<TimeInForce>,
+    /// For an order by amount an estimate, or zero. The state raises it before it checks and records the order.
     pub quantity: Decimal,
     pub price: Option<Decimal>,
     pub stop_price: Option<Decimal>,
     /// Whether the order may only make a position smaller.
     pub reduce_only: bool,
+    pub options: Options,
     /// Lease under which the bot trades.
     pub lease: LeaseName,
     pub token: Token,
@@ -81,6 +86,7 @@ impl Intent {
             algorithm,
             trader,
             token,
+            options,
             lease: _,
             account: _,
             strategy: _,
@@ -101,6 +107,7 @@ impl Intent {
         if planted::is_active(Bug::PayloadHoldsToken) {
             hasher.u64(token.as_u64());
         }
+        options.feed_labels(&mut hasher);
         hasher.u128(self.terms()).finish()
     }
 
@@ -123,6 +130,7 @@ impl Intent {
             price,
             stop_price,
             reduce_only,
+            options,
         } = self;
 
         let mut hasher = Hasher::new("terms");
@@ -133,11 +141,38 @@ impl Intent {
         hasher.u64(*side as u64).u64(*order_type as u64);
         hasher.option(time_in_force.map(|time_in_force| time_in_force as u64)).u64((*reduce_only).into());
 
-        quantity.feed(&mut hasher);
+        // An estimate changes with the market, and a retry must stay the same order.
+        if !self.is_by_amount() {
+            quantity.feed(&mut hasher);
+        }
         for number in [price, stop_price] {
             Decimal::feed_option(*number, &mut hasher);
         }
+        options.feed_terms(&mut hasher);
         hasher.finish()
+    }
+
+    /// Returns whether the order spends an amount of the quote asset, for whatever quantity that buys.
+    pub fn is_by_amount(&self) -> bool {
+        self.options.quote_quantity.is_some()
+    }
+
+    /// Returns the share of its amount that a part of its estimated quantity stands for; `None` unless it is by amount.
+    pub(crate) fn amount_for(&self, quantity: Decimal) -> Option<Decimal> {
+        let amount = self.options.quote_quantity?;
+        amount.times(quantity.min(self.quantity))?.divided_by(self.quantity)
+    }
+
+    /// Returns the price at which a stop order triggers if the market turns against it at once; `None` for any other order, and
+    /// for a trailing stop with neither a stop price nor a `market` price.
+    pub(crate) fn trigger_price(&self, market: Option<Decimal>) -> Option<Decimal> {
+        let Some(delta_bps) = self.options.trailing_delta_bps else { return self.stop_price };
+
+        let share_bps = match self.side {
+            Side::Buy => 10_000 + u64::from(delta_bps),
+            Side::Sell => 10_000_u64.saturating_sub(delta_bps.into()),
+        };
+        self.stop_price.or(market)?.basis_points(share_bps)
     }
 
     /// Returns the idempotency key: strategy and order key.
@@ -156,6 +191,7 @@ impl Intent {
             trader,
             symbol,
             lease,
+            options,
             side: _,
             order_type: _,
             time_in_force: _,
@@ -175,28 +211,38 @@ impl Intent {
             symbol.as_str(),
             lease.as_str(),
         ];
-        names.iter().map(|name| name.len()).sum()
+        let list_name = options.list_name.as_ref().map_or(0, |name| name.as_str().len());
+        names.iter().map(|name| name.len()).sum::<usize>() + list_name
     }
 
     /// Returns every fault that depends neither on the venue nor on the account or the time.
     pub fn faults(&self) -> Vec<Reason> {
-        let Self { order_type, time_in_force, quantity, price, stop_price, .. } = self;
+        let Self { side, order_type, time_in_force, quantity, price, stop_price, options, .. } = self;
         let mut faults = Vec::new();
         let mut add_fault = |field, fault| faults.push(Reason::Invalid(field, fault));
 
-        if !quantity.is_positive() {
-            add_fault(Field::Quantity, Fault::NotPositive);
+        match options.quote_quantity {
+            None if !quantity.is_positive() => add_fault(Field::Quantity, Fault::NotPositive),
+            Some(_) if *order_type != OrderType::Market => {
+                add_fault(Field::QuoteQuantity, Fault::NotOfThisType)
+            }
+            Some(_) if *side != Side::Buy => add_fault(Field::QuoteQuantity, Fault::OnlyForBuys),
+            Some(amount) if !amount.is_positive() => add_fault(Field::QuoteQuantity, Fault::NotPositive),
+            Some(_) if *quantity < Decimal::ZERO => add_fault(Field::Quantity, Fault::Negative),
+            _ => {}
         }
 
-        // The order type decides about each optional field: it either requires the field or forbids it.
-        let prices = [
-            (Field::Price, price, order_type.has_price()),
-            (Field::StopPrice, stop_price, order_type.has_stop()),
+        // The order type decides which of these fields are allowed. A stop needs its stop price unless it trails.
+        let delta = options.trailing_delta_bps.map(|delta_bps| Decimal::from(u64::from(delta_bps)));
+        let numbers = [
+            (Field::Price, *price, order_type.has_price(), true),
+            (Field::StopPrice, *stop_price, order_type.has_stop(), delta.is_none()),
+            (Field::TrailingDelta, delta, order_type.has_stop(), false),
         ];
-        for (field, value, is_required) in prices {
+        for (field, value, is_allowed, is_required) in numbers {
             match value {
-                None if is_required => add_fault(field, Fault::Missing),
-                Some(_) if !is_required => add_fault(field, Fault::NotOfThisType),
+                None if is_allowed && is_required => add_fault(field, Fault::Missing),
+                Some(_) if !is_allowed => add_fault(field, Fault::NotOfThisType),
                 Some(value) if !value.is_positive() => add_fault(field, Fault::NotPositive),
                 _ => {}
             }
@@ -258,7 +304,7 @@ impl OrderType {
         matches!(self, Self::Limit | Self::LimitMaker | Self::StopLossLimit | Self::TakeProfitLimit)
     }
 
-    /// Returns whether orders of this type require a stop price. The others must not have one.
+    /// Returns whether orders of this type require a stop price or a trailing delta. The others must have neither.
     pub fn has_stop(self) -> bool {
         matches!(self, Self::StopLoss | Self::StopLossLimit | Self::TakeProfit | Self::TakeProfitLimit)
     }

@@ -1,7 +1,8 @@
 //! Orders: their intents, their authorisation, the reports about them, and the status that follows.
 //!
 //! * Requests: [`id`] names an order, [`intent`] is the order as a bot requested it, [`command`] carries it through the log,
-//!   [`reason`] has the reasons for rejecting it, [`transition`] lists the requests that each status allows.
+//!   [`options`] has its rare fields, [`oco`] joins two orders to a list, [`reason`] has the reasons for rejecting it,
+//!   [`transition`] lists the requests that each status allows.
 //! * Reports: [`report`] is one fact from a venue or a bot, [`fill`] one trade, [`fills`] all trades of an order, [`evidence`]
 //!   the sum of all reports.
 //! * Orders: [`order`] is the record, [`status`] derives its status from the evidence, [`explanation`] puts that into words,
@@ -27,6 +28,8 @@ pub mod filter;
 pub mod id;
 pub mod intent;
 mod join;
+pub mod oco;
+pub mod options;
 pub mod order;
 mod order_digest;
 pub mod reason;

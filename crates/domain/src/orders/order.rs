@@ -22,6 +22,7 @@ use crate::orders::evidence::{CancelEvidence, Evidence};
 use crate::orders::fills::JoinedFills;
 use crate::orders::id::{ClientOrderId, OrderId};
 use crate::orders::intent::{Intent, Side};
+use crate::orders::oco::Oco;
 use crate::orders::reason::Reason;
 use crate::orders::report::{Report, Weight};
 use crate::orders::resolution::{Presence, Resolution};
@@ -47,6 +48,8 @@ pub struct Order {
     pub cancels: BTreeSet<Serial>,
     /// Place among conditional replacements, if it is one or was the object of one.
     pub chain: Option<Box<Chain>>,
+    /// List of which it is a leg, if it was submitted as one.
+    pub oco: Option<Oco>,
     /// Reports that count: those of the venue, and of bots that the account trusts.
     pub venue: Evidence,
     /// Reports of bots that the account does not trust.
@@ -102,6 +105,7 @@ pub enum Denial {
 /// most one order of a chain is ever filled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Chain {
+    /// First order of the chain. If that is a leg of an OCO list, the stop leg of this list.
     pub first: OrderId,
     /// Order that this one replaces; `None` for the first.
     pub replaces: Option<OrderId>,
@@ -140,6 +144,7 @@ impl Order {
             denial: None,
             cancels: BTreeSet::new(),
             chain: None,
+            oco: None,
             venue: Evidence::default(),
             hints: Evidence::default(),
             joined_fills: JoinedFills::default(),
@@ -362,9 +367,31 @@ impl Order {
         self.authorization.is_some_and(|authorization| authorization.sender == sender)
     }
 
-    /// Returns whether the order was submitted with a stop price.
+    /// Returns whether the order was submitted as a stop. An OCO list is one stop, for which its stop leg stands.
     pub fn is_stop(&self) -> bool {
-        self.intent().is_some_and(|intent| intent.order_type.has_stop())
+        self.intent().is_some_and(|intent| intent.order_type.has_stop()) && !self.is_target()
+    }
+
+    /// Returns whether the order is the target leg of an OCO list.
+    pub fn is_target(&self) -> bool {
+        self.oco.is_some_and(|oco| oco.stop != self.id)
+    }
+
+    /// Returns the stop leg of its OCO list, or its own id if it is in none.
+    pub fn stop_leg(&self) -> OrderId {
+        self.oco.map_or(self.id, |oco| oco.stop)
+    }
+
+    /// Returns the other leg of its OCO list.
+    pub fn other_leg(&self) -> Option<OrderId> {
+        self.oco?.legs().into_iter().find(|leg| *leg != self.id)
+    }
+
+    /// Returns the first of its *alternatives*: the legs of an OCO list and conditional replacements, of which the venue fills at
+    /// most one. `None` if it has none.
+    pub fn first_alternative(&self) -> Option<OrderId> {
+        let list = self.oco.filter(|_| !planted::is_active(Bug::ListCountsTwice));
+        self.chain.as_ref().map(|chain| chain.first).or(list.map(|oco| oco.stop))
     }
 
     /// Returns whether the order may be placed only if the one that it replaces is canceled without a fill.
@@ -405,6 +432,11 @@ impl Order {
 
     /// Returns the quantity at the venue, or else that of the intent; `None` if neither is known.
     pub fn quantity(&self, evidence: &Evidence) -> Option<Decimal> {
+        // No quantity completes an order by amount, and none is too much.
+        if self.intent().is_some_and(Intent::is_by_amount) {
+            return None;
+        }
+
         let reported = evidence.terms.as_ref().and_then(|(_, terms)| terms.quantity);
         match reported {
             Some(quantity) if quantity.is_positive() => Some(quantity),
@@ -420,7 +452,8 @@ impl Order {
         }
 
         let evidence = self.evidence();
-        let open = self.quantity(&evidence)?.saturating_minus(evidence.filled());
+        let estimate = self.intent().map(|intent| intent.quantity);
+        let open = self.quantity(&evidence).or(estimate)?.saturating_minus(evidence.filled());
         Some(open.max(Decimal::ZERO))
     }
 

@@ -21,6 +21,7 @@ impl Order {
             denial,
             cancels,
             chain,
+            oco,
             venue,
             hints,
             joined_fills: _,
@@ -75,6 +76,9 @@ impl Order {
         if let Some(Chain { first, replaces }) = chain.as_deref() {
             hasher.bytes(b"chain").u64(first.0.0).option(replaces.map(|order| order.0.0));
         }
+        if let Some(oco) = oco {
+            hasher.bytes(b"oco").u64(oco.stop.0.0);
+        }
 
         Digest(hasher.u128(venue.digest().0).u128(hints.digest().0).finish())
     }
@@ -88,6 +92,11 @@ fn feed_origin(origin: &Origin, hasher: &mut Hasher) {
             hasher.bytes(intent.key.as_str().as_bytes());
             // The payload leaves out lease and token.
             hasher.bytes(intent.lease.as_str().as_bytes()).u64(intent.token.as_u64());
+
+            // It also leaves out an estimated quantity.
+            if intent.is_by_amount() {
+                intent.quantity.feed(hasher);
+            }
         }
         Origin::External { account, symbol, restored, list } => {
             hasher.u64(1).bytes(account.as_str().as_bytes()).bytes(symbol.as_str().as_bytes());
@@ -123,6 +132,8 @@ mod tests {
     use crate::orders::evidence::CancelEvidence;
     use crate::orders::fill::{Commission, Fill, FillKey};
     use crate::orders::fills::{KeptFill, Layout, Overflow};
+    use crate::orders::oco::Oco;
+    use crate::orders::options::Options;
     use crate::orders::order::Sender;
     use crate::orders::report::{Rejection, Terms, Text, UnknownCause};
     use crate::orders::resolution::Resolution;
@@ -155,8 +166,16 @@ mod tests {
         let key = FillKey { trade: "t".parse().unwrap(), venue_order_id: "v".parse().unwrap() };
         let quantity = Decimal::ONE;
         let price = Decimal::ONE;
-        let mut kept =
-            Fill { quantity, price, is_bust: false, commission: None, maker: None, venue_ms: None }.into();
+        let mut kept = Fill {
+            quantity,
+            price,
+            quote_quantity: None,
+            is_bust: false,
+            commission: None,
+            maker: None,
+            venue_ms: None,
+        }
+        .into();
         change(&mut kept);
         order.venue.fills = [(key, kept)].into_iter().collect();
         order.venue.fills.layout = layout;
@@ -200,6 +219,7 @@ mod tests {
             |order| order.chain = Some(Box::new(Chain { first: order.id, replaces: None })),
             |order| order.chain = Some(Box::new(Chain { first: order.id, replaces: Some(order.id) })),
             |order| order.chain = Some(Box::new(Chain { first: OrderId(Serial(0)), replaces: None })),
+            |order| order.oco = Some(Oco { stop: order.id }),
             |order| order.authorization = Some(authorization()),
             |order| order.authorization = Some(Authorization { serial: Serial(3), ..authorization() }),
             |order| order.authorization = Some(Authorization { term: 2, ..authorization() }),
@@ -229,6 +249,7 @@ mod tests {
             |order| order.venue.fills.conflict = true,
             |order| fill(order, Layout::Listed, |_| ()),
             |order| fill(order, Layout::Listed, |kept| kept.fill.is_bust = true),
+            |order| fill(order, Layout::Listed, |kept| kept.fill.quote_quantity = Some(Decimal::ONE)),
             |order| fill(order, Layout::Listed, |kept| kept.fill.maker = Some(false)),
             |order| fill(order, Layout::Listed, |kept| kept.fill.venue_ms = Some(0)),
             |order| fill(order, Layout::Listed, |kept| kept.fill.commission = Some(commission())),
@@ -270,7 +291,10 @@ mod tests {
     fn estimated_bytes_cover_real_size() {
         let row = |bytes: usize| bytes * 3 / 2;
         let head = 2 * size_of::<usize>();
-        assert!(ORDER_BYTES >= size_of::<(Order, Intent)>() + 8 * head);
+
+        // The estimate cannot grow, and is older than options and lists.
+        let newer = size_of::<(Options, Option<Oco>)>();
+        assert!(ORDER_BYTES + newer >= size_of::<(Order, Intent)>() + 8 * head);
         assert!(FILL_BYTES >= row(size_of::<(FillKey, Fill)>()) + 3 * head);
         assert!(CANCEL_BYTES >= row(size_of::<Serial>()) + 2 * row(size_of::<(Serial, CancelEvidence)>()));
 

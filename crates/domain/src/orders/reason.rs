@@ -85,6 +85,8 @@ pub enum Field {
     Trades,
     /// Commission of a reported trade.
     Commission,
+    TrailingDelta,
+    QuoteQuantity,
 }
 
 /// Fault of a field.
@@ -113,6 +115,12 @@ pub enum Fault {
     WouldNotReduce,
     /// Differs from the replaced order, and must not.
     NotAsReplaced,
+    /// A sale cannot have this field.
+    OnlyForBuys,
+    /// The leg of an OCO list cannot have this type.
+    NotOfThisLeg,
+    /// Equals that of the other leg of its list, and must not.
+    AsOtherLeg,
 }
 
 /// Kind of scope that a switch or a mode covers.
@@ -247,6 +255,26 @@ impl Reason {
         }
     }
 
+    /// Returns the name of the setting whose limit refuses the order, as the desk file spells it.
+    pub fn limit_name(&self) -> Option<&'static str> {
+        match self {
+            Self::Limit { limit, .. } => Some(limit.as_str()),
+            Self::LongOnly { .. } => Some("long_only"),
+            Self::Collar { .. } => Some(Limit::PriceCollar.as_str()),
+            Self::MessageRate { .. } => Some("message_rate"),
+            Self::Duplicate { .. } => Some("duplicate_window_ms"),
+            _ => None,
+        }
+    }
+
+    /// Returns the field of the request that the reason is about.
+    pub fn field(&self) -> Option<Field> {
+        match self {
+            Self::Invalid(field, _) | Self::Unknown(field) | Self::NotPermitted(field) => Some(*field),
+            _ => None,
+        }
+    }
+
     /// Returns whether a risk control of the desk rejects a valid order of a bot that may trade. Rules require a record of that.
     /// Rejections by the message rate are not recorded: their number has no limit.
     pub fn is_risk_control(&self) -> bool {
@@ -316,6 +344,8 @@ words! {
         Cumulative => "filled_quantity",
         Trades => "trades",
         Commission => "commission",
+        TrailingDelta => "trailing_delta_bps",
+        QuoteQuantity => "quote_quantity",
     }
     Scope {
         All => "all",

@@ -99,6 +99,9 @@ fn write_fault(fault: &Fault, f: &mut String) -> fmt::Result {
         }
         Fault::NotOfThisVenue => f.write_str("is not for this venue"),
         Fault::NotAsReplaced => f.write_str("must be that of the order that is replaced"),
+        Fault::OnlyForBuys => f.write_str("is only for buys"),
+        Fault::NotOfThisLeg => f.write_str("is not for this leg"),
+        Fault::AsOtherLeg => f.write_str("is that of the other leg"),
         Fault::WouldNotReduce => f.write_str(
             "needs a position that the order makes smaller, also after all else that is open on its side",
         ),

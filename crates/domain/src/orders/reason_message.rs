@@ -125,6 +125,11 @@ impl fmt::Display for Fault {
             Self::InTheFuture => f.write_str("has a timestamp in the future: check the clock of the bot"),
             Self::NotOfThisVenue => f.write_str("is not supported by this venue"),
             Self::NotAsReplaced => f.write_str("must be the same as in the replaced order"),
+            Self::OnlyForBuys => f.write_str("is allowed only for a BUY: give a quantity"),
+            Self::NotOfThisLeg => f.write_str(
+                "is not allowed for this leg: the stop is STOP_LOSS or STOP_LOSS_LIMIT, the target LIMIT_MAKER, TAKE_PROFIT or TAKE_PROFIT_LIMIT",
+            ),
+            Self::AsOtherLeg => f.write_str("is the same in both legs: give each its own"),
             Self::WouldNotReduce => f.write_str(
                 "is set, but the order would not reduce the position, counting all open orders on its side",
             ),

@@ -16,7 +16,7 @@ use crate::orders::intent::{OrderType, Side, TimeInForce};
 use crate::orders::order::Order;
 use crate::orders::reason::{Fault, Field, Reason};
 use crate::words::words;
-use crate::{AccountId, Decimal, Serial, Symbol, VenueOrderId};
+use crate::{AccountId, Decimal, FeatureLevel, Serial, Symbol, VenueOrderId, level};
 
 /// Report of one fact about one order.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -160,6 +160,17 @@ impl Report {
             venue_order_id: None,
             terms: None,
             fact,
+        }
+    }
+
+    /// Drops the quote amounts of its fills, unless the log can hold them at this feature level.
+    pub fn fit_to(&mut self, level: FeatureLevel) {
+        if level < level::QUOTE_QUANTITIES
+            && let Fact::Trades(trades) = &mut self.fact
+        {
+            for (_, fill) in trades {
+                fill.quote_quantity = None;
+            }
         }
     }
 
@@ -333,6 +344,7 @@ mod tests {
             let fill = Fill {
                 quantity: number(quantity),
                 price: number(price),
+                quote_quantity: None,
                 is_bust: false,
                 commission: None,
                 maker: None,

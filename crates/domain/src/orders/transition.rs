@@ -91,7 +91,15 @@ mod tests {
         let key = FillKey { trade: name.parse().unwrap(), venue_order_id: "v1".parse().unwrap() };
         let quantity = number(quantity);
         let price = number("100");
-        let fill = Fill { quantity, price, is_bust, commission: None, maker: None, venue_ms: None };
+        let fill = Fill {
+            quantity,
+            price,
+            quote_quantity: None,
+            is_bust,
+            commission: None,
+            maker: None,
+            venue_ms: None,
+        };
         Fact::Trades(vec![(key, fill)])
     }
 
@@ -148,6 +156,7 @@ mod tests {
             price: Some(number("100")),
             stop_price: None,
             reduce_only: false,
+            options: Default::default(),
             lease: LeaseName::new("desk").unwrap(),
             token: Token::new(Epoch::default(), Serial(1)),
         }

@@ -2,7 +2,7 @@
 
 use super::State;
 use crate::activity::Activity;
-use crate::orders::command::{Authority, Cancel, OrderAction, OrderAnswer, Replace, Submit};
+use crate::orders::command::{Authority, Cancel, OrderAction, OrderAnswer};
 use crate::orders::table::Row;
 use crate::orders::{Order, TermAndTime};
 use crate::trading::Total;
@@ -33,10 +33,6 @@ impl State {
                 Some(Activity::Fenced { lease: key.clone(), token: *token, current: None })
             }
             Action::Order(action) => match &**action {
-                OrderAction::Submit(Submit { intent, .. })
-                | OrderAction::Replace(Replace { submit: Submit { intent, .. }, .. }) => {
-                    Some(Activity::OrderRefused { intent: Box::new(intent.clone()), order: None, reasons })
-                }
                 OrderAction::Cancel(Cancel { order, by: Authority::Lease { lease, token }, .. }) => {
                     Some(Activity::CancelRefused {
                         order: *order,
@@ -45,7 +41,10 @@ impl State {
                         reasons,
                     })
                 }
-                _ => None,
+                action => {
+                    let intent = Box::new(action.submit()?.intent.clone());
+                    Some(Activity::OrderRefused { intent, order: None, reasons })
+                }
             },
             _ => None,
         }

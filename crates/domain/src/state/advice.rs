@@ -34,6 +34,7 @@ impl State {
             return Vec::new();
         }
 
+        let intent = &self.desk().sized(intent.clone(), self.wall_ms().unwrap_or_default());
         let old = replaced.and_then(|id| self.orders.get(id)).filter(|old| old.exposure().is_some());
         let overlap =
             old.map_or(Overlap::None, |old| self.conditional_overlap(old, intent).unwrap_or(Overlap::Both));

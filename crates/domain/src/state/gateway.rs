@@ -28,7 +28,8 @@ impl State {
         let reconciled = &self.trading.reconciled;
         let account = |id: &AccountId| {
             let logged = reconciled.blocks.get(id).cloned().unwrap_or_default();
-            let difference = self.trading.difference_stop(id).filter(|(mode, _)| *mode == Mode::CancelOnly);
+            let difference =
+                self.trading.difference_stop(id, self.level).filter(|(mode, _)| *mode == Mode::CancelOnly);
             let account = self.trading.account_block(id).or(difference.map(|(_, block)| block));
             let blocks = TradingBlocks { account, ..logged };
             GatewayAccount {

@@ -29,15 +29,17 @@ impl State {
 
     /// Returns whether there is room for an order, and later for its tombstone: in the stores, or in its strategy's reserves.
     fn has_room_for(&self, intent: &Intent, overlap: Overlap) -> bool {
-        let (has_place, has_key) = (self.orders.len() < ORDERS_MAX, self.has_room_for_key(intent));
+        let count = overlap.recorded_orders();
+        let has_place = self.orders.len() + count <= ORDERS_MAX;
+        let has_key = self.has_room_for_keys(intent, count);
         if has_place && has_key || self.level < level::RISK_RULES {
             return has_place && has_key;
         }
 
         let reserves = &self.trading.reserves;
         let class = self.desk().classify(intent, overlap.added_quantity(intent.quantity.into()));
-        (has_place || reserves.has_room_for_order(&Owner::Strategy(intent.strategy.clone()), class))
-            && (has_key || reserves.has_room_for_key(&intent.strategy, class))
+        (has_place || reserves.has_room_for_orders(&Owner::Strategy(intent.strategy.clone()), class, count))
+            && (has_key || reserves.has_room_for_keys(&intent.strategy, class, count))
     }
 
     /// Returns whether there is room for an order that the venue has shown. It exists whatever its class, so it can use the whole
@@ -46,17 +48,19 @@ impl State {
         let owner = Owner::Account(order.account().clone());
         self.orders.len() < ORDERS_MAX
             || self.level >= level::RISK_RULES
-                && self.trading.reserves.has_room_for_order(&owner, Class::Exit)
+                && self.trading.reserves.has_room_for_orders(&owner, Class::Exit, 1)
     }
 
-    fn has_room_for_key(&self, intent: &Intent) -> bool {
-        let (orders, tombstones) = (self.orders.len(), &self.orders.tombstones);
+    /// Returns whether there is room for the tombstones of `count` new orders with keys like that of `intent`.
+    fn has_room_for_keys(&self, intent: &Intent, count: usize) -> bool {
+        let orders = self.orders.len() + count;
+        let tombstones = &self.orders.tombstones;
         if self.level < level::KEY_EVICTION {
-            return orders + tombstones.len() < tombstones.capacity();
+            return orders + tombstones.len() <= tombstones.capacity();
         }
 
         // Any order in memory may become a permanent tombstone.
-        orders + tombstones.permanent_count() < tombstones.capacity() || intent.key.made_ms().is_some()
+        orders + tombstones.permanent_count() <= tombstones.capacity() || intent.key.made_ms().is_some()
     }
 
     /// Charges a new order to the reserves of its owner, as far as the stores have no room for it.
@@ -68,7 +72,7 @@ impl State {
         if self.orders.len() >= ORDERS_MAX {
             self.trading.reserves.orders.entry(order.position_key().owner()).or_default().insert(order.id);
         }
-        if let Some(intent) = order.intent().filter(|intent| !self.has_room_for_key(intent)) {
+        if let Some(intent) = order.intent().filter(|intent| !self.has_room_for_keys(intent, 1)) {
             *self.trading.reserves.keys.entry(intent.strategy.clone()).or_default() += 1;
         }
     }

@@ -5,10 +5,12 @@
 
 use std::collections::BTreeSet;
 
+use planted::Bug;
+
 use super::State;
 use crate::orders::id::OrderId;
 use crate::orders::order::{Order, Sender};
-use crate::orders::table::Row;
+use crate::orders::table::{Orders, Row};
 use crate::trading::account::AccountMode;
 use crate::trading::controls::{Choices, Control};
 use crate::trading::mass_cancel::{MassCancel, Stage};
@@ -28,7 +30,7 @@ impl State {
             mass_cancels.get_mut(&subject).filter(|running| running.stage != Stage::Canceled)
         {
             for stop in running.kept_stops.clone().into_iter().filter(|_| cancels_stops) {
-                running.give_up_stop(self.orders.get(stop).expect("a kept stop is open").account(), stop);
+                give_up_stop(running, &self.orders, stop);
             }
             return;
         }
@@ -42,7 +44,7 @@ impl State {
         }
 
         for order in self.unsettled_in(&subject).filter(|order| self.is_gateway_order(order)) {
-            mass_cancel.note(order.account(), order.id, order.end_at_venue());
+            note(&mut mass_cancel, &self.orders, order);
         }
         self.trading.switches.mass_cancels.insert(subject, mass_cancel);
     }
@@ -69,10 +71,10 @@ impl State {
         let is_gateway_order = self.is_gateway_order(order);
         let configuration = &self.trading.configuration;
         for (subject, mass_cancel) in &mut self.trading.switches.mass_cancels {
-            let is_listed =
-                mass_cancel.contains(order.account(), order.id) || mass_cancel.kept_stops.contains(&order.id);
+            let is_listed = mass_cancel.contains(order.account(), order.id)
+                || mass_cancel.kept_stops.contains(&order.stop_leg());
             if is_listed || is_gateway_order && covers(configuration, subject, order) {
-                mass_cancel.note(order.account(), order.id, order.end_at_venue());
+                note(mass_cancel, &self.orders, order);
             }
         }
     }
@@ -98,7 +100,7 @@ impl State {
 
         for (subject, stop) in surplus {
             let mass_cancel = self.trading.switches.mass_cancels.get_mut(&subject).expect("it was just read");
-            mass_cancel.give_up_stop(account, stop);
+            give_up_stop(mass_cancel, &self.orders, stop);
         }
     }
 
@@ -129,6 +131,32 @@ impl State {
     fn unsettled_in(&self, subject: &Subject) -> impl Iterator<Item = &Row> {
         let unsettled = self.orders.before(OrderId(Serial(u64::MAX)), |stage| !stage.is_settled);
         unsettled.filter(move |it| covers(&self.trading.configuration, subject, it))
+    }
+}
+
+/// Records the state of an order in a mass cancel. The target leg of a list stays for as long as its stop leg is kept.
+fn note(mass_cancel: &mut MassCancel, orders: &Orders, order: &Order) {
+    let was_kept = mass_cancel.kept_stops.contains(&order.stop_leg());
+    if was_kept && order.is_target() && !planted::is_active(Bug::KeptListLosesTarget) {
+        return;
+    }
+
+    mass_cancel.note(order.account(), order.id, order.end_at_venue());
+    if was_kept && !order.is_target() {
+        note_other_leg(mass_cancel, orders, order);
+    }
+}
+
+/// Adds a kept stop to the orders to cancel, with the other leg of its list.
+fn give_up_stop(mass_cancel: &mut MassCancel, orders: &Orders, stop: OrderId) {
+    let stop = orders.get(stop).expect("a kept stop is open");
+    mass_cancel.give_up_stop(stop.account(), stop.id);
+    note_other_leg(mass_cancel, orders, stop);
+}
+
+fn note_other_leg(mass_cancel: &mut MassCancel, orders: &Orders, stop: &Order) {
+    if let Some(target) = stop.other_leg().and_then(|id| orders.get(id)) {
+        note(mass_cancel, orders, target);
     }
 }
 

@@ -18,7 +18,7 @@ impl State {
         obstacles.extend(self.breaker_obstacles(&account.venue));
         obstacles.extend(self.account_block(account, term).map(Obstacle::TradingBlock));
 
-        let difference = self.trading.difference_stop(&account.id);
+        let difference = self.trading.difference_stop(&account.id, self.level);
         obstacles.extend(difference.map(|(mode, block)| Obstacle::Difference(mode, block)));
         obstacles.extend(self.store_obstacle());
         obstacles.extend(self.is_disk_low().then_some(Obstacle::DiskLow));

@@ -1,4 +1,4 @@
-//! Applies requests about orders (submit, cancel), and keeps keys, limits, positions and history in step with them.
+//! Authorises and cancels orders, and keeps keys, limits, positions and history in step with them.
 //!
 //! Every order changes in one function, [`State::put_order_with`], so that every sum over orders matches them. A rejected
 //! request leaves the orders as they are.
@@ -6,12 +6,9 @@
 //! `State::apply` calls it for each request, and with each timestamp for held orders that are due. The API returns the reasons of
 //! a rejection to the bot.
 
-use std::sync::Arc;
-
 use super::State;
-use crate::history::HistoryEvent;
-use crate::limits::{HOLD_MS_MAX, HOLDS_ENDED_PER_COMMAND_MAX};
-use crate::orders::command::{Authority, Cancel, OrderAnswer, Signing, Submit};
+use crate::limits::HOLDS_ENDED_PER_COMMAND_MAX;
+use crate::orders::command::{Authority, Cancel, OrderAnswer, Signing};
 use crate::orders::fill::{Fill, FillKey};
 use crate::orders::id::{ClientOrderId, OrderId};
 use crate::orders::intent::Intent;
@@ -21,49 +18,13 @@ use crate::orders::status::Status;
 use crate::orders::table::Row;
 use crate::orders::transition;
 use crate::trading::account::AccountMode;
-use crate::trading::check::{self, Checked, Overlap};
-use crate::trading::records::Trading;
+use crate::trading::check::{self, Checked};
 use crate::trading::scope::PositionKey;
 use crate::trading::venue::Valuation;
 use crate::{Answer, Lease, LeaseName, Position, Refusal, TermClock, level};
 
-/// Handling of an order that has reasons against it.
-enum Verdict {
-    /// Hold it: every reason passes by itself.
-    Hold,
-    /// Deny it and record that: a risk control rejected it.
-    Deny,
-    /// Refuse it without a record: nobody could place such an order.
-    Refuse,
-}
-
-impl Verdict {
-    fn of(reasons: &[Reason], may_wait: bool) -> Self {
-        if may_wait && reasons.iter().all(Reason::is_temporary) {
-            Self::Hold
-        } else if reasons.iter().all(Reason::is_risk_control) {
-            Self::Deny
-        } else {
-            Self::Refuse
-        }
-    }
-}
-
 // Requests.
 impl State {
-    pub(super) fn submit_order(&mut self, at: Position, submit: Submit) -> Result<Answer, Refusal> {
-        let wall_ms = submit.wall_ms.ok_or(Refusal::WallClock)?;
-        if submit.hold_ms > HOLD_MS_MAX {
-            return Err(Refusal::TooLarge);
-        }
-        let answer = match self.known(&submit.intent) {
-            Some(Err(reason)) => OrderAnswer::Refused { reasons: vec![reason] },
-            Some(Ok(order)) => self.submit_again(at, order, submit, wall_ms),
-            None => self.submit_new(at, submit, wall_ms),
-        };
-        Ok(Answer::Order(Box::new(answer)))
-    }
-
     /// Returns the order that already has this key, or the reason that it is a different one.
     pub(super) fn known(&self, intent: &Intent) -> Option<Result<OrderId, Reason>> {
         let key = intent.strategy_key();
@@ -75,71 +36,9 @@ impl State {
         Some(if payload == intent.payload() { Ok(order) } else { Err(Reason::DuplicateKey(order)) })
     }
 
-    /// Tries a held order again, under the lease of the current caller. Any other order stays as it is.
-    fn submit_again(&mut self, at: Position, id: OrderId, submit: Submit, wall_ms: i64) -> OrderAnswer {
-        let Submit { intent, sender, .. } = submit;
-        let waits = |row: &&Row| row.status(self.present(at)) == Status::Intent;
-        let Some(mut order) = self.orders.get(id).filter(waits).map(|row| (**row).clone()) else {
-            return OrderAnswer::Existing { order: id };
-        };
-        match self.check(at, &intent, sender, wall_ms) {
-            Ok(valuation) => {
-                order.renew(intent);
-                self.authorize(at, order, sender, wall_ms, valuation)
-            }
-            // It remains held: a later attempt may still authorise it.
-            Err(reasons) => {
-                self.note_refused_exit(&intent, Overlap::None, &reasons);
-                match Verdict::of(&reasons, true) {
-                    Verdict::Hold => OrderAnswer::Held { order: id, reasons },
-                    Verdict::Deny | Verdict::Refuse => OrderAnswer::Refused { reasons },
-                }
-            }
-        }
-    }
-
-    fn submit_new(&mut self, at: Position, submit: Submit, wall_ms: i64) -> OrderAnswer {
-        let Submit { intent, sender, hold_ms, wall_ms: _ } = submit;
-        let checked = self.with_key_store(&intent, Overlap::None, self.check(at, &intent, sender, wall_ms));
-        if let Err(reasons) = &checked {
-            self.note_refused_exit(&intent, Overlap::None, reasons);
-        }
-
-        let id = OrderId(self.serial);
-        let mut order = self.new_order(intent, wall_ms);
-        let reasons = match checked {
-            Ok(valuation) => return self.authorize(at, order, sender, wall_ms, valuation),
-            Err(reasons) => reasons,
-        };
-        match Verdict::of(&reasons, hold_ms > 0) {
-            Verdict::Hold => {
-                order.held_until = Some(self.now.plus_ms(hold_ms));
-                self.count_messages(&order, 1);
-                self.learn_wall_time(at, wall_ms);
-                self.put_order(order);
-                OrderAnswer::Held { order: id, reasons }
-            }
-            Verdict::Deny if !self.has_room_for_denial(&order) => OrderAnswer::Refused { reasons },
-            Verdict::Deny => {
-                self.count_messages(&order, 1);
-                order.deny(Denial::Refused(reasons.clone()), self.serial, self.now);
-                // Archived at once: it takes no memory, and its key stays free.
-                self.record(at, HistoryEvent::Order(Arc::new(order)));
-                OrderAnswer::Denied { order: id, reasons }
-            }
-            Verdict::Refuse => OrderAnswer::Refused { reasons },
-        }
-    }
-
     pub(super) fn new_order(&self, intent: Intent, wall_ms: i64) -> Order {
         let recorded_ms = Some(wall_ms);
         Order { epoch: self.epoch, recorded_ms, ..Order::recorded(OrderId(self.serial), intent, self.now) }
-    }
-
-    fn check(&self, at: Position, intent: &Intent, sender: Sender, wall_ms: i64) -> Checked {
-        let lease = self.lease_of(&intent.lease);
-        let request = self.request(at, sender, lease.as_ref(), wall_ms);
-        self.with_agreement(self.desk().submit(intent, &request))
     }
 
     /// Rejects the order while the digests of nodes differ and no majority decides: nobody knows then what is authorised.
@@ -154,7 +53,7 @@ impl State {
 
     pub(super) fn request<'a>(
         &self,
-        at: Position,
+        TermAndTime { term, now }: TermAndTime,
         sender: Sender,
         lease: Option<&'a Lease>,
         wall_ms: i64,
@@ -163,7 +62,7 @@ impl State {
             Sender::Cluster => AccountMode::Gateway,
             Sender::Bot => AccountMode::Direct,
         };
-        check::CheckContext { mode, lease, now: self.now, term: at.term, wall_ms }
+        check::CheckContext { mode, lease, now, term, wall_ms }
     }
 
     pub(super) fn authorize(
@@ -180,7 +79,8 @@ impl State {
         order.authorize(authorization).expect("a held or new order can be authorised");
         order.valuation = valuation;
         self.count_messages(&order, 1);
-        if sender == Sender::Cluster {
+        // A list is one request, and so one trial of a circuit breaker.
+        if sender == Sender::Cluster && !order.is_target() {
             self.trading.count_trial(order.account());
         }
         let answer = OrderAnswer::Authorized { order: order.id, signing: self.signing(&order, wall_ms) };
@@ -198,7 +98,7 @@ impl State {
         if let Authority::Operator(audit) = &by {
             self.audit(at, (**audit).clone())?;
         }
-        let Some(mut order) = self.orders.get(id).map(|row| (**row).clone()) else {
+        let Some(order) = self.orders.get(id).cloned() else {
             return Ok(refused(vec![Reason::Unknown(Field::Order)]));
         };
         let mut reasons = self.reasons_against_cancel(at, &order, sender, &by, wall_ms);
@@ -206,21 +106,38 @@ impl State {
         if !reasons.is_empty() {
             return Ok(refused(reasons));
         }
-        let answer = match order.cancel(self.serial, self.present(at)).expect("a cancel was allowed") {
-            Status::Denied => OrderAnswer::Withdrawn { order: id },
-            _ => {
-                match by {
-                    Authority::Lease { .. } => self.count_messages(&order, 1),
-                    Authority::Cluster => self.note_canceled_stop(&order),
-                    Authority::Operator(_) => {}
-                }
-                let signing = self.signing(&order, wall_ms);
-                OrderAnswer::Canceling { order: id, attempt: self.serial, signing }
-            }
-        };
+
+        let signing = self.signing(&order, wall_ms);
         self.learn_wall_time(at, wall_ms);
-        self.put_order(order);
-        Ok(Answer::Order(Box::new(answer)))
+        let is_withdrawn = self.cancel_with_other_leg(at, (*order).clone(), matches!(by, Authority::Cluster));
+        if is_withdrawn {
+            return Ok(Answer::Order(Box::new(OrderAnswer::Withdrawn { order: id })));
+        }
+
+        if let Authority::Lease { .. } = by {
+            self.count_messages(&order, 1);
+        }
+        Ok(Answer::Order(Box::new(OrderAnswer::Canceling { order: id, attempt: self.serial, signing })))
+    }
+
+    /// Cancels an order whose status allows it, and the other leg of its list unless that is closed. Returns whether the order was
+    /// held, and is withdrawn.
+    ///
+    /// The venue cancels a whole list for either leg. But the named leg may just have expired, and the cancel fail for that. So the
+    /// other leg gets the cancel too, which is repeated until that leg is closed.
+    pub(super) fn cancel_with_other_leg(&mut self, at: Position, order: Order, is_by_cluster: bool) -> bool {
+        let other_leg = self.other_leg(&order).map(|row| (**row).clone());
+        let is_withdrawn =
+            order.status_after(transition::OrderRequest::Cancel, self.present(at)) == Ok(Status::Denied);
+
+        for mut leg in std::iter::once(order).chain(other_leg) {
+            let Ok(status) = leg.cancel(self.serial, self.present(at)) else { continue };
+            if is_by_cluster && status != Status::Denied {
+                self.note_canceled_stop(&leg);
+            }
+            self.put_order(leg);
+        }
+        is_withdrawn
     }
 
     /// Returns the reasons against a cancel. An operator needs no lease, so that the orders of a halted desk can still be
@@ -241,7 +158,7 @@ impl State {
             Authority::Cluster | Authority::Operator(_) => return Vec::new(),
         };
         let lease = self.lease_of(name);
-        let request = self.request(at, sender, lease.as_ref(), wall_ms);
+        let request = self.request(self.present(at), sender, lease.as_ref(), wall_ms);
         if order.restored_id().is_some() {
             return self.desk().cancel_restored(order.account(), name, *token, &request);
         }
@@ -336,19 +253,6 @@ impl State {
         self.orders.put(row);
     }
 
-    /// Returns whether a denied order may be recorded. Without a limit, the history could grow without end.
-    fn has_room_for_denial(&self, order: &Order) -> bool {
-        let Some(intent) = order.intent().filter(|_| self.level >= level::CANCELS_HAVE_ROOM) else {
-            return true;
-        };
-        let Trading { counters, configuration, .. } = &self.trading;
-        counters.has_room_for_denial(
-            configuration,
-            (&intent.account, &intent.strategy, &intent.symbol),
-            self.now,
-        )
-    }
-
     pub(super) fn count_messages(&mut self, order: &Order, messages: u64) {
         let Some(intent) = order.intent() else { return };
         let Self { trading, now, .. } = self;
@@ -362,6 +266,11 @@ impl State {
 impl State {
     pub fn present(&self, at: Position) -> TermAndTime {
         TermAndTime { term: at.term, now: self.now }
+    }
+
+    /// Returns the other leg of an order's OCO list, unless that is archived.
+    pub fn other_leg(&self, order: &Order) -> Option<&Row> {
+        self.orders.get(order.other_leg()?)
     }
 
     /// Returns an order by its client order id; `None` for an id of another cluster.

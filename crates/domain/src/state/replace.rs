@@ -12,6 +12,7 @@ use crate::orders::intent::Intent;
 use crate::orders::order::{Chain, Order, Sender};
 use crate::orders::reason::{Field, Reason};
 use crate::orders::status::Status;
+use crate::orders::table::Row;
 use crate::orders::transition::OrderRequest;
 use crate::trading::Overlap;
 use crate::trading::check::Checked;
@@ -21,6 +22,7 @@ impl State {
     pub(super) fn replace_order(&mut self, at: Position, replace: Replace) -> Result<Answer, Refusal> {
         let Replace { cancel: id, submit: Submit { intent, sender, wall_ms, .. } } = replace;
         let wall_ms = wall_ms.ok_or(Refusal::WallClock)?;
+        let intent = self.desk().sized(intent, wall_ms);
         match self.known(&intent) {
             Some(Err(reason)) => return Ok(refused(vec![reason])),
             Some(Ok(order)) => return Ok(Answer::Order(Box::new(OrderAnswer::Existing { order }))),
@@ -45,18 +47,17 @@ impl State {
 
         let mut new = self.new_order(intent, wall_ms);
         if let Overlap::Greater { .. } = overlap {
-            let first = old.chain.get_or_insert_with(|| Box::new(Chain { first: id, replaces: None })).first;
+            let first = old.first_alternative().unwrap_or(id);
+            old.chain.get_or_insert_with(|| Box::new(Chain { first, replaces: None }));
             new.chain = Some(Box::new(Chain { first, replaces: Some(id) }));
         }
 
         // Nothing is sent about a held order: it is withdrawn.
-        let is_withdrawn =
-            old.cancel(self.serial, self.present(at)).expect("a cancel was allowed") == Status::Denied;
-        if !is_withdrawn {
-            self.count_messages(&old, 1);
-        }
         self.learn_wall_time(at, wall_ms);
-        self.put_order(old);
+        let is_withdrawn = self.cancel_with_other_leg(at, old, false);
+        if !is_withdrawn {
+            self.count_messages(&new, 1);
+        }
 
         let answer = match self.authorize(at, new, sender, wall_ms, valuation) {
             OrderAnswer::Authorized { order, signing } if !is_withdrawn => {
@@ -79,7 +80,7 @@ impl State {
     ) -> (Overlap, Checked) {
         let replaced = old.intent().expect("an external order is not replaced");
         let lease = self.lease_of(&intent.lease);
-        let request = self.request(at, sender, lease.as_ref(), wall_ms);
+        let request = self.request(self.present(at), sender, lease.as_ref(), wall_ms);
         let check = |overlap| {
             let checked = self.desk().replace(replaced, overlap, intent, &request);
             self.with_agreement(self.with_key_store(intent, overlap, checked))
@@ -108,10 +109,11 @@ impl State {
             && old.is_sent_by(Sender::Cluster)
             && self.is_gateway_order(old)
             && old.side() == Some(intent.side)
-            && old.filled_quantity().is_zero();
+            && old.filled_quantity().is_zero()
+            && self.other_leg(old).is_none_or(|leg| leg.filled_quantity().is_zero());
 
-        // An earlier order of the chain counts until its cancel is reported, and may be greater than this one.
-        let (quantity, notional) = self.exposures.with_chain(old).filter(|_| is_possible)?;
+        // Each alternative counts until its cancel is reported, and may be greater than this order.
+        let (quantity, notional) = self.exposures.with_alternatives(old).filter(|_| is_possible)?;
         Some(Overlap::Greater { quantity, notional })
     }
 
@@ -122,14 +124,22 @@ impl State {
             return;
         };
         let has_failed = replacement.end_at_venue().is_some() && !replacement.venue.is_alive();
-        if !has_failed || old.end_at_venue().is_some() || !old.cancels.contains(&replacement.id.0) {
+        if !has_failed {
             return;
         }
 
-        let mut old = (**old).clone();
-        old.cancels.remove(&replacement.id.0);
-        old.changed(self.serial, self.now);
-        self.put_order(old);
+        // The cancel of a leg is that of its list.
+        for id in std::iter::once(old.id).chain(old.other_leg()) {
+            let is_canceling =
+                |leg: &&Row| leg.end_at_venue().is_none() && leg.cancels.contains(&replacement.id.0);
+            let Some(mut leg) = self.orders.get(id).filter(is_canceling).map(|row| (**row).clone()) else {
+                continue;
+            };
+
+            leg.cancels.remove(&replacement.id.0);
+            leg.changed(self.serial, self.now);
+            self.put_order(leg);
+        }
     }
 
     /// Returns whether an order has a cancel that must be repeated until the order is closed. The cancel of a conditional

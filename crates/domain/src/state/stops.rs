@@ -11,7 +11,7 @@ use crate::trading::{Class, PositionKey, Total};
 
 impl State {
     /// Returns the oldest stops against a position that together do not exceed it, if all its other orders are canceled.
-    /// A take-profit limits no loss, so it gets only what the stop-loss orders leave.
+    /// A take-profit limits no loss, so it gets only what the stop-loss orders leave. An OCO list is in it with its stop leg.
     pub fn protective_stops(&self, key: &PositionKey) -> BTreeSet<OrderId> {
         self.protective_stops_among(key, |_| true)
     }
@@ -31,23 +31,29 @@ impl State {
             let is_leaving = self.has_firm_cancel(order) || self.is_in_mass_cancel(order);
             order.position_key() == *key && order.side() == Some(side) && !is_leaving
         });
+
+        // A list counts with its stop leg. That is the greater one until it trades, and then the venue ends the target.
+        let open_ids: BTreeSet<_> = open.iter().map(|order| order.id).collect();
+        open.retain(|order| !order.is_target() || !open_ids.contains(&order.stop_leg()));
+
         let takes_profit =
             |order: &Order| order.intent().is_some_and(|intent| intent.order_type.is_take_profit());
         open.sort_by_key(|order| (is_covered(order), takes_profit(order)));
 
         let mut stops = BTreeSet::new();
         let mut committed = Total::ZERO;
-        let mut by_chain = BTreeMap::new();
+        let mut by_alternatives = BTreeMap::new();
         for order in open {
             let Some((intent, exposure)) = order.intent().zip(order.exposure()) else { continue };
 
             // A stop that is being moved counts once, and both its orders stay: either may be the one at the venue.
             let counted: &mut Total =
-                by_chain.entry(order.chain.as_ref().map_or(order.id, |chain| chain.first)).or_default();
+                by_alternatives.entry(order.first_alternative().unwrap_or(order.id)).or_default();
             let added = Total::from(exposure.remaining).minus(*counted).max(Total::ZERO);
 
             if is_covered(order) {
-                if Class::of(intent.order_type, committed.plus(added), protectable) != Class::ProtectiveStop {
+                let class = Class::of(intent.order_type, committed.plus(added), protectable);
+                if class != Class::ProtectiveStop || order.is_target() {
                     continue;
                 }
                 stops.insert(order.id);
@@ -58,10 +64,10 @@ impl State {
         stops
     }
 
-    /// Returns whether an order is one of the protective stops of its position.
+    /// Returns whether an order is one of the protective stops of its position, or the other leg of one.
     pub fn is_protective_stop(&self, order: &Order) -> bool {
-        order.is_stop()
+        (order.is_stop() || order.is_target())
             && order.end_at_venue().is_none()
-            && self.protective_stops(&order.position_key()).contains(&order.id)
+            && self.protective_stops(&order.position_key()).contains(&order.stop_leg())
     }
 }

@@ -36,7 +36,7 @@ impl Trading {
         for change in ExecutionChange::between(before, after, trades, level) {
             if level >= level::POSITIONS {
                 self.count_profit(&change, level);
-                self.count_balances(&change);
+                self.count_balances(&change, level);
             }
             self.counters.count(&self.configuration, &change);
         }
@@ -96,7 +96,7 @@ impl Trading {
     }
 
     /// Counts an execution into the balances that the log expects, if it keeps any for the account.
-    fn count_balances(&mut self, change: &ExecutionChange) {
+    fn count_balances(&mut self, change: &ExecutionChange, level: FeatureLevel) {
         let PositionKey { account, symbol, .. } = &change.execution.key;
         let Some(balances) = self.balances.get_mut(account) else { return };
 
@@ -108,6 +108,14 @@ impl Trading {
         }
         if let Some((asset, fee)) = change.fee() {
             balances.change(asset, |balance| balance.fees = balance.fees.plus(fee));
+        }
+
+        // The count saturates: a fill from before this level, or from before the opening, is taken back without having counted.
+        if level >= level::QUOTE_QUANTITIES && change.is_unrounded() {
+            let step = if change.is_undone { -1 } else { 1 };
+            balances.change(&instrument.quote, |balance| {
+                balance.unrounded_fills = balance.unrounded_fills.saturating_add_signed(step);
+            });
         }
     }
 

@@ -8,9 +8,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::digest::Hasher;
-use crate::limits::{BALANCE_ASSETS_MAX, TRANSFERS_KEPT};
+use crate::limits::{BALANCE_ASSETS_MAX, BALANCE_UNIT, TRANSFERS_KEPT};
 use crate::trading::total::Total;
-use crate::{Asset, Serial};
+use crate::{Asset, Decimal, Serial};
 
 /// Balances of one account, with its findings and its latest transfers.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -37,6 +37,8 @@ pub struct Balance {
     pub adjustments: Total,
     /// Free and locked balance in the venue's last answer.
     pub actual: Total,
+    /// Number of fills that count as quantity × price until the venue reports how it has rounded that.
+    pub unrounded_fills: u64,
 }
 
 /// Difference that has outlasted the venue's read lag, and that no trade or transfer explains.
@@ -87,6 +89,11 @@ impl Balance {
     pub fn expected(self) -> Total {
         [self.opening, self.fills, self.fees.negated(), self.transfers, self.adjustments].into_iter().sum()
     }
+
+    /// Returns the amount by which the venue's rounding can make its balance differ from the expected one, in either direction.
+    pub fn tolerance(self) -> Total {
+        Total::from(Decimal::from(self.unrounded_fills)).times(BALANCE_UNIT)
+    }
 }
 
 impl Difference {
@@ -115,15 +122,18 @@ impl Balances {
     /// Moves the fills of an asset to another name, if they are all that the asset has. An asset that the venue has shown exists
     /// there, so its own fills cannot be separated from those under the wrong name.
     pub(crate) fn rename(&mut self, wrong: &Asset, right: &Asset) {
-        let fills = self.of(wrong).fills;
-        let only_fills = Balance { fills, ..Balance::default() };
+        let Balance { fills, unrounded_fills, .. } = self.of(wrong);
+        let only_fills = Balance { fills, unrounded_fills, ..Balance::default() };
         if self.assets.get(wrong) != Some(&only_fills) {
             return;
         }
 
         self.assets.remove(wrong);
         self.findings.remove(wrong);
-        self.change(right, |balance| balance.fills = balance.fills.plus(fills));
+        self.change(right, |balance| {
+            balance.fills = balance.fills.plus(fills);
+            balance.unrounded_fills += unrounded_fills;
+        });
     }
 
     /// Applies an entry. `serial` is that of its command, and becomes the id of a new finding.
@@ -190,10 +200,16 @@ impl Balances {
         hasher.i64(*opened_ms).u64((*is_provisional).into());
         hasher.u64(assets.len() as u64).u64(findings.len() as u64).u64(transfers.len() as u64);
 
-        for (asset, Balance { opening, fills, fees, transfers, adjustments, actual }) in assets {
+        for (asset, balance) in assets {
+            let Balance { opening, fills, fees, transfers, adjustments, actual, unrounded_fills } = balance;
             hasher.bytes(asset.as_str().as_bytes());
             for total in [opening, fills, fees, transfers, adjustments, actual] {
                 total.feed(hasher);
+            }
+
+            // A balance from before this field existed keeps its digest.
+            if *unrounded_fills > 0 {
+                hasher.bytes(b"unrounded fills").u64(*unrounded_fills);
             }
         }
 

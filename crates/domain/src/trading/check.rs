@@ -19,6 +19,7 @@ use crate::trading::total::Total;
 use crate::trading::venue::Valuation;
 use crate::{AccountId, LeaseName, Token, level};
 
+mod amount;
 mod limits;
 mod objections;
 mod request;
@@ -38,6 +39,11 @@ impl DeskView<'_> {
     /// Checks a new order.
     pub fn submit(&self, intent: &Intent, request: &CheckContext<'_>) -> Checked {
         self.check_order(intent, Overlap::None, request)
+    }
+
+    /// Checks a leg of a new OCO list.
+    pub(crate) fn submit_leg(&self, leg: &Intent, other: &Intent, request: &CheckContext<'_>) -> Checked {
+        self.check_order(leg, Overlap::Leg { other_terms: other.terms() }, request)
     }
 
     /// Checks an order together with the cancel of the one that it replaces.
@@ -110,7 +116,7 @@ impl DeskView<'_> {
 
         // The name of the lease is a permitted one, so only its token is left to check.
         let mut reasons = Vec::from_iter(check_lease(lease, lease, token, request));
-        if self.trading.account_mode(account) == Some(Mode::Halted) {
+        if self.trading.account_mode(account, self.level) == Some(Mode::Halted) {
             reasons.push(Reason::Mode(Scope::Account, Mode::Halted));
         }
         reasons
@@ -151,7 +157,7 @@ impl DeskView<'_> {
         reasons
     }
 
-    /// Runs every check of an order. `overlap` is how it counts beside the order that it replaces, if there is one.
+    /// Runs every check of an order. `overlap` is how it counts beside the order that it replaces, or its other leg.
     fn check_order(&self, intent: &Intent, overlap: Overlap, request: &CheckContext<'_>) -> Checked {
         let (records, name_faults) = self.records(intent);
         let class = self.classify(intent, overlap.added_quantity(intent.quantity.into()));

@@ -105,7 +105,7 @@ impl Counters {
 
     /// Counts a fill or a bust, or takes one back.
     pub(crate) fn count(&mut self, configuration: &Configuration, change: &ExecutionChange) {
-        let ExecutionChange { execution, is_bust, is_undone } = change;
+        let ExecutionChange { execution, is_bust, is_undone, .. } = change;
         match (is_bust, is_undone) {
             (false, false) => self.fill(configuration, execution),
             (false, true) => self.unfill(configuration, execution),

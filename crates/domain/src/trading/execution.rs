@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 
 use planted::Bug;
 
+use crate::limits::BALANCE_UNIT;
 use crate::orders::booking::Booking;
 use crate::orders::fill::{Commission, Fill, FillKey};
 use crate::orders::fills::{Fills, Layout};
@@ -32,6 +33,8 @@ pub struct Execution {
 #[derive(Clone, Debug)]
 pub struct ExecutionChange {
     pub execution: Execution,
+    /// Amount that the venue has booked in the quote asset, if it has reported one.
+    pub quote_quantity: Option<Decimal>,
     /// Whether the execution reverses a trade.
     pub is_bust: bool,
     /// Whether the execution was counted before, and is taken back now.
@@ -74,10 +77,13 @@ impl ExecutionChange {
 
     /// Returns the change by one fill of an order; `None` while the side of the order is unknown.
     pub fn of_fill(order: &Order, fill: &Fill) -> Option<Self> {
-        let Fill { quantity, price, is_bust, commission, .. } = fill.clone();
-        let execution =
-            Execution { key: order.position_key(), side: order.side()?, quantity, price, commission };
-        Some(Self { execution, is_bust, is_undone: false })
+        Some(Self::new(order, order.side()?, fill.clone()))
+    }
+
+    fn new(order: &Order, side: Side, fill: Fill) -> Self {
+        let Fill { quantity, price, quote_quantity, is_bust, commission, .. } = fill;
+        let execution = Execution { key: order.position_key(), side, quantity, price, commission };
+        Self { execution, quote_quantity, is_bust, is_undone: false }
     }
 
     /// Returns the change of the position before fees.
@@ -85,11 +91,14 @@ impl ExecutionChange {
         self.signed(self.execution.bought())
     }
 
-    /// Returns the amount that is paid in the quote asset before fees; below zero it is received.
+    /// Returns quantity × price, as it is paid before fees; below zero it is received.
     pub fn cost(&self) -> Total {
-        let Execution { side, quantity, price, .. } = &self.execution;
-        let notional = Total::from(*quantity).times(*price);
-        self.signed(if *side == Side::Buy { notional } else { notional.negated() })
+        self.paid(Total::from(self.execution.quantity).times(self.execution.price))
+    }
+
+    /// Returns whether the venue has rounded the cost, and has not reported the result yet.
+    pub fn is_unrounded(&self) -> bool {
+        self.quote_quantity.is_none() && !self.cost().decimal().is_multiple_of(BALANCE_UNIT)
     }
 
     /// Returns the asset of the fee, and the change of the fees paid in it.
@@ -108,7 +117,14 @@ impl ExecutionChange {
 
     /// Returns the changes of the base and of the quote asset, before fees.
     pub fn flows<'a>(&self, instrument: &'a Instrument) -> [(&'a Asset, Total); 2] {
-        [(&instrument.base, self.bought()), (&instrument.quote, self.cost().negated())]
+        let reported = self.quote_quantity.filter(|_| !planted::is_active(Bug::QuoteAmountIgnored));
+        let paid = reported.map_or_else(|| self.cost(), |amount| self.paid(amount.into()));
+        [(&instrument.base, self.bought()), (&instrument.quote, paid.negated())]
+    }
+
+    /// Returns an amount of the quote asset with its sign: above zero it is paid.
+    fn paid(&self, amount: Total) -> Total {
+        self.signed(if self.execution.side == Side::Buy { amount } else { amount.negated() })
     }
 
     /// Negates an amount for a bust, and for an execution that is taken back. A bust that is taken back counts like a fill.
@@ -162,10 +178,6 @@ impl<'a> Executions<'a> {
     /// Returns the booking and the fills among `keys` that `other` does not have with the same values.
     fn missing_from(&self, other: &Self, keys: &BTreeSet<&FillKey>) -> Vec<ExecutionChange> {
         let Some((order, side)) = self.order else { return Vec::new() };
-        let change = |quantity, price, commission, is_bust| {
-            let execution = Execution { key: order.position_key(), side, quantity, price, commission };
-            ExecutionChange { execution, is_bust, is_undone: false }
-        };
 
         // On another side, even a fill with equal values is another execution.
         let has_other_side = self.side() != other.side();
@@ -174,7 +186,7 @@ impl<'a> Executions<'a> {
         for key in keys {
             let Some(fill) = self.get(key) else { continue };
             if has_other_side || other.get(key).as_ref() != Some(&fill) {
-                changes.push(change(fill.quantity, fill.price, fill.commission, fill.is_bust));
+                changes.push(ExecutionChange::new(order, side, fill));
             }
         }
 
@@ -182,7 +194,14 @@ impl<'a> Executions<'a> {
             && (has_other_side || self.booking != other.booking)
         {
             let is_bust = !booking.quantity.is_positive();
-            changes.push(change(booking.quantity.absolute(), booking.price, None, is_bust));
+            let execution = Execution {
+                key: order.position_key(),
+                side,
+                quantity: booking.quantity.absolute(),
+                price: booking.price,
+                commission: None,
+            };
+            changes.push(ExecutionChange { execution, quote_quantity: None, is_bust, is_undone: false });
         }
         changes
     }

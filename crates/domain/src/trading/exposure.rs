@@ -4,8 +4,8 @@
 //! removes an order as it was before a change, and adds it as it is after the change. It must never remove an open order that was
 //! not added: that panics, which ends the process.
 //!
-//! A *chain* is an order with its conditional replacements, of which the venue fills at most one. The *terms* of an order are a
-//! hash that identical orders share.
+//! *Alternatives* are orders of which the venue fills at most one: the legs of an OCO list, and an order with its conditional
+//! replacements. They count with the greatest of them. The *terms* of an order are a hash that identical orders share.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,6 +29,8 @@ pub struct OrderExposure<'a> {
     pub is_open: bool,
     /// Valuation from its authorisation. `None`: it has none, and no notional.
     pub valuation: Option<&'a Valuation>,
+    /// Notional of an order by amount: the part of the amount that `remaining` stands for.
+    pub amount: Option<Decimal>,
 }
 
 /// Sum of open orders.
@@ -50,8 +52,8 @@ pub struct Exposures {
     restored: BTreeMap<LimitKey, OpenTotals>,
     /// Remaining quantities of the orders on one side of which only one can be filled.
     alternatives: Greatest<(PositionKey, Side, Alternatives)>,
-    /// Notionals of the orders of each chain of replacements.
-    chain_notionals: Greatest<(OrderId, Asset)>,
+    /// Notionals of the cluster's own alternatives, by the first of them.
+    alternative_notionals: Greatest<(OrderId, Asset)>,
     /// Fills that bots have reported beyond their authorisations, and that nothing confirms. No row counts orders.
     unauthorized: BTreeMap<PositionKey, OpenTotals>,
     notional: BTreeMap<(LimitKey, Asset), Total>,
@@ -62,10 +64,10 @@ pub struct Exposures {
 /// Orders of which the venue fills at most one.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum Alternatives {
-    /// Legs of an order list, such as an OCO.
-    List(VenueOrderId),
-    /// Conditional replacements of one another, by the first of them.
-    Chain(OrderId),
+    /// Legs of an external order list.
+    External(VenueOrderId),
+    /// Orders of the cluster, by the first of them.
+    Own(OrderId),
 }
 
 /// Groups of amounts, each of which counts with its greatest.
@@ -119,18 +121,18 @@ impl Exposures {
 
         // An order that has alternatives counts only with the amount by which it changes the greatest of them.
         if let Some(list) = order.list() {
-            let group = (exposure.key.clone(), exposure.side, Alternatives::List(list.clone()));
+            let group = (exposure.key.clone(), exposure.side, Alternatives::External(list.clone()));
             quantity = self.alternatives.change(group, order.id, quantity, change);
             notional =
                 exposure.valuation.map_or(Total::ZERO, |valuation| valuation.notional(quantity.decimal()));
-        } else if let Some(chain) = &order.chain {
-            let group = (exposure.key.clone(), exposure.side, Alternatives::Chain(chain.first));
+        } else if let Some(first) = order.first_alternative() {
+            let group = (exposure.key.clone(), exposure.side, Alternatives::Own(first));
             quantity = self.alternatives.change(group, order.id, quantity, change);
 
-            // A replacement can have another price, so the greatest notional need not be that of the greatest quantity.
+            // Alternatives can have different prices, so the greatest notional need not be that of the greatest quantity.
             if let Some(valuation) = exposure.valuation {
-                let group = (chain.first, valuation.quote.clone());
-                notional = self.chain_notionals.change(group, order.id, notional, change);
+                let group = (first, valuation.quote.clone());
+                notional = self.alternative_notionals.change(group, order.id, notional, change);
             }
         }
 
@@ -167,16 +169,18 @@ impl Exposures {
         self.unauthorized.get(key).copied().unwrap_or_default()
     }
 
-    /// Returns the quantity and the notional with which an order counts together with the other orders of its chain.
-    pub(crate) fn with_chain(&self, order: &Order) -> Option<(Total, Total)> {
+    /// Returns the quantity and the notional with which an order counts together with its alternatives.
+    pub(crate) fn with_alternatives(&self, order: &Order) -> Option<(Total, Total)> {
         let exposure = order.exposure()?;
-        let Some(chain) = &order.chain else { return Some((exposure.remaining.into(), exposure.notional())) };
+        let Some(first) = order.first_alternative() else {
+            return Some((exposure.remaining.into(), exposure.notional()));
+        };
 
         let notional = match exposure.valuation {
-            Some(valuation) => self.chain_notionals.of(&(chain.first, valuation.quote.clone())),
+            Some(valuation) => self.alternative_notionals.of(&(first, valuation.quote.clone())),
             None => Total::ZERO,
         };
-        let quantity = self.alternatives.of(&(exposure.key, exposure.side, Alternatives::Chain(chain.first)));
+        let quantity = self.alternatives.of(&(exposure.key, exposure.side, Alternatives::Own(first)));
         Some((quantity, notional))
     }
 
@@ -218,7 +222,10 @@ impl Exposures {
 
 impl OrderExposure<'_> {
     pub fn notional(&self) -> Total {
-        self.valuation.map_or(Total::ZERO, |valuation| valuation.notional(self.remaining))
+        match self.amount {
+            Some(amount) => amount.into(),
+            None => self.valuation.map_or(Total::ZERO, |valuation| valuation.notional(self.remaining)),
+        }
     }
 }
 
@@ -326,6 +333,7 @@ mod tests {
             remaining: decimal(remaining),
             is_open: true,
             valuation,
+            amount: None,
         };
         let mut exposures = Exposures::default();
         let orders = [

@@ -26,7 +26,7 @@ pub struct MassCancel {
     pub filled: u64,
     /// Orders that were not sent, were rejected, or are proven absent.
     pub never_placed: u64,
-    /// Protective stops that stay, as long as they fit their positions.
+    /// Protective stops that stay, as long as they fit their positions. The stop leg of an OCO list keeps the whole list.
     pub kept_stops: BTreeSet<OrderId>,
     /// Number of protective stops among the orders to cancel.
     pub canceled_stops: u64,

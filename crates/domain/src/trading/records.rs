@@ -24,7 +24,7 @@ use crate::trading::reconciled::{Reconciled, gateway_venue};
 use crate::trading::reserve::Reserves;
 use crate::trading::scope::{PositionKey, Subject};
 use crate::trading::switch::{SwitchNote, Switches};
-use crate::{AccountId, Decimal, Digest, LogTime, StrategyId, Symbol, VenueId};
+use crate::{AccountId, Asset, Decimal, Digest, FeatureLevel, LogTime, StrategyId, Symbol, VenueId, level};
 
 /// Trading records. The sums of open orders are not among them: they follow from the orders.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -152,16 +152,26 @@ impl Trading {
     }
 
     /// Returns the mode to which a finding restricts an account by its `on_difference`, with the block that names the finding.
-    pub fn difference_stop(&self, account: &AccountId) -> Option<(Mode, TradingBlock)> {
-        let (asset, finding) = self.balances.get(account)?.findings.first_key_value()?;
+    pub fn difference_stop(&self, account: &AccountId, level: FeatureLevel) -> Option<(Mode, TradingBlock)> {
         let mode = match self.configuration.account(account)?.on_difference {
             OnDifference::Warn => return None,
             OnDifference::ReduceOnly => Mode::ReduceOnly,
             OnDifference::CancelOnly => Mode::CancelOnly,
         };
 
+        let stops =
+            |asset| level < level::FOREIGN_ASSETS_STOP_NOTHING || self.is_traded_asset(account, asset);
+        let (asset, finding) = self.balances.get(account)?.findings.iter().find(|(asset, _)| stops(asset))?;
+
         let detail = format!("finding {} in {asset}; on_difference is {mode}", finding.id);
         Some((mode, TradingBlock::new(BlockCause::Difference, &detail)))
+    }
+
+    /// Returns whether an asset is in a symbol of the desk, or the account has paid fees in it. No order changes any other.
+    fn is_traded_asset(&self, account: &AccountId, asset: &Asset) -> bool {
+        let has_fees = self.balances.get(account).is_some_and(|balances| !balances.of(asset).fees.is_zero());
+        let Some(venue) = self.configuration.venue_of(account) else { return has_fees };
+        has_fees || venue.symbols.values().any(|instrument| !instrument.is_third_asset(asset))
     }
 
     /// Returns the block of a whole gateway account.
@@ -179,12 +189,12 @@ impl Trading {
 
     /// Returns the trading mode that holds for an account: the strictest of the modes that cover it, and at least cancel-only while
     /// a kill switch does. Returns `None` for an account that is not configured.
-    pub fn account_mode(&self, account: &AccountId) -> Option<Mode> {
+    pub fn account_mode(&self, account: &AccountId, level: FeatureLevel) -> Option<Mode> {
         let venue = &self.configuration.account(account)?.venue;
         let covering = [Subject::All, Subject::Venue(venue.clone()), Subject::Account(account.clone())];
 
         // A greater mode is a stricter one.
-        let mut strictest = self.difference_stop(account).map_or(Mode::Normal, |(mode, _)| mode);
+        let mut strictest = self.difference_stop(account, level).map_or(Mode::Normal, |(mode, _)| mode);
         for subject in &covering {
             strictest = strictest.max(self.switches.mode(subject));
             if self.switches.kills.contains_key(subject) {

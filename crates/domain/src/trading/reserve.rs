@@ -22,13 +22,13 @@ pub struct Reserves {
 }
 
 impl Reserves {
-    pub(crate) fn has_room_for_order(&self, owner: &Owner, class: Class) -> bool {
+    pub(crate) fn has_room_for_orders(&self, owner: &Owner, class: Class, count: usize) -> bool {
         let used = self.orders.get(owner).map_or(0, BTreeSet::len);
-        (used as u64) < share(RESERVED_ORDERS_MAX, class)
+        (used + count) as u64 <= share(RESERVED_ORDERS_MAX, class)
     }
 
-    pub(crate) fn has_room_for_key(&self, strategy: &StrategyId, class: Class) -> bool {
-        self.keys.get(strategy).copied().unwrap_or_default() < share(RESERVED_KEYS_MAX, class)
+    pub(crate) fn has_room_for_keys(&self, strategy: &StrategyId, class: Class, count: usize) -> bool {
+        self.keys.get(strategy).copied().unwrap_or_default() + count as u64 <= share(RESERVED_KEYS_MAX, class)
     }
 
     /// Frees the place of an order, if it has one.

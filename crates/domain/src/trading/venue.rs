@@ -122,6 +122,14 @@ impl Instrument {
             reject(Field::OrderType, Fault::NotOfThisVenue);
         }
 
+        // The venue chooses the quantity of an order by amount, within its own rules.
+        if let Some(amount) = intent.options.quote_quantity {
+            if amount < self.notional_min {
+                reject(Field::Notional, Fault::BelowMinimum { minimum: self.notional_min });
+            }
+            return faults;
+        }
+
         let numbers = [
             (Field::Quantity, Some(intent.quantity), self.step),
             (Field::Price, intent.price, self.tick),

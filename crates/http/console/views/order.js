@@ -29,6 +29,7 @@ function terms(it) {
     ["Type", [it.type, it.time_in_force].join(" ")],
     ["Price", decimal(it.price)],
     ["Stop price", decimal(it.stop_price)],
+    ...options(it),
     ["Filled", decimal(it.filled_quantity)],
     ["Average price", decimal(it.average_price)],
     ["Fees", fees.join(", ") || NONE],
@@ -41,6 +42,29 @@ function terms(it) {
     ["Exchange's id", printable(it.venue_order_id)],
     ["Reason", printable(it.reason)],
   ]);
+}
+
+/**
+ * Lists the rare terms that an order has.
+ * @param {Order} shown
+ * @returns {Parameters<typeof facts>[0]}
+ */
+function options(shown) {
+  const link = (/** @type {number | null} */ id) => id && h("a", { href: address("order", { id: String(id) }) }, `Order ${id}`);
+  const leg = shown.list_id === shown.order_id ? "stop" : "target";
+
+  /** @type {Parameters<typeof facts>[0]} */
+  const rows = [
+    ["Amount to spend", shown.quote_quantity && decimal(shown.quote_quantity)],
+    ["Trails by", shown.trailing_delta_bps && `${shown.trailing_delta_bps} bps`],
+    ["OCO list", shown.list_name && `${shown.list_name}, ${leg} leg`],
+    ["Other leg", link(shown.other_leg_id)],
+    ["Replaces", link(shown.replaced_id)],
+    ["Self-trade prevention", shown.self_trade_prevention],
+    ["Exchange's strategy id", shown.venue_strategy_id?.toString()],
+    ["Exchange's strategy type", shown.venue_strategy_type?.toString()],
+  ];
+  return rows.filter(([, value]) => value);
 }
 
 /**

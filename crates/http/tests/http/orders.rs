@@ -49,6 +49,13 @@ async fn order_has_documented_json() {
     assert!(client.as_str().unwrap().starts_with('q'));
     let at = json["updated_at"].take();
     assert!(at.as_str().is_some_and(|at| at.starts_with("2026-09-21T") && at.ends_with('Z')), "{at}");
+    for unset in
+        "trailing_delta_bps self_trade_prevention venue_strategy_id venue_strategy_type quote_quantity \
+                  list_id list_name other_leg_id replaced_id"
+            .split(' ')
+    {
+        assert_eq!(json.as_object_mut().unwrap().remove(unset), Some(json!(null)), "{unset}");
+    }
     let expected = json!({
         "order_id": serial, "key": "k1", "client_order_id": null, "venue": "sim", "account": "bots",
         "strategy": "mm", "algorithm": "maker", "trader": "ann", "symbol": "BTCUSDT", "side": "BUY",

@@ -273,8 +273,15 @@ impl OrderMessage {
             let key = FillKey { trade: parse("0")?, venue_order_id: venue_order_id.clone() };
             let quantity = self.executed()?;
             let price = positive(&self.price)?.unwrap_or(Decimal::ONE);
-            let fill =
-                Fill { quantity, price, is_bust: false, commission: None, maker: None, venue_ms: None };
+            let fill = Fill {
+                quantity,
+                price,
+                quote_quantity: None,
+                is_bust: false,
+                commission: None,
+                maker: None,
+                venue_ms: None,
+            };
             reports.push(self.report(account, Fact::Trades(vec![(key, fill)]))?);
         }
 
@@ -425,7 +432,18 @@ impl OrderFill {
         let commission = commission(&self.commission, &self.commission_asset)?;
         let quantity = parse(&self.qty)?;
         let price = parse(&self.price)?;
-        Ok((key, Fill { quantity, price, is_bust: false, commission, maker: None, venue_ms: None }))
+        Ok((
+            key,
+            Fill {
+                quantity,
+                price,
+                quote_quantity: None,
+                is_bust: false,
+                commission,
+                maker: None,
+                venue_ms: None,
+            },
+        ))
     }
 }
 
@@ -455,6 +473,7 @@ impl TradeMessage {
         let fill = Fill {
             quantity: parse(&self.qty)?,
             price: parse(&self.price)?,
+            quote_quantity: None,
             is_bust: false,
             commission: commission(&self.commission, &self.commission_asset)?,
             maker: Some(self.is_maker),

@@ -113,6 +113,7 @@ fn intent(price: &str) -> Intent {
         price: Some(name(price)),
         stop_price: None,
         reduce_only: false,
+        options: Default::default(),
         lease: LeaseName::new("l").expect("it is well formed"),
         token: Token::from_u64(1).expect("it is well formed"),
     }

@@ -3,6 +3,8 @@
 
 pub mod answer;
 mod fills;
+mod oco;
+mod options;
 pub mod reason;
 pub mod report;
 pub mod request;

@@ -16,7 +16,7 @@ use crate::{DecodeError, log};
 alike! {
     Field as OrderField {
         Key, Account, Strategy, Symbol, OrderType, TimeInForce, Quantity, Price, StopPrice, Notional, ReduceOnly, Order,
-        Cumulative, Trades, Commission
+        Cumulative, Trades, Commission, TrailingDelta, QuoteQuantity
     }
     Scope as SwitchScope { All, Venue, Account, Strategy, Trader, Symbol }
     Mode as TradingMode { Normal, ReduceOnly, CancelOnly, Halted }
@@ -183,6 +183,9 @@ impl From<&Fault> for FaultKind {
             Fault::NotOfThisVenue => Self::NotOfThisVenue(PLAIN),
             Fault::WouldNotReduce => Self::WouldNotReduce(PLAIN),
             Fault::NotAsReplaced => Self::NotAsReplaced(PLAIN),
+            Fault::OnlyForBuys => Self::OnlyForBuys(PLAIN),
+            Fault::NotOfThisLeg => Self::NotOfThisLeg(PLAIN),
+            Fault::AsOtherLeg => Self::AsOtherLeg(PLAIN),
         }
     }
 }
@@ -207,6 +210,9 @@ impl TryFrom<FaultKind> for Fault {
             FaultKind::NotOfThisVenue(PLAIN) => Self::NotOfThisVenue,
             FaultKind::WouldNotReduce(PLAIN) => Self::WouldNotReduce,
             FaultKind::NotAsReplaced(PLAIN) => Self::NotAsReplaced,
+            FaultKind::OnlyForBuys(PLAIN) => Self::OnlyForBuys,
+            FaultKind::NotOfThisLeg(PLAIN) => Self::NotOfThisLeg,
+            FaultKind::AsOtherLeg(PLAIN) => Self::AsOtherLeg,
         })
     }
 }

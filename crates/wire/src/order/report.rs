@@ -212,7 +212,7 @@ impl TryFrom<log::Terms> for Terms {
 
 pub(crate) fn trade(key: &FillKey, fill: &Fill) -> log::Trade {
     let FillKey { trade, venue_order_id } = key;
-    let Fill { quantity, price, is_bust, commission, maker, venue_ms } = fill;
+    let Fill { quantity, price, quote_quantity, is_bust, commission, maker, venue_ms } = fill;
     let commission = commission.as_ref().map(|Commission { amount, asset }| log::Commission {
         amount: decimal_text(amount),
         asset: asset.as_str().into(),
@@ -222,6 +222,7 @@ pub(crate) fn trade(key: &FillKey, fill: &Fill) -> log::Trade {
         venue_order_id: venue_order_id.as_str().into(),
         quantity: decimal_text(quantity),
         price: decimal_text(price),
+        quote_quantity: quote_quantity.as_ref().map(decimal_text),
         is_bust: *is_bust,
         commission,
         maker: *maker,
@@ -230,7 +231,17 @@ pub(crate) fn trade(key: &FillKey, fill: &Fill) -> log::Trade {
 }
 
 pub(crate) fn trade_of(trade: log::Trade) -> Result<(FillKey, Fill), DecodeError> {
-    let log::Trade { trade, venue_order_id, quantity, price, is_bust, commission, maker, venue_ms } = trade;
+    let log::Trade {
+        trade,
+        venue_order_id,
+        quantity,
+        price,
+        quote_quantity,
+        is_bust,
+        commission,
+        maker,
+        venue_ms,
+    } = trade;
     let key = FillKey {
         trade: parse_stored("Trade.trade", &trade)?,
         venue_order_id: parse_stored("Trade.venue_order_id", &venue_order_id)?,
@@ -244,6 +255,7 @@ pub(crate) fn trade_of(trade: log::Trade) -> Result<(FillKey, Fill), DecodeError
     let fill = Fill {
         quantity: decimal_of("Trade.quantity", &quantity)?,
         price: decimal_of("Trade.price", &price)?,
+        quote_quantity: decimal_option_of("Trade.quote_quantity", quote_quantity)?,
         is_bust,
         commission: commission.transpose()?,
         maker,

@@ -39,6 +39,7 @@ impl From<&Intent> for log::Intent {
             reduce_only,
             lease,
             token,
+            options,
         } = intent;
         Self {
             key: key.as_str().into(),
@@ -56,6 +57,7 @@ impl From<&Intent> for log::Intent {
             reduce_only: *reduce_only,
             lease: lease.as_str().into(),
             token: token.as_u64(),
+            options: (!options.is_empty()).then(|| options.into()),
         }
     }
 }
@@ -80,6 +82,7 @@ impl TryFrom<log::Intent> for Intent {
             reduce_only,
             lease,
             token,
+            options,
         } = intent;
         Ok(Self {
             key: parse_stored("Intent.key", &key)?,
@@ -97,6 +100,7 @@ impl TryFrom<log::Intent> for Intent {
             reduce_only,
             lease: lease_name_of("Intent.lease", &lease)?,
             token: token_of("Intent.token", token)?,
+            options: options.map(TryInto::try_into).transpose()?.unwrap_or_default(),
         })
     }
 }

@@ -4,6 +4,7 @@
 
 use domain::orders::evidence::{CancelEvidence, Ends, Evidence};
 use domain::orders::fills::JoinedFills;
+use domain::orders::oco::Oco;
 use domain::orders::order::{Authorization, Chain, Denial, Order, Origin};
 use domain::orders::report::{Terms, Text};
 use domain::orders::tombstone::{StrategyKey, Tombstone, Watermark};
@@ -33,6 +34,7 @@ impl From<&Order> for log::OrderRow {
             denial,
             cancels,
             chain,
+            oco,
             venue,
             hints,
             joined_fills: _,
@@ -67,6 +69,7 @@ impl From<&Order> for log::OrderRow {
                 first: first.0.0,
                 replaces: replaces.map(|order| order.0.0),
             }),
+            oco: oco.map(|oco| oco.stop.0.0),
             venue: said(venue),
             hints: said(hints),
             presence: log::Presence::from(*presence).into(),
@@ -95,6 +98,7 @@ impl TryFrom<log::OrderRow> for Order {
             denial,
             cancels,
             chain,
+            oco,
             venue,
             hints,
             presence,
@@ -128,6 +132,7 @@ impl TryFrom<log::OrderRow> for Order {
             chain: chain.map(|log::Chain { first, replaces }| {
                 Box::new(Chain { first: order_of(first), replaces: replaces.map(order_of) })
             }),
+            oco: oco.map(|stop| Oco { stop: order_of(stop) }),
             venue: evidence(venue)?.unwrap_or_default(),
             hints: evidence(hints)?.unwrap_or_default(),
             joined_fills: JoinedFills::default(),

@@ -67,6 +67,7 @@ pub(super) fn balances_row((account, balances): (&AccountId, &Balances)) -> log:
         transfers: it.transfers.to_string(),
         adjustments: it.adjustments.to_string(),
         actual: it.actual.to_string(),
+        unrounded_fills: it.unrounded_fills,
     };
     let finding = |(asset, it): (&Asset, &Finding)| row::Finding {
         asset: asset.to_string(),
@@ -93,6 +94,7 @@ pub(super) fn balances_of(row: log::BalancesRow) -> Result<(AccountId, Balances)
             transfers: parse_stored("Balance.transfers", &it.transfers)?,
             adjustments: parse_stored("Balance.adjustments", &it.adjustments)?,
             actual: parse_stored("Balance.actual", &it.actual)?,
+            unrounded_fills: it.unrounded_fills,
         };
         Ok((parse_stored("Balance.asset", &it.asset)?, balance))
     });

@@ -70,6 +70,7 @@ pub(crate) fn intent() -> Intent {
         price: Some(number("20")),
         stop_price: Some(number("21")),
         reduce_only: true,
+        options: Default::default(),
         lease: lease(),
         token: Token::from_u64(9).expect("small"),
     }
@@ -94,6 +95,7 @@ pub(crate) fn trade() -> (FillKey, Fill) {
     let fill = Fill {
         quantity: number("0.5"),
         price: number("20"),
+        quote_quantity: None,
         is_bust: true,
         commission: Some(Commission { amount: number("-0.01"), asset: name("BNB") }),
         maker: Some(false),
@@ -134,6 +136,7 @@ pub(crate) fn order() -> Order {
     Order {
         id: OrderId(Serial(3)),
         origin: Origin::Intent(Box::new(intent())),
+        oco: None,
         authorization: Some(Authorization {
             serial: Serial(4),
             term: 2,

@@ -138,7 +138,7 @@ fn reasons() -> Vec<Reason> {
         Fault::WouldNotReduce,
         Fault::NotAsReplaced,
     ];
-    let fields = Field::ALL.into_iter().filter(|field| *field != Field::Commission);
+    let fields = Field::ALL.into_iter().filter(|field| *field < Field::Commission);
     let mut reasons: Vec<Reason> = fields.map(Reason::Unknown).collect();
     reasons.extend(faults.map(|fault| Reason::Invalid(Field::Price, fault)));
     reasons.extend(Scope::ALL.map(Reason::Killed));

@@ -73,6 +73,7 @@ fn many_fills() -> Fills {
         let fill = Fill {
             quantity: number(),
             price: number(),
+            quote_quantity: None,
             is_bust: true,
             commission: Some(Commission { amount: number(), asset: desk::name(&"A".repeat(64)) }),
             maker: Some(true),

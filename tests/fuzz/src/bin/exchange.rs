@@ -241,6 +241,7 @@ fn placement() -> Placement {
         price: None,
         stop_price: None,
         reduce_only: false,
+        options: Default::default(),
         lease: LeaseName::new("l").expect("a valid name"),
         token: Token::from_u64(1).expect("a valid token"),
     };

@@ -39,7 +39,7 @@ impl DeskView<'_> {
             objections.add_size(limits, reason);
         }
 
-        objections.add(Control::DuplicateWindow, self.check_duplicate(intent, now));
+        objections.add(Control::DuplicateWindow, self.check_duplicate(intent, overlap, now));
     }
 
     /// Returns a reason for each rate limit that has no room for `messages` more, with the time after which it has.
@@ -59,8 +59,15 @@ impl DeskView<'_> {
     }
 
     /// Returns a reason for each duplicate window within which an identical order was authorised.
-    fn check_duplicate(&self, intent: &Intent, now: LogTime) -> Vec<Reason> {
-        let Some(last) = self.exposures.last_authorised(intent.terms()) else { return Vec::new() };
+    fn check_duplicate(&self, intent: &Intent, overlap: Overlap, now: LogTime) -> Vec<Reason> {
+        let mut last = self.exposures.last_authorised(intent.terms());
+
+        // A list is a duplicate only with both legs: a position is often sold at several targets, with one stop price.
+        if let Overlap::Leg { other_terms } = overlap {
+            last = last.min(self.exposures.last_authorised(other_terms));
+        }
+
+        let Some(last) = last else { return Vec::new() };
         let age_ms = now.as_ns().saturating_sub(last.as_ns()) / 1_000_000;
 
         let mut reasons = Vec::new();
@@ -88,7 +95,8 @@ impl DeskView<'_> {
         let valuation = valuation(intent, instrument, market.map(|market| market.price));
         let reference = collar_reference(intent, market);
 
-        let mut lacks_price = false;
+        // Only an order by amount can lack its quantity.
+        let mut lacks_price = !intent.quantity.is_positive();
         for (key, limits) in self.limits(intent) {
             let scope = key.scope();
             let too_large = exceeded(Limit::Quantity, scope, limits.quantity_max, intent.quantity.into());
@@ -132,7 +140,8 @@ impl DeskView<'_> {
         objections: &mut Objections,
     ) {
         let scope = key.scope();
-        let notional = valuation.notional(intent.quantity);
+        let notional =
+            intent.options.quote_quantity.map_or_else(|| valuation.notional(intent.quantity), Total::from);
         let daily = self.daily_notional(key, &valuation.quote).plus(overlap.added_notional(notional));
 
         objections.add_size(limits, exceeded(Limit::Notional, scope, limits.notional_max, notional));
@@ -194,36 +203,44 @@ impl DeskView<'_> {
     }
 
     /// Returns each set of limits that covers an order, with the key of its counters.
-    fn limits(&self, intent: &Intent) -> impl Iterator<Item = (LimitKey, &Limits)> {
+    pub(super) fn limits(&self, intent: &Intent) -> impl Iterator<Item = (LimitKey, &Limits)> {
         let keys = LimitKey::all(&intent.account, Some(&intent.strategy), &intent.symbol);
         keys.into_iter().filter_map(|key| self.trading.configuration.limits(&key).map(|limits| (key, limits)))
     }
 }
 
 /// Returns the valuation of an order: the most that it may cost. A buy costs at most its own price, and a post-only order is
-/// filled at its own price. Any other order may be filled for more, and is valued at the greatest of its price, its stop price
-/// and the market price. Returns `None` if there is no price to value it by.
+/// filled at its own price. Any other order may be filled for more, and is valued at the greatest of its price, its stop price,
+/// its trigger price and the market price. Returns `None` if there is no price to value it by.
 fn valuation(intent: &Intent, instrument: &Instrument, market: Option<Decimal>) -> Option<Valuation> {
     let Intent { side, order_type, price, stop_price, .. } = intent;
+    if let Some(amount) = intent.options.quote_quantity {
+        let units = intent.quantity.times(instrument.contract_size)?;
+        return Some(instrument.valuation(amount.divided_by(units)?));
+    }
+
     let is_capped = *side == Side::Buy || *order_type == OrderType::LimitMaker;
 
-    // A stop order needs its stop price, and any other the market price. The remaining prices count if they are known.
+    // A stop order needs its trigger price, and any other the market price. The remaining prices count if they are known.
     let price = match *price {
         Some(price) if is_capped => price,
-        _ if order_type.has_stop() => [Some((*stop_price)?), *price, market].into_iter().flatten().max()?,
+        _ if order_type.has_stop() => {
+            [Some(intent.trigger_price(market)?), *stop_price, *price, market].into_iter().flatten().max()?
+        }
         _ => [Some(market?), *price].into_iter().flatten().max()?,
     };
     Some(instrument.valuation(price))
 }
 
-/// Returns the price that the collar is measured from: the stop price of a stop order, because the market will be there when it
+/// Returns the price that the collar is measured from: the trigger price of a stop order, because the market will be there when it
 /// triggers, or else the market price.
 fn collar_reference(intent: &Intent, market: Option<ReferencePrice>) -> Option<ReferencePrice> {
     if !intent.order_type.has_stop() {
         return market;
     }
 
-    Some(ReferencePrice { price: intent.stop_price?, source: PriceSource::Stop, age_ms: None })
+    let price = intent.trigger_price(market.map(|market| market.price))?;
+    Some(ReferencePrice { price, source: PriceSource::Stop, age_ms: None })
 }
 
 /// Returns a reason if the price is outside the collar. A bound that is too large for a decimal rejects nothing.

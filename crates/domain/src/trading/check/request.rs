@@ -31,15 +31,17 @@ pub struct CheckedCancel<'a> {
     pub token: Token,
 }
 
-/// Rule by which an order counts towards limits beside the one that it replaces.
+/// Rule by which an order counts towards limits beside the one that it replaces, or beside the other leg of its list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Overlap {
     /// No other order is at the exchange: this one is new, or replaces a held one.
     None,
+    /// The order is a leg of a new OCO list. Each leg is checked without the other, so the greater one counts.
+    Leg { other_terms: u128 },
     /// Both can be filled, so both count.
     Both,
     /// The exchange places the new order only if the old one has no fills, so the greater one counts. The fields are those of
-    /// the greatest open order in the chain of the old one.
+    /// the greatest among the old order and its alternatives.
     Greater { quantity: Total, notional: Total },
 }
 
@@ -47,7 +49,7 @@ impl Overlap {
     /// Returns the part of a new order's quantity that the open orders do not contain yet.
     pub fn added_quantity(self, new: Total) -> Total {
         match self {
-            Self::None | Self::Both => new,
+            Self::None | Self::Leg { .. } | Self::Both => new,
             Self::Greater { quantity, .. } => new.minus(quantity).max(Total::ZERO),
         }
     }
@@ -55,17 +57,26 @@ impl Overlap {
     /// Returns the part of a new order's notional that the open orders do not contain yet.
     pub(super) fn added_notional(self, new: Total) -> Total {
         match self {
-            Self::None | Self::Both => new,
+            Self::None | Self::Leg { .. } | Self::Both => new,
             Self::Greater { notional, .. } => new.minus(notional).max(Total::ZERO),
         }
     }
 
     /// Returns the increase in the number of open orders.
     pub(super) fn added_orders(self) -> u64 {
-        (self == Self::None).into()
+        match self {
+            Self::None => 1,
+            Self::Leg { .. } => 2,
+            Self::Both | Self::Greater { .. } => 0,
+        }
     }
 
-    /// Returns the number of messages to the exchange: a replacement is a cancel and an order.
+    /// Returns the number of orders that the request records.
+    pub(crate) fn recorded_orders(self) -> usize {
+        if matches!(self, Self::Leg { .. }) { 2 } else { 1 }
+    }
+
+    /// Returns the number of messages to the exchange: a replacement is a cancel and an order, and a list counts as two orders.
     pub(super) fn messages(self) -> u64 {
         if self == Self::None { 1 } else { 2 }
     }

@@ -69,7 +69,7 @@ impl DeskView<'_> {
         }
 
         // A difference in a balance can restrict the account to exits. An exit that passes it must still meet the block of its symbol.
-        if let Some((mode, block)) = self.trading.difference_stop(&account.id)
+        if let Some((mode, block)) = self.trading.difference_stop(&account.id, self.level)
             && control_of(mode).applies_to(class, Choices::default())
         {
             return Some((control_of(mode), Reason::Closed(block)));

@@ -105,6 +105,7 @@ pub(super) fn new_order(wanted: &OrderTerms, hold_ms: u64) -> v1::NewOrder {
         lease: wanted.lease.clone(),
         token: wanted.token,
         hold_ms,
+        ..v1::NewOrder::default()
     }
 }
 
@@ -162,6 +163,7 @@ fn fill_of_shown(trade: &Value) -> v1::Fill {
         maker: trade["isMaker"].as_bool(),
         time_ms: trade["time"].as_i64(),
         bust: false,
+        quote_quantity: None,
     }
 }
 

@@ -7,6 +7,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use clap::builder::{PossibleValuesParser, TypedValueParser};
 use clap::{Subcommand, ValueEnum};
+use domain::orders::options::SelfTradePrevention;
 use domain::orders::report::UnknownCause;
 use domain::orders::status::Status;
 use domain::orders::{OrderType, Side, TimeInForce};
@@ -27,10 +28,15 @@ pub enum Order {
     },
     /// Record and authorise an order of a direct account. Prints the request for you to sign and send.
     Authorize(NewOrder),
+    /// Submit an OCO list of a gateway account: a stop and a target, of which one cancels the other. The options without
+    /// --target- describe the stop.
+    SubmitOco(NewOco),
+    /// Record and authorise an OCO list of a direct account. Prints both legs for you to sign and send.
+    AuthorizeOco(NewOco),
     /// Report what the venue answered to an order of a direct account.
     Report(Report),
     /// Authorise the cancel of one order, or of all orders of a strategy. With a direct account you send the cancel yourself. A
-    /// held order is withdrawn.
+    /// held order is withdrawn. The cancel of a leg cancels its OCO list.
     Cancel {
         /// Order id, or its client order id at the venue.
         #[arg(required_unless_present = "all")]
@@ -135,15 +141,30 @@ pub struct NewOrder {
     /// Type of the order.
     #[arg(long, ignore_case = true, value_parser = types())]
     pub r#type: v1::OrderType,
-    /// Quantity in the base asset, as a decimal number.
+    /// Quantity in the base asset, as a decimal number. With --quote-quantity an estimate.
+    #[arg(long, allow_hyphen_values = true, required_unless_present = "quote_quantity")]
+    pub quantity: Option<String>,
+    /// Amount of the quote asset that a market buy spends.
     #[arg(long, allow_hyphen_values = true)]
-    pub quantity: String,
+    pub quote_quantity: Option<String>,
     /// Limit price in the quote asset, for the order types that have one.
     #[arg(long, allow_hyphen_values = true)]
     pub price: Option<String>,
     /// Price that triggers a stop loss or a take profit.
     #[arg(long, allow_hyphen_values = true)]
     pub stop_price: Option<String>,
+    /// Let a stop loss or a take profit trail the best price by so many basis points, from --stop-price on or at once.
+    #[arg(long)]
+    pub trailing_delta_bps: Option<u32>,
+    /// What the venue does if the order would trade with another one of yours. Default: the symbol's.
+    #[arg(long, ignore_case = true, value_parser = self_trade_preventions())]
+    pub self_trade_prevention: Option<v1::SelfTradePrevention>,
+    /// Label that the venue keeps with the order: strategyId at Binance.
+    #[arg(long)]
+    pub venue_strategy_id: Option<i64>,
+    /// Second label: strategyType at Binance.
+    #[arg(long)]
+    pub venue_strategy_type: Option<i32>,
     /// Time in force. Default: gtc, for order types that have one.
     #[arg(long, ignore_case = true, value_parser = times_in_force())]
     pub tif: Option<v1::TimeInForce>,
@@ -166,6 +187,34 @@ pub struct NewOrder {
     /// breaker, a pending reconciliation or differing nodes. It is tried again whenever the same order is submitted again.
     #[arg(long, value_parser = humantime::parse_duration, default_value = "0s")]
     pub hold: Duration,
+}
+
+/// A new OCO list. The target has the account, side and quantity of the stop.
+#[derive(clap::Args, Debug, Clone)]
+pub struct NewOco {
+    #[command(flatten)]
+    pub stop: NewOrder,
+    /// Idempotency key of the target.
+    #[arg(long)]
+    pub target_key: String,
+    /// Type of the target: limit_maker, take_profit or take_profit_limit.
+    #[arg(long, ignore_case = true, value_parser = types(), default_value = "limit_maker", hide_possible_values = true)]
+    pub target_type: v1::OrderType,
+    /// Limit price of the target.
+    #[arg(long, allow_hyphen_values = true)]
+    pub target_price: Option<String>,
+    /// Price that triggers a take profit.
+    #[arg(long, allow_hyphen_values = true)]
+    pub target_stop_price: Option<String>,
+    /// Let a take profit trail by so many basis points.
+    #[arg(long)]
+    pub target_trailing_delta_bps: Option<u32>,
+    /// Time in force of a take_profit_limit. Default: gtc.
+    #[arg(long, ignore_case = true, value_parser = times_in_force())]
+    pub target_tif: Option<v1::TimeInForce>,
+    /// Name of the list. Default: the key of the stop.
+    #[arg(long)]
+    pub list_name: Option<String>,
 }
 
 /// Replaces an order. Omitted values are those of the old order.
@@ -353,6 +402,11 @@ fn times_in_force() -> impl TypedValueParser<Value = v1::TimeInForce> {
     words(TimeInForce::ALL.map(TimeInForce::as_str), "TIME_IN_FORCE_", v1::TimeInForce::from_str_name)
 }
 
+fn self_trade_preventions() -> impl TypedValueParser<Value = v1::SelfTradePrevention> {
+    let modes = SelfTradePrevention::ALL.map(SelfTradePrevention::as_str);
+    words(modes, "SELF_TRADE_PREVENTION_", v1::SelfTradePrevention::from_str_name)
+}
+
 fn statuses() -> impl TypedValueParser<Value = v1::OrderStatus> {
     words(Status::ALL.map(Status::as_str), "ORDER_STATUS_", v1::OrderStatus::from_str_name)
 }
@@ -404,7 +458,7 @@ mod tests {
             );
             let Ok(Order::Submit { order, .. }) = parse(&line) else { panic!("{line}") };
             assert_eq!(order.r#type.as_str_name(), format!("ORDER_TYPE_{order_type}"));
-            assert_eq!((order.side, order.quantity.as_str()), (v1::Side::Buy, "-1"));
+            assert_eq!((order.side, order.quantity.as_deref()), (v1::Side::Buy, Some("-1")));
         }
         for cause in UnknownCause::ALL {
             assert!(parse(&format!("report 1 --unknown {cause}")).is_ok(), "{cause}");

@@ -62,6 +62,9 @@ pub(in crate::trading) async fn count_protective_stops(
     let mut count = 0;
     while let Some(page) = pages.next().await? {
         let stops = page.iter().filter(|order| order.flags.iter().any(|flag| flag == "protective_stop"));
+
+        // An OCO list is one stop.
+        let stops = stops.filter(|order| order.list_id.is_none_or(|stop| stop == order.order_id));
         count += stops.filter(|order| is_covered(order)).count();
     }
     Ok(count)

@@ -1,4 +1,4 @@
-//! `tenure order …`: submits, authorises, replaces and reports orders. `cancel`, `read`, `tail` and `export` have the other
+//! `tenure order …`: submits, authorises, replaces and reports orders. `oco`, `cancel`, `read`, `tail` and `export` have the other
 //! commands.
 //!
 //! The nodes make all decisions. An order that is held or was denied is printed, but the command fails, so that a script does
@@ -22,6 +22,7 @@ pub mod args;
 mod cancel;
 mod columns;
 mod export;
+mod oco;
 mod read;
 mod table;
 mod tail;
@@ -38,6 +39,8 @@ pub async fn run(client: &Client, order: Order, format: Format) -> Result<()> {
             }
         }
         Order::Authorize(order) => print_submitted(&authorize(client, order).await?, format),
+        Order::SubmitOco(list) => oco::submit(client, list, format).await,
+        Order::AuthorizeOco(list) => oco::authorize(client, list, format).await,
         Order::Report(told) => report(client, told, format).await,
         Order::Cancel { id: Some(id), authority, .. } => cancel::one(client, id, authority, format).await,
         Order::Cancel { id: None, strategy, account, symbol, authority, .. } => {
@@ -100,17 +103,17 @@ fn failure_with_lookup(order: &v1::NewOrder) -> impl FnOnce(tenure_client::Error
 /// Prints a submitted order. Fails if it is held or was denied.
 fn print_submitted(submitted: &Submitted, format: Format) -> Result<()> {
     format.one(submitted, |submitted| table::one(&submitted.order))?;
-    Ok(ensure_authorized(submitted)?)
+    Ok(ensure_authorized(&submitted.order, &submitted.waits_for)?)
 }
 
 /// Fails if the order is held or was denied, so that a script does not send it.
-fn ensure_authorized(Submitted { order, waits_for, .. }: &Submitted) -> Result<(), Failure> {
+fn ensure_authorized(order: &View, waits_for: &[Denial]) -> Result<(), Failure> {
     let View { order_id, status, reason, .. } = order;
     match status {
         Some("INTENT") => {
             let reasons: Vec<(String, String)> = waits_for
                 .iter()
-                .map(|Denial { reason, message }| (reason.clone(), message.clone()))
+                .map(|Denial { reason, message, .. }| (reason.clone(), message.clone()))
                 .collect();
             let why = reasons.iter().map(|(_, message)| message.as_str()).collect::<Vec<_>>().join("; ");
             let reason = reasons.first().map_or("REFUSED", |(reason, _)| reason.as_str()).to_owned();
@@ -144,6 +147,11 @@ fn new_order(order: NewOrder) -> v1::NewOrder {
         algorithm,
         trader,
         hold,
+        trailing_delta_bps,
+        self_trade_prevention,
+        venue_strategy_id,
+        venue_strategy_type,
+        quote_quantity,
     } = order;
     let Authority { lease, token } = authority;
     v1::NewOrder {
@@ -157,13 +165,18 @@ fn new_order(order: NewOrder) -> v1::NewOrder {
         side: side.into(),
         r#type: r#type.into(),
         time_in_force: tif.unwrap_or_default().into(),
-        quantity,
+        quantity: quantity.unwrap_or_default(),
         price,
         stop_price,
         reduce_only,
         lease,
         token,
         hold_ms: millis(hold),
+        trailing_delta_bps,
+        self_trade_prevention: self_trade_prevention.unwrap_or_default().into(),
+        venue_strategy_id,
+        venue_strategy_type,
+        quote_quantity,
     }
 }
 
@@ -183,6 +196,8 @@ async fn replace(client: &Client, new: Replace, format: Format) -> Result<()> {
         algorithm: algorithm.unwrap_or(old.algorithm),
         trader: trader.unwrap_or(old.trader),
         symbol: old.symbol,
+        // A new quantity takes the place of an amount.
+        quote_quantity: old.quote_quantity.filter(|_| quantity.is_none()),
         quantity: quantity.unwrap_or(old.quantity),
         price: price.or(old.price),
         stop_price: stop_price.or(old.stop_price),
@@ -190,6 +205,10 @@ async fn replace(client: &Client, new: Replace, format: Format) -> Result<()> {
         lease,
         token,
         hold_ms: 0,
+        trailing_delta_bps: old.trailing_delta_bps,
+        self_trade_prevention: old.self_trade_prevention,
+        venue_strategy_id: old.venue_strategy_id,
+        venue_strategy_type: old.venue_strategy_type,
     };
     let into_failure = failure_with_lookup(&order);
     let which = Some(id.which(Which::OrderId, Which::ClientOrderId));

@@ -1,7 +1,7 @@
 //! Tables of orders for people.
 
 use cli_common::output::{Table, or_dash};
-use tenure_json::order::{Canceled, Fill, Replaced, View};
+use tenure_json::order::{Canceled, Fill, Replaced, SubmittedOco, View};
 
 use super::columns::order_columns;
 
@@ -78,6 +78,14 @@ pub(super) fn replaced(replaced: &Replaced) -> Table {
     table.row(["", ""]);
     table.row(["replaces", ""]);
     describe(&replaced.canceled, &mut table);
+    table
+}
+
+/// Returns the stop leg of a list, followed by its target leg.
+pub(super) fn oco(list: &SubmittedOco) -> Table {
+    let mut table = one(&list.stop);
+    table.row(["", ""]);
+    describe(&list.target, &mut table);
     table
 }
 

@@ -3,12 +3,16 @@
 use std::str::FromStr;
 
 use domain::orders::Contradiction;
-use domain::orders::command::{Authority, Cancel, OrderAction, OrderAnswer, Replace, Signing, Submit};
+use domain::orders::command::{
+    Authority, Cancel, OrderAction, OrderAnswer, Replace, Signing, Submit, SubmitOco,
+};
 use domain::orders::evidence::{CancelEvidence, Ends, Evidence};
 use domain::orders::fill::{Commission, Fill, FillKey};
 use domain::orders::fills::{Fills, JoinedFills, KeptFill, Layout, Overflow};
 use domain::orders::id::{ClientOrderId, OrderId, Tag};
 use domain::orders::intent::{Intent, OrderType, Side, TimeInForce};
+use domain::orders::oco::{Oco, Target};
+use domain::orders::options::{Options, SelfTradePrevention};
 use domain::orders::order::{Authorization, Chain, Denial, Order, Origin, Sender};
 use domain::orders::reason::{
     Fault, Field, Limit, LimitScope, Mode, PriceSource, Reason, ReferencePrice, Scope,
@@ -97,8 +101,8 @@ pub(crate) fn intent() -> BoxedStrategy<Intent> {
     let names = (name(), name(), name(), name(), name(), name());
     let kind = (side(), order_type(), time_in_force(), any::<bool>());
     let numbers = (decimal(), option::of(decimal()), option::of(decimal()));
-    (names, kind, numbers, lease_name(), token())
-        .prop_map(|(names, kind, numbers, lease, token)| {
+    (names, kind, numbers, prop_oneof![Just(Options::default()), options()], lease_name(), token())
+        .prop_map(|(names, kind, numbers, options, lease, token)| {
             let (key, account, strategy, algorithm, trader, symbol) = names;
             let (side, order_type, time_in_force, reduce_only) = kind;
             let (quantity, price, stop_price) = numbers;
@@ -116,11 +120,45 @@ pub(crate) fn intent() -> BoxedStrategy<Intent> {
                 price,
                 stop_price,
                 reduce_only,
+                options,
                 lease,
                 token,
             }
         })
         .boxed()
+}
+
+fn options() -> BoxedStrategy<Options> {
+    let prevention = option::of(select(SelfTradePrevention::ALL.to_vec()));
+    (any::<(Option<u32>, Option<i64>, Option<i32>)>(), prevention, option::of(decimal()), option::of(name()))
+        .prop_map(|(numbers, self_trade_prevention, quote_quantity, list_name)| {
+            let (trailing_delta_bps, venue_strategy_id, venue_strategy_type) = numbers;
+            Options {
+                trailing_delta_bps,
+                self_trade_prevention,
+                venue_strategy_id,
+                venue_strategy_type,
+                quote_quantity,
+                list_name,
+            }
+        })
+        .boxed()
+}
+
+fn target() -> impl Strategy<Value = Target> {
+    intent().prop_map(|Intent { key, order_type, time_in_force, price, stop_price, options, .. }| {
+        let Options { trailing_delta_bps, venue_strategy_id, venue_strategy_type, .. } = options;
+        Target {
+            key,
+            order_type,
+            time_in_force,
+            price,
+            stop_price,
+            trailing_delta_bps,
+            venue_strategy_id,
+            venue_strategy_type,
+        }
+    })
 }
 
 pub(crate) fn order_action() -> BoxedStrategy<OrderAction> {
@@ -136,6 +174,8 @@ pub(crate) fn order_action() -> BoxedStrategy<OrderAction> {
         .prop_map(|(order, sender, by, wall_ms)| Cancel { order, sender, by, wall_ms });
     prop_oneof![
         2 => submit().prop_map(OrderAction::Submit),
+        1 => (submit(), target(), name())
+            .prop_map(|(stop, target, name)| OrderAction::SubmitOco(SubmitOco { stop, target, name })),
         1 => cancel.prop_map(OrderAction::Cancel),
         1 => (order_id(), submit())
             .prop_map(|(cancel, submit)| OrderAction::Replace(Replace { cancel, submit })),
@@ -216,9 +256,10 @@ fn fill_key() -> impl Strategy<Value = FillKey> {
 
 fn fill() -> BoxedStrategy<Fill> {
     let commission = (decimal(), name()).prop_map(|(amount, asset)| Commission { amount, asset });
-    let numbers = (decimal(), decimal(), any::<bool>());
+    let numbers = (decimal(), decimal(), option::of(decimal()), any::<bool>());
     (numbers, option::of(commission), option::of(any::<bool>()), option::of(any::<i64>()))
-        .prop_map(|((quantity, price, is_bust), commission, maker, venue_ms)| Fill {
+        .prop_map(|((quantity, price, quote_quantity, is_bust), commission, maker, venue_ms)| Fill {
+            quote_quantity,
             quantity,
             price,
             is_bust,
@@ -328,10 +369,10 @@ pub(crate) fn order() -> BoxedStrategy<Order> {
         hints,
         stands,
         wall,
-        (presence, option::of(resolution()), option::of(chain)),
+        (presence, option::of(resolution()), option::of(chain), option::of(order_id())),
     )
         .prop_map(|(asked, cancels, venue, hints, stands, (recorded_ms, updated_ms), resolved)| {
-            let (presence, resolution, chain) = resolved;
+            let (presence, resolution, chain, stop) = resolved;
             let (id, origin, authorization, denial, epoch) = asked;
             let (revision, updated_at, settled_at, held_until, valuation) = stands;
             Order {
@@ -341,6 +382,7 @@ pub(crate) fn order() -> BoxedStrategy<Order> {
                 denial,
                 cancels,
                 chain,
+                oco: stop.map(|stop| Oco { stop }),
                 venue,
                 hints,
                 joined_fills: JoinedFills::default(),
@@ -382,6 +424,9 @@ fn fault() -> impl Strategy<Value = Fault> {
         Fault::NotOfThisVenue,
         Fault::WouldNotReduce,
         Fault::NotAsReplaced,
+        Fault::OnlyForBuys,
+        Fault::NotOfThisLeg,
+        Fault::AsOtherLeg,
     ];
     prop_oneof![
         4 => select(plain.to_vec()),

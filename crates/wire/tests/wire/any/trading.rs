@@ -382,8 +382,9 @@ fn transfer() -> impl Strategy<Value = Transfer> {
 }
 
 fn balances() -> BoxedStrategy<Balances> {
-    let balance = std::array::from_fn(|_| total()).prop_map(
-        |[opening, fills, fees, transfers, adjustments, actual]| Balance {
+    let balance = (std::array::from_fn(|_| total()), any::<u64>()).prop_map(
+        |([opening, fills, fees, transfers, adjustments, actual], unrounded_fills)| Balance {
+            unrounded_fills,
             opening,
             fills,
             fees,

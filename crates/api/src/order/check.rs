@@ -1,0 +1,33 @@
+//! Runs the pre-trade check of an order as a read. It must never record anything.
+
+use domain::orders::order::Sender;
+use tonic::Status;
+use wire::v1;
+
+use crate::faults::RequestErrors;
+use crate::order::view::View;
+use crate::order::{Orders, request, sender_of};
+use crate::refusal::{Reason, from_reasons};
+
+impl Orders {
+    pub(super) async fn check_order(
+        &self,
+        request: v1::CheckOrderRequest,
+    ) -> Result<v1::CheckOrderResponse, Status> {
+        let mut faults = RequestErrors::default();
+        let submit = request::submit(request.order.as_ref(), Sender::Cluster, &mut faults);
+        faults.into_result(Reason::InvalidOrder)?;
+        let intent = submit.expect("the request has no errors").intent;
+        self.check_support(&request.order).await?;
+
+        let check = |View { state, present, wall_zero }: View<'_>| {
+            let sender = sender_of(state, &intent.account);
+            state.reasons_against(intent, sender, present, wall_zero.wall_ms(present.now))
+        };
+        let (header, reasons) = self.read(check).await?;
+        if !reasons.is_empty() {
+            return Err(from_reasons(&reasons, None, false));
+        }
+        Ok(v1::CheckOrderResponse { header: Some(header) })
+    }
+}

@@ -1,0 +1,40 @@
+//! Refuses OCO lists and the newer fields of an order by name, until the cluster has their feature level.
+//!
+//! The log would refuse them too, but could not name them.
+
+use domain::level;
+use tonic::Status;
+use wire::reason::{level_too_low, newer_fields};
+use wire::v1;
+
+use crate::order::Orders;
+
+/// Whether the controller sends these fields and lists.
+const CONTROLLER_IS_READY: bool = false;
+
+impl Orders {
+    /// Refuses orders whose fields need a feature level that the cluster does not have.
+    pub(super) async fn check_support(
+        &self,
+        orders: impl IntoIterator<Item = &v1::NewOrder>,
+    ) -> Result<(), Status> {
+        let mut fields: Vec<_> = orders.into_iter().flat_map(newer_fields).collect();
+        fields.sort_unstable();
+        fields.dedup();
+        self.require_level(&fields).await
+    }
+
+    /// Refuses these parts of a request below their feature level.
+    pub(super) async fn require_level(&self, parts: &[&str]) -> Result<(), Status> {
+        if !CONTROLLER_IS_READY && !parts.is_empty() {
+            return Err(level_too_low(parts));
+        }
+        if parts.is_empty() || self.replica.local().level() >= level::ORDER_OPTIONS {
+            return Ok(());
+        }
+
+        // Another node may just have raised the level.
+        let (_, level) = self.read(|view| view.state.level()).await?;
+        if level >= level::ORDER_OPTIONS { Ok(()) } else { Err(level_too_low(parts)) }
+    }
+}

@@ -1,0 +1,95 @@
+//! Submits or authorises an OCO list: both legs, or neither.
+//!
+//! If the outcome is unknown, the client can repeat the request under the same keys.
+
+use domain::Answer;
+use domain::orders::command::{OrderAction, SubmitOco};
+use domain::orders::oco::{Oco, Target};
+use domain::orders::order::Sender;
+use tonic::Status;
+use wire::reason::OCO_LIST;
+use wire::v1;
+
+use crate::call::{header, propose, reused_request_id};
+use crate::faults::RequestErrors;
+use crate::order::enums::{order_type, time_in_force};
+use crate::order::view::View;
+use crate::order::{Orders, action, order, request, result};
+use crate::refusal::Reason;
+
+impl Orders {
+    pub(super) async fn submit_oco_as(
+        &self,
+        sender: Sender,
+        request: v1::OcoRequest,
+    ) -> Result<v1::OcoResponse, Status> {
+        let mut faults = RequestErrors::default();
+        let oco = parse(&request, sender, &mut faults);
+        faults.into_result(Reason::InvalidOrder)?;
+        let oco = oco.expect("the request has no errors");
+        self.require_level(&[OCO_LIST]).await?;
+
+        let [stop, target] = oco.legs();
+        let outcome =
+            propose(&self.replica, &request.request_id, action(OrderAction::SubmitOco(oco))).await?;
+        let Answer::Order(answer) = &outcome.answer else { return Err(reused_request_id()) };
+        let list = Oco { stop: self.accepted(&outcome, answer, &stop).await? };
+
+        let show = |view: View<'_>| {
+            let target = order(view, list.target(), Some(&target.strategy_key()));
+            (result(view, answer, Some(&stop.strategy_key())), target)
+        };
+        let (v1::OrderResult { order: stop, existing, denials }, target) = self.show(&outcome, show).await?;
+
+        let header = Some(header(&self.replica, &outcome));
+        Ok(v1::OcoResponse { header, stop, target: Some(target), existing, waits_for: denials })
+    }
+}
+
+/// Parses a list. Returns `None` if it is malformed, after adding the errors.
+fn parse(request: &v1::OcoRequest, sender: Sender, faults: &mut RequestErrors) -> Option<SubmitOco> {
+    let v1::OcoRequest { stop, target, list_name, request_id: _ } = request;
+    let name = faults.filter("list_name", list_name);
+    for (leg, is_missing) in [("stop", stop.is_none()), ("target", target.is_none())] {
+        if is_missing {
+            faults.add_error(leg, "missing");
+        }
+    }
+
+    faults.set_prefix("stop");
+    let stop = stop.as_ref().and_then(|stop| request::submit(Some(stop), sender, faults));
+    faults.set_prefix("target");
+    let target = target.as_ref().and_then(|target| parse_target(target, faults));
+
+    let stop = stop?;
+    Some(SubmitOco { name: name.unwrap_or_else(|| stop.intent.key.clone()), stop, target: target? })
+}
+
+fn parse_target(target: &v1::OcoTarget, faults: &mut RequestErrors) -> Option<Target> {
+    let v1::OcoTarget {
+        key,
+        r#type: _,
+        time_in_force: _,
+        price,
+        stop_price,
+        trailing_delta_bps,
+        venue_strategy_id,
+        venue_strategy_type,
+    } = target;
+
+    faults.known::<v1::TimeInForce>("time_in_force", target.time_in_force);
+    let order_type = order_type("type", target.r#type(), faults);
+    let key = faults.parse("key", key);
+    let price = faults.optional("price", price.as_ref());
+    let stop_price = faults.optional("stop_price", stop_price.as_ref());
+    Some(Target {
+        key: key?,
+        order_type: order_type?,
+        time_in_force: time_in_force(target.time_in_force(), order_type),
+        price,
+        stop_price,
+        trailing_delta_bps: *trailing_delta_bps,
+        venue_strategy_id: *venue_strategy_id,
+        venue_strategy_type: *venue_strategy_type,
+    })
+}

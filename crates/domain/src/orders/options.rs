@@ -1,0 +1,95 @@
+//! Options of an order: the fields that most orders do not have. All need feature level 6.
+//!
+//! An order without options must keep the hashes that it had before they existed.
+
+use crate::digest::Hasher;
+use crate::words::words;
+use crate::{Decimal, OrderKey};
+
+/// Optional fields of an intent.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Options {
+    /// Makes a stop trail: it triggers once the price has turned this far from its best value. Trailing begins at the stop price,
+    /// or at once if there is none.
+    pub trailing_delta_bps: Option<u32>,
+    /// `None`: the default of the symbol.
+    pub self_trade_prevention: Option<SelfTradePrevention>,
+    /// Label that the venue keeps with the order.
+    pub venue_strategy_id: Option<i64>,
+    /// Second label that the venue keeps with the order.
+    pub venue_strategy_type: Option<i32>,
+    /// Amount of the quote asset that a market buy spends. It is sent in place of the quantity.
+    pub quote_quantity: Option<Decimal>,
+    /// Bot's name for the list of which the order is a leg. It is never sent.
+    pub list_name: Option<OrderKey>,
+}
+
+/// Action of the venue when the order would trade with another one of the same owner. Digests contain its position: add new ones
+/// at the end.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum SelfTradePrevention {
+    /// The orders trade.
+    None,
+    ExpireMaker,
+    ExpireTaker,
+    ExpireBoth,
+    /// Both orders lose the quantity that they would trade.
+    Decrement,
+    /// As `Decrement`; between two accounts the assets move all the same.
+    Transfer,
+}
+
+words! {
+    SelfTradePrevention {
+        None => "NONE",
+        ExpireMaker => "EXPIRE_MAKER",
+        ExpireTaker => "EXPIRE_TAKER",
+        ExpireBoth => "EXPIRE_BOTH",
+        Decrement => "DECREMENT",
+        Transfer => "TRANSFER",
+    }
+}
+
+impl Options {
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+
+    /// Adds the options that decide what is traded to the hash of an order's terms. Labels do not, so they hide no duplicate.
+    pub(super) fn feed_terms(&self, hasher: &mut Hasher) {
+        let Self {
+            trailing_delta_bps,
+            self_trade_prevention,
+            quote_quantity,
+            list_name,
+            venue_strategy_id: _,
+            venue_strategy_type: _,
+        } = self;
+
+        if let Some(delta_bps) = trailing_delta_bps {
+            hasher.bytes(b"trailing").u64((*delta_bps).into());
+        }
+        if let Some(mode) = self_trade_prevention {
+            hasher.bytes(b"self-trade prevention").u64(*mode as u64);
+        }
+        if let Some(amount) = quote_quantity {
+            amount.feed(hasher.bytes(b"quote quantity"));
+        }
+        if list_name.is_some() {
+            hasher.bytes(b"leg");
+        }
+    }
+
+    /// Adds the labels to the hash of an order's payload.
+    pub(super) fn feed_labels(&self, hasher: &mut Hasher) {
+        if let Some(id) = self.venue_strategy_id {
+            hasher.bytes(b"strategy id").i64(id);
+        }
+        if let Some(kind) = self.venue_strategy_type {
+            hasher.bytes(b"strategy type").i64(kind.into());
+        }
+        if let Some(name) = &self.list_name {
+            hasher.bytes(b"list").bytes(name.as_str().as_bytes());
+        }
+    }
+}
