@@ -65,7 +65,7 @@ impl Testbed {
         let mut testbed = Testbed {
             bots: bots.collect::<Result<_>>()?,
             nodes: nodes.collect::<Result<_>>()?,
-            venue: layout.exchange().context("no port for the exchange")?,
+            venue: layout.exchange(&[]).context("no port for the exchange")?,
             relays: JoinSet::new(),
             network: Arc::default(),
             client: Client::new(layout.ports.endpoints(), ConnectOptions::default())?,

@@ -51,12 +51,13 @@ impl Layout {
         Ok(Process::new(format!("node {id}"), arguments, log, self.environment))
     }
 
-    /// Returns the process of the simulated exchange, not yet started, if the ports have one.
-    pub fn exchange(&self) -> Option<Process> {
+    /// Returns the process of the simulated exchange with these further flags, not yet started, if the ports have one.
+    pub fn exchange(&self, flags: &[&str]) -> Option<Process> {
         let [listen, control] = self.ports.exchange()?.map(|address| address.to_string());
         let mut arguments =
             ["venue-sim", "--listen", &listen, "--control", &control, "--data"].map(OsString::from).to_vec();
         arguments.push(self.data.join("exchange").into());
+        arguments.extend(flags.iter().map(OsString::from));
         Some(Process::new("the exchange".into(), arguments, self.data.join("exchange.log"), self.environment))
     }
 

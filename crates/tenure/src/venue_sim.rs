@@ -38,6 +38,12 @@ pub struct VenueSim {
     /// Also list this asset against USDT. Can be repeated.
     #[arg(long = "asset", value_name = "NAME", value_parser = parse_asset)]
     assets: Vec<Symbol>,
+    /// Also list ETHBTC, whose quote amounts are rounded to eight decimal places.
+    #[arg(long)]
+    ethbtc: bool,
+    /// Serve only the REST paths below /api, as Binance's test network does.
+    #[arg(long)]
+    test_network: bool,
     /// Number of accounts: sim, main, then account3, account4 and so on.
     #[arg(long, value_name = "COUNT", default_value_t = 2, value_parser = value_parser!(u16).range(2..=ACCOUNTS_MAX as i64))]
     accounts: u16,
@@ -62,10 +68,12 @@ impl VenueSim {
             accounts: identity::accounts(self.accounts.into()),
             round_trip_ms: self.round_trip_ms,
             quoting: (!self.no_quotes).then(Quoting::default),
+            test_network: self.test_network,
             ..Options::default()
         };
         // Of two symbols with one name the later counts, so `--asset BTC` leaves BTCUSDT as it is.
         options.spot.symbols = [self.assets.clone(), Symbol::many(self.symbols.into())].concat();
+        options.spot.symbols.extend(self.ethbtc.then(Symbol::ethbtc));
         options
     }
 }

@@ -53,6 +53,9 @@ pub struct Dev {
     /// Add two bots that compete for a lease and trade, so that the console has something to show.
     #[arg(long, conflicts_with = "no_desk")]
     demo: bool,
+    /// Let the exchange serve only the REST paths below /api, as Binance's test network does.
+    #[arg(long)]
+    test_network: bool,
     /// Settings for the configuration file of every node, as TOML (`raft.snapshot_entries = 100`).
     #[arg(long, hide = true)]
     set: Vec<String>,
@@ -113,7 +116,9 @@ async fn supervise(args: &Dev, layout: &Layout) -> Result<()> {
     let mut interrupt = signal(SignalKind::interrupt())?;
     let has_moved = (1..=args.nodes).any(|id| has_moved(layout, id));
     let nodes = (1..=args.nodes).map(|id| prepare(args, layout, id));
-    let mut processes = nodes.chain(layout.exchange().map(Ok)).collect::<Result<Vec<_>>>()?;
+    let exchange_flags = args.test_network.then_some("--test-network");
+    let mut processes =
+        nodes.chain(layout.exchange(exchange_flags.as_slice()).map(Ok)).collect::<Result<Vec<_>>>()?;
     if has_moved {
         let files: Vec<PathBuf> = (1..=args.nodes).map(|id| layout.file_of(id)).collect();
         stopped::move_group(&files).await?;
