@@ -68,11 +68,10 @@
 //! timeout if it is shorter than a minute.
 //!
 //! # Restarts
-//! With a [`Journal`], an exchange continues where it stopped, also after `kill -9`: every order, list, trade, balance,
-//! position, leverage, countdown and row of the wallet's histories that a client was told of is still there.
-//! New ids are above all earlier ones, with a gap. A restart
-//! loses the market maker's orders, market trades and candles, `requests` of the ledger, faults, settings, limits and bans,
-//! sessions, listen keys, and requests that a fault holds back from the engine.
+//! With a [`Journal`], an exchange continues where it stopped, also after `kill -9`: every order, list, trade, balance, position,
+//! leverage, countdown and row of the wallet's histories that a client was told of is still there. New ids are above all earlier
+//! ones, with a gap. A restart loses the market maker's orders, market trades and candles, `requests` of the ledger, faults,
+//! settings, limits and bans, sessions, listen keys, and requests that a fault holds back from the engine.
 //!
 //! # The control API
 //! It has a listener of its own, and takes and returns JSON. An invalid request is answered with 400 and `{"error": TEXT}`.
