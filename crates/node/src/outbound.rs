@@ -32,6 +32,12 @@ pub(crate) fn machine_roots() -> RootCertStore {
     }
     let mut roots = RootCertStore::empty();
     let (trusted, _) = roots.add_parsable_certificates(found.certs);
+    if trusted == 0 {
+        tracing::warn!(
+            "this machine has no root certificates, so every TLS connection to an exchange or a collector will fail; \
+             install the package ca-certificates or set SSL_CERT_FILE, and restart"
+        );
+    }
     tracing::debug!(trusted, "certificates of this machine");
     roots
 }
