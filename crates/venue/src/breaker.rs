@@ -21,6 +21,8 @@ pub enum Purpose {
     Cancel,
     /// Any other request that changes nothing: a query, a check of the API key, a subscription to events.
     Query,
+    /// A read of the wallet, a service with rate limits of its own. Only a ban that it meets concerns other requests.
+    Wallet,
     /// The query for the exchange's time. It shows whether the exchange answers, and is the first request after a ban.
     Probe,
 }

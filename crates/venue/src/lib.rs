@@ -42,7 +42,7 @@ pub use exchange::{
 };
 pub use queries::{
     AbsenceProof, Holdings, OrderLookup, OrderQuery, Queries, ReadKind, Resolution, SymbolRules, Trade,
-    Trades, TradesFrom,
+    Trades, TradesFrom, WalletEntry, WalletHistory,
 };
 pub use relay::{BalanceEvent, RawAnswer, RawRead, Relay, UnlistedRead};
 pub use routes::Endpoints;

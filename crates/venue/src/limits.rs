@@ -80,7 +80,7 @@ pub const REPLY_BYTES_MAX: usize = 8 << 20;
 /// Maximum size of the answer to a query. 200,000 open orders take some 120 MiB.
 pub const DOWNLOAD_BYTES_MAX: usize = 192 << 20;
 
-/// Lifetime of an order limit that a refusal has named. The exchange may raise it without notice.
+/// Lifetime of an account's order limit that was queried. The exchange may raise it without notice.
 pub const ORDER_LIMIT_AGE_MAX: Duration = Duration::from_secs(3_600);
 
 /// Lifetime of a clock measurement, from the last answer that agreed with it. Cancels use an older one too.

@@ -9,6 +9,8 @@ use std::time::Duration;
 use domain::orders::fill::{Fill, FillKey};
 use domain::orders::intent::Side;
 use domain::orders::report::Report;
+use domain::trading::Total;
+use domain::trading::balance::Transfer;
 use domain::trading::venue::Instrument;
 use domain::{AccountNumber, Asset, Decimal, Symbol, TradeId, VenueOrderId};
 use futures_util::future::BoxFuture;
@@ -39,6 +41,14 @@ pub trait Queries: Send + Sync + 'static {
     /// Returns the rules of those symbols that the exchange lists; of all its symbols if `symbols` is empty.
     fn symbol_rules<'a>(&'a self, symbols: &'a BTreeSet<Symbol>) -> Read<'a, BTreeMap<Symbol, SymbolRules>>;
 
+    /// Returns the deposits, withdrawals and other changes of balances since this time of the exchange that it keeps a history of.
+    /// Uses none of the request weight of other queries.
+    fn wallet_history(&self, since_ms: i64) -> BoxFuture<'_, WalletHistory>;
+
+    /// Queries the account's limits of orders. The answer to an order that reaches one then has
+    /// [`Signal::OrderCount`](crate::Signal::OrderCount).
+    fn learn_order_limits(&self) -> Read<'_, ()>;
+
     /// Returns the longest time by which queries lag behind the matching engine.
     fn read_lag(&self) -> Duration;
 }
@@ -55,6 +65,7 @@ pub enum ReadKind<'a> {
     Order(&'a OrderQuery),
     SymbolRules,
     Prices,
+    OrderLimits,
 }
 
 /// The identity and the balances of an account.
@@ -66,6 +77,24 @@ pub struct Holdings {
     pub balances: BTreeMap<Asset, Decimal>,
     /// Exchange's time of the last change that the balances show, if it reports one.
     pub updated_ms: Option<i64>,
+}
+
+/// The result of [`Queries::wallet_history`].
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct WalletHistory {
+    /// The oldest first.
+    pub entries: Vec<WalletEntry>,
+    /// The reason, for people, why entries may be missing that a later read can find.
+    pub failure: Option<String>,
+}
+
+/// A change of one balance in a history. Its time can differ from that of its event.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct WalletEntry {
+    pub transfer: Transfer,
+    /// The history does not show whether the amount contains this fee. The balance has changed by the amount, or by the amount
+    /// minus the fee.
+    pub fee: Total,
 }
 
 /// The start of a list of trades.

@@ -47,7 +47,7 @@ pub struct Account {
     pub(super) id: AccountId,
     pub(super) key: KeySlot,
     pub(super) transport: Arc<Transport>,
-    order_limits: OrderLimits,
+    pub(super) order_limits: OrderLimits,
     pub(super) standby: Standby,
     pub(super) balance_events: broadcast::Sender<BalanceEvent>,
 }
@@ -146,11 +146,9 @@ impl Account {
             Ok(reply) => reply,
             Err(failure) => return Answer { outcome: failure.outcome(), signal: failure.signal() },
         };
-        let now_ms = self.transport.clock.estimate_ms().unwrap_or_default();
 
         // An error answer does not always prove that the request was not executed.
         if let Some(refusal) = Refusal::of(&reply) {
-            self.order_limits.learn(&refusal.message(), now_ms);
             let outcome = match refusal.unknown_cause() {
                 Some(cause) => Outcome::Unknown(cause),
                 None => Outcome::Refused(refusal.rejection()),
@@ -166,6 +164,7 @@ impl Account {
         };
 
         // This order may have been the last that the account's order limit allows.
+        let now_ms = self.transport.clock.estimate_ms().unwrap_or_default();
         let signal = self.order_limits.pause(&reply, now_ms).map_or(Signal::Healthy, Signal::OrderCount);
         Answer { outcome, signal }
     }

@@ -18,6 +18,7 @@ use domain::{AccountId, Asset, Decimal, Symbol, VenueOrderId};
 use planted::Bug;
 use serde::Deserialize;
 
+use super::row::{self, Row};
 use crate::limits::EXCHANGE_TIME_MS_MAX;
 use crate::queries::{Holdings, Trade};
 
@@ -46,7 +47,8 @@ pub(super) struct OrderMessage {
     order_type: String,
     time_in_force: Option<String>,
     price: String,
-    orig_qty: String,
+    /// Missing in a leg that takes its quantity from the fill of another order.
+    orig_qty: Option<String>,
     executed_qty: String,
     prevented_quantity: Option<String>,
     status: String,
@@ -57,7 +59,7 @@ pub(super) struct OrderMessage {
     transact_time: Option<i64>,
     update_time: Option<i64>,
     #[serde(default)]
-    fills: Vec<OrderFill>,
+    fills: Vec<Row>,
     /// Whether smart order routing placed it. Its fills can then be allocations instead of trades.
     #[serde(default)]
     pub(super) used_sor: bool,
@@ -71,7 +73,7 @@ struct OrderFill {
     price: String,
     qty: String,
     commission: String,
-    commission_asset: String,
+    commission_asset: Option<String>,
 }
 
 /// A row in the list of trades, or in that of allocations.
@@ -81,11 +83,11 @@ pub(super) struct TradeMessage {
     #[serde(alias = "allocationId")]
     id: i64,
     allocation_type: Option<String>,
-    pub(super) order_id: u64,
+    order_id: u64,
     price: String,
     qty: String,
     commission: String,
-    commission_asset: String,
+    commission_asset: Option<String>,
     pub(super) time: i64,
     is_buyer: Option<bool>,
     is_maker: bool,
@@ -105,9 +107,9 @@ pub(super) struct ExecutionReport {
     order_list_id: Option<i64>,
     #[serde(rename = "c")]
     client_order_id: String,
-    /// Empty except in the event of a cancel.
+    /// Empty or null except in the event of a cancel.
     #[serde(rename = "C")]
-    orig_client_order_id: String,
+    orig_client_order_id: Option<String>,
     #[serde(rename = "S")]
     side: String,
     #[serde(rename = "o")]
@@ -117,7 +119,7 @@ pub(super) struct ExecutionReport {
     #[serde(rename = "p")]
     price: String,
     #[serde(rename = "q")]
-    orig_qty: String,
+    orig_qty: Option<String>,
     #[serde(rename = "z")]
     executed_qty: String,
     #[serde(rename = "A")]
@@ -150,12 +152,15 @@ pub(super) struct BalanceUpdate {
     #[serde(rename = "d")]
     delta: String,
     #[serde(rename = "T")]
-    time: i64,
+    cleared_ms: Option<i64>,
+    #[serde(rename = "E")]
+    event_ms: Option<i64>,
 }
 
 impl BalanceUpdate {
     pub(super) fn transfer(&self) -> Result<Transfer, InvalidMessage> {
-        Ok(Transfer { venue_ms: self.time, asset: parse(&self.asset)?, amount: parse(&self.delta)? })
+        let venue_ms = self.cleared_ms.or(self.event_ms).ok_or(InvalidMessage)?;
+        Ok(Transfer { venue_ms, asset: parse(&self.asset)?, amount: parse(&self.delta)? })
     }
 }
 
@@ -166,7 +171,7 @@ pub(super) struct AccountMessage {
     #[serde(rename = "updateTime")]
     updated_ms: Option<i64>,
     #[serde(default)]
-    balances: Vec<BalanceMessage>,
+    balances: Vec<Row>,
 }
 
 #[derive(Clone, Debug, Deserialize)]
@@ -179,7 +184,8 @@ struct BalanceMessage {
 impl AccountMessage {
     /// Returns the account's number and balances. Leaves out balances that cannot be parsed: they are unknown.
     pub(super) fn holdings(&self) -> Result<Holdings, InvalidMessage> {
-        let balances = self.balances.iter().filter_map(BalanceMessage::total).collect();
+        let balances =
+            self.balances.iter().filter_map(|row| row.parse::<BalanceMessage>().ok()?.total()).collect();
         Ok(Holdings { number: parse(&self.uid.to_string())?, balances, updated_ms: self.updated_ms })
     }
 }
@@ -290,12 +296,9 @@ impl OrderMessage {
             reports.push(self.report(account, Fact::Listed(parse(&list.to_string())?))?);
         }
 
-        // A report holds a limited number of trades.
-        let fills = self.fills.iter().map(|fill| fill.fill(&venue_order_id));
-        let fills = fills.collect::<Result<Vec<_>, _>>()?;
-        for part in fills.chunks(TRADES_PER_REPORT_MAX) {
-            reports.push(self.report(account, Fact::Trades(part.to_vec()))?);
-        }
+        // The status has the filled quantity, so a fill that is skipped here counts as missing, and is queried.
+        let fills = row::convert(&self.fills, "fills", |fill: OrderFill| fill.fill(&venue_order_id));
+        reports.extend(self.fill_reports(account, fills)?);
         Ok(reports)
     }
 
@@ -319,16 +322,17 @@ impl OrderMessage {
         })
     }
 
-    /// Reports those of `trades` that belong to this order.
-    pub(super) fn trades(
+    /// Reports those of `fills` that belong to this order.
+    pub(super) fn fill_reports(
         &self,
         account: &AccountId,
-        trades: &[TradeMessage],
+        mut fills: Vec<(FillKey, Fill)>,
     ) -> Result<Vec<Report>, InvalidMessage> {
-        let trades = trades.iter().filter(|trade| trade.order_id == self.order_id).map(TradeMessage::fill);
-        let trades = trades.collect::<Result<Vec<_>, _>>()?;
+        let venue_order_id = self.venue_order_id()?;
+        fills.retain(|(key, _)| key.venue_order_id == venue_order_id);
 
-        let parts = trades.chunks(TRADES_PER_REPORT_MAX);
+        // A report holds a limited number of trades.
+        let parts = fills.chunks(TRADES_PER_REPORT_MAX);
         parts.map(|part| self.report(account, Fact::Trades(part.to_vec()))).collect()
     }
 
@@ -359,7 +363,8 @@ impl OrderMessage {
         let prevented = self.prevented_quantity.as_deref().map_or(Ok(Decimal::ZERO), parse)?;
         let has_expired = matches!(self.status()?, VenueStatus::Expired(_));
         let prevented = if has_expired { Decimal::ZERO } else { prevented };
-        let quantity = parse::<Decimal>(&self.orig_qty)?.saturating_minus(prevented);
+        let ordered = self.orig_qty.as_deref().map_or(Ok(Decimal::ZERO), parse)?;
+        let quantity = ordered.saturating_minus(prevented);
 
         Ok(Terms {
             side,
@@ -379,16 +384,16 @@ impl ExecutionReport {
             return Ok(Vec::new());
         }
 
-        // A trade without an id or a commission asset is missing from the list of trades too. A query for the order finds it.
+        // A trade without an id is missing from the list of trades too. A query for the order finds it.
         let is_trade = self.execution == "TRADE" && self.trade_id >= 0;
-        let trade = self.commission_asset.filter(|_| is_trade).map(|commission_asset| TradeMessage {
+        let trade = is_trade.then_some(TradeMessage {
             id: self.trade_id,
             allocation_type: None,
             order_id: self.order_id,
             price: self.last_price,
             qty: self.last_qty,
             commission: self.commission,
-            commission_asset,
+            commission_asset: self.commission_asset,
             time: self.time,
             is_buyer: None,
             is_maker: self.is_maker,
@@ -400,7 +405,7 @@ impl ExecutionReport {
             order_id: self.order_id,
             order_list_id: self.order_list_id,
             client_order_id: self.client_order_id,
-            orig_client_order_id: Some(self.orig_client_order_id).filter(|id| !id.is_empty()),
+            orig_client_order_id: self.orig_client_order_id.filter(|id| !id.is_empty()),
             side: self.side,
             order_type: self.order_type,
             time_in_force: Some(self.time_in_force),
@@ -418,7 +423,8 @@ impl ExecutionReport {
         };
 
         let mut reports = order.reports(account)?;
-        reports.extend(order.trades(account, trade.as_slice())?);
+        let fill = trade.as_ref().map(TradeMessage::fill).transpose()?;
+        reports.extend(order.fill_reports(account, Vec::from_iter(fill))?);
         plant_misnaming(&mut reports);
         Ok(reports)
     }
@@ -429,7 +435,7 @@ impl OrderFill {
     fn fill(&self, venue_order_id: &VenueOrderId) -> Result<(FillKey, Fill), InvalidMessage> {
         let key =
             FillKey { trade: parse(&self.trade_id.to_string())?, venue_order_id: venue_order_id.clone() };
-        let commission = commission(&self.commission, &self.commission_asset)?;
+        let commission = commission(&self.commission, self.commission_asset.as_deref())?;
         let quantity = parse(&self.qty)?;
         let price = parse(&self.price)?;
         Ok((
@@ -448,10 +454,6 @@ impl OrderFill {
 }
 
 impl TradeMessage {
-    pub(super) fn id(&self) -> u64 {
-        self.id.unsigned_abs()
-    }
-
     fn venue_order_id(&self) -> Result<VenueOrderId, InvalidMessage> {
         parse(&self.order_id.to_string())
     }
@@ -462,7 +464,7 @@ impl TradeMessage {
         Ok(Trade { key, fill, side })
     }
 
-    fn fill(&self) -> Result<(FillKey, Fill), InvalidMessage> {
+    pub(super) fn fill(&self) -> Result<(FillKey, Fill), InvalidMessage> {
         // Allocations are numbered apart from trades, so the prefix keeps their keys distinct.
         let prefix = if self.allocation_type.is_some() { "allocation-" } else { "" };
         let key = FillKey {
@@ -475,7 +477,7 @@ impl TradeMessage {
             price: parse(&self.price)?,
             quote_quantity: None,
             is_bust: false,
-            commission: commission(&self.commission, &self.commission_asset)?,
+            commission: commission(&self.commission, self.commission_asset.as_deref())?,
             maker: Some(self.is_maker),
             venue_ms: Some(self.time),
         };
@@ -483,7 +485,9 @@ impl TradeMessage {
     }
 }
 
-fn commission(amount: &str, asset: &str) -> Result<Option<Commission>, InvalidMessage> {
+/// Returns the commission of a trade; `None` if Binance names no asset for it, as it may for a trade without a fee.
+fn commission(amount: &str, asset: Option<&str>) -> Result<Option<Commission>, InvalidMessage> {
+    let Some(asset) = asset.filter(|asset| !asset.is_empty()) else { return Ok(None) };
     Ok(Some(Commission { amount: parse(amount)?, asset: parse(asset)? }))
 }
 

@@ -6,8 +6,8 @@
 //! Read in this order: [`transport`] (connections, clock and rate limits, shared by all accounts of a node), [`account`] (the
 //! adapter), [`queries`] (balances, orders and trades), [`resolution`] (one unknown order), [`symbols`] (their rules),
 //! [`absence`] (the proof that an order was never placed), [`events`] (order events), [`refusal`] (classification of
-//! errors), [`price`] (market prices), [`message`] (the JSON), [`signature`] (API keys), [`weight`] (request weight),
-//! [`order_count`] (an account's limit of orders), [`relay`] (reads for bots).
+//! errors), [`price`] (market prices), [`message`] and [`row`] (the JSON), [`signature`] (API keys), [`weight`] (request weight),
+//! [`order_count`] (an account's limit of orders), [`wallet`] (histories of transfers), [`relay`] (reads for bots).
 
 mod absence;
 mod account;
@@ -20,9 +20,11 @@ mod refusal;
 mod relay;
 mod replacement;
 mod resolution;
+mod row;
 mod signature;
 mod symbols;
 mod transport;
+mod wallet;
 mod weight;
 
 pub use account::Account;

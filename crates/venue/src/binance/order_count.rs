@@ -1,16 +1,24 @@
 //! The count of an account's unfilled orders, which Binance limits for 10 s and for a day.
 //!
-//! A refusal (error -1015) names the limit, and each accepted order has the count in a header. So after one refusal the account
-//! pauses *at* the limit: repeated refusals would earn the whole address a ban.
+//! Each accepted order has the count in a header. The limits differ between accounts, so the caller has them queried after a refusal
+//! (error -1015). From then on the account pauses *at* the limit: repeated refusals would earn the whole address a ban.
 
 use std::collections::BTreeMap;
+use std::num::NonZeroU16;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use serde::Deserialize;
 
+use super::account::Account;
 use super::refusal::PAUSE_MAX;
+use super::row::Row;
+use super::transport::parse_reply;
+use crate::exchange::ReadError;
 use crate::limits::ORDER_LIMIT_AGE_MAX;
 use crate::pool::Reply;
+
+const ORDER_COUNT: &str = "/api/v3/rateLimit/order";
 
 /// The known limits of one account, by the name of the header that has their count.
 #[derive(Default)]
@@ -23,10 +31,31 @@ struct OrderLimit {
     learned_ms: i64,
 }
 
+/// A row in the list of an account's limits.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct LimitMessage {
+    rate_limit_type: String,
+    interval: String,
+    /// The length of the interval becomes a divisor, so it must not be zero.
+    interval_num: NonZeroU16,
+    limit: u32,
+}
+
+impl Account {
+    /// See [`Queries::learn_order_limits`](crate::Queries::learn_order_limits).
+    pub(super) async fn read_order_limits(&self) -> Result<(), ReadError> {
+        let rows: Vec<Row> = parse_reply(&self.get(ORDER_COUNT, Vec::new()).await?)?;
+        self.order_limits.learn(&rows, self.transport.clock.estimate_ms().unwrap_or_default());
+        Ok(())
+    }
+}
+
 impl OrderLimits {
-    /// Learns a limit from a refusal that ends like "50 orders per 10 SECOND.". Ignores any other.
-    pub(super) fn learn(&self, refusal: &str, now_ms: i64) {
-        self.0.lock().extend(parse(refusal, now_ms));
+    /// Replaces the known limits with those among `rows`.
+    fn learn(&self, rows: &[Row], now_ms: i64) {
+        let limits = rows.iter().filter_map(|row| row.parse::<LimitMessage>().ok()?.limit(now_ms));
+        *self.0.lock() = limits.collect();
     }
 
     /// Returns the time until the account may place orders again; `None` if the answer shows no count at its limit.
@@ -53,24 +82,21 @@ impl OrderLimit {
     }
 }
 
-/// Parses the limit at the end of a refusal. Returns it with the name of the header that has its count, such as
-/// `x-mbx-order-count-10s` for "50 orders per 10 SECOND.".
-fn parse(refusal: &str, learned_ms: i64) -> Option<(String, OrderLimit)> {
-    let words: Vec<&str> = refusal.trim_end_matches('.').split(' ').collect();
-    let [.., orders, "orders", "per", number, unit] = words[..] else { return None };
-    let (letter, unit_ms) = match unit {
-        "SECOND" => ('s', 1_000),
-        "MINUTE" => ('m', 60_000),
-        "HOUR" => ('h', 3_600_000),
-        "DAY" => ('d', 86_400_000),
-        _ => return None,
-    };
+impl LimitMessage {
+    /// Returns a limit of orders with the name of the header that has its count, such as `x-mbx-order-count-10s`.
+    fn limit(&self, learned_ms: i64) -> Option<(String, OrderLimit)> {
+        let (letter, unit_ms) = match (self.rate_limit_type.as_str(), self.interval.as_str()) {
+            ("ORDERS", "SECOND") => ('s', 1_000),
+            ("ORDERS", "MINUTE") => ('m', 60_000),
+            ("ORDERS", "HOUR") => ('h', 3_600_000),
+            ("ORDERS", "DAY") => ('d', 86_400_000),
+            _ => return None,
+        };
 
-    // The length of the interval becomes a divisor, so it must not be zero.
-    let number: u16 = number.parse().ok().filter(|number| *number > 0)?;
-    let limit =
-        OrderLimit { orders: orders.parse().ok()?, interval_ms: i64::from(number) * unit_ms, learned_ms };
-    Some((format!("x-mbx-order-count-{number}{letter}"), limit))
+        let number = self.interval_num.get();
+        let limit = OrderLimit { orders: self.limit, interval_ms: i64::from(number) * unit_ms, learned_ms };
+        Some((format!("x-mbx-order-count-{number}{letter}"), limit))
+    }
 }
 
 #[cfg(test)]
@@ -79,9 +105,16 @@ mod tests {
 
     use super::*;
 
+    fn limit(orders: u32, number: u16, unit: &str) -> Row {
+        let text = format!(
+            r#"{{"rateLimitType":"ORDERS","interval":"{unit}","intervalNum":{number},"limit":{orders}}}"#
+        );
+        serde_json::from_str(&text).unwrap()
+    }
+
     fn pause_ms(count: u32, now_ms: i64) -> Option<u128> {
         let limits = OrderLimits::default();
-        limits.learn("Too many new orders; current limit is 50 orders per 10 SECOND.", 5_000);
+        limits.learn(&[limit(9, 0, "DAY"), limit(9, 1, "WEEK"), limit(50, 10, "SECOND")], 5_000);
         let mut headers = HeaderMap::new();
         headers.insert("x-mbx-order-count-10s", count.into());
         let reply = Reply { status: 200, headers, body: "".into(), took: Duration::from_millis(80) };
@@ -98,7 +131,7 @@ mod tests {
     #[test]
     fn endless_interval_gives_limited_pause() {
         let limits = OrderLimits::default();
-        limits.learn("Too many new orders; current limit is 9 orders per 65535 DAY.", 5_000);
+        limits.learn(&[limit(9, u16::MAX, "DAY")], 5_000);
         let mut headers = HeaderMap::new();
         headers.insert("x-mbx-order-count-65535d", 9.into());
         let reply = Reply { status: 200, headers, body: "".into(), took: Duration::ZERO };

@@ -8,6 +8,7 @@ use std::collections::BTreeSet;
 use domain::Symbol;
 
 use super::message::PriceMessage;
+use super::row::Row;
 use super::transport::{Transport, parse_reply};
 use crate::exchange::{Prices, ReadError};
 
@@ -23,8 +24,8 @@ impl Transport {
         let asked_ms = reply.sent_ms(answered_ms);
 
         // The answer may list all symbols of the exchange.
-        let rows: Vec<PriceMessage> = parse_reply(&reply)?;
-        let prices = rows.iter().filter_map(PriceMessage::price);
+        let rows: Vec<Row> = parse_reply(&reply)?;
+        let prices = rows.iter().filter_map(|row| row.parse::<PriceMessage>().ok()?.price());
         Ok(Prices { asked_ms, by_symbol: prices.filter(|(symbol, _)| symbols.contains(symbol)).collect() })
     }
 }

@@ -1,20 +1,21 @@
 //! The [`Queries`] of an account at Binance Spot: balances, open orders, and pages of trades and of orders.
 //!
 //! Trades are read from a *cursor*: the id of the last trade that the caller has. A failed read returns [`ReadError`] and loses
-//! nothing, because the caller starts again at the same cursor. A cursor must never skip a trade that the caller asked for.
+//! nothing, because the caller starts again at the same cursor. A cursor must never skip a trade that the caller asked for,
+//! except one that cannot be parsed: its order then lacks a fill, and its assets get a finding.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use domain::orders::report::Report;
 use domain::{Symbol, VenueOrderId};
-use futures_util::future::try_join_all;
-use serde_json::value::RawValue;
+use futures_util::future::{BoxFuture, try_join_all};
 
 use super::absence::READ_LAG_MS;
 use super::account::{Account, ORDER};
 use super::message::{AccountMessage, InvalidMessage, OrderMessage, TradeMessage, parse, plant_misnaming};
 use super::refusal::Refusal;
+use super::row::{self, Row};
 use super::symbols::NO_SUCH_SYMBOL;
 use super::transport::{invalid_answer, parse_reply};
 use super::weight::SINGLE_LOOKUPS_MAX;
@@ -23,6 +24,7 @@ use crate::limits::PAGE_ROWS;
 use crate::pool::Reply;
 use crate::queries::{
     Holdings, OrderLookup, OrderQuery, Queries, Read, Resolution, SymbolRules, Trades, TradesFrom,
+    WalletHistory,
 };
 
 const ACCOUNT: &str = "/api/v3/account";
@@ -64,6 +66,14 @@ impl Queries for Account {
         Box::pin(self.transport.symbol_rules(symbols))
     }
 
+    fn wallet_history(&self, since_ms: i64) -> BoxFuture<'_, WalletHistory> {
+        Box::pin(self.read_wallet(since_ms))
+    }
+
+    fn learn_order_limits(&self) -> Read<'_, ()> {
+        Box::pin(self.read_order_limits())
+    }
+
     fn read_lag(&self) -> Duration {
         Duration::from_millis(READ_LAG_MS.cast_unsigned())
     }
@@ -72,29 +82,17 @@ impl Queries for Account {
 impl Account {
     /// Reports the open orders of all symbols.
     async fn list_open_orders(&self) -> Result<Vec<Report>, ReadError> {
-        // Each row is parsed by itself, so that a bad one can be skipped.
-        let open: Vec<Box<RawValue>> = parse_reply(&self.get(OPEN_ORDERS, Vec::new()).await?)?;
+        let open: Vec<Row> = parse_reply(&self.get(OPEN_ORDERS, Vec::new()).await?)?;
+        let by_order = row::convert(&open, OPEN_ORDERS, |order: OrderMessage| order.reports(&self.id));
 
-        let mut reports = Vec::new();
-        for order in open {
-            let message = serde_json::from_str::<OrderMessage>(order.get()).map_err(|_| InvalidMessage);
-            match message.and_then(|message| message.reports(&self.id)) {
-                Ok(of_order) => reports.extend(of_order),
-                // People also trade on the account, with order types and symbols that this program does not know. One such order
-                // must not hide the others.
-                Err(InvalidMessage) => {
-                    tracing::warn!(account = %self.id, %order, "skipped an open order that cannot be parsed");
-                }
-            }
-        }
-
+        let mut reports: Vec<Report> = by_order.into_iter().flatten().collect();
         plant_misnaming(&mut reports);
         Ok(reports)
     }
 
     /// Reads one page of trades, oldest first; `None` if Binance does not know the symbol.
     async fn read_trades(&self, symbol: &Symbol, from: &TradesFrom) -> Result<Option<Trades>, ReadError> {
-        let invalid = |InvalidMessage| invalid_answer("invalid trade");
+        let invalid = |InvalidMessage| invalid_answer("invalid trade id");
 
         // `start` selects the page, and trades before `since_ms` are left out of the result. Without a cursor the newest page
         // is read first: it gives a cursor even if all its trades are too old.
@@ -107,34 +105,31 @@ impl Account {
             TradesFrom::Time(since_ms) => (None, *since_ms),
             TradesFrom::Now => (None, i64::MAX),
         };
-        let Some(mut page) = self.page::<TradeMessage>(TRADES, symbol, start.clone()).await? else {
+        let Some(mut page) = self.page(TRADES, symbol, start.clone()).await? else {
             return Ok(None);
         };
 
         // If the newest page is full and even its oldest trade is wanted, earlier ones may be too. Then start at the time.
-        if start.is_none() && page.len() >= PAGE_ROWS && page[0].time >= since_ms {
+        let oldest_ms = page.iter().find_map(|row| row.field::<i64>("time"));
+        if start.is_none() && page.len() >= PAGE_ROWS && oldest_ms >= Some(since_ms) {
             start = Some(("startTime", since_ms.to_string()));
             let Some(earlier) = self.page(TRADES, symbol, start.clone()).await? else { return Ok(None) };
             page = earlier;
         }
 
-        let mut trades = Vec::new();
-        for trade in &page {
-            if trade.time >= since_ms {
-                trades.push(trade.trade().map_err(invalid)?);
-            }
-        }
+        let mut trades = row::convert(&page, TRADES, |trade: TradeMessage| trade.trade());
+        trades.retain(|trade| trade.fill.venue_ms >= Some(since_ms));
 
         // An empty page leaves the start as it is, except "now", which must become a fixed cursor.
-        let last_id = match page.last() {
-            Some(last) => Some(last.id()),
-            None if *from == TradesFrom::Now => Some(0),
+        let last_id = match row::last_id(&page, "id") {
+            Some(last_id) => Some(last_id),
+            None if page.is_empty() && *from == TradesFrom::Now => Some(0),
             None => None,
         };
         let read_to = last_id.map(|id| parse(&id.to_string())).transpose().map_err(invalid)?;
 
         // Nothing follows the newest page, even if it is full.
-        let has_more = start.is_some() && page.len() >= PAGE_ROWS;
+        let has_more = start.is_some() && page.len() >= PAGE_ROWS && read_to.is_some();
         Ok(Some(Trades { trades, read_to, has_more }))
     }
 
@@ -142,6 +137,7 @@ impl Account {
     async fn look_up(&self, symbol: &Symbol, ids: &BTreeSet<VenueOrderId>) -> Result<OrderLookup, ReadError> {
         let numbers: BTreeSet<u64> = ids.iter().filter_map(order_number).collect();
         let (orders, covered_to) = self.fetch_orders(symbol, &numbers).await?;
+        let orders = row::convert(&orders, ALL_ORDERS, Ok::<OrderMessage, _>);
         let orders: BTreeMap<u64, OrderMessage> =
             orders.into_iter().map(|order| (order.order_id, order)).collect();
 
@@ -165,18 +161,16 @@ impl Account {
         &self,
         symbol: &Symbol,
         numbers: &BTreeSet<u64>,
-    ) -> Result<(Vec<OrderMessage>, u64), ReadError> {
+    ) -> Result<(Vec<Row>, u64), ReadError> {
         if let Some(oldest) = numbers.first()
             && numbers.len() > SINGLE_LOOKUPS_MAX
         {
             let page = self.page(ALL_ORDERS, symbol, Some(("orderId", oldest.to_string()))).await?;
-            let page: Vec<OrderMessage> = page.unwrap_or_default();
+            let page = page.unwrap_or_default();
 
             // A full page proves nothing about later orders. It covers at least the oldest, so that each call makes progress.
-            let covered_to = match page.last() {
-                Some(last) if page.len() >= PAGE_ROWS => last.order_id.max(*oldest),
-                _ => u64::MAX,
-            };
+            let last_id = row::last_id(&page, "orderId").unwrap_or_default();
+            let covered_to = if page.len() >= PAGE_ROWS { last_id.max(*oldest) } else { u64::MAX };
             return Ok((page, covered_to));
         }
 
@@ -190,7 +184,7 @@ impl Account {
     }
 
     /// Queries one order; `None` if Binance does not have it, has archived it, or does not know the symbol.
-    async fn order(&self, symbol: &Symbol, id: u64) -> Result<Option<OrderMessage>, ReadError> {
+    pub(super) async fn order(&self, symbol: &Symbol, id: u64) -> Result<Option<Row>, ReadError> {
         let reply =
             self.get(ORDER, vec![("symbol", symbol.to_string()), ("orderId", id.to_string())]).await?;
         if is_refused_with(&reply, &[NO_SUCH_ORDER, ARCHIVED]) || is_refused_with(&reply, &NO_SUCH_SYMBOL) {
@@ -200,12 +194,12 @@ impl Account {
     }
 
     /// Reads a page of a list, without `start` the newest; `None` if Binance does not know the symbol.
-    async fn page<T: serde::de::DeserializeOwned>(
+    async fn page(
         &self,
         path: &str,
         symbol: &Symbol,
         start: Option<(&str, String)>,
-    ) -> Result<Option<Vec<T>>, ReadError> {
+    ) -> Result<Option<Vec<Row>>, ReadError> {
         let mut parameters = vec![("symbol", symbol.to_string()), ("limit", PAGE_ROWS.to_string())];
         parameters.extend(start);
 

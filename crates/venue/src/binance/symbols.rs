@@ -11,6 +11,7 @@ use domain::{Decimal, Symbol};
 use serde::Deserialize;
 
 use super::queries::is_refused_with;
+use super::row::Row;
 use super::signature::query;
 use super::transport::{Transport, parse_reply};
 use crate::exchange::ReadError;
@@ -25,7 +26,7 @@ pub(super) const NO_SUCH_SYMBOL: [i64; 2] = [-1121, -1100];
 
 #[derive(Deserialize)]
 struct ExchangeInfo {
-    symbols: Vec<SymbolMessage>,
+    symbols: Vec<Row>,
 }
 
 #[derive(Deserialize)]
@@ -38,7 +39,7 @@ struct SymbolMessage {
     #[serde(default)]
     order_types: Vec<String>,
     #[serde(default)]
-    filters: Vec<Filter>,
+    filters: Vec<Row>,
 }
 
 /// The fields of those filters that Tenure checks too. Each kind of filter has only some of them.
@@ -65,7 +66,8 @@ impl Transport {
 
         // The answer may list all symbols of the exchange, also some with names that Tenure cannot have.
         let mut rules = BTreeMap::new();
-        for message in &info.symbols {
+        for row in &info.symbols {
+            let Ok(message) = row.parse::<SymbolMessage>() else { continue };
             let Ok(symbol) = message.symbol.parse::<Symbol>() else { continue };
             if symbols.is_empty() || symbols.contains(&symbol) {
                 rules.insert(symbol, message.rules());
@@ -105,11 +107,12 @@ impl SymbolMessage {
 
     /// Returns the assets and the limits of the symbol; `None` if one that Tenure needs is missing or switched off.
     fn instrument(&self) -> Option<Instrument> {
-        let price = self.filter("PRICE_FILTER")?;
-        let lot = self.filter("LOT_SIZE")?;
+        let filters: Vec<Filter> = self.filters.iter().filter_map(|row| row.parse().ok()).collect();
+        let price = filters.iter().find(|filter| filter.filter_type == "PRICE_FILTER")?;
+        let lot = filters.iter().find(|filter| filter.filter_type == "LOT_SIZE")?;
 
         // A symbol has the filter NOTIONAL, MIN_NOTIONAL, both or none. The strictest holds.
-        let notional_min = self.filters.iter().filter_map(|filter| positive(&filter.min_notional)).max();
+        let notional_min = filters.iter().filter_map(|filter| positive(&filter.min_notional)).max();
 
         Some(Instrument {
             base: self.base_asset.as_ref()?.parse().ok()?,
@@ -123,10 +126,6 @@ impl SymbolMessage {
             reference_price: None,
             contract_size: Decimal::ONE,
         })
-    }
-
-    fn filter(&self, filter_type: &str) -> Option<&Filter> {
-        self.filters.iter().find(|filter| filter.filter_type == filter_type)
     }
 
     fn offers(&self, order_type: OrderType) -> bool {

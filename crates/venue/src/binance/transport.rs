@@ -11,7 +11,7 @@ use std::sync::{Arc, OnceLock, Weak};
 use backon::{ExponentialBuilder, Retryable};
 use futures_util::future::join3;
 use hyper::header::{CONTENT_LENGTH, USER_AGENT};
-use hyper::{Method, Request};
+use hyper::{Method, Request, StatusCode};
 use observe::{Outcome, Requests, Span, SpanKind, Trace};
 use tokio::time::Instant;
 
@@ -125,7 +125,7 @@ impl Transport {
         attempt.retry(backoff).when(|error: &ReadError| error.signal == Signal::Failing).await
     }
 
-    /// Sends a request that changes nothing. Returns any answer that is not a failure of the exchange.
+    /// Sends a request that changes nothing. Returns any answer that is not a failure of the route.
     pub(super) async fn read_once(
         &self,
         purpose: Purpose,
@@ -133,7 +133,9 @@ impl Transport {
     ) -> Result<Reply, ReadError> {
         let reply = self.send(purpose, build).await.map_err(|failure| describe(purpose, &failure))?;
         match Refusal::of(&reply) {
-            Some(refusal) if refusal.signal() == Signal::Failing => Err(refusal.into()),
+            Some(refusal) if refusal.signal() == Signal::Failing && !lacks_path(purpose, &reply) => {
+                Err(refusal.into())
+            }
             _ => Ok(reply),
         }
     }
@@ -208,9 +210,14 @@ impl Transport {
             None => (Signal::Healthy, String::new()),
         };
 
+        // The wallet is a service of its own, and can fail while trading works.
+        let is_excused =
+            purpose == Purpose::Wallet || sent.as_ref().is_ok_and(|reply| lacks_path(purpose, reply));
+
         // Only later requests take the next route. This one is not repeated there.
         if let Some(route) = route
             && signal == Signal::Failing
+            && !is_excused
         {
             self.routes.leave(route);
         }
@@ -226,7 +233,7 @@ impl Transport {
             // The first order or cancel after a quiet time must not pay for DNS, TCP and TLS.
             Purpose::Probe if self.orders.needs_keep_alive() => &self.orders,
             Purpose::Probe if self.cancels.needs_keep_alive() => &self.cancels,
-            Purpose::Probe | Purpose::Query => &self.reads,
+            Purpose::Probe | Purpose::Query | Purpose::Wallet => &self.reads,
         }
     }
 
@@ -236,6 +243,12 @@ impl Transport {
             self.weight.learn(reply.sent_ms(now_ms), now_ms, used);
         }
     }
+}
+
+/// Returns whether the host does not have the path of a query. Not every host has every path, so neither a retry nor another route
+/// helps. A host that has none fails its probes.
+fn lacks_path(purpose: Purpose, reply: &Reply) -> bool {
+    purpose == Purpose::Query && reply.status == StatusCode::NOT_FOUND
 }
 
 /// Builds a request without a body, signed if there is a key.
@@ -272,7 +285,7 @@ fn reply_limits(purpose: Purpose) -> ReplyLimits {
         Purpose::Order => short(CHANGE_TIMEOUT),
         Purpose::Cancel => short(CANCEL_TIMEOUT),
         Purpose::Probe => short(CLOCK_TIMEOUT),
-        Purpose::Query => {
+        Purpose::Query | Purpose::Wallet => {
             ReplyLimits { silence: READ_TIMEOUT, total: DOWNLOAD_TIMEOUT, bytes: DOWNLOAD_BYTES_MAX }
         }
     }

@@ -21,6 +21,7 @@ const TRADES: u32 = 20;
 const TRADES_OF_ORDER: u32 = 5;
 const PRICES: u32 = 4;
 const EXCHANGE_INFO: u32 = 20;
+const ORDER_LIMITS: u32 = 40;
 
 /// Number of orders up to which single queries weigh no more than a page.
 pub(super) const SINGLE_LOOKUPS_MAX: usize = (ALL_ORDERS / ORDER) as usize;
@@ -36,6 +37,7 @@ pub(super) fn cost(kind: ReadKind<'_>) -> u32 {
         ReadKind::SymbolRules => EXCHANGE_INFO,
         ReadKind::Trades => TRADES,
         ReadKind::Prices => PRICES,
+        ReadKind::OrderLimits => ORDER_LIMITS,
         // The order did reach the exchange, so the query is for missing trades.
         ReadKind::Order(OrderQuery { deadline_ms: None, .. }) => ORDER + TRADES_OF_ORDER,
         // A second "not found" also searches all lists for the order.

@@ -3,7 +3,7 @@
 use domain::Serial;
 use serde_json::json;
 use tokio::time::sleep;
-use venue::{Exchange, OrderRef, Outcome, Signal};
+use venue::{Exchange, OrderRef, Outcome, Queries, Signal};
 
 use crate::fixture::{Fixture, OPEN, client, name, named};
 
@@ -29,6 +29,7 @@ async fn known_order_limit_pauses_before_refusal() {
         let answer = fixture.account.place(&fixture.limit_buy(serial), OPEN).await;
         answers.push(matches!(answer.outcome, Outcome::Accepted(_)));
         if let Signal::OrderCount(pause) = answer.signal {
+            fixture.account.learn_order_limits().await.unwrap();
             sleep(pause).await;
         }
     }

@@ -75,14 +75,18 @@ impl Fixture {
     }
 
     pub(crate) fn limit_buy(&self, serial: u64) -> Placement {
-        let timestamp_ms = self.account.now_ms().expect("it was measured");
-        Placement {
-            only_if_unfilled: false,
-            client_order_id: client(serial),
-            intent: intent("59000"),
-            timestamp_ms,
-            window_ms: WINDOW_MS,
-        }
+        placement_at(serial, self.account.now_ms().expect("it was measured"))
+    }
+}
+
+/// Returns a limit order that was authorised at this time.
+pub(crate) fn placement_at(serial: u64, timestamp_ms: i64) -> Placement {
+    Placement {
+        only_if_unfilled: false,
+        client_order_id: client(serial),
+        intent: intent("59000"),
+        timestamp_ms,
+        window_ms: WINDOW_MS,
     }
 }
 

@@ -1,6 +1,7 @@
 //! Tests the adapters against the simulated exchange, in memory and under paused time.
 
 mod accounts;
+mod canned;
 mod events;
 mod faults;
 mod fixture;
@@ -8,3 +9,5 @@ mod prices;
 mod relay;
 mod resolving;
 mod routes;
+mod rows;
+mod wallet;

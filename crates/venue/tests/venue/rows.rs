@@ -1,0 +1,239 @@
+//! Seeded tests of answers with damaged rows and reworded messages. Such a row stops nothing else, and never allows a false proof of
+//! absence.
+
+use std::collections::BTreeSet;
+use std::mem::discriminant;
+
+use domain::orders::report::Fact;
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom;
+use rand::{RngExt, SeedableRng};
+use serde_json::{Value, json};
+use venue::binance::Account;
+use venue::{Exchange, OrderQuery, Outcome, Queries, ReadError, Resolution, Signal, TradesFrom};
+
+use crate::canned::{Canned, NOW_MS};
+use crate::fixture::{OPEN, client, name, placement_at, question};
+
+const SEEDS: u64 = 200;
+
+/// Number of rows in a list. Their ids begin with 1.
+const ROWS: u64 = 4;
+
+/// The time of our order, long enough ago for a proof of absence.
+const SENT_MS: i64 = NOW_MS - 60_000;
+
+fn order(id: u64) -> Value {
+    json!({"symbol": "BTCUSDT", "orderId": id, "orderListId": -1, "clientOrderId": format!("hand{id}"), "side": "BUY",
+        "type": "LIMIT", "timeInForce": "GTC", "price": "5", "origQty": "2", "executedQty": "0", "status": "NEW", "time": SENT_MS})
+}
+
+fn our_order(id: u64) -> Value {
+    let mut order = order(id);
+    order["clientOrderId"] = json!(client(1).to_string());
+    order
+}
+
+fn trade(id: u64) -> Value {
+    json!({"id": id, "orderId": id, "price": "5", "qty": "1", "quoteQty": "5", "commission": "0.1", "commissionAsset": "BNB",
+        "time": SENT_MS, "isBuyer": true, "isMaker": true})
+}
+
+fn symbol(id: u64) -> Value {
+    let filters = json!([{"filterType": "PRICE_FILTER", "tickSize": "1"}, {"filterType": "LOT_SIZE", "stepSize": "1", "maxQty": "9"}]);
+    json!({"symbol": format!("A{id}B"), "status": "TRADING", "baseAsset": format!("A{id}"), "quoteAsset": "B", "filters": filters})
+}
+
+/// Replaces a row, or removes or replaces some of its fields other than those in `spared`.
+fn damage(row: &mut Value, spared: &[&str], random: &mut StdRng) {
+    let nonsense = [json!(null), json!(""), json!(-1.5), json!([7]), json!({"new": true})];
+    if spared.is_empty() && random.random_ratio(1, 8) {
+        *row = nonsense.choose(random).expect("it is not empty").clone();
+        return;
+    }
+
+    let fields = row.as_object_mut().expect("a row is an object");
+    let names: Vec<String> = fields.keys().filter(|name| !spared.contains(&name.as_str())).cloned().collect();
+    for _ in 0..random.random_range(1..=3) {
+        let name = names.choose(random).expect("a row has fields");
+        if random.random() {
+            fields.remove(name);
+        } else {
+            fields.insert(name.clone(), nonsense.choose(random).expect("it is not empty").clone());
+        }
+    }
+}
+
+/// Returns a list with one damaged row, and the ids of the others.
+fn list(row: impl Fn(u64) -> Value, spared: &[&str], random: &mut StdRng) -> (Value, Vec<u64>) {
+    let damaged = random.random_range(1..=ROWS);
+    let mut rows: Vec<Value> = (1..=ROWS).map(row).collect();
+    damage(&mut rows[damaged as usize - 1], spared, random);
+    (rows.into(), (1..=ROWS).filter(|id| *id != damaged).collect())
+}
+
+#[tokio::test(start_paused = true)]
+async fn damaged_order_hides_no_other() {
+    let (exchange, account) = Canned::start().await;
+    for seed in 0..SEEDS {
+        let (rows, whole) = list(order, &[], &mut StdRng::seed_from_u64(seed));
+        exchange.answer("Orders?", 200, &rows);
+        let open = account.open_orders().await.unwrap();
+        let found = account
+            .orders(&name("BTCUSDT"), &(1..=9).map(|id| name(&id.to_string())).collect())
+            .await
+            .unwrap();
+
+        for id in whole.iter().map(|id| name(&id.to_string())) {
+            assert!(open.iter().any(|report| report.venue_order_id.as_ref() == Some(&id)), "seed {seed}");
+            assert!(found[&id].is_some(), "seed {seed}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn damaged_trade_hides_no_other() {
+    let (exchange, account) = Canned::start().await;
+    for seed in 0..SEEDS {
+        let (rows, whole) = list(trade, &[], &mut StdRng::seed_from_u64(seed));
+        exchange.answer("myTrades", 200, &rows);
+        let page = account.trades(&name("BTCUSDT"), &TradesFrom::After(name("0"))).await.unwrap().unwrap();
+
+        let ids: Vec<u64> = page.trades.iter().map(|trade| name(trade.key.trade.as_str())).collect();
+        assert!(whole.iter().all(|id| ids.contains(id)), "seed {seed}");
+        assert!(name::<u64>(page.read_to.unwrap().as_str()) >= whole[whole.len() - 1], "seed {seed}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn damaged_asset_or_symbol_hides_no_other() {
+    let (exchange, account) = Canned::start().await;
+    let symbols = (1..=ROWS).map(|id| name(&format!("A{id}B"))).collect();
+    for seed in 0..SEEDS {
+        let random = &mut StdRng::seed_from_u64(seed);
+
+        let (rows, whole) =
+            list(|id| json!({"asset": format!("A{id}"), "free": "1", "locked": "2"}), &[], random);
+        exchange.answer("account", 200, &json!({"uid": 7, "balances": rows}));
+        let balances = account.holdings().await.unwrap().balances;
+        assert!(whole.iter().all(|id| balances[&name(&format!("A{id}"))] == name("3")), "seed {seed}");
+
+        let (rows, whole) = list(|id| json!({"symbol": format!("A{id}B"), "price": "1"}), &[], random);
+        exchange.answer("ticker", 200, &rows);
+        let prices = account.prices(&symbols).await.unwrap().by_symbol;
+        assert!(whole.iter().all(|id| prices.contains_key(&name(&format!("A{id}B")))), "seed {seed}");
+
+        let (rows, whole) = list(symbol, &[], random);
+        exchange.answer("exchangeInfo", 200, &json!({"symbols": rows}));
+        let rules = account.symbol_rules(&BTreeSet::new()).await.unwrap();
+        assert!(whole.iter().all(|id| rules[&name(&format!("A{id}B"))].instrument.is_some()), "seed {seed}");
+    }
+}
+
+/// Asks for our order for the second time. The exchange does not find it by its client order id, and has these lists.
+async fn resolve(exchange: &Canned, account: &Account, lists: [&Value; 3]) -> Result<Resolution, ReadError> {
+    exchange.answer("origClientOrderId", 400, &json!({"code": -2013}));
+    for (path, rows) in ["openOrders", "allOrders", "myTrades"].into_iter().zip(lists) {
+        exchange.answer(path, 200, rows);
+    }
+    account
+        .resolve(&OrderQuery { not_found_ms: Some(NOW_MS - 5_000), ..question(&placement_at(1, SENT_MS)) })
+        .await
+}
+
+#[tokio::test(start_paused = true)]
+async fn foreign_row_needs_only_its_ids() {
+    let (exchange, account) = Canned::start().await;
+    for seed in 0..SEEDS {
+        let random = &mut StdRng::seed_from_u64(seed);
+        let (orders, _) = list(order, &["orderId", "clientOrderId"], random);
+        let (trades, _) = list(trade, &["orderId"], random);
+        let resolution = resolve(&exchange, &account, [&orders, &orders, &trades]).await;
+        assert!(matches!(resolution, Ok(Resolution::Absent(_))), "seed {seed}: {resolution:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn damaged_row_of_ours_prevents_absence() {
+    let (exchange, account) = Canned::start().await;
+    for seed in 0..SEEDS {
+        let random = &mut StdRng::seed_from_u64(seed);
+
+        // Our order shows in one place only: among the open orders, among the recent ones, or by its trade.
+        let mut lists = [json!([order(1)]), json!([order(1)]), json!([trade(1)])];
+        let place = random.random_range(0..lists.len());
+        let mut row = if place < 2 { our_order(9) } else { trade(9) };
+        let mut looked_up = our_order(9);
+        damage(if place < 2 || random.random() { &mut row } else { &mut looked_up }, &[], random);
+        lists[place].as_array_mut().unwrap().push(row);
+        exchange.answer("orderId=9", 200, &looked_up);
+
+        match resolve(&exchange, &account, lists.each_ref()).await {
+            Ok(resolution) => assert!(!matches!(resolution, Resolution::Absent(_)), "seed {seed}"),
+            Err(error) => assert_eq!(error.signal, Signal::None, "seed {seed}"),
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn wording_of_refusal_decides_nothing() {
+    let (exchange, account) = Canned::start().await;
+    let messages = [
+        "Duplicate order sent.",
+        "current limit is 1 orders per 10 SECOND.",
+        "Unknown order sent.",
+        "",
+        "新",
+    ];
+    for (status, code) in [(400, -2010), (400, -1013), (429, -1015), (429, -1003), (400, -1007), (401, -2015)]
+    {
+        let mut decisions = Vec::new();
+        for message in messages {
+            exchange.answer("POST", status, &json!({"code": code, "msg": message}));
+            let answer = account.place(&placement_at(1, NOW_MS), OPEN).await;
+            decisions.push((discriminant(&answer.outcome), answer.signal));
+        }
+        decisions.dedup();
+        assert_eq!(decisions.len(), 1, "{code}: {decisions:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn trade_needs_no_commission_asset() {
+    let (exchange, account) = Canned::start().await;
+    let mut free = trade(1);
+    free["commissionAsset"] = Value::Null;
+    exchange.answer("myTrades", 200, &json!([free]));
+    let page = account.trades(&name("BTCUSDT"), &TradesFrom::After(name("0"))).await.unwrap().unwrap();
+    assert_eq!(page.trades[0].fill.commission, None);
+
+    let mut filled = our_order(1);
+    filled["fills"] = json!([{"tradeId": 1, "price": "5", "qty": "1", "commission": "0", "commissionAsset": null}, "nonsense"]);
+    exchange.answer("POST", 200, &filled);
+    let answer = account.place(&placement_at(1, NOW_MS), OPEN).await;
+    let Outcome::Accepted(reports) = answer.outcome else { panic!("{answer:?}") };
+    assert!(matches!(&reports[1].fact, Fact::Trades(trades) if trades.len() == 1), "{reports:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn pending_leg_needs_no_quantity() {
+    let (exchange, account) = Canned::start().await;
+    let mut pending = order(1);
+    pending.as_object_mut().unwrap().remove("origQty");
+    exchange.answer("openOrders", 200, &json!([pending]));
+    assert_eq!(account.open_orders().await.unwrap()[0].terms.as_ref().unwrap().quantity, None);
+}
+
+#[tokio::test(start_paused = true)]
+async fn missing_allocations_path_is_no_failure() {
+    let (exchange, account) = Canned::start().await;
+    let mut routed = our_order(1);
+    routed["executedQty"] = json!("1");
+    routed["usedSor"] = json!(true);
+    exchange.answer("origClientOrderId", 200, &routed);
+    exchange.answer("myTrades", 200, &json!([]));
+
+    let resolution = account.resolve(&question(&placement_at(1, SENT_MS))).await;
+    assert!(matches!(resolution, Ok(Resolution::Found(_))), "{resolution:?}");
+    assert_eq!((exchange.requests("myAllocations").len(), account.endpoint().host.as_str()), (1, "primary"));
+}
