@@ -13,7 +13,7 @@ use domain::orders::id::OrderId;
 use domain::trading::{BlockCause, TradingBlock};
 use domain::{AccountId, VenueId};
 use parking_lot::Mutex;
-use tokio::sync::{Notify, watch};
+use tokio::sync::{Mutex as AsyncMutex, MutexGuard, Notify, watch};
 use tokio::time::timeout;
 use venue::{Exchange, Signal};
 
@@ -33,6 +33,8 @@ pub(crate) struct AccountHandle {
     pub(crate) orders_to_query: Mutex<BTreeSet<OrderId>>,
     /// The term in which the account was taken over with the present key; 0 during a take-over.
     taken_over_term: AtomicU64,
+    /// Orders queue for this lock while one of them probes the order count.
+    order_probe: AsyncMutex<()>,
     key_replaced: Notify,
     wake: watch::Sender<()>,
 }
@@ -44,12 +46,25 @@ pub(crate) struct Faults {
     pub(crate) key: Option<TradingBlock>,
     /// A pause that is not in the log yet.
     pause: Option<TradingBlock>,
+    pub(crate) order_count: OrderCount,
     /// Number of consecutive orders that the exchange has rejected for their timestamps.
     late_orders: u32,
     /// Error of the last subscription to events.
     pub(crate) events: Option<String>,
     /// Error of the last comparison.
     pub(crate) comparison: Option<String>,
+}
+
+/// The leader's knowledge of an account's count of unfilled orders. The first fill of an order lowers the count, so it ends the
+/// pause, and one order *probes* whether the exchange takes orders again.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct OrderCount {
+    /// Whether an answer has shown a limit reached, and the limits were not queried since.
+    pub(crate) is_reached: bool,
+    /// Whether an order had its first fill since the last pause began.
+    is_lowered: bool,
+    /// Whether a fill has ended a pause, and the exchange has answered no order since.
+    needs_probe: bool,
 }
 
 /// Paces a loop that works for an account.
@@ -73,6 +88,7 @@ impl AccountHandle {
             has_untried_cancels: AtomicBool::new(false),
             orders_to_query: Mutex::default(),
             taken_over_term: AtomicU64::new(0),
+            order_probe: AsyncMutex::default(),
             key_replaced: Notify::new(),
             wake: watch::Sender::default(),
         }
@@ -132,10 +148,36 @@ impl AccountHandle {
             Signal::Unauthorized => {
                 self.faults.lock().key.get_or_insert(TradingBlock::new(BlockCause::Key, cause));
             }
-            Signal::OrderCount(pause) => self.pause(BlockCause::OrderCount, pause),
+            Signal::OrderCount(pause) => {
+                self.faults.lock().order_count = OrderCount { is_reached: true, ..OrderCount::default() };
+                self.pause(BlockCause::OrderCount, pause);
+            }
             _ => return,
         }
         self.wake();
+    }
+
+    /// Notes the first fill of an order, which ends a pause for the order count.
+    pub(crate) fn note_first_fill(&self) {
+        self.faults.lock().order_count.is_lowered = true;
+    }
+
+    /// Waits until an order may go to its gate. Returns a guard if it probes the order count: the others wait until that is dropped.
+    pub(crate) async fn wait_for_order_probe(&self) -> Option<MutexGuard<'_, ()>> {
+        let needs_probe = || self.faults.lock().order_count.needs_probe;
+        if !needs_probe() {
+            return None;
+        }
+
+        let first_in_queue = self.order_probe.lock().await;
+        needs_probe().then_some(first_in_queue)
+    }
+
+    /// Takes the result of an order. If the exchange had room for it, further orders need no probe.
+    pub(crate) fn end_order_probe(&self, signal: Signal) {
+        if signal == Signal::Healthy {
+            self.faults.lock().order_count.needs_probe = false;
+        }
     }
 
     /// Counts the answer to an order, and pauses the account if one order after the other comes too late. A single one is normal after
@@ -179,8 +221,16 @@ impl AccountHandle {
         }
 
         let pause = faults.pause.as_ref().or(logged_pause);
-        let running_pause = pause.filter(|pause| pause.until_ms > self.adapter.now_ms());
-        faults.key.as_ref().or(running_pause).cloned()
+        let mut running_pause = pause.filter(|pause| pause.until_ms > self.adapter.now_ms()).cloned();
+
+        let is_for_order_count =
+            running_pause.as_ref().is_some_and(|pause| pause.cause == BlockCause::OrderCount);
+        if is_for_order_count && faults.order_count.is_lowered {
+            running_pause = None;
+            faults.pause = None;
+            faults.order_count.needs_probe = true;
+        }
+        faults.key.clone().or(running_pause)
     }
 }
 

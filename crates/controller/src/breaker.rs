@@ -7,6 +7,8 @@
 //! The adapter asks here before each request and reports each answer, so a rate limit or a ban is logged whichever
 //! request of whichever node meets it. Failures count only at the leader, and only after the retries of a query. A change
 //! that could not be logged is proposed again every 100 ms.
+//!
+//! The exchange's wallet has rate limits of its own. Its pause holds back only reads of the wallet, and is not logged.
 
 use std::time::Duration;
 
@@ -42,6 +44,8 @@ struct Observations {
     cause: String,
     /// A change of the breaker that is not in the log yet.
     pending: Option<Pending>,
+    /// End of the pause that the wallet has demanded.
+    wallet_paused_until: Option<Instant>,
 }
 
 #[derive(Clone, Debug, PartialEq)]
@@ -62,6 +66,9 @@ impl Controller {
 
         let cause = exchange.breaker.last_cause();
         handle.observe(signal, &cause);
+        if call == Call::Order {
+            handle.end_order_probe(signal);
+        }
         if call == Call::Order && feature_level >= level::TRADING_STOPS {
             handle.count_late_order(signal);
         }
@@ -93,6 +100,13 @@ impl Controller {
 
 impl venue::Breaker for CircuitBreaker {
     fn admit(&self, purpose: Purpose) -> Result<(), NotSentReason> {
+        if purpose == Purpose::Wallet && self.observations.lock().wallet_paused_until > Some(Instant::now()) {
+            return Err(NotSentReason(format!(
+                "the wallet of {} has demanded a pause; retry later",
+                self.venue
+            )));
+        }
+
         let holding =
             self.find_phase(|phase, has_pause_ended| self.holds_back(phase, has_pause_ended, purpose));
         let Some((phase, reason)) = holding else { return Ok(()) };
@@ -102,6 +116,10 @@ impl venue::Breaker for CircuitBreaker {
     fn observe(&self, purpose: Purpose, signal: Signal, cause: &str) {
         match signal {
             Signal::Banned(duration) => self.pause(Phase::Banned, duration, cause),
+            Signal::Throttled(duration) | Signal::Blocked(duration) if purpose == Purpose::Wallet => {
+                self.observations.lock().wallet_paused_until = Some(Instant::now() + duration);
+            }
+            _ if purpose == Purpose::Wallet => {}
             // The firewall may be this node's own. Its probes then report the node, and the others go on.
             Signal::Blocked(_) if purpose == Purpose::Probe || !self.leads() => {}
             Signal::Throttled(duration) | Signal::Blocked(duration) => {

@@ -155,6 +155,25 @@ pub const QUOTE_READS_MAX: usize = 20;
 /// Longest time for which a difference waits for reads that fail, before it becomes a finding.
 pub const EVIDENCE_TIMEOUT: Duration = Duration::from_secs(300);
 
+/// Age up to which the wallet's histories can explain a difference: longer than an outage over a weekend.
+pub const WALLET_HISTORY_AGE_MAX: Duration = Duration::from_secs(7 * 24 * 3_600);
+
+/// The same for an asset with an accepted finding, counted back from the start of the difference. The accepted amount may contain
+/// older entries.
+pub const WALLET_HISTORY_AGE_MAX_ADJUSTED: Duration = Duration::from_secs(600);
+
+/// Shortest time between two reads of an account's wallet. Binance allows ten reads of the withdrawals in a minute.
+pub const WALLET_PAUSE: Duration = Duration::from_secs(15);
+
+/// Interval between two reads of the wallet while an account has a finding: an entry can appear late.
+pub const WALLET_INTERVAL: Duration = Duration::from_secs(300);
+
+/// Longest time after the read lag for which a difference waits for a wallet that fails, before it becomes a finding.
+pub const WALLET_TIMEOUT: Duration = Duration::from_secs(60);
+
+/// Shortest time between two queries of an account's order limits. They are queried only when the account reaches one.
+pub const ORDER_LIMITS_PAUSE: Duration = Duration::from_secs(300);
+
 /// Pause before a report that could not be recorded is proposed again.
 pub const PROPOSE_PAUSE: Duration = Duration::from_millis(100);
 

@@ -11,10 +11,11 @@
 //! | loop | work |
 //! |---|---|
 //! | [`listener`] | records the events of the exchange |
-//! | [`comparison`] | compares open orders and [`balances`] with the log, marks the [`symbols`] that differ, and logs findings |
+//! | [`comparison`] | compares open orders and [`balances`] with the log, marks the [`symbols`] that differ, reads the [`wallet`], and logs findings |
 //! | [`trades`] | reads the marked symbols by pages, and sweeps the idle ones |
 //! | [`inquiry`] | queries single orders that are still unresolved |
 //! | [`key`] | checks that the API key may trade |
+//! | [`order_limits`] | queries the account's limits of orders once it has reached one |
 //! | [`opening`] | logs which symbols are blocked and why, and opens the account |
 
 mod balances;
@@ -23,9 +24,11 @@ mod inquiry;
 mod key;
 mod listener;
 mod opening;
+mod order_limits;
 mod statement;
 mod symbols;
 mod trades;
+mod wallet;
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -44,6 +47,7 @@ use venue::queries::Read;
 use venue::{Purpose, ReadError, ReadKind, Signal};
 
 use self::symbols::Symbols;
+use self::wallet::BookedTransfers;
 use crate::account::AccountHandle;
 use crate::budget::{Priority, Reservation};
 use crate::controller::Controller;
@@ -76,6 +80,7 @@ struct Progress {
     unlisted: BTreeSet<OrderId>,
     /// Orders from before the take-over that were queried at the exchange, whatever the answer.
     queried: BTreeSet<OrderId>,
+    booked: BookedTransfers,
 }
 
 /// State of the account's event stream.
@@ -108,6 +113,7 @@ impl Controller {
                 biased;
                 () = handle.until_key_replaced() => {}
                 () = reconciler.watch_key(), if is_gateway => {}
+                () = reconciler.follow_order_limits(), if is_gateway => {}
                 () = reconciler.listen() => {}
                 () = reconciler.keep_comparing() => {}
                 () = reconciler.read_symbols() => {}

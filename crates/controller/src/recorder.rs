@@ -6,7 +6,7 @@
 use consensus::ProposeError;
 use domain::orders::command::{OrderAction, OrderAnswer};
 use domain::orders::reason::Reason;
-use domain::orders::report::Report;
+use domain::orders::report::{Fact, Report};
 use domain::trading::command::{TradingAction, TradingAnswer};
 use domain::{Action, Answer, Outcome};
 use tokio::time::sleep;
@@ -18,9 +18,12 @@ impl Controller {
     /// Proposes the reports that would change the state until the log has them, whichever node leads. Returns false if it had to
     /// skip one.
     pub(crate) async fn record(&self, reports: Vec<Report>) -> bool {
+        let reports = self.new_reports(reports);
+        self.note_first_fills(&reports);
+
         // A stack with the first batch on top, so that a retry goes before the later batches.
         let mut batches: Vec<Vec<Report>> =
-            self.new_reports(reports).chunks(REPORTS_PER_STEP_MAX).rev().map(Vec::from).collect();
+            reports.chunks(REPORTS_PER_STEP_MAX).rev().map(Vec::from).collect();
 
         let mut is_complete = true;
         while let Some(batch) = batches.pop() {
@@ -58,6 +61,26 @@ impl Controller {
             new_reports.extend(batch.filter(|report| state.is_news(report)));
         }
         new_reports
+    }
+
+    /// Notes each report of an order's first fill for its account: the exchange lowers the order count then.
+    fn note_first_fills(&self, reports: &[Report]) {
+        for report in reports {
+            let Fact::Status { cumulative, .. } = &report.fact else { continue };
+            if !cumulative.is_positive() {
+                continue;
+            }
+
+            let had_fills = self
+                .0
+                .replica
+                .local()
+                .find_reported(report)
+                .is_some_and(|order| order.venue.filled().is_positive());
+            if !had_fills && let Some(handle) = self.0.accounts.get(&report.account) {
+                handle.note_first_fill();
+            }
+        }
     }
 
     /// Proposes commands once, and returns whether the log has accepted all of them. Stops after the first batch with a failure.
@@ -122,7 +145,7 @@ fn unrecorded<T>(mut batch: Vec<Report>, results: Vec<Result<T, ProposeError>>) 
 #[cfg(test)]
 mod tests {
     use domain::orders::id::OrderId;
-    use domain::orders::report::{Fact, OrderName, ReportSource};
+    use domain::orders::report::{OrderName, ReportSource};
     use domain::{FeatureLevel, Serial};
 
     use super::*;

@@ -100,6 +100,7 @@ impl Controller {
         };
         let Some(placement) = self.placement(&order) else { return };
 
+        let probe = handle.wait_for_order_probe().await;
         let gate = || self.pass_gate(term, &order, handle);
         let began = Instant::now();
         let Answer { outcome, signal } = probe_if_slow(handle, handle.adapter.place(&placement, &gate)).await;
@@ -107,6 +108,8 @@ impl Controller {
         (self.0.observer)(Step::Answered);
 
         self.record_health(handle, Call::Order, signal);
+        drop(probe);
+
         // A refusal can be the first sign of a halt, so the rules of the symbols are read again sooner.
         if matches!(outcome, Outcome::Refused(_)) {
             handle.exchange().are_rules_doubted.store(true, Ordering::Relaxed);
@@ -133,6 +136,10 @@ impl Controller {
                 let fact =
                     if log_keeps_reason { Fact::Withheld(Text::new(&reason.0)) } else { Fact::NotSent };
                 vec![cluster_report(order, fact)]
+            }
+            // An event has shown the order, so the refusal is that of a copy, which a server on the route has sent.
+            Outcome::Refused(_) if self.order(order.id).is_some_and(|order| order.venue.is_alive()) => {
+                Vec::new()
             }
             Outcome::Refused(reason) => vec![cluster_report(order, Fact::Refused(reason))],
             Outcome::Accepted(reports) => reports,
@@ -220,12 +227,14 @@ impl Controller {
         // A replacement and its cancel are authorised under one serial.
         let attempt = new_id.0;
 
+        let probe = handle.wait_for_order_probe().await;
         let gate = || self.pass_gate(term, &new, handle);
         let began = Instant::now();
         let replaced = handle.adapter.replace(&old_name, attempt, &placement, &gate).await;
         handle.time_order(began, &replaced.order);
         (self.0.observer)(Step::Answered);
         self.record_health(handle, Call::Order, replaced.signal);
+        drop(probe);
 
         // The cancel of a conditional replacement is never sent alone. Its outcome comes first, because the log takes the cancel
         // back when the new order fails.

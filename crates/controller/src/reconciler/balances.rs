@@ -2,7 +2,7 @@
 //!
 //! A [`Statement`] has the balances in one answer of the exchange. Queries lag by up to the *read lag*, so a statement can mean
 //! several differences from the log. If none of them is expected, the asset has a *mismatch*, which only this leader knows. A
-//! mismatch that no trade explains becomes a *finding*, which is logged for an operator.
+//! mismatch that neither a trade nor the [`Wallet`] explains becomes a *finding*, which is logged for an operator.
 //!
 //! ```text
 //!              no moment of the read lag               its symbols are read after the lag,
@@ -18,7 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use domain::limits::BALANCE_ASSETS_MAX;
-use domain::trading::balance::{BalanceEntry, Balances, Difference};
+use domain::trading::balance::{BalanceEntry, Balances, Difference, Finding, Transfer};
 use domain::trading::command::TradingAction;
 use domain::trading::venue::Venue;
 use domain::trading::{PositionKey, Total};
@@ -27,6 +27,7 @@ use tokio::time::Instant;
 use venue::ReadError;
 
 use super::statement::{Flows, Statement};
+use super::wallet::Wallet;
 use super::{Reconciler, local_error};
 use crate::limits::{EVIDENCE_TIMEOUT, QUOTE_READS_MAX};
 use crate::rule_differences::misnamed_assets;
@@ -38,6 +39,7 @@ pub(super) struct Mismatches {
     last_statement: Option<Arc<Statement>>,
     /// Time after which all symbols must be read before provisional opening balances are confirmed.
     opening_visible_at: Option<Instant>,
+    wallet: Wallet,
 }
 
 /// A balance that differs from the log, and that a late trade may still explain.
@@ -88,6 +90,10 @@ enum Judgement {
     Agrees,
     /// The mismatch stays until its symbols are read.
     Pending,
+    /// The mismatch stays until the wallet is read.
+    AwaitsWallet,
+    /// Logs the transfers that explain the difference.
+    Book(Vec<Transfer>),
     /// The present statement raises a mismatch. It has a history if it continues an earlier one.
     Raise(Option<History>),
     /// Logs a finding; `None` ends the logged one.
@@ -122,12 +128,18 @@ impl Reconciler<'_> {
         }
 
         self.record_opening(&statement).await?;
+
+        // The first comparison of a take-over must not wait for the wallet.
+        if previous.is_some() && self.needs_wallet(venue, &statement, mismatches)? {
+            self.read_wallet(&mut mismatches.wallet, statement.asked_ms).await;
+        }
+
         let (logged, flows) = self.logged_balances(venue, &statement, mismatches)?;
         let comparison = Comparison { statement: &statement, logged: &logged, flows: &flows };
 
         let mut entries = Vec::from_iter(comparison.changed_balances());
-        let (mut verdicts, findings) = self.judge_assets(venue, &comparison, mismatches);
-        entries.extend(findings);
+        let (mut verdicts, judged) = self.judge_assets(venue, &comparison, mismatches);
+        entries.extend(judged);
 
         // Opening balances that were read while the account traded may be off by a fill. They are confirmed once every symbol
         // was read after the lag, and nothing differs.
@@ -151,8 +163,32 @@ impl Reconciler<'_> {
         Ok(verdicts)
     }
 
-    /// Judges each asset of the statement, and raises or ends its mismatch. Returns the verdicts, and the entries that open,
-    /// replace or end findings.
+    /// Returns whether the wallet should be read now: a mismatch is about to become a finding, or a finding has lasted.
+    fn needs_wallet(
+        &self,
+        venue: &Venue,
+        statement: &Arc<Statement>,
+        mismatches: &Mismatches,
+    ) -> Result<bool, ReadError> {
+        let account = &self.handle.account;
+        let has_findings =
+            self.state().trading().balances.get(account).is_some_and(|logged| !logged.findings.is_empty());
+        if has_findings && mismatches.wallet.is_stale() {
+            return Ok(true);
+        }
+        if !self.can_judge(mismatches) {
+            return Ok(false);
+        }
+
+        let (logged, flows) = self.logged_balances(venue, statement, mismatches)?;
+        let comparison = Comparison { statement, logged: &logged, flows: &flows };
+        let mut judgements =
+            mismatches.assets.keys().map(|asset| self.judge_asset(&comparison, asset, mismatches));
+        Ok(judgements.any(|(judgement, _)| matches!(judgement, Judgement::AwaitsWallet)))
+    }
+
+    /// Judges each asset of the statement, and raises or ends its mismatch. Returns the verdicts, and the entries that book
+    /// transfers, or open, replace or end findings.
     fn judge_assets(
         &self,
         venue: &Venue,
@@ -166,14 +202,17 @@ impl Reconciler<'_> {
         let misbooked = self.misbooked_assets(venue);
 
         let mut verdicts = Verdicts::default();
-        let mut findings = Vec::new();
+        let mut entries = Vec::new();
         let mut raised = Vec::new();
         for asset in statement.balances.keys().filter(|asset| logged.has_room_for(asset)) {
-            let (mut judgement, unread) = self.judge_asset(comparison, asset, mismatches.assets.get(asset));
+            let (mut judgement, unread) = self.judge_asset(comparison, asset, mismatches);
             verdicts.to_read.extend(unread);
 
             // An operator who accepted a finding of a misnamed asset would book the same coins under both names.
-            let differs = matches!(judgement, Judgement::Raise(_) | Judgement::SetFinding(Some(_)));
+            let differs = matches!(
+                judgement,
+                Judgement::Raise(_) | Judgement::AwaitsWallet | Judgement::SetFinding(Some(_))
+            );
             if differs && misbooked.contains(asset) {
                 judgement = Judgement::Agrees;
             }
@@ -181,11 +220,17 @@ impl Reconciler<'_> {
 
             // Only a pending mismatch stays. Any other ends here, or is replaced below.
             match judgement {
-                Judgement::Pending => continue,
+                Judgement::Pending | Judgement::AwaitsWallet => continue,
                 Judgement::Agrees => {}
+                Judgement::Book(transfers) => {
+                    for transfer in transfers {
+                        self.progress.lock().booked.note(&transfer, statement.asked_ms);
+                        entries.push(BalanceEntry::Transfer(transfer));
+                    }
+                }
                 Judgement::Raise(history) => raised.push((asset, history)),
                 Judgement::SetFinding(difference) => {
-                    findings.push(BalanceEntry::Difference(asset.clone(), difference))
+                    entries.push(BalanceEntry::Difference(asset.clone(), difference))
                 }
             }
             mismatches.assets.remove(asset);
@@ -201,19 +246,19 @@ impl Reconciler<'_> {
             mismatches.assets.insert(asset.clone(), mismatch);
         }
 
-        (verdicts, findings)
+        (verdicts, entries)
     }
 
-    /// Returns the next step for one asset, and the symbols that must still be read for its `mismatch`.
+    /// Returns the next step for one asset, and the symbols that must still be read for its mismatch.
     fn judge_asset(
         &self,
         comparison: &Comparison<'_>,
         asset: &Asset,
-        mismatch: Option<&Mismatch>,
+        mismatches: &Mismatches,
     ) -> (Judgement, Vec<Symbol>) {
         let possible = comparison.possible_differences(asset);
         if possible.contains(&comparison.finding_amount(asset)) {
-            return (Judgement::Agrees, Vec::new());
+            return (comparison.judge_finding(asset, &mismatches.wallet), Vec::new());
         }
 
         // The asset has a finding, but its balance is back at the expected one.
@@ -221,20 +266,26 @@ impl Reconciler<'_> {
             return (Judgement::SetFinding(None), Vec::new());
         }
 
-        let Some(mismatch) = mismatch else { return (Judgement::Raise(None), Vec::new()) };
+        let Some(mismatch) = mismatches.assets.get(asset) else {
+            return (Judgement::Raise(None), Vec::new());
+        };
+        let judge = || comparison.judge_mismatch(asset, mismatch, &possible, &mismatches.wallet);
         match self.evidence(mismatch) {
             Evidence::TooEarly => (Judgement::Pending, Vec::new()),
             Evidence::Missing(unread) => (Judgement::Pending, unread),
-            Evidence::Complete => (comparison.judge_mismatch(asset, mismatch, &possible), Vec::new()),
-            Evidence::TimedOut(unread) => (comparison.judge_mismatch(asset, mismatch, &possible), unread),
+            Evidence::Complete => (judge(), Vec::new()),
+            Evidence::TimedOut(unread) => (judge(), unread),
         }
     }
 
     /// Returns whether the next comparison can decide about a mismatch.
     pub(super) fn can_judge(&self, mismatches: &Mismatches) -> bool {
-        let mut mismatches = mismatches.assets.values();
-        mismatches
-            .any(|mismatch| matches!(self.evidence(mismatch), Evidence::Complete | Evidence::TimedOut(_)))
+        let Mismatches { assets, wallet, .. } = mismatches;
+        assets.values().any(|mismatch| {
+            let has_trades = matches!(self.evidence(mismatch), Evidence::Complete | Evidence::TimedOut(_));
+            has_trades
+                && (wallet.may_read() || !wallet.is_awaited_since(mismatch.statement.trades_visible_at))
+        })
     }
 
     fn evidence(&self, mismatch: &Mismatch) -> Evidence {
@@ -409,8 +460,24 @@ impl Comparison<'_> {
         self.statement.differences(asset, expected, self.flows).possible
     }
 
+    /// Decides about an asset that differs by exactly its finding, if it has one. An entry can reach the wallet's histories late.
+    fn judge_finding(&self, asset: &Asset, wallet: &Wallet) -> Judgement {
+        let Some(Finding { difference, .. }) = self.logged.findings.get(asset) else {
+            return Judgement::Agrees;
+        };
+        let transfers =
+            wallet.explain(asset, &[difference.amount()].into(), difference.since_ms, self.logged);
+        transfers.map_or(Judgement::Agrees, Judgement::Book)
+    }
+
     /// Decides about a mismatch whose symbols were read. `possible_now` has the differences that the present statement can mean.
-    fn judge_mismatch(&self, asset: &Asset, mismatch: &Mismatch, possible_now: &[Total]) -> Judgement {
+    fn judge_mismatch(
+        &self,
+        asset: &Asset,
+        mismatch: &Mismatch,
+        possible_now: &[Total],
+        wallet: &Wallet,
+    ) -> Judgement {
         let known = self.finding_amount(asset);
         let expected = self.logged.of(asset).expected();
         let then = mismatch.statement.differences(asset, expected, self.flows);
@@ -420,9 +487,18 @@ impl Comparison<'_> {
             return Judgement::Raise(None);
         }
 
+        // Missed transfers explain the whole difference, or the part beyond the finding.
+        let History { since_ms, differences: possible_before } = &mismatch.history;
+        let amounts = then.possible.iter().flat_map(|amount| [*amount, amount.minus(known)]).collect();
+        if let Some(transfers) = wallet.explain(asset, &amounts, *since_ms, self.logged) {
+            return Judgement::Book(transfers);
+        }
+        if wallet.is_awaited_since(mismatch.statement.trades_visible_at) {
+            return Judgement::AwaitsWallet;
+        }
+
         // Fills that the exchange has booked in another order leave a difference too, but not the same one twice. So a finding
         // needs a difference that two statements share, or one that no order of the fills explains.
-        let History { since_ms, differences: possible_before } = &mismatch.history;
         let repeated = then
             .possible
             .iter()

@@ -61,7 +61,12 @@ impl Reconciler<'_> {
             for event in batch {
                 match event {
                     Ok(Event::Order(order_reports)) => reports.extend(order_reports),
-                    Ok(Event::Transfer(transfer)) => transfers.push(BalanceEntry::Transfer(transfer)),
+                    Ok(Event::Transfer(transfer)) => {
+                        // An event can be so late that its transfer was booked from the wallet's histories.
+                        if !self.progress.lock().booked.claim(&transfer) {
+                            transfers.push(BalanceEntry::Transfer(transfer));
+                        }
+                    }
                     Err(error) => tracing::info!(account = %self.handle.account, %error, "subscribing again"),
                 }
             }
@@ -71,7 +76,7 @@ impl Reconciler<'_> {
             }
 
             self.controller.record(reports).await;
-            // A transfer that the log does not take becomes a finding.
+            // A transfer that the log does not take is found by a comparison.
             let _ = self.record_balances(transfers).await;
         }
     }

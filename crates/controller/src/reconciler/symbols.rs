@@ -144,6 +144,7 @@ impl SymbolState {
                 self.stage = self.stage.max(Stage::Read);
                 self.read_at = Some(began);
                 self.retry = None;
+                self.obstacle.clear();
 
                 // A read shows whether the exchange knows the symbol. It says nothing about a halt.
                 if listing == Listing::Unknown {
@@ -198,5 +199,22 @@ impl SymbolState {
             }
         };
         self.exchange_block.clone().or(block)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::reconciler::local_error;
+
+    #[test]
+    fn successful_read_ends_the_obstacle() {
+        let mut state = SymbolState::default();
+        for (result, obstacle) in [(Err(local_error("timeout")), "timeout"), (Ok(Listing::Known), "")] {
+            state.request_read(Priority::Routine);
+            state.begin_read();
+            state.end_read(result);
+            assert_eq!(state.obstacle, obstacle);
+        }
     }
 }

@@ -1,0 +1,255 @@
+//! Explains a difference of a balance by the wallet's histories: deposits, withdrawals and dust whose events were missed.
+//!
+//! Events and histories share no id, and differ in their times. So an entry is booked only if the log has no transfer of its
+//! amount, and if it explains the difference exactly, alone or with its neighbours in time. An entry must never create a difference.
+
+use std::collections::BTreeSet;
+
+use domain::Asset;
+use domain::limits::TRANSFERS_KEPT;
+use domain::trading::Total;
+use domain::trading::balance::{Balances, Transfer};
+use tokio::time::Instant;
+use venue::WalletEntry;
+
+use super::Reconciler;
+use crate::limits::{
+    WALLET_HISTORY_AGE_MAX, WALLET_HISTORY_AGE_MAX_ADJUSTED, WALLET_INTERVAL, WALLET_PAUSE, WALLET_TIMEOUT,
+};
+
+/// The histories of an account, as this leader has last read them.
+#[derive(Default)]
+pub(super) struct Wallet {
+    /// The oldest first.
+    entries: Vec<WalletEntry>,
+    /// Exchange's time at which the histories begin.
+    since_ms: i64,
+    /// Start of the last read.
+    attempted_at: Option<Instant>,
+    /// Start of the last read that had all histories.
+    read_at: Option<Instant>,
+}
+
+/// Transfers that were booked from the histories, each with the exchange's time at the booking. Their events can still arrive.
+#[derive(Default)]
+pub(super) struct BookedTransfers(Vec<Transfer>);
+
+impl Reconciler<'_> {
+    /// Reads the histories up to the exchange's time `now_ms`. A failure concerns neither the account nor the circuit breaker.
+    pub(super) async fn read_wallet(&self, wallet: &mut Wallet, now_ms: i64) {
+        let began = Instant::now();
+        let since_ms = now_ms - WALLET_HISTORY_AGE_MAX.as_millis() as i64;
+        let history = self.handle.adapter.wallet_history(since_ms).await;
+
+        wallet.entries = history.entries;
+        wallet.since_ms = since_ms;
+        wallet.attempted_at = Some(began);
+        match history.failure {
+            None => wallet.read_at = Some(began),
+            Some(cause) => {
+                tracing::warn!(account = %self.handle.account, cause, "cannot read the wallet's histories")
+            }
+        }
+    }
+}
+
+impl Wallet {
+    /// Returns whether the wallet's rate limit has room for a read.
+    pub(super) fn may_read(&self) -> bool {
+        self.attempted_at.is_none_or(|attempted_at| attempted_at.elapsed() >= WALLET_PAUSE)
+    }
+
+    /// Returns whether the histories should be read again for the open findings.
+    pub(super) fn is_stale(&self) -> bool {
+        self.attempted_at.is_none_or(|attempted_at| attempted_at.elapsed() >= WALLET_INTERVAL)
+    }
+
+    /// Returns whether a difference must wait for a read that begins after `visible_at`.
+    pub(super) fn is_awaited_since(&self, visible_at: Instant) -> bool {
+        let is_read = self.read_at >= Some(visible_at);
+        let has_failed_for_long = self.attempted_at >= Some(visible_at + WALLET_TIMEOUT);
+        !is_read && !has_failed_for_long
+    }
+
+    /// Returns transfers that the log lacks, and whose sum is one of `amounts`. The asset began to differ at `differs_since_ms`.
+    pub(super) fn explain(
+        &self,
+        asset: &Asset,
+        amounts: &BTreeSet<Total>,
+        differs_since_ms: i64,
+        logged: &Balances,
+    ) -> Option<Vec<Transfer>> {
+        let from_ms = earliest_bookable_ms(asset, differs_since_ms, logged);
+        let mut unlogged = self.unlogged(asset, logged);
+        unlogged.retain(|entry| entry.transfer.venue_ms >= from_ms);
+
+        for are_fees_separate in [true, false] {
+            let transfers: Vec<Transfer> =
+                unlogged.iter().map(|entry| transfer_of(entry, are_fees_separate)).collect();
+            if let Some(neighbours) = neighbours_with_sum(&transfers, amounts) {
+                return Some(with_distinct_times(neighbours, logged));
+            }
+        }
+        None
+    }
+
+    /// Returns the entries of an asset that remain when each logged transfer has taken the nearest one of its amount.
+    fn unlogged(&self, asset: &Asset, logged: &Balances) -> Vec<&WalletEntry> {
+        let mut entries: Vec<&WalletEntry> =
+            self.entries.iter().filter(|entry| entry.transfer.asset == *asset).collect();
+
+        for transfer in &logged.transfers {
+            if transfer.asset != *asset || transfer.venue_ms < self.since_ms {
+                continue;
+            }
+
+            let equal = entries.iter().enumerate().filter(|(_, entry)| {
+                [entry.transfer.amount, entry.transfer.amount.minus(entry.fee)].contains(&transfer.amount)
+            });
+            let nearest = equal.min_by_key(|(_, entry)| entry.transfer.venue_ms.abs_diff(transfer.venue_ms));
+            if let Some((index, _)) = nearest {
+                entries.remove(index);
+            }
+        }
+        entries
+    }
+}
+
+/// Returns the time before which an entry may be in the log's sums, although the log lists no transfer for it.
+fn earliest_bookable_ms(asset: &Asset, differs_since_ms: i64, logged: &Balances) -> i64 {
+    let mut from_ms = logged.opened_ms;
+
+    // Older transfers have left a full list.
+    if logged.transfers.len() >= TRANSFERS_KEPT
+        && let Some(oldest) = logged.transfers.first()
+    {
+        from_ms = from_ms.max(oldest.venue_ms.saturating_add(1));
+    }
+
+    if !logged.of(asset).adjustments.is_zero() {
+        from_ms = from_ms.max(differs_since_ms - WALLET_HISTORY_AGE_MAX_ADJUSTED.as_millis() as i64);
+    }
+    from_ms
+}
+
+fn transfer_of(entry: &WalletEntry, is_fee_separate: bool) -> Transfer {
+    let fee = if is_fee_separate { entry.fee } else { Total::ZERO };
+    Transfer { amount: entry.transfer.amount.minus(fee), ..entry.transfer.clone() }
+}
+
+/// Returns the latest consecutive transfers whose sum is one of `amounts`. The events of one outage are missed together.
+fn neighbours_with_sum<'a>(transfers: &'a [Transfer], amounts: &BTreeSet<Total>) -> Option<&'a [Transfer]> {
+    for last in (0..transfers.len()).rev() {
+        let mut sum = Total::ZERO;
+        for first in (0..=last).rev().take(TRANSFERS_KEPT) {
+            sum = sum.plus(transfers[first].amount);
+            if !sum.is_zero() && amounts.contains(&sum) {
+                return Some(&transfers[first..=last]);
+            }
+        }
+    }
+    None
+}
+
+/// Moves equal transfers apart by a millisecond: the log would count them once, and a history can have whole seconds.
+fn with_distinct_times(transfers: &[Transfer], logged: &Balances) -> Vec<Transfer> {
+    let mut distinct = Vec::new();
+    for mut transfer in transfers.iter().cloned() {
+        while logged.transfers.contains(&transfer) || distinct.contains(&transfer) {
+            transfer.venue_ms = transfer.venue_ms.wrapping_add(1);
+        }
+        distinct.push(transfer);
+    }
+    distinct
+}
+
+impl BookedTransfers {
+    /// Notes a transfer that is booked at the exchange's time `now_ms`.
+    pub(super) fn note(&mut self, transfer: &Transfer, now_ms: i64) {
+        if self.0.len() >= TRANSFERS_KEPT {
+            self.0.remove(0);
+        }
+        self.0.push(Transfer { venue_ms: now_ms, ..transfer.clone() });
+    }
+
+    /// Returns whether an event is that of a booked transfer. Each transfer has one event.
+    pub(super) fn claim(&mut self, event: &Transfer) -> bool {
+        let index = self.0.iter().position(|booked| {
+            booked.asset == event.asset && booked.amount == event.amount && event.venue_ms <= booked.venue_ms
+        });
+        index.map(|index| self.0.remove(index)).is_some()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use domain::trading::balance::Balance;
+
+    use super::*;
+
+    fn transfer(venue_ms: i64, amount: &str) -> Transfer {
+        Transfer { venue_ms, asset: "BTC".parse().unwrap(), amount: amount.parse().unwrap() }
+    }
+
+    /// Explains a difference that began after an hour, by entries with a time, an amount and a fee.
+    fn explain(entries: &[(i64, &str, &str)], logged: &Balances, amount: &str) -> Option<Vec<Transfer>> {
+        let entries = entries.iter().map(|(venue_ms, amount, fee)| WalletEntry {
+            transfer: transfer(*venue_ms, amount),
+            fee: fee.parse().unwrap(),
+        });
+        let wallet = Wallet { entries: entries.collect(), ..Wallet::default() };
+        wallet.explain(&"BTC".parse().unwrap(), &[amount.parse().unwrap()].into(), 3_600_000, logged)
+    }
+
+    #[test]
+    fn only_exact_sums_explain() {
+        let entries = [(1, "5", "0"), (2, "-2", "0.1"), (3, "7", "0")];
+        let explained = |amount| explain(&entries, &Balances::default(), amount);
+        assert_eq!(explained("-2.1"), Some(vec![transfer(2, "-2.1")]));
+        assert_eq!(explained("-2"), Some(vec![transfer(2, "-2")]));
+        assert_eq!(explained("4.9"), Some(vec![transfer(2, "-2.1"), transfer(3, "7")]));
+        assert_eq!(explained("7.00000001"), None);
+    }
+
+    #[test]
+    fn logged_transfer_explains_nothing_again() {
+        let logged = Balances { transfers: [transfer(950, "5")].into(), ..Balances::default() };
+        assert_eq!(explain(&[(900, "5", "0")], &logged, "5"), None);
+        assert_eq!(
+            explain(&[(100, "5", "0"), (900, "5", "0")], &logged, "5"),
+            Some(vec![transfer(100, "5")])
+        );
+    }
+
+    #[test]
+    fn equal_entries_get_distinct_times() {
+        let explained = explain(&[(1_000, "-1", "0"); 2], &Balances::default(), "-2");
+        assert_eq!(explained, Some(vec![transfer(1_000, "-1"), transfer(1_001, "-1")]));
+    }
+
+    #[test]
+    fn entries_within_the_sums_are_skipped() {
+        let adjusted = Balance { adjustments: "5".parse().unwrap(), ..Balance::default() };
+        let full = (0..TRANSFERS_KEPT as i64).map(|index| transfer(500 + index, "1")).collect();
+        for (logged, from_ms) in [
+            (Balances { opened_ms: 70, ..Balances::default() }, 70),
+            (Balances { transfers: full, ..Balances::default() }, 501),
+            (
+                Balances { assets: [("BTC".parse().unwrap(), adjusted)].into(), ..Balances::default() },
+                3_000_000,
+            ),
+        ] {
+            assert_eq!(explain(&[(from_ms - 1, "5", "0")], &logged, "5"), None, "{from_ms}");
+            assert!(explain(&[(from_ms, "5", "0")], &logged, "5").is_some(), "{from_ms}");
+        }
+    }
+
+    #[test]
+    fn late_event_is_claimed_once() {
+        let mut booked = BookedTransfers::default();
+        booked.note(&transfer(100, "5"), 20_000);
+        assert!(!booked.claim(&transfer(20_001, "5")), "a later deposit");
+        assert!(booked.claim(&transfer(140, "5")));
+        assert!(!booked.claim(&transfer(150, "5")));
+    }
+}
