@@ -21,6 +21,7 @@
 mod balances;
 mod comparison;
 mod inquiry;
+mod judgement;
 mod key;
 mod listener;
 mod opening;

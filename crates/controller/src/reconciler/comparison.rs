@@ -20,8 +20,9 @@ use planted::Bug;
 use tokio::time::{Instant, sleep};
 use venue::{ReadError, ReadKind, Signal};
 
-use super::balances::{Mismatches, Verdict, Verdicts};
+use super::balances::{Mismatches, Verdicts};
 use super::inquiry::needs_operator;
+use super::judgement::Verdict;
 use super::statement::Statement;
 use super::symbols::SymbolState;
 use super::{Reconciler, Stream, backoff, local_error};

@@ -1,0 +1,156 @@
+//! Judges the balance of one asset: whether the log explains it, transfers in the wallet do, or it becomes a finding.
+//!
+//! Nothing here does I/O, or decides when the evidence is complete.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use domain::limits::BALANCE_ASSETS_MAX;
+use domain::trading::Total;
+use domain::trading::balance::{BalanceEntry, Balances, Difference, Finding, Transfer};
+use domain::{Asset, Symbol};
+
+use super::statement::{Flows, Statement};
+use super::wallet::Wallet;
+
+/// A balance that differs from the log, and that a late trade may still explain.
+pub(super) struct Mismatch {
+    /// The statement that raised it.
+    pub(super) statement: Arc<Statement>,
+    /// Symbols whose trades may explain it.
+    pub(super) symbols: Arc<BTreeSet<Symbol>>,
+    pub(super) history: History,
+}
+
+/// The past of a mismatch that was judged without a result, and raised again.
+pub(super) struct History {
+    /// Exchange's time at which the asset began to differ.
+    pub(super) since_ms: i64,
+    /// Differences that the statement before could mean; empty for a new mismatch.
+    pub(super) differences: Vec<Total>,
+}
+
+/// Result for one balance, as far as it shows whether the symbols of its asset have unseen trades.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Verdict {
+    /// Equal to the expected balance with all logged fills, or different by exactly its finding.
+    AsLogged,
+    Changed,
+    /// The exchange did not list the asset, or the log has nothing to compare it with.
+    Missing,
+}
+
+/// One statement, and the log at one moment after it.
+pub(super) struct Comparison<'a> {
+    pub(super) statement: &'a Arc<Statement>,
+    pub(super) logged: &'a Balances,
+    pub(super) flows: &'a Flows,
+}
+
+/// The next step for one asset.
+pub(super) enum Judgement {
+    /// The log explains the balance. A mismatch ends, and a finding stays as it is.
+    Agrees,
+    /// The mismatch stays until its symbols are read.
+    Pending,
+    /// The mismatch stays until the wallet is read.
+    AwaitsWallet,
+    /// Logs the transfers that explain the difference.
+    Book(Vec<Transfer>),
+    /// The present statement raises a mismatch. It has a history if it continues an earlier one.
+    Raise(Option<History>),
+    /// Logs a finding; `None` ends the logged one.
+    SetFinding(Option<Difference>),
+}
+
+impl Comparison<'_> {
+    /// Returns the entry for the balances that have changed since the last logged answer of the exchange, if any has.
+    pub(super) fn changed_balances(&self) -> Option<BalanceEntry> {
+        let mut changed = BTreeMap::new();
+        for (asset, actual) in &self.statement.balances {
+            let has_changed = self.logged.of(asset).actual != *actual;
+            if has_changed && self.logged.has_room_for(asset) && changed.len() < BALANCE_ASSETS_MAX {
+                changed.insert(asset.clone(), *actual);
+            }
+        }
+        if changed.is_empty() { None } else { Some(BalanceEntry::Actual(changed)) }
+    }
+
+    /// Returns the differences from the log that the statement can mean, one for each moment that it can show.
+    pub(super) fn possible_differences(&self, asset: &Asset) -> Vec<Total> {
+        let expected = self.logged.of(asset).expected();
+        self.statement.differences(asset, expected, self.flows).possible
+    }
+
+    /// Decides about an asset that differs by exactly its finding, if it has one. An entry can reach the wallet's histories late.
+    pub(super) fn judge_finding(&self, asset: &Asset, wallet: &Wallet) -> Judgement {
+        let Some(Finding { difference, .. }) = self.logged.findings.get(asset) else {
+            return Judgement::Agrees;
+        };
+        let transfers =
+            wallet.explain(asset, &[difference.amount()].into(), difference.since_ms, self.logged);
+        transfers.map_or(Judgement::Agrees, Judgement::Book)
+    }
+
+    /// Decides about a mismatch whose symbols were read. `possible_now` has the differences that the present statement can mean.
+    pub(super) fn judge_mismatch(
+        &self,
+        asset: &Asset,
+        mismatch: &Mismatch,
+        possible_now: &[Total],
+        wallet: &Wallet,
+    ) -> Judgement {
+        let known = self.finding_amount(asset);
+        let expected = self.logged.of(asset).expected();
+        let then = mismatch.statement.differences(asset, expected, self.flows);
+
+        // The log now explains the old statement. The present one differs too, so it begins a mismatch of its own.
+        if then.possible.contains(&known) || then.possible.contains(&Total::ZERO) {
+            return Judgement::Raise(None);
+        }
+
+        // Missed transfers explain the whole difference, or the part beyond the finding.
+        let History { since_ms, differences: possible_before } = &mismatch.history;
+        let amounts = then.possible.iter().flat_map(|amount| [*amount, amount.minus(known)]).collect();
+        if let Some(transfers) = wallet.explain(asset, &amounts, *since_ms, self.logged) {
+            return Judgement::Book(transfers);
+        }
+        if wallet.is_awaited_since(mismatch.statement.trades_visible_at) {
+            return Judgement::AwaitsWallet;
+        }
+
+        // Fills that the exchange has booked in another order leave a difference too, but not the same one twice. So a finding
+        // needs a difference that two statements share, or one that no order of the fills explains.
+        let repeated = then
+            .possible
+            .iter()
+            .find(|amount| possible_now.contains(amount) || possible_before.contains(amount));
+        let is_certain = then.excludes(known) && then.excludes(Total::ZERO);
+        let certain = if is_certain { then.possible.first() } else { None };
+        let Some(amount) = repeated.or(certain) else {
+            return Judgement::Raise(Some(History { since_ms: *since_ms, differences: then.possible }));
+        };
+
+        // A finding that only changes its amount keeps its start.
+        let since_ms =
+            self.logged.findings.get(asset).map_or(*since_ms, |finding| finding.difference.since_ms);
+        let actual = mismatch.statement.balances[asset];
+        Judgement::SetFinding(Some(Difference { expected: actual.minus(*amount), actual, since_ms }))
+    }
+
+    /// Returns whether a balance is exactly as the log has it, with the finding that it has after `judgement`.
+    pub(super) fn verdict(&self, asset: &Asset, judgement: &Judgement) -> Verdict {
+        let finding_amount = match judgement {
+            Judgement::SetFinding(difference) => difference.map_or(Total::ZERO, Difference::amount),
+            _ => self.finding_amount(asset),
+        };
+        let is_exact =
+            self.logged.of(asset).expected().plus(finding_amount) == self.statement.balances[asset];
+        if is_exact { Verdict::AsLogged } else { Verdict::Changed }
+    }
+
+    /// Returns the amount of the asset's logged finding; zero if it has none.
+    pub(super) fn finding_amount(&self, asset: &Asset) -> Total {
+        self.logged.findings.get(asset).map_or(Total::ZERO, |finding| finding.difference.amount())
+    }
+}
