@@ -74,7 +74,7 @@ impl VenueFailures {
                 // A rejected key must not end a pause that the venue has demanded.
                 Phase::Throttled | Phase::Banned | Phase::Unauthorized => None,
             },
-            VenueCallResult::Answered => self.count_answer(now, call, phase),
+            VenueCallResult::Answered => self.count_answer(now, call, breaker),
             VenueCallResult::Failed => self.count_failure(now, call, breaker),
         };
 
@@ -154,15 +154,20 @@ impl VenueFailures {
     }
 
     /// Counts an answered call. Closes a half-open breaker once all its trial orders are answered.
-    fn count_answer(&mut self, now: LogTime, call: Call, phase: Phase) -> Option<BreakerTransition> {
+    fn count_answer(
+        &mut self,
+        now: LogTime,
+        call: Call,
+        breaker: Option<&Breaker>,
+    ) -> Option<BreakerTransition> {
         self.windows[call as usize].count(now, false);
-        if phase != Phase::HalfOpen || call != Call::Order {
+        if breaker?.phase != Phase::HalfOpen || call != Call::Order {
             return None;
         }
 
-        // Answered trials also reset the count of openings, so the next pause is the shortest one.
+        // The count of openings stays: a venue that flaps answers a few trials every time.
         self.answered += 1;
-        (self.answered >= TRIAL_ORDERS).then(|| transition_to(Phase::Closed, None))
+        (self.answered >= TRIAL_ORDERS).then(|| transition_to(Phase::Closed, breaker))
     }
 
     /// Counts a failed call. Opens a closed breaker if too many have failed, and a half-open one at once.
@@ -372,6 +377,22 @@ mod tests {
         bench.see(Call::Order, VenueCallResult::Answered);
         assert_eq!(bench.see(Call::Order, VenueCallResult::Answered), Phase::HalfOpen);
         assert_eq!(bench.see(Call::Order, VenueCallResult::Answered), Phase::Closed);
+    }
+
+    #[test]
+    fn only_lasting_recovery_resets_the_pause() {
+        for (healthy_ms, is_reset) in [(BREAKER_RECOVERY_MS - 1, false), (BREAKER_RECOVERY_MS, true)] {
+            let mut bench = Bench::default();
+            bench.fail(5);
+            bench.pause();
+            for _ in 0..TRIAL_ORDERS {
+                bench.see(Call::Order, VenueCallResult::Answered);
+            }
+
+            bench.now_ms += healthy_ms;
+            bench.fail(5);
+            assert_eq!(bench.pause() < 50_000, is_reset, "after {healthy_ms} ms");
+        }
     }
 
     #[test]
