@@ -31,7 +31,12 @@ pub trait Exchange: Queries + Relay {
     /// Sends a new order, at most once.
     fn place<'a>(&'a self, placement: &'a Placement, gate: &'a Gate<'a>) -> BoxFuture<'a, Answer>;
 
-    /// Sends a cancel. `attempt` is the serial of its authorisation. A cancel may be sent again under a new serial.
+    /// Sends an OCO list in one request, at most once. Its legs have the same symbol, side, quantity, timestamp and window. The
+    /// outcome is that of both.
+    fn place_oco<'a>(&'a self, legs: &'a [Placement; 2], gate: &'a Gate<'a>) -> BoxFuture<'a, Answer>;
+
+    /// Sends a cancel. `attempt` is the serial of its authorisation. A cancel may be sent again under a new serial. That of a leg
+    /// cancels its whole list, and reports on every leg.
     fn cancel<'a>(
         &'a self,
         order: &'a OrderRef,
@@ -98,6 +103,11 @@ pub type Events = BoxStream<'static, Result<Event, ReadError>>;
 pub enum Event {
     Order(Vec<Report>),
     Transfer(Transfer),
+    /// All legs of an order list are closed. Each has an event of its own, before or after this one.
+    ListClosed {
+        symbol: Symbol,
+        legs: Vec<VenueOrderId>,
+    },
 }
 
 /// The last check before the first byte of a request leaves the process. If it fails, the request is not sent.

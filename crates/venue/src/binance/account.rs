@@ -19,8 +19,10 @@ use planted::Bug;
 use tokio::sync::broadcast;
 
 use super::events::{self, Standby};
+use super::list::orders_in;
 use super::message::{InvalidMessage, OrderMessage};
 use super::order_count::OrderLimits;
+use super::placement::{oco_query, order_query};
 use super::refusal::Refusal;
 use super::signature::{KeySlot, query};
 use super::transport::{Transport, request};
@@ -37,6 +39,7 @@ use crate::queries::ReadKind;
 use crate::relay::BalanceEvent;
 
 pub(super) const ORDER: &str = "/api/v3/order";
+const OCO: &str = "/api/v3/orderList/oco";
 const TEST_ORDER: &str = "/api/v3/order/test";
 
 /// The window of cancels and queries. A late one does no harm and is repeated.
@@ -87,6 +90,18 @@ impl Account {
         self.classify(sent, |message| message.reports(&self.id))
     }
 
+    /// Sends both legs of an OCO list in one request, once.
+    async fn send_oco(&self, legs: &[Placement; 2], gate: &Gate<'_>) -> Answer {
+        let build = || {
+            let request = request(Method::POST, OCO, &oco_query(legs), Some(&self.key))?;
+            gate()?;
+            Ok(request)
+        };
+        let sent = self.transport.send(Purpose::Order, build).await;
+
+        self.classify(sent, |message| message.reports(&self.id))
+    }
+
     /// Sends a cancel once. `attempt` is the sequence number of its authorisation.
     async fn send_cancel(&self, order: &OrderRef, attempt: Serial, gate: &Gate<'_>) -> Answer {
         // While the circuit breaker pauses requests, nothing else measures the clock. If this measurement fails, a doubtful
@@ -117,7 +132,11 @@ impl Account {
     ) -> Result<Vec<Report>, InvalidMessage> {
         let done = Fact::Cancel { cancel: attempt, outcome: CancelOutcome::Done };
         let mut reports = message.reports(&self.id)?;
-        reports.push(message.report(&self.id, done)?);
+
+        // A leg of a list can have ended otherwise, before the cancel of the other.
+        if message.is_canceled() || !message.is_leg() {
+            reports.push(message.report(&self.id, done)?);
+        }
         Ok(reports)
     }
 
@@ -136,11 +155,11 @@ impl Account {
         }
     }
 
-    /// Classifies the answer to a request that changes something. `reports` converts a successful answer for the log.
+    /// Classifies the answer to a request that changes something. `reports` converts each order of a successful answer for the log.
     pub(super) fn classify(
         &self,
         sent: Result<Reply, Failure>,
-        reports: impl FnOnce(&OrderMessage) -> Result<Vec<Report>, InvalidMessage>,
+        reports: impl Fn(&OrderMessage) -> Result<Vec<Report>, InvalidMessage>,
     ) -> Answer {
         let reply = match sent {
             Ok(reply) => reply,
@@ -157,9 +176,10 @@ impl Account {
         }
 
         // If a successful answer cannot be read, only a query can find out what became of the order.
-        let parsed = serde_json::from_slice(&reply.body).map_err(|_| InvalidMessage);
-        let outcome = match parsed.and_then(|message: OrderMessage| reports(&message)) {
-            Ok(reports) => Outcome::Accepted(reports),
+        let by_order: Result<Vec<_>, _> =
+            orders_in(&reply.body).and_then(|orders| orders.iter().map(reports).collect());
+        let outcome = match by_order {
+            Ok(by_order) => Outcome::Accepted(by_order.into_iter().flatten().collect()),
             Err(InvalidMessage) => Outcome::Unknown(UnknownCause::NotUnderstood),
         };
 
@@ -207,39 +227,13 @@ fn with_timestamp(mut parameters: Vec<(&str, String)>, now_ms: Option<i64>) -> R
     Ok(query(&parameters))
 }
 
-/// Returns the query string of a new order: the authorised values, to the digit, with the timestamp of the authorisation.
-pub(super) fn order_query(placement: &Placement) -> String {
-    let Placement { client_order_id, intent, timestamp_ms, window_ms, only_if_unfilled: _ } = placement;
-    let mut parameters = vec![
-        ("symbol", intent.symbol.to_string()),
-        ("side", intent.side.as_str().to_owned()),
-        ("type", intent.order_type.as_str().to_owned()),
-    ];
-
-    if let Some(time_in_force) = intent.time_in_force {
-        parameters.push(("timeInForce", time_in_force.as_str().to_owned()));
-    }
-    parameters.push(("quantity", intent.quantity.to_string()));
-    if let Some(price) = intent.price {
-        parameters.push(("price", price.to_string()));
-    }
-    if let Some(stop_price) = intent.stop_price {
-        parameters.push(("stopPrice", stop_price.to_string()));
-    }
-
-    // `FULL` makes the answer list the fills that the order gets at once.
-    parameters.extend([
-        ("newClientOrderId", client_order_id.to_string()),
-        ("newOrderRespType", "FULL".into()),
-        ("recvWindow", window_ms.to_string()),
-        ("timestamp", timestamp_ms.to_string()),
-    ]);
-    query(&parameters)
-}
-
 impl Exchange for Account {
     fn place<'a>(&'a self, placement: &'a Placement, gate: &'a Gate<'a>) -> BoxFuture<'a, Answer> {
         Box::pin(self.send_order(placement, gate))
+    }
+
+    fn place_oco<'a>(&'a self, legs: &'a [Placement; 2], gate: &'a Gate<'a>) -> BoxFuture<'a, Answer> {
+        Box::pin(self.send_oco(legs, gate))
     }
 
     fn cancel<'a>(

@@ -22,6 +22,7 @@ use tokio_tungstenite::tungstenite::{ClientRequestBuilder, Error, Message};
 use tokio_tungstenite::{WebSocketStream, client_async_with_config};
 
 use super::account::Account;
+use super::list::ListStatus;
 use super::message::{BalanceUpdate, ExecutionReport, InvalidMessage};
 use super::refusal::{ApiError, Refusal};
 use super::signature::ApiKey;
@@ -305,6 +306,9 @@ async fn next_event(mut subscription: Subscription) -> Result<Option<(Event, Sub
             }
             Some("balanceUpdate") => {
                 BalanceUpdate::deserialize(event).map(|update| update.transfer().map(Event::Transfer))
+            }
+            Some("listStatus") if event["L"] == "ALL_DONE" => {
+                ListStatus::deserialize(event).map(|list| list.closed())
             }
             // The exchange is about to close this connection. A new one reaches another server.
             Some(last @ ("serverShutdown" | "eventStreamTerminated")) => return Err(stream_error(&last)),

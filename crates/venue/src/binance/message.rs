@@ -86,9 +86,10 @@ pub(super) struct TradeMessage {
     order_id: u64,
     price: String,
     qty: String,
+    quote_qty: Option<String>,
     commission: String,
     commission_asset: Option<String>,
-    pub(super) time: i64,
+    time: i64,
     is_buyer: Option<bool>,
     is_maker: bool,
 }
@@ -136,6 +137,8 @@ pub(super) struct ExecutionReport {
     last_price: String,
     #[serde(rename = "l")]
     last_qty: String,
+    #[serde(rename = "Y")]
+    last_quote_qty: Option<String>,
     #[serde(rename = "n")]
     commission: String,
     #[serde(rename = "N")]
@@ -263,6 +266,15 @@ impl OrderMessage {
         ClientOrderId::parse(self.orig_client_order_id.as_ref().unwrap_or(&self.client_order_id))
     }
 
+    /// Returns whether the order belongs to an order list, such as an OCO.
+    pub(super) fn is_leg(&self) -> bool {
+        self.order_list_id >= Some(0)
+    }
+
+    pub(super) fn is_canceled(&self) -> bool {
+        self.status() == Ok(VenueStatus::Canceled)
+    }
+
     /// Returns the quantity that is filled so far.
     pub(super) fn executed(&self) -> Result<Decimal, InvalidMessage> {
         parse(&self.executed_qty)
@@ -291,8 +303,7 @@ impl OrderMessage {
             reports.push(self.report(account, Fact::Trades(vec![(key, fill)]))?);
         }
 
-        // The order belongs to an order list, such as a one-cancels-the-other pair.
-        if let Some(list) = self.order_list_id.filter(|list| *list >= 0) {
+        if let Some(list) = self.order_list_id.filter(|_| self.is_leg()) {
             reports.push(self.report(account, Fact::Listed(parse(&list.to_string())?))?);
         }
 
@@ -392,6 +403,7 @@ impl ExecutionReport {
             order_id: self.order_id,
             price: self.last_price,
             qty: self.last_qty,
+            quote_qty: self.last_quote_qty,
             commission: self.commission,
             commission_asset: self.commission_asset,
             time: self.time,
@@ -431,7 +443,7 @@ impl ExecutionReport {
 }
 
 impl OrderFill {
-    /// Converts the fill. The answer to an order has neither its time nor whether it was the maker.
+    /// Converts the fill. The answer to an order has neither its time, nor its quote amount, nor whether it was the maker.
     fn fill(&self, venue_order_id: &VenueOrderId) -> Result<(FillKey, Fill), InvalidMessage> {
         let key =
             FillKey { trade: parse(&self.trade_id.to_string())?, venue_order_id: venue_order_id.clone() };
@@ -475,7 +487,7 @@ impl TradeMessage {
         let fill = Fill {
             quantity: parse(&self.qty)?,
             price: parse(&self.price)?,
-            quote_quantity: None,
+            quote_quantity: self.quote_qty.as_deref().and_then(|amount| positive(amount).ok()?),
             is_bust: false,
             commission: commission(&self.commission, self.commission_asset.as_deref())?,
             maker: Some(self.is_maker),

@@ -4,7 +4,8 @@
 //! sends a new order once and learns its outcome by queries.
 //!
 //! Read in this order: [`transport`] (connections, clock and rate limits, shared by all accounts of a node), [`account`] (the
-//! adapter), [`queries`] (balances, orders and trades), [`resolution`] (one unknown order), [`symbols`] (their rules),
+//! adapter), [`placement`] (parameters of new orders), [`list`] (order lists),
+//! [`queries`] (balances, orders and trades), [`resolution`] (one unknown order), [`symbols`] (their rules),
 //! [`absence`] (the proof that an order was never placed), [`events`] (order events), [`refusal`] (classification of
 //! errors), [`price`] (market prices), [`message`] and [`row`] (the JSON), [`signature`] (API keys), [`weight`] (request weight),
 //! [`order_count`] (an account's limit of orders), [`wallet`] (histories of transfers), [`relay`] (reads for bots).
@@ -12,8 +13,10 @@
 mod absence;
 mod account;
 mod events;
+mod list;
 mod message;
 mod order_count;
+mod placement;
 mod price;
 mod queries;
 mod refusal;

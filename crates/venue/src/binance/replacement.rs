@@ -10,8 +10,9 @@ use hyper::Method;
 use serde::Deserialize;
 use serde_json::Value;
 
-use super::account::{Account, order_query};
+use super::account::Account;
 use super::message::{InvalidMessage, OrderMessage};
+use super::placement::order_query;
 use super::signature::query;
 use super::transport::request;
 use crate::breaker::Purpose;
@@ -121,7 +122,7 @@ impl Account {
         reply: &Reply,
         result: HalfStatus,
         response: Option<Value>,
-        reports: impl FnOnce(&OrderMessage) -> Result<Vec<Report>, InvalidMessage>,
+        reports: impl Fn(&OrderMessage) -> Result<Vec<Report>, InvalidMessage>,
     ) -> Answer {
         if result == HalfStatus::NotAttempted {
             let why = NotSentReason("the exchange did not cancel the order that this one replaces".into());

@@ -1,0 +1,51 @@
+//! The JSON of order lists, such as an OCO.
+//!
+//! Each *leg* of a list is an order with reports of its own. The status of a list must never close a leg: it does not show which
+//! one was filled.
+
+use serde::Deserialize;
+
+use super::message::{InvalidMessage, OrderMessage, parse};
+use crate::exchange::Event;
+
+/// The answer to a new list, or to the cancel of one of its legs.
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct ListMessage {
+    order_reports: Vec<OrderMessage>,
+}
+
+/// The event of a list, with the field names that Binance documents.
+#[derive(Deserialize)]
+pub(super) struct ListStatus {
+    #[serde(rename = "s")]
+    symbol: String,
+    #[serde(rename = "O")]
+    legs: Vec<Leg>,
+}
+
+#[derive(Deserialize)]
+struct Leg {
+    #[serde(rename = "i")]
+    order_id: u64,
+}
+
+/// Parses the orders in the answer to a request that changes something: one order, or the legs of a list.
+pub(super) fn orders_in(body: &[u8]) -> Result<Vec<OrderMessage>, InvalidMessage> {
+    if let Ok(order) = serde_json::from_slice(body) {
+        return Ok(vec![order]);
+    }
+
+    match serde_json::from_slice(body) {
+        Ok(ListMessage { order_reports }) if !order_reports.is_empty() => Ok(order_reports),
+        _ => Err(InvalidMessage),
+    }
+}
+
+impl ListStatus {
+    /// Converts the event of a list that is done.
+    pub(super) fn closed(&self) -> Result<Event, InvalidMessage> {
+        let legs = self.legs.iter().map(|leg| parse(&leg.order_id.to_string())).collect::<Result<_, _>>()?;
+        Ok(Event::ListClosed { symbol: parse(&self.symbol)?, legs })
+    }
+}

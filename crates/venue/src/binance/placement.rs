@@ -1,0 +1,118 @@
+//! The parameters of a new order and of a new OCO list: the authorised values, to the digit, with the timestamp of the authorisation.
+//!
+//! An OCO list has two *legs*, of which one cancels the other. Binance names them by their place relative to the market price.
+
+use domain::orders::intent::Side;
+
+use super::signature::query;
+use crate::exchange::Placement;
+
+type Parameters = Vec<(&'static str, String)>;
+
+/// Names of the parameters in which the legs of a list can differ.
+struct Names {
+    order_type: &'static str,
+    time_in_force: &'static str,
+    price: &'static str,
+    stop_price: &'static str,
+    trailing_delta: &'static str,
+    strategy_id: &'static str,
+    strategy_type: &'static str,
+    client_order_id: &'static str,
+}
+
+const SINGLE: Names = Names {
+    order_type: "type",
+    time_in_force: "timeInForce",
+    price: "price",
+    stop_price: "stopPrice",
+    trailing_delta: "trailingDelta",
+    strategy_id: "strategyId",
+    strategy_type: "strategyType",
+    client_order_id: "newClientOrderId",
+};
+
+const ABOVE: Names = Names {
+    order_type: "aboveType",
+    time_in_force: "aboveTimeInForce",
+    price: "abovePrice",
+    stop_price: "aboveStopPrice",
+    trailing_delta: "aboveTrailingDelta",
+    strategy_id: "aboveStrategyId",
+    strategy_type: "aboveStrategyType",
+    client_order_id: "aboveClientOrderId",
+};
+
+const BELOW: Names = Names {
+    order_type: "belowType",
+    time_in_force: "belowTimeInForce",
+    price: "belowPrice",
+    stop_price: "belowStopPrice",
+    trailing_delta: "belowTrailingDelta",
+    strategy_id: "belowStrategyId",
+    strategy_type: "belowStrategyType",
+    client_order_id: "belowClientOrderId",
+};
+
+/// Returns the query string of a new order.
+pub(super) fn order_query(placement: &Placement) -> String {
+    query(&[own_parameters(placement, &SINGLE), shared_parameters(placement)].concat())
+}
+
+/// Returns the query string of a new OCO list. The parameters that its legs share are those of the first.
+pub(super) fn oco_query([first, second]: &[Placement; 2]) -> String {
+    // A sale limits its loss below the market price, and a purchase above.
+    let order_type = first.intent.order_type;
+    let limits_loss = order_type.has_stop() && !order_type.is_take_profit();
+    let is_first_above = limits_loss == (first.intent.side == Side::Buy);
+    let (above, below) = if is_first_above { (first, second) } else { (second, first) };
+
+    let list_id = vec![("listClientOrderId", format!("{}L", first.client_order_id))];
+    query(
+        &[list_id, own_parameters(above, &ABOVE), own_parameters(below, &BELOW), shared_parameters(first)]
+            .concat(),
+    )
+}
+
+/// Returns the parameters that each leg of a list has for itself.
+fn own_parameters(Placement { client_order_id, intent, .. }: &Placement, names: &Names) -> Parameters {
+    let options = &intent.options;
+    let parameters = [
+        (names.order_type, text(Some(intent.order_type.as_str()))),
+        (names.time_in_force, text(intent.time_in_force.map(|time_in_force| time_in_force.as_str()))),
+        (names.price, text(intent.price)),
+        (names.stop_price, text(intent.stop_price)),
+        (names.trailing_delta, text(options.trailing_delta_bps)),
+        (names.strategy_id, text(options.venue_strategy_id)),
+        (names.strategy_type, text(options.venue_strategy_type)),
+        (names.client_order_id, text(Some(client_order_id))),
+    ];
+    parameters.into_iter().filter_map(|(name, value)| Some((name, value?))).collect()
+}
+
+/// Returns the parameters that a list has once.
+fn shared_parameters(Placement { intent, timestamp_ms, window_ms, .. }: &Placement) -> Parameters {
+    let mut parameters =
+        vec![("symbol", intent.symbol.to_string()), ("side", intent.side.as_str().to_owned())];
+
+    // The quantity of an order by amount is only the estimate with which it counts in the limits.
+    parameters.push(match intent.options.quote_quantity {
+        Some(amount) => ("quoteOrderQty", amount.to_string()),
+        None => ("quantity", intent.quantity.to_string()),
+    });
+    if let Some(mode) = intent.options.self_trade_prevention {
+        parameters.push(("selfTradePreventionMode", mode.as_str().to_owned()));
+    }
+
+    // `FULL` makes the answer list the fills that the order gets at once.
+    parameters.extend([
+        ("newOrderRespType", "FULL".into()),
+        ("recvWindow", window_ms.to_string()),
+        ("timestamp", timestamp_ms.to_string()),
+    ]);
+    parameters
+}
+
+fn text(value: Option<impl ToString>) -> Option<String> {
+    value.map(|value| value.to_string())
+}
