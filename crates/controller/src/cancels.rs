@@ -42,6 +42,8 @@ struct Uncanceled {
     attempts: Attempts,
     /// Whether a kill switch or a lost lease covers it.
     is_of_mass_cancel: bool,
+    /// The stop leg of its OCO list, if it is the target leg.
+    stop_leg: Option<OrderId>,
 }
 
 /// Backoff of the cancels of one order.
@@ -105,6 +107,11 @@ impl Controller {
         let mut due_in_mass = BTreeMap::new();
         let mut unconfirmed = Unconfirmed::new();
         for (id, order) in orders {
+            // The cancel of the stop leg is that of the whole list.
+            if order.stop_leg.is_some_and(|stop_leg| orders.contains_key(&stop_leg)) {
+                continue;
+            }
+
             // A premature cancel can wait long for the answer to its order, and uses no connection then.
             let is_being_sent = in_flight.contains(id) && order.attempts != Attempts::Premature;
             if order.is_of_mass_cancel && (is_being_sent || retries.get(id).is_some_and(Retry::is_recent)) {
@@ -167,8 +174,11 @@ impl Controller {
                 continue;
             };
             let is_of_mass_cancel = is_of_mass_cancel(&state, order);
-            uncanceled
-                .insert(order.id, Uncanceled { symbol: order.symbol().clone(), attempts, is_of_mass_cancel });
+            let stop_leg = order.other_leg().filter(|_| order.is_target());
+            uncanceled.insert(
+                order.id,
+                Uncanceled { symbol: order.symbol().clone(), attempts, is_of_mass_cancel, stop_leg },
+            );
         }
         uncanceled
     }

@@ -12,17 +12,17 @@ use tokio::sync::watch;
 #[derive(Clone, Default)]
 pub(crate) struct InFlight(Arc<watch::Sender<BTreeSet<OrderId>>>);
 
-/// Keeps an order in flight until it is dropped.
+/// Keeps the orders of a request in flight until it is dropped.
 pub(crate) struct InFlightGuard {
     orders: InFlight,
-    id: OrderId,
+    ids: Vec<OrderId>,
 }
 
 impl InFlight {
-    /// Adds an order, until the returned guard is dropped.
-    pub(crate) fn enter(&self, id: OrderId) -> InFlightGuard {
-        self.0.send_modify(|orders| _ = orders.insert(id));
-        InFlightGuard { orders: self.clone(), id }
+    /// Adds the orders of a request, until the returned guard is dropped.
+    pub(crate) fn enter(&self, ids: Vec<OrderId>) -> InFlightGuard {
+        self.0.send_modify(|orders| orders.extend(&ids));
+        InFlightGuard { orders: self.clone(), ids }
     }
 
     pub(crate) fn orders(&self) -> BTreeSet<OrderId> {
@@ -57,6 +57,10 @@ impl InFlight {
 
 impl Drop for InFlightGuard {
     fn drop(&mut self) {
-        self.orders.0.send_modify(|orders| _ = orders.remove(&self.id));
+        self.orders.0.send_modify(|orders| {
+            for id in &self.ids {
+                orders.remove(id);
+            }
+        });
     }
 }

@@ -110,7 +110,9 @@ fn orders_to_cancel<'a>(
 
     let resting = state.orders().resting(&position.account, &position.symbol).map(|row| &**row);
     resting
-        .filter(|order| order.position_key() == *position && is_old(order) && !kept.contains(&order.id))
+        .filter(|order| {
+            order.position_key() == *position && is_old(order) && !kept.contains(&order.stop_leg())
+        })
         .collect()
 }
 

@@ -3,6 +3,7 @@
 //! The leader authorises the first cancel of each order here, a few at a time and in the order of the [`CancelQueue`]. Repeats are
 //! left to [`Controller::repeat_cancels`]. The log has the progress, so the next leader goes on from there.
 
+use std::collections::BTreeSet;
 use std::mem::take;
 use std::sync::atomic::Ordering;
 
@@ -71,6 +72,10 @@ impl Controller {
             }
         }
         orders.retain(|order| !state.has_firm_cancel(order));
+
+        // The cancel of the stop leg is that of the whole list.
+        let ids: BTreeSet<OrderId> = orders.iter().map(|order| order.id).collect();
+        orders.retain(|order| !order.is_target() || !ids.contains(&order.stop_leg()));
         queue.refill(orders.iter().map(|order| (order.id, order.symbol().clone())).collect());
 
         // An order that no kill switch covers is here for a lost lease.

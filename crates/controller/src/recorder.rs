@@ -51,14 +51,18 @@ impl Controller {
         is_complete
     }
 
-    /// Returns the reports that would change the state. It locks the state for one batch at a time.
+    /// Returns the reports that would change the state, as its feature level can hold them. It locks the state for one batch at a time.
     pub(crate) fn new_reports(&self, reports: Vec<Report>) -> Vec<Report> {
         let mut remaining = reports.into_iter();
         let mut new_reports = Vec::new();
         while remaining.len() > 0 {
             let state = self.0.replica.local();
-            let batch = remaining.by_ref().take(REPORTS_PER_STEP_MAX);
-            new_reports.extend(batch.filter(|report| state.is_news(report)));
+            for mut report in remaining.by_ref().take(REPORTS_PER_STEP_MAX) {
+                report.fit_to(state.level());
+                if state.is_news(&report) {
+                    new_reports.push(report);
+                }
+            }
         }
         new_reports
     }

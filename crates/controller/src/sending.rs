@@ -3,6 +3,8 @@
 //! A new order must never be sent twice. If its outcome is unknown, that is recorded, and the reconciler queries the exchange.
 //! A cancel with an unknown outcome is authorised again while the order is open.
 //!
+//! A request about one leg of an OCO list concerns both, so its outcome is recorded for both.
+//!
 //! The *gate* of a request is its last check. The adapter calls it right before the first byte leaves.
 
 use std::pin::pin;
@@ -42,21 +44,21 @@ impl Controller {
         // `unanswered` delays a planned hand-over, so a new order keeps it until the log has the exchange's answer.
         match answer {
             OrderAnswer::Authorized { order, .. } => {
-                let guard = self.0.placing.enter(order);
+                let guard = self.0.placing.enter(self.with_other_leg(order));
                 self.spawn_traced("place order", order, async move {
                     controller.place(term, order, guard).await;
                     drop(unanswered);
                 });
             }
             OrderAnswer::Canceling { order, attempt, .. } => {
-                let guard = self.0.canceling.enter(order);
+                let guard = self.0.canceling.enter(self.with_other_leg(order));
                 let cancel = async move { controller.cancel(term, order, attempt, guard).await };
                 self.spawn_traced("cancel order", order, cancel);
             }
             OrderAnswer::Replacing { canceled, order, .. } => {
                 let guards = ReplaceGuards {
-                    cancel: self.0.canceling.enter(canceled),
-                    _new_order: self.0.placing.enter(order),
+                    cancel: self.0.canceling.enter(self.with_other_leg(canceled)),
+                    _new_order: self.0.placing.enter(vec![order]),
                 };
                 let replace = async move {
                     controller.replace(term, canceled, order, guards).await;
@@ -85,6 +87,17 @@ impl Controller {
         self.0.replica.local().orders().get(id).cloned()
     }
 
+    /// Returns the ids of an order, and of the other leg if it is in a list.
+    fn with_other_leg(&self, id: OrderId) -> Vec<OrderId> {
+        let other_leg = self.0.replica.local().orders().get(id).and_then(|order| order.other_leg());
+        [id].into_iter().chain(other_leg).collect()
+    }
+
+    /// Returns the present state of an order, and of the other leg if it is in a list.
+    fn legs(&self, id: OrderId) -> Vec<Row> {
+        self.with_other_leg(id).into_iter().filter_map(|id| self.order(id)).collect()
+    }
+
     /// Returns an order that the cluster sends; `None` if a bot sends it itself.
     fn cluster_order(&self, id: OrderId) -> Option<Row> {
         let order = self.order(id)?;
@@ -92,7 +105,7 @@ impl Controller {
         (authorization.sender == Sender::Cluster).then_some(order)
     }
 
-    /// Sends a new order, and records its outcome.
+    /// Sends a new order or a new list, and records its outcome.
     async fn place(&self, term: u64, id: OrderId, _guard: InFlightGuard) {
         let Some(order) = self.cluster_order(id) else { return };
         let Some(handle) = self.0.accounts.get(order.account()) else {
@@ -100,10 +113,24 @@ impl Controller {
         };
         let Some(placement) = self.placement(&order) else { return };
 
+        // A leg must never leave alone.
+        let other_leg = match order.other_leg() {
+            Some(id) => {
+                let Some(placement) = self.order(id).and_then(|leg| self.placement(&leg)) else { return };
+                Some(placement)
+            }
+            None => None,
+        };
+
         let probe = handle.wait_for_order_probe().await;
         let gate = || self.pass_gate(term, &order, handle);
         let began = Instant::now();
-        let Answer { outcome, signal } = probe_if_slow(handle, handle.adapter.place(&placement, &gate)).await;
+        let Answer { outcome, signal } = match other_leg {
+            Some(other_leg) => {
+                probe_if_slow(handle, handle.adapter.place_oco(&[placement, other_leg], &gate)).await
+            }
+            None => probe_if_slow(handle, handle.adapter.place(&placement, &gate)).await,
+        };
         handle.time_order(began, &outcome);
         (self.0.observer)(Step::Answered);
 
@@ -127,27 +154,28 @@ impl Controller {
         Ok(())
     }
 
-    /// Records the outcome of a new order.
+    /// Records the outcome of a new order or a new list.
     async fn record_placement(&self, order: &Order, outcome: Outcome) {
-        let reports = match outcome {
+        let fact = match outcome {
+            Outcome::Accepted(reports) => {
+                self.record(reports).await;
+                return;
+            }
             Outcome::NotSent(reason) => {
                 tracing::warn!(order = %order.id, reason = reason.0, "an authorised order was not sent");
                 let log_keeps_reason = self.0.replica.local().level() >= level::RESOLUTIONS;
-                let fact =
-                    if log_keeps_reason { Fact::Withheld(Text::new(&reason.0)) } else { Fact::NotSent };
-                vec![cluster_report(order, fact)]
+                if log_keeps_reason { Fact::Withheld(Text::new(&reason.0)) } else { Fact::NotSent }
             }
             // An event has shown the order, so the refusal is that of a copy, which a server on the route has sent.
-            Outcome::Refused(_) if self.order(order.id).is_some_and(|order| order.venue.is_alive()) => {
-                Vec::new()
-            }
-            Outcome::Refused(reason) => vec![cluster_report(order, Fact::Refused(reason))],
-            Outcome::Accepted(reports) => reports,
+            Outcome::Refused(_) if self.legs(order.id).iter().any(|leg| leg.venue.is_alive()) => return,
+            Outcome::Refused(reason) => Fact::Refused(reason),
             Outcome::Unknown(cause) => {
                 tracing::warn!(order = %order.id, %cause, "unknown whether the exchange has the order; asking the exchange");
-                vec![cluster_report(order, Fact::Unknown(cause))]
+                Fact::Unknown(cause)
             }
         };
+
+        let reports = self.legs(order.id).iter().map(|leg| cluster_report(leg, fact.clone())).collect();
         self.record(reports).await;
     }
 
@@ -207,10 +235,17 @@ impl Controller {
             Outcome::Refused(reason) => CancelOutcome::Refused(reason),
             Outcome::NotSent(_) | Outcome::Unknown(_) => CancelOutcome::Unknown,
         };
-        self.record(vec![cluster_report(order, Fact::Cancel { cancel: attempt, outcome })]).await;
+
+        // A leg that was closed before has no part in the cancel.
+        let mut legs = self.legs(order.id);
+        legs.retain(|leg| leg.id == order.id || leg.cancels.contains(&attempt));
+        let fact = Fact::Cancel { cancel: attempt, outcome };
+        self.record(legs.iter().map(|leg| cluster_report(leg, fact.clone())).collect()).await;
 
         // The order may have been filled, or canceled before, so its status is queried.
-        handle.request_query(order.id);
+        for leg in legs {
+            handle.request_query(leg.id);
+        }
     }
 
     /// Replaces an order at the exchange with a new one. The old order is canceled even if the new one is rejected, unless the

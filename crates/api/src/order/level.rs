@@ -10,7 +10,7 @@ use wire::v1;
 use crate::order::Orders;
 
 /// Whether the controller sends these fields and lists.
-const CONTROLLER_IS_READY: bool = false;
+const CONTROLLER_IS_READY: bool = true;
 
 impl Orders {
     /// Refuses orders whose fields need a feature level that the cluster does not have.

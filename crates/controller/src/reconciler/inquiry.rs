@@ -120,14 +120,18 @@ impl Reconciler<'_> {
     }
 
     fn order_query(&self, order: &Order, inquiry: &Inquiry) -> OrderQuery {
-        // The deadline serves a proof of absence, so an order that certainly reached the exchange has none.
+        // The deadline serves a proof of absence, so an order that certainly reached the exchange has none. The legs of a list
+        // arrive together.
+        let state = self.state();
+        let has_arrived =
+            order.venue.is_alive() || state.other_leg(order).is_some_and(|leg| leg.venue.is_alive());
         let deadline_ms = match order.authorization {
-            Some(authorization) if !order.venue.is_alive() => Some(authorization.not_after_ms()),
+            Some(authorization) if !has_arrived => Some(authorization.not_after_ms()),
             _ => None,
         };
 
         OrderQuery {
-            order: queried_ref(&self.state(), order),
+            order: queried_ref(&state, order),
             seen_ms: order.venue.venue_ms,
             deadline_ms,
             known_fills: order.venue.fills.traded(),

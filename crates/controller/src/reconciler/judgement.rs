@@ -10,7 +10,7 @@ use domain::trading::Total;
 use domain::trading::balance::{BalanceEntry, Balances, Difference, Finding, Transfer};
 use domain::{Asset, Symbol};
 
-use super::statement::{Flows, Statement};
+use super::statement::{Differences, Flows, Statement};
 use super::wallet::Wallet;
 
 /// A balance that differs from the log, and that a late trade may still explain.
@@ -78,8 +78,23 @@ impl Comparison<'_> {
 
     /// Returns the differences from the log that the statement can mean, one for each moment that it can show.
     pub(super) fn possible_differences(&self, asset: &Asset) -> Vec<Total> {
-        let expected = self.logged.of(asset).expected();
-        self.statement.differences(asset, expected, self.flows).possible
+        self.differences(self.statement, asset).possible
+    }
+
+    /// Compares an asset of a statement with the log. A difference that the exchange's rounding explains counts as none, or as that
+    /// of the finding.
+    fn differences(&self, statement: &Statement, asset: &Asset) -> Differences {
+        let balance = self.logged.of(asset);
+        let mut differences = statement.differences(asset, balance.expected(), self.flows);
+
+        let rounding = balance.tolerance().negated()..=balance.tolerance();
+        let exact = [Total::ZERO, self.finding_amount(asset)];
+        for amount in &mut differences.possible {
+            if let Some(near) = exact.iter().find(|exact| rounding.contains(&amount.minus(**exact))) {
+                *amount = *near;
+            }
+        }
+        differences
     }
 
     /// Decides about an asset that differs by exactly its finding, if it has one. An entry can reach the wallet's histories late.
@@ -101,8 +116,7 @@ impl Comparison<'_> {
         wallet: &Wallet,
     ) -> Judgement {
         let known = self.finding_amount(asset);
-        let expected = self.logged.of(asset).expected();
-        let then = mismatch.statement.differences(asset, expected, self.flows);
+        let then = self.differences(&mismatch.statement, asset);
 
         // The log now explains the old statement. The present one differs too, so it begins a mismatch of its own.
         if then.possible.contains(&known) || then.possible.contains(&Total::ZERO) {

@@ -8,6 +8,7 @@
 
 use std::sync::atomic::Ordering;
 
+use domain::orders::table::VenueName;
 use domain::trading::balance::BalanceEntry;
 use futures_util::StreamExt;
 use tokio::time::{Instant, sleep};
@@ -58,6 +59,7 @@ impl Reconciler<'_> {
         while let Some(batch) = batches.next().await {
             let mut reports = Vec::new();
             let mut transfers = Vec::new();
+            let mut closed_legs = Vec::new();
             for event in batch {
                 match event {
                     Ok(Event::Order(order_reports)) => reports.extend(order_reports),
@@ -66,6 +68,11 @@ impl Reconciler<'_> {
                         if !self.progress.lock().booked.claim(&transfer) {
                             transfers.push(BalanceEntry::Transfer(transfer));
                         }
+                    }
+                    Ok(Event::ListClosed { symbol, legs }) => {
+                        closed_legs.extend(
+                            legs.into_iter().map(|id| (self.handle.account.clone(), symbol.clone(), id)),
+                        );
                     }
                     Err(error) => tracing::info!(account = %self.handle.account, %error, "subscribing again"),
                 }
@@ -76,8 +83,18 @@ impl Reconciler<'_> {
             }
 
             self.controller.record(reports).await;
+            self.query_resting(&closed_legs);
+
             // A transfer that the log does not take is found by a comparison.
             let _ = self.record_balances(transfers).await;
+        }
+    }
+
+    /// Has those legs of closed lists queried that still rest in the log at the next round: their own events may be lost.
+    fn query_resting(&self, legs: &[VenueName]) {
+        for name in legs {
+            let id = self.state().orders().by_venue_order_id(name).map(|order| order.id);
+            self.handle.orders_to_query.lock().extend(id);
         }
     }
 

@@ -100,6 +100,7 @@ impl Harness {
         let clock = Arc::new(move || NOON_MS + begun.elapsed().as_millis() as i64);
         let mut options = Options { quoting: None, ..Options::default() };
         options.spot.symbols = Symbol::many(symbols.max(2));
+        options.spot.symbols.push(Symbol::ethbtc());
         let (exchange, run) = Memory::new(options, clock);
         tokio::spawn(run);
         let mut harness = Self {
@@ -279,6 +280,16 @@ impl Harness {
         assert!(matches!(*answer, OrderAnswer::Canceling { .. }), "{answer:?}");
     }
 
+    pub(crate) async fn release_lease(&self) {
+        self.propose(Action::Release {
+            key: key("desk"),
+            holder: (*b"bot").into(),
+            token: None,
+            is_failure: false,
+        })
+        .await;
+    }
+
     /// Returns the status of the order at the leader.
     pub(crate) async fn status(&self, order: OrderId) -> Status {
         let replica = self.leading().await;
@@ -369,10 +380,11 @@ impl Harness {
     pub(crate) async fn truth(&self, order: OrderId) -> (usize, Option<String>) {
         let name = self.client_order_id(order);
         let ledger = self.operate("GET", "/ledger", Value::Null).await;
-        let doors = ["POST /api/v3/order", "POST /api/v3/order/cancelReplace"];
+        let doors = ["POST /api/v3/order", "POST /api/v3/order/cancelReplace", "POST /api/v3/orderList/oco"];
         let is_meant = |it: &&Value| {
             it["door"].as_str().is_some_and(|door| doors.contains(&door))
-                && it["client_order_id"] == json!(name)
+                && (it["client_order_id"] == json!(name)
+                    || it["leg_client_order_ids"].as_array().is_some_and(|legs| legs.contains(&json!(name))))
         };
         let requests = ledger["requests"].as_array().expect("a list").iter().filter(is_meant).count();
         let orders = ledger["orders"].as_array().expect("a list").iter();

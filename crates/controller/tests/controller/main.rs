@@ -13,6 +13,8 @@ mod harness;
 mod keys;
 mod ledger;
 mod mass_cancel;
+mod oco;
+mod options;
 mod order_count;
 mod pauses;
 mod prices;

@@ -26,7 +26,7 @@ impl Harness {
         self.leading().await.local().trading().switches.mass_cancels[&Subject::All].clone()
     }
 
-    async fn engage_and_cancel(&self) {
+    pub(crate) async fn engage_and_cancel(&self) {
         let engage = TradingAction::KillAndCancel {
             subject: Subject::All,
             audit: Box::new(audit()),

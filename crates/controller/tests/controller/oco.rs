@@ -1,0 +1,227 @@
+//! OCO lists: one request for both legs, unknown outcomes, cancels, and lists that were placed by hand.
+
+use std::time::Duration;
+
+use domain::orders::command::{OrderAction, SubmitOco};
+use domain::orders::oco::{Oco, Target};
+use domain::orders::{OrderId, OrderType, Side, Status};
+use domain::{Action, Answer};
+use serde_json::{Value, json};
+use tokio::time::sleep;
+use venue_testing::Line;
+
+use crate::harness::{Harness, authorized, name};
+use crate::symbols::{symbol, within};
+
+pub(crate) const OCO: &str = "/api/v3/orderList/oco";
+
+impl Harness {
+    /// Submits a list of 1 whose legs are 3 away from the price of 100.
+    pub(crate) async fn submit_oco(&mut self, symbol: &str, side: Side) -> Answer {
+        let [stop_price, price, target_price] =
+            if side == Side::Sell { ["97", "96", "103"] } else { ["103", "104", "97"] };
+        let stop = self.changed_submission(|intent| {
+            intent.symbol = name(symbol);
+            intent.side = side;
+            intent.order_type = OrderType::StopLossLimit;
+            intent.quantity = name("1");
+            intent.stop_price = Some(name(stop_price));
+            intent.price = Some(name(price));
+        });
+        let target = Target {
+            key: name(&format!("{}-target", stop.intent.key)),
+            order_type: OrderType::LimitMaker,
+            time_in_force: None,
+            price: Some(name(target_price)),
+            stop_price: None,
+            trailing_delta_bps: None,
+            venue_strategy_id: None,
+            venue_strategy_type: None,
+        };
+        let name = stop.intent.key.clone();
+        self.propose(Action::Order(Box::new(OrderAction::SubmitOco(SubmitOco { stop, target, name })))).await
+    }
+
+    /// Places a list that sells 1 by hand. Returns the exchange's id of its target leg.
+    pub(crate) async fn oco_by_hand(&self, symbol: &str) -> Value {
+        let list = json!({"symbol": symbol, "side": "SELL", "quantity": "1", "aboveType": "LIMIT_MAKER", "abovePrice": "103",
+            "belowType": "STOP_LOSS", "belowStopPrice": "97"});
+        self.operate("POST", "/orders", list).await["orders"][1]["orderId"].take()
+    }
+
+    pub(crate) async fn fault_at(&self, path: &str, act: Value) {
+        let fault = json!({"on": "request", "match": {"path": path}, "do": act});
+        self.operate("POST", "/faults", json!({"faults": [fault]})).await;
+    }
+
+    /// Returns the stop leg and the target leg of a new list that sells.
+    async fn sell_oco(&mut self) -> [OrderId; 2] {
+        Oco { stop: authorized(&self.submit_oco(&symbol(3), Side::Sell).await) }.legs()
+    }
+
+    async fn resting_oco(&mut self) -> [OrderId; 2] {
+        let legs = self.sell_oco().await;
+        self.until_both(legs, Status::Open).await;
+        legs
+    }
+
+    async fn until_both(&self, legs: [OrderId; 2], status: Status) {
+        for leg in legs {
+            self.until(leg, &[status]).await;
+        }
+    }
+
+    async fn cancel_requests(&self) -> Value {
+        self.operate("GET", "/usage", Value::Null).await["requests"]["DELETE /api/v3/order"].take()
+    }
+
+    /// Returns the number of orders that rest according to the log.
+    pub(crate) async fn resting_count(&self) -> usize {
+        let state = self.leading().await.local();
+        state.orders().symbols_in_use(&name("main")).map(|(_, orders)| orders.resting.len()).sum()
+    }
+}
+
+async fn open() -> Harness {
+    let harness = Harness::with_all_orders(json!({})).await;
+    harness.deposit("A0003", "100").await;
+    harness
+}
+
+#[tokio::test(start_paused = true)]
+async fn filled_target_expires_the_stop() {
+    let mut harness = open().await;
+    for side in Side::ALL {
+        harness.operate("POST", "/price", json!({"symbol": symbol(3), "price": "100"})).await;
+        let [stop, target] = Oco { stop: authorized(&harness.submit_oco(&symbol(3), side).await) }.legs();
+        harness.until_both([stop, target], Status::Open).await;
+
+        harness.end("/fill", &symbol(3), target).await;
+        harness.until(target, &[Status::Filled]).await;
+        harness.until(stop, &[Status::Expired]).await;
+        assert_eq!(harness.truth(stop).await, (1, Some("EXPIRED".into())));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn both_legs_share_the_outcome() {
+    let mut harness = open().await;
+    harness.lose_events().await;
+    for (act, status) in [
+        (json!("drop_response"), Status::Open),
+        (json!("drop_request"), Status::NeverPlaced),
+        (json!({"answer": {"signal": "insufficient_balance", "executed": false}}), Status::Rejected),
+    ] {
+        harness.fault_at(OCO, act.clone()).await;
+        let legs = harness.sell_oco().await;
+        harness.until_both(legs, status).await;
+        for leg in legs {
+            let (requests, at_exchange) = harness.truth(leg).await;
+            assert!(requests <= 1, "{act}");
+            assert_eq!(at_exchange.is_some(), status == Status::Open, "{act}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn unsent_list_denies_both_legs() {
+    let mut harness = open().await;
+    harness.set_lines(1..=3, Line::Refuses).await;
+    let legs = harness.sell_oco().await;
+    harness.until_both(legs, Status::Denied).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn trigger_during_failover_is_found() {
+    let mut harness = open().await;
+    harness.lose_events().await;
+    harness.fault_at(OCO, json!({"hang": {"ms": 60_000, "executed": true}})).await;
+    let [stop, target] = harness.sell_oco().await;
+    sleep(Duration::from_millis(100)).await;
+
+    harness.kill_leader().await;
+    harness.operate("POST", "/price", json!({"symbol": symbol(3), "price": "97"})).await;
+    harness.operate("POST", "/price", json!({"symbol": symbol(3), "price": "98"})).await;
+    harness.until(target, &[Status::Expired]).await;
+    harness.until(stop, &[Status::Filled]).await;
+    assert_eq!((harness.truth(stop).await.0, harness.position(&symbol(3)).await), (1, name("-1")));
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_request_cancels_both_legs() {
+    let mut harness = open().await;
+    harness.lose_events().await;
+    let legs = harness.resting_oco().await;
+    harness.cancel(legs[1]).await;
+    harness.until_both(legs, Status::Canceled).await;
+    assert_eq!((harness.cancel_requests().await, harness.queries("order").await), (json!(1), 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn lost_cancel_is_repeated_once() {
+    let mut harness = open().await;
+    let legs = harness.resting_oco().await;
+    harness.fault("DELETE", &json!({"answer": {"status": 503, "executed": false}})).await;
+    harness.cancel(legs[1]).await;
+    harness.until_both(legs, Status::Canceled).await;
+    assert_eq!(harness.cancel_requests().await, 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn mass_cancel_sends_one_request() {
+    let mut harness = open().await;
+    let legs = harness.resting_oco().await;
+    harness.engage_and_cancel().await;
+    harness.until_both(legs, Status::Canceled).await;
+    assert_eq!(harness.cancel_requests().await, 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn lost_lease_keeps_protective_list_whole() {
+    let mut harness = open().await;
+    let bought = harness.rest_in(&symbol(3)).await;
+    harness.end("/fill", &symbol(3), bought).await;
+    harness.until(bought, &[Status::Filled]).await;
+
+    // The position has room for only one of them.
+    let kept = harness.resting_oco().await;
+    let surplus = harness.resting_oco().await;
+    harness
+        .configure(|draft| {
+            crate::options::widen(draft);
+            draft.strategies[0].cancel_after_lease_loss_ms = Some(1_000);
+            draft.strategies[0].keep_stops = true;
+        })
+        .await;
+    harness.release_lease().await;
+
+    harness.until_both(surplus, Status::Canceled).await;
+    sleep(Duration::from_secs(3)).await;
+    harness.until_both(kept, Status::Open).await;
+    assert_eq!(harness.cancel_requests().await, 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn list_event_reveals_lost_order_events() {
+    let mut harness = open().await;
+    let [stop, target] = harness.resting_oco().await;
+    sleep(Duration::from_secs(12)).await;
+
+    let lose = json!({"on": "event", "match": {"event": "executionReport"}, "count": null, "do": "lose"});
+    harness.operate("POST", "/faults", json!({"faults": [lose]})).await;
+    harness.end("/fill", &symbol(3), target).await;
+    assert!(harness.until(target, &[Status::Filled]).await < Duration::from_secs(1));
+    assert!(harness.until(stop, &[Status::Expired]).await < Duration::from_secs(1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn list_by_hand_is_followed() {
+    let harness = open().await;
+    harness.lose_events().await;
+    let target = harness.oco_by_hand(&symbol(3)).await;
+    within(40, "both legs rest", async || harness.resting_count().await == 2).await;
+
+    harness.operate("POST", "/fill", json!({"symbol": symbol(3), "order_id": target})).await;
+    within(40, "both legs are closed", async || harness.resting_count().await == 0).await;
+    assert_eq!(harness.position(&symbol(3)).await, name("-1"));
+}
