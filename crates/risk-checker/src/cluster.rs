@@ -3,8 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use domain::orders::command::{Authority, Cancel, OrderAction, OrderAnswer, Replace, Submit};
+use domain::orders::command::{Authority, Cancel, OrderAction, OrderAnswer, Replace, Submit, SubmitOco};
 use domain::orders::fill::Commission;
+use domain::orders::oco::{Oco, Target};
+use domain::orders::options::Options;
 use domain::orders::order::Sender;
 use domain::orders::report::{OrderName, Rejection, ReportSource, Terms, VenueStatus};
 use domain::orders::table::Row;
@@ -19,8 +21,8 @@ use domain::{
 };
 
 use crate::model::Model;
-use crate::names::{NAMES, decimal, draft, parsed, price, side, total};
-use crate::step::{Canceler, Event, Fact, Pricing, Report, Request, Source};
+use crate::names::{NAMES, decimal, draft, money, parsed, price, side, total};
+use crate::step::{Canceler, Event, Fact, FeeAsset, Pricing, Report, Request, Source, TRAILING_PERCENT};
 use crate::terms::{Account, DAY_MS, Label, Lease, Place, START_MS, Symbol};
 
 /// Term of every entry: a run has one leader.
@@ -72,7 +74,7 @@ impl Cluster {
             | OrderAnswer::Replacing { order, .. }
             | OrderAnswer::Reported { order } = **answer
         {
-            self.ids.insert(request.label, order);
+            self.ids.extend(request.legs().map(|leg| leg.label).zip(Oco { stop: order }.legs()));
         }
         answer
     }
@@ -134,18 +136,40 @@ impl Cluster {
     fn submit(&self, request: &Request, model: &Model) -> OrderAction {
         let intent = self.intent(request, model);
         let submit = Submit { intent, sender: sender(request.place), hold_ms: 0, wall_ms: None };
-        match request.replaces {
-            Some(old) => OrderAction::Replace(Replace { cancel: self.ids[&old], submit }),
-            None => OrderAction::Submit(submit),
+        if let Some(old) = request.replaces {
+            return OrderAction::Replace(Replace { cancel: self.ids[&old], submit });
         }
+        let Some(target) = request.legs().nth(1) else { return OrderAction::Submit(submit) };
+
+        let Intent { key, order_type, price, .. } = self.intent(&target, model);
+        let target = Target {
+            key,
+            order_type,
+            time_in_force: None,
+            price,
+            stop_price: None,
+            trailing_delta_bps: None,
+            venue_strategy_id: None,
+            venue_strategy_type: None,
+        };
+        OrderAction::SubmitOco(SubmitOco { stop: submit, target, name: parsed("list") })
     }
 
     fn intent_under(&self, request: &Request, key: domain::OrderKey, model: &Model) -> Intent {
         let Request { place, quantity, pricing, reduce_only, is_fenced, .. } = *request;
         let (order_type, limit, stop) = match pricing {
-            Pricing::Market => (OrderType::Market, None, None),
+            Pricing::Market | Pricing::Amount(_) => (OrderType::Market, None, None),
             Pricing::Limit(limit) => (OrderType::Limit, Some(limit), None),
             Pricing::Stop(stop) => (OrderType::StopLoss, None, Some(stop)),
+            Pricing::Trailing => (OrderType::StopLoss, None, None),
+            Pricing::Maker(limit) => (OrderType::LimitMaker, Some(limit), None),
+        };
+        let options = match pricing {
+            Pricing::Trailing => {
+                Options { trailing_delta_bps: Some(100 * TRAILING_PERCENT as u32), ..Options::default() }
+            }
+            Pricing::Amount(amount) => Options { quote_quantity: Some(money(amount)), ..Options::default() },
+            _ => Options::default(),
         };
 
         Intent {
@@ -157,12 +181,12 @@ impl Cluster {
             symbol: NAMES.symbol(place.symbol),
             side: side(request.side),
             order_type,
-            time_in_force: limit.map(|_| TimeInForce::Gtc),
+            time_in_force: order_type.has_time_in_force().then_some(TimeInForce::Gtc),
             quantity: decimal(quantity),
             price: limit.map(price),
             stop_price: stop.map(price),
             reduce_only,
-            options: Default::default(),
+            options,
             lease: NAMES.lease(lease_of(place)),
             token: token(place, is_fenced, model),
         }
@@ -189,7 +213,7 @@ impl Cluster {
         let mut venue_ms = None;
         let fact = match report.fact {
             Fact::Acknowledged => orders::Fact::Acknowledged,
-            Fact::Filled => status(VenueStatus::Filled, order.quantity),
+            Fact::Filled { filled } => status(VenueStatus::Filled, filled),
             Fact::Canceled { filled } => status(VenueStatus::Canceled, filled),
             Fact::Rejected => orders::Fact::Refused(Rejection::default()),
             Fact::NotSent => orders::Fact::NotSent,
@@ -199,12 +223,13 @@ impl Cluster {
                     trade: parsed(&trade.at_ms.to_string()),
                     venue_order_id: venue_order_id.clone(),
                 };
-                let fee =
-                    Commission { amount: decimal(trade.fee), asset: parsed(trade.fee_asset.name(symbol)) };
+                let amount =
+                    if trade.fee_asset == FeeAsset::Quote { money(trade.fee) } else { decimal(trade.fee) };
+                let fee = Commission { amount, asset: parsed(trade.fee_asset.name(symbol)) };
                 let fill = Fill {
                     quantity: decimal(trade.quantity),
                     price: price(trade.price),
-                    quote_quantity: None,
+                    quote_quantity: trade.amount.map(money),
                     is_bust: false,
                     commission: (trade.fee != 0).then_some(fee),
                     maker: None,

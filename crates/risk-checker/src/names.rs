@@ -127,7 +127,12 @@ pub(crate) fn total(amount: Amount) -> Total {
 }
 
 pub(crate) fn price(price: Price) -> Decimal {
-    Decimal::from(price.unsigned_abs())
+    decimal(price)
+}
+
+/// Returns a sum of money in USDT.
+pub(crate) fn money(amount: Amount) -> Decimal {
+    decimal(amount).times(NAMES.millionth).expect("64 bits fit into a decimal")
 }
 
 pub(crate) fn side(side: Side) -> orders::Side {
@@ -148,7 +153,7 @@ fn instrument(symbol: Symbol) -> Instrument {
     Instrument {
         base: parsed(symbol.base()),
         quote: NAMES.quote.clone(),
-        tick: Decimal::ONE,
+        tick: price(1),
         step: decimal(LOT),
         quantity_min: decimal(LOT),
         quantity_max: decimal(QUANTITY_MAX),
@@ -205,12 +210,12 @@ fn limits_record(limits: &Limits) -> limits::Limits {
     limits::Limits {
         price_collar_bps: limits.price_collar_bps,
         quantity_max: limits.quantity_max.map(decimal),
-        notional_max: limits.notional_max.map(decimal),
+        notional_max: limits.notional_max.map(money),
         position_max: limits.position_max.map(decimal),
         open_orders_max: limits.open_orders_max,
         message_rate: None,
-        daily_notional_max: limits.daily_notional_max.map(decimal),
-        daily_loss_max: limits.daily_loss_max.map(decimal),
+        daily_notional_max: limits.daily_notional_max.map(money),
+        daily_loss_max: limits.daily_loss_max.map(money),
         duplicate_window_ms: None,
         limit_exits: limits.limit_exits,
         long_only: limits.long_only,

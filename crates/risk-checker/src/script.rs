@@ -10,8 +10,10 @@ use crate::desk_file::{DeskFile, Limits};
 use crate::model::Model;
 use crate::names::QUANTITY_MAX;
 use crate::run::Run;
-use crate::step::{Canceler, Event, Fact, Pricing, Report, Request, Source, Step};
-use crate::terms::{Account, DAY_MS, Label, Owner, Place, START_MS, Shown, Strategy, Symbol};
+use crate::step::{
+    Canceler, Event, Fact, FeeAsset, Pricing, Report, Request, Source, Step, TRAILING_PERCENT,
+};
+use crate::terms::{Account, DAY_MS, Label, Money, Owner, Place, START_MS, Shown, Strategy, Symbol};
 use crate::violation::Violation;
 
 /// Returns the commands that lead to a violation. The golden test writes their results.
@@ -26,7 +28,9 @@ pub(crate) fn script(run: &Run, violation: &Violation, level: FeatureLevel) -> S
     if let Some(event) = violation.probe {
         script.write(&Step { at_ms: script.calendar.now_ms, event });
     }
-    script.lines.push("show positions\nshow day\nshow cancels\nshow problems\n---\n".to_owned());
+    script
+        .lines
+        .push("show positions\nshow balances\nshow day\nshow cancels\nshow problems\n---\n".to_owned());
     script.lines.join("\n")
 }
 
@@ -55,7 +59,9 @@ impl Script {
         match *event {
             Event::Tick => "tick".to_owned(),
             Event::Reconcile => "reconcile main".to_owned(),
-            Event::Price(symbol, price) => format!("price sim {} {price} ms={wall_ms}", symbol.name()),
+            Event::Price(symbol, price) => {
+                format!("price sim {} {} ms={wall_ms}", symbol.name(), Shown(price))
+            }
             Event::RollDay { clock_ahead_days } => {
                 format!("roll {}", self.calendar.day_at(wall_ms + clock_ahead_days * DAY_MS))
             }
@@ -109,23 +115,29 @@ impl Script {
     }
 
     fn submit(&mut self, request: Request) -> String {
-        self.requests.insert(request.label, request);
+        self.requests.extend(request.legs().map(|leg| (leg.label, leg)));
         let Request { label, place, side, quantity, .. } = request;
         let strategy = place.strategy.expect("only a strategy submits orders");
 
-        let replace = request.replaces.map(|old| format!("replace o{old} ")).unwrap_or_default();
+        let replace = request.replaces.map(|old| format!("replace o{old} "));
+        let command = replace.or(request.target.map(|_| "oco ".to_owned())).unwrap_or_default();
         let pricing = match request.pricing {
             Pricing::Market => String::new(),
-            Pricing::Limit(price) => format!(" at {price}"),
-            Pricing::Stop(price) => format!(" type=STOP_LOSS stop={price}"),
+            Pricing::Limit(price) => format!(" at {}", Shown(price)),
+            Pricing::Maker(price) => format!(" at {} type=LIMIT_MAKER", Shown(price)),
+            Pricing::Stop(price) => format!(" type=STOP_LOSS stop={}", Shown(price)),
+            Pricing::Trailing => format!(" type=STOP_LOSS trail={}", 100 * TRAILING_PERCENT),
+            Pricing::Amount(amount) => format!(" amount={}", Money(amount)),
         };
+        let target = field("target", request.target.map(Shown))
+            + &field("target_key", request.other_leg().map(|leg| format!("o{leg}")));
         let flags =
             word(request.reduce_only, "reduce") + &word(request.is_fenced, &format!("token={FENCED_TOKEN}"));
         let account =
             word(place.account != Account::Main, &format!("account={} mode=direct", place.account.name()));
 
         format!(
-            "{replace}{} {} {}{pricing}{flags} key=o{label} strategy={} lease={}{account}",
+            "{command}{} {} {}{pricing}{target}{flags} key=o{label} strategy={} lease={}{account}",
             side.name(),
             Shown(quantity),
             place.symbol.name(),
@@ -145,24 +157,29 @@ impl Script {
     }
 
     fn report(&self, report: &Report) -> String {
-        let Request { label, mut place, quantity, .. } = self.requests[&report.order];
+        let Request { label, mut place, .. } = self.requests[&report.order];
         if report.has_wrong_symbol {
             place.symbol = place.symbol.other();
         }
 
         let fact = match report.fact {
             Fact::Acknowledged => format!("ack id=v{label}"),
-            Fact::Filled => format!("filled {} id=v{label}", Shown(quantity)),
+            Fact::Filled { filled } => format!("filled {} id=v{label}", Shown(filled)),
             Fact::Canceled { filled } => format!("canceled {} id=v{label}", Shown(filled)),
             Fact::Rejected => "refused".to_owned(),
             Fact::NotSent => "notsent".to_owned(),
             Fact::Trade(trade) => {
-                let fee = word(
-                    trade.fee != 0,
-                    &format!("fee={}/{}", Shown(trade.fee), trade.fee_asset.name(place.symbol)),
-                );
+                let is_money = trade.fee_asset == FeeAsset::Quote;
+                let fee = if is_money { Money(trade.fee).to_string() } else { Shown(trade.fee).to_string() };
+                let fee = word(trade.fee != 0, &format!("fee={fee}/{}", trade.fee_asset.name(place.symbol)));
+
+                let amount = field("amount", trade.amount.map(Money));
                 let (id, ms) = (trade.at_ms, START_MS + trade.at_ms);
-                format!("trade {id} {} at={}{fee} ms={ms} id=v{label}", Shown(trade.quantity), trade.price)
+                format!(
+                    "trade {id} {} at={}{amount}{fee} ms={ms} id=v{label}",
+                    Shown(trade.quantity),
+                    Shown(trade.price)
+                )
             }
         };
 
@@ -180,8 +197,11 @@ impl Script {
 
         lines.extend(old.symbols.difference(&new.symbols).map(|symbol| format!("drop {}", symbol.name())));
         for symbol in new.symbols.difference(&old.symbols) {
-            let rules =
-                format!("tick=1 quantity_max={} notional_min=0 reference_price=none", Shown(QUANTITY_MAX));
+            let rules = format!(
+                "tick={} quantity_max={} notional_min=0 reference_price=none",
+                Shown(1),
+                Shown(QUANTITY_MAX)
+            );
             lines.push(format!("symbol sim {} base={} {rules}", symbol.name(), symbol.base()));
         }
 
@@ -237,11 +257,11 @@ fn record(file: &DeskFile, owner: Owner) -> Vec<String> {
 fn fields(limits: &Limits) -> String {
     [
         field("quantity_max", limits.quantity_max.map(Shown)),
-        field("notional_max", limits.notional_max.map(Shown)),
-        field("daily_notional_max", limits.daily_notional_max.map(Shown)),
+        field("notional_max", limits.notional_max.map(Money)),
+        field("daily_notional_max", limits.daily_notional_max.map(Money)),
         field("open_orders_max", limits.open_orders_max),
         field("position_max", limits.position_max.map(Shown)),
-        field("daily_loss_max", limits.daily_loss_max.map(Shown)),
+        field("daily_loss_max", limits.daily_loss_max.map(Money)),
         field("price_collar_bps", limits.price_collar_bps),
         field("limit_exits", limits.limit_exits),
         word(limits.long_only, "long_only=true"),

@@ -69,7 +69,7 @@ pub(crate) enum Event {
     LimitKeys(usize),
 }
 
-/// Request for an order.
+/// Request for an order, or for an OCO list.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Request {
     pub(crate) label: Label,
@@ -77,6 +77,8 @@ pub(crate) struct Request {
     pub(crate) side: Side,
     pub(crate) quantity: Amount,
     pub(crate) pricing: Pricing,
+    /// Price of the target, if the order is a leg of a list. The target has the label after that of the stop.
+    pub(crate) target: Option<Price>,
     pub(crate) reduce_only: bool,
     pub(crate) replaces: Option<Label>,
     /// Whether it comes from a former holder of the lease.
@@ -88,7 +90,15 @@ pub(crate) enum Pricing {
     Market,
     Limit(Price),
     Stop(Price),
+    /// Stop that trails the market by [`TRAILING_PERCENT`].
+    Trailing,
+    /// Post-only order. Only the target of a list is one.
+    Maker(Price),
+    /// Market buy that spends this sum. The quantity of its request is an estimate, or zero.
+    Amount(Amount),
 }
+
+pub(crate) const TRAILING_PERCENT: i64 = 10;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Canceler {
@@ -116,7 +126,9 @@ pub(crate) enum Source {
 pub(crate) enum Fact {
     Acknowledged,
     Trade(Trade),
-    Filled,
+    Filled {
+        filled: Amount,
+    },
     Canceled {
         filled: Amount,
     },
@@ -131,6 +143,8 @@ pub(crate) struct Trade {
     pub(crate) at_ms: i64,
     pub(crate) quantity: Amount,
     pub(crate) price: Price,
+    /// Sum that the exchange has booked for it, if the report has that.
+    pub(crate) amount: Option<Amount>,
     pub(crate) fee: Amount,
     pub(crate) fee_asset: FeeAsset,
 }
@@ -146,7 +160,35 @@ impl Request {
     /// Returns the request for a market order.
     pub(crate) fn market(label: Label, place: Place, side: Side, quantity: Amount) -> Self {
         let pricing = Pricing::Market;
-        Self { label, place, side, quantity, pricing, reduce_only: false, replaces: None, is_fenced: false }
+        Self {
+            label,
+            place,
+            side,
+            quantity,
+            pricing,
+            target: None,
+            reduce_only: false,
+            replaces: None,
+            is_fenced: false,
+        }
+    }
+
+    /// Returns the order itself, and then the target if it is the stop of a list.
+    pub(crate) fn legs(self) -> impl Iterator<Item = Self> {
+        let target =
+            self.target.map(|price| Self { label: self.label + 1, pricing: Pricing::Maker(price), ..self });
+        std::iter::once(self).chain(target)
+    }
+
+    pub(crate) fn other_leg(&self) -> Option<Label> {
+        let is_target = matches!(self.pricing, Pricing::Maker(_));
+        self.target.map(|_| if is_target { self.label - 1 } else { self.label + 1 })
+    }
+}
+
+impl Pricing {
+    pub(crate) fn is_stop(self) -> bool {
+        matches!(self, Self::Stop(_) | Self::Trailing)
     }
 }
 

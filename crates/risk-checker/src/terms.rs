@@ -4,9 +4,10 @@
 
 use std::fmt;
 
-/// Quantity or sum of money, in millionths.
+/// Quantity in millionths, or a sum of money in millionths of the unit of prices.
 pub(crate) type Amount = i64;
-/// Price in whole USDT. Its product with a quantity is an exact [`Amount`].
+/// Price in millionths of a USDT: so small that the exchange must round most amounts. Its product with a quantity is an exact
+/// [`Amount`].
 pub(crate) type Price = i64;
 /// Number of an order in its run. It stays the same when other steps are removed.
 pub(crate) type Label = usize;
@@ -14,6 +15,9 @@ pub(crate) type Label = usize;
 pub(crate) const ONE: Amount = 1_000_000;
 /// Increment and minimum of the quantity of an order.
 pub(crate) const LOT: Amount = 1_000;
+
+/// Sum of money to which the exchange rounds the amount of a trade: 0.00000001 USDT.
+pub(crate) const BALANCE_UNIT: Amount = 10_000;
 
 pub(crate) const MINUTE_MS: i64 = 60_000;
 pub(crate) const DAY_MS: i64 = 24 * 60 * MINUTE_MS;
@@ -88,8 +92,11 @@ pub(crate) enum Scope {
     Symbol(Symbol),
 }
 
-/// Writes an amount as a decimal number.
+/// Writes a quantity or a price as a decimal number.
 pub(crate) struct Shown(pub(crate) Amount);
+
+/// Writes a sum of money as a decimal number of USDT.
+pub(crate) struct Money(pub(crate) Amount);
 
 impl Account {
     pub(crate) const ALL: [Self; 3] = [Self::Main, Self::Trusted, Self::Untrusted];
@@ -230,8 +237,19 @@ impl fmt::Display for Scope {
 
 impl fmt::Display for Shown {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let sign = if self.0 < 0 { "-" } else { "" };
-        let digits = format!("{}.{:06}", self.0.abs() / ONE, self.0.abs() % ONE);
-        write!(f, "{sign}{}", digits.trim_end_matches('0').trim_end_matches('.'))
+        write_decimal(f, self.0, 6)
     }
+}
+
+impl fmt::Display for Money {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write_decimal(f, self.0, 12)
+    }
+}
+
+fn write_decimal(f: &mut fmt::Formatter<'_>, units: i64, places: u32) -> fmt::Result {
+    let sign = if units < 0 { "-" } else { "" };
+    let one = 10_i64.pow(places);
+    let digits = format!("{}.{:0width$}", units.abs() / one, units.abs() % one, width = places as usize);
+    write!(f, "{sign}{}", digits.trim_end_matches('0').trim_end_matches('.'))
 }

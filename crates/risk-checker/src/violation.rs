@@ -66,6 +66,8 @@ kinds! {
     CrashKeepsOrders = "crash-keeps-orders",
     SurplusStopKept = "surplus-stop-kept",
     ProtectiveStopCanceled = "protective-stop-canceled",
+    KeptListIsCanceled = "kept-list-is-canceled",
+    CancelSparesOtherLeg = "cancel-spares-other-leg",
     CanceledWithoutCause = "canceled-without-cause",
     StopsMiscounted = "stops-miscounted",
 
@@ -103,6 +105,8 @@ kinds! {
     RepeatedFillCounts = "repeated-fill-counts",
     ThirdAssetFeeLeftOut = "third-asset-fee-left-out",
     CoveredSaleMakesProfit = "covered-sale-makes-profit",
+    ListMiscounted = "list-miscounted",
+    RoundedAmountMisbooked = "rounded-amount-misbooked",
     DeskChangeAltersBooks = "desk-change-alters-books",
     DayResetEarly = "day-reset-early",
     DayStartSkipped = "day-start-skipped",

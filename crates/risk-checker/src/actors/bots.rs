@@ -27,7 +27,28 @@ impl Actors {
             _ => self.replacement(model)?,
         };
         request.is_fenced = self.temper.has_crashes && self.dice.percent(3);
-        Some(Event::Submit(request))
+        Some(Event::Submit(if self.has_risk_rules { self.vary(request) } else { request }))
+    }
+
+    /// Makes some stops trail or the leg of a list, and some market buys an order by amount.
+    fn vary(&mut self, mut request: Request) -> Request {
+        let price = self.exchange.price(request.place.symbol);
+
+        if self.dice.percent(self.temper.options) {
+            if request.pricing.is_stop() {
+                request.pricing = Pricing::Trailing;
+            } else if request.pricing == Pricing::Market && request.side == Side::Buy {
+                request.pricing = Pricing::Amount(request.quantity * price);
+                request.quantity = self.dice.pick(&[0, LOT, request.quantity]);
+            }
+        }
+
+        if request.pricing.is_stop() && request.replaces.is_none() && self.dice.percent(self.temper.lists) {
+            request.target = Some(price * self.dice.between(94, 108) / 100);
+            // The target takes the next label.
+            self.new_label();
+        }
+        request
     }
 
     /// Sends the next order of a runaway bot.
@@ -66,8 +87,14 @@ impl Actors {
 
         let quantity = self.dice.pick(&[order.quantity, 3 * order.quantity, ONE / 10]);
         let price = self.exchange.price(order.place.symbol);
-        let overfill =
-            Fact::Trade(Trade { at_ms: self.now_ms, quantity, price, fee: 0, fee_asset: FeeAsset::Quote });
+        let overfill = Fact::Trade(Trade {
+            at_ms: self.now_ms,
+            quantity,
+            price,
+            amount: None,
+            fee: 0,
+            fee_asset: FeeAsset::Quote,
+        });
 
         // A trusted bot that says that an order is closed is believed, so the mistake would not be the cluster's.
         let can_close = order.place.account != Account::Trusted && self.dice.percent(50);
@@ -137,7 +164,9 @@ impl Actors {
 
     fn replacement(&mut self, model: &Model) -> Option<Request> {
         let prefers_stops = self.dice.percent(70);
-        let old = self.dice.among(open_orders(model).filter(|order| order.is_stop || !prefers_stops))?;
+        let old = self.dice.among(
+            open_orders(model).filter(|order| order.is_stop || order.other_leg.is_some() || !prefers_stops),
+        )?;
 
         let side = if self.dice.percent(4) { old.side.opposite() } else { old.side };
         let most = old.remaining() + model.room_for_exit(old.place, side);

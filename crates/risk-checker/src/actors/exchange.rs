@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, VecDeque};
 use super::Actors;
 use crate::cluster::Cluster;
 use crate::step::{Event, Fact, FeeAsset, Pricing, Report, Request, Source, Trade};
-use crate::terms::{Account, Amount, LOT, Label, Place, Price, Side, Symbol};
+use crate::terms::{Account, Amount, BALANCE_UNIT, LOT, Label, Place, Price, Side, Symbol};
 
 /// Range of the prices. It keeps notionals near the limits, and all products within 64 bits.
 const PRICE_MIN: Price = 20;
@@ -88,7 +88,7 @@ impl Actors {
 
         if is_clusters && (!cluster.gate(label).is_empty() || self.dice.percent(3)) {
             replaces.filter(|_| !is_conditional).into_iter().for_each(|old| self.cancel_at_exchange(old));
-            return self.announce(label, place, Fact::NotSent);
+            return request.legs().for_each(|leg| self.announce(leg.label, place, Fact::NotSent));
         }
 
         if let Some(old) = replaces {
@@ -100,8 +100,17 @@ impl Actors {
             self.cancel_at_exchange(old);
         }
 
+        request.legs().for_each(|leg| self.accept(leg));
+    }
+
+    fn accept(&mut self, mut request: Request) {
+        let Request { label, place, pricing, .. } = request;
+        if let Pricing::Amount(amount) = pricing {
+            request.quantity = (amount / self.exchange.price(place.symbol) / LOT * LOT).max(LOT);
+        }
+
         self.exchange.resting.insert(label, Resting { request, filled: 0 });
-        if request.pricing == Pricing::Market && self.dice.percent(80) {
+        if matches!(pricing, Pricing::Market | Pricing::Amount(_)) && self.dice.percent(80) {
             self.fill(label);
         } else {
             self.announce(label, place, Fact::Acknowledged);
@@ -110,7 +119,7 @@ impl Actors {
 
     /// Rejects a plain order that is on its way, and reports that at once.
     pub(super) fn reject_unsent(&mut self, label: Label) {
-        let is_plain = |message: &Message| matches!(message, Message::Order { request, .. } if request.replaces.is_none());
+        let is_plain = |message: &Message| matches!(message, Message::Order { request, .. } if request.replaces.is_none() && request.target.is_none());
         let Some(index) =
             self.exchange.requests.iter().position(|message| message.places(label) && is_plain(message))
         else {
@@ -131,7 +140,7 @@ impl Actors {
     /// Fills a resting order. Stops are triggered less often than other orders are matched.
     pub(super) fn match_order(&mut self) -> Option<Event> {
         let resting = self.dice.among(self.exchange.resting.values())?;
-        if !matches!(resting.request.pricing, Pricing::Stop(_)) || self.dice.percent(20) {
+        if !resting.request.pricing.is_stop() || self.dice.percent(20) {
             self.fill(resting.request.label);
         }
         None
@@ -163,10 +172,18 @@ impl Actors {
         Some(Event::Report(report))
     }
 
+    /// Cancels an order, and the other leg of its list.
     fn cancel_at_exchange(&mut self, label: Label) {
-        if let Some(Resting { request, filled }) = self.exchange.resting.remove(&label) {
-            self.announce(label, request.place, Fact::Canceled { filled });
+        if let Some(other_leg) = self.end(label).and_then(|request| request.other_leg()) {
+            self.end(other_leg);
         }
+    }
+
+    /// Takes an order out of the book, and returns it if it was there.
+    fn end(&mut self, label: Label) -> Option<Request> {
+        let Resting { request, filled } = self.exchange.resting.remove(&label)?;
+        self.announce(label, request.place, Fact::Canceled { filled });
+        Some(request)
     }
 
     fn fill(&mut self, label: Label) {
@@ -182,19 +199,44 @@ impl Actors {
         };
         let fee =
             quantity * self.temper.fee_bps / 10_000 * if fee_asset == FeeAsset::Quote { price } else { 1 };
-        self.announce(
-            label,
-            request.place,
-            Fact::Trade(Trade { at_ms: self.now_ms, quantity, price, fee, fee_asset }),
+        self.announce_trade(
+            &request,
+            Trade { at_ms: self.now_ms, quantity, price, amount: None, fee, fee_asset },
         );
+        if let Some(other_leg) = request.other_leg() {
+            self.end(other_leg);
+        }
 
         if quantity < rest {
             self.exchange.resting.insert(label, Resting { request, filled: filled + quantity });
         } else {
             self.exchange.resting.remove(&label);
-            if self.dice.percent(30) {
-                self.announce(label, request.place, Fact::Filled);
+            if matches!(request.pricing, Pricing::Amount(_)) || self.dice.percent(30) {
+                self.announce(label, request.place, Fact::Filled { filled: request.quantity });
             }
+        }
+    }
+
+    /// Queues a trade with its rounded amount as an event has it, or without as the answer to an order has it, or both.
+    fn announce_trade(&mut self, request: &Request, trade: Trade) {
+        // Buyers pay the fraction, and sellers lose it.
+        let fraction = if request.side == Side::Buy { BALANCE_UNIT - 1 } else { 0 };
+        let amount = (trade.quantity * trade.price + fraction) / BALANCE_UNIT * BALANCE_UNIT;
+        let event = Fact::Trade(Trade { amount: self.has_risk_rules.then_some(amount), ..trade });
+
+        if self.dice.percent(50) {
+            return self.announce(request.label, request.place, event);
+        }
+
+        self.announce(request.label, request.place, Fact::Trade(trade));
+        if request.place.account != Account::Trusted && self.dice.percent(60) {
+            let report = Report {
+                order: request.label,
+                source: Source::Exchange,
+                fact: event,
+                has_wrong_symbol: false,
+            };
+            self.exchange.reports.push_back(report);
         }
     }
 
@@ -224,9 +266,11 @@ impl Actors {
         }
     }
 
-    /// Returns a fact as a bot reports it: perhaps with a wrong price, or with its fee in the wrong asset.
+    /// Returns a fact as a bot reports it: without an amount, perhaps with a wrong price, or with its fee in the wrong asset.
     fn garbled(&mut self, fact: Fact) -> Fact {
         let Fact::Trade(mut trade) = fact else { return fact };
+        trade.amount = None;
+
         if self.dice.percent(self.temper.wrong_reports) {
             match self.dice.between(0, 3) {
                 0 => trade.fee_asset = FeeAsset::Base,

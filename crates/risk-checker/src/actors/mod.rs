@@ -73,6 +73,7 @@ impl Actors {
             }
             Event::Cancel(label, _) if model.orders.get(label).is_some_and(|order| order.has_firm_cancel) => {
                 self.exchange.expect_cancel(label);
+                model.orders[label].other_leg.into_iter().for_each(|leg| self.exchange.expect_cancel(leg));
             }
             _ => {}
         }

@@ -23,6 +23,10 @@ pub(super) struct Temper {
     pub(super) wrong_reports: i64,
     /// A bot trades a hundred times its usual quantity, which stands for years of turnover.
     pub(super) turnover: i64,
+    /// A stop is the leg of a list.
+    pub(super) lists: i64,
+    /// A stop trails, and a market buy is by amount.
+    pub(super) options: i64,
 
     pub(super) has_prices: bool,
     pub(super) has_wild_market: bool,
@@ -57,6 +61,8 @@ impl Temper {
             delays: dice.pick(&[0, 15, 50]),
             wrong_reports: dice.pick(&[0, 0, 5, 20]),
             turnover: dice.pick(&[0, 0, 10]),
+            lists: dice.pick(&[0, 30, 70]),
+            options: dice.pick(&[0, 20, 50]),
             has_prices: dice.percent(85),
             has_wild_market: dice.percent(25),
             has_trader: dice.percent(40) && !has_flood,

@@ -8,14 +8,24 @@ use std::collections::BTreeMap;
 use super::prices::Prices;
 use crate::desk_file::DeskFile;
 use crate::step::{FeeAsset, Trade};
-use crate::terms::{Account, Amount, Place, Price, Side, Symbol, Table};
+use crate::terms::{Account, Amount, BALANCE_UNIT, Place, Price, Side, Symbol, Table};
 
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Books {
     pub(crate) positions: BTreeMap<Place, Position>,
     /// Coins of the gateway account for each of [`Symbol::ALL`]; `None` before its opening balance.
     pub(crate) balances: Option<[Amount; 3]>,
+    /// Money that the trades of the gateway account have moved since then.
+    pub(crate) cash: Cash,
     today: BTreeMap<Table, Day>,
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Cash {
+    /// Sum before fees: as the exchange has booked it, where that is known.
+    pub(crate) received: Amount,
+    /// Number of trades that the exchange has rounded to an amount that is not known yet.
+    pub(crate) unrounded_trades: i64,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -82,6 +92,12 @@ impl Books {
         position.unpriced_fees += bnb_fee;
         if let Some(balances) = self.balances.as_mut().filter(|_| place.account == Account::Main) {
             balances[place.symbol as usize] += bought - base_fee;
+
+            let exact = trade.quantity * trade.price;
+            self.cash.received -= times * side.sign() * trade.amount.unwrap_or(exact);
+            if trade.amount.is_none() && exact % BALANCE_UNIT != 0 {
+                self.cash.unrounded_trades = (self.cash.unrounded_trades + times).max(0);
+            }
         }
         self.gain(place, at_risk * (valued_at - trade.price) - base_fee * valued_at - quote_fee);
         for table in place.tables() {

@@ -41,7 +41,7 @@ impl Model {
         };
         let is_kept = || {
             self.desk.strategies[&strategy].keep_stops
-                && self.protective_stops(order.place).contains(&order.label)
+                && self.protective_stops(order.place).contains(&order.stop_leg())
         };
         self.leases.is_lost(&self.desk, strategy, self.now_ms) && !is_kept()
     }

@@ -19,12 +19,12 @@ pub(crate) mod verdict;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::desk_file::{DeskFile, Edit};
-use crate::step::{Canceler, Request};
+use crate::step::{Canceler, Pricing, Request};
 use crate::terms::{
-    Account, Amount, DAY_MS, Label, MINUTE_MS, Place, Price, START_MS, Scope, Side, Strategy, Symbol,
+    Account, Amount, DAY_MS, LOT, Label, MINUTE_MS, Place, Price, START_MS, Scope, Side, Strategy, Symbol,
 };
 
-use books::Books;
+use books::{Books, Cash};
 use leases::Leases;
 use orders::{Order, Orders};
 use prices::Prices;
@@ -106,6 +106,7 @@ impl Model {
         self.switches.follow(&self.desk);
         if !self.desk.accounts.contains(&Account::Main) {
             self.books.balances = None;
+            self.books.cash = Cash::default();
         }
 
         // The edit may have lifted the very limit that refused an exit.
@@ -121,17 +122,23 @@ impl Model {
         self.books.revalue(&self.desk, &self.prices, symbol, None);
     }
 
-    /// Adds an order that was authorised, or that the exchange has shown.
+    /// Adds an order or a list that was authorised, or an order that the exchange has shown.
     pub(crate) fn place(&mut self, request: &Request, is_conditional: bool) {
+        for leg in request.legs() {
+            self.place_order(&leg, is_conditional);
+        }
+    }
+
+    fn place_order(&mut self, request: &Request, is_conditional: bool) {
         let order = self.order_for(request, is_conditional);
         if let Some(old) = request.replaces {
-            self.orders.change(old, |old| match is_conditional {
+            self.orders.change_legs(old, |old| match is_conditional {
                 true => old.is_being_replaced = true,
                 false => old.has_firm_cancel = true,
             });
         }
 
-        if let Some(strategy) = request.place.strategy.filter(|_| self.is_key_store_full()) {
+        if let Some(strategy) = request.place.strategy.filter(|_| !self.has_room_for_keys(1)) {
             *self.reserve_used.entry(strategy).or_default() += 1;
         }
         self.orders.insert(order);
@@ -146,11 +153,16 @@ impl Model {
     }
 
     pub(crate) fn cancel(&mut self, label: Label, by: Canceler) {
-        self.orders.change(label, |order| order.has_firm_cancel = true);
+        self.orders.change_legs(label, |order| order.has_firm_cancel = true);
 
-        let order = self.orders[label];
+        let order = self.orders[self.orders[label].stop_leg()];
         let is_against = order.side == Side::closing(self.books.position(order.place));
-        if by == Canceler::Cluster && order.is_stop && is_against && self.is_tradable(order.place) {
+        if by == Canceler::Cluster
+            && order.is_stop
+            && !order.is_closed
+            && is_against
+            && self.is_tradable(order.place)
+        {
             self.incidents.entry(order.place).or_default().canceled_stop = Expected::Yes;
         }
     }
@@ -186,10 +198,27 @@ impl Model {
     fn order_for(&self, request: &Request, is_conditional: bool) -> Order {
         let market = self.prices.for_account(&self.desk, request.place.account, request.place.symbol);
         let replaced = request.replaces.filter(|_| is_conditional).map(|old| &self.orders[old]);
-        Order::new(request, market, replaced)
+        Order::new(
+            &Request { quantity: self.counted_quantity(request, market), ..*request },
+            market,
+            replaced,
+        )
     }
 
-    fn is_key_store_full(&self) -> bool {
-        self.key_room.is_some_and(|room| self.orders.count() >= room)
+    /// Returns the quantity with which an order counts. For one by amount it is zero if nothing hints at it.
+    fn counted_quantity(&self, request: &Request, market: Option<Price>) -> Amount {
+        let Pricing::Amount(amount) = request.pricing else { return request.quantity };
+        let collars = self.desk.limits_on(request.place).filter_map(|(_, limits)| limits.price_collar_bps);
+        let factor_bps = 10_000 + i64::from(collars.min().unwrap_or(0));
+
+        let at_market = market.map_or(0, |market| amount * factor_bps / 10_000 / market);
+        match at_market.max(request.quantity * factor_bps / 10_000) {
+            0 => 0,
+            most => (most / LOT * LOT).max(LOT),
+        }
+    }
+
+    fn has_room_for_keys(&self, count: usize) -> bool {
+        self.key_room.is_none_or(|room| self.orders.count() + count <= room)
     }
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::ops::Index;
 
-use crate::step::{Pricing, Request};
+use crate::step::{Pricing, Request, TRAILING_PERCENT};
 use crate::terms::{Amount, Label, Place, Price, Side};
 
 #[derive(Clone, Copy, Debug)]
@@ -13,9 +13,11 @@ pub(crate) struct Order {
     pub(crate) side: Side,
     pub(crate) quantity: Amount,
     pub(crate) is_stop: bool,
-    /// Highest price that the order could have when it was authorised; `None` if none was known.
-    pub(crate) valued_at: Option<Price>,
-    /// First order of its conditional replacements, or the order itself. The exchange fills only one order of a chain.
+    pub(crate) is_by_amount: bool,
+    /// Most that the whole order could be worth when it was authorised; `None` if no price was known.
+    pub(crate) worth: Option<Amount>,
+    pub(crate) other_leg: Option<Label>,
+    /// First order of its list or its conditional replacements, or the order itself. The exchange fills only one order of a chain.
     pub(crate) chain: Label,
     /// Order that stays unless the exchange shows this one.
     pub(crate) conditional_on: Option<Label>,
@@ -49,12 +51,19 @@ impl Order {
     /// Creates an order. `replaced` is the order of which it is a conditional replacement.
     pub(super) fn new(request: &Request, market: Option<Price>, replaced: Option<&Self>) -> Self {
         let Request { label, place, side, quantity, pricing, .. } = *request;
-        let valued_at = match pricing {
+        let at = |price: Price| price * quantity;
+        let worth = match pricing {
             _ if place.strategy.is_none() => None,
-            Pricing::Market => market,
-            Pricing::Limit(price) if side == Side::Buy => Some(price),
-            Pricing::Limit(price) => market.map(|market| market.max(price)),
-            Pricing::Stop(stop) => market.max(Some(stop)),
+            Pricing::Market => market.map(at),
+            Pricing::Limit(price) if side == Side::Buy => Some(at(price)),
+            Pricing::Limit(price) => market.map(|market| at(market.max(price))),
+            Pricing::Maker(price) => Some(at(price)),
+            Pricing::Stop(stop) => market.max(Some(stop)).map(at),
+            Pricing::Trailing if side == Side::Buy => {
+                market.map(|market| at(market) * (100 + TRAILING_PERCENT) / 100)
+            }
+            Pricing::Trailing => market.map(at),
+            Pricing::Amount(amount) => (quantity > 0).then_some(amount),
         };
 
         Self {
@@ -62,9 +71,11 @@ impl Order {
             place,
             side,
             quantity,
-            is_stop: matches!(pricing, Pricing::Stop(_)),
-            valued_at,
-            chain: replaced.map_or(label, |old| old.chain),
+            is_stop: pricing.is_stop(),
+            is_by_amount: matches!(pricing, Pricing::Amount(_)),
+            worth,
+            other_leg: request.other_leg(),
+            chain: replaced.map_or(request.other_leg().unwrap_or(label).min(label), |old| old.chain),
             conditional_on: replaced.map(|old| old.label),
             booked: 0,
             confirmed: 0,
@@ -80,12 +91,21 @@ impl Order {
 
     /// Returns the quantity by which the order can still move the position.
     pub(crate) fn remaining(&self) -> Amount {
-        let most = if self.is_closed { self.announced } else { self.quantity };
+        let most = if self.is_closed { self.announced } else { self.quantity.max(self.announced) };
         (most - self.booked).max(0)
     }
 
+    /// Returns the share of its worth that may still be traded, rounded up.
     pub(crate) fn notional(&self) -> Amount {
-        self.remaining() * self.valued_at.unwrap_or(0)
+        let Some(worth) = self.worth else { return 0 };
+        let [worth, rest, whole] = [worth, self.remaining().min(self.quantity), self.quantity]
+            .map(|number| u128::from(number.cast_unsigned()));
+        Amount::try_from((worth * rest).div_ceil(whole)).expect("a share is at most the whole")
+    }
+
+    /// Returns the stop of its list, or its own label.
+    pub(crate) fn stop_leg(&self) -> Label {
+        self.other_leg.unwrap_or(self.label).min(self.label)
     }
 
     /// Returns the booked quantity that neither the authorisation nor a trusted report covers.
@@ -136,6 +156,13 @@ impl Orders {
         self.count += 1;
     }
 
+    /// Changes an order, and the other leg of its list.
+    pub(super) fn change_legs(&mut self, label: Label, change: impl Fn(&mut Order)) {
+        for leg in std::iter::once(label).chain(self[label].other_leg) {
+            self.change(leg, &change);
+        }
+    }
+
     pub(super) fn change(&mut self, label: Label, change: impl FnOnce(&mut Order)) {
         let order = self.by_label[label].as_mut().expect("steps about unknown orders are skipped");
         change(order);
@@ -163,8 +190,8 @@ pub(crate) fn worst_case<'a>(
 ) -> Amount {
     let mut chains: Vec<(Label, Amount)> = Vec::new();
     for order in orders {
-        let known =
-            order.conditional_on.and_then(|_| chains.iter_mut().find(|(chain, _)| *chain == order.chain));
+        let has_earlier = order.chain != order.label;
+        let known = has_earlier.then(|| chains.iter_mut().find(|(chain, _)| *chain == order.chain)).flatten();
         match known {
             Some((_, greatest)) => *greatest = amount(order).max(*greatest),
             None => chains.push((order.chain, amount(order))),

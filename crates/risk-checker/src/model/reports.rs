@@ -34,6 +34,8 @@ pub(crate) enum Booking {
     Refuted,
     /// Both the exchange and an untrusted bot have now reported it, and the exchange's word counts.
     SecondSource,
+    /// The exchange has added the amount that it booked.
+    AmountAdded,
     Repeated,
 }
 
@@ -71,7 +73,7 @@ impl Model {
         // The cancel of a conditional replacement stands or falls with the new order.
         let order = self.orders[report.order];
         if let Some(old) = order.conditional_on.filter(|_| order.is_shown || order.is_closed && !was_closed) {
-            self.orders.change(old, |old| {
+            self.orders.change_legs(old, |old| {
                 old.has_firm_cancel |= order.is_shown;
                 old.is_being_replaced = false;
                 old.was_replaced_in_vain |= !order.is_shown;
@@ -93,6 +95,7 @@ impl Model {
             (None, Some(price)) => (Booking::Refuted, Trade { price, ..reported }),
             (Some(known), _) if !is_bots && !known.is_confirmed => (Booking::SecondSource, reported),
             (Some(known), _) if is_bots && !known.is_reported_by_bot => (Booking::SecondSource, known.trade),
+            (Some(known), _) if known.trade.amount < reported.amount => (Booking::AmountAdded, reported),
             (Some(known), _) => (Booking::Repeated, known.trade),
         };
 
@@ -101,7 +104,7 @@ impl Model {
         let is_reported_by_bot = is_bots || known.is_some_and(|known| known.is_reported_by_bot);
         let entry = Entry { trade, is_confirmed: is_trusted || was_confirmed, is_reported_by_bot };
         self.journal.insert((label, trade.at_ms), entry);
-        if known.is_none() || !is_bots && !was_confirmed {
+        if known.is_none() || !is_bots && booking != Booking::Repeated {
             known.iter().for_each(|known| self.books.book(&self.desk, (place, side), &known.trade, -1));
             self.books.book(&self.desk, (place, side), &trade, 1);
             self.end_incidents_if_closed(place);
@@ -133,15 +136,14 @@ impl Order {
     fn learn(&mut self, fact: Fact, is_trusted: bool) {
         let (is_shown, is_closed, announced) = match fact {
             Fact::Acknowledged | Fact::Trade(_) => (true, false, 0),
-            Fact::Filled => (true, true, self.quantity),
-            Fact::Canceled { filled } => (true, true, filled),
+            Fact::Filled { filled } | Fact::Canceled { filled } => (true, true, filled),
             Fact::Rejected | Fact::NotSent => (false, true, 0),
         };
 
         self.announced = self.announced.max(announced);
         if is_trusted {
             self.is_shown |= is_shown;
-            self.is_closed |= is_closed || self.confirmed >= self.quantity;
+            self.is_closed |= is_closed || self.confirmed >= self.quantity && !self.is_by_amount;
         } else {
             self.is_said_closed |= is_closed;
         }

@@ -37,7 +37,7 @@ impl Switches {
     pub(crate) fn cancels(&self, order: &Order) -> bool {
         let Some(MassCancel { scope, kept }) = &self.mass_cancel else { return false };
         let is_clusters = order.place.account == Account::Main && order.place.strategy.is_some();
-        is_clusters && scope.covers(order.place) && !kept.contains(&order.label)
+        is_clusters && scope.covers(order.place) && !kept.contains(&order.stop_leg())
     }
 
     pub(crate) fn release(&mut self, scope: Scope) {

@@ -48,13 +48,20 @@ pub(crate) struct Verdict {
 
 impl Model {
     pub(crate) fn verdict(&self, request: &Request) -> Verdict {
-        let verdict = self.verdict_as(request, false);
+        // A list passes only if each leg would.
+        let legs = request.legs().map(|leg| self.verdict_as(&leg, false));
+        let verdict = legs.reduce(Verdict::with).expect("a request has a leg");
+
         let can_be_conditional = request.replaces.map(|old| &self.orders[old]).is_some_and(|old| {
-            let has_fills = old.booked > 0 || old.announced > 0;
+            let mut legs = std::iter::once(old).chain(old.other_leg.map(|leg| &self.orders[leg]));
+            let has_fills = legs.any(|leg| leg.booked > 0 || leg.announced > 0);
             old.place.account == Account::Main && old.side == request.side && !has_fills
         });
-        let moves_stop =
-            || request.replaces.is_some_and(|old| self.protective_stops(request.place).contains(&old));
+        let moves_stop = || {
+            request.replaces.is_some_and(|old| {
+                self.protective_stops(request.place).contains(&self.orders[old].stop_leg())
+            })
+        };
         if can_be_conditional && (!verdict.refusing.is_empty() || moves_stop()) {
             self.verdict_as(request, true)
         } else {
@@ -88,6 +95,7 @@ impl Model {
 
         verdict.refuse_if(Control::Names, !self.desk.permits(place));
         verdict.refuse_if(Control::Lease, request.is_fenced || self.leases.grant(strategy.lease()).is_none());
+        verdict.refuse_if(Control::NoPrice, order.quantity == 0);
         self.judge_switches(place, request.reduce_only, &mut verdict);
 
         for (table, limits) in self.desk.limits_on(place) {
@@ -100,8 +108,9 @@ impl Model {
         }
 
         let reserve = if is_exit { RESERVED_KEYS } else { RESERVED_KEYS / 2 };
-        let has_reserve = self.reserve_used.get(&strategy).is_none_or(|used| *used < reserve);
-        verdict.refuse_unless(Control::KeyStore, self.is_key_store_full(), has_reserve);
+        let keys = 1 + usize::from(request.target.is_some());
+        let has_reserve = self.reserve_used.get(&strategy).is_none_or(|used| used + keys <= reserve);
+        verdict.refuse_unless(Control::KeyStore, !self.has_room_for_keys(keys), has_reserve);
         verdict
     }
 
@@ -137,16 +146,17 @@ impl Model {
         let exceeds =
             |limit: Option<Amount>, found: &dyn Fn() -> Amount| limit.is_some_and(|most| found() > most);
 
-        // A replacement takes the place of its old order in the number of open orders.
+        // A replacement takes the place of its old order in the number of open orders. A list is two.
         let open = || {
             self.orders.open().filter(|open| table.covers(open.place)).count()
                 + usize::from(request.replaces.is_none())
+                + usize::from(request.target.is_some())
         };
         let is_too_many = limits.open_orders_max.is_some_and(|most| open() > most as usize);
         let is_too_large = exceeds(limits.quantity_max, &|| order.quantity);
         verdict.refuse_unless(Control::Size, is_too_many || is_too_large, is_exempt);
 
-        if order.valued_at.is_none() {
+        if order.worth.is_none() {
             return verdict.refuse_unless(Control::NoPrice, limits.has_notional(), is_exempt);
         }
         let daily = || {
@@ -181,7 +191,11 @@ impl Model {
     }
 
     fn judge_collar(&self, request: &Request, limits: &Limits, verdict: &mut Verdict) {
-        let (Pricing::Limit(price), Some(bps)) = (request.pricing, limits.price_collar_bps) else { return };
+        let (Pricing::Limit(price) | Pricing::Maker(price), Some(bps)) =
+            (request.pricing, limits.price_collar_bps)
+        else {
+            return;
+        };
         match self.prices.for_account(&self.desk, request.place.account, request.place.symbol) {
             Some(market) => {
                 verdict.refuse_if(Control::Collar, 10_000 * (price - market).abs() > i64::from(bps) * market)
@@ -218,6 +232,12 @@ impl Model {
 }
 
 impl Verdict {
+    /// Adds the controls of the other leg of a list.
+    fn with(self, other: Self) -> Self {
+        let refusing = Controls(self.refusing.0 | other.refusing.0);
+        Self { refusing, waived: Controls(self.waived.0 | other.waived.0), ..self }
+    }
+
     fn refuse_if(&mut self, control: Control, is_met: bool) {
         self.refuse_unless(control, is_met, false);
     }

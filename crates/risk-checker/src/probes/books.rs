@@ -4,12 +4,13 @@
 
 use domain::State;
 use domain::orders::Reason;
+use domain::trading::Total;
 
 use crate::model::reports::{Booking, Defect};
-use crate::names::{NAMES, price, total};
+use crate::names::{NAMES, money, price, total};
 use crate::run::Run;
 use crate::step::{Event, Fact, FeeAsset, Report, Source};
-use crate::terms::{Account, Owner, Place, Shown, Side, Strategy, Symbol, Table};
+use crate::terms::{Account, BALANCE_UNIT, Money, Owner, Place, Side, Strategy, Symbol, Table};
 use crate::violation::Kind;
 
 impl Run {
@@ -40,6 +41,9 @@ impl Run {
                     if is_hearsay { Kind::UntrustedReportCloses } else { Kind::BooksDiffer },
                     place,
                 );
+            }
+            (Event::Submit(request), Some(place), _) if request.target.is_some() => {
+                self.compare_position(Kind::ListMiscounted, place);
             }
             (_, Some(place), _) => self.compare_position(Kind::BooksDiffer, place),
             (Event::Price(symbol, _), ..) => {
@@ -74,7 +78,7 @@ impl Run {
             Booking::AsReported => None,
             Booking::Refuted => Some(Kind::RefutedPriceUsed),
             Booking::SecondSource => Some(Kind::BotOverridesExchange),
-            Booking::Repeated => Some(Kind::RepeatedFillCounts),
+            Booking::AmountAdded | Booking::Repeated => Some(Kind::RepeatedFillCounts),
         };
         self.compare_position(by_booking.unwrap_or(Kind::BooksDiffer), place);
 
@@ -87,6 +91,8 @@ impl Run {
             };
             self.compare_price(kind, account, place.symbol);
         }
+
+        self.compare_cash();
 
         let has_bnb_fee = matches!(report.fact, Fact::Trade(trade) if trade.fee_in(FeeAsset::Bnb) != 0);
         self.compare_days(by_booking.unwrap_or(self.kind_for_day(place.symbol, has_bnb_fee)), place.symbol);
@@ -133,6 +139,24 @@ impl Run {
         });
     }
 
+    /// Compares the money that trades have moved on the gateway account, and the allowance for amounts that are not known yet.
+    fn compare_cash(&mut self) {
+        let balances = self.cluster.state.trading().balances.get(&NAMES.account(Account::Main));
+        let Some(balance) =
+            balances.filter(|_| self.has_risk_rules()).map(|balances| balances.of(&NAMES.quote))
+        else {
+            return;
+        };
+
+        let cash = self.model.books.cash;
+        let found = [balance.fills, balance.tolerance()];
+        let expected =
+            [cash.received, cash.unrounded_trades * BALANCE_UNIT].map(|sum| Total::from(money(sum)));
+        self.tally.check(Kind::RoundedAmountMisbooked, found == expected, || {
+            format!("the money of the trades and its tolerance are {found:?}, not {expected:?}")
+        });
+    }
+
     fn compare_price(&mut self, kind: Kind, account: Account, symbol: Symbol) {
         let trading = self.cluster.state.trading();
         let found =
@@ -162,8 +186,8 @@ impl Run {
             let found =
                 [trading.counters.notional(&key, &NAMES.quote), trading.profits.loss(&key, &NAMES.quote)];
             let day = self.model.books.today(table);
-            if found != [day.notional, day.loss].map(total) {
-                let (notional, loss) = (Shown(day.notional), Shown(day.loss));
+            if found != [day.notional, day.loss].map(|sum| Total::from(money(sum))) {
+                let (notional, loss) = (Money(day.notional), Money(day.loss));
                 difference = Some(format!(
                     "notional and loss of the day of {table} are {found:?}, not [{notional}, {loss}]"
                 ));

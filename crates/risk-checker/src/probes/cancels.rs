@@ -91,6 +91,10 @@ impl Run {
             );
 
             // The leader repeats a firm cancel until the order is closed.
+            if order.other_leg.is_some() && order.has_firm_cancel {
+                let detail = || format!("order o{} has no cancel, although its list has", order.label);
+                self.tally.check(Kind::CancelSparesOtherLeg, state.has_firm_cancel(row), detail);
+            }
             if order.was_replaced_in_vain && !order.has_firm_cancel {
                 let detail = || {
                     format!("order o{} has a cancel, although its replacement was never placed", order.label)
@@ -111,6 +115,7 @@ impl Run {
             true if is_lost && model.leases.has_crashed(strategy) => Kind::CrashKeepsOrders,
             true if order.is_stop => Kind::SurplusStopKept,
             true => Kind::OrderEscapesCancel,
+            false if (is_lost || is_in_scope) && order.other_leg.is_some() => Kind::KeptListIsCanceled,
             false if is_lost || is_in_scope => Kind::ProtectiveStopCanceled,
             false => Kind::CanceledWithoutCause,
         }
