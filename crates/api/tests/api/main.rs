@@ -8,6 +8,7 @@ mod config;
 mod fixture;
 mod history;
 mod many_fills;
+mod order_options;
 mod orders;
 mod refusals;
 mod reports;

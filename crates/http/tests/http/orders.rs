@@ -77,6 +77,41 @@ async fn order_has_documented_json() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn list_has_documented_json() {
+    let (node, token) = desk().await;
+    for (account, path) in [("desk", "/api/v1/orders/oco"), ("bots", "/api/v1/orders/oco/authorize")] {
+        let mut stop = order(&format!("{account}-stop"), account, token);
+        stop["type"] = json!("stop_loss_limit");
+        stop["trailing_delta_bps"] = json!(50);
+        stop["self_trade_prevention"] = json!("expire_maker");
+        let target = json!({"key": format!("{account}-target"), "type": "limit_maker", "price": "90"});
+
+        let answer = node.post(path, &json!({"stop": stop, "target": target}).to_string()).await;
+        assert_eq!(answer.status, 200, "{answer:?}");
+
+        let list = answer.json();
+        assert_eq!((&list["existing"], &list["waits_for"]), (&json!(false), &json!([])));
+        assert_eq!(list["stop"]["trailing_delta_bps"], 50);
+        assert_eq!(list["stop"]["other_leg_id"], list["target"]["order_id"]);
+        assert_eq!(list["target"]["list_id"], list["stop"]["order_id"]);
+        assert_eq!(list["target"]["list_name"], list["stop"]["key"]);
+        assert_eq!(list["target"]["self_trade_prevention"], "EXPIRE_MAKER");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn check_places_nothing() {
+    let (node, token) = desk().await;
+    let mut body = order("k1", "desk", token);
+    let passed = node.post("/api/v1/orders/check", &body.to_string()).await;
+    assert_eq!((passed.status, passed.json()), (200, json!({"passes": true})));
+
+    body["price"] = json!("100.501");
+    node.post("/api/v1/orders/check", &body.to_string()).await.assert_refused(400, "INVALID_ORDER", "price");
+    assert_eq!(node.get("/api/v1/orders").await.json(), json!([]));
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn orders_complete_their_lifecycle() {
     let (node, token) = desk().await;
     let mut body = order("k1", "desk", token);

@@ -9,6 +9,7 @@ mod controls;
 mod elections;
 mod load;
 mod manual;
+mod order_options;
 mod refusals;
 mod securing;
 
@@ -102,6 +103,8 @@ fn nodes_upgrade_one_by_one_under_load() {
             group.lead(leader).await?;
             let port = group.desk.nodes[0].file.first_port;
             refusals::refuse_everything(&group.cli, port, group.accounts.token, round).await?;
+            let (new, old) = (&group.desk.nodes[0], &group.desk.nodes[1]);
+            order_options::refuse_by_name(new, old, group.accounts.token).await?;
             group.agree().await.context("after refusals")?;
             group.meet_changes(1).await?;
         }
@@ -141,6 +144,7 @@ fn nodes_upgrade_one_by_one_under_load() {
         refusals::remove_gateway_account(group.desk.nodes[0].file.first_port).await?;
         let finished = group.cli.json(&["upgrade", "finish", "--reason", "all is well", "--yes"]).await?;
         ensure!(finished == json!({ "level": wire::FORMAT_VERSION }), "{finished}");
+        order_options::authorize_all(&group.desk.nodes[0], group.accounts.token).await?;
         group.meet_changes(1).await?;
         group.accounts.settle_problems(group.rounds).await?;
         group.run_released_commands().await?;

@@ -166,12 +166,12 @@ async fn refuse_configuration(port: u16) -> Result<()> {
     Ok(())
 }
 
-async fn shown(port: u16) -> Result<v1::Configuration> {
+pub(super) async fn shown(port: u16) -> Result<v1::Configuration> {
     let shown = grpc::config(port)?.show(v1::ShowRequest {}).await?.into_inner();
     shown.configuration.context("the desk is configured")
 }
 
-async fn apply(port: u16, configuration: v1::Configuration) -> Result<(), Status> {
+pub(super) async fn apply(port: u16, configuration: v1::Configuration) -> Result<(), Status> {
     let request = v1::ApplyRequest {
         configuration: Some(configuration),
         dry_run: false,
