@@ -30,9 +30,9 @@ pub enum Order {
     Authorize(NewOrder),
     /// Submit an OCO list of a gateway account: a stop and a target, of which one cancels the other. The options without
     /// --target- describe the stop.
-    SubmitOco(NewOco),
+    SubmitOco(Box<NewOco>),
     /// Record and authorise an OCO list of a direct account. Prints both legs for you to sign and send.
-    AuthorizeOco(NewOco),
+    AuthorizeOco(Box<NewOco>),
     /// Report what the venue answered to an order of a direct account.
     Report(Report),
     /// Authorise the cancel of one order, or of all orders of a strategy. With a direct account you send the cancel yourself. A

@@ -39,8 +39,8 @@ pub async fn run(client: &Client, order: Order, format: Format) -> Result<()> {
             }
         }
         Order::Authorize(order) => print_submitted(&authorize(client, order).await?, format),
-        Order::SubmitOco(list) => oco::submit(client, list, format).await,
-        Order::AuthorizeOco(list) => oco::authorize(client, list, format).await,
+        Order::SubmitOco(list) => oco::submit(client, *list, format).await,
+        Order::AuthorizeOco(list) => oco::authorize(client, *list, format).await,
         Order::Report(told) => report(client, told, format).await,
         Order::Cancel { id: Some(id), authority, .. } => cancel::one(client, id, authority, format).await,
         Order::Cancel { id: None, strategy, account, symbol, authority, .. } => {
