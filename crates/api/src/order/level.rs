@@ -9,9 +9,6 @@ use wire::v1;
 
 use crate::order::Orders;
 
-/// Whether the controller sends these fields and lists.
-const CONTROLLER_IS_READY: bool = true;
-
 impl Orders {
     /// Refuses orders whose fields need a feature level that the cluster does not have.
     pub(super) async fn check_support(
@@ -26,9 +23,6 @@ impl Orders {
 
     /// Refuses these parts of a request below their feature level.
     pub(super) async fn require_level(&self, parts: &[&str]) -> Result<(), Status> {
-        if !CONTROLLER_IS_READY && !parts.is_empty() {
-            return Err(level_too_low(parts));
-        }
         if parts.is_empty() || self.replica.local().level() >= level::ORDER_OPTIONS {
             return Ok(());
         }
