@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use tenure_client::Error;
 use tenure_client::v1::{self, get_order_request::Which};
 use tokio::time::sleep;
 
@@ -53,7 +54,7 @@ impl Port {
         });
     }
 
-    /// Cancels an order in the background if it is disowned. Retries until the cluster takes the cancel, or the lease is lost.
+    /// Cancels an order in the background if it is disowned.
     pub(crate) fn cancel_if_disowned(self: &Arc<Self>, order: &Order) {
         // A denied order leaves its key free for another copy of the request, so the key stays disowned.
         if order.stage == Stage::Denied {
@@ -73,11 +74,61 @@ impl Port {
 
         let port = self.clone();
         tokio::spawn(async move {
-            while let Err(error) = port.send_cancel(id, Deadline::from_now()).await
-                && !error.is_lease_lost()
-            {
-                sleep(BACKGROUND_PAUSE).await;
+            if let Err(error) = repeat_cancel(id, || port.send_cancel(id, Deadline::from_now())).await {
+                tracing::error!(
+                    order = id,
+                    %error,
+                    "cannot cancel an order that the bot does not know of; cancel it with `tenure order cancel`"
+                );
             }
         });
+    }
+}
+
+/// Sends a cancel until the cluster takes it. Fails with a refusal that waiting does not end.
+async fn repeat_cancel<F>(order: u64, send: impl Fn() -> F) -> Result<(), Error>
+where
+    F: Future<Output = Result<(), Error>>,
+{
+    let mut has_warned = false;
+    loop {
+        match send().await {
+            Ok(()) => return Ok(()),
+            Err(error) if error.is_lease_lost() || error.is_permanent() => return Err(error),
+            Err(error) if !has_warned => {
+                tracing::warn!(order, %error, "the cluster has not taken the cancel; retrying");
+                has_warned = true;
+            }
+            Err(_) => {}
+        }
+        sleep(BACKGROUND_PAUSE).await;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::cell::RefCell;
+    use std::future::ready;
+
+    use tenure_client::Reason;
+
+    use super::*;
+
+    /// Returns the reason that ends a cancel which meets these refusals, and is taken after them.
+    async fn final_reason(refusals: &[Reason]) -> Option<Reason> {
+        let refusals = RefCell::new(refusals.iter());
+        let send = || match refusals.borrow_mut().next() {
+            Some(reason) => ready(Err(reason.status("why").into())),
+            None => ready(Ok(())),
+        };
+        repeat_cancel(1, send).await.err()?.reason()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn cancel_ends_at_permanent_refusal() {
+        assert_eq!(final_reason(&[Reason::NoQuorum, Reason::Limit, Reason::OutcomeUnknown]).await, None);
+        for reason in [Reason::AccessDenied, Reason::LoginRequired, Reason::Fenced] {
+            assert_eq!(final_reason(&[Reason::NoQuorum, reason]).await, Some(reason));
+        }
     }
 }
