@@ -19,6 +19,7 @@ pub(crate) struct Key {
     pub(crate) secret: String,
     /// The name of the user data stream among the market streams.
     pub(crate) listen_key: String,
+    pub(crate) created_ms: i64,
 }
 
 /// The proof that a request is the bot's.
@@ -35,6 +36,7 @@ impl Key {
             api_key: random_text(KEY_CHARS),
             secret: random_text(KEY_CHARS),
             listen_key: random_text(KEY_CHARS),
+            created_ms: crate::now_ms(),
         }
     }
 

@@ -42,6 +42,7 @@ mod socket;
 mod start;
 mod terms;
 mod view;
+mod wallet;
 
 use std::time::{SystemTime, UNIX_EPOCH};
 

@@ -15,6 +15,8 @@ use crate::limits::{QUOTED_CHARS_MAX, REQUEST_BYTES_MAX};
 const TEMPORARY: i64 = -1008;
 /// Binance's code for a rejected order.
 const PERMANENT: i64 = -2010;
+/// Binance's code for an operation that it does not support.
+pub(crate) const UNSUPPORTED: i64 = -1020;
 /// Bots take this code and the next to mean that the order is gone.
 pub(crate) const CANCEL_REJECTED: i64 = -2011;
 const NO_SUCH_ORDER: i64 = -2013;
@@ -79,7 +81,7 @@ impl Refusal {
     }
 
     pub(crate) fn unsupported(text: impl Display) -> Self {
-        Self::new(-1020, format!("tenure: UNSUPPORTED: {text}"))
+        Self::new(UNSUPPORTED, format!("tenure: UNSUPPORTED: {text}"))
     }
 
     /// Returns the answer to a cancel or a query whose result is not known. An order must never get it: some bots read it as a refusal.

@@ -39,13 +39,17 @@ impl Port {
             };
 
             // Bots do not back off, so the port waits for the rate limit in their place.
+            let text = error.status().map(|status| status.message().to_owned()).unwrap_or_default();
             match error.reason() {
                 Some(Reason::Limit) if Instant::now() + BACKGROUND_PAUSE < retry_deadline => {
                     sleep(BACKGROUND_PAUSE).await;
                 }
                 Some(reason @ (Reason::Limit | Reason::BreakerOpen)) => {
-                    let text = error.status().map(|status| status.message().to_owned()).unwrap_or_default();
                     return Err(Refusal::throttled(429, reason.name(), text, RETRY_TIME_MAX));
+                }
+                // The table of an older leader lacks the read.
+                Some(Reason::Invalid) => {
+                    return Err(Refusal::unsupported(format_args!("{text}; upgrade the nodes")));
                 }
                 _ => return Err(error.into()),
             }

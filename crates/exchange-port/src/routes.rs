@@ -1,5 +1,6 @@
 //! The table of routes, for REST and the WebSocket API. A route or a parameter that it does not list is refused, and never forwarded.
 
+use std::collections::HashMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,11 +14,12 @@ use crate::params::Params;
 use crate::place::{Outcome, Placement};
 use crate::refusal::{Refusal, quoted, shortened};
 use crate::relay::ACCOUNT;
+use crate::wallet::{self, ACCOUNT_STATUS, KEY_PERMISSIONS, SYSTEM_STATUS, TRADING_STATUS, USER_ASSETS};
 use crate::{Port, now_ms};
 
 use self::Handling::{
-    AllOrders, Cancel, CancelAll, ListenKey, OpenOrders, Place, Public, Query, Relay, Replace, Rules, Time,
-    Trades,
+    AllOrders, Cancel, CancelAll, KeyPermissions, ListenKey, OpenOrders, Place, Public, Query, Relay,
+    RelayUnsigned, Replace, Rules, Time, Trades, UserAssets,
 };
 
 /// Each route: HTTP method, path, method of the WebSocket API, handling, and parameters. Public routes take any parameter.
@@ -36,8 +38,13 @@ const ROUTES: &[Route] = &[
     Route("GET", "/api/v3/rateLimit/order", "account.rateLimits.orders", Relay, &[]),
     Route("GET", "/sapi/v1/asset/tradeFee", "", Relay, &[SYMBOL]),
     Route("GET", "/sapi/v1/capital/config/getall", "", Relay, &[]),
-    Route("GET", "/sapi/v1/margin/allPairs", "", Relay, &[SYMBOL]),
-    Route("GET", "/sapi/v1/margin/isolated/allPairs", "", Relay, &[SYMBOL]),
+    Route("GET", ACCOUNT_STATUS, "", Relay, &[]),
+    Route("GET", TRADING_STATUS, "", Relay, &[]),
+    Route("GET", "/sapi/v1/margin/allPairs", "", RelayUnsigned, &[SYMBOL]),
+    Route("GET", "/sapi/v1/margin/isolated/allPairs", "", RelayUnsigned, &[SYMBOL]),
+    Route("GET", "/sapi/v1/spot/delist-schedule", "", RelayUnsigned, &[]),
+    Route("GET", KEY_PERMISSIONS, "", KeyPermissions, &[]),
+    Route("POST", USER_ASSETS, "", UserAssets, &[&["asset", "needBtcValuation"]]),
     Route("POST", "/api/v3/userDataStream", "userDataStream.start", ListenKey, &[]),
     Route("PUT", "/api/v3/userDataStream", "userDataStream.ping", ListenKey, &[&["listenKey"]]),
     Route("DELETE", "/api/v3/userDataStream", "userDataStream.stop", ListenKey, &[&["listenKey"]]),
@@ -56,7 +63,7 @@ const ROUTES: &[Route] = &[
     Route("GET", "/api/v3/ticker/tradingDay", "ticker.tradingDay", Public, &[]),
     Route("GET", "/api/v3/ticker/price", "ticker.price", Public, &[]),
     Route("GET", "/api/v3/ticker/bookTicker", "ticker.book", Public, &[]),
-    Route("GET", "/sapi/v1/system/status", "", Public, &[]),
+    Route("GET", SYSTEM_STATUS, "", Public, &[]),
     // ccxt loads the markets of all products.
     Route("GET", "/fapi/v1/exchangeInfo", "", Public, &[]),
     Route("GET", "/dapi/v1/exchangeInfo", "", Public, &[]),
@@ -100,6 +107,10 @@ enum Handling {
     Trades,
     /// The leader signs the request.
     Relay,
+    /// The same, but the bot needs only its API key, as at Binance.
+    RelayUnsigned,
+    KeyPermissions,
+    UserAssets,
     ListenKey,
     /// The port answers with its own clock, because it checks the timestamps.
     Time,
@@ -172,6 +183,11 @@ fn own_parameters(params: &Params) -> impl Iterator<Item = (&str, &str)> {
     all.filter(|(name, _)| !OF_TRANSPORT.contains(name))
 }
 
+/// Returns the parameters that the leader sends to the exchange.
+fn relayed(params: &Params) -> HashMap<String, String> {
+    own_parameters(params).map(|(name, value)| (name.into(), value.into())).collect()
+}
+
 impl Port {
     /// Authenticates a request, and executes it.
     pub(crate) async fn handle(
@@ -198,16 +214,18 @@ impl Port {
             OpenOrders => self.open_orders(params)?.into(),
             AllOrders => self.all_orders(params, deadline).await?.into(),
             Trades => self.trades(params, deadline).await?.into(),
-            Relay => {
-                let parameters =
-                    own_parameters(params).map(|(name, value)| (name.into(), value.into())).collect();
-                Reply::Raw(self.relay(path, parameters, deadline).await?)
+            Relay | RelayUnsigned => {
+                wallet::or_empty(path, self.relay(path, relayed(params), deadline).await?)
             }
+            KeyPermissions => self.key_permissions(deadline).await?,
+            UserAssets => self.user_assets(relayed(params), deadline).await?,
             // The listen key lasts as long as the port, so a request to extend or close it does nothing.
             ListenKey if params.has("listenKey") => json!({}).into(),
             ListenKey => json!({"listenKey": self.key.listen_key}).into(),
             Time => json!({"serverTime": now_ms()}).into(),
-            Public => Reply::Raw(self.exchange.read(path, own_parameters(params), accepts_gzip).await?),
+            Public => {
+                wallet::or_empty(path, self.exchange.read(path, own_parameters(params), accepts_gzip).await?)
+            }
             Rules => Reply::Raw(self.exchange_info(path, own_parameters(params), accepts_gzip).await?),
         })
     }
@@ -215,12 +233,10 @@ impl Port {
     /// Checks what the route demands: nothing, the API key, or a signature. Returns the deadline of the request, which the
     /// `recvWindow` of a signed one can shorten.
     fn authenticate(&self, route: &Route, params: &Params, proof: &Proof<'_>) -> Result<Deadline, Refusal> {
-        let Route(_, path, _, handling, _) = *route;
+        let Route(_, _, _, handling, _) = *route;
         match handling {
             Public | Rules | Time => {}
-            ListenKey => self.key.check_api_key(proof)?,
-            // ccxt asks for the margin pairs with the API key alone, as Binance allows.
-            Relay if path.starts_with("/sapi/v1/margin/") => self.key.check_api_key(proof)?,
+            ListenKey | RelayUnsigned => self.key.check_api_key(proof)?,
             _ => {
                 let window_left_ms = self.key.check(proof, params, now_ms())?;
                 return Ok(Deadline::within(Duration::from_millis(window_left_ms)));
