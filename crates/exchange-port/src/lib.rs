@@ -12,17 +12,19 @@
 //! |---|---|
 //! | `start`, `preset` | the checks of the desk, the port's thread, and the bot's environment |
 //! | `server`, `socket`, `routes` | REST, the WebSocket API, and the table of both |
+//! | `streams`, `filter` | market streams and the listen key; the events that a subscription wants |
 //! | `params`, `key`, `terms` | parameters, signatures, and the terms of a new order |
 //! | `place`, `quote`, `disowned` | new orders; those by quote quantity; those that the bot does not know of |
 //! | `cancel`, `query` | cancels and replacements; queries of orders and trades |
 //! | `cluster`, `view`, `order`, `events` | the strategy's orders as the log has them, and the user data stream |
-//! | `relay`, `public`, `rules` | balances through the leader; market data from the exchange; the desk's rules in it |
+//! | `relay`, `wallet`, `public`, `rules` | balances and the wallet through the leader; market data from the exchange; the desk's rules in it |
 //! | `json`, `refusal`, `limits` | Binance's formats and errors; every limit with its reason |
 
 mod cancel;
 mod cluster;
 mod disowned;
 mod events;
+mod filter;
 mod json;
 mod key;
 mod limits;
@@ -40,6 +42,7 @@ mod rules;
 mod server;
 mod socket;
 mod start;
+mod streams;
 mod terms;
 mod view;
 mod wallet;

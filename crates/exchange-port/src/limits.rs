@@ -47,6 +47,9 @@ pub(crate) const IDLE_MAX: Duration = Duration::from_secs(600);
 /// Unanswered requests on one WebSocket connection. Further ones are not read.
 pub(crate) const SOCKET_REQUESTS_MAX: usize = 256;
 
+/// Messages of a market stream that are written to the bot at once, if so many have arrived. It saves a system call for each.
+pub(crate) const MARKET_BATCH_MAX: usize = 64;
+
 /// Orders that have no answer yet. Binance takes 100 in 10 s.
 pub(crate) const PLACEMENTS_MAX: usize = 1_024;
 

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use percent_encoding::percent_decode_str;
 use rust_decimal::Decimal;
+use serde_json::Value;
 use serde_json::value::RawValue;
 
 use crate::limits::{ROWS_DEFAULT, ROWS_MAX};
@@ -41,10 +42,7 @@ impl Params {
         let mut params = BTreeMap::new();
         for (name, value) in object {
             let Some(value) = value else { continue };
-
-            // A string loses its quotes. Numbers and lists stay as they were written, because that text is signed.
-            let text = serde_json::from_str(value.get()).unwrap_or_else(|_| value.get().to_owned());
-            params.insert(name, text);
+            params.insert(name, signed_text(value));
         }
         Self(params)
     }
@@ -118,6 +116,15 @@ impl Params {
     }
 }
 
+/// Returns the value of a WebSocket parameter as its signature covers it. A string loses its quotes, and an object has its keys sorted
+/// and no whitespace. Numbers and lists stay as they were written.
+fn signed_text(value: &RawValue) -> String {
+    if let Ok(object) = serde_json::from_str::<BTreeMap<String, Value>>(value.get()) {
+        return Value::from_iter(object).to_string();
+    }
+    serde_json::from_str(value.get()).unwrap_or_else(|_| value.get().to_owned())
+}
+
 fn url_decode(text: &str) -> Result<String, Refusal> {
     let decoded = percent_decode_str(&text.replace('+', " ")).decode_utf8().map(String::from);
     decoded.map_err(|_| Refusal::new(-1100, "Illegal characters found in a parameter."))
@@ -133,5 +140,5 @@ fn illegal(name: &str, range: &str) -> Refusal {
 }
 
 fn overflowed(name: &str) -> Refusal {
-    Refusal::new(-1108, format!("Parameter '{name}' overflowed."))
+    Refusal::new(-1018, format!("Parameter '{name}' overflowed."))
 }

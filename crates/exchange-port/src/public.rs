@@ -7,19 +7,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
-use http_body_util::Empty;
-use hyper::body::Incoming;
-use hyper::header::{CONNECTION, HOST, HeaderMap, HeaderValue, UPGRADE};
-use hyper::{Request, Response, Uri};
-use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use rust_decimal::Decimal;
 use tenure_client::Client;
 use tenure_client::v1::{self, BreakerState, Side};
 use tokio::time::{Instant, sleep, timeout};
+use tokio_tungstenite::{WebSocketStream, client_async, tungstenite};
 use venue::binance::Transport;
+use venue::connect::Socket;
 use venue::{Connect, Endpoint, RawAnswer, ReadError};
 
 use crate::cluster::Deadline;
@@ -47,6 +43,9 @@ const HOSTS: [(&str, [&str; 3]); 3] = [
         ["stream.testnet.binance.vision", "testnet.binancefuture.com", "testnet.binancefuture.com"],
     ),
 ];
+
+/// A connection to the exchange's market streams.
+pub(crate) type MarketSocket = WebSocketStream<Box<dyn Socket>>;
 
 /// The exchange, as the bot's machine reaches it.
 pub(crate) struct Exchange {
@@ -118,42 +117,28 @@ impl Exchange {
         (price > Decimal::ZERO).then_some(price)
     }
 
-    /// Forwards the WebSocket handshake of a market stream, and returns the exchange's answer.
-    pub(crate) async fn open_stream(
-        &self,
-        uri: &Uri,
-        headers: &HeaderMap,
-    ) -> Result<Response<Incoming>, Refusal> {
+    /// Opens a connection to the market streams at this path and query, unless market data is paused.
+    pub(crate) async fn open_stream(&self, target: &str) -> Result<MarketSocket, Refusal> {
         self.check_not_paused()?;
 
-        // Only the headers of the handshake are passed on: market data goes without a key.
-        let mut request = Request::new(Empty::<Bytes>::new());
-        *request.uri_mut() = uri.path_and_query().cloned().map(Uri::from).unwrap_or_default();
-        for (name, value) in headers {
-            if [CONNECTION, UPGRADE].contains(name) || name.as_str().starts_with("sec-websocket-") {
-                request.headers_mut().append(name.clone(), value.clone());
+        // The connection brings its own TLS, so the scheme says nothing.
+        let handshake = async {
+            let socket = self.connect.connect(self.streams.clone()).await?;
+            client_async(format!("ws://{}{target}", self.streams), socket).await
+        };
+
+        match timeout(ANSWER_TIMEOUT, handshake).await {
+            Ok(Ok((socket, _))) => Ok(socket),
+            Ok(Err(tungstenite::Error::Http(answer))) => {
+                let status = answer.status();
+                self.pause_if_throttled(status.as_u16(), None);
+
+                let msg = format!("tenure: REFUSED: the exchange answered {status} to the handshake");
+                Err(Refusal::new(-1000, msg).with_status(status.as_u16().max(400)))
             }
+            Ok(Err(error)) => Err(unreachable(&format!("{}: {error}", self.streams))),
+            Err(elapsed) => Err(unreachable(&format!("{}: {elapsed}", self.streams))),
         }
-
-        let answer = timeout(ANSWER_TIMEOUT, self.send_handshake(request)).await;
-        let answer = answer.unwrap_or_else(|elapsed| Err(elapsed.into()));
-        let answer = answer.map_err(|error| unreachable(&format!("{}: {error}", self.streams)))?;
-
-        self.pause_if_throttled(answer.status().as_u16(), None);
-        Ok(answer)
-    }
-
-    /// Sends a handshake to the host of the market streams, on a new connection.
-    async fn send_handshake(
-        &self,
-        mut request: Request<Empty<Bytes>>,
-    ) -> Result<Response<Incoming>, Box<dyn std::error::Error + Send + Sync>> {
-        request.headers_mut().insert(HOST, HeaderValue::try_from(self.streams.to_string())?);
-
-        let socket = TokioIo::new(self.connect.connect(self.streams.clone()).await?);
-        let (mut sender, connection) = hyper::client::conn::http1::handshake(socket).await?;
-        tokio::spawn(connection.with_upgrades());
-        Ok(sender.send_request(request).await?)
     }
 
     /// Refuses a request during a pause, with the status that has begun the pause and the time that is left of it.
@@ -237,7 +222,9 @@ fn query_string<'a>(parameters: impl Iterator<Item = (&'a str, &'a str)>) -> Str
 }
 
 fn unreachable(cause: &str) -> Refusal {
-    let msg = format!("tenure: UNREACHABLE: this machine gets no market data; check --exchange-url: {cause}");
+    let msg = format!(
+        "tenure: UNREACHABLE: this machine gets no market data; check --exchange-url and --exchange-proxy: {cause}"
+    );
     Refusal::new(-1001, msg).with_status(503)
 }
 

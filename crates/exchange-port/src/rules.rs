@@ -53,7 +53,7 @@ impl Port {
     }
 
     /// Returns the desk's rules. Market data needs no quorum, so without an answer the last rules count.
-    async fn current_rules(&self) -> Rules {
+    pub(crate) async fn current_rules(&self) -> Rules {
         if let Ok(Ok(desk)) = timeout(RULES_WAIT, desk(&self.client, Deadline::from_now())).await {
             *self.rules.lock() = of_venue(desk, &self.exchange.venue);
         }

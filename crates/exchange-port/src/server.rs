@@ -1,7 +1,4 @@
-//! The listener of the port: REST, the handshakes of WebSockets, and the copying of market streams.
-//!
-//! A WebSocket leads to Binance's WebSocket API, to the bot's own events, or to a market stream of the exchange. The *listen key* is
-//! the secret name of the bot's events. A path that contains it is never forwarded to the exchange.
+//! The listener of the port: REST, and the handshakes of WebSockets. A WebSocket leads to Binance's WebSocket API, or to streams.
 
 use std::io;
 use std::sync::Arc;
@@ -15,7 +12,6 @@ use hyper::header::{
 };
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
-use hyper::upgrade::OnUpgrade;
 use hyper::{Request, Response, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use tokio::net::{TcpListener, TcpStream};
@@ -30,7 +26,8 @@ use crate::limits::{ANSWER_TIMEOUT, BACKGROUND_PAUSE, CONNECTIONS_MAX, IDLE_MAX,
 use crate::params::Params;
 use crate::refusal::Refusal;
 use crate::routes::{self, Reply, Route};
-use crate::socket::{self, Service};
+use crate::socket;
+use crate::streams::{Streams, Target};
 
 type Answer = Response<Full<Bytes>>;
 
@@ -174,29 +171,33 @@ async fn upgrade(
     let path = request.uri().path();
     let query = request.uri().query().unwrap_or_default();
 
-    let listen_key = Some(port.key.listen_key.as_str());
-    let service = match path.trim_end_matches('/') {
-        "/ws-api/v3" => Service::Api,
-        path if path.strip_prefix("/ws/") == listen_key => Service::Events,
-        "/stream" if query.strip_prefix("streams=") == listen_key => Service::NamedEvents,
-        // Market streams are copied unparsed, so the bot's events cannot be mixed into them.
-        _ if request.uri().to_string().contains(&port.key.listen_key) => {
-            return Err(Refusal::unsupported("the listen key needs a connection of its own, at /ws/KEY"));
+    let streams = match Target::parse(request.uri(), &port.key.listen_key) {
+        Some(target) => {
+            // The exchange itself answers for the format of market data.
+            if target.has_events() {
+                check_format(request.headers(), query)?;
+            }
+            Some(Streams::open(port, target).await?)
         }
-        path if path == "/stream" || path == "/ws" || path.starts_with("/ws/") => {
-            let answer = port.exchange.open_stream(request.uri(), request.headers()).await?;
-            return copy_stream(answer, upgraded, permit);
+        None if path.trim_end_matches('/') == "/ws-api/v3" => {
+            check_format(request.headers(), query)?;
+            None
         }
         // The table of routes words the refusal of any other path.
-        _ => return Err(Route::of_rest("WebSocket", path).err().expect("no route has this method")),
+        None => return Err(Route::of_rest("WebSocket", path).err().expect("no route has this method")),
     };
-    check_format(request.headers(), query)?;
 
-    // The subscription begins before the answer, so that no later event is missed.
+    // A subscription begins before the answer, so that no later event is missed.
     let (subscribed, ready) = oneshot::channel();
     let port = port.clone();
     tokio::spawn(async move {
-        socket::serve(&port, service, upgraded, subscribed).await;
+        match streams {
+            Some(streams) => streams.serve(&port, upgraded, subscribed).await,
+            None => {
+                drop(subscribed);
+                socket::serve(&port, upgraded).await;
+            }
+        }
         drop(permit);
     });
     let _ = ready.await;
@@ -207,21 +208,4 @@ async fn upgrade(
         .header(UPGRADE, "websocket")
         .header(SEC_WEBSOCKET_ACCEPT, derive_accept_key(key.as_bytes()));
     Ok(answer.body(Full::default()).expect("the headers are valid"))
-}
-
-/// Passes on the exchange's answer to the handshake of a market stream, and then copies the bytes in both directions.
-fn copy_stream(mut answer: Response<Incoming>, bot: OnUpgrade, permit: Permit) -> Result<Answer, Refusal> {
-    if answer.status() != StatusCode::SWITCHING_PROTOCOLS {
-        let msg = format!("tenure: REFUSED: the exchange answered {} to the handshake", answer.status());
-        return Err(Refusal::new(-1000, msg).with_status(answer.status().as_u16().max(400)));
-    }
-
-    let exchange = hyper::upgrade::on(&mut answer);
-    tokio::spawn(async move {
-        if let Ok((bot, exchange)) = tokio::try_join!(bot, exchange) {
-            let _ = tokio::io::copy_bidirectional(&mut TokioIo::new(bot), &mut TokioIo::new(exchange)).await;
-        }
-        drop(permit);
-    });
-    Ok(answer.map(|_| Full::default()))
 }

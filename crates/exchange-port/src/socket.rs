@@ -1,5 +1,5 @@
-//! One WebSocket of the bot. It carries requests of Binance's WebSocket API, or the user data stream (the events of the bot's orders
-//! and balances), or both.
+//! A connection to Binance's WebSocket API. It carries requests, and once the bot subscribes, the user data stream: the events of its
+//! orders and balances.
 //!
 //! Requests run concurrently. The methods of the *session*, which are logon and subscriptions, are answered here without the cluster,
 //! so they never fail for lack of a leader.
@@ -10,34 +10,23 @@ use std::sync::Arc;
 
 use futures_util::stream::FuturesUnordered;
 use futures_util::{SinkExt, StreamExt};
-use hyper::upgrade::OnUpgrade;
+use hyper::upgrade::{OnUpgrade, Upgraded};
 use hyper_util::rt::TokioIo;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
-use tokio::sync::oneshot;
 use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::Message;
 use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
 
 use crate::events::Subscription;
+use crate::filter::Filter;
 use crate::key::Proof;
 use crate::limits::{MESSAGE_BYTES_MAX, REQUEST_BYTES_MAX, SOCKET_REQUESTS_MAX};
 use crate::params::Params;
 use crate::refusal::Refusal;
 use crate::routes::{self, Reply, Route, check_names};
 use crate::{Port, now_ms};
-
-/// The purpose of a connection, by its path.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Service {
-    /// Requests of the WebSocket API, and the user data stream once the bot subscribes.
-    Api,
-    /// The user data stream of the listen key.
-    Events,
-    /// The same, with the name of the stream around each event.
-    NamedEvents,
-}
 
 /// A request as JSON. Its parameters stay unparsed, because the signature covers their text.
 #[derive(Deserialize)]
@@ -63,6 +52,8 @@ struct Session<'a> {
     /// The time of the logon. After it, requests need no signature.
     logon_ms: Option<i64>,
     subscription: Option<Subscription<'a>>,
+    /// The filter of the subscription.
+    filter: Filter,
     /// The number of subscriptions so far. Their ids count from 0.
     subscriptions: u64,
 }
@@ -74,27 +65,26 @@ enum Outgoing {
     Event(String),
 }
 
-/// Serves a connection until it closes. Signals `ready` when the handshake may be answered: a stream of events has then subscribed.
-pub(crate) async fn serve(
-    port: &Arc<Port>,
-    service: Service,
-    upgraded: OnUpgrade,
-    ready: oneshot::Sender<()>,
-) {
-    let subscription = match service {
-        Service::Api => None,
-        Service::Events | Service::NamedEvents => Some(port.view.events.subscribe()),
-    };
-    let mut session =
-        Session { port, connected_ms: now_ms(), logon_ms: None, subscription, subscriptions: 0 };
-    let _ = ready.send(());
-
-    let Ok(upgraded) = upgraded.await else { return };
+/// Completes the handshake of a WebSocket of the bot. `None` if the bot has disconnected.
+pub(crate) async fn accept(upgraded: OnUpgrade) -> Option<WebSocketStream<TokioIo<Upgraded>>> {
+    let upgraded = upgraded.await.ok()?;
     let config = WebSocketConfig::default()
         .max_message_size(Some(MESSAGE_BYTES_MAX))
         .max_frame_size(Some(MESSAGE_BYTES_MAX));
-    let mut socket =
-        WebSocketStream::from_raw_socket(TokioIo::new(upgraded), Role::Server, Some(config)).await;
+    Some(WebSocketStream::from_raw_socket(TokioIo::new(upgraded), Role::Server, Some(config)).await)
+}
+
+/// Serves a connection until it closes.
+pub(crate) async fn serve(port: &Arc<Port>, upgraded: OnUpgrade) {
+    let Some(mut socket) = accept(upgraded).await else { return };
+    let mut session = Session {
+        port,
+        connected_ms: now_ms(),
+        logon_ms: None,
+        subscription: None,
+        filter: Filter::default(),
+        subscriptions: 0,
+    };
 
     let mut running = FuturesUnordered::new();
     loop {
@@ -103,8 +93,8 @@ pub(crate) async fn serve(
             // Reading comes first: an answer or an event that goes to a closed connection is lost.
             biased;
             message = socket.next(), if has_room => match message {
-                Some(Ok(Message::Text(text))) if service == Service::Api => match Request::parse(&text) {
-                    Ok(request) => match session.handle(&request) {
+                Some(Ok(Message::Text(text))) => match Request::parse(&text) {
+                    Ok(request) => match session.handle(&request).await {
                         Some(result) => Outgoing::Answer(request.answer(result.map(Reply::Json))),
                         None => {
                             running.push(execute(port, request, session.logon_ms.is_some()));
@@ -122,7 +112,7 @@ pub(crate) async fn serve(
                 Some(Err(_)) | None => return,
             },
             Some(answer) = running.next() => Outgoing::Answer(answer),
-            event = session.next_event(service) => Outgoing::Event(event),
+            event = session.next_event() => Outgoing::Event(event),
         };
 
         match outgoing {
@@ -199,7 +189,7 @@ impl Request {
 
 impl Session<'_> {
     /// Executes a method of the session. Returns `None` for any other method.
-    fn handle(&mut self, request: &Request) -> Option<Result<Value, Refusal>> {
+    async fn handle(&mut self, request: &Request) -> Option<Result<Value, Refusal>> {
         let result = match request.method.as_str() {
             "session.logon" => self.log_on(request),
             "session.logout" => {
@@ -210,10 +200,11 @@ impl Session<'_> {
             "session.status" => Ok(self.status()),
             "session.subscriptions" => Ok(self.subscription.iter().map(|_| self.subscription_id()).collect()),
             "userDataStream.subscribe" if self.logon_ms.is_none() => Err(Refusal::unknown_api_key()),
-            "userDataStream.subscribe" => self.subscribe(),
-            "userDataStream.subscribe.signature" => {
-                self.check_signature(request).and_then(|()| self.subscribe())
-            }
+            "userDataStream.subscribe" => self.subscribe(&request.params).await,
+            "userDataStream.subscribe.signature" => match self.check_signature(request) {
+                Ok(()) => self.subscribe(&request.params).await,
+                Err(refusal) => Err(refusal),
+            },
             "userDataStream.unsubscribe" => match self.subscription.take() {
                 Some(_) => Ok(json!({})),
                 None => Err(Refusal::new(-2036, "User Data Stream subscription not active.")),
@@ -224,14 +215,14 @@ impl Session<'_> {
     }
 
     fn log_on(&mut self, request: &Request) -> Result<Value, Refusal> {
+        check_names(&request.params, &[])?;
         self.check_signature(request)?;
         self.logon_ms = Some(now_ms());
         Ok(self.status())
     }
 
-    /// Checks a method of the session that must have a signature of its own, even after a logon, and takes no other parameters.
+    /// Checks a method of the session that must have a signature of its own, even after a logon.
     fn check_signature(&self, request: &Request) -> Result<(), Refusal> {
-        check_names(&request.params, &[])?;
         self.port.key.check(&request.proof(false), &request.params, now_ms())?;
         Ok(())
     }
@@ -247,12 +238,24 @@ impl Session<'_> {
         })
     }
 
-    fn subscribe(&mut self) -> Result<Value, Refusal> {
+    async fn subscribe(&mut self, params: &Params) -> Result<Value, Refusal> {
+        check_names(params, &[&["filter"]])?;
+        let filter = Filter::parse(params)?;
+
+        // A misspelt symbol would hide all its events.
+        if !filter.symbols().is_empty() {
+            let rules = self.port.current_rules().await;
+            if !filter.symbols().iter().all(|symbol| rules.contains_key(symbol)) {
+                return Err(Refusal::bad_symbol());
+            }
+        }
+
         if self.subscription.is_some() {
             return Err(Refusal::new(-2035, "User Data Stream subscription already active."));
         }
 
         self.subscription = Some(self.port.view.events.subscribe());
+        self.filter = filter;
         self.subscriptions += 1;
         Ok(self.subscription_id())
     }
@@ -262,14 +265,15 @@ impl Session<'_> {
         json!({"subscriptionId": self.subscriptions - 1})
     }
 
-    /// Waits for an event, for ever without a subscription, and returns it in the envelope of the service. Cancel safe.
-    async fn next_event(&mut self, service: Service) -> String {
+    /// Waits for an event that passes the filter, for ever without a subscription, and returns it in its envelope. Cancel safe.
+    async fn next_event(&mut self) -> String {
         let Some(subscription) = &mut self.subscription else { return pending().await };
-        let event = subscription.peek().await;
-        match service {
-            Service::Api => format!(r#"{{"subscriptionId":{},"event":{event}}}"#, self.subscriptions - 1),
-            Service::Events => event.to_string(),
-            Service::NamedEvents => format!(r#"{{"stream":"{}","data":{event}}}"#, self.port.key.listen_key),
+        loop {
+            let event = subscription.peek().await;
+            if self.filter.passes(&event) {
+                return format!(r#"{{"subscriptionId":{},"event":{event}}}"#, self.subscriptions - 1);
+            }
+            subscription.advance();
         }
     }
 }
