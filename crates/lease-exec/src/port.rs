@@ -4,13 +4,16 @@
 //! failover.
 
 use std::net::{Ipv4Addr, TcpListener};
+use std::path::PathBuf;
+use std::sync::Arc;
 
 use clap::{Args, ValueEnum};
 use cli_common::audit::user;
 use cli_common::failure::{Exit, Failure};
 use exchange_port::{Preset, Settings, StartError};
+use node::config::exchange::Secret;
 use tenure_client::{Client, ConnectOptions};
-use venue::Endpoint;
+use venue::{Connect, Endpoint};
 
 /// The variables with the login of `lease exec`. A bot behind the port does not get them.
 pub(crate) const LOGIN_VARIABLES: [&str; 4] =
@@ -40,6 +43,12 @@ pub(crate) struct PortFlags {
     /// Source of market data, as https://HOST. Default: the URL that the nodes use.
     #[arg(long, value_name = "URL", requires = "exchange_port")]
     exchange_url: Option<Endpoint>,
+    /// Proxy for market data, as http://HOST:PORT.
+    #[arg(long, value_name = "URL", requires = "exchange_port")]
+    exchange_proxy: Option<String>,
+    /// File with USER:PASSWORD for that proxy.
+    #[arg(long, value_name = "FILE", requires = "exchange_proxy")]
+    exchange_proxy_login: Option<PathBuf>,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -87,13 +96,31 @@ impl PortFlags {
             endpoints: endpoints.to_vec(),
             options: options.clone(),
             exchange: self.exchange_url.clone(),
-            connect: node::exchanges::network(),
+            connect: self.network()?,
         };
         let preset = self.preset.map(|bot| match bot {
             Bot::Freqtrade => Preset::Freqtrade,
             Bot::Nautilus => Preset::Nautilus,
         });
         Ok(Some(BoundPort { listener, settings, preset }))
+    }
+
+    /// Returns the connections for market data.
+    fn network(&self) -> Result<Arc<dyn Connect>, Failure> {
+        let Some(url) = &self.exchange_proxy else { return Ok(node::exchanges::network()) };
+
+        // The message does not repeat the URL, which may contain a password.
+        let Some(proxy) = url.parse().ok().filter(|proxy: &Endpoint| !proxy.is_encrypted) else {
+            return Err(Failure::usage(
+                "--exchange-proxy must be http://HOST:PORT; a user and password belong in the file of --exchange-proxy-login".into(),
+            ));
+        };
+
+        let login = self.exchange_proxy_login.clone().map(Secret::File);
+        if let Some(login) = &login {
+            login.read().map_err(|error| Failure::usage(format!("--exchange-proxy-login {error}")))?;
+        }
+        Ok(node::exchanges::network_behind(proxy, login))
     }
 }
 

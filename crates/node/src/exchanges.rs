@@ -101,6 +101,11 @@ pub fn network() -> Arc<dyn Connect> {
     Arc::new(Network::new(None))
 }
 
+/// Returns the connections of such a program through an HTTP proxy.
+pub fn network_behind(proxy: Endpoint, login: Option<exchange::Secret>) -> Arc<dyn Connect> {
+    Arc::new(Network::new(Some(Proxy { endpoint: proxy, login })))
+}
+
 fn key_or_log(name: &str, account: &exchange::Account) -> Option<ApiKey> {
     let log = |error: &String| {
         tracing::error!(account = name, error, "the API key cannot be read; correct it and send SIGHUP")
