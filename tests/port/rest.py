@@ -24,6 +24,11 @@ def now_ms():
     return int(time.time() * 1000)
 
 
+def signed(value: object) -> str:
+    """Returns a parameter of the WebSocket API as its signature covers it."""
+    return json.dumps(value, sort_keys=True, separators=(",", ":")) if isinstance(value, dict) else str(value)
+
+
 class Rest:
     def __init__(self, url, api_key, secret):
         self.address, self.api_key, self.secret = url.removeprefix("http://"), api_key, secret
@@ -83,7 +88,7 @@ class Socket:
         params = {**(params or {}), "timestamp": now_ms()}
         if is_signed:
             params["apiKey"] = self.rest.api_key
-            params["signature"] = self.rest.sign("&".join(f"{name}={value}" for name, value in sorted(params.items())))
+            params["signature"] = self.rest.sign("&".join(f"{name}={signed(value)}" for name, value in sorted(params.items())))
         return json.dumps({"id": 1, "method": method, "params": params})
 
     def raw(self, text):
@@ -95,8 +100,8 @@ class Socket:
             self.events.append(message["event"])
         return Answer(message["status"], message.get("result", message.get("error")), None)
 
-    def subscribe(self):
-        assert self.send("userDataStream.subscribe.signature").status == 200
+    def subscribe(self, **params):
+        assert self.send("userDataStream.subscribe.signature", params).status == 200
         return self
 
     def event(self, kind="executionReport"):

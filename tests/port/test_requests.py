@@ -1,12 +1,14 @@
 """The port on a healthy cluster: its key, ids, routes, errors and limits, and two strategies on one account."""
 
+import contextlib
 import gzip
 import json
+import select
 import socket
 import threading
 import unittest
 from decimal import Decimal
-from http.server import BaseHTTPRequestHandler, HTTPServer
+from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 from desk import DeskTest, Port, eventually
 from rest import MARKET, RESTING, Rest, Socket, now_ms
@@ -30,6 +32,19 @@ class Echo(BaseHTTPRequestHandler):
         self.send_header("X-MBX-USED-WEIGHT-1M", self.path.partition("used=")[2] or "1")
         self.end_headers()
         self.wfile.write(gzip.compress(json.dumps({"path": self.path, "key": self.headers["X-MBX-APIKEY"]}).encode()))
+
+
+class Proxy(BaseHTTPRequestHandler):
+    """Tunnels each connection to the simulated exchange, whatever host it names, and notes that host and the login."""
+
+    def do_CONNECT(self) -> None:
+        self.server.tunnels.append((self.path, self.headers["Proxy-Authorization"]))
+        self.send_response_only(200)
+        self.end_headers()
+        with socket.create_connection(("127.0.0.1", self.server.exchange_port)) as exchange, contextlib.suppress(OSError):
+            other_end = {exchange: self.connection, self.connection: exchange}
+            while data := (readable := select.select(list(other_end), [], [])[0][0]).recv(65536):
+                other_end[readable].sendall(data)
 
 
 class Requests(DeskTest):
@@ -65,6 +80,8 @@ class Requests(DeskTest):
             ("grid --strategy grid --account sim", "trades on main"),
             ("desk --strategy mm --account sim", "needs a gateway account"),
             ("grid --strategy grid --account main --trader a,b", "--trader"),
+            ("grid --strategy grid --account main --exchange-proxy https://127.0.0.1:1", "must be http://HOST:PORT"),
+            ("grid --strategy grid --account main --exchange-proxy http://127.0.0.1:1 --exchange-proxy-login missing", "missing"),
         ]:
             ran = self.desk.command(f"lease exec {words} --exchange-port 0 -- true")
             self.assertEqual(ran.returncode, 2, ran)
@@ -238,12 +255,88 @@ class Requests(DeskTest):
         self.desk.control("deposit", {"account": "main", "asset": "ETH", "amount": "3"})
         self.assertEqual(Decimal(stream.event("balanceUpdate")["d"]), 3)
 
+    def test_subscription_obeys_its_filter(self):
+        fills = Socket(self, self.port).subscribe(filter={"x": ["TRADE"], "s": ["BTCUSDT"], "e": ["executionReport"]})
+        self.port.ok("POST order", RESTING)
+        self.port.ok("POST order", MARKET)
+        self.assertEqual((fills.executions(1), fills.events), (["TRADE FILLED"], []))
+        session = Socket(self, self.port)
+        session.send("session.logon")
+        for params, code in [({"filter": {"s": ["BTCUSD"]}}, -1121), ({"filter": {"e": []}}, -1130), ({"other": 1}, -1020)]:
+            self.assert_refused(session.send("userDataStream.subscribe", params, is_signed=False), code)
+
+    def test_listen_key_is_subscribed_by_message(self):
+        key, trades = self.port.raw("POST", "/api/v3/userDataStream").body["listenKey"], "btcusdt@trade"
+
+        def ask(method, *params):
+            stream.send(json.dumps({"method": method, "params": params, "id": 7}))
+            return next(message for message in map(json.loads, stream) if "id" in message)
+
+        def streams_of_purchase():
+            self.port.ok("POST order", MARKET)
+            seen = {}
+            while not {"trade", "executionReport"} <= seen.keys():
+                message = json.loads(stream.recv(30))
+                seen[message["data"]["e"]] = message["stream"]
+            return seen["trade"], seen["executionReport"]
+
+        with self.port.open("/stream") as stream:
+            self.assertEqual(ask("SUBSCRIBE", key, trades), {"result": None, "id": 7})
+            self.assertEqual(ask("LIST_SUBSCRIPTIONS")["result"], [trades, key])
+            self.assertEqual(streams_of_purchase(), (trades, key))
+            self.assertEqual(ask("UNSUBSCRIBE", key), {"result": None, "id": 7})
+            self.assertEqual(ask("LIST_SUBSCRIPTIONS")["result"], [trades])
+            self.assertIn("UNSUPPORTED", ask("SUBSCRIBE", f"{key}@depth")["msg"])
+        with self.port.open(f"/stream?streams={key}/{trades}") as stream:
+            self.assertEqual(streams_of_purchase(), (trades, key))
+        self.assertRaises(InvalidStatus, self.port.open, f"/ws?listenKey={key}")
+
+    def test_wallet_is_read_with_or_without_one(self):
+        def held(**params):
+            return {row["asset"]: Decimal(row["free"]) for row in self.port.ok("POST /sapi/v3/asset/getUserAsset", params)}
+
+        self.desk.control("settings", {"delist_schedule": {"ETHUSDT": 4_000_000_000_000}})
+        self.addCleanup(self.desk.control, "settings", {"test_network": False})
+        for has_wallet in (True, False):
+            self.desk.control("settings", {"test_network": not has_wallet})
+            for path in ("asset/tradeFee", "capital/config/getall", "spot/delist-schedule"):
+                self.assertEqual(self.port.ok(f"GET /sapi/v1/{path}") != [], has_wallet, path)
+            self.assertEqual(self.port.ok("GET /sapi/v1/margin/allPairs"), [])
+            self.assertEqual(self.port.ok("GET /fapi/v1/exchangeInfo")["symbols"] != [], has_wallet)
+            self.assertEqual(self.port.ok("GET /sapi/v1/system/status")["status"], 0)
+            self.assertEqual(self.port.ok("GET /sapi/v1/account/status"), {"data": "Normal"})
+            self.assertFalse(self.port.ok("GET /sapi/v1/account/apiTradingStatus")["data"]["isLocked"])
+            self.assertTrue(self.port.ok("GET /sapi/v1/account/apiRestrictions")["enableSpotAndMarginTrading"])
+            self.assertEqual((set(held()), set(held(asset="ETH"))), ({"BTC", "ETH", "USDT"}, {"ETH"}))
+
+    def test_key_shows_what_it_can_do(self):
+        def permitted():
+            return {name for name, value in self.port.ok("GET /sapi/v1/account/apiRestrictions").items() if value is True}
+
+        self.addCleanup(self.desk.control, "keys", {"account": "main", "permission": "trade", "withdrawals": False})
+        self.desk.control("keys", {"account": "main", "withdrawals": True})
+        self.assertEqual(permitted(), {"ipRestrict", "enableReading", "enableSpotAndMarginTrading"})
+        self.desk.control("keys", {"account": "main", "permission": "read_only"})
+        self.assertEqual(permitted(), {"ipRestrict", "enableReading"})
+
+    def serve(self, handler):
+        server = ThreadingHTTPServer(("127.0.0.1", 0), handler)
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        self.addCleanup(server.server_close)
+        self.addCleanup(server.shutdown)
+        return server
+
     def echoing_port(self):
-        source = HTTPServer(("127.0.0.1", 0), Echo)
-        threading.Thread(target=source.serve_forever, daemon=True).start()
-        self.addCleanup(source.server_close)
-        self.addCleanup(source.shutdown)
-        return Port(self, self.desk, strategy="other", flags=f"--exchange-url http://127.0.0.1:{source.server_port}")
+        return Port(self, self.desk, strategy="other", flags=f"--exchange-url http://127.0.0.1:{self.serve(Echo).server_port}")
+
+    def test_market_data_uses_the_proxy(self):
+        proxy, login = self.serve(Proxy), self.desk.directory / "proxy.login"
+        proxy.tunnels, proxy.exchange_port = [], self.desk.port
+        login.write_text("a:b\n")
+        port = Port(self, self.desk, strategy="other", flags=f"--exchange-proxy http://127.0.0.1:{proxy.server_port} --exchange-proxy-login {login}")
+        self.assertIn("bids", port.raw("GET", "/api/v3/depth?symbol=BTCUSDT").body)
+        port.open("/ws/btcusdt@trade").close()
+        self.assertEqual(proxy.tunnels, [(f"127.0.0.1:{self.desk.port}", "Basic YTpi")] * 2)
 
     def test_exchange_info_has_stricter_rules(self):
         def set_tick(tick):
