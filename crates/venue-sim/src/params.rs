@@ -15,6 +15,7 @@ use crate::refusal::Refusal;
 
 const AMOUNT_RANGE: &str = r"^([0-9]{1,20})(\.[0-9]{1,20})?$";
 const NUMBER_RANGE: &str = "^[0-9]{1,20}$";
+const NUMBER_DIGITS_MAX: usize = 20;
 const CLIENT_ID_RANGE: &str = "^[a-zA-Z0-9-_]{1,36}$";
 
 /// Parameters by name. Each name occurs once.
@@ -85,7 +86,7 @@ impl Params {
 
     pub(crate) fn number(&self, name: &str) -> Result<Option<i64>, Refusal> {
         let Some(text) = self.text(name)? else { return Ok(None) };
-        if !text.bytes().all(|byte| byte.is_ascii_digit()) {
+        if text.len() > NUMBER_DIGITS_MAX || !text.bytes().all(|byte| byte.is_ascii_digit()) {
             return Err(Refusal::illegal(name, NUMBER_RANGE));
         }
         text.parse().map(Some).map_err(|_| Refusal::overflowed(name))
