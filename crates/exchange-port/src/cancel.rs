@@ -1,5 +1,5 @@
-//! Cancels and replaces orders. The cluster repeats an authorised cancel by itself, so the port only waits for the exchange's evidence.
-//! Without that evidence a cancel never succeeds, and never reports its order as gone.
+//! Cancels and replaces orders and lists. The cluster repeats an authorised cancel by itself, so the port only waits for the exchange's evidence.
+//! Without that evidence a cancel never succeeds, and never reports its order as gone. The cancel of a leg cancels its whole list.
 //!
 //! At Binance a cancel has a client order id of its own, the *cancel id*. The port notes it at the order, for the event of the cancel.
 
@@ -11,14 +11,23 @@ use tenure_client::{Client, Error, Reason, request_id, v1};
 
 use crate::Port;
 use crate::cluster::Deadline;
+use crate::group::Group;
 use crate::json::{self, Detail};
 use crate::key::random_order_id;
 use crate::order::Stage;
 use crate::params::Params;
-use crate::place::{Outcome, Placement};
+use crate::place::Outcome;
+use crate::placement::{Kind, Placement};
 use crate::query::Selector;
 use crate::refusal::{CANCEL_REJECTED, Refusal};
 use crate::routes::Reply;
+
+/// The effect of a cancel that the cluster has not refused.
+pub(crate) enum Canceling {
+    Authorized,
+    /// The order is closed, unknown, or being canceled already.
+    Nothing,
+}
 
 impl Port {
     /// Cancels the order that the request names, and returns the answer once the exchange has confirmed it.
@@ -31,8 +40,28 @@ impl Port {
         let cancel_id = cancel_id(params, "newClientOrderId")?;
 
         match self.find(&selector, deadline).await? {
-            Some(order) if !order.stage.is_closed() => self.cancel_one(order.id, &cancel_id, deadline).await,
+            Some(order) if !order.stage.is_closed() => {
+                self.cancel_group(&[order.id], &cancel_id, deadline).await
+            }
             _ => Err(Refusal::not_open()),
+        }
+    }
+
+    /// Cancels the list that the request names, and returns the answer once the exchange has confirmed it.
+    pub(crate) async fn cancel_list(
+        self: &Arc<Self>,
+        params: &Params,
+        deadline: Deadline,
+    ) -> Result<Value, Refusal> {
+        let selector = Selector::parse_list(params, Some(params.required("symbol")?), "listClientOrderId")?;
+        let cancel_id = cancel_id(params, "newClientOrderId")?;
+
+        let list = self.find(&selector, deadline).await?.and_then(|stop| self.view.group(stop.id));
+        let Some(list) = list.filter(|list| !list.is_closed()) else { return Err(Refusal::list_not_open()) };
+
+        match self.cancel_group(&list.open_ids(), &cancel_id, deadline).await {
+            Err(refusal) if refusal.code == CANCEL_REJECTED => Err(Refusal::list_not_open()),
+            answer => answer,
         }
     }
 
@@ -45,7 +74,7 @@ impl Port {
         let symbol = params.required("symbol")?;
         let cancel_id = random_order_id();
         let open = self.view.open_ids(symbol);
-        let answers = join_all(open.into_iter().map(|id| self.cancel_one(id, &cancel_id, deadline))).await;
+        let answers = join_all(open.iter().map(|ids| self.cancel_group(ids, &cancel_id, deadline))).await;
 
         let mut canceled = Vec::new();
         for answer in answers {
@@ -68,7 +97,7 @@ impl Port {
     ) -> Result<Reply, Refusal> {
         check_replace_mode(params)?;
         let mut placement = Placement::parse(params, deadline)?;
-        let detail = Detail::parse(params, placement.terms.kind)?;
+        let detail = Detail::parse(params, Detail::of_type(placement.order.terms.kind))?;
         let selector = Selector::parse(params, "cancelOrderId", "cancelOrigClientOrderId")?;
         let cancel_id = cancel_id(params, "cancelNewClientOrderId")?;
 
@@ -79,10 +108,10 @@ impl Port {
         };
 
         // One command of the cluster authorises both the cancel and the new order.
-        placement.replaced = Some(old.id);
-        self.view.update(old.id, |entry| entry.cancel_id = Some(cancel_id.clone()));
+        placement.kind = Kind::Replacement(old.id);
+        self.view.note_cancel(old.id, &cancel_id);
         let placed = match self.place(placement).await {
-            Outcome::Accepted(order) => Ok(json::placed(&order, detail)),
+            Outcome::Accepted(group) => Ok(json::placed(&group, detail)),
             Outcome::Failed(refusal) => Err(refusal),
             Outcome::Refused(gone) if gone.code == CANCEL_REJECTED => {
                 return replacement_answer(Err(gone), None);
@@ -103,30 +132,34 @@ impl Port {
         }
 
         // In the mode `STOP_ON_FAILURE`, a new order that is not placed after a failed cancel counts as not attempted.
-        let canceled = self.await_cancel(old.id, &cancel_id, deadline).await;
+        let canceled = self.await_cancel(&[old.id], &cancel_id, deadline).await;
         let is_attempted = canceled.is_ok() || placed.is_ok();
         replacement_answer(canceled, is_attempted.then_some(placed))
     }
 
-    /// Sends the cancel of an order, and waits for its result.
-    async fn cancel_one(
+    /// Sends the cancel of some orders of one group, and waits for its result.
+    async fn cancel_group(
         self: &Arc<Self>,
-        id: u64,
+        ids: &[u64],
         cancel_id: &str,
         deadline: Deadline,
     ) -> Result<Value, Refusal> {
-        self.view.update(id, |entry| entry.cancel_id = Some(cancel_id.to_owned()));
+        self.view.note_cancel(ids[0], cancel_id);
 
-        match self.send_cancel(id, deadline).await {
-            // A cancel with an unknown outcome may be in the log, so the order can still close in time.
-            Ok(()) | Err(Error::Unknown { .. }) => self.await_cancel(id, cancel_id, deadline).await,
-            Err(error) => Err(error.into()),
+        // One cancel covers both legs. But the log may have closed a leg that the view still has as open.
+        for &id in ids {
+            match self.send_cancel(id, deadline).await {
+                Ok(Canceling::Nothing) => {}
+                // A cancel with an unknown outcome may be in the log, so the order can still close in time.
+                Ok(Canceling::Authorized) | Err(Error::Unknown { .. }) => break,
+                Err(error) => return Err(error.into()),
+            }
         }
+        self.await_cancel(ids, cancel_id, deadline).await
     }
 
-    /// Asks the cluster to cancel an order, and does not wait for the exchange. Succeeds too if the order is closed, unknown, or being
-    /// canceled already.
-    pub(crate) async fn send_cancel(&self, id: u64, deadline: Deadline) -> Result<(), Error> {
+    /// Asks the cluster to cancel an order, and does not wait for the exchange.
+    pub(crate) async fn send_cancel(&self, id: u64, deadline: Deadline) -> Result<Canceling, Error> {
         let request = &v1::CancelRequest {
             which: Some(v1::cancel_request::Which::OrderId(id)),
             lease: self.settings.lease.clone(),
@@ -136,26 +169,42 @@ impl Port {
         let cancel = |node| async move { Client::orders(node).cancel(request.clone()).await };
 
         match self.client.call_until(deadline.retry_deadline, deadline.limit, cancel).await {
-            Ok(_) => Ok(()),
-            Err(error) if matches!(error.reason(), Some(Reason::OrderState | Reason::UnknownOrder)) => Ok(()),
+            Ok(_) => Ok(Canceling::Authorized),
+            Err(error) if matches!(error.reason(), Some(Reason::OrderState | Reason::UnknownOrder)) => {
+                Ok(Canceling::Nothing)
+            }
             Err(error) => Err(error),
         }
     }
 
-    /// Waits until an order is closed, and returns the answer to its cancel. After the deadline that answer is *unknown*.
+    /// Waits until some orders of one group are closed, and returns the answer to their cancel. After the deadline it is *unknown*.
     async fn await_cancel(
         self: &Arc<Self>,
-        id: u64,
+        ids: &[u64],
         cancel_id: &str,
         deadline: Deadline,
     ) -> Result<Value, Refusal> {
-        match self.wait_for(id, deadline.limit, |order| order.stage.is_closed()).await {
-            Some(order) if order.stage == Stage::Canceled => Ok(json::canceled(&order, cancel_id)),
-            Some(order) if order.stage.is_closed() => Err(Refusal::not_open()),
-            _ => Err(Refusal::unknown(format_args!(
+        let id = ids[0];
+        let group =
+            self.wait_for(id, deadline.limit, |group| cancel_answer(group, ids, cancel_id).is_some()).await;
+
+        group.and_then(|group| cancel_answer(&group, ids, cancel_id)).unwrap_or_else(|| {
+            Err(Refusal::unknown(format_args!(
                 "the cancel of order {id} is not confirmed; it can still be filled"
-            ))),
-        }
+            )))
+        })
+    }
+}
+
+/// Returns the answer to the cancel of some orders of a group. `None` while the exchange's evidence is incomplete.
+fn cancel_answer(group: &Group, ids: &[u64], cancel_id: &str) -> Option<Result<Value, Refusal>> {
+    let stages = || group.orders().iter().filter(|order| ids.contains(&order.id)).map(|order| order.stage);
+
+    if stages().any(|stage| stage == Stage::Canceled) {
+        // The answer speaks for the whole list, so it waits for the other leg.
+        group.is_closed().then(|| Ok(json::canceled(group, cancel_id)))
+    } else {
+        stages().all(Stage::is_closed).then(|| Err(Refusal::not_open()))
     }
 }
 

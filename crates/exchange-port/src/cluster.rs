@@ -7,12 +7,16 @@ use std::time::Duration;
 
 use tenure_client::v1::get_order_request::Which;
 use tenure_client::v1::{self, OrderStatus};
-use tenure_client::{Client, Error, OrderWatch, Reason};
+use tenure_client::{Client, Error, ORDER_OPTIONS_LEVEL, OrderWatch, Reason};
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::Port;
-use crate::limits::{ANSWER_TIMEOUT, BACKGROUND_PAUSE, ORDER_POLL_INTERVAL, RETRY_TIME_MAX, ROWS_MAX};
+use crate::group::Group;
+use crate::limits::{
+    ANSWER_TIMEOUT, BACKGROUND_PAUSE, ORDER_POLL_INTERVAL, RECONCILIATION_PAUSE, RETRY_TIME_MAX, ROWS_MAX,
+};
 use crate::order::{Order, has_flag};
+use crate::refusal::Refusal;
 
 /// The statuses of the orders that rest at the exchange, or may.
 const OPEN: [OrderStatus; 5] = [
@@ -68,6 +72,11 @@ impl Port {
         // Closed orders with missing fills are open to the bot.
         let unresolved = v1::ListOrdersRequest { unresolved: true, ..self.own_orders() };
         self.load_all_pages(unresolved).await?;
+
+        // A list is open while one leg is.
+        for id in self.view.missing_legs() {
+            self.read_order(Which::OrderId(id), Deadline::from_now()).await?;
+        }
 
         Ok((watch, serial))
     }
@@ -143,14 +152,54 @@ impl Port {
         matches!(order.status(), OrderStatus::Open | OrderStatus::PartiallyFilled)
     }
 
-    /// Reads an order into the view. It is no error if the log does not have the order.
-    pub(crate) async fn read_order(self: &Arc<Self>, which: Which, deadline: Deadline) -> Result<(), Error> {
-        match self.get_order(which, deadline).await {
-            Ok(order) => self.update_view(order.unwrap_or_default()),
-            Err(error) if error.reason() == Some(Reason::UnknownOrder) => {}
-            Err(error) => return Err(error),
+    /// Whether the cluster takes lists and the options of orders. A node of 0.3.0 would skip them, and place another order.
+    pub(crate) async fn takes_order_options(&self, deadline: Deadline) -> Result<bool, Refusal> {
+        let ask = async {
+            loop {
+                match self.client.has_level(ORDER_OPTIONS_LEVEL).await {
+                    Err(error) if !error.is_permanent() => sleep(RECONCILIATION_PAUSE).await,
+                    answer => return answer.map_err(Refusal::from),
+                }
+            }
+        };
+        let answer = timeout_at(deadline.retry_deadline, ask).await;
+        answer.unwrap_or_else(|_| Err(Refusal::temporary("NO_QUORUM", "the cluster does not answer")))
+    }
+
+    /// Refuses a parameter or a route by its name, unless the cluster takes lists and the options of orders.
+    pub(crate) async fn require_order_options(&self, name: &str, deadline: Deadline) -> Result<(), Refusal> {
+        if self.takes_order_options(deadline).await? {
+            return Ok(());
+        }
+        Err(Refusal::unsupported(format_args!(
+            "{name} needs feature level {ORDER_OPTIONS_LEVEL}; upgrade all nodes, and run `tenure upgrade finish`"
+        )))
+    }
+
+    /// Reads an order into the view, and its other leg if it has one.
+    pub(crate) async fn read_group(self: &Arc<Self>, which: Which, deadline: Deadline) -> Result<(), Error> {
+        let other_leg = self.read_order(which, deadline).await?.and_then(|order| order.leg.clone());
+        if let Some(leg) = other_leg {
+            self.read_order(Which::OrderId(leg.other_id), deadline).await?;
         }
         Ok(())
+    }
+
+    /// Reads an order into the view. Returns it, unless the log has no such order of the strategy.
+    async fn read_order(
+        self: &Arc<Self>,
+        which: Which,
+        deadline: Deadline,
+    ) -> Result<Option<Arc<Order>>, Error> {
+        let order = match self.get_order(which, deadline).await {
+            Ok(order) => order.unwrap_or_default(),
+            Err(error) if error.reason() == Some(Reason::UnknownOrder) => return Ok(None),
+            Err(error) => return Err(error),
+        };
+
+        let id = order.order_id;
+        self.update_view(order);
+        Ok(self.view.get(id))
     }
 
     async fn get_order(&self, which: Which, deadline: Deadline) -> Result<Option<v1::Order>, Error> {
@@ -180,23 +229,23 @@ impl Port {
         self.client.call_until(deadline.retry_deadline, deadline.limit, list).await
     }
 
-    /// Waits until an order meets a condition, or until `limit`. Returns its newest version.
+    /// Waits until the group of an order meets a condition, or until `limit`. Returns its newest versions.
     pub(crate) async fn wait_for(
         self: &Arc<Self>,
         id: u64,
         limit: Instant,
-        is_met: impl Fn(&Order) -> bool,
-    ) -> Option<Arc<Order>> {
+        is_met: impl Fn(&Group) -> bool,
+    ) -> Option<Group> {
         // The node that serves the watch may hang, so the order is also read from time to time.
         let poll = async {
             loop {
                 sleep(ORDER_POLL_INTERVAL).await;
-                let _ = self.read_order(Which::OrderId(id), Deadline::from_now()).await;
+                let _ = self.read_group(Which::OrderId(id), Deadline::from_now()).await;
             }
         };
 
         tokio::select! {
-            _ = timeout_at(limit, self.view.wait_for(id, is_met)) => self.view.get(id),
+            _ = timeout_at(limit, self.view.wait_for(id, is_met)) => self.view.group(id),
             never = poll => never,
         }
     }

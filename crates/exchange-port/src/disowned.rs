@@ -15,18 +15,18 @@ use crate::Port;
 use crate::cluster::Deadline;
 use crate::limits::{BACKGROUND_PAUSE, DISOWNED_MAX};
 use crate::order::{Order, Stage};
-use crate::place::Placement;
+use crate::placement::Placement;
 
 /// The keys of the disowned orders. They begin with their time, so the first is the oldest.
 #[derive(Default)]
 pub(crate) struct Disowned(Mutex<BTreeSet<String>>);
 
 impl Disowned {
-    /// Adds a key. Beyond the limit the oldest one is forgotten.
-    pub(crate) fn insert(&self, key: &str) {
+    /// Adds the keys of a placement's orders. Beyond the limit the oldest ones are forgotten.
+    pub(crate) fn insert(&self, placement: &Placement, key_ms: i64) {
         let mut keys = self.0.lock();
-        keys.insert(key.to_owned());
-        if keys.len() > DISOWNED_MAX {
+        keys.extend(placement.orders().map(|order| order.key(key_ms)));
+        while keys.len() > DISOWNED_MAX {
             keys.pop_first();
         }
     }
@@ -34,24 +34,20 @@ impl Disowned {
 
 impl Port {
     /// Waits until the cluster answers whether it has an order whose commit was unknown. If it has, the order is canceled.
-    pub(crate) async fn resolve_unknown_commit(self: &Arc<Self>, key: &str, placement: &Placement) {
+    pub(crate) async fn resolve_unknown_commit(self: &Arc<Self>, placement: &Placement, key_ms: i64) {
         // Once the key is disowned, reading the order cancels it.
-        self.disowned.insert(key);
+        self.disowned.insert(placement, key_ms);
+        let key = placement.order.key(key_ms);
         let which =
-            Which::Key(v1::StrategyKey { strategy: self.settings.strategy.clone(), key: key.to_owned() });
-        while self.read_order(which.clone(), Deadline::from_now()).await.is_err() {
+            Which::Key(v1::StrategyKey { strategy: self.settings.strategy.clone(), key: key.clone() });
+        while self.read_group(which.clone(), Deadline::from_now()).await.is_err() {
             sleep(BACKGROUND_PAUSE).await;
         }
 
         // A bot that repeats its request must get this order, and not a second one.
-        let Some(order) = self.view.by_key(&placement.client_id, key) else { return };
-        self.view.update(order.id, |entry| {
-            if entry.order.stage == Stage::Sent {
-                self.view.reveal(entry);
-            }
-            entry.requested = placement.terms.clone();
-            entry.is_undelivered = true;
-        });
+        if let Some(order) = self.view.by_key(&placement.order.name(), &key) {
+            self.view.reveal(order.id, placement.terms());
+        }
     }
 
     /// Cancels an order in the background if it is disowned.
@@ -86,14 +82,14 @@ impl Port {
 }
 
 /// Sends a cancel until the cluster takes it. Fails with a refusal that waiting does not end.
-async fn repeat_cancel<F>(order: u64, send: impl Fn() -> F) -> Result<(), Error>
+async fn repeat_cancel<T, F>(order: u64, send: impl Fn() -> F) -> Result<(), Error>
 where
-    F: Future<Output = Result<(), Error>>,
+    F: Future<Output = Result<T, Error>>,
 {
     let mut has_warned = false;
     loop {
         match send().await {
-            Ok(()) => return Ok(()),
+            Ok(_) => return Ok(()),
             Err(error) if error.is_lease_lost() || error.is_permanent() => return Err(error),
             Err(error) if !has_warned => {
                 tracing::warn!(order, %error, "the cluster has not taken the cancel; retrying");

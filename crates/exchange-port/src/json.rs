@@ -1,4 +1,4 @@
-//! Orders, trades and events in the JSON of Binance Spot. `orderId` is the cluster's id, and `clientOrderId` the bot's own.
+//! Orders, lists, trades and events in the JSON of Binance Spot. `orderId` is the cluster's id, and `clientOrderId` the bot's own.
 //!
 //! The log does not know when a stop order is triggered, so such an order counts as working from its first fill.
 
@@ -6,15 +6,16 @@ use rust_decimal::{Decimal, RoundingStrategy};
 use serde_json::{Value, json};
 use tenure_client::v1::{OrderType, Side};
 
+use crate::group::Group;
 use crate::now_ms;
-use crate::order::{Executed, Fill, NO_TRADE, Order};
+use crate::order::{Executed, Fill, NO_TRADE, Order, Stage};
 use crate::params::{PLACES, Params};
 use crate::refusal::Refusal;
 
 const ZERO: &str = "0.00000000";
 
-/// Binance's default. The cluster names no mode when it sends an order.
-const SELF_TRADE_PREVENTION: &str = "EXPIRE_MAKER";
+/// Binance's value for "in no list".
+const NO_LIST: i64 = -1;
 
 /// The level of detail in the answer to a new order.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -27,6 +28,8 @@ pub(crate) enum Detail {
 /// A change of an order, for the user data stream.
 pub(crate) enum Execution<'a> {
     New,
+    /// The market has triggered a stop order. Binance shows it as new again, now in the book.
+    Trigger,
     /// A fill, and the order's status after it.
     Trade(&'a Fill, &'static str),
     /// The order is canceled or has expired. A cancel has an id of its own.
@@ -36,21 +39,29 @@ pub(crate) enum Execution<'a> {
 }
 
 impl Detail {
-    /// Returns the detail that the request asks for, or Binance's default for the order type.
-    pub(crate) fn parse(params: &Params, kind: OrderType) -> Result<Self, Refusal> {
+    /// Returns the detail that the request asks for, or else `default`.
+    pub(crate) fn parse(params: &Params, default: Self) -> Result<Self, Refusal> {
         match params.text("newOrderRespType")? {
             Some("ACK") => Ok(Self::Ack),
             Some("RESULT") => Ok(Self::Result),
             Some("FULL") => Ok(Self::Full),
             Some(_) => Err(Refusal::invalid("newOrderRespType")),
-            None if matches!(kind, OrderType::Limit | OrderType::Market) => Ok(Self::Full),
-            None => Ok(Self::Ack),
+            None => Ok(default),
         }
+    }
+
+    /// Returns Binance's default for a single order of this type. That for a list is `Full`.
+    pub(crate) fn of_type(kind: OrderType) -> Self {
+        if matches!(kind, OrderType::Limit | OrderType::Market) { Self::Full } else { Self::Ack }
     }
 }
 
-/// Returns the answer to a new order.
-pub(crate) fn placed(order: &Order, detail: Detail) -> Value {
+/// Returns the answer to a new order or list.
+pub(crate) fn placed(group: &Group, detail: Detail) -> Value {
+    with_reports(group, group.orders().iter().map(|order| placed_order(order, detail)).collect())
+}
+
+fn placed_order(order: &Order, detail: Detail) -> Value {
     let mut answer = if detail == Detail::Ack { ids(order) } else { result(order) };
     answer["transactTime"] = order.updated_ms.into();
 
@@ -73,10 +84,66 @@ fn fill_of_new_order(fill: &Fill) -> Value {
     })
 }
 
-/// Returns the answer to a cancel. Its `clientOrderId` is the id of the cancel, not of the order.
-pub(crate) fn canceled(order: &Order, cancel_id: &str) -> Value {
+/// Returns the answer to the cancel of a group, of which at least one order is canceled.
+pub(crate) fn canceled(group: &Group, cancel_id: &str) -> Value {
+    let canceled = group.orders().iter().filter(|order| order.stage == Stage::Canceled);
+    with_reports(group, canceled.map(|order| canceled_order(order, cancel_id)).collect())
+}
+
+/// Returns the report of a canceled order. Its `clientOrderId` is the id of the cancel, not of the order.
+fn canceled_order(order: &Order, cancel_id: &str) -> Value {
     let ids = json!({"origClientOrderId": order.client_id(), "clientOrderId": cancel_id, "transactTime": order.updated_ms});
     merged(result(order), ids)
+}
+
+/// Returns the report of a single order as it is, and those of legs inside their list.
+fn with_reports(group: &Group, reports: Vec<Value>) -> Value {
+    match list(group) {
+        Some(list) => merged(list, json!({"orderReports": reports})),
+        None => reports.into_iter().next().unwrap_or_default(),
+    }
+}
+
+/// Returns a list as a query shows it. `None` for a single order.
+pub(crate) fn list(group: &Group) -> Option<Value> {
+    let list = group.list()?;
+    let symbol = &group.first().terms.symbol;
+    let (status_type, status) = list_words(group.is_closed());
+    let legs = group.orders().iter();
+    let legs: Value = legs
+        .map(|leg| json!({"symbol": symbol, "orderId": leg.id, "clientOrderId": leg.client_id()}))
+        .collect();
+
+    Some(json!({
+        "orderListId": list.list_id,
+        "contingencyType": "OCO",
+        "listStatusType": status_type,
+        "listOrderStatus": status,
+        "listClientOrderId": list.list_client_id,
+        "transactionTime": group.updated_ms(),
+        "symbol": symbol,
+        "orders": legs,
+    }))
+}
+
+/// Returns a `listStatus`, the event of the start or the end of a list. `None` for a single order.
+pub(crate) fn list_status(group: &Group, is_done: bool) -> Option<Value> {
+    let list = group.list()?;
+    let symbol = &group.first().terms.symbol;
+    let (status_type, status) = list_words(is_done);
+    let time_ms = if is_done { group.updated_ms() } else { group.first().created_ms };
+    let legs: Value =
+        group.orders().iter().map(|leg| json!({"s": symbol, "i": leg.id, "c": leg.client_id()})).collect();
+
+    Some(json!({
+        "e": "listStatus", "E": now_ms(), "T": time_ms, "s": symbol, "g": list.list_id, "C": list.list_client_id,
+        "c": "OCO", "l": status_type, "L": status, "r": "NONE", "O": legs,
+    }))
+}
+
+/// Returns Binance's two words for the status of a list.
+fn list_words(is_done: bool) -> (&'static str, &'static str) {
+    if is_done { ("ALL_DONE", "ALL_DONE") } else { ("EXEC_STARTED", "EXECUTING") }
 }
 
 /// Returns an order as a query shows it.
@@ -98,7 +165,7 @@ pub(crate) fn trade(order: &Order, fill: &Fill) -> Value {
         "symbol": order.terms.symbol,
         "id": fill.trade_id,
         "orderId": order.id,
-        "orderListId": -1,
+        "orderListId": list_id(order),
         "price": amount(fill.price),
         "qty": amount(fill.quantity),
         "quoteQty": amount(fill.quote()),
@@ -115,6 +182,7 @@ pub(crate) fn trade(order: &Order, fill: &Fill) -> Value {
 pub(crate) fn report(order: &Order, execution: &Execution<'_>, executed: Executed) -> Value {
     let (kind, status, time_ms, fill, cancel_id) = match *execution {
         Execution::New => ("NEW", "NEW", order.created_ms, None, None),
+        Execution::Trigger => ("NEW", "NEW", working_ms(order).unwrap_or(order.updated_ms), None, None),
         Execution::Trade(fill, status) => ("TRADE", status, fill.time_ms, Some(fill), None),
         Execution::End { cancel_id } => (order.status(), order.status(), order.updated_ms, None, cancel_id),
     };
@@ -127,18 +195,18 @@ pub(crate) fn report(order: &Order, execution: &Execution<'_>, executed: Execute
     };
 
     // A stop order is not working when it is new, even if this version of it has fills already.
-    let is_new_stop = kind == "NEW" && order.terms.stop_price.is_some();
+    let is_new_stop = matches!(execution, Execution::New) && order.terms.has_trigger();
     let working_ms = if is_new_stop { None } else { working_ms(order) };
     let is_on_book = working_ms.is_some() && matches!(status, "NEW" | "PARTIALLY_FILLED");
 
     let of_fill = |field: fn(&Fill) -> Decimal| amount(fill.map(field).unwrap_or_default());
-    let mut report = json!({
+    let report = json!({
         // The event's type and time, the times of the change and of the order's creation, and the execution id.
         "e": "executionReport", "E": now_ms(), "T": time_ms, "O": order.created_ms, "I": order.serial,
         // The order: its terms and ids, then its quantities and prices.
-        "s": order.terms.symbol, "S": side, "o": order_type, "f": time_in_force, "V": SELF_TRADE_PREVENTION,
-        "i": order.id, "g": -1, "c": client_id, "C": original_client_id,
-        "q": amount(order.terms.quantity), "Q": ZERO, "F": ZERO,
+        "s": order.terms.symbol, "S": side, "o": order_type, "f": time_in_force, "V": order.terms.self_trade_word(),
+        "i": order.id, "g": list_id(order), "c": client_id, "C": original_client_id,
+        "q": amount(order.terms.quantity), "Q": quote_quantity(order), "F": ZERO,
         "p": amount(order.terms.price.unwrap_or_default()), "P": amount(order.terms.stop_price.unwrap_or_default()),
         // The kind of the change, and the status and sums after it.
         "x": kind, "X": status, "r": "NONE", "w": is_on_book,
@@ -148,10 +216,15 @@ pub(crate) fn report(order: &Order, execution: &Execution<'_>, executed: Execute
         "n": fill.map_or("0".into(), |fill| amount(fill.commission)), "N": fill.and_then(|fill| fill.commission_asset.as_ref()),
         "t": fill.map_or(NO_TRADE, |fill| fill.trade_id), "m": fill.is_some_and(|fill| fill.is_maker), "M": false,
     });
-    if let Some(working_ms) = working_ms {
-        report["W"] = working_ms.into();
-    }
-    report
+
+    let expiry_reason = order.expiry_reason().filter(|_| matches!(execution, Execution::End { .. }));
+    merged(
+        report,
+        present(json!({
+            "W": working_ms, "d": order.terms.trailing_delta_bps, "D": trailing_ms(order),
+            "j": order.terms.strategy_id, "J": order.terms.strategy_type, "eR": expiry_reason,
+        })),
+    )
 }
 
 /// Returns the event `outboundAccountPosition` with all balances in an answer to `GET /api/v3/account`.
@@ -164,7 +237,7 @@ pub(crate) fn balances(account: &Value) -> Option<Value> {
 
 /// Returns the fields that name an order.
 fn ids(order: &Order) -> Value {
-    json!({"symbol": order.terms.symbol, "orderId": order.id, "orderListId": -1, "clientOrderId": order.client_id()})
+    json!({"symbol": order.terms.symbol, "orderId": order.id, "orderListId": list_id(order), "clientOrderId": order.client_id()})
 }
 
 /// Returns the ids, terms and status of an order: the fields that the answers to orders, cancels and queries share.
@@ -172,30 +245,60 @@ fn result(order: &Order) -> Value {
     let (side, kind, time_in_force) = order.terms.words();
     let executed = order.executed();
 
-    let mut result = json!({
+    let result = json!({
         "price": amount(order.terms.price.unwrap_or_default()),
         "origQty": amount(order.terms.quantity),
         "executedQty": amount(executed.quantity),
-        "origQuoteOrderQty": ZERO,
+        "origQuoteOrderQty": quote_quantity(order),
         "cummulativeQuoteQty": amount(executed.quote),
         "status": order.status(),
         "timeInForce": time_in_force,
         "type": kind,
         "side": side,
-        "selfTradePreventionMode": SELF_TRADE_PREVENTION,
+        "selfTradePreventionMode": order.terms.self_trade_word(),
     });
-    if let Some(stop_price) = order.terms.stop_price {
-        result["stopPrice"] = amount(stop_price).into();
-    }
-    merged(result, ids(order))
+
+    let terms = &order.terms;
+    let conditional = present(json!({
+        "stopPrice": terms.has_trigger().then(|| amount(terms.stop_price.unwrap_or_default())),
+        "trailingDelta": terms.trailing_delta_bps,
+        "trailingTime": terms.trailing_delta_bps.map(|_| trailing_ms(order).unwrap_or(-1)),
+        "strategyId": terms.strategy_id,
+        "strategyType": terms.strategy_type,
+        "expiryReason": order.expiry_reason(),
+    }));
+    merged(merged(result, conditional), ids(order))
+}
+
+fn list_id(order: &Order) -> Value {
+    order.leg.as_ref().map_or(NO_LIST.into(), |leg| leg.list_id.into())
+}
+
+fn quote_quantity(order: &Order) -> String {
+    amount(order.terms.quote_quantity.unwrap_or_default())
 }
 
 /// Returns the time since which an order is *working*, which is Binance's word for being in the order book.
 fn working_ms(order: &Order) -> Option<i64> {
-    match order.terms.stop_price {
-        None => Some(order.created_ms),
-        Some(_) => order.fills.first().map(|fill| fill.time_ms),
+    if order.terms.has_trigger() {
+        order.fills.first().map(|fill| fill.time_ms)
+    } else {
+        Some(order.created_ms)
     }
+}
+
+/// Returns the time since which a trailing stop follows the price. The log does not know it for one that waits for a stop price.
+fn trailing_ms(order: &Order) -> Option<i64> {
+    let starts_at_once = order.terms.trailing_delta_bps.is_some() && order.terms.stop_price.is_none();
+    starts_at_once.then_some(order.created_ms)
+}
+
+/// Removes the fields of a JSON object that are `null`. Binance omits a field that does not apply.
+fn present(mut object: Value) -> Value {
+    if let Value::Object(fields) = &mut object {
+        fields.retain(|_, value| !value.is_null());
+    }
+    object
 }
 
 /// Adds the fields of `more` to a JSON object. They replace fields of the same name.
@@ -207,7 +310,7 @@ fn merged(mut object: Value, more: Value) -> Value {
 }
 
 /// Formats an amount as Binance does, with exactly [`PLACES`] decimal places. Further places are cut off.
-fn amount(amount: Decimal) -> String {
+pub(crate) fn amount(amount: Decimal) -> String {
     let mut amount = amount.round_dp_with_strategy(PLACES, RoundingStrategy::ToZero);
     amount.rescale(PLACES);
     amount.to_string()

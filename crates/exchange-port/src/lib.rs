@@ -13,24 +13,31 @@
 //! | `start`, `preset` | the checks of the desk, the port's thread, and the bot's environment |
 //! | `server`, `socket`, `routes` | REST, the WebSocket API, and the table of both |
 //! | `streams`, `filter` | market streams and the listen key; the events that a subscription wants |
-//! | `params`, `key`, `terms` | parameters, signatures, and the terms of a new order |
-//! | `place`, `quote`, `disowned` | new orders; those by quote quantity; those that the bot does not know of |
-//! | `cancel`, `query` | cancels and replacements; queries of orders and trades |
-//! | `cluster`, `view`, `order`, `events` | the strategy's orders as the log has them, and the user data stream |
+//! | `params`, `key`, `terms`, `placement`, `oco`, `name` | parameters and signatures; the terms of a new order or list; the bot's ids |
+//! | `place`, `quote`, `check`, `disowned` | new orders; those by quote quantity; test orders; those that the bot does not know of |
+//! | `cancel`, `query` | cancels and replacements; queries of orders, lists and trades |
+//! | `cluster`, `view`, `order`, `group` | the strategy's orders and lists as the log has them |
+//! | `changes`, `events` | the user data stream |
 //! | `relay`, `wallet`, `public`, `rules` | balances and the wallet through the leader; market data from the exchange; the desk's rules in it |
 //! | `json`, `refusal`, `limits` | Binance's formats and errors; every limit with its reason |
 
 mod cancel;
+mod changes;
+mod check;
 mod cluster;
 mod disowned;
 mod events;
 mod filter;
+mod group;
 mod json;
 mod key;
 mod limits;
+mod name;
+mod oco;
 mod order;
 mod params;
 mod place;
+mod placement;
 mod preset;
 mod public;
 mod query;

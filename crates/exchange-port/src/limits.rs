@@ -50,7 +50,7 @@ pub(crate) const SOCKET_REQUESTS_MAX: usize = 256;
 /// Messages of a market stream that are written to the bot at once, if so many have arrived. It saves a system call for each.
 pub(crate) const MARKET_BATCH_MAX: usize = 64;
 
-/// Orders that have no answer yet. Binance takes 100 in 10 s.
+/// Orders that have no answer yet; a list counts with its three ids. Binance takes 100 in 10 s.
 pub(crate) const PLACEMENTS_MAX: usize = 1_024;
 
 /// Keys of orders that are canceled if they appear. Each needs a node that has failed during the order.

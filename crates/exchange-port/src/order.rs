@@ -6,10 +6,8 @@
 use rust_decimal::Decimal;
 use tenure_client::v1::{self, OrderStatus};
 
+use crate::name::{self, Name};
 use crate::terms::Terms;
-
-/// Digits of the timestamp with which an order key begins.
-const KEY_TIME_DIGITS: usize = 13;
 
 /// Binance's value for "no trade id".
 pub(crate) const NO_TRADE: i64 = -1;
@@ -22,13 +20,25 @@ pub(crate) struct Order {
     /// The sequence number of its last change.
     pub(crate) serial: u64,
     pub(crate) terms: Terms,
+    /// Its place in a list, if it is in one.
+    pub(crate) leg: Option<Leg>,
     pub(crate) stage: Stage,
     /// The fills, by ascending trade id.
     pub(crate) fills: Vec<Fill>,
     pub(crate) created_ms: i64,
     pub(crate) updated_ms: i64,
-    /// The reason why it was not placed.
+    /// The reason why it was not placed, or has expired.
     pub(crate) reason: String,
+}
+
+/// The ids that tie an order to its list.
+#[derive(Clone, Debug)]
+pub(crate) struct Leg {
+    pub(crate) list_id: u64,
+    /// The bot's own id of the list.
+    pub(crate) list_client_id: String,
+    /// The order id of the other leg.
+    pub(crate) other_id: u64,
 }
 
 /// The status of an order, with only the distinctions that decide what the bot is shown.
@@ -55,6 +65,8 @@ pub(crate) struct Fill {
     pub(crate) trade_id: i64,
     pub(crate) quantity: Decimal,
     pub(crate) price: Decimal,
+    /// Its value in the quote asset, as the exchange has rounded it. `None` until the exchange has reported it.
+    reported_quote: Option<Decimal>,
     pub(crate) commission: Decimal,
     pub(crate) commission_asset: Option<String>,
     pub(crate) is_maker: bool,
@@ -66,11 +78,6 @@ pub(crate) struct Fill {
 pub(crate) struct Executed {
     pub(crate) quantity: Decimal,
     pub(crate) quote: Decimal,
-}
-
-/// Returns the idempotency key of a new order. Its timestamp lets the bot use a client order id again, as at Binance.
-pub(crate) fn key(now_ms: i64, client_id: &str) -> String {
-    format!("{now_ms:0KEY_TIME_DIGITS$}-{client_id}")
 }
 
 impl Order {
@@ -87,10 +94,19 @@ impl Order {
             kind: order.r#type(),
             time_in_force: order.time_in_force(),
             quantity: decimal(&order.quantity),
-            quote_quantity: None,
+            quote_quantity: order.quote_quantity.as_deref().map(decimal),
             price: order.price.as_deref().map(decimal),
             stop_price: order.stop_price.as_deref().map(decimal),
+            trailing_delta_bps: order.trailing_delta_bps,
+            self_trade_prevention: order.self_trade_prevention(),
+            strategy_id: order.venue_strategy_id,
+            strategy_type: order.venue_strategy_type,
         };
+        let leg = order.list_id.zip(order.other_leg_id).map(|(list_id, other_id)| Leg {
+            list_id,
+            list_client_id: order.list_name().to_owned(),
+            other_id,
+        });
         let fills = fills(&order, stage);
 
         Some(Self {
@@ -98,6 +114,7 @@ impl Order {
             key: order.key,
             serial: order.serial,
             terms,
+            leg,
             stage,
             fills,
             created_ms: order.submitted_at_ms.unwrap_or(order.updated_at_ms),
@@ -106,12 +123,31 @@ impl Order {
         })
     }
 
-    /// Returns the bot's own id of the order: its key without the timestamp, or the whole key if it has none.
+    /// Returns the bot's own id of the order.
     pub(crate) fn client_id(&self) -> &str {
-        match self.key.split_once('-') {
-            Some((prefix, client_id)) if is_timestamp(prefix) => client_id,
-            _ => &self.key,
+        name::client_id(&self.key)
+    }
+
+    /// Returns the names by which the bot finds the order: its own, and for a stop leg that of its list.
+    pub(crate) fn names(&self) -> Vec<Name> {
+        let mut names = vec![Name::order(&self.terms.symbol, self.client_id())];
+        if let Some(leg) = self.leg.as_ref().filter(|leg| leg.list_id == self.id) {
+            names.push(Name::List(leg.list_client_id.clone()));
         }
+        names
+    }
+
+    /// Returns the id of the order's group: that of its list, or else its own.
+    pub(crate) fn group_id(&self) -> u64 {
+        self.leg.as_ref().map_or(self.id, |leg| leg.list_id)
+    }
+
+    /// Returns Binance's word for the cause of an expiry, if the exchange has given one.
+    pub(crate) fn expiry_reason(&self) -> Option<&str> {
+        // Only the exchange's words are in capitals. The log also keeps one of its statuses here, which is no cause.
+        let is_word = self.reason.bytes().all(|byte| byte.is_ascii_uppercase() || byte == b'_');
+        let is_cause = is_word && !matches!(self.reason.as_str(), "" | "EXPIRED_IN_MATCH");
+        (self.stage == Stage::Expired && is_cause).then_some(&self.reason)
     }
 
     pub(crate) fn executed(&self) -> Executed {
@@ -167,6 +203,7 @@ impl Fill {
             trade_id: fill.trade_id.parse().unwrap_or(NO_TRADE),
             quantity: decimal(&fill.quantity),
             price: decimal(&fill.price),
+            reported_quote: fill.quote_quantity.as_deref().map(decimal),
             commission: fill.commission.as_deref().map(decimal).unwrap_or_default(),
             commission_asset: fill.commission_asset.clone(),
             is_maker: fill.maker.unwrap_or_default(),
@@ -176,7 +213,7 @@ impl Fill {
 
     /// Returns its value in the quote asset.
     pub(crate) fn quote(&self) -> Decimal {
-        self.quantity.saturating_mul(self.price)
+        self.reported_quote.unwrap_or_else(|| self.quantity.saturating_mul(self.price))
     }
 }
 
@@ -222,10 +259,6 @@ fn awaits_fills(order: &v1::Order) -> bool {
 
 pub(crate) fn has_flag(order: &v1::Order, name: &str) -> bool {
     order.flags.iter().any(|flag| flag == name)
-}
-
-fn is_timestamp(text: &str) -> bool {
-    text.len() == KEY_TIME_DIGITS && text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
 /// Parses a decimal of the cluster, all of which fit. Any other text counts as zero.

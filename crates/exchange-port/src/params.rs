@@ -78,6 +78,13 @@ impl Params {
         Ok(Some(number.unsigned_abs()))
     }
 
+    /// Returns a boolean; false if it is not sent.
+    pub(crate) fn flag(&self, name: &str) -> Result<bool, Refusal> {
+        // Python's libraries write it with a capital.
+        let text = self.text(name)?.unwrap_or("false").to_lowercase();
+        text.parse().map_err(|_| Refusal::invalid(name))
+    }
+
     /// Returns a time in milliseconds since 1970, also if it was sent in microseconds.
     pub(crate) fn time_ms(&self, name: &str) -> Result<Option<i64>, Refusal> {
         let Some(time) = self.number(name)? else { return Ok(None) };
@@ -139,6 +146,6 @@ fn illegal(name: &str, range: &str) -> Refusal {
     Refusal::new(-1100, format!("Illegal characters found in parameter '{name}'; legal range is '{range}'."))
 }
 
-fn overflowed(name: &str) -> Refusal {
+pub(crate) fn overflowed(name: &str) -> Refusal {
     Refusal::new(-1018, format!("Parameter '{name}' overflowed."))
 }

@@ -1,5 +1,5 @@
-//! Places orders. A *placement* takes one request of the bot to its answer. It is a task of its own, so that a bot that disconnects
-//! does not interrupt it.
+//! Places orders and lists. Each placement runs to its answer in a task of its own, so that a bot that disconnects does not
+//! interrupt it.
 //!
 //! ```text
 //! the symbol's lock ─▶ Submit ─┬─ authorised ─▶ the exchange's answer; `NEW` after 8 s without one
@@ -16,6 +16,7 @@
 //! one that the port cancels if it ever appears. The bot must never get an error for an order that may be at the exchange.
 
 use std::collections::HashMap;
+use std::iter::once;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Weak};
 
@@ -26,20 +27,20 @@ use tokio::sync::watch;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use crate::cluster::Deadline;
-use crate::key::random_order_id;
+use crate::group::Group;
 use crate::limits::{HOLD_MS, PLACEMENTS_MAX, RECONCILIATION_PAUSE};
-use crate::order::{self, Order, Stage};
-use crate::params::Params;
-use crate::refusal::{Reasons, Refusal};
+use crate::name::{KeyTimes, Name};
+use crate::order::{Order, Stage};
+use crate::placement::{Kind, Placement};
+use crate::refusal::Refusal;
 use crate::terms::Terms;
-use crate::view::Entry;
 use crate::{Port, now_ms};
 
-/// The answer to a new order.
+/// The answer to a new order or list.
 #[derive(Clone, Debug)]
 pub(crate) enum Outcome {
     /// The order is at the exchange, or may be.
-    Accepted(Arc<Order>),
+    Accepted(Group),
     /// The order was not authorised.
     Refused(Refusal),
     /// The order was authorised, and then not sent, or refused by the exchange.
@@ -48,20 +49,11 @@ pub(crate) enum Outcome {
     Unknown,
 }
 
-/// A request for a new order.
-#[derive(Clone)]
-pub(crate) struct Placement {
-    pub(crate) client_id: String,
-    pub(crate) terms: Terms,
-    /// The order that the new one replaces.
-    pub(crate) replaced: Option<u64>,
-    pub(crate) deadline: Deadline,
-}
-
 #[derive(Default)]
 pub(crate) struct Placements {
-    /// The placements that have not ended, by the bot's client order id.
-    running: Mutex<HashMap<String, Running>>,
+    /// The placements that have not ended, under each of their names.
+    running: Mutex<HashMap<Name, Running>>,
+    key_times: KeyTimes,
     /// The lock of each symbol. It exists only while a placement uses it.
     symbol_locks: Mutex<HashMap<String, Weak<tokio::sync::Mutex<()>>>>,
 }
@@ -69,7 +61,7 @@ pub(crate) struct Placements {
 /// A placement that has not ended. A request that repeats it waits for the same outcome.
 #[derive(Clone)]
 struct Running {
-    terms: Terms,
+    terms: Vec<Terms>,
     outcome: watch::Receiver<Option<Outcome>>,
 }
 
@@ -82,6 +74,15 @@ struct Attempts {
     was_resent: bool,
 }
 
+/// The cluster's reply to one attempt.
+struct Submitted {
+    /// The order or the stop leg, as the log has it.
+    order: v1::Order,
+    target: Option<v1::Order>,
+    /// The reasons why it is held.
+    waits_for: Vec<v1::Denial>,
+}
+
 /// The result of submitting an order that the cluster has not refused.
 enum Commit {
     /// The log has the order under this id, and does not hold it.
@@ -90,12 +91,9 @@ enum Commit {
     Unknown,
 }
 
-impl Placement {
-    pub(crate) fn parse(params: &Params, deadline: Deadline) -> Result<Self, Refusal> {
-        let terms = Terms::parse(params)?;
-        let client_id =
-            params.client_order_id("newClientOrderId")?.map_or_else(random_order_id, str::to_owned);
-        Ok(Self { client_id, terms, replaced: None, deadline })
+impl Submitted {
+    fn new(order: Option<v1::Order>, target: Option<v1::Order>, waits_for: Vec<v1::Denial>) -> Self {
+        Self { order: order.unwrap_or_default(), target, waits_for }
     }
 }
 
@@ -110,9 +108,9 @@ impl Running {
 }
 
 impl Placements {
-    /// Waits for the answer to the order with this id, if it is being placed.
-    pub(crate) async fn outcome(&self, client_id: &str) -> Option<Outcome> {
-        let running = self.running.lock().get(client_id).cloned()?;
+    /// Waits for the answer to the order or list with this name, if it is being placed.
+    pub(crate) async fn outcome(&self, name: &Name) -> Option<Outcome> {
+        let running = self.running.lock().get(name).cloned()?;
         Some(running.outcome().await)
     }
 
@@ -128,15 +126,22 @@ impl Placements {
 }
 
 impl Port {
-    /// Places an order, unless its client order id is in use. A request with the same terms is then a retry, and gets the earlier
-    /// order. One with other terms is refused.
+    /// Places an order or a list, unless one of its names is in use. A request with the same terms is then a retry, and gets the earlier
+    /// answer. One with other terms is refused.
     pub(crate) async fn place(self: &Arc<Self>, placement: Placement) -> Outcome {
-        let running = self.placements.running.lock().get(&placement.client_id).cloned();
-        let earlier = self.order_using_client_id(&placement);
+        let names = placement.names();
+        let terms = placement.terms();
+        let running = names.iter().find_map(|name| self.placements.running.lock().get(name).cloned());
+
+        // A replacement may take over the name of the order that it replaces.
+        let is_replaced =
+            |group: &Group| group.orders().iter().any(|order| Some(order.id) == placement.replaced());
+        let earlier =
+            names.iter().filter_map(|name| self.view.user_of(name)).find(|(group, _)| !is_replaced(group));
 
         let outcome = match (running, earlier) {
-            (Some(running), _) if running.terms == placement.terms => running.outcome().await,
-            (None, Some(earlier)) if earlier.requested == placement.terms => Outcome::Accepted(earlier.order),
+            (Some(running), _) if running.terms == terms => running.outcome().await,
+            (None, Some((group, requested))) if requested == terms => Outcome::Accepted(group),
             (None, None) => match self.start_placement(placement) {
                 Ok(running) => running.outcome().await,
                 Err(refusal) => Outcome::Refused(refusal),
@@ -145,19 +150,10 @@ impl Port {
         };
 
         // The answer counts as delivered here: if the bot had disconnected, this future would have been dropped.
-        if let Outcome::Accepted(order) = &outcome {
-            self.view.update(order.id, |entry| entry.is_undelivered = false);
+        if let Outcome::Accepted(group) = &outcome {
+            self.view.note_delivered(group);
         }
         outcome
-    }
-
-    /// Returns the earlier order that still occupies the client order id of a placement: it is open, or the bot has not received its
-    /// answer. A replacement may take over the id of the order that it replaces.
-    fn order_using_client_id(&self, placement: &Placement) -> Option<Entry> {
-        let entry = self.view.newest(&placement.client_id, None)?;
-        let occupies_id = entry.is_undelivered || !entry.order.stage.is_closed();
-        let is_replaced = placement.replaced == Some(entry.order.id);
-        (occupies_id && !is_replaced).then_some(entry)
     }
 
     /// Registers a placement, and starts its task.
@@ -171,13 +167,15 @@ impl Port {
         }
 
         let (answer, outcome) = watch::channel(None);
-        let running = Running { terms: placement.terms.clone(), outcome };
-        all_running.insert(placement.client_id.clone(), running.clone());
+        let running = Running { terms: placement.terms(), outcome };
+        all_running.extend(placement.names().into_iter().map(|name| (name, running.clone())));
 
         let port = self.clone();
         tokio::spawn(async move {
             let outcome = port.run_placement(&placement, &answer).await;
-            port.placements.running.lock().remove(&placement.client_id);
+            for name in placement.names() {
+                port.placements.running.lock().remove(&name);
+            }
             answer.send_replace(Some(outcome));
         });
         Ok(running)
@@ -189,16 +187,24 @@ impl Port {
         placement: &Placement,
         answer: &watch::Sender<Option<Outcome>>,
     ) -> Outcome {
-        let Placement { client_id, terms, deadline, .. } = placement;
-        let symbol_lock = self.placements.symbol_lock(&terms.symbol);
+        let Placement { order, deadline, .. } = placement;
+        let symbol_lock = self.placements.symbol_lock(&order.terms.symbol);
         let Ok(symbol_guard) = timeout_at(deadline.retry_deadline, symbol_lock.lock()).await else {
             let text = "an earlier order in this symbol still waits for the cluster";
             return Outcome::Refused(Refusal::temporary("NOT_SENT", text));
         };
 
-        let key = order::key(now_ms(), client_id);
+        let client_ids: Vec<&str> = placement.orders().map(|order| order.client_id.as_str()).collect();
+        let key_ms = self.placements.key_times.next(&client_ids, now_ms());
+        let key = order.key(key_ms);
+
+        // The events of a replacement must follow the cancel of the old order. Those of an order by amount need its final quantity.
+        if placement.replaced().is_some() || order.terms.quote_quantity.is_some() {
+            self.view.defer(&key);
+        }
+
         let mut attempts = Attempts::default();
-        match self.authorize(placement, &key, &mut attempts).await {
+        let outcome = match self.authorize(placement, key_ms, &mut attempts).await {
             Ok(Commit::Known(id)) => {
                 // The order has its place in the log, so the next one need not wait for the exchange.
                 drop(symbol_guard);
@@ -212,63 +218,82 @@ impl Port {
 
                 // The bot's request ends now. The symbol stays locked until the cluster answers.
                 answer.send_replace(Some(Outcome::Unknown));
-                self.resolve_unknown_commit(&key, placement).await;
+                self.resolve_unknown_commit(placement, key_ms).await;
                 Outcome::Unknown
             }
             Err(refusal) => {
-                self.withdraw(&key, &attempts, *deadline).await;
+                self.withdraw(placement, key_ms, &attempts).await;
                 Outcome::Refused(refusal)
             }
-        }
+        };
+
+        self.view.end_deferral(&order.name(), &key);
+        outcome
     }
 
     /// Withdraws what the attempts have left of a refused order: an error promises the bot that the order is never placed.
-    async fn withdraw(&self, key: &str, attempts: &Attempts, deadline: Deadline) {
+    async fn withdraw(&self, placement: &Placement, key_ms: i64, attempts: &Attempts) {
         if let Some(id) = attempts.held {
             // A hold also expires by itself, so the cancel does not wait for a leader, and may fail.
-            let without_retry = Deadline { retry_deadline: Instant::now(), ..deadline };
+            let without_retry = Deadline { retry_deadline: Instant::now(), ..placement.deadline };
             let _ = self.send_cancel(id, without_retry).await;
         } else if attempts.was_resent {
-            self.disowned.insert(key);
+            self.disowned.insert(placement, key_ms);
         }
     }
 
-    /// Submits an order to the cluster, and repeats that until the retry deadline while its account is being reconciled.
+    /// Has the cluster authorise a placement. A buy by amount that the desk refuses gets a second chance by quantity.
     async fn authorize(
         self: &Arc<Self>,
         placement: &Placement,
-        key: &str,
+        key_ms: i64,
         attempts: &mut Attempts,
     ) -> Result<Commit, Refusal> {
         self.check_replaced(placement)?;
-        let new_order = self.new_order(placement, key).await?;
+        let order = self.new_order(placement, placement.order.key(key_ms)).await?;
 
+        let refusal = match self.submit_until_reconciled(&order, placement, key_ms, attempts).await {
+            Ok(commit) => return Ok(commit),
+            Err(refusal) => refusal,
+        };
+
+        // The key stays the same, so that the cluster takes at most one of the two.
+        let converted = self.converted_if_passing(order, placement, refusal).await?;
+        self.submit_until_reconciled(&converted, placement, key_ms, attempts).await
+    }
+
+    /// Submits an order to the cluster, and repeats that until the retry deadline while its account is being reconciled.
+    async fn submit_until_reconciled(
+        self: &Arc<Self>,
+        order: &v1::NewOrder,
+        placement: &Placement,
+        key_ms: i64,
+        attempts: &mut Attempts,
+    ) -> Result<Commit, Refusal> {
         loop {
-            let reasons: Reasons = match self.submit(&new_order, placement, attempts).await {
-                Ok((order, waits_for)) if order.status() == v1::OrderStatus::Intent => {
-                    attempts.held = Some(order.order_id);
-                    waits_for.into_iter().map(|denial| (denial.reason, denial.message)).collect()
+            let denials = match self.submit(order, placement, key_ms, attempts).await {
+                Ok(reply) if reply.order.status() == v1::OrderStatus::Intent => {
+                    attempts.held = Some(reply.order.order_id);
+                    reply.waits_for
                 }
-                Ok((order, _)) => {
+                Ok(Submitted { order, target, .. }) => {
                     let id = order.order_id;
-                    self.update_view(order);
+                    once(order).chain(target).for_each(|order| self.update_view(order));
                     return Ok(Commit::Known(id));
                 }
-                Err(Error::Unknown { .. }) => return Ok(self.commit_in_view(placement, key)),
-                Err(error) if error.reasons().iter().any(|(code, _)| code == Reason::OrderState.name()) => {
+                Err(Error::Unknown { .. }) => return Ok(self.commit_in_view(placement, &order.key)),
+                Err(error)
+                    if error.denials().iter().any(|denial| denial.reason == Reason::OrderState.name()) =>
+                {
                     return Err(self.refusal_of_replacement(placement, error).await);
                 }
                 // A replacement cannot be held, so it is refused where a new order would wait.
-                Err(error) if error.reason() == Some(Reason::Unreconciled) => error.reasons(),
+                Err(error) if error.reason() == Some(Reason::Unreconciled) => error.denials(),
                 Err(error) => return Err(error.into()),
             };
 
-            // Only reconciliation is worth waiting for: it follows each failover, and ends by itself.
-            let is_only_unreconciled = reasons.iter().all(|(code, _)| code == Reason::Unreconciled.name());
-            if !is_only_unreconciled
-                || Instant::now() + RECONCILIATION_PAUSE >= placement.deadline.retry_deadline
-            {
-                return Err(Refusal::of_reasons(&reasons));
+            if !is_worth_waiting(&denials, placement.deadline) {
+                return Err(Refusal::of_denials(&denials));
             }
             sleep(RECONCILIATION_PAUSE).await;
         }
@@ -276,8 +301,10 @@ impl Port {
 
     /// Looks for an order whose submission got no answer. The watch of the strategy's orders may have delivered it all the same.
     fn commit_in_view(&self, placement: &Placement, key: &str) -> Commit {
-        match self.view.by_key(&placement.client_id, key) {
-            Some(order) if order.stage != Stage::Held => Commit::Known(order.id),
+        let order = self.view.by_key(&placement.order.name(), key);
+        match order.filter(|order| self.view.group(order.id).is_some()) {
+            // A denied order leaves its key free, so it says nothing about the attempt that got no answer.
+            Some(order) if !matches!(order.stage, Stage::Held | Stage::Denied) => Commit::Known(order.id),
             _ => Commit::Unknown,
         }
     }
@@ -287,8 +314,8 @@ impl Port {
     /// The cluster has one reason for an order that is closed, unconfirmed or being canceled. The bot may take only the first as gone,
     /// so the order is read again.
     async fn refusal_of_replacement(self: &Arc<Self>, placement: &Placement, error: Error) -> Refusal {
-        let old = Which::OrderId(placement.replaced.unwrap_or_default());
-        let _ = self.read_order(old, placement.deadline).await;
+        let old = Which::OrderId(placement.replaced().unwrap_or_default());
+        let _ = self.read_group(old, placement.deadline).await;
 
         match self.check_replaced(placement) {
             Err(gone) => gone,
@@ -298,21 +325,22 @@ impl Port {
 
     /// Refuses the replacement of an order that is closed, or no longer in the view.
     fn check_replaced(&self, placement: &Placement) -> Result<(), Refusal> {
-        let Some(id) = placement.replaced else { return Ok(()) };
+        let Some(id) = placement.replaced() else { return Ok(()) };
         match self.view.get(id) {
             Some(order) if !order.stage.is_closed() => Ok(()),
             _ => Err(Refusal::not_open()),
         }
     }
 
-    /// Makes one attempt to submit an order or a replacement. Returns the order as the log has it, and the reasons why it is held.
+    /// Makes one attempt to submit an order, a replacement or a list.
     async fn submit(
         &self,
         order: &v1::NewOrder,
         placement: &Placement,
+        key_ms: i64,
         attempts: &mut Attempts,
-    ) -> Result<(v1::Order, Vec<v1::Denial>), Error> {
-        let Placement { replaced, deadline, .. } = placement;
+    ) -> Result<Submitted, Error> {
+        let Placement { kind, deadline, .. } = placement;
 
         // All nodes get the attempt under one request id. The key alone is not enough, because a denied order leaves it free.
         let request_id = request_id();
@@ -320,24 +348,29 @@ impl Port {
 
         let send = |node| {
             times_sent.fetch_add(1, Ordering::Relaxed);
-            let order = order.clone();
+            let order = Some(order.clone());
             let request_id = request_id.clone();
             let mut orders = Client::orders(node);
 
             async move {
-                match *replaced {
-                    None => {
-                        let order = Some(v1::NewOrder { hold_ms: HOLD_MS, ..order });
+                Ok(match kind {
+                    Kind::Order => {
                         let reply = orders.submit(v1::SubmitRequest { order, request_id }).await?;
-                        Ok(reply.map(|reply| (reply.order.unwrap_or_default(), reply.waits_for)))
+                        reply.map(|reply| Submitted::new(reply.order, None, reply.waits_for))
                     }
-                    Some(id) => {
-                        let which = Some(v1::replace_request::Which::OrderId(id));
-                        let request = v1::ReplaceRequest { which, order: Some(order), request_id };
-                        let reply = orders.replace(request).await?;
-                        Ok(reply.map(|reply| (reply.order.unwrap_or_default(), Vec::new())))
+                    Kind::Replacement(id) => {
+                        let which = Some(v1::replace_request::Which::OrderId(*id));
+                        let reply = orders.replace(v1::ReplaceRequest { which, order, request_id }).await?;
+                        reply.map(|reply| Submitted::new(reply.order, None, Vec::new()))
                     }
-                }
+                    Kind::List { client_id, target } => {
+                        let target = Some(target.as_target(key_ms));
+                        let request =
+                            v1::OcoRequest { stop: order, target, list_name: client_id.clone(), request_id };
+                        let reply = orders.submit_oco(request).await?;
+                        reply.map(|reply| Submitted::new(reply.stop, reply.target, reply.waits_for))
+                    }
+                })
             }
         };
 
@@ -346,70 +379,100 @@ impl Port {
         answer
     }
 
-    /// Builds the order for the cluster: the bot's terms, under the port's names and fencing token.
-    async fn new_order(&self, placement: &Placement, key: &str) -> Result<v1::NewOrder, Refusal> {
-        let Terms { symbol, side, kind, time_in_force, quantity, quote_quantity, price, stop_price } =
-            &placement.terms;
-        let quantity = match quote_quantity {
-            Some(amount) => self.quantity_for(*amount, placement).await?,
-            None => *quantity,
+    /// Builds the order or the stop leg for the cluster: the bot's terms, under the port's names and fencing token.
+    pub(crate) async fn new_order(
+        &self,
+        placement: &Placement,
+        key: String,
+    ) -> Result<v1::NewOrder, Refusal> {
+        let terms = &placement.order.terms;
+        let option = match placement.kind {
+            Kind::List { .. } => Some("an order list (OCO)"),
+            Kind::Order | Kind::Replacement(_) => terms.first_option(),
         };
+        if let Some(name) = option {
+            self.require_order_options(name, placement.deadline).await?;
+        }
 
         let settings = &self.settings;
-        Ok(v1::NewOrder {
-            key: key.to_owned(),
+        let order = v1::NewOrder {
+            key,
             account: settings.account.clone(),
             strategy: settings.strategy.clone(),
             algorithm: settings.algorithm.clone(),
             trader: settings.trader.clone(),
-            symbol: symbol.clone(),
-            side: (*side).into(),
-            r#type: (*kind).into(),
-            time_in_force: (*time_in_force).into(),
-            quantity: quantity.to_string(),
-            price: price.map(|price| price.to_string()),
-            stop_price: stop_price.map(|price| price.to_string()),
+            symbol: terms.symbol.clone(),
+            side: terms.side.into(),
+            r#type: terms.kind.into(),
+            time_in_force: terms.time_in_force.into(),
+            quantity: terms.quantity.to_string(),
+            quote_quantity: None,
+            price: terms.price.map(|price| price.to_string()),
+            stop_price: terms.stop_price.map(|price| price.to_string()),
+            trailing_delta_bps: terms.trailing_delta_bps,
+            self_trade_prevention: terms.self_trade_prevention.into(),
+            venue_strategy_id: terms.strategy_id,
+            venue_strategy_type: terms.strategy_type,
             reduce_only: false,
             lease: settings.lease.clone(),
             token: self.token,
-            ..Default::default()
-        })
+            hold_ms: if placement.replaced().is_some() { 0 } else { HOLD_MS },
+        };
+
+        match terms.quote_quantity {
+            Some(amount) => self.by_amount(order, amount, placement.deadline).await,
+            None => Ok(order),
+        }
     }
 
-    /// Waits for the exchange's answer to an authorised order, until the deadline of the request.
+    /// Waits for the exchange's answer to an authorised order or list, until the deadline of the request.
     async fn await_exchange(self: &Arc<Self>, id: u64, placement: &Placement) -> Outcome {
         // Binance answers a market, IOC or FOK order with its final status, so such an order must close first.
-        let is_answered = |order: &Order| {
+        let is_answered = |order: &Arc<Order>| {
             order.stage.is_closed() || (order.stage == Stage::Open && !order.terms.is_immediate())
         };
-        self.wait_for(id, placement.deadline.limit, is_answered).await;
+        let limit = placement.deadline.limit;
+        let group = self.wait_for(id, limit, |group| group.orders().iter().all(is_answered)).await;
 
-        self.view.update(id, |entry| self.decide_outcome(entry, placement)).unwrap_or(Outcome::Unknown)
+        // A bot that keeps its orders by client order id would take a later `CANCELED` for that of the new order.
+        if let Some(old) = placement.replaced()
+            && group.is_some_and(|group| group.first().stage.is_placed())
+        {
+            self.wait_for(old, limit, Group::is_closed).await;
+        }
+        self.decide_outcome(id, placement)
     }
 
-    /// Decides the answer to an authorised order, and makes the order visible to the bot unless that answer is an error.
-    fn decide_outcome(&self, entry: &mut Entry, placement: &Placement) -> Outcome {
+    /// Decides the answer to an authorised order or list, and makes it visible to the bot unless that answer is an error.
+    fn decide_outcome(&self, id: u64, placement: &Placement) -> Outcome {
         // An order that the bot has seen as `NEW` cannot fail any more: it expires.
-        match entry.order.stage {
-            Stage::Rejected if !entry.is_visible => {
-                return Outcome::Failed(Refusal::of_exchange(&entry.order.reason));
-            }
-            Stage::Denied | Stage::NeverPlaced if !entry.is_visible => {
-                return Outcome::Failed(Refusal::temporary("NOT_SENT", &entry.order.reason));
-            }
+        if let Some(group) = self.view.reveal(id, placement.terms()) {
             // Bots have no status *unknown*, and *open* is the safe side.
-            Stage::Sent => tracing::warn!(
-                order = entry.order.id,
-                "unknown whether the exchange has the order; the bot sees it as NEW"
-            ),
-            _ => {}
+            if group.first().stage == Stage::Sent {
+                tracing::warn!(
+                    order = id,
+                    "unknown whether the exchange has the order; the bot sees it as NEW"
+                );
+            }
+            return Outcome::Accepted(group);
         }
 
-        self.view.reveal(entry);
-
-        // Until the bot has the answer, a repeated request must get this order, and not a second one.
-        entry.requested = placement.terms.clone();
-        entry.is_undelivered = true;
-        Outcome::Accepted(entry.order.clone())
+        let Some(order) = self.view.get(id) else { return Outcome::Unknown };
+        match order.stage {
+            Stage::Rejected => Outcome::Failed(Refusal::of_exchange(&order.reason)),
+            Stage::Denied | Stage::NeverPlaced => {
+                Outcome::Failed(Refusal::temporary("NOT_SENT", &order.reason))
+            }
+            _ => Outcome::Unknown,
+        }
     }
+}
+
+/// Whether a refused order should be tried again before the bot gets an answer. Only reconciliation is worth waiting for: it follows
+/// each failover, and ends by itself.
+pub(crate) fn is_worth_waiting(denials: &[v1::Denial], deadline: Deadline) -> bool {
+    let is_only_unreconciled = denials.iter().all(|denial| denial.reason == Reason::Unreconciled.name());
+    !denials.is_empty()
+        && is_only_unreconciled
+        && Instant::now() + RECONCILIATION_PAUSE < deadline.retry_deadline
 }

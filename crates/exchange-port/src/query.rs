@@ -1,9 +1,9 @@
-//! Queries of orders and trades. They show only the strategy's own, and never ask the exchange.
+//! Queries of orders, lists and trades. They show only the strategy's own, and never ask the exchange.
 //!
 //! Open and recent orders come from the *view*, the port's copy of them in memory, so their queries need no leader. Older ones are read
 //! from the cluster's log.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use serde_json::Value;
@@ -11,7 +11,9 @@ use tenure_client::v1::get_order_request::Which;
 use tenure_client::v1::{ListOrdersRequest, OrderStatus};
 
 use crate::cluster::Deadline;
+use crate::group::Group;
 use crate::limits::{CLOCK_DIFFERENCE_MS_MAX, SEARCHED_ORDERS_MAX};
+use crate::name::Name;
 use crate::order::{Order, Stage};
 use crate::params::Params;
 use crate::place::Outcome;
@@ -22,11 +24,12 @@ use crate::{Port, json};
 const CLOSED: [OrderStatus; 4] =
     [OrderStatus::Filled, OrderStatus::Canceled, OrderStatus::Expired, OrderStatus::NeverPlaced];
 
-/// The names of one order in a request. At least one id is set.
+/// The ids of one order in a request, or those of one list, which selects its stop leg. At least one id is set.
 pub(crate) struct Selector<'a> {
-    symbol: &'a str,
+    symbol: Option<&'a str>,
     id: Option<u64>,
-    client_id: Option<&'a str>,
+    name: Option<Name>,
+    is_list: bool,
 }
 
 /// The rows of a list that a request asks for.
@@ -47,12 +50,31 @@ impl<'a> Selector<'a> {
         if id.is_none() && client_id.is_none() {
             return Err(Refusal::missing_either(client_id_name, id_name));
         }
-        Ok(Self { symbol, id, client_id })
+        let name = client_id.map(|client_id| Name::order(symbol, client_id));
+        Ok(Self { symbol: Some(symbol), id, name, is_list: false })
     }
 
-    /// Whether an order has the symbol and, if one is named, the client order id. The order id is not compared.
-    fn matches(&self, order: &Order) -> bool {
-        order.terms.symbol == self.symbol && self.client_id.is_none_or(|id| id == order.client_id())
+    /// Parses the ids of a list. The bot's own is in the parameter with this name.
+    pub(crate) fn parse_list(
+        params: &Params,
+        symbol: Option<&'a str>,
+        client_id_name: &str,
+    ) -> Result<Self, Refusal> {
+        let id = params.number("orderListId")?;
+        let name = params.text(client_id_name)?.map(|client_id| Name::List(client_id.to_owned()));
+
+        if id.is_none() && name.is_none() {
+            return Err(Refusal::missing_either(client_id_name, "orderListId"));
+        }
+        Ok(Self { symbol, id, name, is_list: true })
+    }
+
+    /// Whether an order has the id, the symbol and the name, as far as they are set.
+    fn selects(&self, order: &Order) -> bool {
+        self.id.is_none_or(|id| id == order.id)
+            && self.symbol.is_none_or(|symbol| symbol == order.terms.symbol)
+            && self.name.as_ref().is_none_or(|name| order.names().contains(name))
+            && (!self.is_list || is_stop_leg(order))
     }
 }
 
@@ -69,6 +91,15 @@ impl Range {
 
     fn has_start(&self) -> bool {
         self.from_id.is_some() || self.from_ms.is_some()
+    }
+
+    /// Whether a search from new to old has read enough orders. With a start it must get back to that start; without one, it needs a full
+    /// answer of the orders that are rows.
+    fn is_covered(&self, orders: &[Arc<Order>], is_row: impl Fn(&Order) -> bool) -> bool {
+        match self.from_id {
+            Some(from_id) => orders.last().is_some_and(|oldest| oldest.id <= from_id),
+            None => !self.has_start() && orders.iter().filter(|order| is_row(order)).count() >= self.limit,
+        }
     }
 
     fn contains(&self, id: i64, time_ms: i64) -> bool {
@@ -95,17 +126,40 @@ impl Port {
         deadline: Deadline,
     ) -> Result<Value, Refusal> {
         let selector = Selector::parse(params, "orderId", "origClientOrderId")?;
-        let mut order = self.find(&selector, deadline).await?;
+        let group = self.find_or_search(&selector, deadline).await?;
 
-        // The log finds an order by its whole key, whose timestamp is unknown here. So an older order needs a search.
-        if order.is_none() && selector.id.is_none() {
-            let is_found = |orders: &[Arc<Order>]| orders.iter().any(|order| selector.matches(order));
-            let orders = self.search(selector.symbol, None, deadline, is_found).await?;
-            order = orders.into_values().rev().find(|order| selector.matches(order));
-        }
+        let order = group.iter().flat_map(Group::orders).find(|order| selector.selects(order));
+        order.map(|order| json::queried(order)).ok_or_else(Refusal::no_such_order)
+    }
 
-        let order = order.ok_or_else(Refusal::no_such_order)?;
-        Ok(json::queried(&order))
+    /// Answers the query of one list. An id of the bot that was used several times finds its newest list.
+    pub(crate) async fn query_list(
+        self: &Arc<Self>,
+        params: &Params,
+        deadline: Deadline,
+    ) -> Result<Value, Refusal> {
+        let selector = Selector::parse_list(params, None, "origClientOrderId")?;
+        let group = self.find_or_search(&selector, deadline).await?;
+        group.as_ref().and_then(json::list).ok_or_else(Refusal::no_such_list)
+    }
+
+    /// Answers `openOrderList`: the lists of all symbols that have an open leg.
+    pub(crate) fn open_lists(&self) -> Value {
+        let open_legs = self.view.list(None, |order| order.leg.is_some() && !order.stage.is_closed());
+        let ids: BTreeSet<u64> = open_legs.iter().map(|leg| leg.group_id()).collect();
+        ids.into_iter().filter_map(|id| json::list(&self.view.group(id)?)).collect()
+    }
+
+    /// Answers `allOrderList`: the open and closed lists of all symbols in a range.
+    pub(crate) async fn all_lists(&self, params: &Params, deadline: Deadline) -> Result<Value, Refusal> {
+        let range = Range::parse(params, "fromId")?;
+        let is_enough = |orders: &[Arc<Order>]| range.is_covered(orders, is_stop_leg);
+        let orders = self.search(None, Some(&range), deadline, is_enough).await?;
+
+        let stop_legs = orders.values().filter(|order| is_stop_leg(order));
+        let lists = stop_legs.filter_map(|stop| Group::of(stop, |id| orders.get(&id).cloned()));
+        let rows = lists.map(|list| (list.first().id.cast_signed(), list.first().created_ms, list));
+        Ok(range.select(rows).filter_map(|list| json::list(&list)).collect())
     }
 
     /// Answers `openOrders`, for one symbol or for all.
@@ -118,13 +172,8 @@ impl Port {
     pub(crate) async fn all_orders(&self, params: &Params, deadline: Deadline) -> Result<Value, Refusal> {
         let symbol = params.required("symbol")?;
         let range = Range::parse(params, "orderId")?;
-
-        // The search goes from new to old. With a start it must get back to that start; without one, a full list is enough.
-        let is_enough = |orders: &[Arc<Order>]| match range.from_id {
-            Some(from_id) => orders.last().is_some_and(|oldest| oldest.id <= from_id),
-            None => !range.has_start() && orders.len() >= range.limit,
-        };
-        let orders = self.search(symbol, Some(&range), deadline, is_enough).await?;
+        let is_enough = |orders: &[Arc<Order>]| range.is_covered(orders, |_| true);
+        let orders = self.search(Some(symbol), Some(&range), deadline, is_enough).await?;
 
         let rows = orders.values().map(|order| (order.id.cast_signed(), order.created_ms, order));
         Ok(range.select(rows).map(|order| json::queried(order)).collect())
@@ -145,17 +194,38 @@ impl Port {
             .is_some_and(|from_ms| from_ms > self.view.complete_after_ms() + CLOCK_DIFFERENCE_MS_MAX);
         let orders = match params.number("orderId")? {
             Some(id) => {
-                let selector = Selector { symbol, id: Some(id), client_id: None };
+                let selector = Selector { symbol: Some(symbol), id: Some(id), name: None, is_list: false };
                 Vec::from_iter(self.find(&selector, deadline).await?)
             }
             None if is_within_view => self.view.list(Some(symbol), |order| !order.fills.is_empty()),
             // An order can be filled long after its submission, so the range does not narrow the search.
-            None => self.search(symbol, None, deadline, |_| false).await?.into_values().collect(),
+            None => self.search(Some(symbol), None, deadline, |_| false).await?.into_values().collect(),
         };
 
         let fills = orders.iter().flat_map(|order| order.fills.iter().map(move |fill| (order, fill)));
         let rows = fills.map(|(order, fill)| (fill.trade_id, fill.time_ms, (order, fill)));
         Ok(range.select(rows).map(|(order, fill)| json::trade(order, fill)).collect())
+    }
+
+    /// Returns the group of the order that a request names, also if only the log still has it.
+    async fn find_or_search(
+        self: &Arc<Self>,
+        selector: &Selector<'_>,
+        deadline: Deadline,
+    ) -> Result<Option<Group>, Refusal> {
+        let mut order = self.find(selector, deadline).await?;
+
+        // The log finds an order by its whole key, whose timestamp is unknown here. So an older order needs a search.
+        if order.is_none() && selector.id.is_none() {
+            let is_found = |orders: &[Arc<Order>]| orders.iter().any(|order| selector.selects(order));
+            let orders = self.search(selector.symbol, None, deadline, is_found).await?;
+            order = orders.into_values().rev().find(|order| selector.selects(order));
+        }
+        let Some(order) = order else { return Ok(None) };
+
+        // This reads whatever the view lacks of the group, so that a missing leg is never taken for a missing order.
+        self.find_by_id(order.id, deadline).await?;
+        Ok(self.view.group(order.id))
     }
 
     /// Returns the order that a request names. If it has both ids, they must belong to the same order.
@@ -164,11 +234,12 @@ impl Port {
         selector: &Selector<'_>,
         deadline: Deadline,
     ) -> Result<Option<Arc<Order>>, Refusal> {
-        let order = match selector.id {
-            Some(id) => self.find_by_id(id, deadline).await?,
-            None => self.find_by_client_id(selector.client_id.unwrap_or_default(), selector.symbol).await?,
+        let order = match (selector.id, &selector.name) {
+            (Some(id), _) => self.find_by_id(id, deadline).await?,
+            (None, Some(name)) => self.find_by_name(name).await?,
+            (None, None) => None,
         };
-        Ok(order.filter(|order| selector.matches(order)))
+        Ok(order.filter(|order| selector.selects(order)))
     }
 
     /// Returns an order from the view or else from the log, unless it still waits for its authorisation.
@@ -177,37 +248,37 @@ impl Port {
         id: u64,
         deadline: Deadline,
     ) -> Result<Option<Arc<Order>>, Refusal> {
-        if self.view.get(id).is_none() {
-            self.read_order(Which::OrderId(id), deadline).await?;
+        if self.view.group(id).is_none() {
+            self.read_group(Which::OrderId(id), deadline).await?;
         }
         Ok(self.view.get(id).filter(|order| order.stage != Stage::Held))
     }
 
-    /// Returns the newest order in the view with this client order id.
-    async fn find_by_client_id(&self, client_id: &str, symbol: &str) -> Result<Option<Arc<Order>>, Refusal> {
-        let newest = || self.view.newest(client_id, Some(symbol)).map(|entry| entry.order);
+    /// Returns the newest order in the view with this name.
+    async fn find_by_name(&self, name: &Name) -> Result<Option<Arc<Order>>, Refusal> {
+        let newest = || self.view.newest(name);
 
         // An order that is being placed must not be reported as absent, so this waits for its answer. An order that is open already
         // needs no answer to be canceled.
         let is_open = newest().is_some_and(|order| !order.stage.is_closed());
-        if !is_open && let Some(Outcome::Unknown) = self.placements.outcome(client_id).await {
+        if !is_open && let Some(Outcome::Unknown) = self.placements.outcome(name).await {
             return Err(Refusal::unknown("it is not known yet whether the cluster has this order"));
         }
         Ok(newest())
     }
 
-    /// Returns orders of a symbol by id: all that are visible in the view, and closed ones from the log.
+    /// Returns orders of one symbol or of all, by id: all that are visible in the view, and closed ones from the log.
     ///
     /// The log is read from new to old, within the times of `submitted`, until the orders from it satisfy `is_enough`.
     async fn search(
         &self,
-        symbol: &str,
+        symbol: Option<&str>,
         submitted: Option<&Range>,
         deadline: Deadline,
         is_enough: impl Fn(&[Arc<Order>]) -> bool,
     ) -> Result<BTreeMap<u64, Arc<Order>>, Refusal> {
         let mut request = ListOrdersRequest {
-            symbol: symbol.to_owned(),
+            symbol: symbol.unwrap_or_default().to_owned(),
             statuses: CLOSED.map(Into::into).into(),
             ..self.own_orders()
         };
@@ -237,7 +308,11 @@ impl Port {
         }
 
         // The view's version of an order replaces the log's, so that no list is ahead of the user data stream.
-        let orders = closed.into_iter().chain(self.view.list(Some(symbol), |_| true));
+        let orders = closed.into_iter().chain(self.view.list(symbol, |_| true));
         Ok(orders.map(|order| (order.id, order)).collect())
     }
+}
+
+fn is_stop_leg(order: &Order) -> bool {
+    order.leg.as_ref().is_some_and(|leg| leg.list_id == order.id)
 }

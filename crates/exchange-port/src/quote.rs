@@ -1,34 +1,73 @@
 //! Market orders by quote quantity, which name the amount to spend or to receive ("BTC for 100 USDT") instead of a quantity.
 //!
-//! The log knows only quantities, and every limit must apply, so the port converts such an order before it submits it.
+//! A buy goes to the exchange as it is, so that the minimum notional and the whole balance work. The desk counts it with a quantity that
+//! is a little too great. A sale, a buy that this makes fail, and any such order below feature level 6 are *converted* to a quantity.
 
 use rust_decimal::Decimal;
+use tenure_client::v1::{self, Side};
 use tokio::time::timeout_at;
 
 use crate::Port;
 use crate::cluster::{Deadline, desk};
 use crate::order::decimal;
-use crate::place::Placement;
+use crate::params::PLACES;
+use crate::placement::Placement;
 use crate::refusal::Refusal;
-use crate::terms::Terms;
 
 impl Port {
-    /// Returns the quantity that an amount of the quote asset is worth at the best price of the book, rounded down to the symbol's step.
-    pub(crate) async fn quantity_for(
+    /// Completes an order that names an amount of the quote asset: with that amount and an estimate, or with a converted quantity.
+    pub(crate) async fn by_amount(
         &self,
+        order: v1::NewOrder,
         amount: Decimal,
-        placement: &Placement,
-    ) -> Result<Decimal, Refusal> {
-        let Placement { terms: Terms { symbol, side, .. }, deadline, .. } = placement;
-        let step = self.quantity_step(symbol, *deadline).await?;
+        deadline: Deadline,
+    ) -> Result<v1::NewOrder, Refusal> {
+        if order.side() == Side::Sell || !self.takes_order_options(deadline).await? {
+            return self.converted(order, amount, deadline).await;
+        }
 
-        let best_price = timeout_at(deadline.retry_deadline, self.exchange.best_price(symbol, *side)).await;
-        let Ok(Some(price)) = best_price else {
-            return Err(Refusal::temporary(
-                "NO_PRICE",
-                "quoteOrderQty needs the book's price, and there is none",
-            ));
+        // The log has prices only of some symbols, so it gets an estimate. That is never zero, which would mean none.
+        let price = self.best_price(&order, deadline).await?;
+        let Some(estimate) = amount.checked_div(price) else { return Err(Refusal::filter("LOT_SIZE")) };
+        let estimate = estimate.trunc_with_scale(PLACES).max(Decimal::new(1, PLACES));
+
+        Ok(v1::NewOrder {
+            quantity: estimate.normalize().to_string(),
+            quote_quantity: Some(amount.to_string()),
+            ..order
+        })
+    }
+
+    /// Returns a refused buy by amount as a converted order, if the desk's check passes that. Otherwise the refusal stands.
+    pub(crate) async fn converted_if_passing(
+        &self,
+        order: v1::NewOrder,
+        placement: &Placement,
+        refusal: Refusal,
+    ) -> Result<v1::NewOrder, Refusal> {
+        let amount = match &order.quote_quantity {
+            Some(amount) if !refusal.is_temporary() => decimal(amount),
+            _ => return Err(refusal),
         };
+
+        // The check comes first, so that the log does not record a second denial.
+        let checked = async {
+            let converted = self.converted(order, amount, placement.deadline).await?;
+            self.check(&converted, placement.deadline).await?;
+            Ok(converted)
+        };
+        checked.await.map_err(|second: Refusal| if second.is_temporary() { second } else { refusal })
+    }
+
+    /// Gives an order the quantity that an amount is worth at the best price of the book, rounded down to the symbol's step.
+    async fn converted(
+        &self,
+        order: v1::NewOrder,
+        amount: Decimal,
+        deadline: Deadline,
+    ) -> Result<v1::NewOrder, Refusal> {
+        let step = self.quantity_step(&order.symbol, deadline).await?;
+        let price = self.best_price(&order, deadline).await?;
 
         let Some(steps) = amount.checked_div(price.saturating_mul(step)) else {
             return Err(Refusal::filter("LOT_SIZE"));
@@ -39,7 +78,18 @@ impl Port {
         if quantity.is_zero() {
             return Err(Refusal::filter("NOTIONAL"));
         }
-        Ok(quantity.normalize())
+        Ok(v1::NewOrder { quantity: quantity.normalize().to_string(), quote_quantity: None, ..order })
+    }
+
+    async fn best_price(&self, order: &v1::NewOrder, deadline: Deadline) -> Result<Decimal, Refusal> {
+        let read = self.exchange.best_price(&order.symbol, order.side());
+        if let Ok(Some(price)) = timeout_at(deadline.retry_deadline, read).await {
+            return Ok(price);
+        }
+
+        // An unknown symbol has no price either, and a retry would not help.
+        self.quantity_step(&order.symbol, deadline).await?;
+        Err(Refusal::temporary("NO_PRICE", "quoteOrderQty needs the book's price, and there is none"))
     }
 
     /// Returns the increment of a symbol's quantities, from the cluster's present configuration.

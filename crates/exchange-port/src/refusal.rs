@@ -7,6 +7,7 @@ use std::fmt::Display;
 use std::time::Duration;
 
 use serde_json::{Value, json};
+use tenure_client::v1::Denial;
 use tenure_client::{Error, Reason};
 
 use crate::limits::{QUOTED_CHARS_MAX, REQUEST_BYTES_MAX};
@@ -20,6 +21,7 @@ pub(crate) const UNSUPPORTED: i64 = -1020;
 /// Bots take this code and the next to mean that the order is gone.
 pub(crate) const CANCEL_REJECTED: i64 = -2011;
 const NO_SUCH_ORDER: i64 = -2013;
+const NO_SUCH_LIST: i64 = -2018;
 
 /// Reasons that pass without a change of the order or of the desk's limits.
 const TEMPORARY_REASONS: [Reason; 6] = [
@@ -31,14 +33,12 @@ const TEMPORARY_REASONS: [Reason; 6] = [
     Reason::OrderState,
 ];
 
-/// Limits that pass by waiting.
-const TEMPORARY_LIMITS: [&str; 2] = ["message_rate", "duplicate_window_ms"];
+/// Limits that pass by waiting, each with the beginning of its message at a node of 0.3.0.
+const TEMPORARY_LIMITS: [(&str, &str); 2] =
+    [("message_rate", "rate limit: message_rate of "), ("duplicate_window_ms", "duplicate order: ")];
 
 /// The exchange's codes for too many requests, too many orders, an overload and maintenance.
 const EXCHANGE_BUSY: [i64; 4] = [-1003, -1015, -1008, -1016];
-
-/// The cluster's reasons against an order, each with its code and its message.
-pub(crate) type Reasons = Vec<(String, String)>;
 
 /// An error in answer to a request of the bot.
 #[derive(Clone, Debug, PartialEq)]
@@ -72,7 +72,11 @@ impl Refusal {
 
     /// Whether the answer is part of ordinary trading, and not worth a line in the log.
     pub(crate) fn is_routine(&self) -> bool {
-        matches!(self.code, CANCEL_REJECTED | NO_SUCH_ORDER)
+        matches!(self.code, CANCEL_REJECTED | NO_SUCH_ORDER | NO_SUCH_LIST)
+    }
+
+    pub(crate) fn is_temporary(&self) -> bool {
+        self.code == TEMPORARY
     }
 
     /// Returns an error after which the same request can succeed later.
@@ -140,25 +144,32 @@ impl Refusal {
         Self::new(CANCEL_REJECTED, "Unknown order sent.")
     }
 
+    /// Returns the answer to a cancel of a list that is closed, or does not exist.
+    pub(crate) fn list_not_open() -> Self {
+        Self::new(CANCEL_REJECTED, "Unknown order list sent.")
+    }
+
     /// Returns the answer to a query of an order that does not exist.
     pub(crate) fn no_such_order() -> Self {
         Self::new(NO_SUCH_ORDER, "Order does not exist.")
     }
 
+    pub(crate) fn no_such_list() -> Self {
+        Self::new(NO_SUCH_LIST, "Order list does not exist.")
+    }
+
     /// Translates the cluster's reasons against an order or a cancel. The refusal is temporary only if all of them are.
-    pub(crate) fn of_reasons(reasons: &Reasons) -> Self {
-        let texts: Vec<String> = reasons.iter().map(|(code, message)| format!("{code}: {message}")).collect();
+    pub(crate) fn of_denials(denials: &[Denial]) -> Self {
+        let texts: Vec<String> =
+            denials.iter().map(|denial| format!("{}: {}", denial.reason, denial.message)).collect();
         let text = texts.join("; ");
 
         // Libraries compare Binance's own messages, so the cluster's text then goes only to the log.
-        if let Some((code, message)) = reasons.first()
-            && let Some(invalid) = as_at_binance(code, message)
-        {
+        if let Some(invalid) = denials.first().and_then(as_at_binance) {
             return Self { cause: Some(text), ..invalid };
         }
 
-        let are_all_temporary = reasons.iter().all(|(code, message)| is_temporary(code, message));
-        let code = if are_all_temporary { TEMPORARY } else { PERMANENT };
+        let code = if denials.iter().all(is_temporary) { TEMPORARY } else { PERMANENT };
         Self::new(code, format!("tenure: {text}"))
     }
 
@@ -178,9 +189,9 @@ impl Refusal {
 /// Translates the error of a read, or of a write that was certainly not executed. A write with an unknown outcome must not get here.
 impl From<Error> for Refusal {
     fn from(error: Error) -> Self {
-        let reasons = error.reasons();
-        if !reasons.is_empty() {
-            return Self::of_reasons(&reasons);
+        let denials = error.denials();
+        if !denials.is_empty() {
+            return Self::of_denials(&denials);
         }
 
         match (&error, error.reason()) {
@@ -194,24 +205,32 @@ impl From<Error> for Refusal {
 }
 
 /// Whether a reason of the cluster passes without a change of the order or of the desk's limits.
-fn is_temporary(code: &str, message: &str) -> bool {
-    if TEMPORARY_REASONS.iter().any(|reason| reason.name() == code) {
-        return true;
+fn is_temporary(denial: &Denial) -> bool {
+    if denial.reason != Reason::Limit.name() {
+        return TEMPORARY_REASONS.iter().any(|reason| reason.name() == denial.reason);
     }
 
-    // All limits share one code. Only the message names the limit.
-    code == Reason::Limit.name() && TEMPORARY_LIMITS.iter().any(|limit| message.contains(limit))
+    // All limits share one code. A node of 0.3.0 names the limit only in its message.
+    TEMPORARY_LIMITS.iter().any(|(limit, old_message)| match denial.limit.as_str() {
+        "" => denial.message.starts_with(old_message),
+        named => named == *limit,
+    })
 }
 
-/// Returns the error that Binance has for an order that breaks a rule of its symbol. The cluster's message begins with the field.
-fn as_at_binance(code: &str, message: &str) -> Option<Refusal> {
-    let field = message.split([' ', ':']).next()?;
-    match (code, field) {
-        ("UNKNOWN_NAME", _) if message.starts_with("unknown symbol") => Some(Refusal::bad_symbol()),
-        ("INVALID_ORDER" | "INVALID", "symbol") => Some(Refusal::bad_symbol()),
+/// Returns the error that Binance has for an order that breaks a rule of its symbol.
+fn as_at_binance(denial: &Denial) -> Option<Refusal> {
+    // A node of 0.3.0 names the field only at the beginning of its message.
+    let field = match denial.field.as_str() {
+        "" => denial.message.trim_start_matches("unknown ").split([' ', ':']).next()?,
+        named => named,
+    };
+
+    match (denial.reason.as_str(), field) {
+        ("UNKNOWN_NAME" | "INVALID_ORDER" | "INVALID", "symbol") => Some(Refusal::bad_symbol()),
         ("INVALID_ORDER", "price" | "stop_price") => Some(Refusal::filter("PRICE_FILTER")),
         ("INVALID_ORDER", "quantity") => Some(Refusal::filter("LOT_SIZE")),
         ("INVALID_ORDER", "notional") => Some(Refusal::filter("NOTIONAL")),
+        ("INVALID_ORDER", "trailing_delta_bps") => Some(Refusal::filter("TRAILING_DELTA")),
         _ => None,
     }
 }
@@ -233,9 +252,33 @@ pub(crate) fn shortened(text: &str) -> &str {
 mod tests {
     use super::*;
 
+    /// Returns the code for the reasons of a node of 0.3.0, which have only a code and a message.
     fn code(reasons: &[(&str, &str)]) -> i64 {
-        Refusal::of_reasons(&reasons.iter().map(|(code, text)| ((*code).into(), (*text).into())).collect())
-            .code
+        let denials: Vec<Denial> = reasons.iter().map(|(reason, message)| denial(reason, message)).collect();
+        Refusal::of_denials(&denials).code
+    }
+
+    fn denial(reason: &str, message: &str) -> Denial {
+        Denial { reason: reason.into(), message: message.into(), ..Denial::default() }
+    }
+
+    #[test]
+    fn named_limit_decides_whatever_the_message() {
+        let code = |limit: &str, message| {
+            Refusal::of_denials(&[Denial { limit: limit.into(), ..denial("LIMIT", message) }]).code
+        };
+        assert_eq!(code("message_rate", "reworded"), TEMPORARY);
+        assert_eq!(code("duplicate_window_ms", "reworded"), TEMPORARY);
+        assert_eq!(code("notional_max", "rate limit: message_rate of account is 2"), PERMANENT);
+        assert_eq!(code("", "duplicate order: an identical one was authorised"), TEMPORARY);
+        assert_eq!(code("", "notional_max of account exceeded; see message_rate"), PERMANENT);
+    }
+
+    #[test]
+    fn named_field_decides_whatever_the_message() {
+        let off_tick = Denial { field: "price".into(), ..denial("INVALID_ORDER", "quantity reworded") };
+        assert_eq!(Refusal::of_denials(&[off_tick]).msg, "Filter failure: PRICE_FILTER");
+        assert_eq!(code(&[("UNKNOWN_NAME", "unknown symbol: it is not in the desk")]), -1121);
     }
 
     #[test]

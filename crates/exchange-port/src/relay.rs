@@ -15,6 +15,7 @@ use crate::refusal::Refusal;
 use crate::{Port, json};
 
 pub(crate) const ACCOUNT: &str = "/api/v3/account";
+pub(crate) const COMMISSION: &str = "/api/v3/account/commission";
 
 impl Port {
     /// Returns the exchange's answer to a signed read. Waits for a leader, and for room in the strategy's share of the rate limit.

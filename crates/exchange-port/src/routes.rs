@@ -11,30 +11,39 @@ use crate::cluster::Deadline;
 use crate::json::{self, Detail};
 use crate::key::Proof;
 use crate::params::Params;
-use crate::place::{Outcome, Placement};
+use crate::place::Outcome;
+use crate::placement::{Kind, Placement};
 use crate::refusal::{Refusal, quoted, shortened};
-use crate::relay::ACCOUNT;
+use crate::relay::{ACCOUNT, COMMISSION};
 use crate::wallet::{self, ACCOUNT_STATUS, KEY_PERMISSIONS, SYSTEM_STATUS, TRADING_STATUS, USER_ASSETS};
-use crate::{Port, now_ms};
+use crate::{Port, now_ms, oco, terms};
 
 use self::Handling::{
-    AllOrders, Cancel, CancelAll, KeyPermissions, ListenKey, OpenOrders, Place, Public, Query, Relay,
-    RelayUnsigned, Replace, Rules, Time, Trades, UserAssets,
+    AllLists, AllOrders, Cancel, CancelAll, CancelList, KeyPermissions, ListenKey, OpenLists, OpenOrders,
+    Place, PlaceList, PlaceOlderList, Public, Query, QueryList, Relay, RelayUnsigned, Replace, Rules, Test,
+    Time, Trades, UserAssets,
 };
 
 /// Each route: HTTP method, path, method of the WebSocket API, handling, and parameters. Public routes take any parameter.
 #[rustfmt::skip]
 const ROUTES: &[Route] = &[
-    Route("POST", "/api/v3/order", "order.place", Place, &[ORDER]),
-    Route("POST", "/api/v3/order/cancelReplace", "order.cancelReplace", Replace, &[ORDER, REPLACED]),
+    Route("POST", "/api/v3/order", "order.place", Place, &[ORDER, SINGLE]),
+    Route("POST", "/api/v3/order/test", "order.test", Test, &[ORDER, SINGLE, &["computeCommissionRates"]]),
+    Route("POST", "/api/v3/order/cancelReplace", "order.cancelReplace", Replace, &[ORDER, SINGLE, REPLACED]),
     Route("DELETE", "/api/v3/order", "order.cancel", Cancel, &[SYMBOL, IDS, &["newClientOrderId"]]),
     Route("DELETE", "/api/v3/openOrders", "openOrders.cancelAll", CancelAll, &[SYMBOL]),
     Route("GET", "/api/v3/order", "order.status", Query, &[SYMBOL, IDS]),
     Route("GET", "/api/v3/openOrders", "openOrders.status", OpenOrders, &[SYMBOL]),
     Route("GET", "/api/v3/allOrders", "allOrders", AllOrders, &[SYMBOL, ROWS]),
     Route("GET", "/api/v3/myTrades", "myTrades", Trades, &[SYMBOL, ROWS, &["fromId"]]),
+    Route("POST", "/api/v3/orderList/oco", "orderList.place.oco", PlaceList, &[LIST, &["aboveType", "belowType"], ABOVE, BELOW]),
+    Route("POST", "/api/v3/order/oco", "orderList.place", PlaceOlderList, &[LIST, OLDER_LIMIT, OLDER_STOP]),
+    Route("DELETE", "/api/v3/orderList", "orderList.cancel", CancelList, &[SYMBOL, &["orderListId", "listClientOrderId", "newClientOrderId"]]),
+    Route("GET", "/api/v3/orderList", "orderList.status", QueryList, &[&["orderListId", "origClientOrderId"]]),
+    Route("GET", "/api/v3/openOrderList", "openOrderLists.status", OpenLists, &[]),
+    Route("GET", "/api/v3/allOrderList", "allOrderLists", AllLists, &[&["fromId", "startTime", "endTime", "limit"]]),
     Route("GET", ACCOUNT, "account.status", Relay, &[&["omitZeroBalances"]]),
-    Route("GET", "/api/v3/account/commission", "account.commission", Relay, &[SYMBOL]),
+    Route("GET", COMMISSION, "account.commission", Relay, &[SYMBOL]),
     Route("GET", "/api/v3/rateLimit/order", "account.rateLimits.orders", Relay, &[]),
     Route("GET", "/sapi/v1/asset/tradeFee", "", Relay, &[SYMBOL]),
     Route("GET", "/sapi/v1/capital/config/getall", "", Relay, &[]),
@@ -76,18 +85,15 @@ const IDS: Names = &["orderId", "origClientOrderId"];
 const ROWS: Names = &["orderId", "startTime", "endTime", "limit"];
 const REPLACED: Names =
     &["cancelReplaceMode", "cancelOrderId", "cancelOrigClientOrderId", "cancelNewClientOrderId"];
-const ORDER: Names = &[
-    "symbol",
-    "side",
-    "type",
-    "timeInForce",
-    "quantity",
-    "quoteOrderQty",
-    "price",
-    "stopPrice",
-    "newClientOrderId",
-    "newOrderRespType",
-];
+const ORDER: Names =
+    &["symbol", "side", "type", "quantity", "quoteOrderQty", "selfTradePreventionMode", "newOrderRespType"];
+const LIST: Names =
+    &["symbol", "side", "quantity", "listClientOrderId", "selfTradePreventionMode", "newOrderRespType"];
+const SINGLE: Names = &terms::SINGLE.names();
+const ABOVE: Names = &oco::ABOVE.names();
+const BELOW: Names = &oco::BELOW.names();
+const OLDER_LIMIT: Names = &oco::OLDER_LIMIT.names();
+const OLDER_STOP: Names = &oco::OLDER_STOP.names();
 
 /// The parameters that concern only the hop from the bot to the port. Every route takes them, and none is forwarded.
 const OF_TRANSPORT: Names = &["apiKey", "signature", "timestamp", "recvWindow", "returnRateLimits"];
@@ -98,6 +104,7 @@ pub(crate) struct Route(&'static str, &'static str, &'static str, Handling, &'st
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Handling {
     Place,
+    Test,
     Replace,
     Cancel,
     CancelAll,
@@ -105,6 +112,12 @@ enum Handling {
     OpenOrders,
     AllOrders,
     Trades,
+    PlaceList,
+    PlaceOlderList,
+    CancelList,
+    QueryList,
+    OpenLists,
+    AllLists,
     /// The leader signs the request.
     Relay,
     /// The same, but the bot needs only its API key, as at Binance.
@@ -167,7 +180,7 @@ impl Route {
 /// Refuses a parameter that is neither listed nor one of the transport.
 pub(crate) fn check_names(params: &Params, listed: &[Names]) -> Result<(), Refusal> {
     for (name, _) in own_parameters(params) {
-        if !listed.iter().any(|names| names.contains(&name)) {
+        if name == terms::NO_FIELD || !listed.iter().any(|names| names.contains(&name)) {
             return Err(Refusal::unsupported(format_args!(
                 "the exchange port does not take the parameter {}",
                 quoted(name)
@@ -206,7 +219,8 @@ impl Port {
         }
 
         Ok(match handling {
-            Place => self.place_order(params, deadline).await?,
+            Place => self.answer_placement(Placement::parse(params, deadline)?, params).await?,
+            Test => self.test_order(params, deadline).await?,
             Replace => self.replace(params, deadline).await?,
             Cancel => self.cancel(params, deadline).await?.into(),
             CancelAll => self.cancel_all(params, deadline).await?.into(),
@@ -214,6 +228,12 @@ impl Port {
             OpenOrders => self.open_orders(params)?.into(),
             AllOrders => self.all_orders(params, deadline).await?.into(),
             Trades => self.trades(params, deadline).await?.into(),
+            PlaceList => self.answer_placement(oco::parse(params, deadline)?, params).await?,
+            PlaceOlderList => self.answer_placement(oco::parse_older(params, deadline)?, params).await?,
+            CancelList => self.cancel_list(params, deadline).await?.into(),
+            QueryList => self.query_list(params, deadline).await?.into(),
+            OpenLists => self.open_lists().into(),
+            AllLists => self.all_lists(params, deadline).await?.into(),
             Relay | RelayUnsigned => {
                 wallet::or_empty(path, self.relay(path, relayed(params), deadline).await?)
             }
@@ -245,12 +265,19 @@ impl Port {
         Ok(Deadline::from_now())
     }
 
-    async fn place_order(self: &Arc<Self>, params: &Params, deadline: Deadline) -> Result<Reply, Refusal> {
-        let placement = Placement::parse(params, deadline)?;
-        let detail = Detail::parse(params, placement.terms.kind)?;
+    async fn answer_placement(
+        self: &Arc<Self>,
+        placement: Placement,
+        params: &Params,
+    ) -> Result<Reply, Refusal> {
+        let default_detail = match placement.kind {
+            Kind::List { .. } => Detail::Full,
+            Kind::Order | Kind::Replacement(_) => Detail::of_type(placement.order.terms.kind),
+        };
+        let detail = Detail::parse(params, default_detail)?;
 
         match self.place(placement).await {
-            Outcome::Accepted(order) => Ok(json::placed(&order, detail).into()),
+            Outcome::Accepted(group) => Ok(json::placed(&group, detail).into()),
             Outcome::Refused(refusal) | Outcome::Failed(refusal) => Err(refusal),
             Outcome::Unknown => Ok(Reply::Nothing),
         }
@@ -273,6 +300,8 @@ mod tests {
     fn manual_lists_every_route() {
         let manual = include_str!("../../../docs/exchange-port.md");
         for Route(_, path, method, _, parameters) in ROUTES {
+            // For the many parameters of lists it refers to Binance.
+            let parameters = if path.contains("List") || path.ends_with("/oco") { &[] } else { *parameters };
             let names = [&path.trim_start_matches("/api/v3/"), method];
             for name in
                 names.into_iter().chain(parameters.iter().copied().flatten()).filter(|name| !name.is_empty())

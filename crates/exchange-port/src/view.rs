@@ -1,10 +1,10 @@
 //! The view: the strategy's orders in memory, all open ones and those that were closed last. It is a cache of the log.
 //!
-//! A *version* is an order as of one sequence number. A watch of the cluster can merge changes, so the view compares each version
-//! with the one before, and publishes the difference as Binance would: `NEW`, each fill, then the final status.
+//! A *version* is an order as of one sequence number. The view notes the version that the bot's events have reached, and publishes the
+//! difference to the newest one.
 //!
 //! An order is *visible* to the bot from its `NEW` on. Until then it has no events and is in no list of the view, because the bot may
-//! still get an error for it.
+//! still get an error for it. The legs of a list become visible together, and have no events while one of them is missing here.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet, VecDeque};
 use std::sync::Arc;
@@ -12,11 +12,12 @@ use std::sync::Arc;
 use parking_lot::Mutex;
 use tokio::sync::watch;
 
+use crate::changes;
 use crate::events::Events;
-use crate::json::{Execution, report};
-use crate::key::random_order_id;
+use crate::group::Group;
 use crate::limits::CLOSED_KEPT_MAX;
-use crate::order::{Executed, Order, Stage};
+use crate::name::Name;
+use crate::order::{Order, Stage};
 use crate::terms::Terms;
 
 #[derive(Default)]
@@ -30,8 +31,10 @@ pub(crate) struct View {
 #[derive(Default)]
 struct Orders {
     by_id: BTreeMap<u64, Entry>,
-    /// Pairs of client order id and order id. A bot may use its id again after the order has closed.
-    by_client_id: BTreeSet<(String, u64)>,
+    /// Pairs of name and order id. A bot may use a name again after the order has closed.
+    by_name: BTreeSet<(Name, u64)>,
+    /// The keys of the orders that do not become visible by themselves, because their placements choose the moment.
+    deferred: HashSet<String>,
     /// The ids of the closed orders, in the order of their closing.
     closed: VecDeque<u64>,
     /// An order up to this id that is not here was placed before the port started, or was evicted: it is not new to the bot. `None`
@@ -42,16 +45,16 @@ struct Orders {
 }
 
 /// The newest version of an order, and what only this port knows about it.
-#[derive(Clone)]
-pub(crate) struct Entry {
-    pub(crate) order: Arc<Order>,
-    pub(crate) is_visible: bool,
+struct Entry {
+    order: Arc<Order>,
+    /// The version that the bot's events have reached. `None` while the order is not visible.
+    shown: Option<Arc<Order>>,
     /// The terms of the request, which differ for a market order by quote quantity.
-    pub(crate) requested: Terms,
+    requested: Terms,
     /// Whether the order came through this port, and its answer has not reached the bot.
-    pub(crate) is_undelivered: bool,
+    is_undelivered: bool,
     /// The bot's id of its cancel.
-    pub(crate) cancel_id: Option<String>,
+    cancel_id: Option<String>,
 }
 
 impl View {
@@ -65,109 +68,137 @@ impl View {
     /// Stores a version of an order and publishes its changes, unless that version or a newer one is known.
     pub(crate) fn apply(&self, order: Order) {
         let mut orders = self.orders.lock();
-        let id = order.id;
         let order = Arc::new(order);
-        let is_past = orders.past_id.is_none_or(|past_id| id <= past_id);
 
-        let previous = match orders.by_id.get_mut(&id) {
+        let previous = match orders.by_id.get_mut(&order.id) {
             Some(entry) if entry.order.serial >= order.serial => return,
             Some(entry) => Some(std::mem::replace(&mut entry.order, order.clone())),
             None => {
-                // An earlier holder's port may have shown an order with an unknown outcome as `NEW`, so that one is visible too.
-                let was_shown =
-                    is_past && !matches!(order.stage, Stage::Held | Stage::Denied | Stage::Rejected);
-                orders.insert(Entry {
-                    order: order.clone(),
-                    is_visible: was_shown,
-                    requested: order.terms.clone(),
-                    is_undelivered: false,
-                    cancel_id: None,
-                });
+                orders.insert(order.clone());
                 None
             }
         };
-
-        // Loading an order of the past is no change, and has no events.
-        if previous.is_some() || !is_past {
-            let entry = orders.by_id.get_mut(&id).expect("it was just stored");
-            self.publish_changes(entry, previous.as_deref());
-        }
+        self.publish_if_placed(&mut orders, order.id);
 
         let was_closed = previous.is_some_and(|previous| previous.stage.is_closed());
         if order.stage.is_closed() && !was_closed {
-            orders.closed.push_back(id);
+            orders.closed.push_back(order.id);
             orders.evict();
         }
 
         self.changed.send_replace(());
     }
 
-    /// Publishes the events that lead from the previous version of an order to the one in its entry.
-    fn publish_changes(&self, entry: &mut Entry, previous: Option<&Order>) {
-        let order = entry.order.clone();
-        if order.stage.is_placed() {
-            self.reveal(entry);
-        }
-        if !entry.is_visible || !self.events.are_wanted() {
-            return;
-        }
+    /// Publishes the changes of an order's group if it is visible, or if the exchange has shown it and it is not deferred.
+    fn publish_if_placed(&self, orders: &mut Orders, id: u64) {
+        let Some(group) = orders.group(id) else { return };
+        let is_placed = group.orders().iter().any(|order| order.stage.is_placed());
+        let is_deferred = orders.deferred.contains(&group.first().key);
 
-        let was_closed = previous.is_some_and(|previous| previous.stage.is_closed());
-        let previous_fills = previous.iter().flat_map(|previous| &previous.fills);
-        let known_trades: HashSet<i64> = previous_fills.map(|fill| fill.trade_id).collect();
-        let mut executed = previous.map(Order::executed).unwrap_or_default();
-
-        let mut new_fills =
-            order.fills.iter().filter(|fill| !known_trades.contains(&fill.trade_id)).peekable();
-        while let Some(fill) = new_fills.next() {
-            executed = executed.plus(fill);
-
-            // A late fill must not reopen an order that the bot has seen closed.
-            let completes_order = order.stage == Stage::Filled && new_fills.peek().is_none();
-            let status = if completes_order || was_closed { order.status() } else { "PARTIALLY_FILLED" };
-            self.events.publish(|| report(&order, &Execution::Trade(fill, status), executed));
-        }
-
-        // A filled order ends with its last fill. Any other end is an event of its own.
-        if order.stage.is_closed() && order.stage != Stage::Filled && !was_closed {
-            let cancel_id = match order.stage {
-                Stage::Canceled => Some(entry.cancel_id.clone().unwrap_or_else(random_order_id)),
-                _ => None,
-            };
-            let end = Execution::End { cancel_id: cancel_id.as_deref() };
-            self.events.publish(|| report(&order, &end, executed));
+        if orders.is_visible(&group) || (is_placed && !is_deferred) {
+            self.publish(orders, &group);
         }
     }
 
-    /// Makes an order visible, with the event `NEW`, unless it is visible already.
-    pub(crate) fn reveal(&self, entry: &mut Entry) {
-        if !entry.is_visible {
-            entry.is_visible = true;
-            self.events.publish(|| report(&entry.order, &Execution::New, Executed::default()));
+    /// Makes a group visible, and publishes the events that the bot lacks of it.
+    fn publish(&self, orders: &mut Orders, group: &Group) {
+        let mut shown = Vec::new();
+        orders.update(group, |entry| shown.push(entry.shown.replace(entry.order.clone())));
+
+        if self.events.are_wanted() {
+            let cancel_id = orders.by_id[&group.first().id].cancel_id.as_deref();
+            for event in changes::events(group, &shown, cancel_id) {
+                self.events.publish(|| event);
+            }
         }
     }
 
-    /// Calls `change` with the entry of an order, visible or not. The view is locked during the call.
-    pub(crate) fn update<T>(&self, id: u64, change: impl FnOnce(&mut Entry) -> T) -> Option<T> {
-        self.orders.lock().by_id.get_mut(&id).map(change)
+    /// Keeps the order with this key invisible until [`Self::reveal`] or [`Self::end_deferral`].
+    pub(crate) fn defer(&self, key: &str) {
+        self.orders.lock().deferred.insert(key.to_owned());
+    }
+
+    /// Lets the order with this key become visible by itself again, at once if the exchange has shown it.
+    pub(crate) fn end_deferral(&self, name: &Name, key: &str) {
+        let mut orders = self.orders.lock();
+        if orders.deferred.remove(key)
+            && let Some(order) = orders.by_key(name, key)
+        {
+            self.publish_if_placed(&mut orders, order.id);
+        }
+    }
+
+    /// Makes the group of an order visible if it is at the exchange, or may be. Returns it if it is visible.
+    ///
+    /// Until [`Self::note_delivered`] its names then stay in use: a request that repeats `requested` gets this group, not a second one.
+    pub(crate) fn reveal(&self, id: u64, requested: Vec<Terms>) -> Option<Group> {
+        let mut orders = self.orders.lock();
+        let group = orders.group(id)?;
+        let stage = group.first().stage;
+        if !orders.is_visible(&group) && stage != Stage::Sent && !stage.is_placed() {
+            return None;
+        }
+        self.publish(&mut orders, &group);
+
+        let mut requested = requested.into_iter();
+        orders.update(&group, |entry| {
+            entry.requested = requested.next().expect("a request has terms for each order");
+            entry.is_undelivered = true;
+        });
+        Some(group)
+    }
+
+    /// Notes that the bot has the answer to the placement of a group.
+    pub(crate) fn note_delivered(&self, group: &Group) {
+        self.orders.lock().update(group, |entry| entry.is_undelivered = false);
+    }
+
+    /// Notes the bot's id of the cancel of an order's group, for the events.
+    pub(crate) fn note_cancel(&self, id: u64, cancel_id: &str) {
+        let mut orders = self.orders.lock();
+        if let Some(group) = orders.group(id) {
+            orders.update(&group, |entry| entry.cancel_id = Some(cancel_id.to_owned()));
+        }
     }
 
     /// Returns an order, visible or not.
     pub(crate) fn get(&self, id: u64) -> Option<Arc<Order>> {
-        self.update(id, |entry| entry.order.clone())
+        self.orders.lock().get(id)
     }
 
-    /// Returns the newest visible order with this id of the bot, in one symbol or in any.
-    pub(crate) fn newest(&self, client_id: &str, symbol: Option<&str>) -> Option<Entry> {
-        let orders = self.orders.lock();
-        orders.with_client_id(client_id).find(|entry| entry.is_shown_in(symbol)).cloned()
+    /// Returns the group of an order, visible or not, if all of it is here.
+    pub(crate) fn group(&self, id: u64) -> Option<Group> {
+        self.orders.lock().group(id)
     }
 
-    /// Returns the order with this key, visible or not.
-    pub(crate) fn by_key(&self, client_id: &str, key: &str) -> Option<Arc<Order>> {
+    /// Returns the newest visible order with a name.
+    pub(crate) fn newest(&self, name: &Name) -> Option<Arc<Order>> {
+        Some(self.orders.lock().newest(name)?.order.clone())
+    }
+
+    /// Returns the group that uses a name, with the terms that were requested for it. An order or a list uses its name while it is open,
+    /// and while the bot lacks its answer.
+    pub(crate) fn user_of(&self, name: &Name) -> Option<(Group, Vec<Terms>)> {
         let orders = self.orders.lock();
-        let entry = orders.with_client_id(client_id).find(|entry| entry.order.key == key)?;
-        Some(entry.order.clone())
+        let entry = orders.newest(name)?;
+        let group = orders.group(entry.order.id)?;
+
+        let is_closed = match name {
+            Name::Order { .. } => entry.order.stage.is_closed(),
+            Name::List(_) => group.is_closed(),
+        };
+        if is_closed && !entry.is_undelivered {
+            return None;
+        }
+
+        let requested =
+            group.orders().iter().map(|order| orders.by_id[&order.id].requested.clone()).collect();
+        Some((group, requested))
+    }
+
+    /// Returns the newest order with this name and key, visible or not.
+    pub(crate) fn by_key(&self, name: &Name, key: &str) -> Option<Arc<Order>> {
+        self.orders.lock().by_key(name, key)
     }
 
     /// Returns the visible orders of one symbol or of all, by ascending id.
@@ -178,15 +209,22 @@ impl View {
         wanted.map(|entry| entry.order.clone()).collect()
     }
 
-    /// Returns the ids of the authorised orders of a symbol that are not closed, visible or not.
-    pub(crate) fn open_ids(&self, symbol: &str) -> Vec<u64> {
-        let mut ids = Vec::new();
+    /// Returns the ids of the authorised orders of a symbol that are not closed, visible or not, group by group.
+    pub(crate) fn open_ids(&self, symbol: &str) -> Vec<Vec<u64>> {
+        let mut groups: BTreeMap<u64, Vec<u64>> = BTreeMap::new();
         for Entry { order, .. } in self.orders.lock().by_id.values() {
             if matches!(order.stage, Stage::Sent | Stage::Open) && order.terms.symbol == symbol {
-                ids.push(order.id);
+                groups.entry(order.group_id()).or_default().push(order.id);
             }
         }
-        ids
+        groups.into_values().collect()
+    }
+
+    /// Returns the ids of the legs that are missing here, although the other leg is not.
+    pub(crate) fn missing_legs(&self) -> Vec<u64> {
+        let orders = self.orders.lock();
+        let legs = orders.by_id.values().filter_map(|entry| entry.order.leg.as_ref());
+        legs.map(|leg| leg.other_id).filter(|id| !orders.by_id.contains_key(id)).collect()
     }
 
     /// Returns the time after which the view has every order that has changed.
@@ -194,10 +232,10 @@ impl View {
         self.orders.lock().complete_after_ms
     }
 
-    /// Waits until an order is in the view and meets a condition.
-    pub(crate) async fn wait_for(&self, id: u64, is_met: impl Fn(&Order) -> bool) {
+    /// Waits until the group of an order is in the view and meets a condition.
+    pub(crate) async fn wait_for(&self, id: u64, is_met: impl Fn(&Group) -> bool) {
         let mut changed = self.changed.subscribe();
-        while !self.get(id).is_some_and(|order| is_met(&order)) {
+        while !self.group(id).is_some_and(|group| is_met(&group)) {
             changed.changed().await.expect("the view has the sender");
         }
     }
@@ -205,19 +243,60 @@ impl View {
 
 impl Entry {
     fn is_shown_in(&self, symbol: Option<&str>) -> bool {
-        self.is_visible && symbol.is_none_or(|symbol| symbol == self.order.terms.symbol)
+        self.shown.is_some() && symbol.is_none_or(|symbol| symbol == self.order.terms.symbol)
     }
 }
 
 impl Orders {
-    fn insert(&mut self, entry: Entry) {
-        self.by_client_id.insert((entry.order.client_id().to_owned(), entry.order.id));
+    fn insert(&mut self, order: Arc<Order>) {
+        // Loading an order of the past is no change, and has no events. An earlier holder's port may have shown an order with an
+        // unknown outcome as `NEW`, so that one is visible too.
+        let is_past = self.past_id.is_none_or(|past_id| order.group_id() <= past_id);
+        let was_shown = is_past && !matches!(order.stage, Stage::Held | Stage::Denied | Stage::Rejected);
+
+        self.by_name.extend(order.names().into_iter().map(|name| (name, order.id)));
+        let entry = Entry {
+            shown: was_shown.then(|| order.clone()),
+            requested: order.terms.as_requested(),
+            is_undelivered: false,
+            cancel_id: None,
+            order,
+        };
         self.by_id.insert(entry.order.id, entry);
     }
 
-    /// Returns the orders with this id of the bot, the newest first.
-    fn with_client_id(&self, client_id: &str) -> impl Iterator<Item = &Entry> {
-        let ids = self.by_client_id.range((client_id.to_owned(), 0)..=(client_id.to_owned(), u64::MAX));
+    fn get(&self, id: u64) -> Option<Arc<Order>> {
+        Some(self.by_id.get(&id)?.order.clone())
+    }
+
+    fn group(&self, id: u64) -> Option<Group> {
+        Group::of(&self.by_id.get(&id)?.order, |other_id| self.get(other_id))
+    }
+
+    fn is_visible(&self, group: &Group) -> bool {
+        group.orders().iter().any(|order| self.by_id[&order.id].shown.is_some())
+    }
+
+    /// Calls `change` with each entry of a group, in the group's order.
+    fn update(&mut self, group: &Group, mut change: impl FnMut(&mut Entry)) {
+        for order in group.orders() {
+            if let Some(entry) = self.by_id.get_mut(&order.id) {
+                change(entry);
+            }
+        }
+    }
+
+    fn newest(&self, name: &Name) -> Option<&Entry> {
+        self.with_name(name).find(|entry| entry.shown.is_some())
+    }
+
+    fn by_key(&self, name: &Name, key: &str) -> Option<Arc<Order>> {
+        Some(self.with_name(name).find(|entry| entry.order.key == key)?.order.clone())
+    }
+
+    /// Returns the orders with a name, the newest first.
+    fn with_name(&self, name: &Name) -> impl Iterator<Item = &Entry> + use<'_> {
+        let ids = self.by_name.range((name.clone(), 0)..=(name.clone(), u64::MAX));
         ids.rev().map(|(_, id)| &self.by_id[id])
     }
 
@@ -226,21 +305,26 @@ impl Orders {
         while self.closed.len() > CLOSED_KEPT_MAX
             && let Some(id) = self.closed.pop_front()
         {
-            let Some(entry) = self.by_id.get(&id) else { continue };
-            let order = entry.order.clone();
+            let Some(order) = self.get(id) else { continue };
+            let other_leg = order.leg.as_ref().and_then(|leg| self.get(leg.other_id));
+            let evicted: Vec<Arc<Order>> = [order].into_iter().chain(other_leg).collect();
 
-            // An order that the exchange has shown after its absence was proven is open again.
-            if !order.stage.is_closed() {
-                continue;
+            // A list stays until both legs are closed. An order that the exchange has shown after its absence was proven is open again.
+            if evicted.iter().all(|order| order.stage.is_closed()) {
+                evicted.iter().for_each(|order| self.remove(order));
             }
-
-            self.by_id.remove(&id);
-            self.by_client_id.remove(&(order.client_id().to_owned(), id));
-
-            // If a query loads the order again, it must not be published as new.
-            self.past_id = self.past_id.map(|past_id| past_id.max(id));
-            self.complete_after_ms = self.complete_after_ms.max(order.updated_ms);
         }
+    }
+
+    fn remove(&mut self, order: &Order) {
+        self.by_id.remove(&order.id);
+        for name in order.names() {
+            self.by_name.remove(&(name, order.id));
+        }
+
+        // If a query loads the order again, it must not be published as new.
+        self.past_id = self.past_id.map(|past_id| past_id.max(order.id));
+        self.complete_after_ms = self.complete_after_ms.max(order.updated_ms);
     }
 }
 
@@ -250,6 +334,7 @@ mod tests {
     use tenure_client::v1::{self, OrderStatus};
 
     use super::*;
+    use crate::events::Subscription;
 
     /// Returns version `serial` of an order of three units, with a fill of one unit for each trade id.
     fn version(id: u64, serial: u64, status: OrderStatus, trades: &[u64]) -> v1::Order {
@@ -272,22 +357,106 @@ mod tests {
         }
     }
 
-    /// Returns the events of these versions, as execution type, status and executed quantity. The view began after id 5.
-    fn events(before: &[v1::Order], after: &[v1::Order]) -> Vec<String> {
-        let view = View::default();
-        let apply = |order: &v1::Order| view.apply(Order::of(order.clone()).unwrap());
-        let mut subscription = view.events.subscribe();
-        before.iter().for_each(apply);
-        view.begin(5, 0);
-        after.iter().for_each(apply);
+    /// Returns a version of a leg of the list 7. Its stop leg is order 7, and its target leg order 8.
+    fn leg(id: u64, serial: u64, status: OrderStatus, trades: &[u64]) -> v1::Order {
+        v1::Order {
+            key: format!("1800000000000-leg{id}"),
+            stop_price: (id == 7).then(|| "9".into()),
+            list_id: Some(7),
+            list_name: Some("list".into()),
+            other_leg_id: Some(15 - id),
+            ..version(id, serial, status, trades)
+        }
+    }
+
+    fn apply(view: &View, order: &v1::Order) {
+        view.apply(Order::of(order.clone()).unwrap());
+    }
+
+    /// Takes the queued events. One of an order is execution type, status and executed quantity; one of a list is its status.
+    fn take(subscription: &mut Subscription<'_>) -> Vec<String> {
         let next = || {
             let event: serde_json::Value =
                 serde_json::from_str(&subscription.peek().now_or_never()?).unwrap();
             subscription.advance();
+            if event["e"] == "listStatus" {
+                return event["l"].as_str().map(str::to_owned);
+            }
             let [execution, status, executed] = ["x", "X", "z"].map(|field| event[field].as_str().unwrap());
             Some(format!("{execution} {status} {}", &executed[..1]))
         };
         std::iter::from_fn(next).collect()
+    }
+
+    /// Returns the events of these versions. The view began after id 5.
+    fn events(before: &[v1::Order], after: &[v1::Order]) -> Vec<String> {
+        let view = View::default();
+        let mut subscription = view.events.subscribe();
+        before.iter().for_each(|order| apply(&view, order));
+        view.begin(5, 0);
+        after.iter().for_each(|order| apply(&view, order));
+        take(&mut subscription)
+    }
+
+    #[test]
+    fn list_waits_for_both_legs() {
+        let stop = leg(7, 9, OrderStatus::Filled, &[1, 2, 3]);
+        assert_eq!(events(&[], std::slice::from_ref(&stop)), [""; 0]);
+
+        let expected = [
+            "EXEC_STARTED",
+            "NEW NEW 0",
+            "NEW NEW 0",
+            "NEW NEW 0",
+            "TRADE PARTIALLY_FILLED 1",
+            "TRADE PARTIALLY_FILLED 2",
+            "TRADE FILLED 3",
+            "EXPIRED EXPIRED 0",
+            "ALL_DONE",
+        ];
+        assert_eq!(events(&[], &[stop, leg(8, 9, OrderStatus::Expired, &[])]), expected);
+    }
+
+    #[test]
+    fn list_is_done_with_last_leg() {
+        let before = [leg(7, 9, OrderStatus::Expired, &[]), leg(8, 9, OrderStatus::PartiallyFilled, &[1])];
+        assert_eq!(events(&before, &[]), [""; 0]);
+        assert_eq!(
+            events(&before, &[leg(8, 10, OrderStatus::Canceled, &[1])]),
+            ["CANCELED CANCELED 1", "ALL_DONE"]
+        );
+    }
+
+    #[test]
+    fn deferred_order_waits_for_its_placement() {
+        let view = View::default();
+        let mut subscription = view.events.subscribe();
+        let order = version(7, 7, OrderStatus::Open, &[]);
+        view.begin(5, 0);
+        view.defer(&order.key);
+
+        apply(&view, &order);
+        assert_eq!(take(&mut subscription), [""; 0]);
+        view.end_deferral(&Name::order("", "mine"), &order.key);
+        assert_eq!(take(&mut subscription), ["NEW NEW 0"]);
+    }
+
+    #[test]
+    fn open_list_keeps_closed_leg() {
+        let view = View::default();
+        let close_many = |from| {
+            for id in (from..).take(CLOSED_KEPT_MAX) {
+                apply(&view, &version(id, id, OrderStatus::Canceled, &[]));
+            }
+        };
+        apply(&view, &leg(7, 9, OrderStatus::Expired, &[]));
+        apply(&view, &leg(8, 9, OrderStatus::PartiallyFilled, &[1]));
+        close_many(100_000);
+        assert!(view.user_of(&Name::List("list".into())).is_some());
+
+        apply(&view, &leg(8, 10, OrderStatus::Canceled, &[1]));
+        close_many(200_000);
+        assert_eq!(view.orders.lock().by_name.len(), CLOSED_KEPT_MAX);
     }
 
     #[test]
@@ -332,7 +501,7 @@ mod tests {
         assert!(view.get(2).is_some());
         apply(20_000, OrderStatus::Canceled);
         assert_eq!([1, 2, 3].map(|id| view.get(id).is_some()), [true, false, true]);
-        assert_eq!(view.newest("mine", None).map(|entry| entry.order.id), Some(20_000));
-        assert_eq!(view.orders.lock().by_client_id.len(), CLOSED_KEPT_MAX + 1);
+        assert_eq!(view.newest(&Name::order("", "mine")).map(|order| order.id), Some(20_000));
+        assert_eq!(view.orders.lock().by_name.len(), CLOSED_KEPT_MAX + 1);
     }
 }

@@ -1,0 +1,105 @@
+//! A *placement*: the bot's request for a new order, a replacement or a list, once it is parsed.
+
+use std::iter::once;
+
+use tenure_client::v1;
+
+use crate::cluster::Deadline;
+use crate::key::random_order_id;
+use crate::name::{self, Name};
+use crate::params::Params;
+use crate::refusal::Refusal;
+use crate::terms::{self, Fields, SINGLE, Terms};
+
+#[derive(Clone)]
+pub(crate) struct Placement {
+    /// The single order, or the stop leg.
+    pub(crate) order: Requested,
+    pub(crate) kind: Kind,
+    pub(crate) deadline: Deadline,
+}
+
+#[derive(Clone)]
+pub(crate) enum Kind {
+    Order,
+    /// The order takes the place of the one with this id.
+    Replacement(u64),
+    List {
+        client_id: String,
+        target: Requested,
+    },
+}
+
+/// One order of a request.
+#[derive(Clone)]
+pub(crate) struct Requested {
+    pub(crate) client_id: String,
+    pub(crate) terms: Terms,
+}
+
+impl Placement {
+    /// Parses a request for a single order.
+    pub(crate) fn parse(params: &Params, deadline: Deadline) -> Result<Self, Refusal> {
+        let order = Requested::parse(params, terms::order_type(params, "type")?, &SINGLE)?;
+        Ok(Self { order, kind: Kind::Order, deadline })
+    }
+
+    /// Returns the single order, or the stop leg and then the target leg.
+    pub(crate) fn orders(&self) -> impl Iterator<Item = &Requested> {
+        let target = match &self.kind {
+            Kind::List { target, .. } => Some(target),
+            Kind::Order | Kind::Replacement(_) => None,
+        };
+        once(&self.order).chain(target)
+    }
+
+    pub(crate) fn terms(&self) -> Vec<Terms> {
+        self.orders().map(|order| order.terms.clone()).collect()
+    }
+
+    pub(crate) fn names(&self) -> Vec<Name> {
+        let mut names: Vec<Name> = self.orders().map(Requested::name).collect();
+        if let Kind::List { client_id, .. } = &self.kind {
+            names.push(Name::List(client_id.clone()));
+        }
+        names
+    }
+
+    pub(crate) fn replaced(&self) -> Option<u64> {
+        match self.kind {
+            Kind::Replacement(id) => Some(id),
+            Kind::Order | Kind::List { .. } => None,
+        }
+    }
+}
+
+impl Requested {
+    pub(crate) fn parse(params: &Params, kind: v1::OrderType, fields: &Fields) -> Result<Self, Refusal> {
+        let terms = Terms::parse(params, kind, fields)?;
+        let client_id = params.client_order_id(fields.client_id)?.map_or_else(random_order_id, str::to_owned);
+        Ok(Self { client_id, terms })
+    }
+
+    pub(crate) fn name(&self) -> Name {
+        Name::order(&self.terms.symbol, &self.client_id)
+    }
+
+    pub(crate) fn key(&self, key_ms: i64) -> String {
+        name::key(key_ms, &self.client_id)
+    }
+
+    /// Returns the order as the target leg of a list. It shares all other fields with the stop leg.
+    pub(crate) fn as_target(&self, key_ms: i64) -> v1::OcoTarget {
+        let terms = &self.terms;
+        v1::OcoTarget {
+            key: self.key(key_ms),
+            r#type: terms.kind.into(),
+            time_in_force: terms.time_in_force.into(),
+            price: terms.price.map(|price| price.to_string()),
+            stop_price: terms.stop_price.map(|price| price.to_string()),
+            trailing_delta_bps: terms.trailing_delta_bps,
+            venue_strategy_id: terms.strategy_id,
+            venue_strategy_type: terms.strategy_type,
+        }
+    }
+}
