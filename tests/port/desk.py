@@ -103,12 +103,12 @@ class Exchange:
 class Desk(Exchange):
     """Three nodes and an exchange. The strategies `grid` and `other` trade on the account `main`, each under the lease of its name."""
 
-    def __init__(self, test):
+    def __init__(self, test, program=TENURE):
         self.directory = Path(tempfile.mkdtemp(prefix="tenure-port-"))
         test.addClassCleanup(shutil.rmtree, self.directory, ignore_errors=True)
         self.endpoints = [f"127.0.0.1:{BASE_PORT + 100 * node + 1}" for node in (1, 2, 3)]
         self.environment = {"PATH": os.environ["PATH"], "HOME": str(self.directory), "TENURE_ENDPOINTS": ",".join(self.endpoints)}
-        dev = subprocess.Popen([TENURE, "dev", "--base-port", str(BASE_PORT), "--data", self.directory / "data"], stdout=subprocess.PIPE, text=True)
+        dev = subprocess.Popen([program, "dev", "--base-port", str(BASE_PORT), "--data", self.directory / "data"], stdout=subprocess.PIPE, text=True)
         test.addClassCleanup(dev.communicate)
         test.addClassCleanup(dev.terminate)
         assert any(line.startswith("ready") for line in dev.stdout), "tenure dev ended before it was ready"

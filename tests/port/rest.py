@@ -17,6 +17,9 @@ TIMEOUT_S = 90
 RESTING = {"symbol": "BTCUSDT", "side": "BUY", "type": "LIMIT", "timeInForce": "GTC", "quantity": "0.002", "price": "57000"}
 MARKET = {"symbol": "BTCUSDT", "side": "BUY", "type": "MARKET", "quantity": "0.002"}
 
+# A list that rests, in the older form. It sells at 62,000, or at the market below 59,000.
+OCO = {"symbol": "BTCUSDT", "side": "SELL", "quantity": "0.002", "price": "62000", "stopPrice": "59000"}
+
 Answer = namedtuple("Answer", "status body headers")
 
 
@@ -71,7 +74,7 @@ class Rest:
         return self.ok("GET order", symbol=order["symbol"], orderId=order["orderId"])
 
     def open(self, path):
-        return connect(f"ws://{self.address}{path}", proxy=None, max_size=None, legacy=True)
+        return connect(f"ws://{self.address}{path}", proxy=None, max_size=None, max_queue=None, legacy=True)
 
 
 class Socket:
@@ -104,13 +107,13 @@ class Socket:
         assert self.send("userDataStream.subscribe.signature", params).status == 200
         return self
 
-    def event(self, kind="executionReport"):
-        """Returns the next event of a kind."""
-        while not (found := [event for event in self.events if event["e"] == kind]):
+    def event(self, *kinds):
+        """Returns the next event of these kinds. By default it is one of an order or a list."""
+        while not (found := [event for event in self.events if event["e"] in (kinds or ("executionReport", "listStatus"))]):
             self.events.append(json.loads(self.connection.recv(TIMEOUT_S))["event"])
         self.events.remove(found[0])
         return found[0]
 
     def executions(self, count):
-        """Returns the next order events, each as its execution type and the status after it."""
-        return [f"{event['x']} {event['X']}" for event in (self.event() for _ in range(count))]
+        """Returns the next order events, each as its execution type and the status after it. That of a list is its status."""
+        return [f"{event['x']} {event['X']}" if "x" in event else event["l"] for event in (self.event() for _ in range(count))]

@@ -20,6 +20,9 @@ class Bot:
     def buy(self, is_resting=False):
         self.holder.ask("resting" if is_resting else "market")
 
+    def protect(self):
+        self.holder.ask("protect")
+
     def close_trade(self):
         """Prepares the next purchase."""
 
@@ -61,8 +64,43 @@ class Scenario(DeskTest):
             eventually(lambda: self.agree(bot, open_count=0))
         eventually(lambda: self.agree(bot, open_count=1))
 
+    def hold_lists_through_faults(self, bot):
+        """The bot has one open order and a position. It protects that by an OCO list, twice."""
+        desk = self.desk
+
+        def legs(count):
+            """Waits until the exchange has this many lists and the bot holds the newest. Returns the ids of its stop and its target."""
+            eventually(lambda: self.agree(bot, open_count=3))
+            self.assertEqual(len(desk.control("ledger")["lists"]), count)
+            return sorted(self.open_ids())[-2:]
+
+        def ends_as(ids, *statuses):
+            eventually(lambda: self.agree(bot, open_count=1))
+            self.assertEqual([desk.orders()[order_id]["status"] for order_id in ids], list(statuses))
+
+        desk.kill_leader()
+        bot.protect()
+        ids = legs(1)
+        desk.kill_leader()
+        desk.fill(ids[1])
+        ends_as(ids, "EXPIRED", "FILLED")
+
+        desk.healthy()
+        desk.control("price", {"symbol": "BTCUSDT", "price": "60000"})
+        desk.end_faults()
+        desk.fault("drop_response", {"path": "/api/v3/orderList/oco"})
+        bot.protect()
+        ids = legs(2)
+        self.assertEqual([fault["met"] for fault in desk.control("faults")["faults"]], [1])
+        desk.control("orders", {"symbol": "BTCUSDT", "side": "BUY", "type": "LIMIT_MAKER", "quantity": "1", "price": "58800"})
+        desk.kill_leader()
+        desk.control("price", {"symbol": "BTCUSDT", "price": "58900"})
+        ends_as(ids, "FILLED", "EXPIRED")
+
     def hand_over(self, bot, start_standby):
         """Stops a bot that has one open order. Its standby must know its orders and its position, and see that order end."""
+        # The bot may have started on the test network. The standby starts on an exchange with a wallet.
+        self.desk.control("settings", {"test_network": False})
         standby = start_standby()
         bot.holder.stop()
         eventually(lambda: self.agree(standby, open_count=1))

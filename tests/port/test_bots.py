@@ -56,6 +56,7 @@ class FreqtradeBot:
 
 class Freqtrade(Scenario):
     def test_bot_trades_through_faults(self):
+        self.desk.control("settings", {"test_network": True})
         bot = FreqtradeBot(self)
         self.trade_through_faults(bot)
         # It has kept its position while the kill switch refused its stop.
@@ -68,6 +69,7 @@ class Nautilus(Scenario):
         def start():
             return Bot(self, "nautilus", "--ttl 30s --preset nautilus")
 
+        self.desk.control("settings", {"test_network": True})
         bot = start()
         self.trade_through_faults(bot)
         self.hand_over(bot, start)

@@ -1,8 +1,17 @@
 """Sends the same random requests to the port and straight to a twin of its exchange, and compares the answers and the events.
 
-TENURE_SEED chooses other requests, and TENURE_STEPS sets their number.
+TENURE_SEED chooses other requests, and TENURE_STEPS sets their number. The comparison has these exceptions:
+
+1. Times, and the ids of trades and events, are compared only by their sign.
+2. The events of several orders in one request may come in another sequence, except those of a replacement.
+3. A stop price is only reached if the order then trades: the log knows of that only by a fill.
+4. No sale names an amount: the port converts it to a quantity.
+5. The new order of a replacement is valid: the port has no event for a refused one.
+6. No client order id is repeated: the port takes that for a retry.
+7. A test order is a limit order: only the desk checks it, and the exchange has more rules for the other types.
 """
 
+import itertools
 import os
 import random
 import subprocess
@@ -18,9 +27,17 @@ STEPS = int(os.environ.get("TENURE_STEPS", "400"))
 TWIN_PORT = BASE_PORT + 950
 
 # Times and ids of trades and events. Only their presence and their sign are compared.
-OWN = {"transactTime", "workingTime", "time", "updateTime", "id", "tradeId", "E", "T", "O", "W", "I", "t"}
+OWN = {"transactTime", "workingTime", "time", "updateTime", "id", "tradeId", "transactionTime", "trailingTime", "E", "T", "O", "W", "D", "I", "t"}
 
-TYPES = ["LIMIT", "LIMIT", "LIMIT_MAKER", "MARKET", "IOC", "FOK", "STOP_LOSS", "STOP_LOSS_LIMIT", "TAKE_PROFIT_LIMIT"]
+# Ids that each side chooses itself. They are compared by their number in the order of their appearance.
+ORDER_IDS, LIST_IDS = {"orderId", "i"}, {"orderListId", "g"}
+CLIENT_IDS = {"clientOrderId", "origClientOrderId", "listClientOrderId", "c", "C"}
+DRAWN_ID_LENGTH = 22
+
+# Every trade at a quote passes this price, so a stop at it is soon triggered.
+MIDDLE = (BID + ASK) // 2
+
+TYPES = ["LIMIT", "LIMIT", "LIMIT_MAKER", "MARKET", "BY_AMOUNT", "IOC", "FOK", "TRAILING", "STOP_LOSS", "STOP_LOSS_LIMIT", "TAKE_PROFIT_LIMIT"]
 
 # Quantities. The invalid ones are off the step, and below the least notional.
 VALID, INVALID = ["0.0002", "0.00031", "0.00020000"], ["0.000205", "0.00002"]
@@ -29,33 +46,36 @@ VALID, INVALID = ["0.0002", "0.00031", "0.00020000"], ["0.000205", "0.00002"]
 WRONG = ["", "0", "-1", "1e5", "0.123456789", "x", "a b", "9" * 30, "buy", "UNSPECIFIED"]
 
 
+def number(ids: list, value: object) -> int:
+    if value not in ids:
+        ids.append(value)
+    return ids.index(value)
+
+
 class Side:
-    """One way to the exchange, with the numbers of its orders in the order of their placement."""
+    """One way to the exchange, with the numbers of its orders and lists in the order of their placement."""
 
     def __init__(self, test, rest):
-        self.rest, self.ids, self.stream = rest, [], Socket(test, rest).subscribe()
+        self.rest, self.ids, self.list_ids, self.drawn_ids, self.stream = rest, [], [], [], Socket(test, rest).subscribe()
 
     def send(self, request, params):
-        own = {name: self.ids[value] if name == "orderId" and isinstance(value, int) else value for name, value in params.items()}
+        numbered = {"orderId": self.ids, "orderListId": self.list_ids, "fromId": self.list_ids}
+        own = {name: numbered[name][value] if name in numbered and isinstance(value, int) else value for name, value in params.items()}
         status, body, _ = self.rest.send(request, own)
         return status, self.comparable(body)
 
-    def comparable(self, value):
+    def comparable(self, value, name=""):
         if isinstance(value, list):
             return [self.comparable(each) for each in value]
-        if not isinstance(value, dict):
-            return value
-        value = {name: (each > 0 if name in OWN else self.comparable(each)) for name, each in value.items()}
-        for name in {"orderId", "i"} & value.keys():
-            if value[name] not in self.ids:
-                self.ids.append(value[name])
-            value[name] = self.ids.index(value[name])
-        # The id of a cancel may be drawn at random.
-        if value.get("origClientOrderId") or value.get("C"):
-            value.pop("clientOrderId", None), value.pop("c", None)
-        # The log does not keep the cause of an expiry.
-        value.pop("expiryReason", None), value.pop("eR", None)
-        return value
+        if isinstance(value, dict):
+            return {field: self.comparable(value[field], field) for field in sorted(value)}
+        if name in ORDER_IDS:
+            return number(self.ids, value)
+        if name in LIST_IDS and value != -1:
+            return number(self.list_ids, value)
+        if name in CLIENT_IDS and len(value) == DRAWN_ID_LENGTH:
+            return f"drawn-{number(self.drawn_ids, value)}"
+        return value > 0 if name in OWN else value
 
 
 class Differential(DeskTest):
@@ -77,7 +97,10 @@ class Differential(DeskTest):
                 self.fill()
                 continue
             request, params = self.request()
-            self.assertEqual(self.port.send(request, params), self.direct.send(request, params), (SEED, step, request, params))
+            answer = self.direct.send(request, params)
+            self.assertEqual(self.port.send(request, params), answer, (SEED, step, request, params))
+            if "fills" in answer[1] and answer[1]["fills"] or params.get("newOrderRespType") in ("ACK", "RESULT"):
+                self.settle()
         self.compare_events()
 
     def request(self):
@@ -85,19 +108,24 @@ class Differential(DeskTest):
         known = self.random.randrange(len(self.direct.ids)) if self.direct.ids else "999999999"
         name = f"id-{self.random.randint(max(0, self.number - 8), self.number)}"
         which = choose([{"orderId": known}, {"origClientOrderId": name}])
+        known_list = self.random.randrange(len(self.direct.list_ids)) if self.direct.list_ids else "999999999"
         replaced = {"cancelReplaceMode": "STOP_ON_FAILURE", "cancelOrigClientOrderId": name}
         request, params = choose(
             [("POST order", self.order())] * 6
-            + [("DELETE order", symbol | which), ("GET order", symbol | which)] * 2
+            + [("DELETE order", symbol | which), ("GET order", symbol | which), self.order_list()] * 2
             + [
+                ("POST order/test", self.order(["LIMIT"]) | {"computeCommissionRates": choose(["true", "false"])}),
+                ("DELETE orderList", symbol | choose([{"orderListId": known_list}, {"listClientOrderId": name}])),
+                ("GET orderList", choose([{"orderListId": known_list}, {"origClientOrderId": name}])),
+                choose([("GET openOrderList", {}), ("GET allOrderList", choose([{}, {"limit": 2}, {"fromId": known_list, "limit": 3}]))]),
                 ("POST order/cancelReplace", self.order(["LIMIT"], VALID) | replaced),
-                ("DELETE openOrders", symbol) if self.random.random() < 0.2 else ("GET openOrders", choose([symbol, {}])),
+                ("DELETE openOrders", symbol) if self.random.random() < 0.7 else ("GET openOrders", choose([symbol, {}])),
                 ("GET allOrders", symbol | choose([{}, {"limit": 3}, {"orderId": known, "limit": 5}])),
                 ("GET myTrades", symbol | choose([{}, {"limit": 2}, {"orderId": known}])),
             ]
         )
-        if request == "POST order" and self.random.random() < 0.3:
-            wrong = choose([name for name in params if name != "newClientOrderId"])
+        if request in ("POST order", "POST orderList/oco", "POST order/oco") and self.random.random() < 0.3:
+            wrong = choose([name for name in params if not name.endswith("ClientOrderId")])
             params = {name: value for name, value in params.items() if name != wrong} | choose([{}, {wrong: choose(WRONG)}])
         return request, params
 
@@ -107,21 +135,54 @@ class Differential(DeskTest):
         kind, side = choose(types), choose(["BUY", "SELL"])
         near, far = BID - self.random.randint(500, 900), ASK + self.random.randint(500, 900)
         passive, aggressive, best = (near, far, ASK) if side == "BUY" else (far, near, BID)
-        # No trade reaches these, so no stop is triggered: the port has no event for that. One on the wrong side is refused.
+        # No trade reaches these. A stop on the wrong side is refused.
         worse, better = (ASK + 2000, BID - 2000) if side == "BUY" else (BID - 2000, ASK + 2000)
         terms = {
             "LIMIT": {"timeInForce": "GTC", "price": passive},
             "LIMIT_MAKER": {"price": choose([passive, passive, best])},
             "MARKET": {},
+            "BY_AMOUNT": {"type": "MARKET", "side": "BUY", "quantity": None, "quoteOrderQty": choose(["5", "4.99", "17.5"])},
+            "TRAILING": {"type": "STOP_LOSS", "trailingDelta": choose([10, 500, 2001])} | choose([{}, {"stopPrice": worse}]),
             "IOC": {"type": "LIMIT", "timeInForce": "IOC", "price": choose([passive, best])},
             "FOK": {"type": "LIMIT", "timeInForce": "FOK", "price": choose([passive, best])},
-            "STOP_LOSS": {"stopPrice": worse},
-            "STOP_LOSS_LIMIT": {"timeInForce": "GTC", "price": aggressive, "stopPrice": choose([worse, worse, better])},
+            "STOP_LOSS": {"stopPrice": choose([worse, MIDDLE])},
+            "STOP_LOSS_LIMIT": {"timeInForce": "GTC", "price": aggressive, "stopPrice": choose([worse, MIDDLE, better])},
             "TAKE_PROFIT_LIMIT": {"timeInForce": "GTC", "price": passive, "stopPrice": better},
         }[kind]
         quantity = choose(quantities)
+        labels = choose([{}, {}, {"strategyId": self.number}, {"strategyId": 7, "strategyType": 1_000_000}])
+        order = {"symbol": "BTCUSDT", "side": side, "type": kind, "quantity": quantity, "newClientOrderId": f"id-{self.number}"}
+        return {name: value for name, value in (order | terms | labels | self.options()).items() if value is not None}
+
+    def options(self):
+        choose = self.random.choice
         detail = choose([{}, {}, {"newOrderRespType": choose(["ACK", "RESULT", "FULL"])}])
-        return {"symbol": "BTCUSDT", "side": side, "type": kind, "quantity": quantity, "newClientOrderId": f"id-{self.number}"} | terms | detail
+        return detail | choose([{}, {}, {"selfTradePreventionMode": choose(["EXPIRE_TAKER", "EXPIRE_BOTH", "DECREMENT"])}])
+
+    def order_list(self):
+        """Returns a request for an OCO list in one of its two forms. The list and its stop leg have the same client id."""
+        choose, self.number = self.random.choice, self.number + 1
+        side, name = choose(["BUY", "SELL"]), f"id-{self.number}"
+        sign = 1 if side == "SELL" else -1
+        target, stop, limit = MIDDLE + sign * self.random.randint(500, 900), MIDDLE - sign * choose([0, 300, 300, 2000]), MIDDLE - sign * 2100
+        shared = {"symbol": "BTCUSDT", "side": side, "quantity": choose(VALID * 2 + INVALID), "listClientOrderId": name} | self.options()
+        if self.random.random() < 0.4:
+            with_limit = choose([{}, {"stopLimitPrice": limit, "stopLimitTimeInForce": "GTC"}])
+            return "POST order/oco", shared | {"price": target, "stopPrice": stop, "stopClientOrderId": name, "limitStrategyId": 3} | with_limit
+
+        stop_limit = {"Type": "STOP_LOSS_LIMIT", "Price": limit, "TimeInForce": "GTC"}
+        stops = [{"Type": "STOP_LOSS"}, {"Type": "STOP_LOSS", "TrailingDelta": 300}, stop_limit]
+        targets = [{"Type": "LIMIT_MAKER", "Price": target}] * 2 + [{"Type": "TAKE_PROFIT", "StopPrice": target}]
+        legs = [choose(targets), choose(stops) | {"StopPrice": stop, "ClientOrderId": name}][::sign]
+        # Legs in each other's place are refused.
+        above, below = legs if self.random.random() < 0.9 else reversed(legs)
+        named = {place + field: value for place, leg in (("above", above), ("below", below)) for field, value in leg.items()}
+        return "POST orderList/oco", shared | named
+
+    def settle(self):
+        """Waits until the port has learnt of all that a trade has triggered."""
+        expected = self.direct.send("GET openOrders", {})
+        eventually(lambda: self.assertEqual(self.port.send("GET openOrders", {}), expected))
 
     def fill(self):
         """Fills the same resting order on both sides, completely or in part."""
@@ -130,22 +191,43 @@ class Differential(DeskTest):
             return
         order = self.random.choice(resting)
         part = {"quantity": "0.00005"} if Decimal(order["executedQty"]) == 0 else {}
-        filled = self.twin.control("fill", {"account": "main", "symbol": "BTCUSDT", "order_id": order["orderId"], **part})
+        self.twin.control("fill", {"account": "main", "symbol": "BTCUSDT", "order_id": order["orderId"], **part})
         twin = {"symbol": "BTCUSDT", "orderId": self.port.ids[self.direct.ids.index(order["orderId"])]}
         self.desk.fill(twin["orderId"], **part)
-        eventually(lambda: self.port.rest.query(twin)["executedQty"] == filled["executedQty"])
+        self.settle()
+
+    def check_coverage(self, events):
+        """Counts the events of the rarer orders. The default requests must reach each kind."""
+        fills = [event for event in events if event.get("x") == "TRADE"]
+        counts = {
+            "canceled legs": sum(event.get("x") == "CANCELED" and event["g"] != -1 for event in events),
+            "filled stop legs": sum(fill["g"] != -1 and fill["o"].startswith("STOP") for fill in fills),
+            "filled target legs": sum(fill["g"] != -1 and fill["o"] == "LIMIT_MAKER" for fill in fills),
+            "filled trailing stops": sum("d" in fill for fill in fills),
+            "purchases by amount": sum(Decimal(fill["Q"]) > 0 for fill in fills),
+        }
+        if "TENURE_SEED" not in os.environ and "TENURE_STEPS" not in os.environ:
+            self.assertNotIn(0, counts.values(), counts)
 
     def compare_events(self):
-        """Compares the events of each order. Those of different orders may come in another sequence."""
+        """Compares the events request by request. At the exchange those of one request have the same time."""
         last = {"symbol": "BTCUSDT", "side": "BUY", "type": "LIMIT_MAKER", "quantity": "0.001", "price": BID - 999, "newClientOrderId": "last"}
         events = []
         for side in (self.port, self.direct):
             side.send("POST order", last)
             events.append([])
             while (event := side.stream.event())["c"] != "last":
-                events[-1].append(side.comparable(event))
+                events[-1].append((event["E"], side.comparable(event)))
         self.assertGreater(len(events[1]), STEPS // 10)
-        for by_port, direct in zip(*(sorted(each, key=lambda event: event["i"]) for each in events), strict=True):
+        self.check_coverage([event for _, event in events[1]])
+        self.assertEqual(len(events[0]), len(events[1]), SEED)
+        rest_of_port = (event for _, event in events[0])
+        for _, of_request in itertools.groupby(events[1], key=lambda timed: timed[0]):
+            direct = [event for _, event in of_request]
+            by_port = list(itertools.islice(rest_of_port, len(direct)))
+            if [event.get("x") for event in direct] != ["CANCELED", "NEW"]:
+                for each in (by_port, direct):
+                    each.sort(key=lambda event: (event["g"], event.get("i", -1)))
             self.assertEqual(by_port, direct, SEED)
 
 

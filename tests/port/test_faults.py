@@ -8,7 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from http.client import RemoteDisconnected
 
 from desk import LATE, DeskTest, Port, eventually, frozen
-from rest import MARKET, RESTING, Socket
+from rest import MARKET, OCO, RESTING, Socket
 
 PLACEMENTS_MAX = 1024
 
@@ -103,6 +103,15 @@ class LostOrder(Faults):
         self.port.ok("POST order", ETH)
         self.assertEqual(self.stream.executions(3), ["NEW NEW", "NEW NEW", "EXPIRED EXPIRED"])
         self.assertEqual(self.desk.orders()[order["orderId"]]["status"], "NEVER_PLACED")
+
+
+class LostList(Faults):
+    def test_lost_list_expires(self):
+        self.desk.fault("drop_request", {"path": "/api/v3/orderList/oco"})
+        placed = self.port.ok("POST order/oco", OCO)
+        self.assertEqual([leg["status"] for leg in placed["orderReports"]], ["NEW", "NEW"])
+        self.assertEqual(self.stream.executions(6), ["EXEC_STARTED", "NEW NEW", "NEW NEW", "EXPIRED EXPIRED", "EXPIRED EXPIRED", "ALL_DONE"])
+        self.assertEqual([order["status"] for order in self.desk.orders().values()], ["NEVER_PLACED"] * 2)
 
 
 class LostCancel(Faults):

@@ -11,12 +11,15 @@ LOST = 76
 
 class Ccxt(Scenario):
     def test_bot_trades_through_faults(self):
+        self.desk.control("settings", {"test_network": True})
         self.trade_through_faults(Bot(self, "ccxt"))
 
 
 class PythonBinance(Scenario):
     def test_bot_trades_through_faults(self):
-        self.trade_through_faults(Bot(self, "python_binance"))
+        bot = Bot(self, "python_binance")
+        self.trade_through_faults(bot)
+        self.hold_lists_through_faults(bot)
 
 
 class Standby(Scenario):

@@ -11,7 +11,7 @@ from decimal import Decimal
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 from desk import DeskTest, Port, eventually
-from rest import MARKET, RESTING, Rest, Socket, now_ms
+from rest import MARKET, OCO, RESTING, Rest, Socket, now_ms
 from websockets.exceptions import ConnectionClosed, InvalidStatus
 
 REQUEST_BYTES_MAX = 16 * 1024
@@ -114,6 +114,76 @@ class Requests(DeskTest):
         self.assertGreater(second["orderId"], first["orderId"])
         self.assertEqual(self.port.ok("GET order", symbol="BTCUSDT", origClientOrderId="reused")["orderId"], second["orderId"])
 
+    def test_id_counts_in_its_symbol(self):
+        self.addCleanup(self.port.send, "DELETE openOrders", symbol="ETHUSDT")
+        session, orders = Socket(self, self.port), [RESTING, {**RESTING, "symbol": "ETHUSDT", "quantity": "0.01", "price": "2900"}]
+        # Both arrive within a millisecond, which is the timestamp of their keys.
+        for request in [session.request("order.place", {**order, "newClientOrderId": "level"}) for order in orders]:
+            session.connection.send(request)
+        for placed in [session.answer().body for _ in orders]:
+            self.assertEqual(self.port.ok("GET order", symbol=placed["symbol"], origClientOrderId="level")["orderId"], placed["orderId"])
+
+    def test_replacement_follows_its_cancel(self):
+        stream, bid = Socket(self, self.port).subscribe(), {**RESTING, "newClientOrderId": "bid"}
+        self.port.ok("POST order", bid)
+        # The log learns of the new order by its event, and of the cancel only by the late answer.
+        self.desk.control("faults", {"faults": [{"on": "event", "match": {"execution": "CANCELED"}, "do": "lose"}]})
+        self.desk.fault({"delay": {"after_ms": 300}}, {"path": "/api/v3/order/cancelReplace"})
+        self.port.ok("POST order/cancelReplace", bid, price=57001, cancelReplaceMode="STOP_ON_FAILURE", cancelOrigClientOrderId="bid")
+        self.assertEqual(stream.executions(3), ["NEW NEW", "CANCELED CANCELED", "NEW NEW"])
+
+    def test_list_ids_are_free_after_it(self):
+        mine = {**OCO, "listClientOrderId": "guard", "stopClientOrderId": "stop"}
+        first = self.port.ok("POST order/oco", mine)
+        self.assertEqual(self.port.ok("POST order/oco", mine)["orders"], first["orders"])
+        self.assertEqual(self.port.ok("POST order/oco", OCO, stopClientOrderId="stop")["orders"], first["orders"])
+        for request, params in [
+            ("POST order/oco", {**OCO, "listClientOrderId": "guard", "price": 62001}),
+            ("POST order/oco", {**OCO, "limitClientOrderId": "stop", "price": 62001}),
+            ("POST order/oco", {**OCO, "limitClientOrderId": "twice", "stopClientOrderId": "twice"}),
+            ("POST order", {**RESTING, "newClientOrderId": "stop"}),
+        ]:
+            self.assert_refused(self.port.send(request, params), -2010, "Duplicate order sent.")
+        self.port.ok("DELETE orderList", symbol="BTCUSDT", listClientOrderId="guard")
+        second = self.port.ok("POST order/oco", mine)
+        self.assertGreater(second["orderListId"], first["orderListId"])
+        self.assertEqual(self.port.ok("GET orderList", origClientOrderId="guard")["orderListId"], second["orderListId"])
+
+    def test_successor_sees_earlier_lists(self):
+        done, half = self.port.ok("POST order/oco", OCO, listClientOrderId="done"), self.port.ok("POST order/oco", OCO)
+        self.port.ok("DELETE orderList", symbol="BTCUSDT", orderListId=done["orderListId"])
+        stop, target = half["orders"]
+        self.desk.fill(target["orderId"], quantity="0.001")
+        eventually(lambda: self.port.query(stop)["status"] == "EXPIRED")
+        self.port.holder.stop()
+        session = Socket(self, Port(self, self.desk)).subscribe()
+        self.assertEqual([row["orders"] for row in session.send("openOrderLists.status").body], [half["orders"]])
+        self.assertEqual([row["orders"] for row in session.send("allOrderLists", {"limit": 2}).body], [done["orders"], half["orders"]])
+        self.assertEqual(session.send("orderList.status", {"origClientOrderId": "done"}).body["listOrderStatus"], "ALL_DONE")
+        self.assertEqual(session.send("orderList.cancel", {"symbol": "BTCUSDT", "orderListId": half["orderListId"]}).status, 200)
+        self.assertEqual(session.executions(2), ["CANCELED CANCELED", "ALL_DONE"])
+        other = Port(self, self.desk, strategy="other")
+        self.assert_refused(other.send("GET orderList", orderListId=done["orderListId"]), -2018)
+        self.assertEqual(other.ok("GET allOrderList"), [])
+
+    def test_refused_list_leaves_nothing(self):
+        stream = Socket(self, self.port).subscribe()
+        with self.desk.switched("kill-switch engage --yes", "kill-switch release"):
+            self.assert_refused(stream.send("orderList.place", OCO), -1008, "KILLED")
+        self.assertEqual([order["status"] for _, order in sorted(self.desk.orders().items())[-2:]], ["DENIED"] * 2)
+        self.assert_refused(stream.send("orderList.place", {**OCO, "stopPrice": 61000}), -2010, "relationship of the prices")
+        self.assertEqual(self.port.ok("GET openOrderList"), [])
+        self.port.ok("POST order", MARKET)
+        self.assertEqual(stream.executions(2), ["NEW NEW", "TRADE FILLED"])
+
+    def test_test_order_meets_the_desk(self):
+        before = self.desk.orders(), self.desk.placed()
+        self.assertEqual(self.port.ok("POST order/test", MARKET), {})
+        self.assert_refused(self.port.send("POST order/test", RESTING, quantity="5"), -2010, "tenure: LIMIT: notional_max")
+        with self.desk.switched("kill-switch engage --yes", "kill-switch release"):
+            self.assert_refused(Socket(self, self.port).send("order.test", RESTING), -1008, "KILLED")
+        self.assertEqual((self.desk.orders(), self.desk.placed()), before)
+
     def test_undelivered_answer_is_given_again(self):
         mine, before = {**MARKET, "newClientOrderId": "undelivered"}, len(self.desk.placed())
         stream = Socket(self, self.port).subscribe()
@@ -146,13 +216,13 @@ class Requests(DeskTest):
 
     def test_unlisted_requests_are_never_forwarded(self):
         before = self.desk.control("usage")["requests"]
-        unlisted = ["POST /sapi/v1/capital/withdraw/apply", "POST /sapi/v1/asset/transfer", "POST /api/v3/orderList/oco", "GET /api/v3/myAllocations"]
+        unlisted = ["POST /sapi/v1/capital/withdraw/apply", "POST /sapi/v1/asset/transfer", "POST /api/v3/orderList/oto", "GET /api/v3/myAllocations"]
         for request in [*unlisted, "POST /api/v3/account", "GET /api/v3/depth/../account"]:
             self.assert_refused(self.port.send(request), -1020, request)
             self.assertIn(request, self.port.holder.log.read_text())
         self.assert_refused(self.port.send("POST /fapi/v1/order", RESTING), -1020, "only Binance Spot")
-        self.assert_refused(Socket(self, self.port).send("orderList.place.oco"), -1020, "orderList.place.oco")
-        for name in ["icebergQty", "trailingDelta", "selfTradePreventionMode", "goodTillDate", "strategyId"]:
+        self.assert_refused(Socket(self, self.port).send("orderList.place.oto"), -1020, "orderList.place.oto")
+        for name in ["icebergQty", "pegPriceType", "goodTillDate", "aboveType"]:
             self.assert_refused(self.port.send("POST order", RESTING, **{name: 1}), -1020, name)
         self.assert_refused(self.port.send("GET account", other=1), -1020, "other")
         for headers in ({"Accept": "application/sbe"}, {"X-MBX-TIME-UNIT": "MICROSECOND"}):
@@ -205,11 +275,20 @@ class Requests(DeskTest):
             self.assertEqual(orders[max(orders)]["status"], "DENIED")
             self.assert_refused(self.port.send("GET order", symbol="BTCUSDT", origClientOrderId="held"), -2013)
 
-    def test_limits_are_permanent_except_the_rate(self):
+    @contextlib.contextmanager
+    def limited(self, **limits):
+        self.desk.configure(lambda desk: desk["strategies"]["grid"].update(limits=limits))
+        try:
+            yield
+        finally:
+            self.desk.configure(lambda desk: desk["strategies"]["grid"].pop("limits"))
+
+    def test_limits_are_permanent_unless_they_pass(self):
         self.assert_refused(self.port.send("POST order", RESTING, quantity="5"), -2010, "tenure: LIMIT: notional_max")
-        self.desk.configure(lambda desk: desk["strategies"]["grid"].update(limits={"message_rate": {"count": 2, "per_ms": 3_600_000}}))
-        self.addCleanup(self.desk.configure, lambda desk: desk["strategies"]["grid"].pop("limits"))
-        self.assert_refused([self.port.send("POST order", RESTING) for _ in range(3)][-1], -1008, "message_rate")
+        with self.limited(message_rate={"count": 2, "per_ms": 3_600_000}):
+            self.assert_refused([self.port.send("POST order", RESTING) for _ in range(3)][-1], -1008, "message_rate")
+        with self.limited(duplicate_window_ms=60_000):
+            self.assert_refused([self.port.send("POST order", RESTING) for _ in range(2)][-1], -1008, "duplicate_window_ms")
 
     def test_cluster_fences_a_replaced_holder(self):
         order, lease = self.port.ok("POST order", RESTING), self.desk.run("lease get grid")
@@ -219,10 +298,20 @@ class Requests(DeskTest):
         self.assert_refused(self.port.send("DELETE order", symbol="BTCUSDT", orderId=order["orderId"]), -2010, "tenure: FENCED: ")
         self.assertEqual(len(successor.ok("DELETE openOrders", symbol="BTCUSDT")), 1)
 
-    def test_quote_quantity_is_rounded_down(self):
+    def test_only_a_purchase_keeps_its_amount(self):
+        def filled(**params):
+            self.assertEqual(self.port.ok("POST order/test", by_quote, **params), {})
+            order = self.port.ok("POST order", by_quote, **params)
+            self.assertEqual(order["status"], "FILLED")
+            return Decimal(order["origQty"]), Decimal(order["origQuoteOrderQty"])
+
         by_quote = {"symbol": "BTCUSDT", "side": "BUY", "type": "MARKET"}
-        order = self.port.ok("POST order", by_quote, quoteOrderQty=100)
-        self.assertEqual((order["status"], Decimal(order["origQty"])), ("FILLED", Decimal("0.00166")))
+        self.assertEqual(filled(quoteOrderQty=5), (Decimal("0.00008"), 5))
+        self.assertEqual(filled(quoteOrderQty=100, side="SELL"), (Decimal("0.00166"), 0))
+        # With the collar it would count as more than the limit.
+        with self.limited(quantity_max="0.00166", price_collar_bps=200):
+            self.assertEqual(filled(quoteOrderQty=100), (Decimal("0.00166"), 0))
+        self.assert_refused(self.port.send("POST order", by_quote, quoteOrderQty=100, symbol="NOSUCH"), -1121)
         self.assert_refused(self.port.send("POST order", by_quote, quoteOrderQty=200_000), -2010, "notional_max")
         self.assert_refused(self.port.send("POST order", by_quote, quoteOrderQty="0.01"), -1013, "NOTIONAL")
         self.desk.fault({"answer": {"signal": "bad_gateway", "executed": False}}, {"path": "/api/v3/ticker/bookTicker"})

@@ -106,9 +106,11 @@ pub(crate) fn alerts(minutes: u64) -> Result<bool> {
 /// the release unless its binary is given.
 pub(crate) fn upgrade(released: Option<&Path>) -> Result<bool> {
     let released = released.map_or_else(build_released, existing)?;
-    let environment = vec![("TENURE_RELEASED", released.into())];
+    let mut environment = tools::install()?;
+    environment.push(("TENURE_RELEASED", released.into()));
     Ok(run("upgrade::manual::manual_shows_real_output", environment.clone())?
         && run("upgrade::elections::mixed_group_elects_after_crashes", environment.clone())?
+        && run("upgrade::port::port_refuses_newer_orders_by_name", environment.clone())?
         && run("upgrade::nodes_upgrade_one_by_one_under_load", environment)?)
 }
 

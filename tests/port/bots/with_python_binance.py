@@ -7,7 +7,7 @@ import threading
 from binance import AsyncClient, BinanceSocketManager, Client
 from binance.base_client import BaseClient
 from binance.exceptions import BinanceAPIException
-from drive import QUANTITY, RESTING_PRICE, drive
+from drive import QUANTITY, RESTING_PRICE, STOP_PRICE, TARGET_PRICE, drive
 
 url, key = os.environ["TENURE_EXCHANGE_URL"], (os.environ["BINANCE_API_KEY"], os.environ["BINANCE_API_SECRET"])
 BaseClient.API_URL = f"{url}/api"
@@ -24,7 +24,7 @@ async def listen():
         while event := await stream.recv():
             if event["e"] == "executionReport":
                 orders[event["i"]] = (event["X"] in ("NEW", "PARTIALLY_FILLED"), float(event["z"]))
-                fills.append(float(event["l"]))
+                fills.append(float(event["l"]) * (1 if event["S"] == "BUY" else -1))
 
 
 def buy(is_resting):
@@ -39,6 +39,16 @@ def buy(is_resting):
     return True
 
 
+def protect() -> bool:
+    """Returns whether the list was accepted."""
+    legs = {"aboveType": "LIMIT_MAKER", "abovePrice": TARGET_PRICE, "belowType": "STOP_LOSS", "belowStopPrice": STOP_PRICE}
+    try:
+        client.create_oco_order(symbol="BTCUSDT", side="SELL", quantity=QUANTITY, **legs)
+    except BinanceAPIException:
+        return False
+    return True
+
+
 threading.Thread(target=asyncio.run, args=[listen()], daemon=True).start()
 subscribed.wait()
-drive(buy, lambda: (dict(orders), sum(fills)))
+drive(buy, lambda: (dict(orders), sum(fills)), protect)

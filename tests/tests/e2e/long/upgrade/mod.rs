@@ -10,6 +10,7 @@ mod elections;
 mod load;
 mod manual;
 mod order_options;
+mod port;
 mod refusals;
 mod securing;
 

@@ -1,0 +1,10 @@
+//! This build's exchange port in front of nodes of the last release. The tests are in `tests/port/test_released.py`.
+
+use tests::suite;
+
+use crate::parallel::trading::port;
+
+#[test]
+fn port_refuses_newer_orders_by_name() {
+    suite::long("upgrade_port", "TENURE_RELEASED", |_| port::run("released", &[]));
+}
