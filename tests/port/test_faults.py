@@ -1,6 +1,7 @@
 """The port while nodes and the exchange fail. An error must mean that the order is not placed.
 
-These tests mostly wait for timeouts. Each class has a cluster of its own, so that `exclusive/port.rs` can run them side by side.
+These tests mostly wait for timeouts. Each class has a cluster of its own, so that `exclusive/port.rs` can run them side by side. It
+starts them from the top, so the longest come first.
 """
 
 import unittest
@@ -25,6 +26,110 @@ class Faults(DeskTest):
 
     def tearDown(self):
         eventually(self.desk.agreed)
+
+
+class LostQuorum(Faults):
+    def test_unknown_commit_gets_no_answer(self):
+        before = len(self.port.ok("GET openOrders"))
+        with frozen([node["pid"] for node in self.desk.healthy()[1:]]):
+            self.assertRaises(RemoteDisconnected, self.port.send, "POST order", RESTING, newClientOrderId="unknown")
+            self.assert_refused(self.port.send("POST order", RESTING, recvWindow=1000), -1008, "NOT_SENT")
+            self.assert_refused(self.port.send("GET order", symbol="BTCUSDT", origClientOrderId="unknown"), -1007, status=408)
+            self.assertEqual(sum("LIMIT" in answer.body["msg"] for answer in self.flood(PLACEMENTS_MAX)), 1)
+            # These need no leader.
+            self.assertEqual(len(self.port.ok("GET openOrders")), before)
+            Socket(self, self.port).subscribe()
+        self.assertIn("can miss a fill", self.port.holder.log.read_text())
+        eventually(lambda: self.port.ok("POST order", MARKET))
+        eventually(lambda: sum(order["status"] == "NEW" for order in self.desk.placed()) == before)
+
+    def flood(self, count):
+        """Sends orders without waiting, and then returns their answers."""
+        sockets = [Socket(self, self.port) for _ in range(8)] * (count // 8)
+        for socket in sockets:
+            socket.connection.send(socket.request("order.place", RESTING))
+        return [socket.answer() for socket in sockets]
+
+
+class LostOrder(Faults):
+    def test_lost_order_expires(self):
+        self.desk.fault("drop_request")
+        order = self.port.ok("POST order", RESTING)
+        self.assertEqual((order["status"], self.port.query(order)["status"]), ("NEW", "NEW"))
+        self.assertEqual(self.desk.orders()[order["orderId"]]["status"], "SUBMIT_UNKNOWN")
+        # In the next term it closes only its own symbol.
+        self.desk.run("leader transfer --yes")
+        self.port.ok("POST order", ETH)
+        self.assertEqual(self.stream.executions(3), ["NEW NEW", "NEW NEW", "EXPIRED EXPIRED"])
+        self.assertEqual(self.desk.orders()[order["orderId"]]["status"], "NEVER_PLACED")
+
+
+class LostList(Faults):
+    def test_lost_list_expires(self):
+        self.desk.fault("drop_request", {"path": "/api/v3/orderList/oco"})
+        placed = self.port.ok("POST order/oco", OCO)
+        self.assertEqual([leg["status"] for leg in placed["orderReports"]], ["NEW", "NEW"])
+        self.assertEqual(self.stream.executions(6), ["EXEC_STARTED", "NEW NEW", "NEW NEW", "EXPIRED EXPIRED", "EXPIRED EXPIRED", "ALL_DONE"])
+        self.assertEqual([order["status"] for order in self.desk.orders().values()], ["NEVER_PLACED"] * 2)
+
+
+class LateAnswers(Faults):
+    def test_late_order_is_shown_as_new(self):
+        self.desk.fault({"engine_delay": {**LATE["engine_delay"], "ms": 10_000}})
+        order = self.port.ok("POST order", MARKET)
+        self.assertEqual((order["status"], self.stream.executions(2)), ("NEW", ["NEW NEW", "TRADE FILLED"]))
+
+    def test_unconfirmed_replacement_is_no_error(self):
+        def replace(order):
+            return self.port.send("POST order/cancelReplace", RESTING, cancelReplaceMode="STOP_ON_FAILURE", cancelOrderId=order["orderId"])
+
+        old = self.port.ok("POST order", RESTING)
+        self.desk.fault({"engine_delay": {**LATE["engine_delay"], "ms": 11_000}}, {"path": "/api/v3/order/cancelReplace"})
+        self.desk.fault("drop_request", CANCEL, count=None)
+        status, body, _ = replace(old)
+        self.assertEqual((status, body["cancelResponse"]["code"], body["newOrderResponse"]["status"]), (200, -1007, "NEW"))
+        # Neither order is gone, so neither is "unknown".
+        for order in (old, body["newOrderResponse"]):
+            self.assert_refused(replace(order), -1008, "ORDER_STATE")
+        self.assertEqual(self.stream.executions(3), ["NEW NEW", "NEW NEW", "CANCELED CANCELED"])
+
+
+class BusyExchange(Faults):
+    def test_cancel_needs_evidence(self):
+        order = self.port.ok("POST order", RESTING)
+        self.desk.fault("drop_request", CANCEL, count=None)
+        self.assert_refused(self.port.send("DELETE order", symbol="BTCUSDT", orderId=order["orderId"]), -1007, status=408)
+        self.assertEqual(self.port.query(order)["status"], "NEW")
+        self.desk.end_faults()
+        self.assertEqual(self.stream.executions(2), ["NEW NEW", "CANCELED CANCELED"])
+
+    def test_exchange_429_is_temporary(self):
+        self.desk.fault({"answer": {"signal": "too_many_requests", "executed": False, "retry_after_s": 1}})
+        self.assert_refused(self.port.send("POST order", RESTING), -1008, "-1003")
+
+    def test_logged_ban_stops_public_requests(self):
+        self.desk.fault({"answer": {"signal": "banned", "executed": False, "retry_after_s": 6}})
+        self.assert_refused(self.port.send("POST order", RESTING), -1008, "-1003")
+        eventually(lambda: "market data is paused" in self.port.holder.log.read_text())
+        before = self.desk.control("ledger")["requests_while_banned"]
+        answer = self.port.raw("GET", "/api/v3/ping")
+        self.assert_refused(answer, -1003, "tenure: BREAKER_OPEN", status=418)
+        self.assertIn("Retry-After", answer.headers)
+        self.assertEqual(self.desk.control("ledger")["requests_while_banned"], before)
+        eventually(lambda: self.port.raw("GET", "/api/v3/ping").status == 200)
+        # Without orders the breaker would stay half open for a minute.
+        eventually(lambda: self.desk.command("breaker reset sim --reason test").returncode == 0 and not self.desk.run("status")["breakers"])
+
+    def test_relayed_reads_have_a_share(self):
+        other = Port(self, self.desk, strategy="other")
+        # Each weighs 40, and the share of a minute is 1,500. The burst may reach into a second minute.
+        with ThreadPoolExecutor(80) as pool:
+            statuses = list(pool.map(lambda _: self.port.send("GET rateLimit/order").status, range(80)))
+        self.assertEqual(set(statuses), {200, 429})
+        self.assertLessEqual(statuses.count(200), (1500 + 375) // 40)
+        other.ok("GET account")
+        # A new leader has counted nothing yet.
+        self.desk.run("leader transfer --yes")
 
 
 class Failover(Faults):
@@ -70,82 +175,6 @@ class Failover(Faults):
         self.assertEqual(serials, sorted(serials))
         self.assertNotIn("INTENT", [order["status"] for order in self.desk.orders().values()])
 
-
-class LateAnswers(Faults):
-    def test_late_order_is_shown_as_new(self):
-        self.desk.fault({"engine_delay": {**LATE["engine_delay"], "ms": 10_000}})
-        order = self.port.ok("POST order", MARKET)
-        self.assertEqual((order["status"], self.stream.executions(2)), ("NEW", ["NEW NEW", "TRADE FILLED"]))
-
-    def test_unconfirmed_replacement_is_no_error(self):
-        def replace(order):
-            return self.port.send("POST order/cancelReplace", RESTING, cancelReplaceMode="STOP_ON_FAILURE", cancelOrderId=order["orderId"])
-
-        old = self.port.ok("POST order", RESTING)
-        self.desk.fault({"engine_delay": {**LATE["engine_delay"], "ms": 11_000}}, {"path": "/api/v3/order/cancelReplace"})
-        self.desk.fault("drop_request", CANCEL, count=None)
-        status, body, _ = replace(old)
-        self.assertEqual((status, body["cancelResponse"]["code"], body["newOrderResponse"]["status"]), (200, -1007, "NEW"))
-        # Neither order is gone, so neither is "unknown".
-        for order in (old, body["newOrderResponse"]):
-            self.assert_refused(replace(order), -1008, "ORDER_STATE")
-        self.assertEqual(self.stream.executions(3), ["NEW NEW", "NEW NEW", "CANCELED CANCELED"])
-
-
-class LostOrder(Faults):
-    def test_lost_order_expires(self):
-        self.desk.fault("drop_request")
-        order = self.port.ok("POST order", RESTING)
-        self.assertEqual((order["status"], self.port.query(order)["status"]), ("NEW", "NEW"))
-        self.assertEqual(self.desk.orders()[order["orderId"]]["status"], "SUBMIT_UNKNOWN")
-        # In the next term it closes only its own symbol.
-        self.desk.run("leader transfer --yes")
-        self.port.ok("POST order", ETH)
-        self.assertEqual(self.stream.executions(3), ["NEW NEW", "NEW NEW", "EXPIRED EXPIRED"])
-        self.assertEqual(self.desk.orders()[order["orderId"]]["status"], "NEVER_PLACED")
-
-
-class LostList(Faults):
-    def test_lost_list_expires(self):
-        self.desk.fault("drop_request", {"path": "/api/v3/orderList/oco"})
-        placed = self.port.ok("POST order/oco", OCO)
-        self.assertEqual([leg["status"] for leg in placed["orderReports"]], ["NEW", "NEW"])
-        self.assertEqual(self.stream.executions(6), ["EXEC_STARTED", "NEW NEW", "NEW NEW", "EXPIRED EXPIRED", "EXPIRED EXPIRED", "ALL_DONE"])
-        self.assertEqual([order["status"] for order in self.desk.orders().values()], ["NEVER_PLACED"] * 2)
-
-
-class LostCancel(Faults):
-    def test_cancel_needs_evidence(self):
-        order = self.port.ok("POST order", RESTING)
-        self.desk.fault("drop_request", CANCEL, count=None)
-        self.assert_refused(self.port.send("DELETE order", symbol="BTCUSDT", orderId=order["orderId"]), -1007, status=408)
-        self.assertEqual(self.port.query(order)["status"], "NEW")
-        self.desk.end_faults()
-        self.assertEqual(self.stream.executions(2), ["NEW NEW", "CANCELED CANCELED"])
-
-
-class LostQuorum(Faults):
-    def test_unknown_commit_gets_no_answer(self):
-        before = len(self.port.ok("GET openOrders"))
-        with frozen([node["pid"] for node in self.desk.healthy()[1:]]):
-            self.assertRaises(RemoteDisconnected, self.port.send, "POST order", RESTING, newClientOrderId="unknown")
-            self.assert_refused(self.port.send("POST order", RESTING, recvWindow=1000), -1008, "NOT_SENT")
-            self.assert_refused(self.port.send("GET order", symbol="BTCUSDT", origClientOrderId="unknown"), -1007, status=408)
-            self.assertEqual(sum("LIMIT" in answer.body["msg"] for answer in self.flood(PLACEMENTS_MAX)), 1)
-            # These need no leader.
-            self.assertEqual(len(self.port.ok("GET openOrders")), before)
-            Socket(self, self.port).subscribe()
-        self.assertIn("can miss a fill", self.port.holder.log.read_text())
-        eventually(lambda: self.port.ok("POST order", MARKET))
-        eventually(lambda: sum(order["status"] == "NEW" for order in self.desk.placed()) == before)
-
-    def flood(self, count):
-        """Sends orders without waiting, and then returns their answers."""
-        sockets = [Socket(self, self.port) for _ in range(8)] * (count // 8)
-        for socket in sockets:
-            socket.connection.send(socket.request("order.place", RESTING))
-        return [socket.answer() for socket in sockets]
-
     def test_node_without_quorum_refuses(self):
         self.port.holder.stop()
         *others, last = self.desk.healthy()
@@ -154,36 +183,6 @@ class LostQuorum(Faults):
         with frozen([node["pid"] for node in others]):
             eventually(lambda: self.desk.command(f"--endpoints {endpoint} lease get grid").returncode == 5)
             self.assert_refused(port.send("POST order", MARKET, recvWindow=1000), -1008, "tenure: NO_QUORUM: ")
-
-
-class RateLimits(Faults):
-    def test_exchange_429_is_temporary(self):
-        self.desk.fault({"answer": {"signal": "too_many_requests", "executed": False, "retry_after_s": 1}})
-        self.assert_refused(self.port.send("POST order", RESTING), -1008, "-1003")
-
-    def test_logged_ban_stops_public_requests(self):
-        self.desk.fault({"answer": {"signal": "banned", "executed": False, "retry_after_s": 6}})
-        self.assert_refused(self.port.send("POST order", RESTING), -1008, "-1003")
-        eventually(lambda: "market data is paused" in self.port.holder.log.read_text())
-        before = self.desk.control("ledger")["requests_while_banned"]
-        answer = self.port.raw("GET", "/api/v3/ping")
-        self.assert_refused(answer, -1003, "tenure: BREAKER_OPEN", status=418)
-        self.assertIn("Retry-After", answer.headers)
-        self.assertEqual(self.desk.control("ledger")["requests_while_banned"], before)
-        eventually(lambda: self.port.raw("GET", "/api/v3/ping").status == 200)
-        # Without orders the breaker would stay half open for a minute.
-        eventually(lambda: self.desk.command("breaker reset sim --reason test").returncode == 0 and not self.desk.run("status")["breakers"])
-
-    def test_relayed_reads_have_a_share(self):
-        other = Port(self, self.desk, strategy="other")
-        # Each weighs 40, and the share of a minute is 1,500. The burst may reach into a second minute.
-        with ThreadPoolExecutor(80) as pool:
-            statuses = list(pool.map(lambda _: self.port.send("GET rateLimit/order").status, range(80)))
-        self.assertEqual(set(statuses), {200, 429})
-        self.assertLessEqual(statuses.count(200), (1500 + 375) // 40)
-        other.ok("GET account")
-        # A new leader has counted nothing yet.
-        self.desk.run("leader transfer --yes")
 
 
 if __name__ == "__main__":
