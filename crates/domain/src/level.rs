@@ -137,6 +137,9 @@ pub const QUOTE_QUANTITIES: FeatureLevel = FeatureLevel(6);
 /// From this level on, a finding stops an account only in an asset of the desk's symbols, or of its fees.
 pub const FOREIGN_ASSETS_STOP_NOTHING: FeatureLevel = FeatureLevel(6);
 
+/// From this level on, an order that its venue shows as filled with less than was ordered is complete with that quantity.
+pub const FILLED_WITH_LESS: FeatureLevel = FeatureLevel(6);
+
 /// From this level on, an order can have [`Options`](crate::orders::options::Options).
 pub const ORDER_OPTIONS: FeatureLevel = FeatureLevel(6);
 

@@ -141,6 +141,22 @@ impl Evidence {
         }
     }
 
+    /// Makes the filled quantity of one report the order's quantity for good, if the report shows it as filled with less than
+    /// was `ordered`.
+    ///
+    /// Self-trade prevention can reduce an order. Other reports of the same millisecond still have the greater quantity, and would
+    /// win: the rest would be awaited forever.
+    pub(super) fn keep_reduced_quantity(&mut self, ordered: Option<Decimal>) {
+        let Some((venue_ms, terms)) = &mut self.terms else { return };
+        let Some(filled) = self.final_quantity.filter(|filled| filled.is_positive()) else { return };
+
+        let is_reduced = ordered.or(terms.quantity).is_some_and(|ordered| filled < ordered);
+        if self.ends.filled && is_reduced {
+            *venue_ms = Some(i64::MAX);
+            terms.quantity = Some(filled);
+        }
+    }
+
     /// Adds the evidence of `other`. Returns whether anything was new.
     pub fn join(&mut self, other: &Self) -> bool {
         self.join_without_fills(other) | self.fills.join(&other.fills)

@@ -264,6 +264,11 @@ impl Order {
     fn evidence_in(&self, report: &Report, level: FeatureLevel) -> Evidence {
         let mut reported = Evidence::of(report, level);
         reported.cancels.retain(|cancel, _| self.cancels.contains(cancel));
+
+        let is_by_amount = self.intent().is_some_and(Intent::is_by_amount);
+        if level >= crate::level::FILLED_WITH_LESS && !is_by_amount {
+            reported.keep_reduced_quantity(self.intent().map(|intent| intent.quantity));
+        }
         reported
     }
 
