@@ -110,6 +110,7 @@ scripts! { Script, "tests/desk_log",
     oco_keys
     oco_leg_is_replaced
     order_by_amount
+    order_by_amount_without_price
     orphaned
     positions
     reference_price

@@ -98,10 +98,15 @@ impl Model {
         verdict.refuse_if(Control::NoPrice, order.quantity == 0);
         self.judge_switches(place, request.reduce_only, &mut verdict);
 
+        let market = self.prices.for_account(&self.desk, place.account, place.symbol);
+        let is_guessed = matches!(request.pricing, Pricing::Amount(_)) && market.is_none();
         for (table, limits) in self.desk.limits_on(place) {
             self.judge_size(request, &order, (table, limits), &mut verdict);
             self.judge_position(&order, (table, limits), &mut verdict);
             self.judge_collar(request, limits, &mut verdict);
+
+            let limits_quantity = limits.quantity_max.is_some() || limits.position_max.is_some();
+            verdict.refuse_if(Control::NoPrice, limits_quantity && is_guessed);
 
             let is_lost = limits.daily_loss_max.is_some_and(|most| self.books.today(table).loss > most);
             verdict.refuse_unless(Control::DailyLoss, is_lost, is_exit);

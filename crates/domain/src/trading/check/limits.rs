@@ -104,6 +104,10 @@ impl DeskView<'_> {
 
             self.check_position(intent, overlap, instrument, (&key, limits), objections);
 
+            // Without a price only the bot's estimate would count, and the bot would choose its own limit.
+            let limits_quantity = limits.quantity_max.or(limits.position_max).is_some();
+            lacks_price |= limits_quantity && intent.is_by_amount() && market.is_none();
+
             if limits.daily_loss_max.is_some() {
                 let loss = self.trading.profits.loss(&key, &instrument.quote);
                 let reason = exceeded(Limit::DailyLoss, scope, limits.daily_loss_max, loss);
