@@ -9,6 +9,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use domain::orders::command::OrderAnswer;
+use domain::orders::oco::Oco;
 use domain::orders::{OrderId, Side};
 use domain::trading::Total;
 use domain::{Answer, Asset};
@@ -20,12 +21,14 @@ use venue_testing::Line;
 
 use crate::ccxt;
 use crate::harness::{Harness, name};
+use crate::oco::OCO;
+use crate::options::{ROUNDED, widen};
 use crate::symbols::{symbol, within};
 
 /// Number of seeds in a whole test run. Any other runs a third of them.
 const SEEDS: u64 = 20;
 const SEEDS_WITH_CCXT: u64 = 10;
-const STEPS: usize = 12;
+const STEPS: usize = 16;
 
 /// Longest time from an unexplained change to its finding.
 const FOUND_WITHIN: Duration = Duration::from_secs(90);
@@ -37,8 +40,10 @@ struct Run {
     harness: Harness,
     random: StdRng,
     resting: Vec<(String, OrderId)>,
-    /// Transfers without an event and their times, by asset.
+    /// Transfers without an event or an entry in a history, and their times, by asset.
     unexplained: BTreeMap<Asset, (Total, Instant)>,
+    /// Time of the last transfer that only a history shows, by asset.
+    missed: BTreeMap<Asset, Instant>,
 }
 
 #[test]
@@ -84,19 +89,24 @@ impl Run {
     async fn new(seed: u64) -> Self {
         let mut random = StdRng::seed_from_u64(seed);
         let harness = Harness::with_slow_heartbeat(json!({}), 5).await;
+        harness.configure(widen).await;
         for asset in &ASSETS[2..] {
             harness.deposit(asset, "100").await;
         }
         let lag_ms = [0, 1_000, 10_000][random.random_range(0..3)];
         let fee_asset = if random.random_ratio(1, 3) { "BTC" } else { "" };
+        let rounding = ["down", "up", "nearest"][random.random_range(0..3)];
         harness
             .operate(
                 "POST",
                 "/settings",
-                json!({"memory_lag_ms": lag_ms, "database_lag_ms": lag_ms, "fee_asset": fee_asset}),
+                json!({"memory_lag_ms": lag_ms, "database_lag_ms": lag_ms, "fee_asset": fee_asset, "quote_rounding": rounding}),
             )
             .await;
-        Self { harness, random, resting: Vec::new(), unexplained: BTreeMap::new() }
+
+        // The history of withdrawals has whole seconds, and one in the second of the opening balances counts as part of them.
+        sleep(Duration::from_secs(1)).await;
+        Self { harness, random, resting: Vec::new(), unexplained: BTreeMap::new(), missed: BTreeMap::new() }
     }
 
     async fn diverge_and_agree(&mut self) {
@@ -131,7 +141,7 @@ impl Run {
     }
 
     async fn step(&mut self) {
-        match self.random.random_range(0..10) {
+        match self.random.random_range(0..14) {
             0..=2 => self.place().await,
             3 | 4 => self.trade().await,
             5 => {
@@ -142,6 +152,7 @@ impl Run {
             7 => {
                 self.harness.lose_events().await;
                 self.trade().await;
+                self.trade_rounded().await;
                 self.hidden_transfer().await;
                 self.harness.operate("DELETE", "/faults", Value::Null).await;
             }
@@ -152,9 +163,13 @@ impl Run {
                 self.watch(Duration::from_secs(3)).await;
                 self.harness.set_lines(1..=3, Line::Works).await;
             }
+            9 | 10 => self.place_oco().await,
+            11 => self.missed_transfer().await,
+            12 => self.trade_rounded().await,
             _ => {
                 let killed = self.harness.kill_leader().await;
                 self.trade().await;
+                self.missed_transfer().await;
                 self.harness.restart(killed).await;
             }
         }
@@ -167,6 +182,49 @@ impl Run {
         {
             self.resting.push((symbol, order));
         }
+    }
+
+    /// Places a list, sometimes by hand or with a fault. Its stop may trigger at once, and a later step may fill its target.
+    async fn place_oco(&mut self) {
+        let (symbol, side) = self.symbol_and_side();
+        self.move_price(&symbol, "100").await;
+
+        match self.random.random_range(0..6) {
+            0 => return drop(self.harness.oco_by_hand(&symbol).await),
+            1 => self.harness.fault_at(OCO, json!("drop_response")).await,
+            2 => self.harness.fault_at(OCO, json!("drop_request")).await,
+            _ => {}
+        }
+        if let Answer::Order(answer) = self.harness.submit_oco(&symbol, side).await
+            && let OrderAnswer::Authorized { order, .. } = *answer
+        {
+            self.resting.push((symbol.clone(), Oco { stop: order }.target()));
+        }
+
+        if self.random.random_ratio(1, 3) {
+            self.watch(Duration::from_millis(20)).await;
+            self.move_price(&symbol, if side == Side::Sell { "97" } else { "103" }).await;
+            self.move_price(&symbol, "100").await;
+        }
+    }
+
+    async fn move_price(&self, symbol: &str, price: &str) {
+        self.harness.operate("POST", "/price", json!({"symbol": symbol, "price": price})).await;
+    }
+
+    /// Buys in the symbol whose amounts are rounded: by an order that is filled at once, or by hand.
+    async fn trade_rounded(&mut self) {
+        let quantity = format!("0.{:04}", self.random.random_range(100..9_999));
+        if self.random.random() {
+            self.harness.take_rounded(&quantity).await;
+            return;
+        }
+
+        let order = json!({"symbol": ROUNDED, "side": "BUY", "type": "LIMIT", "timeInForce": "GTC", "quantity": quantity, "price": "0.04987"});
+        let placed = self.harness.operate("POST", "/orders", order).await;
+        self.harness
+            .operate("POST", "/fill", json!({"symbol": ROUNDED, "order_id": placed["orderId"]}))
+            .await;
     }
 
     fn symbol_and_side(&mut self) -> (String, Side) {
@@ -193,7 +251,13 @@ impl Run {
         let (side, price) = if side == Side::Buy { ("BUY", "98.37") } else { ("SELL", "102.41") };
         let order = json!({"symbol": symbol, "side": side, "type": "LIMIT", "timeInForce": "GTC", "quantity": quantity, "price": price});
         let placed = self.harness.operate("POST", "/orders", order).await;
-        self.harness.operate("POST", "/fill", json!({"symbol": symbol, "order_id": placed["orderId"]})).await;
+
+        // It may have met a triggered stop of the same account.
+        if placed["status"] == "NEW" {
+            self.harness
+                .operate("POST", "/fill", json!({"symbol": symbol, "order_id": placed["orderId"]}))
+                .await;
+        }
     }
 
     fn asset_and_amount(&mut self) -> (&'static str, String) {
@@ -214,10 +278,35 @@ impl Run {
         within(5, "the transfer is logged", is_logged).await;
     }
 
-    /// Transfers while events are lost, at most once for each asset.
+    /// Deposits, withdraws or converts dust without an event. The histories explain only a whole difference, so an asset whose
+    /// finding is still to come is spared.
+    async fn missed_transfer(&mut self) {
+        let (asset, amount) = self.asset_and_amount();
+        if self.unexplained.contains_key(&name(asset))
+            && !self.harness.findings().await.contains_key(&name(asset))
+        {
+            return;
+        }
+
+        let change = match amount.strip_prefix('-') {
+            None => json!({"kind": "deposit", "asset": asset, "amount": amount}),
+            Some(amount) if self.random.random() => {
+                json!({"kind": "withdrawal", "asset": asset, "amount": amount, "fee": "0.0005"})
+            }
+            Some(amount) => {
+                json!({"kind": "dust", "asset": asset, "amount": amount, "bnb": amount, "fee": "0.00000001"})
+            }
+        };
+        self.harness.change_wallet_unseen(change).await;
+        self.missed.insert(name(asset), Instant::now());
+    }
+
+    /// Transfers while events are lost, at most once for each asset, and not beside a missed transfer.
     async fn hidden_transfer(&mut self) {
         let (asset, amount) = self.asset_and_amount();
-        if !self.unexplained.contains_key(&name(asset)) {
+        let is_beside_missed =
+            self.missed.get(&name(asset)).is_some_and(|missed| missed.elapsed() < FOUND_WITHIN);
+        if !self.unexplained.contains_key(&name(asset)) && !is_beside_missed {
             self.harness.deposit(asset, &amount).await;
             self.unexplained.insert(name(asset), (name(&amount), Instant::now()));
         }
@@ -233,13 +322,22 @@ impl Run {
             let (logged, held) = (balances.of(&name(asset)), total(&it["free"]).plus(total(&it["locked"])));
             assert_eq!((logged.expected(), logged.actual), (held, held), "{asset}");
         }
+
+        let account = self.harness.identity.account;
+        let of_account = |list: &str| {
+            ledger[list].as_array().expect("a list").iter().filter(|row| row["account"] == account)
+        };
+        let open = of_account("orders")
+            .filter(|order| order["status"] == "NEW" || order["status"] == "PARTIALLY_FILLED");
+        assert_eq!(self.harness.resting_count().await, open.count());
+
         let mut traded = BTreeMap::<String, Total>::new();
-        for trade in ledger["trades"].as_array().expect("a list") {
+        for trade in of_account("trades") {
             let symbol = trade["symbol"].as_str().expect("a name");
             let sum = traded.entry(symbol.to_owned()).or_default();
             let quantity = total(&trade["qty"]);
             *sum = if trade["isBuyer"] == true { sum.plus(quantity) } else { sum.minus(quantity) };
-            if trade["commissionAsset"] == symbol.trim_end_matches("USDT") {
+            if trade["commissionAsset"] == symbol.strip_suffix("USDT").unwrap_or("ETH") {
                 *sum = sum.minus(total(&trade["commission"]));
             }
         }

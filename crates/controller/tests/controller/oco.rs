@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use domain::orders::command::{OrderAction, SubmitOco};
+use domain::orders::command::{OrderAction, Replace, SubmitOco};
 use domain::orders::oco::{Oco, Target};
 use domain::orders::{OrderId, OrderType, Side, Status};
 use domain::{Action, Answer};
@@ -155,6 +155,24 @@ async fn one_request_cancels_both_legs() {
     harness.cancel(legs[1]).await;
     harness.until_both(legs, Status::Canceled).await;
     assert_eq!((harness.cancel_requests().await, harness.queries("order").await), (json!(1), 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn replacement_of_leg_cancels_the_list() {
+    let mut harness = open().await;
+    harness.lose_events().await;
+    let legs = harness.resting_oco().await;
+
+    let submit = harness.changed_submission(|intent| {
+        intent.symbol = name(&symbol(3));
+        intent.side = Side::Sell;
+        intent.quantity = name("1");
+        intent.price = Some(name("105"));
+    });
+    harness.propose(Action::Order(Box::new(OrderAction::Replace(Replace { cancel: legs[0], submit })))).await;
+    harness.until_both(legs, Status::Canceled).await;
+    within(1, "the new order rests", async || harness.resting_count().await == 1).await;
+    assert_eq!(harness.queries("order").await, 0);
 }
 
 #[tokio::test(start_paused = true)]

@@ -120,23 +120,21 @@ async fn order_by_amount_spends_the_amount() {
 
 #[tokio::test(start_paused = true)]
 async fn rounded_amounts_leave_no_finding() {
-    for rounding in ["down", "up"] {
-        let mut harness = Harness::with_all_orders(json!({"quote_rounding": rounding})).await;
-        harness.lose_events().await;
-        for quantity in ["0.0123", "0.0457", "0.0789"] {
-            let order = authorized(&harness.take_rounded(quantity).await);
-            harness.until(order, &[Status::Filled]).await;
-        }
-
-        within(60, "the exchange's amounts are booked", async || {
-            assert_eq!(harness.findings().await, [].into());
-            let btc = harness.balances().await.of(&name("BTC"));
-            btc.expected() == btc.actual
-        })
-        .await;
-
-        // No tolerance is left that could hide a difference.
-        harness.deposit("BTC", "0.00000001").await;
-        within(90, "the finding", async || harness.findings().await.len() == 1).await;
+    let mut harness = Harness::with_all_orders(json!({"quote_rounding": "up"})).await;
+    harness.lose_events().await;
+    for quantity in ["0.0123", "0.0457", "0.0789"] {
+        let order = authorized(&harness.take_rounded(quantity).await);
+        harness.until(order, &[Status::Filled]).await;
     }
+
+    within(60, "the exchange's amounts are booked", async || {
+        assert_eq!(harness.findings().await, [].into());
+        let btc = harness.balances().await.of(&name("BTC"));
+        btc.expected() == btc.actual
+    })
+    .await;
+
+    // No tolerance is left that could hide a difference.
+    harness.deposit("BTC", "0.00000001").await;
+    within(90, "the finding", async || harness.findings().await.len() == 1).await;
 }

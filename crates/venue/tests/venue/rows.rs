@@ -237,3 +237,27 @@ async fn missing_allocations_path_is_no_failure() {
     assert!(matches!(resolution, Ok(Resolution::Found(_))), "{resolution:?}");
     assert_eq!((exchange.requests("myAllocations").len(), account.endpoint().host.as_str()), (1, "primary"));
 }
+
+#[tokio::test(start_paused = true)]
+async fn incomplete_answer_is_never_guessed() {
+    let (exchange, account) = Canned::start().await;
+    let place = async || account.place(&placement_at(1, NOW_MS), OPEN).await.outcome;
+
+    exchange.answer(
+        "POST",
+        200,
+        &json!({"symbol": "BTCUSDT", "orderId": 1, "clientOrderId": client(1).to_string()}),
+    );
+    assert!(matches!(place().await, Outcome::Unknown(_)), "an acknowledgement without a status");
+
+    let mut filled = our_order(1);
+    filled["fills"] = json!([{"price": "5", "qty": "1", "commission": "0", "commissionAsset": "BNB"}]);
+    exchange.answer("POST", 200, &filled);
+    assert!(
+        matches!(place().await, Outcome::Accepted(reports) if reports.len() == 1),
+        "a fill without an id"
+    );
+
+    exchange.answer("account", 200, &json!({"balances": []}));
+    account.holdings().await.expect_err("an account without its number");
+}
