@@ -8,7 +8,7 @@ use std::sync::Arc;
 use futures_util::{StreamExt, stream};
 use turmoil::Sim;
 use turmoil::net::TcpStream;
-use venue_sim::engine::Symbol;
+use venue_sim::engine::{Rounding, Symbol};
 use venue_sim::{Connection, Options, Quoting};
 
 use crate::clock::true_ms;
@@ -26,6 +26,15 @@ pub(crate) const ORDERS_PER_10_SECONDS: u32 = 1000;
 /// Maximum price move a second, in basis points: enough that the price reaches orders that rest near it.
 const PRICE_STEP: u32 = 5;
 
+/// The symbol in which price × quantity has more decimal places than a balance, and its quote asset.
+pub(crate) const ROUNDED_SYMBOL: &str = "ETHBTC";
+pub(crate) const ROUNDED_ASSET: &str = "BTC";
+
+/// Returns the symbols of the exchange, which are also those of the desk.
+pub(crate) fn symbols(plan: &Exchange) -> Vec<Symbol> {
+    [Symbol::many(plan.symbols), vec![Symbol::ethbtc()]].concat()
+}
+
 /// Adds a host for the exchange and starts it.
 pub(crate) fn install(sim: &mut Sim<'_>, seed: u64, plan: Exchange) {
     sim.host(HOST, move || live(seed, plan));
@@ -34,7 +43,8 @@ pub(crate) fn install(sim: &mut Sim<'_>, seed: u64, plan: Exchange) {
 async fn live(seed: u64, plan: Exchange) -> turmoil::Result {
     let quoting = Some(Quoting { levels: 3, step: PRICE_STEP, ..Quoting::default() });
     let mut options = Options { seed, quoting, round_trip_ms: plan.round_trip_ms, ..Options::default() };
-    options.spot.symbols = Symbol::many(plan.symbols);
+    options.spot.symbols = symbols(&plan);
+    options.quote_rounding = [Rounding::Down, Rounding::Up, Rounding::Nearest][(seed % 3) as usize];
     // A banned client would stop trading and prove nothing, so the request limits are never reached.
     options.spot.allowance.weight_per_minute = u32::MAX;
     options.spot.allowance.orders_per_10_seconds = ORDERS_PER_10_SECONDS;

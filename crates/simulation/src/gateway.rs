@@ -29,7 +29,8 @@ pub(crate) const IDENTITY: Identity = ACCOUNTS[1];
 pub(crate) const VENUE: &str = "sim";
 
 /// First bytes of a request for a new order. A test order is none.
-const NEW_ORDER: [&[u8]; 2] = [b"POST /api/v3/order?", b"POST /api/v3/order/cancelReplace?"];
+const NEW_ORDER: [&[u8]; 3] =
+    [b"POST /api/v3/order?", b"POST /api/v3/order/cancelReplace?", b"POST /api/v3/orderList/oco?"];
 
 /// Number of bytes that are sent before the process stops in the middle of a request.
 const FIRST_BYTES: usize = 1;

@@ -29,7 +29,7 @@ pub(crate) struct Openings {
 
 impl Openings {
     pub(crate) fn new(plan: &Trading) -> Self {
-        let symbols = venue_sim::engine::Symbol::many(plan.exchange.symbols);
+        let symbols = crate::exchange::symbols(&plan.exchange);
         Self {
             symbols: symbols.iter().map(|symbol| symbol.name.parse().expect("the name is valid")).collect(),
             lasting: plan.exchange.lasting,

@@ -147,7 +147,7 @@ pub struct Trading {
 /// Size, distance and failures of the exchange.
 #[derive(Clone, Copy, Debug)]
 pub struct Exchange {
-    /// Number of symbols of the desk. Traders use the first four.
+    /// Number of symbols of the desk, besides the one whose amounts are rounded. Traders use that and the first four.
     pub symbols: usize,
     pub round_trip_ms: u32,
     /// Whether the nodes have a fallback URL.

@@ -3,19 +3,29 @@
 use rust_decimal::Decimal;
 use simulation::judge::History;
 use simulation::judge::orders::OrderRule::{
-    CanceledWithoutReason, EntryPassed, ExitRefused, KeyForgotten, LeftOpen, NewKeyRefused, SwitchIgnored,
+    CanceledWithoutReason, EntryPassed, ExitRefused, KeyForgotten, LeftOpen, ListSplit, NewKeyRefused,
+    NotTheTruth, SwitchIgnored,
 };
 use simulation::judge::orders::record::{
-    CallOutcome, CancelCall, KeyProbe, MassCancel, Order, OrderRequest, OrderTerms, OrderView, Subject,
-    Switch, SwitchKind, VenueOrder,
+    BookedBalance, CallOutcome, CancelCall, KeyProbe, MassCancel, Order, OrderRequest, OrderTerms, OrderView,
+    Subject, Switch, SwitchKind, VenueOrder,
 };
 use simulation::judge::orders::{DeskConfiguration, ExitTrader, Gateway, OrderRule, Record, examine};
 
 use crate::orders::{entered, refused, shown, wanted};
 
 /// The records here are too small for the other rules.
-const RULES: [OrderRule; 7] =
-    [LeftOpen, CanceledWithoutReason, ExitRefused, EntryPassed, SwitchIgnored, KeyForgotten, NewKeyRefused];
+const RULES: [OrderRule; 9] = [
+    LeftOpen,
+    CanceledWithoutReason,
+    ExitRefused,
+    EntryPassed,
+    SwitchIgnored,
+    KeyForgotten,
+    NewKeyRefused,
+    ListSplit,
+    NotTheTruth,
+];
 
 fn gateway() -> Gateway {
     let exit_trader =
@@ -97,6 +107,28 @@ fn cancel_needs_a_reason() {
     // The same token still trades after the cancel, so the lease was not lost.
     record.kept.insert(26, shown(26, "k2"));
     assert_eq!(broken(&record, guarded()), [CanceledWithoutReason]);
+}
+
+#[test]
+fn list_has_both_legs_or_neither() {
+    let mut record = Record { lists: vec![["k1".into(), "k2".into()]], ..one_order("NEW", 1050) };
+    assert_eq!(broken(&record, gateway()), [ListSplit], "one leg is recorded");
+
+    record.kept.insert(13, shown(13, "k2"));
+    assert_eq!(broken(&record, gateway()), [ListSplit], "one leg is placed");
+
+    record.ledger.orders.push(entered(&shown(13, "k2")));
+    assert_eq!(broken(&record, gateway()), []);
+}
+
+#[test]
+fn rounding_explains_one_unit_a_fill() {
+    let differing = |fills_without_amount| {
+        let rounded_balance = Some(BookedBalance { expected: Decimal::new(2, 8), fills_without_amount });
+        broken(&Record { rounded_balance, ..Record::default() }, gateway())
+    };
+    assert_eq!(differing(2), []);
+    assert_eq!(differing(1), [NotTheTruth]);
 }
 
 fn terms(is_buy: bool, quantity: i64, reduce_only: bool) -> OrderTerms {

@@ -21,7 +21,13 @@ pub(super) const DAILY_LOSS_MAX: u32 = 7;
 
 /// Returns the configuration as a node shows it, with no value left to a default.
 pub(super) fn configuration(plan: &Trading) -> v1::Configuration {
-    let order_types = [v1::OrderType::Limit, v1::OrderType::LimitMaker, v1::OrderType::Market];
+    let order_types = [
+        v1::OrderType::Limit,
+        v1::OrderType::LimitMaker,
+        v1::OrderType::Market,
+        v1::OrderType::StopLoss,
+        v1::OrderType::StopLossLimit,
+    ];
     let instrument = |symbol: Symbol| v1::Instrument {
         symbol: symbol.name,
         base: symbol.base,
@@ -30,12 +36,12 @@ pub(super) fn configuration(plan: &Trading) -> v1::Configuration {
         step: symbol.lot.step.to_string(),
         quantity_min: symbol.lot.min.to_string(),
         quantity_max: "9000".into(),
-        notional_min: "5".into(),
+        notional_min: symbol.notional_min.to_string(),
         order_types: order_types.iter().map(|it| (*it).into()).collect(),
         reference_price: Some(symbol.opening_price.to_string()),
         contract_size: Some("1".into()),
     };
-    let mut symbols: Vec<_> = Symbol::many(plan.exchange.symbols).into_iter().map(instrument).collect();
+    let mut symbols: Vec<_> = crate::exchange::symbols(&plan.exchange).into_iter().map(instrument).collect();
     symbols.sort_by(|one, other| one.symbol.cmp(&other.symbol));
     let limits = plan.trusts_traders.then(|| v1::Limits {
         open_orders_max: Some(plan.open_orders_max),

@@ -6,6 +6,7 @@ use rust_decimal::Decimal;
 use serde_json::Value;
 use wire::v1;
 
+use crate::exchange::ROUNDED_ASSET;
 use crate::gateway::IDENTITY;
 use crate::judge::orders::record::{
     Fills, Ledger, Listing, OrderTerms, OrderView, ReportContent, VenueOrder, VenueRequest, VenueTrade,
@@ -217,7 +218,10 @@ pub(super) fn ledger(value: &Value) -> (Ledger, Vec<v1::OrderReport>) {
             updated_ms: order["updateTime"].as_i64().unwrap_or_default(),
         });
     }
-    ledger.arrived = requests.iter().filter_map(arrived).collect();
+    ledger.arrived = requests.iter().flat_map(arrived).collect();
+
+    let held = &value["accounts"][IDENTITY.account]["balances"][ROUNDED_ASSET];
+    ledger.rounded_balance = number(&text(&held["free"])) + number(&text(&held["locked"]));
     (ledger, reports)
 }
 
@@ -233,18 +237,26 @@ fn as_placed(mut order: Value, requests: &[Value]) -> Value {
     order
 }
 
-/// Returns the request if it is for a new order with a client order id.
-fn arrived(request: &Value) -> Option<VenueRequest> {
+/// Returns a request once for each new order with a client order id that it has: one, both legs of a list, or none.
+fn arrived(request: &Value) -> Vec<VenueRequest> {
+    let names = match request["door"].as_str() {
+        Some("POST /api/v3/order") => std::slice::from_ref(&request["client_order_id"]),
+        Some("POST /api/v3/orderList/oco") => {
+            request["leg_client_order_ids"].as_array().map_or(&[][..], Vec::as_slice)
+        }
+        _ => &[],
+    };
+
     let number = |name: &str| request[name].as_str().and_then(|text| text.parse::<u64>().ok());
-    (request["door"] == "POST /api/v3/order").then_some(())?;
-    Some(VenueRequest {
+    let request_for = |name: &str| VenueRequest {
         address: text(&request["address"]),
         account: text(&request["account"]),
-        client_order_id: request["client_order_id"].as_str()?.to_owned(),
+        client_order_id: name.to_owned(),
         arrived_ms: request["arrived_ms"].as_i64().unwrap_or_default(),
         timestamp_ms: number("timestamp").unwrap_or_default().cast_signed(),
         window_ms: number("receive_window").unwrap_or_default(),
-    })
+    };
+    names.iter().filter_map(Value::as_str).map(request_for).collect()
 }
 
 /// Returns the client order id of a report.

@@ -15,8 +15,10 @@ use wire::v1::order_service_client::OrderServiceClient;
 use super::caller::Caller;
 use super::operator::{compare, switched};
 use super::{SharedDesk, convert, exchange, mass_cancel, settling};
+use crate::exchange::{ROUNDED_ASSET, ROUNDED_SYMBOL};
+use crate::gateway::IDENTITY;
 use crate::judge::orders::is_settled;
-use crate::judge::orders::record::{Ledger, Listing, Positions};
+use crate::judge::orders::record::{BookedBalance, Ledger, Listing, Positions};
 use crate::nodes::Place;
 use crate::plan::LastingFault;
 
@@ -71,11 +73,14 @@ pub(super) async fn look(desk: &Arc<SharedDesk>, mut random: StdRng) {
     let (ledger, ends) = ledger_and_listings(desk, &mut caller).await;
     let breaker_turned = breaker_turned(&mut caller).await;
     let positions = positions(desk, &mut caller).await;
+    let mut rounded_balance = None;
     if desk.plan.has_gateway {
+        rounded_balance = booked_rounded_balance(&mut caller).await;
         mass_cancel::cancel_all(desk, &mut caller).await;
     }
     let mut record = desk.record.lock();
     (record.breaker_turned, record.positions) = (breaker_turned, positions);
+    record.rounded_balance = rounded_balance;
     (record.kept, record.ends) = (kept, ends);
     (record.ledger, record.switched) = (ledger, Some(switches));
 }
@@ -118,6 +123,27 @@ async fn positions(desk: &SharedDesk, caller: &mut Caller) -> Positions {
     };
     let positions = caller.call_until_answered(list).await.positions.into_iter().filter(is_checked);
     positions.map(|it| ((it.account, it.symbol), convert::number(&it.quantity))).collect()
+}
+
+/// Returns the balance that the log expects in the asset whose amounts are rounded; `None` if it has no confirmed one.
+async fn booked_rounded_balance(caller: &mut Caller) -> Option<BookedBalance> {
+    // The fills are read first: one that gets its amount in between only widens the tolerance.
+    let request = v1::ListOrdersRequest {
+        symbol: ROUNDED_SYMBOL.into(),
+        limit: 1000,
+        ..v1::ListOrdersRequest::default()
+    };
+    let list = async |channel| OrderServiceClient::new(channel).list(request.clone()).await;
+    let orders = caller.call_until_answered(list).await.orders;
+    let fills = orders.iter().flat_map(|order| &order.fills);
+    let fills_without_amount = fills.filter(|fill| fill.quote_quantity.is_none()).count();
+
+    let request = v1::BalancesRequest { account: IDENTITY.account.into() };
+    let list = async |channel| AccountServiceClient::new(channel).balances(request.clone()).await;
+    let balances = caller.call_until_answered(list).await.balances;
+    let balance =
+        balances.iter().find(|balance| balance.asset == ROUNDED_ASSET && balance.state != "provisional")?;
+    Some(BookedBalance { expected: convert::number(&balance.expected), fills_without_amount })
 }
 
 /// Returns whether a node, rather than the operator, has ever set the circuit breaker to keep orders back.

@@ -141,7 +141,14 @@ async fn change_orders(desk: &SharedDesk, random: &mut StdRng, path: &str, chang
     };
     let list = async |channel| OrderServiceClient::new(channel).list(request.clone()).await;
     let (_, listed) = desk.caller(StdRng::seed_from_u64(random.random())).call(list).await;
-    for v1::Order { symbol, client_order_id, .. } in listed.answer().iter().flat_map(|page| &page.orders) {
+    for v1::Order { symbol, client_order_id, list_id, .. } in
+        listed.answer().iter().flat_map(|page| &page.orders)
+    {
+        // The checkers know no amendment that changes two orders.
+        if list_id.is_some() && path == "/amend" {
+            continue;
+        }
+
         let mut body = change(client_order_id);
         body["account"] = json!(IDENTITY.account);
         body["symbol"] = json!(symbol);

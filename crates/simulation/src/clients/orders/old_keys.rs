@@ -35,10 +35,16 @@ pub(in crate::clients) async fn repeat(desk: &Arc<SharedDesk>, mut random: StdRn
     }
 }
 
-/// Returns id and terms of the orders that were acknowledged as authorised, the oldest first.
+/// Returns id and terms of the single orders that were acknowledged as authorised, the oldest first.
 fn authorized_orders(desk: &SharedDesk) -> Vec<(u64, OrderTerms)> {
     let mut orders = Vec::new();
-    for request in &desk.record.lock().asked {
+    let record = desk.record.lock();
+    for request in &record.asked {
+        // A leg that is requested without its list is another order.
+        if record.other_leg(&request.wanted.key).is_some() {
+            continue;
+        }
+
         let Some(order) = request.got.answer() else { continue };
         if !order.existing && order.shown.authorized_serial.is_some() {
             orders.push((order.shown.id, request.wanted.clone()));

@@ -243,6 +243,8 @@ pub(super) fn reason() -> Option<v1::Reason> {
     Some(v1::Reason { actor: "operator".into(), text: "simulation".into() })
 }
 
+const OCO: &str = "/api/v3/orderList/oco";
+
 /// Returns the failures of the exchange: lost requests and lost answers.
 fn faults(plan: &Plan) -> String {
     let fault = |method: &str, chance: &str, act: serde_json::Value| {
@@ -268,16 +270,27 @@ fn faults(plan: &Plan) -> String {
 /// Returns failures of a node's new orders: they are executed after the answer, or get no answer. Traders are spared,
 /// because they query an order only once.
 fn faults_of_node(place: Place) -> Vec<serde_json::Value> {
-    let fault = |chance: &str, act: serde_json::Value| {
-        let matched = json!({"method": "POST", "path": "/api/v3/order", "address": host(place)});
+    let fault = |path: &str, chance: &str, act: serde_json::Value| {
+        let matched = json!({"method": "POST", "path": path, "address": host(place)});
         json!({"on": "request", "match": matched, "count": null, "chance": chance, "do": act})
     };
-    vec![
-        fault("0.05", json!({"engine_delay": {"ms": 9_000, "answer": {"signal": "backend_timeout"}}})),
-        fault("0.03", json!({"hang": {"ms": 12_000, "executed": true}})),
-        fault("0.03", json!({"delay": {"after_ms": 3_000}})),
-        fault("0.02", json!("close")),
-    ]
+
+    // The lost requests and answers of single orders are the same for nodes and traders.
+    let mut faults =
+        vec![fault(OCO, "0.08", json!("drop_request")), fault(OCO, "0.08", json!("drop_response"))];
+    for path in ["/api/v3/order", OCO] {
+        faults.extend([
+            fault(
+                path,
+                "0.05",
+                json!({"engine_delay": {"ms": 9_000, "answer": {"signal": "backend_timeout"}}}),
+            ),
+            fault(path, "0.03", json!({"hang": {"ms": 12_000, "executed": true}})),
+            fault(path, "0.03", json!({"delay": {"after_ms": 3_000}})),
+            fault(path, "0.02", json!("close")),
+        ]);
+    }
+    faults
 }
 
 /// Fills resting orders at random, as other participants of the market would.

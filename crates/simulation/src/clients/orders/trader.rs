@@ -3,6 +3,7 @@
 
 mod exits;
 mod gateway;
+mod oco;
 mod requests;
 mod sending;
 
@@ -24,6 +25,7 @@ use crate::clients::lease::Leases;
 use crate::clients::redis::Redis;
 use crate::clients::{Client, Phase};
 use crate::clock::{now_ns, true_ms};
+use crate::exchange::ROUNDED_SYMBOL;
 use crate::judge::Call;
 use crate::judge::orders::record::OrderTerms;
 
@@ -44,10 +46,54 @@ const KEY_AGE_MS: i64 = 12 * 60 * 60 * 1000;
 /// Maximum number of keys remembered for a repeated request.
 const KEYS_REMEMBERED: usize = 30;
 
-/// Traded symbols, each with its opening price and the decimal places of a quantity. Incidents concern the last two, so
-/// traders do not send orders for them.
-const SYMBOLS: [(&str, i64, u32); 4] =
-    [("BTCUSDT", 60_000, 3), ("ETHUSDT", 3_000, 3), ("A0003USDT", 100, 1), ("A0004USDT", 100, 1)];
+/// Traded symbol. Its prices and quantities count in the units of their last decimal places.
+#[derive(Clone, Copy)]
+struct Market {
+    symbol: &'static str,
+    opening_price: i64,
+    price_places: u32,
+    quantities: (i64, i64),
+    quantity_places: u32,
+}
+
+/// Traders send the orders of the first two themselves. Incidents concern the next two.
+const MARKETS: [Market; 5] = [
+    Market {
+        symbol: "BTCUSDT",
+        opening_price: 60_000,
+        price_places: 0,
+        quantities: (2, 20),
+        quantity_places: 3,
+    },
+    Market {
+        symbol: "ETHUSDT",
+        opening_price: 3_000,
+        price_places: 0,
+        quantities: (2, 20),
+        quantity_places: 3,
+    },
+    Market {
+        symbol: "A0003USDT",
+        opening_price: 100,
+        price_places: 0,
+        quantities: (2, 20),
+        quantity_places: 1,
+    },
+    Market {
+        symbol: "A0004USDT",
+        opening_price: 100,
+        price_places: 0,
+        quantities: (2, 20),
+        quantity_places: 1,
+    },
+    Market {
+        symbol: ROUNDED_SYMBOL,
+        opening_price: 5_000,
+        price_places: 5,
+        quantities: (23, 199),
+        quantity_places: 4,
+    },
+];
 
 pub(super) struct Trader {
     desk: Arc<SharedDesk>,
@@ -193,8 +239,14 @@ impl Trader {
     /// Returns a new random order.
     fn want(&mut self, account: &str, token: u64) -> OrderTerms {
         let key = self.new_key();
-        let symbols = if account == ACCOUNT { &SYMBOLS[..2] } else { &SYMBOLS };
-        let (symbol, middle, places) = *symbols.choose(&mut self.random).expect("it is not empty");
+        let markets = if account == ACCOUNT { &MARKETS[..2] } else { &MARKETS };
+        let Market {
+            symbol,
+            opening_price: middle,
+            price_places,
+            quantities: (least, most),
+            quantity_places,
+        } = *markets.choose(&mut self.random).expect("it is not empty");
         let is_buy = self.random.random::<bool>();
         let near = middle / 1000 * self.random.random_range(-1..=1_i64);
         let far = if is_buy { middle / 50 } else { -middle / 50 };
@@ -215,8 +267,8 @@ impl Trader {
             is_buy,
             order_type: order_type.to_owned(),
             time_in_force: time_in_force.to_owned(),
-            quantity: Decimal::new(self.random.random_range(2..=20), places),
-            price: price.map(Decimal::from),
+            quantity: Decimal::new(self.random.random_range(least..=most), quantity_places),
+            price: price.map(|price| Decimal::new(price, price_places)),
             reduce_only: false,
             lease: self.lease.clone(),
             token,

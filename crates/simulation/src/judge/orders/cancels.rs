@@ -46,8 +46,13 @@ fn unrequested<'a>(
     for (id, &serial) in &record.first_cancels {
         let Some(order) = orders.get(id) else { continue };
         let is_of_gateway = desk.gateway.as_ref().is_some_and(|gateway| gateway.account == order.account);
-        let is_requested = may_be_requested(record, order, serial)
-            || record.mass_cancels.iter().any(|mass_cancel| may_cover(mass_cancel, order, serial, desk));
+
+        // The cancel of a leg is that of its list.
+        let other_leg =
+            record.other_leg(&order.key).and_then(|key| orders.values().find(|other| other.key == key));
+        let is_requested =
+            [order].into_iter().chain(other_leg).any(|leg| may_be_requested(record, leg, serial))
+                || record.mass_cancels.iter().any(|mass_cancel| may_cover(mass_cancel, order, serial, desk));
         if is_of_gateway && !is_requested {
             unrequested.push((order, serial));
         }

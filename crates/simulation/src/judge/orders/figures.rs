@@ -10,6 +10,9 @@ use super::{DeskConfiguration, cancels};
 const AUTHORIZED_MIN: usize = 10;
 const ENTERED_MIN: usize = 1;
 
+/// Decimal places of a balance.
+const BALANCE_PLACES: u32 = 8;
+
 #[derive(Clone, Debug, Default)]
 pub struct Figures {
     /// Counts by name.
@@ -29,6 +32,9 @@ impl Figures {
         };
         let answered_exits =
             of_exit_trader().filter(|asked| !asked.wanted.is_buy && asked.got.answer().is_some()).count();
+        let fills = ledger.fills.values().flat_map(BTreeMap::values);
+        let rounded_fills =
+            fills.filter(|(quantity, price)| (quantity * price).normalize().scale() > BALANCE_PLACES).count();
         let counts = [
             ("asked", asked.len()),
             ("unknown", asked.iter().filter(|asked| matches!(asked.got, CallOutcome::Unknown)).count()),
@@ -37,6 +43,11 @@ impl Figures {
             ("authorized", all.values().filter(|shown| shown.authorized_serial.is_some()).count()),
             ("entered", ledger.orders.len()),
             ("sent_by_nodes", ledger.arrived.iter().filter(|arrived| arrived.address != "trader").count()),
+            (
+                "lists_entered",
+                ledger.orders.iter().filter(|order| order.order_type.starts_with("STOP_LOSS")).count(),
+            ),
+            ("rounded_fills", rounded_fills),
             ("incidents", record.incidents),
             ("openings", record.openings.len()),
             ("fills", ledger.fills.values().map(BTreeMap::len).sum()),

@@ -1,10 +1,12 @@
 //! Compares the log with the exchange's ledger. Every order at the exchange was authorised, with the same terms and in
-//! its time. After all reports, every node shows every order as the exchange has it, and each position is the sum of its
-//! trades.
+//! its time. After all reports, every node shows every order as the exchange has it, each position is the sum of its
+//! trades, and the balance in which the exchange rounds is as expected.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::record::{Ledger, Listing, OrderView, Record, VenueOrder};
+use rust_decimal::Decimal;
+
+use super::record::{BookedBalance, Ledger, Listing, OrderView, Record, VenueOrder};
 use super::{DeskConfiguration, OrderRule, OrderViolation};
 
 /// Maximum time by which the timestamp of a request may be ahead of the exchange's clock.
@@ -13,6 +15,9 @@ const AHEAD_MS_MAX: i64 = 1_000;
 /// Maximum delay between the exchange's checks and the execution of an order of the gateway account. Orders of traders
 /// are never delayed here.
 const ENGINE_DELAY_MS_MAX: i64 = 10_000;
+
+/// The last decimal place of a balance: 0.00000001.
+const BALANCE_UNIT: Decimal = Decimal::from_parts(1, 0, 0, false, 8);
 
 pub(super) fn examine(record: &Record, desk: &DeskConfiguration) -> Vec<OrderViolation> {
     let mut wrong = Vec::new();
@@ -41,10 +46,21 @@ pub(super) fn examine(record: &Record, desk: &DeskConfiguration) -> Vec<OrderVio
             wrong.push(OrderViolation::new(OrderRule::NotTheTruth, format!("{symbol} on {account}"), detail));
         }
     }
+    wrong.extend(rounded_otherwise(record));
     for pair in record.ends.windows(2) {
         wrong.extend(parted(&pair[0], &pair[1]));
     }
     wrong
+}
+
+/// Returns a violation if the balance differs by more than the exchange can have rounded the fills whose amounts the log lacks.
+fn rounded_otherwise(record: &Record) -> Option<OrderViolation> {
+    let BookedBalance { expected, fills_without_amount } = record.rounded_balance?;
+    let held = record.ledger.rounded_balance;
+    ((expected - held).abs() > BALANCE_UNIT * Decimal::from(fills_without_amount)).then(|| {
+        let detail = format!("the log expects {expected}, but the exchange has {held}; {fills_without_amount} fills lack their amounts");
+        OrderViolation::new(OrderRule::NotTheTruth, "the rounded balance", detail)
+    })
 }
 
 /// Returns the difference between an order at the exchange and the authorised one.

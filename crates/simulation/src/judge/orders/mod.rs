@@ -5,7 +5,8 @@
 //! reading order: [`record`] (the recorded events), then the checkers, each of which works alone: `names` (a key stands
 //! for one order), `authorization` (authorisation: tokens and switches), `limits`, `durability` (acknowledged data is never lost),
 //! `ledger` (the log against the ledger), `sending` (requests of the elected node), `opening` (symbols after a take-over),
-//! `cancels` (mass cancels and lost leases), `exits` (reducing orders and the daily loss), `eviction` (keys in a full key store).
+//! `cancels` (mass cancels and lost leases), `exits` (reducing orders and the daily loss), `eviction` (keys in a full key store),
+//! `lists` (both legs of an OCO).
 //!
 //! A check never accuses on doubt: where an unknown outcome allows two possibilities, it assumes the correct one.
 
@@ -17,6 +18,7 @@ mod exits;
 mod figures;
 mod ledger;
 mod limits;
+mod lists;
 mod names;
 mod opening;
 pub mod record;
@@ -132,6 +134,8 @@ pub enum OrderRule {
     KeyForgotten,
     /// eviction: a new key was refused as too old.
     NewKeyRefused,
+    /// lists: only one leg of a list was recorded, authorised or placed.
+    ListSplit,
 }
 
 /// Runs all checkers. `history` shows which tokens were granted.
@@ -146,6 +150,7 @@ pub fn examine(record: &Record, history: &History, desk: &DeskConfiguration) -> 
     wrong.extend(cancels::examine(record, desk));
     wrong.extend(exits::examine(record, desk));
     wrong.extend(eviction::examine(record));
+    wrong.extend(lists::examine(record));
     wrong
 }
 
@@ -183,6 +188,7 @@ impl OrderRule {
             Self::EntryPassed => "entry passed",
             Self::KeyForgotten => "used key forgotten",
             Self::NewKeyRefused => "new key refused",
+            Self::ListSplit => "list split",
         }
     }
 }

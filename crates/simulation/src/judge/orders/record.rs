@@ -37,6 +37,18 @@ pub struct Record {
     /// Serial of the first cancel of each order, by order id.
     pub first_cancels: BTreeMap<u64, u64>,
     pub key_probes: Vec<KeyProbe>,
+    /// Keys of the two legs of each OCO list that was requested. No other order has them.
+    pub lists: Vec<[String; 2]>,
+    /// Balance of the gateway account in the asset whose amounts the exchange rounds, after the last reports.
+    pub rounded_balance: Option<BookedBalance>,
+}
+
+/// Balance as the log expects it.
+#[derive(Clone, Copy, Debug)]
+pub struct BookedBalance {
+    pub expected: Decimal,
+    /// Number of fills for which the log does not have the exchange's amount yet.
+    pub fills_without_amount: usize,
 }
 
 /// Kill switch that also cancels the orders of its scope.
@@ -245,6 +257,8 @@ pub struct Ledger {
     pub trades: Vec<VenueTrade>,
     pub positions: Positions,
     pub arrived: Vec<VenueRequest>,
+    /// See [`Record::rounded_balance`].
+    pub rounded_balance: Decimal,
 }
 
 /// A fill with its time by the exchange's clock.
@@ -361,6 +375,12 @@ pub fn has_ended(status: &str) -> bool {
 }
 
 impl Record {
+    /// Returns the key of the other leg, if this is the key of a leg.
+    pub fn other_leg(&self, key: &str) -> Option<&str> {
+        let legs = self.lists.iter().find(|legs| legs.iter().any(|leg| leg == key))?;
+        legs.iter().map(String::as_str).find(|leg| *leg != key)
+    }
+
     /// Returns every order that the first listing or any answer shows. The listing is newer and comes first.
     pub fn orders(&self) -> Listing {
         let mut orders = self.kept.clone();

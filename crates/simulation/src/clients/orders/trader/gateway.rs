@@ -14,7 +14,7 @@ use crate::clock::now_ns;
 use crate::judge::orders::record::{CallOutcome, Order, OrderRequest, OrderTerms, OrderView};
 
 /// A request is repeated at once with a probability of one in this number, as by a client that missed the answer.
-const REPEATED_ONE_IN: u32 = 5;
+pub(super) const REPEATED_ONE_IN: u32 = 5;
 
 /// Maximum number of orders remembered for a cancel or a fill.
 const SENT_MAX: usize = 60;
@@ -22,7 +22,8 @@ const SENT_MAX: usize = 60;
 impl Trader {
     pub(super) async fn use_gateway(&mut self, token: u64) {
         match self.random.random_range(0..20) {
-            0..=8 => {
+            0..=1 => self.submit_oco(token).await,
+            2..=8 => {
                 let wanted = self.want(gateway(&self.desk.plan), token);
                 self.submit(wanted).await;
             }

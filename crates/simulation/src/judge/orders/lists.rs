@@ -1,0 +1,26 @@
+//! Checks that an OCO list stays one: the log has both legs or neither, authorises both or neither, and the exchange gets both or
+//! neither.
+//!
+//! The other checkers judge each leg like an order of its own.
+
+use std::collections::BTreeSet;
+
+use super::record::{OrderView, Record};
+use super::{OrderRule, OrderViolation};
+
+pub(super) fn examine(record: &Record) -> Vec<OrderViolation> {
+    let entered: BTreeSet<&str> =
+        record.ledger.orders.iter().map(|order| order.client_order_id.as_str()).collect();
+    let progress =
+        |leg: &OrderView| (leg.authorized_serial.is_some(), entered.contains(leg.client_order_id.as_str()));
+
+    let mut wrong = Vec::new();
+    for keys in &record.lists {
+        let [stop, target] = keys.each_ref().map(|key| record.kept.values().find(|order| order.key == *key));
+        if stop.map(progress) != target.map(progress) {
+            let detail = format!("only one leg was recorded, authorised or placed: {stop:?} and {target:?}");
+            wrong.push(OrderViolation::new(OrderRule::ListSplit, format!("list {}", keys[0]), detail));
+        }
+    }
+    wrong
+}
