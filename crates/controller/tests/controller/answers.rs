@@ -88,10 +88,16 @@ async fn lost_answers_are_resolved_after_a_partition() {
 /// A server on the route has sent the order twice, and returns the refusal of the copy.
 #[tokio::test(start_paused = true)]
 async fn refused_copy_hides_no_order() {
-    let mut harness = Harness::open_at(json!({"round_trip_ms": 80})).await;
-    harness.fault("POST", &json!({"answer": {"signal": "duplicate_order", "executed": true}})).await;
-    let order = harness.buy().await;
-    harness.until(order, &[Status::Open]).await;
-    harness.cancel(order).await;
-    harness.until(order, &[Status::Canceled]).await;
+    for has_events in [true, false] {
+        let mut harness = Harness::open_at(json!({"round_trip_ms": 80})).await;
+        if !has_events {
+            harness.lose_events().await;
+        }
+        harness.fault("POST", &json!({"answer": {"signal": "duplicate_order", "executed": true}})).await;
+
+        let order = harness.buy().await;
+        harness.until(order, &[Status::Open]).await;
+        harness.cancel(order).await;
+        harness.until(order, &[Status::Canceled]).await;
+    }
 }

@@ -2,12 +2,13 @@
 //!
 //! A [`Refusal`] is any answer with another status than 200, and the negative numbers below are Binance's error codes. An order
 //! must never count as refused unless the answer proves it. In every other case its outcome is unknown, and the order is queried.
-//! Only the status and the code decide: Binance changes the wording of its messages.
+//! Binance changes the wording of its messages, so no message proves anything. One can only turn a refusal into an unknown outcome.
 //!
 //! | answer | the order | the exchange |
 //! |---|---|---|
 //! | 408, any 5xx, -1000, -1001, -1006, -1007 | unknown | failing |
 //! | 3xx, or nothing that can be read | unknown | failing |
+//! | "Duplicate order sent.", which has no code of its own | unknown: an order of this name is there | healthy |
 //! | -1015 | refused | healthy; the account places no orders until `Retry-After` |
 //! | any other 429, -1003 | refused | throttled until `Retry-After` |
 //! | 403 | refused | blocked by a firewall |
@@ -81,6 +82,8 @@ impl Refusal {
     pub(super) fn unknown_cause(&self) -> Option<UnknownCause> {
         // Binance's codes for an unknown error, a disconnection, an unexpected response and a timeout within the exchange.
         let is_internal_error = matches!(self.code(), -1000 | -1001 | -1006 | -1007);
+        // An order with this client order id exists, and it may be this very order.
+        let is_duplicate = self.error.as_ref().is_some_and(|error| error.msg.starts_with("Duplicate order"));
 
         match self.status {
             408 | 500..=599 => Some(UnknownCause::ServerError),
@@ -88,7 +91,7 @@ impl Refusal {
             // A firewall, a ban or a rate limit stops a request before it is executed. A cancel-replace is judged by its halves.
             403 | 418 | 429 => None,
             // Any other 4xx is a proof only if it comes from Binance itself.
-            400..=499 if self.error.is_some() => None,
+            400..=499 if self.error.is_some() && !is_duplicate => None,
             _ => Some(UnknownCause::NotUnderstood),
         }
     }
@@ -161,6 +164,7 @@ mod tests {
             (307, String::new(), false),
             (408, error(-1007), false),
             (400, error(-1006), false),
+            (400, "{\"code\":-2010,\"msg\":\"Duplicate order sent.\"}".into(), false),
             (500, error(-1000), false),
             (503, error(-1008), false),
             (503, error(-1016), false),

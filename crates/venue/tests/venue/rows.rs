@@ -179,7 +179,7 @@ async fn damaged_row_of_ours_prevents_absence() {
 async fn wording_of_refusal_decides_nothing() {
     let (exchange, account) = Canned::start().await;
     let messages = [
-        "Duplicate order sent.",
+        "Account has insufficient balance for requested action.",
         "current limit is 1 orders per 10 SECOND.",
         "Unknown order sent.",
         "",
