@@ -70,7 +70,9 @@ pub fn permission(method: Method) -> Permission {
 
         // Both use request weight at the exchange, which trading needs.
         Method::VenueSymbols | Method::VenueCheck => Operate,
-        // Each strategy has a share of that weight.
+        // It can also cancel orders, but only at a test exchange.
+        Method::VenueProbe => Operate,
+        // Each strategy has a share of the request weight.
         Method::VenueRelay | Method::VenueWatchBalances => Trade,
 
         // Every client can ask for the nodes and the leader, as a load balancer can.

@@ -1,4 +1,4 @@
-//! `tenure.v1.VenueService`: symbol rules, checks and relayed reads, for which this node asks the exchanges in its own file.
+//! `tenure.v1.VenueService`: symbol rules, checks, probes and relayed reads, for which this node asks the exchanges in its own file.
 //!
 //! This crate knows no exchange: the node passes in [`LocalVenues`] and [`LeaderRelay`]. Nothing is proposed and nothing is forwarded
 //! to the leader.
@@ -9,9 +9,10 @@ use std::sync::Arc;
 use access::{Caller, Gate};
 use consensus::Replica;
 use domain::{AccountId, StrategyId, Symbol, VenueId};
-use futures_util::StreamExt;
 use futures_util::stream::BoxStream;
-use tonic::{Request, Response, Status};
+use futures_util::{Stream, StreamExt};
+use tonic::{Request, Response, Status, Streaming};
+use wire::v1::probe_request::Probe;
 use wire::v1::{self, venue_service_server::VenueService};
 
 use crate::access::Guarded;
@@ -35,7 +36,19 @@ pub trait LocalVenues: Send + Sync {
         venue: Option<VenueId>,
         accounts: Box<AccountFilter>,
     ) -> Result<Vec<v1::VenueFinding>, Status>;
+
+    /// Describes the venue in a first answer. Unless it may be live, then answers each question about the account and the symbol.
+    fn probe(&self, subject: ProbeSubject, questions: ProbeQuestions) -> Result<ProbeAnswers, Status>;
 }
+
+pub struct ProbeSubject {
+    pub venue: VenueId,
+    pub account: AccountId,
+    pub symbol: Symbol,
+}
+
+pub type ProbeQuestions = BoxStream<'static, Result<v1::ProbeRequest, Status>>;
+pub type ProbeAnswers = BoxStream<'static, Result<v1::ProbeResponse, Status>>;
 
 /// Events in the exchange's JSON. `None` is a gap.
 pub type BalanceEvents = BoxStream<'static, Option<String>>;
@@ -63,6 +76,7 @@ pub struct Venues {
 #[tonic::async_trait]
 impl VenueService for Venues {
     type WatchBalancesStream = BoxStream<'static, Result<v1::WatchBalancesResponse, Status>>;
+    type ProbeStream = ProbeAnswers;
 
     async fn symbols(
         &self,
@@ -104,19 +118,50 @@ impl VenueService for Venues {
         self.guard().account(account.as_str())?;
         let events =
             self.leader()?.balance_events(&account)?.map(|event| Ok(v1::WatchBalancesResponse { event }));
+        Ok(Response::new(self.while_serving(account, events)))
+    }
+
+    async fn probe(
+        &self,
+        request: Request<Streaming<v1::ProbeRequest>>,
+    ) -> Result<Response<Self::ProbeStream>, Status> {
+        let mut questions = request.into_inner();
+        let Some(v1::ProbeRequest { probe: Some(Probe::Open(open)) }) = questions.message().await? else {
+            return Err(Reason::Invalid.status("probe: the first question must be `open`"));
+        };
+        let account: AccountId = parse("account", &open.account)?;
+        self.guard().account(account.as_str())?;
+
+        let venue = parse("venue", &open.venue)?;
+        let symbol = parse("symbol", &open.symbol)?;
+        let subject = ProbeSubject { venue, account: account.clone(), symbol };
+        let answers = self.venues()?.probe(subject, questions.boxed())?;
+
+        let replica = self.replica.clone();
+        let answers = answers
+            .map(move |answer| Ok(v1::ProbeResponse { header: Some(local_header(&replica)), ..answer? }));
+        Ok(Response::new(self.while_serving(account, answers)))
+    }
+}
+
+impl Venues {
+    /// Ends a stream about an account when the caller loses its right to it, or when this node drains: a node that stops waits
+    /// for its open calls.
+    fn while_serving<T: Send + 'static>(
+        &self,
+        account: AccountId,
+        answers: impl Stream<Item = Result<T, Status>> + Send + 'static,
+    ) -> BoxStream<'static, Result<T, Status>> {
         let (replica, mut role_watch) = (self.replica.clone(), self.replica.watch_role());
-        // A node that stops waits for its open calls.
         let draining = async move {
             while !replica.is_draining() {
                 role_watch.changed().await;
             }
         };
         let is_allowed = move |gate: &Gate, caller: &Caller| gate.sight(caller).has_account(&account);
-        Ok(Response::new(self.guard().while_allowed(events.take_until(draining), is_allowed)))
+        self.guard().while_allowed(answers.take_until(draining), is_allowed)
     }
-}
 
-impl Venues {
     fn guard(&self) -> Guarded<()> {
         Guarded::new((), self.gate.clone(), self.replica.clone())
     }

@@ -270,14 +270,15 @@ async fn finish(State(metrics): State<Arc<Metrics>>, request: Request, next: Nex
 mod tests {
     use super::*;
 
-    /// The methods without a route. Only `tenure backup` and the exchange port can use them.
-    const ONLY_GRPC: [Method; 6] = [
+    /// The methods without a route. Only `tenure backup`, the exchange drill and the exchange port can use them.
+    const ONLY_GRPC: [Method; 7] = [
         Method::BackupReadSnapshot,
         Method::BackupReadLog,
         Method::BackupReadHistory,
         Method::BackupRestore,
         Method::VenueRelay,
         Method::VenueWatchBalances,
+        Method::VenueProbe,
     ];
 
     #[test]

@@ -35,7 +35,12 @@ pub(crate) type Config = Arc<dyn ConfigService>;
 pub(crate) type Accounts = Arc<dyn AccountService>;
 pub(crate) type Access = Arc<dyn AccessService>;
 pub(crate) type Cluster = Arc<dyn ClusterService<WatchStream = Answers<v1::ClusterServiceWatchResponse>>>;
-pub(crate) type Venues = Arc<dyn VenueService<WatchBalancesStream = Answers<v1::WatchBalancesResponse>>>;
+pub(crate) type Venues = Arc<
+    dyn VenueService<
+            WatchBalancesStream = Answers<v1::WatchBalancesResponse>,
+            ProbeStream = Answers<v1::ProbeResponse>,
+        >,
+>;
 pub(crate) type Backups = Arc<
     dyn BackupService<
             ReadSnapshotStream = Answers<v1::ReadSnapshotResponse>,

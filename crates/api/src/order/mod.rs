@@ -45,6 +45,8 @@ mod resolve;
 mod view;
 mod watch;
 
+pub use view::fill as fill_to_wire;
+
 #[derive(Clone)]
 pub struct Orders {
     replica: Replica,

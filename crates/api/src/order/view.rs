@@ -318,7 +318,7 @@ fn fees(fills: &Fills) -> HashMap<String, String> {
     sums.into_iter().map(|(asset, sum)| (asset.to_string(), sum.to_string())).collect()
 }
 
-fn fill((key, fill): (&FillKey, &Fill)) -> v1::Fill {
+pub fn fill((key, fill): (&FillKey, &Fill)) -> v1::Fill {
     let Fill { quantity, price, quote_quantity, is_bust, commission, maker, venue_ms } = fill;
     let (commission, asset) = commission.clone().map(|Commission { amount, asset }| (amount, asset)).unzip();
     v1::Fill {

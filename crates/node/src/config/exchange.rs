@@ -163,7 +163,7 @@ impl Venue {
     }
 }
 
-fn is_loopback(Endpoint { host, .. }: &Endpoint) -> bool {
+pub(crate) fn is_loopback(Endpoint { host, .. }: &Endpoint) -> bool {
     host == "localhost" || host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok_and(|ip| ip.is_loopback())
 }
 

@@ -1,11 +1,14 @@
-//! [`Inspector`]: asks the exchanges in a node's file for an operator: `tenure desk symbols` and `tenure venue check`.
+//! [`Inspector`]: asks the exchanges in a node's file for an operator: `tenure desk symbols`, `venue check` and `drill exchange`.
 //!
-//! A running node answers `VenueService` with it; with `--config` the command uses one itself. It places no order. Each inspection
+//! A running node answers `VenueService` with it; with `--config` the command uses one itself. Each inspection
 //! has a thread and connections of its own, so it delays neither Raft nor orders, and its failures open no circuit breaker.
 //!
-//! `inspector/visit.rs` connects and obeys pauses; `inspector/check.rs` makes the findings.
+//! `inspector/visit.rs` connects and obeys pauses; `inspector/check.rs` makes the findings. Only `inspector/probe.rs` sends
+//! orders, and only after `inspector/session.rs` has proven that the venue is not live.
 
 mod check;
+mod probe;
+mod session;
 mod visit;
 
 use std::collections::BTreeSet;
@@ -14,13 +17,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use api::Reason;
-use api::venue::{AccountFilter, LocalVenues};
+use api::venue::{AccountFilter, LocalVenues, ProbeAnswers, ProbeQuestions, ProbeSubject};
 use consensus::Replica;
 use domain::trading::account::AccountMode;
 use domain::{AccountId, Symbol, VenueId};
 use futures_util::future::try_join_all;
 use tokio::runtime::Builder;
-use tokio::sync::Mutex;
+use tokio::sync::{Mutex, Semaphore};
 use tokio::time::timeout;
 use tonic::Status;
 use wire::v1;
@@ -44,6 +47,8 @@ pub struct Inspector {
     replica: Option<Replica>,
     /// Lets one inspection run at a time.
     turn: Arc<Mutex<()>>,
+    /// Limits the calls of `Probe`, which last too long to take turns.
+    sessions: Arc<Semaphore>,
 }
 
 #[tonic::async_trait]
@@ -72,11 +77,16 @@ impl LocalVenues for Inspector {
         })
         .await
     }
+
+    fn probe(&self, subject: ProbeSubject, questions: ProbeQuestions) -> Result<ProbeAnswers, Status> {
+        session::start(self.clone(), subject, questions)
+    }
 }
 
 impl Inspector {
     pub fn new(config: &Config, exchanges: Arc<Exchanges>, replica: Option<Replica>) -> Self {
-        Self { config: Arc::new(config.clone()), exchanges, replica, turn: Arc::default() }
+        let sessions = Arc::new(Semaphore::new(session::SESSIONS_MAX));
+        Self { config: Arc::new(config.clone()), exchanges, replica, turn: Arc::default(), sessions }
     }
 
     /// Returns an inspector without a cluster. It knows no desk and no logged ban.

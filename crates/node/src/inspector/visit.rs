@@ -17,7 +17,7 @@ use crate::exchanges;
 pub(super) struct Visit {
     pub venue: VenueId,
     pub endpoints: Endpoints,
-    settings: exchange::Venue,
+    pub settings: exchange::Venue,
     pauses: Arc<dyn Breaker>,
 }
 

@@ -8,12 +8,14 @@
 //! [`queries`] (balances, orders and trades), [`resolution`] (one unknown order), [`symbols`] (their rules),
 //! [`absence`] (the proof that an order was never placed), [`events`] (order events), [`refusal`] (classification of
 //! errors), [`price`] (market prices), [`message`] and [`row`] (the JSON), [`signature`] (API keys), [`weight`] (request weight),
-//! [`order_count`] (an account's limit of orders), [`wallet`] (histories of transfers), [`relay`] (reads for bots).
+//! [`order_count`] (an account's limit of orders), [`wallet`] (histories of transfers), [`relay`] (reads for bots),
+//! [`market`] (the book, for drills).
 
 mod absence;
 mod account;
 mod events;
 mod list;
+mod market;
 mod message;
 mod order_count;
 mod placement;
@@ -31,5 +33,6 @@ mod wallet;
 mod weight;
 
 pub use account::Account;
+pub use market::Market;
 pub use signature::{ApiKey, InvalidKey, KeySlot};
 pub use transport::Transport;

@@ -1,0 +1,292 @@
+//! [`Prober`]: puts the questions of `tenure drill exchange` to a test exchange, through the adapter that trading uses.
+//!
+//! It judges nothing. Its own orders are not in the log, so they must never be able to rest.
+
+use std::fmt::Display;
+use std::str::FromStr;
+use std::sync::Arc;
+
+use api::order::fill_to_wire;
+use domain::orders::id::{ClientOrderId, OrderId, Tag};
+use domain::orders::intent::{Intent, OrderType, Side, TimeInForce};
+use domain::orders::report::{Fact, OrderName, Report, VenueStatus};
+use domain::{AccountId, Decimal, Epoch, LeaseName, Serial, Symbol, Token};
+use futures_util::StreamExt;
+use tokio::sync::mpsc::{self, error::TryRecvError};
+use venue::binance::{Account, Transport};
+use venue::{
+    Event, Exchange, OrderQuery, OrderRef, Outcome, Placement, Purpose, Queries, ReadError, Resolution,
+    Signal, TradesFrom,
+};
+use wire::v1::probe_request::Probe;
+use wire::v1::{self, OrderStatus, ProbeResponse, ProbeResult};
+
+/// The window of an order: the default of a desk.
+const WINDOW_MS: u64 = 2_000;
+
+/// Age of a late order. It is below the 5 s that Binance allows by default, so only the order's own window can refuse it.
+const LATE_ORDER_AGE_MS: i64 = 4_000;
+
+/// Events that wait for the next question about them. A drill causes some thirty.
+const EVENTS_QUEUED_MAX: usize = 4_096;
+
+/// The name of a probe's strategy, trader and so on. No exchange sees it.
+const NAME: &str = "drill";
+
+pub(super) struct Prober {
+    account: AccountId,
+    symbol: Symbol,
+    adapter: Account,
+    transport: Arc<Transport>,
+    /// `None` before the subscription.
+    events: Option<mpsc::Receiver<Result<Vec<Report>, ReadError>>>,
+}
+
+impl Prober {
+    pub(super) fn new(
+        account: AccountId,
+        symbol: Symbol,
+        adapter: Account,
+        transport: Arc<Transport>,
+    ) -> Self {
+        Self { account, symbol, adapter, transport, events: None }
+    }
+
+    /// Returns the answer, or why there is none.
+    pub(super) async fn answer(&mut self, question: v1::ProbeRequest) -> Result<ProbeResponse, String> {
+        // A late order makes the adapter doubt its clock, and nothing else measures it here.
+        if self.adapter.clock_age().is_none() || self.adapter.now_ms().is_none() {
+            self.transport.measure_clock(Purpose::Query).await.map_err(cause)?;
+        }
+
+        match question.probe {
+            Some(Probe::Market(_)) => self.market().await,
+            Some(Probe::Order(id)) => self.order(id).await,
+            Some(Probe::OpenOrders(_)) => Ok(self.show(&self.adapter.open_orders().await.map_err(cause)?)),
+            Some(Probe::TradesFromMs(from_ms)) => self.trades(from_ms).await,
+            Some(Probe::Balances(_)) => self.balances().await,
+            Some(Probe::Events(_)) => self.events().await,
+            Some(Probe::Cancel(id)) => self.cancel(id).await,
+            Some(Probe::LateOrder(order)) => self.late_order(order).await,
+            Some(Probe::Replacement(replacement)) => self.replace(replacement).await,
+            Some(Probe::Open(_)) | None => Err("this node does not know the question; upgrade it".into()),
+        }
+    }
+
+    async fn market(&self) -> Result<ProbeResponse, String> {
+        let market = self.transport.market(&self.symbol).await.map_err(cause)?;
+        let market = v1::ProbedMarket {
+            bid: text(market.bid),
+            ask: text(market.ask),
+            last: text(market.last),
+            buy_price_min: text(market.buy_price_min),
+            buy_price_max: text(market.buy_price_max),
+            sell_price_min: text(market.sell_price_min),
+            has_oco: market.has_oco,
+        };
+        Ok(ProbeResponse { market: Some(market), ..Default::default() })
+    }
+
+    async fn order(&self, id: v1::ExchangeOrderId) -> Result<ProbeResponse, String> {
+        let order = self.order_ref(id)?;
+        let query = OrderQuery {
+            order,
+            deadline_ms: None,
+            seen_ms: None,
+            known_fills: Decimal::ZERO,
+            not_found_ms: None,
+        };
+        match self.adapter.resolve(&query).await.map_err(cause)? {
+            Resolution::Found(reports) => Ok(self.show(&reports)),
+            Resolution::Absent(_) | Resolution::NotYet { .. } | Resolution::BeyondMemory => {
+                Ok(self.show(&[]))
+            }
+        }
+    }
+
+    async fn trades(&self, from_ms: i64) -> Result<ProbeResponse, String> {
+        let page = self.adapter.trades(&self.symbol, &TradesFrom::Time(from_ms)).await.map_err(cause)?;
+        let page = page.ok_or("the exchange does not know the symbol")?;
+        let trades = page.trades.iter().map(|trade| fill_to_wire((&trade.key, &trade.fill))).collect();
+        Ok(ProbeResponse { trades, ..Default::default() })
+    }
+
+    async fn balances(&self) -> Result<ProbeResponse, String> {
+        let holdings = self.adapter.holdings().await.map_err(cause)?;
+        let balances =
+            holdings.balances.iter().map(|(asset, amount)| (asset.to_string(), amount.to_string()));
+        Ok(ProbeResponse {
+            balances: balances.collect(),
+            balances_updated_ms: holdings.updated_ms,
+            ..Default::default()
+        })
+    }
+
+    async fn events(&mut self) -> Result<ProbeResponse, String> {
+        let mut queued = match self.events.take() {
+            Some(queued) => queued,
+            None => self.subscribe().await?,
+        };
+
+        let mut orders = Vec::new();
+        loop {
+            match queued.try_recv() {
+                Ok(reports) => orders.extend(self.show(&reports.map_err(cause)?).orders),
+                Err(TryRecvError::Empty) => break,
+                Err(TryRecvError::Disconnected) => {
+                    return Err("the exchange has closed the event stream".into());
+                }
+            }
+        }
+        self.events = Some(queued);
+        Ok(ProbeResponse { orders, ..Default::default() })
+    }
+
+    /// Reads the events in the background, because the exchange closes a connection that answers no ping.
+    async fn subscribe(&self) -> Result<mpsc::Receiver<Result<Vec<Report>, ReadError>>, String> {
+        let mut events = self.adapter.events().await.map_err(cause)?;
+        let (tx, rx) = mpsc::channel(EVENTS_QUEUED_MAX);
+        tokio::spawn(async move {
+            while let Some(event) = events.next().await {
+                let reports = match event {
+                    Ok(Event::Order(reports)) => Ok(reports),
+                    Ok(_) => continue,
+                    Err(error) => Err(error),
+                };
+                if tx.send(reports).await.is_err() {
+                    return;
+                }
+            }
+        });
+        Ok(rx)
+    }
+
+    async fn cancel(&self, id: v1::ExchangeOrderId) -> Result<ProbeResponse, String> {
+        let answer = self.adapter.cancel(&self.order_ref(id)?, Serial(0), &|| Ok(())).await;
+        let reports = if let Outcome::Accepted(reports) = &answer.outcome { &reports[..] } else { &[] };
+        Ok(ProbeResponse { cancel: Some(outcome(&answer.outcome, answer.signal)), ..self.show(reports) })
+    }
+
+    async fn late_order(&self, order: v1::ProbeOrder) -> Result<ProbeResponse, String> {
+        let answer = self.adapter.place(&self.placement(&order, LATE_ORDER_AGE_MS)?, &|| Ok(())).await;
+        Ok(ProbeResponse { placement: Some(outcome(&answer.outcome, answer.signal)), ..Default::default() })
+    }
+
+    async fn replace(&self, replacement: v1::ProbeReplacement) -> Result<ProbeResponse, String> {
+        let closed = self.order_ref(replacement.closed.unwrap_or_default())?;
+        let placement = self.placement(&replacement.order.unwrap_or_default(), 0)?;
+        let answer = self.adapter.replace(&closed, Serial(0), &placement, &|| Ok(())).await;
+        Ok(ProbeResponse {
+            cancel: Some(outcome(&answer.cancel, answer.signal)),
+            placement: Some(outcome(&answer.order, answer.signal)),
+            ..Default::default()
+        })
+    }
+
+    /// Returns a fill-or-kill BUY whose timestamp has this age.
+    fn placement(&self, order: &v1::ProbeOrder, age_ms: i64) -> Result<Placement, String> {
+        let now_ms = self.adapter.now_ms().ok_or("the exchange's time is unknown")?;
+
+        // The random tag keeps the id apart from those of this cluster.
+        let epoch = Epoch::MAX;
+        let client_order_id =
+            ClientOrderId { tag: Tag::of(rand::random()), epoch, order: OrderId(Serial(1)) };
+        let intent = Intent {
+            key: parse(NAME)?,
+            account: self.account.clone(),
+            strategy: parse(NAME)?,
+            algorithm: parse(NAME)?,
+            trader: parse(NAME)?,
+            symbol: self.symbol.clone(),
+            side: Side::Buy,
+            order_type: OrderType::Limit,
+            time_in_force: Some(TimeInForce::Fok),
+            quantity: parse(&order.quantity)?,
+            price: Some(parse(&order.price)?),
+            stop_price: None,
+            reduce_only: false,
+            lease: LeaseName::new(NAME).expect("the name is not empty"),
+            token: Token::new(epoch, Serial(1)),
+            options: Default::default(),
+        };
+        let timestamp_ms = now_ms - age_ms;
+        Ok(Placement { client_order_id, intent, timestamp_ms, window_ms: WINDOW_MS, only_if_unfilled: false })
+    }
+
+    fn order_ref(&self, id: v1::ExchangeOrderId) -> Result<OrderRef, String> {
+        Ok(OrderRef {
+            symbol: self.symbol.clone(),
+            client_order_id: id.client_order_id.as_deref().and_then(ClientOrderId::parse),
+            venue_order_id: id.venue_order_id.as_deref().map(parse).transpose()?,
+        })
+    }
+
+    /// Returns an answer with one entry for each order of the symbol that the reports are about.
+    fn show(&self, reports: &[Report]) -> ProbeResponse {
+        let mut orders: Vec<v1::ExchangeOrder> = Vec::new();
+        for report in reports.iter().filter(|report| report.symbol == self.symbol) {
+            let Some(venue_order_id) = text(report.venue_order_id.as_ref()) else { continue };
+            let place = orders.iter().position(|order| order.venue_order_id == venue_order_id);
+            let place = place.unwrap_or_else(|| {
+                orders.push(v1::ExchangeOrder { venue_order_id, ..Default::default() });
+                orders.len() - 1
+            });
+            add(&mut orders[place], report);
+        }
+        ProbeResponse { orders, ..Default::default() }
+    }
+}
+
+/// Adds the facts of a report to its order.
+fn add(order: &mut v1::ExchangeOrder, report: &Report) {
+    if let OrderName::Client(id) = &report.order {
+        order.client_order_id = Some(id.to_string());
+    }
+    if let Some(terms) = &report.terms {
+        order.quantity = text(terms.quantity);
+        order.price = text(terms.price);
+    }
+
+    match &report.fact {
+        Fact::Status { status, cumulative } => {
+            order.filled_quantity = cumulative.to_string();
+            order.set_status(match status {
+                VenueStatus::Open => OrderStatus::Open,
+                VenueStatus::Filled => OrderStatus::Filled,
+                VenueStatus::Canceled => OrderStatus::Canceled,
+                VenueStatus::Expired(_) => OrderStatus::Expired,
+                VenueStatus::Rejected(_) => OrderStatus::Rejected,
+            });
+        }
+        Fact::Trades(trades) => {
+            order.fills.extend(trades.iter().map(|(key, fill)| fill_to_wire((key, fill))))
+        }
+        _ => {}
+    }
+}
+
+fn outcome(outcome: &Outcome, signal: Signal) -> v1::ProbeOutcome {
+    let (result, message) = match outcome {
+        Outcome::Accepted(_) => (ProbeResult::Executed, String::new()),
+        Outcome::Refused(rejection) => {
+            let result =
+                if signal == Signal::ClockWrong { ProbeResult::TooLate } else { ProbeResult::Refused };
+            (result, format!("{} {}", rejection.code.as_str(), rejection.message.as_str()))
+        }
+        Outcome::NotSent(reason) => (ProbeResult::NotSent, reason.0.clone()),
+        Outcome::Unknown(cause) => (ProbeResult::Unknown, format!("{cause:?}")),
+    };
+    v1::ProbeOutcome { result: result.into(), message }
+}
+
+fn cause(error: ReadError) -> String {
+    error.message
+}
+
+fn text(value: Option<impl Display>) -> Option<String> {
+    value.map(|value| value.to_string())
+}
+
+fn parse<T: FromStr<Err: Display>>(text: &str) -> Result<T, String> {
+    text.parse().map_err(|error| format!("{text:?}: {error}"))
+}
