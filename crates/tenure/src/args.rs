@@ -110,7 +110,7 @@ pub enum Command {
     /// Back up the cluster to a directory, and create a new cluster from a backup.
     #[command(subcommand)]
     Backup(BackupCommand),
-    /// Rehearse a failover or a restore. Safe on a live desk. Exit code 1 if an objective is missed.
+    /// Rehearse a failover or a restore, or try a test exchange. Safe on a live desk. Exit code 1 if the drill fails.
     #[command(subcommand)]
     Drill(DrillCommand),
     /// Show the next step of an upgrade, and finish it.

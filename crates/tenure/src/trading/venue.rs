@@ -87,7 +87,7 @@ fn failure(status: Status) -> Failure {
 }
 
 /// Corrects the remedy for a refusal of `VenueService`, whose names come from a node's file and not from the desk.
-pub(super) fn with_remedy(failure: Failure) -> Failure {
+pub fn with_remedy(failure: Failure) -> Failure {
     match failure.reason.as_str() {
         "UNKNOWN_NAME" => Failure { next: "correct the name, or the node's file".into(), ..failure },
         "REFUSED" => Failure { next: "tenure venue check".into(), ..failure },

@@ -15,11 +15,11 @@ use tenure_client::Client;
 use tenure_json::diagnosis::{Diagnosis, Node};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
-use wire::v1::{self, JobKind};
+use wire::v1;
 
 use super::health::{self, Effect};
 use super::limits::{RETURN_ATTEMPTS_MAX, RETURN_PAUSE, RETURNED_WITHIN, SETTLED_WITHIN, WATCH_INTERVAL};
-use super::live::Drill;
+use super::live::{Drill, Kind};
 use super::lock::{Lock, Renewals};
 use super::steps::{failed, millis, spoken};
 use super::venues;
@@ -63,7 +63,7 @@ pub async fn run(client: &Client, failover: Failover, format: Format) -> Result<
     if reason.text.trim().is_empty() {
         reason.text = "failover drill".into();
     }
-    let mut drill = Drill::begin(client, JobKind::FailoverDrill, reason, format).await?;
+    let mut drill = Drill::begin(client, Kind::Failover, reason, format).await?;
     let Drill { client, cluster, reason, lock, steps, .. } = &mut drill;
     let route = route(cluster);
     let [_, .., first_leader] = route[..] else {
@@ -89,7 +89,8 @@ pub async fn run(client: &Client, failover: Failover, format: Format) -> Result<
     for node in route.iter().filter(|_| may_move) {
         let name = format!("leader {}", node.name);
         let Some(turn) = steps.require(&name, lead(client, lock, node.id, reason, &failover).await) else {
-            let returned = lock.unless_stopped(give_back(client, first_leader, reason)).await;
+            let returned =
+                lock.unless_stopped(give_back(client, first_leader.id, &first_leader.name, reason)).await;
             steps.judge("return", returned);
             break;
         };
@@ -141,7 +142,7 @@ async fn lead(
     }
 }
 
-async fn transfer(client: &Client, node: u64, reason: &v1::Reason) -> Result<(), Failure> {
+pub async fn transfer(client: &Client, node: u64, reason: &v1::Reason) -> Result<(), Failure> {
     let request = v1::TransferLeaderRequest { to: Some(node), reason: Some(reason.clone()) };
     client.call(async |node| Client::cluster(node).transfer_leader(request.clone()).await).await?;
     Ok(())
@@ -188,10 +189,9 @@ async fn keep_leading(client: &Client, node: u64, duration: Duration) -> Result<
 }
 
 /// Returns leadership to the first leader, and waits until it trades. A transfer to the present leader changes nothing.
-async fn give_back(client: &Client, leader: &Node, reason: &v1::Reason) -> Result<String, Failure> {
-    let Node { id, name, .. } = leader;
+pub async fn give_back(client: &Client, id: u64, name: &str, reason: &v1::Reason) -> Result<String, Failure> {
     let mut attempts = 1;
-    while let Err(Failure { message, .. }) = transfer(client, *id, reason).await {
+    while let Err(Failure { message, .. }) = transfer(client, id, reason).await {
         if attempts == RETURN_ATTEMPTS_MAX {
             let next = format!("tenure status; tenure leader transfer --to {id}");
             return Err(failed(format!("{name} has not confirmed that it leads again: {message}"), &next));
@@ -199,6 +199,6 @@ async fn give_back(client: &Client, leader: &Node, reason: &v1::Reason) -> Resul
         attempts += 1;
         sleep(RETURN_PAUSE).await;
     }
-    health::wait(client, Instant::now(), RETURNED_WITHIN, |cluster| health::trades(cluster, *id)).await?;
+    health::wait(client, Instant::now(), RETURNED_WITHIN, |cluster| health::trades(cluster, id)).await?;
     Ok(format!("{name} leads and trades again"))
 }

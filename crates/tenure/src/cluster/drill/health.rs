@@ -8,9 +8,9 @@ use domain::trading::BlockCause;
 use tenure_client::Client;
 use tenure_json::diagnosis::{Diagnosis, Node, Problem};
 use tokio::time::sleep;
-use wire::v1::JobKind;
 
 use super::limits::{HEALTHY_WITHIN, POLL_INTERVAL};
+use super::live::Kind;
 use super::steps::{failed, failure_of};
 use crate::cluster::status::diagnose;
 
@@ -21,7 +21,7 @@ pub enum Effect {
     Harmless,
     /// A node could not trade if it led. The failover drill exists to find that, so it fails.
     UnfitNode,
-    /// Trading is disturbed already, and a change of leader would prolong that. Refuses the failover drill.
+    /// Trading is disturbed already, and a change of leader would prolong that. Refuses a drill that moves leadership.
     Trading,
     /// Refuses every drill.
     Cluster,
@@ -73,12 +73,12 @@ pub fn effect(cluster: &Diagnosis, problem: &Problem) -> Effect {
 }
 
 /// Returns the state of a cluster that is healthy enough for this drill, or the refusal.
-pub async fn require(client: &Client, kind: JobKind) -> Result<Diagnosis, Failure> {
+pub async fn require(client: &Client, kind: Kind) -> Result<Diagnosis, Failure> {
     let check = |cluster: &Diagnosis| {
         none_of(cluster, &[Effect::Cluster])?;
         let leader = cluster.leader.ok_or_else(|| failed("there is no leader", "tenure status"))?;
         // An unfit node can be the cause of the disturbance. The drill then fails before leadership moves.
-        if kind == JobKind::FailoverDrill && none_of(cluster, &[Effect::UnfitNode]).is_ok() {
+        if kind.moves_leadership() && none_of(cluster, &[Effect::UnfitNode]).is_ok() {
             none_of(cluster, &[Effect::Trading])?;
             trades(cluster, leader)?;
         }

@@ -47,3 +47,44 @@ pub const RESTORE_OVERTIME_MAX: Duration = Duration::from_secs(15 * 60);
 
 /// Time by which a backup may be ahead of this machine's clock. Beyond it the data loss is unknown.
 pub const BACKUP_AHEAD_MAX: Duration = Duration::from_secs(60);
+
+/// Greatest distance of a resting order from the market, in basis points. Few markets move that far in the seconds of a check, and
+/// Binance's price filters allow far more.
+pub const DISTANCE_BPS_MAX: u32 = 200;
+
+/// Margin of an order above the minimum notional, in basis points, so that it can be sold after its fee and at a lower price.
+pub const NOTIONAL_MARGIN_BPS: i64 = 500;
+
+/// Decimal places of an exchange's balances, to which it rounds the amount of a fill.
+pub const AMOUNT_PLACES: u32 = 8;
+
+/// Attempts at a check that the market disturbs, and at a purchase or a sale in a thin book.
+pub const CHECK_ATTEMPTS_MAX: u32 = 3;
+
+/// Time for the log to learn the outcome of an order. The proof that one was never placed takes 24 s.
+pub const RESOLVED_WITHIN: Duration = Duration::from_secs(45);
+
+/// Time for the leader to log the price of a new symbol. It asks the exchange every 5 s.
+pub const PRICE_WITHIN: Duration = Duration::from_secs(12);
+
+/// Pause before a request to the cluster is repeated, if its refusal names none.
+pub const RETRY_PAUSE: Duration = Duration::from_millis(200);
+
+/// Time for the exchange's queries to show a change: three times the lag that the adapter allows for, so that a longer lag is
+/// measured and not mistaken for another fault.
+pub const SHOWN_WITHIN: Duration = Duration::from_secs(30);
+
+/// Longest pause between two such queries, and so the resolution of the measured lag.
+pub const QUERY_PAUSE_MAX: Duration = Duration::from_secs(1);
+
+/// Time for an event to arrive. Binance sends it within milliseconds.
+pub const EVENTS_WITHIN: Duration = Duration::from_secs(5);
+
+/// Time for a node to answer a question about the exchange. It gives up after 60 s.
+pub const PROBE_TIMEOUT: Duration = Duration::from_secs(65);
+
+/// Time for the cluster to cancel the last orders, before the drill cancels them at the exchange.
+pub const CLUSTER_CANCELS_WITHIN: Duration = Duration::from_secs(5);
+
+/// Answers of the exchange in a report. A drill that passes has some forty.
+pub const TRANSCRIPT_LINES_MAX: usize = 500;

@@ -18,6 +18,13 @@ use super::lock::Lock;
 use super::steps::{Step, Steps, millis};
 use crate::cluster::status::diagnose;
 
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Kind {
+    Failover,
+    Restore,
+    Exchange,
+}
+
 /// A drill that holds the lock of a healthy cluster.
 pub struct Drill {
     pub client: Client,
@@ -26,7 +33,7 @@ pub struct Drill {
     pub reason: v1::Reason,
     pub lock: Lock,
     pub steps: Steps,
-    kind: JobKind,
+    kind: Kind,
     format: Format,
     started: Instant,
 }
@@ -40,12 +47,36 @@ struct Verdict<'a, F> {
     duration_ms: u64,
     #[serde(flatten)]
     figures: F,
-    steps: &'a [Step],
+    #[serde(flatten)]
+    steps: Listed<'a>,
+}
+
+/// The steps under their key in JSON.
+#[derive(Serialize)]
+#[serde(rename_all = "lowercase")]
+enum Listed<'a> {
+    Steps(&'a [Step]),
+    Checks(&'a [Step]),
+}
+
+impl Kind {
+    pub fn moves_leadership(self) -> bool {
+        self != Self::Restore
+    }
+
+    /// Returns the kind of its record. An exchange drill has none: it shows nothing about the readiness of this cluster.
+    fn job(self) -> Option<JobKind> {
+        match self {
+            Self::Failover => Some(JobKind::FailoverDrill),
+            Self::Restore => Some(JobKind::RestoreDrill),
+            Self::Exchange => None,
+        }
+    }
 }
 
 impl Drill {
     /// Takes the lock, or refuses the drill. The caller must end with [`Self::refuse`] or [`Self::finish`].
-    pub async fn begin(client: &Client, kind: JobKind, reason: v1::Reason, format: Format) -> Result<Self> {
+    pub async fn begin(client: &Client, kind: Kind, reason: v1::Reason, format: Format) -> Result<Self> {
         let started = Instant::now();
         if !diagnose(client).await?.quorum {
             let message = "no quorum: a drill needs a healthy cluster; nothing was changed";
@@ -77,13 +108,18 @@ impl Drill {
         let failed = self.steps.first_failed();
         let summary = failed.map_or(success, |step| format!("{}: {}", step.name, step.message));
         let (passed, duration_ms) = (failed.is_none(), millis(self.started.elapsed()));
-        let recorded = self.record(passed, duration_ms, &summary).await;
+        let recorded = match self.kind.job() {
+            Some(kind) => {
+                self.record(kind, passed, duration_ms, &summary).await.inspect_err(|why| warn(why)).is_ok()
+            }
+            None => false,
+        };
         self.lock.release().await;
-        if let Err(why) = &recorded {
-            warn(why);
-        }
-        let (recorded, steps) = (recorded.is_ok(), self.steps.all());
+
         if self.format.is_json() {
+            let steps = self.steps.all();
+            let steps =
+                if self.kind == Kind::Exchange { Listed::Checks(steps) } else { Listed::Steps(steps) };
             let verdict = Verdict { passed, summary: &summary, recorded, duration_ms, figures, steps };
             self.format.one(&verdict, |_| "")?;
         } else if passed {
@@ -94,7 +130,13 @@ impl Drill {
     }
 
     /// Writes the result into the audit history. The error is a warning for the operator.
-    async fn record(&self, passed: bool, duration_ms: u64, summary: &str) -> Result<(), String> {
+    async fn record(
+        &self,
+        kind: JobKind,
+        passed: bool,
+        duration_ms: u64,
+        summary: &str,
+    ) -> Result<(), String> {
         let (level, needed) = (self.cluster.level, RELIABILITY.0);
         if level < needed {
             return Err(format!(
@@ -102,7 +144,7 @@ impl Drill {
             ));
         }
         let summary = summary[..summary.floor_char_boundary(JOB_SUMMARY_BYTES_MAX)].to_owned();
-        let job = v1::Job { kind: self.kind.into(), passed, duration_ms, summary };
+        let job = v1::Job { kind: kind.into(), passed, duration_ms, summary };
         let request = v1::RecordJobRequest {
             job: Some(job),
             reason: Some(self.reason.clone()),
@@ -119,7 +161,7 @@ impl Drill {
 }
 
 /// Refuses a user who could begin the drill but not complete it, or who would not see every account.
-async fn check_rights(client: &Client, kind: JobKind) -> Result<(), Failure> {
+async fn check_rights(client: &Client, kind: Kind) -> Result<(), Failure> {
     let login =
         client.call_any(async |node| Client::access(node).who_am_i(v1::WhoAmIRequest {}).await).await?;
     // The admin socket has no user, and all rights.
@@ -132,7 +174,7 @@ async fn check_rights(client: &Client, kind: JobKind) -> Result<(), Failure> {
     let missing = [
         (!is_operator).then(|| "--role operator".to_owned()),
         (!has_lease).then(|| format!("--lease-prefix {LEASE}")),
-        (kind == JobKind::FailoverDrill && !scope.all_accounts).then(|| "--all-accounts".to_owned()),
+        (kind.moves_leadership() && !scope.all_accounts).then(|| "--all-accounts".to_owned()),
     ];
     let missing = Vec::from_iter(missing.into_iter().flatten()).join(" ");
     if missing.is_empty() {

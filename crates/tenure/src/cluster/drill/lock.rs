@@ -33,8 +33,7 @@ impl Lock {
     pub async fn acquire(client: &Client) -> Result<Self> {
         let kinds = [SignalKind::interrupt(), SignalKind::terminate(), SignalKind::hangup()];
         let signals = kinds.into_iter().map(signal).collect::<Result<_, _>>()?;
-        let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
-        let holder = format!("{}:{}", host.trim(), std::process::id());
+        let holder = holder();
         match client.try_acquire(&LeaseOptions::new(LEASE, &holder, LEASE_TTL)).await? {
             Acquisition::Granted(lease) => Ok(Self { lease, holder, signals }),
             Acquisition::Held(held) => {
@@ -108,6 +107,12 @@ impl Lock {
         // It expires otherwise.
         let _ = self.lease.release().await;
     }
+}
+
+/// Returns the name under which this process holds leases.
+pub fn holder() -> String {
+    let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
+    format!("{}:{}", host.trim(), std::process::id())
 }
 
 async fn stopped(signals: &mut [Signal]) -> Failure {

@@ -17,10 +17,10 @@ use serde::Serialize;
 use tenure_client::Client;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
-use wire::v1::{self, JobKind};
+use wire::v1;
 
 use super::limits::{BACKUP_AHEAD_MAX, RESTORE_OVERTIME_MAX};
-use super::live::Drill;
+use super::live::{Drill, Kind};
 use super::restored;
 use super::scratch::Scratch;
 use super::steps::{Steps, failed, failure_of, millis, spoken};
@@ -75,7 +75,7 @@ struct Rehearsal<'a> {
 
 pub async fn run(client: &Client, restore: Restore, format: Format) -> Result<()> {
     let reason = audit_reason(restore.reason.clone());
-    let mut drill = Drill::begin(client, JobKind::RestoreDrill, reason, format).await?;
+    let mut drill = Drill::begin(client, Kind::Restore, reason, format).await?;
     let repository = repository(&restore.directory.dir);
     let prepared = prepare(&restore, &repository, drill.cluster.cluster_id.clone().unwrap_or_default());
     let (mut scratch, point) = match drill.lock.guard(prepared).await {

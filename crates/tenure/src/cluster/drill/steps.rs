@@ -11,7 +11,8 @@ use crate::command::check_result::Level;
 #[derive(Serialize)]
 pub struct Step {
     pub name: String,
-    /// A critical step fails the drill.
+    /// False if the step is critical, which fails the drill.
+    pub passed: bool,
     pub status: Level,
     pub message: String,
     /// The remedy. Empty: none is needed.
@@ -36,6 +37,10 @@ impl Steps {
         self.steps.iter().find(|step| step.status == Level::Critical)
     }
 
+    pub fn status_of(&self, name: &str) -> Option<Level> {
+        self.steps.iter().find(|step| step.name == name).map(|step| step.status)
+    }
+
     /// Adds a step that has passed with a message, or failed.
     pub fn judge(&mut self, name: &str, result: Result<String, Failure>) {
         match result {
@@ -50,7 +55,8 @@ impl Steps {
     }
 
     pub fn add(&mut self, name: &str, status: Level, message: impl Into<String>, next: impl Into<String>) {
-        let step = Step { name: name.into(), status, message: message.into(), next: next.into() };
+        let passed = status != Level::Critical;
+        let step = Step { name: name.into(), passed, status, message: message.into(), next: next.into() };
         if !self.format.is_json() {
             let status = format!("{status:?}").to_lowercase();
             let next = if step.next.is_empty() { String::new() } else { format!("; {}", step.next) };

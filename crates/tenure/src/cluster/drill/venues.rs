@@ -1,4 +1,4 @@
-//! `venue check` at every voter, before the failover drill moves leadership. It places no order.
+//! `venue check` at every voter, before a drill moves leadership. It places no order.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -21,12 +21,7 @@ type Answer = Result<v1::CheckVenueResponse, Status>;
 /// Returns the answer of each node. Refuses the drill if there are gateway accounts and this client cannot ask a node: that is no
 /// fault of the node.
 pub async fn ask(client: &Client, cluster: &Diagnosis, nodes: &[&Node]) -> Result<Vec<Answer>, Failure> {
-    // An endpoint is known to work from here. The address of a member may not: behind a tunnel, or beside the admin socket.
-    let statuses = client.statuses(Duration::ZERO).await.into_iter();
-    let endpoints: BTreeMap<u64, String> =
-        statuses.filter_map(|(address, status)| Some((status.ok()?.header?.node, address))).collect();
-    let addresses = nodes.iter().map(|node| endpoints.get(&node.id).unwrap_or(&node.api).clone());
-    let voters = client.at(addresses.collect())?.with_keepalive();
+    let voters = connect(client, nodes).await?;
     let answers = join_all(voters.channels().map(|(_, channel)| ask_node(channel, None))).await;
     for (node, answer) in nodes.iter().zip(&answers) {
         if let Err(status) = answer
@@ -43,6 +38,16 @@ pub async fn ask(client: &Client, cluster: &Diagnosis, nodes: &[&Node]) -> Resul
         }
     }
     Ok(answers)
+}
+
+/// Returns a client with one channel to each of these nodes, in their order.
+pub async fn connect(client: &Client, nodes: &[&Node]) -> Result<Client, Failure> {
+    // An endpoint is known to work from here. The address of a member may not: behind a tunnel, or beside the admin socket.
+    let statuses = client.statuses(Duration::ZERO).await.into_iter();
+    let endpoints: BTreeMap<u64, String> =
+        statuses.filter_map(|(address, status)| Some((status.ok()?.header?.node, address))).collect();
+    let addresses = nodes.iter().map(|node| endpoints.get(&node.id).unwrap_or(&node.api).clone());
+    Ok(client.at(addresses.collect())?.with_keepalive())
 }
 
 /// Adds a step for each fault of a node, or one that it has none.

@@ -6,6 +6,7 @@ mod cancel_all;
 pub(crate) mod closed_orders;
 mod desk;
 mod exchange;
+mod exchange_drill;
 mod experiments;
 pub(crate) mod gateway;
 mod gateway_clients;
