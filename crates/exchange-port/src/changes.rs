@@ -25,7 +25,12 @@ pub(crate) fn events(group: &Group, shown: &[Option<Arc<Order>>], cancel_id: Opt
         events.push(report(order, &Execution::New, Executed::default()));
     }
 
-    for (order, shown) in versions() {
+    // At Binance the target leg trades before the stop expires, and expires before the stop trades. A cancel begins with the stop.
+    let mut changed = Vec::from_iter(versions());
+    if group.first().stage != Stage::Canceled {
+        changed.reverse();
+    }
+    for (order, shown) in changed {
         push_changes(&mut events, order, shown.as_deref(), cancel_id);
     }
 

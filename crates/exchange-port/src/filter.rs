@@ -15,6 +15,9 @@ const FIELDS: [&str; 4] = ["e", "s", "a", "x"];
 const EVENT_TYPES: [&str; 5] =
     ["executionReport", "listStatus", "outboundAccountPosition", "balanceUpdate", "externalLockUpdate"];
 
+const EXECUTION_TYPES: [&str; 7] =
+    ["NEW", "CANCELED", "REPLACED", "REJECTED", "TRADE", "EXPIRED", "TRADE_PREVENTION"];
+
 /// The allowed values by field. The default allows every event.
 #[derive(Default)]
 pub(crate) struct Filter(BTreeMap<String, Vec<String>>);
@@ -27,7 +30,8 @@ impl Filter {
 
         let are_lists_valid =
             filter.0.iter().all(|(field, values)| FIELDS.contains(&field.as_str()) && !values.is_empty());
-        let are_types_known = filter.values("e").iter().all(|kind| EVENT_TYPES.contains(&kind.as_str()));
+        let are_types_known = filter.values("e").iter().all(|kind| EVENT_TYPES.contains(&kind.as_str()))
+            && filter.values("x").iter().all(|kind| EXECUTION_TYPES.contains(&kind.as_str()));
         if filter.0.is_empty() || !are_lists_valid || !are_types_known {
             return Err(Refusal::invalid("filter"));
         }
@@ -92,8 +96,15 @@ mod tests {
 
     #[test]
     fn malformed_filter_is_refused() {
-        for text in ["{}", "[]", r#"{"e":[]}"#, r#"{"e":["fill"]}"#, r#"{"S":["BUY"]}"#, r#"{"s":"BTCUSDT"}"#]
-        {
+        for text in [
+            "{}",
+            "[]",
+            r#"{"e":[]}"#,
+            r#"{"e":["fill"]}"#,
+            r#"{"x":["FILLED"]}"#,
+            r#"{"S":["BUY"]}"#,
+            r#"{"s":"BTCUSDT"}"#,
+        ] {
             assert_eq!(parse(text).err(), Some(Refusal::invalid("filter")), "{text}");
         }
     }

@@ -407,11 +407,11 @@ mod tests {
             "EXEC_STARTED",
             "NEW NEW 0",
             "NEW NEW 0",
+            "EXPIRED EXPIRED 0",
             "NEW NEW 0",
             "TRADE PARTIALLY_FILLED 1",
             "TRADE PARTIALLY_FILLED 2",
             "TRADE FILLED 3",
-            "EXPIRED EXPIRED 0",
             "ALL_DONE",
         ];
         assert_eq!(events(&[], &[stop, leg(8, 9, OrderStatus::Expired, &[])]), expected);

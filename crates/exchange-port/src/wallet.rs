@@ -71,7 +71,7 @@ impl Port {
             "enableFutures": false,
             "enableVanillaOptions": false,
             "enablePortfolioMarginTrading": false,
-            "enableFixApiTrading": false,
+            "enableFixApiTrade": false,
             "enableFixReadOnly": false,
         })))
     }
