@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use api::Reason;
 use api::venue::{ProbeAnswers, ProbeQuestions, ProbeSubject};
+use domain::trading::scope::Subject;
 use futures_util::{StreamExt, stream};
 use tokio::runtime::Builder;
 use tokio::sync::mpsc;
@@ -14,6 +15,7 @@ use tonic::Status;
 use venue::binance::Account;
 use venue::{Endpoint, Endpoints, Queries};
 use wire::v1;
+use wire::v1::probe_request::Probe;
 
 use super::probe::Prober;
 use super::visit::Visit;
@@ -87,14 +89,40 @@ async fn serve(
     let read_lag_ms = u64::try_from(adapter.read_lag().as_millis()).unwrap_or(u64::MAX);
     answer(about(v1::ProbedVenue { live: None, host, read_lag_ms })).await;
 
+    let subjects = [
+        Subject::All,
+        Subject::Venue(venue),
+        Subject::Account(account.clone()),
+        Subject::Symbol(symbol.clone()),
+    ];
     let mut prober = Prober::new(account, symbol, adapter, transport);
     while let Ok(Some(question)) = timeout(IDLE_MAX, questions.next()).await {
-        let answered = timeout(CHECK_TIMEOUT, prober.answer(question?)).await;
-        let answered = answered.unwrap_or_else(|_| Err(format!("no answer within {CHECK_TIMEOUT:?}")));
+        let question = question?;
+
+        // These orders are not in the log, so no pre-trade check has seen them.
+        let is_order = matches!(question.probe, Some(Probe::LateOrder(_) | Probe::Replacement(_)));
+        let answered = if is_order && is_stopped(inspector, &subjects) {
+            Err("a kill switch or a trading mode forbids the order; see `tenure status`".to_owned())
+        } else {
+            let answered = timeout(CHECK_TIMEOUT, prober.answer(question)).await;
+            answered.unwrap_or_else(|_| Err(format!("no answer within {CHECK_TIMEOUT:?}")))
+        };
+
         let failed = |failure| v1::ProbeResponse { failure: Some(failure), ..Default::default() };
         answer(answered.unwrap_or_else(failed)).await;
     }
     Ok(())
+}
+
+/// Returns whether an operator has stopped trading at this node, or for one of the subjects.
+fn is_stopped(inspector: &Inspector, subjects: &[Subject]) -> bool {
+    let Some(replica) = &inspector.replica else { return false };
+    if replica.is_trading_stopped() {
+        return true;
+    }
+
+    let state = replica.local();
+    subjects.iter().any(|subject| state.switch_obstacles(subject).next().is_some())
 }
 
 /// Returns why the venue may trade real money; `None` if it certainly does not.
