@@ -158,6 +158,24 @@ fn disturbed_drill_leaves_no_order_open() {
 }
 
 #[test]
+fn kill_switch_stops_orders_outside_log() {
+    suite::parallel("exchange_drill_killed", async {
+        let desk = Desk::start(setup(1)).await?;
+
+        // The drill stays in the check `query`, before any order of its own, until the faults are disarmed.
+        let forgetful = json!({"match": {"method": "GET", "parameter": "origClientOrderId"}, "count": null,
+            "do": {"answer": {"signal": "no_such_order", "executed": false}}});
+        let (running, _) = catch(&desk, forgetful).await?;
+        desk.cli().run(&["kill-switch", "engage", "--reason", "test", "--yes"]).await?.expect(0, "")?;
+        desk.disarm().await?;
+
+        let result = end(running).await?.expect(1, "DRILL_FAILED")?.json()?;
+        ensure!(message(&result, "window").contains("kill switch"), "{result}");
+        Ok(())
+    });
+}
+
+#[test]
 fn live_venue_is_refused() {
     suite::parallel("exchange_drill_live", async {
         let mut desk = Desk::start(setup(3)).await?;
