@@ -43,9 +43,9 @@ impl Nodes {
         Ok(nodes)
     }
 
-    /// Kills all nodes at once.
-    async fn lose(self) -> Result<()> {
-        for node in self.nodes {
+    /// Kills all nodes at once. Their ports stay reserved: a restore would take another test's node there for a survivor.
+    async fn lose(&mut self) -> Result<()> {
+        for node in self.nodes.drain(..) {
             node.kill().await?;
         }
         Ok(())
@@ -107,7 +107,7 @@ fn lost_cluster_is_restored_from_last_backup() {
         let directory = tempfile::tempdir()?;
         let backups = directory.path().join("backups");
         let dir = backups.to_str().context("a path of text")?;
-        let old = Nodes::founded(&directory.path().join("old")).await?;
+        let mut old = Nodes::founded(&directory.path().join("old")).await?;
         let token = old.acquire("desk", "10m").await?;
         old.seal_history().await?;
         let load = old.cli.clone();
@@ -209,7 +209,7 @@ fn state_between_two_backups_is_restored_twice() {
         let directory = tempfile::tempdir()?;
         let dir = directory.path().join("backups");
         let dir = dir.to_str().context("a path of text")?;
-        let old = Nodes::founded(&directory.path().join("old")).await?;
+        let mut old = Nodes::founded(&directory.path().join("old")).await?;
         old.back_up(dir).await?;
         old.acquire("early", "10m").await?;
         old.commit_more().await?;
@@ -218,7 +218,7 @@ fn state_between_two_backups_is_restored_twice() {
         let late = old.acquire("late", "10m").await?;
         old.back_up(dir).await?;
         let alive = ["backup", "restore", dir, "--reason", "a test", "--yes"];
-        let new = Nodes::start(&directory.path().join("first")).await?;
+        let mut new = Nodes::start(&directory.path().join("first")).await?;
         new.cli.run_json(&alive).await?.expect(6, "NODE_ALIVE")?;
         old.cli.run_json(&alive).await?.expect(6, "NODE_HAS_DATA")?;
         old.lose().await?;
@@ -253,7 +253,7 @@ fn unwritable_backup_needs_greatest_token() {
         let directory = tempfile::tempdir()?;
         let dir = directory.path().join("backups");
         let dir = dir.to_str().context("a path of text")?;
-        let old = Nodes::founded(&directory.path().join("old")).await?;
+        let mut old = Nodes::founded(&directory.path().join("old")).await?;
         let token = old.acquire("desk", "10m").await?;
         old.back_up(dir).await?;
         old.lose().await?;
@@ -329,7 +329,7 @@ fn wrong_backup_is_refused() {
             "it is too old"
         );
 
-        let other = Nodes::founded(&directory.path().join("others")).await?;
+        let mut other = Nodes::founded(&directory.path().join("others")).await?;
         other.cli.run_json(&["backup", "run", &dir]).await?.expect(6, "OTHER_CLUSTER")?;
         other.lose().await?;
         let new = Nodes::start(&directory.path().join("new")).await?;
