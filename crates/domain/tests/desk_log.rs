@@ -92,6 +92,7 @@ scripts! { Script, "tests/desk_log",
     found_overfill
     found_replacement
     holds
+    kept_stop_is_confirmed
     kept_stop_loss
     kept_stops
     keys

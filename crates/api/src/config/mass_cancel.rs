@@ -14,6 +14,11 @@ pub(super) fn progress(state: &State, subject: &Subject) -> Option<v1::MassCance
     let orders = state.orders();
     let is_known = |id| orders.get(id).is_some_and(|it| orders.is_resting(it) && !it.flags().forgotten);
     let (resting, unknown): (Vec<_>, Vec<_>) = open.values().flatten().copied().partition(|id| is_known(*id));
+
+    // A stop that may never have arrived protects nothing for certain.
+    let confirmed_stops = kept_stops.iter().filter(|id| is_known(**id)).count();
+    let unknown_stops = kept_stops.len() - confirmed_stops;
+
     let mut direct = state.direct_orders_in(subject).map(|order| order.id.0.0);
     let not_canceled_orders: Vec<u64> = direct.by_ref().take(NOT_CANCELED_LISTED_MAX).collect();
     Some(v1::MassCancel {
@@ -22,10 +27,10 @@ pub(super) fn progress(state: &State, subject: &Subject) -> Option<v1::MassCance
         filled,
         never_placed,
         open: resting.len() as u64,
-        unknown: unknown.len() as u64,
+        unknown: (unknown.len() + unknown_stops) as u64,
         not_canceled: (not_canceled_orders.len() + direct.count()) as u64,
         not_canceled_orders,
-        stops_kept: kept_stops.len() as u64,
+        stops_kept: confirmed_stops as u64,
         stops_canceled: canceled_stops,
     })
 }

@@ -38,7 +38,9 @@ impl State {
 
         let takes_profit =
             |order: &Order| order.intent().is_some_and(|intent| intent.order_type.is_take_profit());
-        open.sort_by_key(|order| (is_covered(order), takes_profit(order)));
+
+        // A stop that the venue has not confirmed may never have arrived, so it must not displace one that has.
+        open.sort_by_key(|order| (is_covered(order), takes_profit(order), !order.venue.is_alive()));
 
         let mut stops = BTreeSet::new();
         let mut committed = Total::ZERO;

@@ -16,16 +16,19 @@ impl Model {
         (self.closable(place, side) - self.orders.committed(place, side, None)).max(0) / LOT * LOT
     }
 
-    /// Returns the oldest stops against a position that together do not exceed it, without the orders being canceled.
+    /// Returns the oldest stops against a position that together do not exceed it, without the orders being canceled. Those that
+    /// the exchange has shown come first.
     pub(crate) fn protective_stops(&self, place: Place) -> Vec<Label> {
         let side = Side::closing(self.books.position(place));
         let stays = |order: &&Order| !order.has_firm_cancel && !self.switches.cancels(order);
         let stops =
             self.orders.open().filter(|order| order.place == place && order.side == side && order.is_stop);
 
+        let (shown, unconfirmed): (Vec<_>, Vec<_>) = stops.filter(stays).partition(|stop| stop.is_shown);
+
         let protectable = self.protectable(place, side);
         let mut chosen: Vec<&Order> = Vec::new();
-        for stop in stops.filter(stays) {
+        for stop in shown.into_iter().chain(unconfirmed) {
             let together = worst_case(chosen.iter().copied().chain([stop]), Order::remaining);
             if protectable > 0 && together <= protectable {
                 chosen.push(stop);
