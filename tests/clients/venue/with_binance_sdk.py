@@ -27,7 +27,7 @@ def by_rest(deeds):
         config_rest_api=ConfigurationRestAPI(api_key=API_KEY, api_secret=SECRET, base_path=f"http://{exchange}")
     ).rest_api
     info = client.exchange_info(symbol="BTCUSDT").data()
-    deeds.did("symbol", info.symbols[0].symbol == "BTCUSDT" and len(info.symbols[0].filters) == 8)
+    deeds.did("symbol", info.symbols[0].symbol == "BTCUSDT" and len(info.symbols[0].filters) == 9)
     book = client.depth("BTCUSDT", limit=5).data()
     price = round(float(book.bids[0][0]) * 0.9, 2)
     order = dict(symbol="BTCUSDT", side="BUY", type="LIMIT", time_in_force="GTC", quantity=0.01, price=price)
