@@ -227,6 +227,9 @@ fn as_at_binance(denial: &Denial) -> Option<Refusal> {
 
     match (denial.reason.as_str(), field) {
         ("UNKNOWN_NAME" | "INVALID_ORDER" | "INVALID", "symbol") => Some(Refusal::bad_symbol()),
+        ("INVALID_ORDER", "prices") => {
+            Some(Refusal::new(PERMANENT, "The relationship of the prices for the orders is not correct."))
+        }
         ("INVALID_ORDER", "price" | "stop_price") => Some(Refusal::filter("PRICE_FILTER")),
         ("INVALID_ORDER", "quantity") => Some(Refusal::filter("LOT_SIZE")),
         ("INVALID_ORDER", "notional") => Some(Refusal::filter("NOTIONAL")),
@@ -260,6 +263,16 @@ mod tests {
 
     fn denial(reason: &str, message: &str) -> Denial {
         Denial { reason: reason.into(), message: message.into(), ..Denial::default() }
+    }
+
+    #[test]
+    fn swapped_prices_get_binance_message() {
+        let message = "prices: the stop is at 120 and the target at 110".into();
+        let denial = Denial { reason: "INVALID_ORDER".into(), message, ..Denial::default() };
+        let refusal = Refusal::of_denials(&[denial]);
+
+        assert_eq!(refusal.code, -2010);
+        assert_eq!(refusal.msg, "The relationship of the prices for the orders is not correct.");
     }
 
     #[test]

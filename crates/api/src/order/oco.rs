@@ -4,9 +4,12 @@
 
 use domain::Answer;
 use domain::orders::command::{OrderAction, SubmitOco};
+use domain::orders::intent::Intent;
 use domain::orders::oco::{Oco, Target};
 use domain::orders::order::Sender;
+use domain::orders::{OrderType, Side};
 use tonic::Status;
+use tonic_types::StatusExt;
 use wire::reason::OCO_LIST;
 use wire::v1;
 
@@ -15,7 +18,7 @@ use crate::faults::RequestErrors;
 use crate::order::enums::{order_type, time_in_force};
 use crate::order::view::View;
 use crate::order::{Orders, action, order, request, result};
-use crate::refusal::Reason;
+use crate::refusal::{Reason, status_of_all};
 
 impl Orders {
     pub(super) async fn submit_oco_as(
@@ -30,10 +33,13 @@ impl Orders {
         self.require_level(&[OCO_LIST]).await?;
 
         let [stop, target] = oco.legs();
+        check_prices(&stop, &target)?;
+
         let outcome =
             propose(&self.replica, &request.request_id, action(OrderAction::SubmitOco(oco))).await?;
         let Answer::Order(answer) = &outcome.answer else { return Err(reused_request_id()) };
-        let list = Oco { stop: self.accepted(&outcome, answer, &stop).await? };
+        let accepted = self.accepted(&outcome, answer, &stop).await;
+        let list = Oco { stop: accepted.map_err(|refused| name_target(refused, &stop, &target))? };
 
         let show = |view: View<'_>| {
             let target = order(view, list.target(), Some(&target.strategy_key()));
@@ -44,6 +50,53 @@ impl Orders {
         let header = Some(header(&self.replica, &outcome));
         Ok(v1::OcoResponse { header, stop, target: Some(target), existing, waits_for: denials })
     }
+}
+
+/// Refuses legs whose prices are wrong at any market price. The log refuses malformed legs, with its own reasons.
+fn check_prices(stop: &Intent, target: &Intent) -> Result<(), Status> {
+    if stop.order_type.is_take_profit() || !stop.faults().is_empty() || !target.faults().is_empty() {
+        return Ok(());
+    }
+
+    let target_price = match target.order_type {
+        OrderType::LimitMaker => target.price,
+        kind if kind.is_take_profit() => target.stop_price,
+        _ => None,
+    };
+    let (Some(stop_price), Some(target_price)) = (stop.stop_price, target_price) else { return Ok(()) };
+
+    let rule = match stop.side {
+        Side::Sell if target_price <= stop_price => "the target of a sell must be higher than its stop",
+        Side::Buy if stop_price <= target_price => "the stop of a buy must be higher than its target",
+        _ => return Ok(()),
+    };
+
+    // The exchange port recognises this refusal by its first word.
+    let message = format!("prices: the stop is at {stop_price} and the target at {target_price}, but {rule}");
+    Err(status_of_all(Reason::InvalidOrder, &[message]))
+}
+
+/// Puts `target.` before each malformed field of the target leg. The log names a field without its leg.
+fn name_target(refused: Status, stop: &Intent, target: &Intent) -> Status {
+    let of_stop = stop.faults();
+    let of_target = target.faults().into_iter().filter(|fault| !of_stop.contains(fault));
+    let of_target: Vec<String> = of_target.map(|fault| fault.to_string()).collect();
+
+    let mut details = refused.get_error_details();
+    let mut violations =
+        details.precondition_failure().map(|failure| failure.violations.clone()).unwrap_or_default();
+    if of_target.is_empty() || violations.is_empty() {
+        return refused;
+    }
+
+    for violation in violations.iter_mut().filter(|violation| of_target.contains(&violation.description)) {
+        violation.description.insert_str(0, "target.");
+    }
+    let messages: Vec<&str> = violations.iter().map(|violation| violation.description.as_str()).collect();
+    let message = messages.join("; ");
+
+    details.set_precondition_failure(violations);
+    Status::with_error_details(refused.code(), message, details)
 }
 
 /// Parses a list. Returns `None` if it is malformed, after adding the errors.

@@ -153,6 +153,41 @@ async fn malformed_list_names_its_legs() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn swapped_prices_are_refused() {
+    let fixture = Fixture::new().await;
+    let cases = [
+        (v1::Side::Sell, "120", "the target of a sell must be higher"),
+        (v1::Side::Sell, "110", "the target of a sell must be higher"),
+        (v1::Side::Buy, "90", "the stop of a buy must be higher"),
+        (v1::Side::Buy, "110", "the stop of a buy must be higher"),
+    ];
+    for (side, price, rule) in cases {
+        let mut request = fixture.oco();
+        let stop = request.stop.as_mut().unwrap();
+        stop.set_side(side);
+        stop.stop_price = Some(price.into());
+
+        let denial = wire::reason::denials(&fixture.submit_oco(request).await.unwrap_err()).remove(0);
+        let expected = format!("prices: the stop is at {price} and the target at 110, but {rule}");
+        assert_eq!([denial.reason.as_str(), denial.field.as_str()], ["INVALID_ORDER", ""]);
+        assert!(denial.message.starts_with(&expected), "{denial:?}");
+    }
+    assert_eq!(fixture.recorded().await, []);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn fault_of_target_names_it() {
+    let fixture = Fixture::new().await;
+    let mut request = fixture.oco();
+    request.target.as_mut().unwrap().set_type(OrderType::TakeProfit);
+
+    let refused = fixture.submit_oco(request).await.unwrap_err();
+    let expected = "target.price is not allowed for this order type; target.stop_price is missing";
+    assert_eq!(refused.message(), expected);
+    assert_eq!(wire::reason::denials(&refused)[0].field, "price");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn order_shows_its_options() {
     let fixture = Fixture::new().await;
     let stop = fixture.submit(fixture.trailing_stop()).await.unwrap().order.unwrap();
