@@ -19,18 +19,19 @@ pub enum Order {
     Submit {
         #[command(flatten)]
         order: NewOrder,
-        /// Return when the order is committed, or when its venue has acknowledged or closed it.
-        #[arg(long, ignore_case = true, default_value = "committed")]
-        wait: Wait,
-        /// Timeout of --wait acknowledged.
-        #[arg(long, value_parser = humantime::parse_duration, default_value = "30s")]
-        wait_timeout: Duration,
+        #[command(flatten)]
+        waiting: Waiting,
     },
     /// Record and authorise an order of a direct account. Prints the request for you to sign and send.
     Authorize(NewOrder),
     /// Submit an OCO list of a gateway account: a stop and a target, of which one cancels the other. The options without
     /// --target- describe the stop.
-    SubmitOco(Box<NewOco>),
+    SubmitOco {
+        #[command(flatten)]
+        list: Box<NewOco>,
+        #[command(flatten)]
+        waiting: Waiting,
+    },
     /// Record and authorise an OCO list of a direct account. Prints both legs for you to sign and send.
     AuthorizeOco(Box<NewOco>),
     /// Report what the venue answered to an order of a direct account.
@@ -57,7 +58,12 @@ pub enum Order {
         authority: Authority,
     },
     /// Cancel an order and submit its replacement. Both are authorised or neither, but the exchange can reject the new order after the cancel.
-    Replace(Replace),
+    Replace {
+        #[command(flatten)]
+        new: Replace,
+        #[command(flatten)]
+        waiting: Waiting,
+    },
     /// Show one order.
     Get {
         /// Order id, or its client order id at the venue.
@@ -189,6 +195,16 @@ pub struct NewOrder {
     pub hold: Duration,
 }
 
+#[derive(clap::Args, Debug, Clone)]
+pub struct Waiting {
+    /// Return when the order is committed, or when its venue has acknowledged or closed it.
+    #[arg(long, ignore_case = true, default_value = "committed")]
+    pub wait: Wait,
+    /// Timeout of --wait acknowledged.
+    #[arg(long, value_parser = humantime::parse_duration, default_value = "30s")]
+    pub wait_timeout: Duration,
+}
+
 /// A new OCO list. The target has the account, side and quantity of the stop.
 #[derive(clap::Args, Debug, Clone)]
 pub struct NewOco {
@@ -219,6 +235,7 @@ pub struct NewOco {
 
 /// Replaces an order. Omitted values are those of the old order.
 #[derive(clap::Args, Debug, Clone)]
+#[group(skip)]
 pub struct Replace {
     /// Order id, or its client order id at the venue.
     pub id: OrderName,
@@ -465,6 +482,18 @@ mod tests {
         }
         for outcome in ["done", "refused", "unknown"] {
             assert!(parse(&format!("report 1 --cancel {outcome}")).is_ok(), "{outcome}");
+        }
+    }
+
+    #[test]
+    fn list_and_replacement_can_wait() {
+        let list = "submit-oco --account a --strategy s --symbol x --side sell --type stop_loss --quantity 1 --target-key t";
+        for command in [list, "replace 7"] {
+            let parsed = parse(&format!("{command} --key k --lease l --token 1 --wait acknowledged"));
+            let Ok(Order::SubmitOco { waiting, .. } | Order::Replace { waiting, .. }) = parsed else {
+                panic!("{parsed:?}")
+            };
+            assert!(matches!(waiting.wait, Wait::Acknowledged));
         }
     }
 

@@ -10,12 +10,12 @@ use anyhow::Result;
 use api::Reason;
 use cli_common::audit::user;
 use cli_common::failure::{Exit, Failure};
-use cli_common::output::Format;
+use cli_common::output::{Format, warn};
 use tenure_client::{Client, request_id};
 use tenure_json::order::{Denial, Replaced, Submitted, View};
 use wire::v1;
 
-use super::order::args::{Authority, Filter, NewOrder, Order, Replace, Report, Wait};
+use super::order::args::{Authority, Filter, NewOrder, Order, Replace, Report, Waiting};
 use crate::cluster::lease::millis;
 
 pub mod args;
@@ -31,15 +31,13 @@ pub(super) use cancel::count_protective_stops;
 
 pub async fn run(client: &Client, order: Order, format: Format) -> Result<()> {
     let done = match order {
-        Order::Submit { order, wait, wait_timeout } => {
-            let submitted = submit(client, order).await?;
-            match wait {
-                Wait::Committed => print_submitted(&submitted, format),
-                Wait::Acknowledged => tail::until_acknowledged(client, submitted, wait_timeout, format).await,
-            }
+        Order::Submit { order, waiting } => {
+            let mut submitted = submit(client, order).await?;
+            let waited = tail::wait(client, [&mut submitted.order], &waiting).await;
+            print_submitted(&submitted, format).and(waited)
         }
         Order::Authorize(order) => print_submitted(&authorize(client, order).await?, format),
-        Order::SubmitOco(list) => oco::submit(client, *list, format).await,
+        Order::SubmitOco { list, waiting } => oco::submit(client, *list, &waiting, format).await,
         Order::AuthorizeOco(list) => oco::authorize(client, *list, format).await,
         Order::Report(told) => report(client, told, format).await,
         Order::Cancel { id: Some(id), authority, .. } => cancel::one(client, id, authority, format).await,
@@ -48,7 +46,7 @@ pub async fn run(client: &Client, order: Order, format: Format) -> Result<()> {
             let filter = Filter { account, strategy, symbol, status: Vec::new() };
             cancel::all(client, filter, authority, format).await
         }
-        Order::Replace(new) => replace(client, new, format).await,
+        Order::Replace { new, waiting } => replace(client, new, &waiting, format).await,
         Order::Get { id, key, strategy } => {
             let which = read::which(id, strategy.zip(key));
             Ok(print(&read::get(client, which).await?.into(), format)?)
@@ -181,7 +179,7 @@ fn new_order(order: NewOrder) -> v1::NewOrder {
 }
 
 /// Replaces an order. Omitted values are those of the old order.
-async fn replace(client: &Client, new: Replace, format: Format) -> Result<()> {
+async fn replace(client: &Client, new: Replace, waiting: &Waiting, format: Format) -> Result<()> {
     use v1::replace_request::Which;
     let Replace { id, key, quantity, price, stop_price, authority, algorithm, trader } = new;
     let old = read::get(client, read::which(Some(id.clone()), None)).await?;
@@ -214,7 +212,24 @@ async fn replace(client: &Client, new: Replace, format: Format) -> Result<()> {
     let which = Some(id.which(Which::OrderId, Which::ClientOrderId));
     let request = v1::ReplaceRequest { which, order: Some(order), request_id: request_id() };
     let reply = client.replace(request).await;
-    Ok(format.one(&Replaced::from(reply.map_err(into_failure)?), table::replaced)?)
+    let mut replaced = Replaced::from(reply.map_err(into_failure)?);
+    if let Some(warning) = other_leg_warning(&replaced.canceled) {
+        warn(&warning);
+    }
+
+    let waited = tail::wait(client, [&mut replaced.order], waiting).await;
+    format.one(&replaced, table::replaced)?;
+    waited
+}
+
+/// Returns the warning for a replaced order that is a leg of an OCO list.
+fn other_leg_warning(old: &View) -> Option<String> {
+    let other = old.other_leg_id?;
+    let role = if old.list_id == Some(other) { "stop" } else { "target" };
+    Some(format!(
+        "order {} is a leg of an OCO list: its {role}, order {other}, is canceled too and is not replaced",
+        old.order_id
+    ))
 }
 
 async fn report(client: &Client, told: Report, format: Format) -> Result<()> {
@@ -262,4 +277,19 @@ fn refused_report(denials: &[v1::Denial]) -> Failure {
     let messages: Vec<&str> = denials.iter().map(|denial| denial.message.as_str()).collect();
 
     Failure::from_status(reason.status(messages.join("; ")))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn replaced_leg_warns_of_other() {
+        let warning = |order_id, list_id, other_leg_id| {
+            other_leg_warning(&v1::Order { order_id, list_id, other_leg_id, ..Default::default() }.into())
+        };
+        assert!(warning(8, Some(7), Some(7)).unwrap().contains("its stop, order 7,"));
+        assert!(warning(7, Some(7), Some(8)).unwrap().contains("its target, order 8,"));
+        assert_eq!(warning(7, None, None), None);
+    }
 }

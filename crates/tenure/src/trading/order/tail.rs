@@ -1,4 +1,4 @@
-//! `tenure order tail`: prints each order after each change. Also waits for the acknowledgement of `submit`.
+//! `tenure order tail`: prints each order after each change. Also waits for the acknowledgement of new orders.
 //!
 //! The watch of `tenure-client` survives failures of nodes, and returns no change twice. An order that changes twice quickly is shown
 //! only in its newest state.
@@ -12,10 +12,11 @@ use anyhow::Result;
 use cli_common::failure::{Exit, Failure};
 use cli_common::output::{Format, print_line, print_text};
 use tenure_client::{Client, OrderWatch};
-use tenure_json::order::{Submitted, View};
+use tenure_json::order::View;
 use tokio::time::timeout;
 
-use super::{print_submitted, table};
+use super::args::{Wait, Waiting};
+use super::table;
 use crate::cluster::lease::report_outage;
 
 pub(super) async fn run(
@@ -36,18 +37,31 @@ pub(super) async fn run(
     }
 }
 
-/// Waits until the venue has acknowledged the order or it is closed, and prints it.
-pub(super) async fn until_acknowledged(
+/// With `--wait acknowledged`, updates the orders until the venue has acknowledged them or they are closed. Fails if one was not placed,
+/// or after the timeout.
+pub(super) async fn wait<const N: usize>(
     client: &Client,
-    mut submitted: Submitted,
-    within: Duration,
-    format: Format,
+    mut orders: [&mut View; N],
+    waiting: &Waiting,
 ) -> Result<()> {
-    // After a timeout the status below shows that the order is not acknowledged.
-    let waited = timeout(within, follow(client, &mut submitted.order)).await.unwrap_or(Ok(()));
-    print_submitted(&submitted, format)?;
-    waited?;
-    let View { order_id, status, reason, .. } = &submitted.order;
+    if matches!(waiting.wait, Wait::Committed) {
+        return Ok(());
+    }
+
+    let follow_all = async {
+        for order in &mut orders {
+            follow(client, order).await?;
+        }
+        Ok::<(), Failure>(())
+    };
+
+    // After a timeout the status shows that an order is not acknowledged.
+    timeout(waiting.wait_timeout, follow_all).await.unwrap_or(Ok(()))?;
+    orders.iter().try_for_each(|order| ensure_placed(order, waiting.wait_timeout))
+}
+
+fn ensure_placed(order: &View, within: Duration) -> Result<()> {
+    let View { order_id, status, reason, .. } = order;
     let next = format!("tenure order get {order_id}");
     match status {
         Some("REJECTED" | "NEVER_PLACED") => {
