@@ -162,7 +162,7 @@ pub struct NewOrder {
     /// Let a stop loss or a take profit trail the best price by so many basis points, from --stop-price on or at once.
     #[arg(long)]
     pub trailing_delta_bps: Option<u32>,
-    /// What the venue does if the order would trade with another one of yours. Default: the symbol's.
+    /// Reaction of the venue if the order would trade with another one of yours. Default: the symbol's.
     #[arg(long, ignore_case = true, value_parser = self_trade_preventions())]
     pub self_trade_prevention: Option<v1::SelfTradePrevention>,
     /// Label that the venue keeps with the order: strategyId at Binance.
