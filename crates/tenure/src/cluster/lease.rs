@@ -74,7 +74,7 @@ pub enum Lease {
         name: String,
     },
     /// Run a program only while a lease is held. Exit code: the program's, 75 if never acquired, 76 if lost.
-    Exec(Exec),
+    Exec(Box<Exec>),
 }
 
 /// A lease as scripts read it. The holder is null if the lease is free.
