@@ -67,10 +67,11 @@ test("unknown outcome is settled by asking again", async () => {
   await page.getByText("not confirmed").waitFor({ state: "detached" });
 });
 
-test("lost quorum appears without a reload", async () => {
+test("lost quorum appears without a reload", async (run) => {
   await cluster.acquire("kept", "bot");
   await panel(page, "Leases").getByText("kept").waitFor();
   signal(others, "SIGSTOP");
+  run.after(() => signal(others, "SIGCONT"));
   await page.getByText(/No quorum\..*as of its last log entry, \d+ s ago/).waitFor();
   await panel(page, "Leases").getByText(/as of \d+ s ago/).waitFor();
   assert.deepEqual((await rows(page, "Leases", "Lease", "Time left")).at(-1), ["kept", "unknown"]);
@@ -78,14 +79,14 @@ test("lost quorum appears without a reload", async () => {
   assert.deepEqual(await rows(page, "Accounts", "State"), [["stopped"], ["stopped"]]);
   assert.equal(await green(), 0);
   await assertAccessible(page);
-  const later = await open(context, cluster.url(own.id));
+  // In a profile of its own: tabs of one profile share their answers, and the first tab may still have a recent one of the desk.
+  const later = await open(await browser.newContext(), cluster.url(own.id));
   await agree(() => rows(later, "Accounts", "Account", "State"), [["main", "stopped"]]);
   assert.match(await act(later, "Kill switch", "Stop trading", ""), /^Outcome unknown/);
   await later.getByText("Kill switch: not confirmed.").waitFor();
   await show(later, "history");
   await later.getByText("The present outage is not counted yet").waitFor();
   await later.close();
-  signal(others, "SIGCONT");
 });
 
 test("killed leader appears without a reload", async () => {
