@@ -17,6 +17,7 @@ use wire::v1::{self, lease_service_server::LeaseService};
 use crate::call::{header, propose, read_state, reused_request_id};
 use crate::limits::{LISTINGS_MAX, WATCH_BUFFER, WATCH_SILENCE_MAX};
 use crate::page::page;
+use crate::progress::Progress;
 use crate::refusal::{Reason, from_read, from_refusal, status_of_repeated};
 use crate::standby;
 
@@ -224,13 +225,14 @@ impl LeaseService for Leases {
     }
 
     async fn watch(&self, request: Request<v1::WatchRequest>) -> Result<Response<Self::WatchStream>, Status> {
-        let name = request.into_inner().name;
+        let v1::WatchRequest { name, progress } = request.into_inner();
         key(&name)?;
         let first = self.replica.read().await.map_err(from_read)?;
         let (tx, rx) = mpsc::channel(WATCH_BUFFER);
         let leases = self.clone();
         tokio::spawn(async move {
             let mut watch = leases.replica.watch();
+            let mut progress = Progress::new(progress);
             let mut told = None;
             let mut reading = first;
             loop {
@@ -242,11 +244,12 @@ impl LeaseService for Leases {
                     }
                 };
                 let seen = SentLease { holder: lease.holder.clone(), token: lease.token };
-                if told.as_ref() != Some(&seen) {
+                if told.as_ref() != Some(&seen) || progress.is_due() {
                     let header = Some(header);
                     if tx.send(Ok(v1::WatchResponse { header, lease: Some(lease) })).await.is_err() {
                         return;
                     }
+                    progress.restart();
                 }
                 let seen = told.insert(seen);
                 loop {
@@ -254,6 +257,7 @@ impl LeaseService for Leases {
                         () = tx.closed() => return,
                         () = watch.changed() => {}
                         () = sleep(WATCH_SILENCE_MAX) => break,
+                        () = progress.until_due() => break,
                     }
                     if leases.replica.is_draining() {
                         let going = Reason::Draining.status("this node is draining; watch at another node");

@@ -18,6 +18,7 @@ pub mod limits;
 mod observed;
 pub mod order;
 mod page;
+mod progress;
 pub mod refusal;
 pub mod risk;
 pub mod server;

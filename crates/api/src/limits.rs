@@ -75,6 +75,9 @@ pub const WATCH_BUFFER: usize = 16;
 /// Time without an applied entry after which a watch makes a quorum round. A node that is cut off or removed learns of no change.
 pub const WATCH_SILENCE_MAX: Duration = Duration::from_secs(3);
 
+/// Interval of the messages of a watch with `progress`. Clients are promised 15 s, and the quorum round before a message takes time.
+pub const WATCH_PROGRESS_INTERVAL: Duration = Duration::from_secs(5);
+
 /// Pause of a watch for each fill beyond the first 128 of an order that it has sent: a tenth of a second for the largest order.
 /// Converting a fill takes a small part of that, so a watcher cannot keep the state locked during a burst of fills.
 pub const WATCH_PAUSE_PER_FILL: Duration = Duration::from_micros(10);

@@ -131,7 +131,10 @@ pub(crate) async fn release(
 /// Sends the present state, then each change of holder or token. The events have no id: a client that reconnects gets the present
 /// state again.
 pub(crate) async fn watch(State(leases): State<Leases>, Name(name): Name) -> Result<Events<View>, Refusal> {
-    let changes = leases.watch(Request::new(v1::WatchRequest { name: name.clone() })).await?.into_inner();
+    let changes = leases
+        .watch(Request::new(v1::WatchRequest { name: name.clone(), progress: false }))
+        .await?
+        .into_inner();
     Ok(Events::new(changes.map_ok(move |change| (View::new(name.clone(), change.lease), None))))
 }
 

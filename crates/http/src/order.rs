@@ -189,7 +189,7 @@ pub(crate) async fn watch(
         Some(after) => after,
         None => present_serial(&orders).await?,
     };
-    let request = v1::WatchOrdersRequest { account, strategy, after_serial };
+    let request = v1::WatchOrdersRequest { account, strategy, after_serial, progress: false };
     let changes = orders.watch(Request::new(request)).await?.into_inner();
     let events =
         changes.map_ok(|change| (change.order.unwrap_or_default().into(), Some(change.resume_after)));

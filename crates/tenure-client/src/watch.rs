@@ -31,8 +31,12 @@ impl Client {
                 self.list_orders(request).await?.header.unwrap_or_default().serial
             }
         };
-        let request =
-            v1::WatchOrdersRequest { account: account.into(), strategy: strategy.into(), after_serial };
+        let request = v1::WatchOrdersRequest {
+            account: account.into(),
+            strategy: strategy.into(),
+            after_serial,
+            progress: false,
+        };
         let stream = Resuming::open(self.with_keepalive().nodes, request).await?;
         Ok(OrderWatch { stream, returned: BTreeSet::new() })
     }
@@ -82,7 +86,7 @@ pub struct LeaseWatch {
 impl LeaseWatch {
     pub(crate) async fn open(nodes: Arc<Nodes>, name: &str) -> Result<Self, Error> {
         Ok(Self {
-            stream: Resuming::open(nodes, v1::WatchRequest { name: name.into() }).await?,
+            stream: Resuming::open(nodes, v1::WatchRequest { name: name.into(), progress: false }).await?,
             returned: None,
         })
     }

@@ -17,8 +17,10 @@ use tonic::Status;
 use wire::v1;
 
 use super::Orders;
+use crate::call::read_state;
 use crate::limits::{WATCH_BUFFER, WATCH_FILLS_UNPACED, WATCH_PAUSE_PER_FILL, WATCH_SILENCE_MAX};
 use crate::order::page::{changes, filter_of_watch};
+use crate::progress::Progress;
 use crate::refusal::{Reason, from_archive, from_read};
 
 type Message = Result<v1::WatchOrdersResponse, Status>;
@@ -29,6 +31,8 @@ struct Watcher {
     filter: Filter,
     /// The watcher has received all changes up to this one.
     after: Serial,
+    /// Changes do not restart this timer: the rights of the caller may hide them.
+    progress: Progress,
     tx: mpsc::Sender<Message>,
 }
 
@@ -53,7 +57,8 @@ impl Orders {
             serial => Serial(serial),
         };
         let (tx, rx) = mpsc::channel(WATCH_BUFFER);
-        let mut watcher = Watcher { orders: self.clone(), filter, after, tx };
+        let progress = Progress::new(request.progress);
+        let mut watcher = Watcher { orders: self.clone(), filter, after, progress, tx };
         tokio::spawn(async move {
             // The task always ends with `Err`, and the stream ends with it.
             let Err(StreamClosed) = watcher.tell_all(reading).await;
@@ -66,7 +71,14 @@ impl Watcher {
     async fn tell_all(&mut self, mut reading: Reading) -> Result<std::convert::Infallible, StreamClosed> {
         let mut watch = self.orders.replica.watch();
         loop {
-            while self.send_page(&reading).await? {}
+            // A long backlog can have many pages without a match.
+            loop {
+                self.send_progress_if_due(&reading).await?;
+                if !self.send_page(&reading).await? {
+                    break;
+                }
+            }
+
             loop {
                 if self.orders.replica.is_draining() {
                     return self
@@ -81,6 +93,7 @@ impl Watcher {
                     () = self.tx.closed() => return Err(StreamClosed),
                     () = watch.changed() => {}
                     () = sleep(WATCH_SILENCE_MAX) => break,
+                    () = self.progress.until_due() => break,
                 }
             }
             reading = match self.orders.replica.read().await {
@@ -100,6 +113,20 @@ impl Watcher {
             self.after = self.after.max(state.serial());
         }
         has_news
+    }
+
+    /// Sends the point to resume from, without an order.
+    async fn send_progress_if_due(&mut self, reading: &Reading) -> Result<(), StreamClosed> {
+        if !self.progress.is_due() {
+            return Ok(());
+        }
+
+        let (header, ()) = read_state(&self.orders.replica, reading, |_, _| ());
+        let message =
+            v1::WatchOrdersResponse { header: Some(header), order: None, resume_after: self.after.0 };
+        self.tx.send(Ok(message)).await.map_err(|_| StreamClosed)?;
+        self.progress.restart();
+        Ok(())
     }
 
     /// Sends one page of changes. Returns whether there may be more.

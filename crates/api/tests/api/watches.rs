@@ -1,9 +1,11 @@
 use std::time::Duration;
 
-use tokio::time::timeout;
+use api::limits::WATCH_PROGRESS_INTERVAL;
+use tokio::time::{Instant, timeout};
 use tokio_stream::StreamExt;
+use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Status};
-use wire::v1::{self, order_service_server::OrderService};
+use wire::v1::{self, lease_service_server::LeaseService, order_service_server::OrderService};
 
 use crate::fixture::Fixture;
 
@@ -15,7 +17,7 @@ impl Fixture {
     }
 }
 
-async fn next(stream: &mut Stream) -> Result<v1::WatchOrdersResponse, Status> {
+async fn next<T>(stream: &mut ReceiverStream<Result<T, Status>>) -> Result<T, Status> {
     timeout(Duration::from_secs(20), stream.next()).await.unwrap().unwrap()
 }
 
@@ -82,4 +84,74 @@ async fn watch_ends_with_reason() {
     fixture.replica.drain().await;
     let ended = next(&mut stream).await.unwrap_err();
     assert_eq!(api::reason_of(&ended), Some(api::Reason::Draining), "{ended:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn progress_closes_gap_before_first_change() {
+    let fixture = Fixture::new().await;
+    let before = fixture.authorized("k1").await;
+    let request = v1::WatchOrdersRequest { progress: true, ..Default::default() };
+    let mut stream = fixture.watch(request.clone()).await.unwrap();
+    let start = next(&mut stream).await.unwrap();
+    assert_eq!(start.order, None);
+    assert!(start.resume_after >= before.serial, "{start:?}");
+
+    // The stream breaks before its first change.
+    drop(stream);
+    let missed = fixture.authorized("k2").await;
+
+    let resumed = v1::WatchOrdersRequest { after_serial: start.resume_after, ..request };
+    let mut stream = fixture.watch(resumed).await.unwrap();
+    let again = next(&mut stream).await.unwrap();
+    assert_eq!((again.order, again.resume_after), (None, start.resume_after));
+    assert_eq!(next(&mut stream).await.unwrap().order.unwrap().order_id, missed.order_id);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn idle_orders_show_progress_on_request() {
+    let fixture = Fixture::new().await;
+    let request = v1::WatchOrdersRequest { account: "desk".into(), ..Default::default() };
+    let mut plain = fixture.watch(request.clone()).await.unwrap();
+    let opened_at = Instant::now();
+    let mut stream = fixture.watch(v1::WatchOrdersRequest { progress: true, ..request }).await.unwrap();
+    next(&mut stream).await.unwrap();
+
+    // The starting point moves past a change that the filter hides.
+    let hidden = fixture.authorized("k1").await;
+    let moves_on = async { while next(&mut stream).await.unwrap().resume_after < hidden.serial {} };
+    timeout(Duration::from_secs(30), moves_on).await.unwrap();
+    assert!(opened_at.elapsed() >= WATCH_PROGRESS_INTERVAL);
+
+    let shown = fixture.submit(fixture.gateway_order("k2")).await.unwrap().order.unwrap();
+    assert_eq!(next(&mut plain).await.unwrap().order.map(|order| order.order_id), Some(shown.order_id));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn idle_lease_is_repeated_on_request() {
+    let fixture = Fixture::new().await;
+    let leases = api::Leases::new(fixture.replica.clone());
+    let watch = async |progress| {
+        let request = Request::new(v1::WatchRequest { name: "desk".into(), progress });
+        leases.watch(request).await.unwrap().into_inner()
+    };
+    let token = |message: Result<v1::WatchResponse, Status>| message.unwrap().lease.unwrap().token;
+
+    let mut plain = watch(false).await;
+    let opened_at = Instant::now();
+    let mut stream = watch(true).await;
+    assert_eq!(token(next(&mut plain).await), Some(fixture.token));
+    assert_eq!(token(next(&mut stream).await), Some(fixture.token));
+
+    assert_eq!(token(next(&mut stream).await), Some(fixture.token));
+    assert!(opened_at.elapsed() >= WATCH_PROGRESS_INTERVAL);
+
+    // The next message of the other stream is a change.
+    let release = v1::ReleaseRequest {
+        name: "desk".into(),
+        holder: "bot".into(),
+        token: fixture.token,
+        ..Default::default()
+    };
+    leases.release(Request::new(release)).await.unwrap();
+    assert_eq!(token(next(&mut plain).await), None);
 }

@@ -95,8 +95,12 @@ async fn submit_acknowledged(
     let request = v1::SubmitRequest { order: Some(order), request_id: grpc::request_id() };
     let mut order = orders.submit(request).await?.into_inner().order.context("an order")?;
     let (id, after_serial) = (order.order_id, order.serial);
-    let request =
-        v1::WatchOrdersRequest { account: gateway::ACCOUNT.into(), strategy: "manual".into(), after_serial };
+    let request = v1::WatchOrdersRequest {
+        account: gateway::ACCOUNT.into(),
+        strategy: "manual".into(),
+        after_serial,
+        progress: false,
+    };
     let mut changes = orders.watch(request).await?.into_inner();
     while order.status() == v1::OrderStatus::Submitting {
         let change = changes.message().await?.context("the watch goes on")?;

@@ -100,7 +100,7 @@ fn removed_leader_as_first_endpoint_works() {
         endpoints.swap(0, usize::try_from(leader)? - 1);
         let cli = tests::cli::Cli::new(&endpoints);
         cli.json(&["lease", "acquire", "desk", "--holder", "alice", "--ttl", "10m"]).await?;
-        let request = v1::WatchRequest { name: "desk".into() };
+        let request = v1::WatchRequest { name: "desk".into(), progress: false };
         let mut lease = grpc::leases(cluster.api(leader))?.watch(request).await?.into_inner();
         let mut orders =
             grpc::orders(cluster.api(leader))?.watch(v1::WatchOrdersRequest::default()).await?.into_inner();

@@ -504,7 +504,7 @@ async fn watch(port: u16, reigns: Arc<Mutex<Reigns>>) {
 }
 
 async fn hear(port: u16, reigns: &Mutex<Reigns>) -> Result<()> {
-    let request = v1::WatchRequest { name: LEASE.into() };
+    let request = v1::WatchRequest { name: LEASE.into(), progress: false };
     let mut told = grpc::leases(port)?.watch(request).await?.into_inner();
     let mut before = None;
     while let Some(v1::WatchResponse { header, lease }) = told.message().await? {
