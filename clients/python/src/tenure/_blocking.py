@@ -1,0 +1,161 @@
+"""The blocking API. Each method runs a plan that it shares with `tenure.aio`; no decision is made here."""
+
+from types import TracebackType
+from typing import TypeVar
+
+from tenure._client import BaseClient
+from tenure._errors import Closed
+from tenure._lease import BaseLease, is_failure
+from tenure._order import BaseOrder
+from tenure._plan import blocking, run
+from tenure._strategy import BaseStrategy
+from tenure._values import LeaseState
+from tenure._watch import BaseWatch
+
+T = TypeVar("T")
+
+
+class Order(BaseOrder):
+    """An order at one moment; `wait` returns a later one. Amounts are `Decimal`, and `status` is a text such as "FILLED".
+
+    The comments of `Order` in order.proto explain the attributes. `message` has all fields of that message.
+    """
+
+    def wait(self, timeout: float | None = None) -> "Order":
+        """Waits until the order is closed and has all its fills, through any failure of nodes. Returns it as it is then.
+
+        Check its `status`: it can also be canceled, expired or rejected. Raises `TimeoutError` after `timeout` seconds; the order
+        is not canceled.
+        """
+        return run(self._wait(timeout))
+
+
+class Strategy(BaseStrategy[Order]):
+    """The orders and positions of one strategy on one account. `Lease.strategy` returns it."""
+
+    _order_type = Order
+
+    buy = blocking(BaseStrategy[Order]._buy)
+    sell = blocking(BaseStrategy[Order]._sell)
+    oco = blocking(BaseStrategy[Order]._oco)
+    replace = blocking(BaseStrategy[Order]._replace)
+    cancel = blocking(BaseStrategy[Order]._cancel)
+    authorize = blocking(BaseStrategy[Order]._authorize)
+    report = blocking(BaseStrategy[Order]._report)
+    get_order = blocking(BaseStrategy[Order]._get_order)
+    open_orders = blocking(BaseStrategy[Order]._open_orders)
+    position = blocking(BaseStrategy[Order]._position)
+
+
+class Lease(BaseLease):
+    """A lease that a thread renews while it is held. `Client.lease` returns it, and `with` acquires and releases it.
+
+    A lost lease interrupts nothing: its next order raises `LeaseLost`, and `check` and `wait_lost` report it.
+    """
+
+    acquire = blocking(BaseLease._acquire)
+    release = blocking(BaseLease._release)
+    wait_lost = blocking(BaseLease._wait_lost)
+
+    def strategy(self, name: str, *, account: str, trader: str | None = None, algorithm: str | None = None) -> Strategy:
+        """Returns a strategy of the desk that trades under this lease.
+
+        `trader` is the responsible person; default: TENURE_TRADER, or else USER. `algorithm` is recorded with each order; default:
+        the name of the strategy.
+        """
+        return Strategy(self._session, self, self.token, name, account, trader, algorithm)
+
+    def __enter__(self) -> "Lease":
+        self.acquire()
+        return self
+
+    def __exit__(self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None) -> None:
+        self.release(failed=is_failure(error))
+
+
+class Watch(BaseWatch[T]):
+    """An endless iterator over changes. It resumes at another node when its node fails. One thread at a time may read it."""
+
+    def next(self, timeout: float | None = None) -> T | None:
+        """Returns the next change, or None after `timeout` seconds. Raises `Refused` if the cluster refuses the watch."""
+        return run(self._next(timeout))
+
+    def __iter__(self) -> "Watch[T]":
+        return self
+
+    def __next__(self) -> T:
+        try:
+            return run(self._next_change())
+        except Closed:
+            raise StopIteration from None
+
+    def __enter__(self) -> "Watch[T]":
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
+
+
+class Client(BaseClient[Order]):
+    """A client of one cluster. Any node answers any call, and the client fails over between them. Threads can share it."""
+
+    _order_type = Order
+
+    def lease(
+        self, name: str, ttl: float = 10, *, holder: str | None = None, wait: float | None = None, margin: float = 0, take_over: bool = False
+    ) -> Lease:
+        """Returns a lease for a `with` block, which waits for it, renews it and releases it.
+
+        Args:
+            ttl: Seconds after the last renewal at which the lease expires. At least 1; 10 outlast an election.
+            holder: The name under which it is held, unique to this process. Default: host, process id and random digits.
+            wait: Seconds to wait for a held lease before `LeaseHeld` is raised. 0 asks once. Default: no limit.
+            margin: Counts the lease as lost this long before it can expire, to leave time to stop. At most half of `ttl`.
+            take_over: Acquires the lease also if the same `holder` has it, and fences the old token. For a restarted bot.
+        """
+        return Lease(self._session, self._held, name, ttl, holder, wait, margin, take_over)
+
+    def strategy(
+        self, name: str, *, account: str, trader: str | None = None, algorithm: str | None = None, lease: str | None = None, token: int | None = None
+    ) -> Strategy:
+        """Returns a strategy under a lease that another process holds. See `Lease.strategy`.
+
+        `lease` and `token` default to TENURE_LEASE and TENURE_FENCING_TOKEN, which `tenure lease exec` sets.
+        """
+        return Strategy(self._session, lease, token, name, account, trader, algorithm)
+
+    def watch_orders(self, *, account: str = "", strategy: str = "", after: int | None = None) -> Watch[Order]:
+        """Watches the changes of orders from now on, or after a sequence number such as `Watch.resume_after`.
+
+        No change appears twice. An order that changes twice quickly may appear only in its newer state, which has all its fills.
+        """
+        return Watch(self._session.watches, run(self._order_cursor(account, strategy, after)), self._session.calls.first)
+
+    def watch_lease(self, name: str) -> Watch[LeaseState]:
+        """Watches a lease: its present state, then each change of holder or token. Of those during a failover only the last appears."""
+        return Watch(self._session.watches, run(self._lease_cursor(name)), self._session.calls.first)
+
+    get_lease = blocking(BaseClient[Order]._get_lease)
+    get_order = blocking(BaseClient[Order]._get_order)
+    orders = blocking(BaseClient[Order]._orders)
+    positions = blocking(BaseClient[Order]._positions)
+    balances = blocking(BaseClient[Order]._balances)
+
+    status = blocking(BaseClient[Order]._status)
+    switches = blocking(BaseClient[Order]._switches)
+    engage_kill_switch = blocking(BaseClient[Order]._engage_kill_switch)
+    release_kill_switch = blocking(BaseClient[Order]._release_kill_switch)
+    set_mode = blocking(BaseClient[Order]._set_mode)
+    trip_breaker = blocking(BaseClient[Order]._trip_breaker)
+    reset_breaker = blocking(BaseClient[Order]._reset_breaker)
+    show_desk = blocking(BaseClient[Order]._show_desk)
+    apply_desk = blocking(BaseClient[Order]._apply_desk)
+
+    call = blocking(BaseClient[Order]._call)
+    close = blocking(BaseClient[Order]._close)
+
+    def __enter__(self) -> "Client":
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()

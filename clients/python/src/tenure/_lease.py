@@ -1,0 +1,239 @@
+"""Acquires a lease, renews it in the background, and knows until when it is valid.
+
+Invariants:
+- Validity counts from the first sending of a request, never from its answer.
+- A renewal with an unknown outcome counts neither as success nor as loss.
+- A lease that was seen as lost never becomes valid again. Each check reads the clock itself, under the lock that guards extensions.
+- Only the process that acquired a lease holds it. Its forks neither believe in it nor release it.
+"""
+
+import logging
+import math
+import os
+import socket
+import threading
+from typing import Any
+
+from tenure import _clock, _failover
+from tenure._errors import Closed, Error, LeaseHeld, LeaseLost, NotExecuted, is_permanent
+from tenure._limits import ACQUIRE_PAUSE, DRIFT, HEDGE_AFTER, LEASE_CALL_TIMEOUT_MAX, STAND_BY_INTERVAL, TTL_MIN
+from tenure._plan import Plan, Signal, Wait, run
+from tenure._session import Session
+from tenure._values import LeaseState
+from tenure._watch import BaseWatch, LeaseCursor
+from tenure.v1 import lease_pb2
+
+_log = logging.getLogger("tenure")
+
+
+class BaseLease:
+    def __init__(
+        self, session: Session, held: set["BaseLease"], name: str, ttl: float, holder: str | None, wait: float | None, margin: float, take_over: bool
+    ) -> None:
+        if not TTL_MIN <= ttl < math.inf:
+            raise ValueError(f"ttl is {ttl} s; it must be finite and at least {TTL_MIN:g} s")
+        if not 0 <= margin <= ttl / 2:
+            raise ValueError(f"margin is {margin} s; it must be between 0 and half of the ttl of {ttl} s")
+        if take_over and holder is None:
+            raise ValueError("take_over needs the `holder` under which the earlier process ran")
+
+        self.name = name
+        self.holder = f"{socket.gethostname()}-{os.getpid()}-{os.urandom(4).hex()}" if holder is None else holder
+        self._session = session
+        # The leases that the client releases when it is closed.
+        self._held = held
+        self._wait = wait
+        self._take_over = take_over
+
+        self._ttl_ms = math.ceil(ttl * 1000)
+        self._validity = ttl * (1 - DRIFT) - margin
+        # A renewal after a third leaves as much again for retries. An election takes a second or two.
+        self._renew_after = ttl / 3
+        self._call_timeout = min(self._renew_after, LEASE_CALL_TIMEOUT_MAX)
+        self._hedge_after = min(ttl / 20, HEDGE_AFTER)
+
+        # A signal handler may check the lease while its thread has the lock.
+        self._lock = threading.RLock()
+        self._token: int | None = None
+        self._valid_until = -math.inf
+        # Message and reason of the loss, which holds from `_valid_until` on.
+        self._loss: tuple[str, str | None] = ("it has not been acquired", None)
+        self._ended = Signal()
+
+    @property
+    def token(self) -> int:
+        """The fencing token, greater than that of every earlier grant. Pass it to every system that the lease protects."""
+        if self._token is None:
+            raise RuntimeError(f"lease {self.name} has not been acquired; use it in `with`, or call `acquire`")
+        return self._token
+
+    @property
+    def valid_until(self) -> float:
+        """The time on `tenure.now()` until which no other holder can get the lease, even if no renewal succeeds any more."""
+        return -math.inf if self._session.leases.is_inherited else self._valid_until
+
+    @property
+    def is_valid(self) -> bool:
+        """Whether the lease is held now. It reads the clock and does no I/O, so it is right also after the process was stopped."""
+        if self._session.leases.is_inherited:
+            return False
+        with self._lock:
+            return _clock.now() < self._valid_until
+
+    def check(self) -> None:
+        """Raises `LeaseLost` unless the lease is valid."""
+        if not self.is_valid:
+            why, reason = ("this process is a fork of its holder", None) if self._session.leases.is_inherited else self._loss
+            raise LeaseLost(f"lease {self.name} is not held: {why}", reason)
+
+    def __repr__(self) -> str:
+        return f"<Lease {self.name}: holder {self.holder}, token {self._token}, {'valid' if self.is_valid else 'not held'}>"
+
+    def _acquire(self) -> Plan[None]:
+        """Waits for the lease as a standby, acquires it, and starts the thread that renews it. `with` calls this.
+
+        It retries through failures of nodes. After `wait` seconds it raises `LeaseHeld`, or the error of its last attempt. A lease
+        that is granted to an interrupted call expires after its TTL.
+        """
+        if self._token is not None:
+            raise RuntimeError(f"lease {self.name} was acquired before; get a new one from `Client.lease`")
+
+        sent = yield from self._obtain_grant()
+        self._held.add(self)
+        threading.Thread(target=run, args=[self._keep(sent)], name=f"tenure-lease-{self.name}", daemon=True).start()
+
+    def _release(self, *, failed: bool = False) -> Plan[None]:
+        """Stops the renewals and frees the lease, so that a standby need not wait. The end of `with` calls this.
+
+        It never raises an `Error`: a lease that cannot be released expires. `failed` reports that the program has failed. A short
+        grant then does not restart `cancel_after_lease_loss_ms`, so a bot that keeps crashing does not keep its orders alive.
+        """
+        if self._session.leases.is_inherited or self not in self._held:
+            return
+        self._held.discard(self)
+        self._lose(LeaseLost("it was released"))
+
+        request = lease_pb2.ReleaseRequest(name=self.name, holder=self.holder, token=self.token, failed=failed)
+        try:
+            yield from self._call("LeaseService.Release", request)
+        except LeaseLost:
+            pass
+        except (Error, Closed) as error:
+            _log.warning("lease %s may not be released, and then expires: %s", self.name, error)
+
+    def _wait_lost(self, timeout: float | None = None) -> Plan[bool]:
+        """Waits until the lease is lost or released, and returns True. Returns False after `timeout` seconds."""
+        deadline = _clock.deadline_after(timeout)
+        while self.is_valid:
+            if _clock.now() >= deadline:
+                return False
+            yield Wait(min(deadline, self._valid_until), [self._ended])
+        return True
+
+    def _obtain_grant(self) -> Plan[float]:
+        """Returns the time at which the request for the grant was sent."""
+        deadline = _clock.deadline_after(self._wait)
+        while True:
+            try:
+                return (yield from self._request_grant())
+            except Error as error:
+                if is_permanent(error) or _clock.now() >= deadline:
+                    raise
+                failure = error
+
+            if isinstance(failure, LeaseHeld):
+                yield from self._stand_by(deadline)
+            else:
+                _log.warning("lease %s was not acquired; retrying: %s", self.name, failure)
+                yield Wait(min(deadline, _clock.now() + ACQUIRE_PAUSE))
+
+    def _request_grant(self) -> Plan[float]:
+        sent = _clock.now()
+        request = lease_pb2.AcquireRequest(name=self.name, holder=self.holder, ttl_ms=self._ttl_ms, take_over=self._take_over)
+        response: lease_pb2.AcquireResponse = yield from self._call("LeaseService.Acquire", request)
+
+        if not response.acquired or not response.lease.HasField("token"):
+            raise LeaseHeld(f"lease {self.name} is held by {response.lease.holder}", response.lease.holder)
+        if _clock.now() >= sent + self._validity:
+            raise NotExecuted(f"lease {self.name} was granted, but this process was stopped until it expired")
+
+        self._token = response.lease.token
+        self._loss = ("no renewal succeeded in time", None)
+        self._valid_until = sent + self._validity
+        return sent
+
+    def _stand_by(self, deadline: float) -> Plan[None]:
+        """Announces this holder as a standby until the lease is free, or until no node can say. It writes nothing to the log."""
+        watch = BaseWatch(self._session.watches, LeaseCursor(self.name), self._session.leases.first)
+        request = lease_pb2.StandByRequest(name=self.name, holder=self.holder)
+        try:
+            while _clock.now() < deadline:
+                try:
+                    response = yield from self._call("LeaseService.StandBy", request)
+                except NotExecuted as error:
+                    if error.reason != "UNIMPLEMENTED":
+                        raise
+                    # A node of 0.3.0 lists no standbys.
+                    response = yield from self._call("LeaseService.Get", lease_pb2.GetRequest(name=self.name))
+
+                # The watch reports a free lease at once, but its node may be frozen. So read again when the lease would expire.
+                lease = LeaseState._of(response.lease)
+                read_at = min(deadline, _clock.now() + min(lease.remaining or math.inf, STAND_BY_INTERVAL))
+                while lease.holder is not None and _clock.now() < read_at:
+                    lease = (yield from watch._next(read_at - _clock.now())) or lease
+                if lease.holder is None:
+                    return
+        except Error as error:
+            _log.debug("the standby of lease %s is not listed: %s", self.name, error)
+            yield Wait(min(deadline, _clock.now() + ACQUIRE_PAUSE))
+        finally:
+            watch.close()
+
+    def _keep(self, granted: float) -> Plan[None]:
+        """Renews the lease until it is lost or released."""
+        renew_at = granted + self._renew_after
+        while True:
+            yield Wait(min(renew_at, self._valid_until), [self._ended])
+
+            sent = _clock.now()
+            if not self.is_valid:
+                if not self._ended.is_set:
+                    _log.warning("lease %s is lost: no renewal succeeded in time", self.name)
+                return
+
+            request = lease_pb2.RenewRequest(name=self.name, holder=self.holder, token=self.token, ttl_ms=self._ttl_ms)
+            try:
+                yield from self._call("LeaseService.Renew", request)
+            except Closed:
+                return
+            except LeaseLost as loss:
+                self._lose(loss)
+            except Error as error:
+                if not self._ended.is_set:
+                    _log.warning("lease %s was not renewed; retrying: %s", self.name, error)
+                renew_at = sent + self._hedge_after
+            else:
+                self._extend(sent)
+                renew_at = sent + self._renew_after
+
+    def _extend(self, sent: float) -> None:
+        with self._lock:
+            if self.is_valid:
+                self._valid_until = sent + self._validity
+
+    def _lose(self, loss: LeaseLost) -> None:
+        with self._lock:
+            if self.is_valid:
+                self._loss = (loss.message, loss.reason)
+                self._valid_until = _clock.now()
+        self._ended.set()
+
+    def _call(self, name: str, request: Any) -> Plan[Any]:
+        return _failover.call(self._session.leases, name, request, self._call_timeout, self._hedge_after)
+
+
+def is_failure(error: BaseException | None) -> bool:
+    """Returns whether the exception that ends a `with` block means a crash. Ctrl-C and cancellation do not."""
+    if isinstance(error, SystemExit):
+        return error.code not in (None, 0)
+    return isinstance(error, Exception)

@@ -1,0 +1,68 @@
+"""Limits and timeouts of this package. Durations are in seconds."""
+
+# Default timeout of a call with all its retries. A node waits for a leader and for an outcome for less.
+CALL_TIMEOUT = 12.0
+
+# The cluster remembers a request id for 30 s. A call must not be repeated for longer.
+CALL_TIMEOUT_MAX = 25.0
+
+# Silence after which another node is asked as well.
+HEDGE_AFTER = 0.5
+
+# Pause before a node that has failed a call is asked again, and between two openings of a watch.
+RETRY_PAUSE = 0.1
+
+# Time for a node to confirm a quorum, and for its whole answer.
+QUORUM_WAIT_MS = 500
+PROBE_TIMEOUT = 2.0
+
+# Timeout of a connection attempt, and the longest pause between two.
+CONNECT_TIMEOUT_MS = 1500
+RECONNECT_PAUSE_MIN_MS = 100
+RECONNECT_PAUSE_MAX_MS = 1000
+
+# A connection whose other end vanished silently is noticed after twice this time.
+KEEPALIVE_MS = 2000
+
+# A refusal by a node of 0.3.0 can exceed the default of 8 KiB.
+TRAILER_BYTES_MAX = 1 << 20
+
+# A shorter lease leaves no time to renew it.
+TTL_MIN = 1.0
+
+# Fraction of the TTL that is reserved for the drift of the cluster's clocks and of the local one.
+DRIFT = 0.002
+
+# Longest timeout of a request about a lease. It is also at most a third of the TTL.
+LEASE_CALL_TIMEOUT_MAX = 5.0
+
+# A standby announces itself this often. The nodes list it for three times as long.
+STAND_BY_INTERVAL = 2.0
+
+# Pause after a failed attempt to acquire a lease.
+ACQUIRE_PAUSE = 0.5
+
+# Time for which an order waits for the reconciliation that follows a failover.
+FAILOVER_HOLD = 5.0
+
+# Shortest and longest pause before a held order is submitted again. Each submission is a write.
+HOLD_PAUSE_MIN = 0.05
+HOLD_PAUSE_MAX = 1.0
+
+# `Order.wait` reads its order this often: a status that changes only with time causes no message of a watch.
+ORDER_READ_INTERVAL = 2.0
+
+# A watch that has shown progress and is then silent for this long is opened at another node.
+WATCH_SILENCE_MAX = 15.0
+
+# Messages that a watch reads ahead. Beyond them, backpressure stops the node.
+WATCH_BUFFER = 64
+
+# Largest page of a list of orders.
+PAGE_SIZE_MAX = 1000
+
+# Digits of an amount, before or after the point. The cluster's limit is lower; this one bounds the text of `Decimal("1e999999")`.
+AMOUNT_DIGITS_MAX = 40
+
+# Longest sleep before the clock is read again. Timers stand still while the machine is suspended.
+CLOCK_CHECK_INTERVAL = 0.1

@@ -1,0 +1,143 @@
+"""New orders, and the wait until an order is closed."""
+
+import os
+import time
+from typing import TypedDict, TypeVar
+
+from tenure import _clock
+from tenure._errors import NotExecuted
+from tenure._limits import HEDGE_AFTER, ORDER_READ_INTERVAL, PAGE_SIZE_MAX
+from tenure._plan import Plan
+from tenure._session import Session
+from tenure._values import (
+    ORDER_TYPES,
+    SELF_TRADE_PREVENTIONS,
+    SIDES,
+    TIMES_IN_FORCE,
+    Amount,
+    OrderType,
+    OrderValue,
+    SelfTradePrevention,
+    Side,
+    TimeInForce,
+    amount_text,
+)
+from tenure._watch import OrderCursor
+from tenure.v1 import order_pb2
+
+OrderT = TypeVar("OrderT", bound="BaseOrder")
+
+
+class Terms(TypedDict, total=False):
+    """The optional terms of an order. `Strategy.buy` explains them."""
+
+    key: str | None
+    type: OrderType | None
+    time_in_force: TimeInForce | None
+    price: Amount | None
+    stop_price: Amount | None
+    reduce_only: bool
+    quote_quantity: Amount | None
+    trailing_delta_bps: int | None
+    self_trade_prevention: SelfTradePrevention | None
+    venue_strategy_id: int | None
+    venue_strategy_type: int | None
+
+
+def order_key() -> str:
+    """Returns a new idempotency key. It begins with a timestamp, so it never fills the cluster's key store."""
+    return f"{time.time_ns() // 1_000_000}-{os.urandom(10).hex()}"
+
+
+def new_order(side: Side, symbol: str, quantity: Amount | None, terms: Terms) -> order_pb2.NewOrder:
+    """Returns an order without its strategy and its lease."""
+    if unknown := terms.keys() - Terms.__optional_keys__:
+        raise TypeError(f"an order has no term {', '.join(sorted(unknown))}")
+    if quantity is None and terms.get("quote_quantity") is None:
+        raise TypeError("an order needs a quantity or a quote_quantity")
+
+    key = terms.get("key")
+    return order_pb2.NewOrder(
+        key=order_key() if key is None else key,
+        symbol=symbol,
+        side=SIDES.number(side),
+        type=ORDER_TYPES.number(terms.get("type") or _implied_type(terms)),
+        time_in_force=TIMES_IN_FORCE.number(terms.get("time_in_force")),
+        quantity=amount_text("quantity", quantity) or "",
+        price=amount_text("price", terms.get("price")),
+        stop_price=amount_text("stop_price", terms.get("stop_price")),
+        reduce_only=terms.get("reduce_only", False),
+        quote_quantity=amount_text("quote_quantity", terms.get("quote_quantity")),
+        trailing_delta_bps=terms.get("trailing_delta_bps"),
+        self_trade_prevention=SELF_TRADE_PREVENTIONS.number(terms.get("self_trade_prevention")),
+        venue_strategy_id=terms.get("venue_strategy_id"),
+        venue_strategy_type=terms.get("venue_strategy_type"),
+    )
+
+
+def newer_fields(order: order_pb2.NewOrder) -> list[str]:
+    """Returns the names of the set fields that a node of 0.3.0 does not know."""
+    last_known = order_pb2.NewOrder.HOLD_MS_FIELD_NUMBER
+    return [field.name for field, _ in order.ListFields() if field.number > last_known]
+
+
+def list_orders(session: Session, request: order_pb2.ListOrdersRequest, limit: int | None) -> Plan[list[order_pb2.Order]]:
+    """Reads pages until there are `limit` orders, or no more."""
+    orders: list[order_pb2.Order] = []
+    while limit is None or len(orders) < limit:
+        request.limit = PAGE_SIZE_MAX if limit is None else min(limit - len(orders), PAGE_SIZE_MAX)
+        page: order_pb2.ListOrdersResponse = yield from session.call("OrderService.List", request)
+        orders.extend(page.orders)
+
+        if not page.next_before:
+            break
+        request.before = page.next_before
+    return orders
+
+
+def _implied_type(terms: Terms) -> OrderType:
+    has_price = terms.get("price") is not None
+    if terms.get("stop_price") is not None or terms.get("trailing_delta_bps") is not None:
+        return "STOP_LOSS_LIMIT" if has_price else "STOP_LOSS"
+    return "LIMIT" if has_price else "MARKET"
+
+
+class BaseOrder(OrderValue):
+    def __init__(self, session: Session, message: order_pb2.Order, existing: bool = False) -> None:
+        super().__init__(message, existing)
+        self._session = session
+
+    def _wait(self: OrderT, timeout: float | None) -> Plan[OrderT]:
+        deadline = _clock.deadline_after(timeout)
+        while True:
+            try:
+                order = yield from self._follow(min(deadline, _clock.now() + ORDER_READ_INTERVAL))
+            except NotExecuted:
+                order = self
+
+            if order._is_settled:
+                return order
+            if _clock.now() >= deadline:
+                raise TimeoutError(f"order {self.order_id} is not closed after {timeout} s; its last known status is {order.status}")
+
+    @property
+    def _is_settled(self) -> bool:
+        return self.is_closed and "fills_pending" not in self.flags
+
+    def _follow(self: OrderT, until: float) -> Plan[OrderT]:
+        """Reads the order, and follows its changes until it is settled or the time is over. Returns its last state."""
+        request = order_pb2.GetOrderRequest(order_id=self.order_id)
+        read: order_pb2.GetOrderResponse = yield from self._session.call("OrderService.Get", request, max(until - _clock.now(), HEDGE_AFTER))
+        order = type(self)(self._session, read.order, self.existing)
+        if order._is_settled:
+            return order
+
+        watch = self._session.watch(OrderCursor(self.account, self.strategy, read.header.serial, lambda message: message))
+        try:
+            while not order._is_settled and (remaining := until - _clock.now()) > 0:
+                changed = yield from watch._next(remaining)
+                if changed is not None and changed.order_id == self.order_id:
+                    order = type(self)(self._session, changed, self.existing)
+        finally:
+            watch.close()
+        return order

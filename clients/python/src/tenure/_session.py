@@ -1,0 +1,51 @@
+"""The state that a client shares with its leases, strategies and orders: connections, timeout and the cluster's feature level."""
+
+from collections.abc import Sequence
+from typing import Any
+
+from tenure import _failover
+from tenure._errors import Refused
+from tenure._limits import QUORUM_WAIT_MS
+from tenure._plan import Plan
+from tenure._transport import Nodes
+from tenure._watch import BaseWatch, Cursor, T
+from tenure.v1 import cluster_pb2
+
+# Feature level from which a cluster takes OCO lists and the options of an order.
+ORDER_OPTIONS_LEVEL = 6
+
+
+class Session:
+    """Leases and watches have connections of their own, so that no other call delays a renewal, and no slow reader a call."""
+
+    def __init__(self, calls: Nodes, leases: Nodes, watches: Nodes, timeout: float) -> None:
+        self.calls = calls
+        self.leases = leases
+        self.watches = watches
+        self.timeout = timeout
+        self._seen_level = 0
+
+    def call(self, name: str, request: Any, timeout: float | None = None) -> Plan[Any]:
+        return _failover.call(self.calls, name, request, timeout or self.timeout)
+
+    def watch(self, cursor: Cursor[T]) -> BaseWatch[T]:
+        return BaseWatch(self.watches, cursor, self.calls.first)
+
+    def require_order_options(self, parts: Sequence[str]) -> Plan[None]:
+        """Refuses these parts of an order unless the cluster has their feature level.
+
+        A node of 0.3.0 skips fields that it does not know, and would place another order. A level never falls.
+        """
+        if not parts or self._seen_level >= ORDER_OPTIONS_LEVEL:
+            return
+
+        request = cluster_pb2.StatusRequest(quorum_wait_ms=QUORUM_WAIT_MS)
+        status: cluster_pb2.StatusResponse = yield from self.call("ClusterService.Status", request)
+        self._seen_level = max(self._seen_level, status.node.level)
+
+        if self._seen_level < ORDER_OPTIONS_LEVEL:
+            raise Refused(
+                f"{', '.join(parts)}: needs feature level {ORDER_OPTIONS_LEVEL}, and nothing was placed; "
+                "upgrade every node to 0.4.0 or later, then run `tenure upgrade finish`",
+                "INVALID_ORDER",
+            )

@@ -1,0 +1,277 @@
+"""Places and cancels the orders of one strategy on one account, under a lease. An order keeps one key through all its retries."""
+
+import os
+from collections.abc import Iterable
+from typing import TYPE_CHECKING, Any, Generic, Literal, get_args
+
+from tenure import _clock
+from tenure._errors import Denial, Error, LeaseLost, OutcomeUnknown, Refused, refusal
+from tenure._lease import BaseLease
+from tenure._limits import FAILOVER_HOLD, HOLD_PAUSE_MAX, HOLD_PAUSE_MIN
+from tenure._order import OrderT, Terms, list_orders, new_order, newer_fields
+from tenure._plan import Plan, Wait
+from tenure._session import Session
+from tenure._values import CANCEL_OUTCOMES, STATUSES, UNKNOWN_CAUSES, Amount, Fill, OpenStatus, OrderValue, Position, Side, amount_text
+from tenure.v1 import account_pb2, order_pb2
+
+if TYPE_CHECKING:
+    from typing_extensions import Unpack
+
+# The reasons for which the cluster holds an order.
+_TEMPORARY = {"KILLED", "MODE", "BREAKER_OPEN", "UNRECONCILED", "NODES_DIFFER"}
+
+
+class BaseStrategy(Generic[OrderT]):
+    _order_type: type[OrderT]
+
+    def __init__(
+        self, session: Session, lease: BaseLease | str | None, token: int | None, name: str, account: str, trader: str | None, algorithm: str | None
+    ) -> None:
+        self.name = name
+        self.account = account
+        self._session = session
+        self._lease = lease if isinstance(lease, BaseLease) else None
+
+        lease_name = lease.name if isinstance(lease, BaseLease) else lease or os.environ.get("TENURE_LEASE")
+        if token is None and os.environ.get("TENURE_FENCING_TOKEN", "").isdecimal():
+            token = int(os.environ["TENURE_FENCING_TOKEN"])
+        if not lease_name or token is None:
+            raise ValueError("a strategy needs a lease: use `Lease.strategy`, pass `lease` and `token`, or run under `tenure lease exec`")
+
+        trader = trader or os.environ.get("TENURE_TRADER") or os.environ.get("USER")
+        if not trader:
+            raise ValueError("a strategy needs the responsible person: pass `trader`, or set TENURE_TRADER")
+
+        # The fields that all orders of the strategy share.
+        self._origin = order_pb2.NewOrder(account=account, strategy=name, algorithm=algorithm or name, trader=trader, lease=lease_name, token=token)
+
+    def __repr__(self) -> str:
+        return f"<Strategy {self.name}: account {self.account}, lease {self._origin.lease}, token {self._origin.token}>"
+
+    def _buy(self, symbol: str, quantity: Amount | None = None, *, hold: float = 0, **terms: "Unpack[Terms]") -> Plan[OrderT]:
+        """Buys on a gateway account. Returns once the order is authorised; `Order.wait` waits for the exchange.
+
+        The order is placed at most once, also through a failover. After one it waits up to 5 s for the reconciliation. Amounts are
+        `Decimal`, `str` or `int`; a float raises `TypeError`.
+
+        Args:
+            hold: Seconds to wait while a kill switch, a mode, a circuit breaker or a reconciliation stops the order. At most 3600.
+            key: The idempotency key. Default: a new `order_key()`. The same key returns the same order, with `existing` set.
+            price: Makes it a LIMIT order. Without a price it is a MARKET order.
+            stop_price, trailing_delta_bps: Make it a STOP_LOSS order, or with a price a STOP_LOSS_LIMIT order.
+            type: Any other type, such as "LIMIT_MAKER".
+            time_in_force: "GTC" (the default), "IOC" or "FOK".
+            reduce_only: Refuses the order unless it reduces the strategy's position.
+            quote_quantity: The amount that a market buy spends, in place of `quantity`.
+            self_trade_prevention, venue_strategy_id, venue_strategy_type: Passed on to the exchange.
+
+        Raises:
+            LeaseLost: Stop trading.
+            Refused: See `reason` and `retry_after`.
+            NotExecuted, OutcomeUnknown: No node decided within the client's timeout. Retry with `key=error.key`.
+        """
+        return self._submit("BUY", symbol, quantity, hold, terms)
+
+    def _sell(self, symbol: str, quantity: Amount, *, hold: float = 0, **terms: "Unpack[Terms]") -> Plan[OrderT]:
+        """Sells on a gateway account. Arguments and errors are those of `buy`."""
+        return self._submit("SELL", symbol, quantity, hold, terms)
+
+    def _oco(self, side: Side, symbol: str, quantity: Amount, *, stop: Terms, target: Terms, hold: float = 0) -> Plan[tuple[OrderT, OrderT]]:
+        """Places two orders of which one cancels the other, on a gateway account. Returns the stop and the target.
+
+        Both take the terms of `buy`: `oco("SELL", "BTCUSDT", "0.01", stop={"stop_price": 58000}, target={"price": 63000})`. The
+        target is a LIMIT_MAKER order unless it has a `type`. Its key is that of the stop with `-target`, unless it has a `key`.
+        """
+        if shared := target.keys() - order_pb2.OcoTarget.DESCRIPTOR.fields_by_name.keys():
+            raise TypeError(f"the target of an OCO list has no term {', '.join(sorted(shared))} of its own")
+
+        request = order_pb2.OcoRequest(stop=new_order(side, symbol, quantity, stop))
+        leg = new_order(side, symbol, quantity, {"key": f"{request.stop.key}-target", "type": "LIMIT_MAKER", **target})
+        for field, value in leg.ListFields():
+            if field.name in request.target.DESCRIPTOR.fields_by_name:
+                setattr(request.target, field.name, value)
+
+        response: order_pb2.OcoResponse = yield from self._place("OrderService.SubmitOco", request, request.stop, hold)
+        return self._order(response.stop, response.existing), self._order(response.target, response.existing)
+
+    def _replace(self, order: OrderValue, quantity: Amount, **terms: "Unpack[Terms]") -> Plan[OrderT]:
+        """Cancels an order, and places one of the same side and symbol with the terms of `buy`. Both happen or neither.
+
+        No term is taken from the old order: without a `price`, the new one is a MARKET order. Returns the new order.
+        """
+        request = order_pb2.ReplaceRequest(order_id=order.order_id, order=new_order(order.side, order.symbol, quantity, terms))
+        response: order_pb2.ReplaceResponse = yield from self._place("OrderService.Replace", request, request.order, 0)
+        return self._order(response.order, response.existing)
+
+    def _cancel(self, order: OrderValue | int) -> Plan[OrderT]:
+        """Cancels an order, or the one with this id. It can still be filled until `wait` shows it closed.
+
+        Raises `Refused` with the reason ORDER_STATE if it is closed already. On a direct account, sign the cancel with `timestamp_ms`
+        and `window_ms` of the result.
+        """
+        request = order_pb2.CancelRequest(order_id=_id_of(order), lease=self._origin.lease, token=self._origin.token)
+        response: order_pb2.CancelResponse = yield from self._call_under_lease("OrderService.Cancel", request)
+
+        canceled = self._order(response.order)
+        if response.HasField("timestamp_ms"):
+            canceled.timestamp_ms = response.timestamp_ms
+            canceled.window_ms = response.window_ms
+        return canceled
+
+    def _authorize(self, side: Side, symbol: str, quantity: Amount | None = None, *, hold: float = 0, **terms: "Unpack[Terms]") -> Plan[OrderT]:
+        """Has an order of a direct account authorised. Arguments and errors are those of `buy`.
+
+        Send it to the exchange once, signed with its `client_order_id`, `timestamp_ms` and `window_ms`, and `report` the answer. Do
+        not send it if `existing` is set: the earlier caller may have sent it.
+        """
+        request = order_pb2.AuthorizeRequest(order=new_order(side, symbol, quantity, terms))
+        response: order_pb2.AuthorizeResponse = yield from self._place("OrderService.Authorize", request, request.order, hold)
+        return self._order(response.order, response.existing)
+
+    def _report(
+        self,
+        order: OrderValue | int,
+        *,
+        acknowledged: bool = False,
+        venue_order_id: str | None = None,
+        cumulative_quantity: Amount | None = None,
+        fills: Iterable[Fill] = (),
+        ended: Literal["FILLED", "CANCELED", "EXPIRED", "REJECTED"] | None = None,
+        code: str = "",
+        reason: str = "",
+        unknown: Literal["TIMEOUT", "RESET", "SERVER_ERROR", "SENDER_LOST", "NOT_UNDERSTOOD"] | None = None,
+        not_sent: bool = False,
+        cancel: Literal["DONE", "REFUSED", "UNKNOWN"] | None = None,
+    ) -> Plan[OrderT]:
+        """Reports the exchange's answer about an order of a direct account, also after the lease is lost. Returns the order.
+
+        The comments of `OrderReport` in order.proto explain the arguments.
+        """
+        report = order_pb2.OrderReport(
+            order_id=_id_of(order),
+            acknowledged=acknowledged,
+            venue_order_id=venue_order_id,
+            cumulative_quantity=amount_text("cumulative_quantity", cumulative_quantity),
+            fills=[fill._message() for fill in fills],
+            ended=STATUSES.number(ended),
+            code=code,
+            reason=reason,
+            unknown=UNKNOWN_CAUSES.number(unknown),
+            not_sent=not_sent,
+            cancel=CANCEL_OUTCOMES.number(cancel),
+        )
+        response: order_pb2.ReportResponse = yield from self._session.call("OrderService.Report", order_pb2.ReportRequest(reports=[report]))
+
+        [result] = response.results
+        if result.denials:
+            raise _refusal_of(result.denials)
+        return self._order(result.order)
+
+    def _get_order(self, key: str) -> Plan[OrderT | None]:
+        """Returns the strategy's order with this key, or None. After `OutcomeUnknown`, None does not prove that it never arrives."""
+        request = order_pb2.GetOrderRequest(key=order_pb2.StrategyKey(strategy=self.name, key=key))
+        try:
+            response: order_pb2.GetOrderResponse = yield from self._session.call("OrderService.Get", request)
+        except Refused as error:
+            if error.reason == "UNKNOWN_ORDER":
+                return None
+            raise
+        return self._order(response.order)
+
+    def _open_orders(self, symbol: str = "") -> Plan[list[OrderT]]:
+        """Returns the orders that can still be filled, the newest first. Those of earlier holders and unknown ones are included."""
+        statuses = [STATUSES.number(status) for status in get_args(OpenStatus)]
+        request = order_pb2.ListOrdersRequest(account=self.account, strategy=self.name, symbol=symbol, statuses=statuses)
+        messages = yield from list_orders(self._session, request, None)
+        return [self._order(message) for message in messages]
+
+    def _position(self, symbol: str) -> Plan[Position]:
+        """Returns the strategy's position. It is zero in a symbol that the strategy has never traded."""
+        request = account_pb2.PositionsRequest(account=self.account, strategy=self.name, symbol=symbol)
+        response: account_pb2.PositionsResponse = yield from self._session.call("AccountService.Positions", request)
+
+        for position in response.positions:
+            if position.strategy == self.name:
+                return Position._of(position)
+        return Position._of(account_pb2.Position(account=self.account, strategy=self.name, symbol=symbol))
+
+    def _submit(self, side: Side, symbol: str, quantity: Amount | None, hold: float, terms: Terms) -> Plan[OrderT]:
+        request = order_pb2.SubmitRequest(order=new_order(side, symbol, quantity, terms))
+        response: order_pb2.SubmitResponse = yield from self._place("OrderService.Submit", request, request.order, hold)
+        return self._order(response.order, response.existing)
+
+    def _place(self, method: str, request: Any, order: order_pb2.NewOrder, hold: float) -> Plan[Any]:
+        """Completes the `order` inside a request, and returns the response that authorises it. Every error gets its key."""
+        order.MergeFrom(self._origin)
+        order.hold_ms = round(hold * 1000)
+        try:
+            yield from self._session.require_order_options(["OCO list"] if method == "OrderService.SubmitOco" else newer_fields(order))
+            return (yield from self._repeat_while_held(method, request, order))
+        except Error as error:
+            error.key = order.key
+            raise
+
+    def _repeat_while_held(self, method: str, request: Any, order: order_pb2.NewOrder) -> Plan[Any]:
+        """Sends an order until it is authorised. The cluster checks a held order again only when it is sent again."""
+        waits_for = _TEMPORARY if order.hold_ms else {"UNRECONCILED"}
+        held_until = _clock.now() + order.hold_ms / 1000
+        pause = HOLD_PAUSE_MIN
+        failure: Error | None = None
+        while True:
+            try:
+                response = yield from self._call_under_lease(method, request)
+                _require_authorized(response)
+                return response
+            except LeaseLost:
+                raise
+            except Error as error:
+                # A copy that an earlier attempt has left in a silent node keeps the outcome unknown.
+                failure = failure if isinstance(failure, OutcomeUnknown) else error
+                reasons = {denial.reason for denial in error.denials}
+
+            if not reasons or not reasons <= waits_for:
+                raise failure
+
+            # A failover closes the account for a moment. With a hold, the log gets no denied order for each further attempt.
+            if not order.hold_ms:
+                order.hold_ms = round(FAILOVER_HOLD * 1000)
+                held_until = _clock.now() + FAILOVER_HOLD
+            if _clock.now() + pause >= held_until:
+                raise failure
+
+            yield Wait(_clock.now() + pause)
+            pause = min(pause * 1.25, HOLD_PAUSE_MAX)
+            # Under the old id, the cluster would repeat its old answer.
+            request.request_id = b""
+
+    def _call_under_lease(self, method: str, request: Any) -> Plan[Any]:
+        if self._lease:
+            self._lease.check()
+        try:
+            return (yield from self._session.call(method, request))
+        except LeaseLost as loss:
+            if self._lease:
+                self._lease._lose(loss)
+            raise
+
+    def _order(self, message: order_pb2.Order, existing: bool = False) -> OrderT:
+        return self._order_type(self._session, message, existing)
+
+
+def _require_authorized(response: Any) -> None:
+    """Raises `Refused` for a response whose order is held, or was held until it was denied."""
+    if waits_for := getattr(response, "waits_for", None):
+        raise _refusal_of(waits_for)
+
+    order: order_pb2.Order = response.stop if isinstance(response, order_pb2.OcoResponse) else response.order
+    if order.status == order_pb2.ORDER_STATUS_DENIED:
+        raise Refused(f"order {order.order_id} with this key is denied: {order.reason}; use a new key", "ORDER_STATE")
+
+
+def _refusal_of(messages: Iterable[order_pb2.Denial]) -> Error:
+    denials = [Denial(denial.reason, denial.message, denial.limit, denial.field) for denial in messages]
+    return refusal("; ".join(denial.message for denial in denials), denials[0].reason, denials)
+
+
+def _id_of(order: OrderValue | int) -> int:
+    return order if isinstance(order, int) else order.order_id

@@ -1,0 +1,252 @@
+"""Orders, positions, balances and leases as values. Amounts are `Decimal`, and enums are their names in upper case."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from datetime import datetime, timezone
+from decimal import Decimal, InvalidOperation
+from typing import Any, Literal, TypeAlias, get_args
+
+from tenure._limits import AMOUNT_DIGITS_MAX
+from tenure.v1 import account_pb2, common_pb2, lease_pb2, order_pb2
+
+Amount: TypeAlias = Decimal | str | int
+Side: TypeAlias = Literal["BUY", "SELL"]
+OrderType: TypeAlias = Literal["LIMIT", "LIMIT_MAKER", "MARKET", "STOP_LOSS", "STOP_LOSS_LIMIT", "TAKE_PROFIT", "TAKE_PROFIT_LIMIT"]
+TimeInForce: TypeAlias = Literal["GTC", "IOC", "FOK"]
+SelfTradePrevention: TypeAlias = Literal["NONE", "EXPIRE_MAKER", "EXPIRE_TAKER", "EXPIRE_BOTH", "DECREMENT", "TRANSFER"]
+Mode: TypeAlias = Literal["NORMAL", "REDUCE_ONLY", "CANCEL_ONLY", "HALTED"]
+OpenStatus: TypeAlias = Literal["SUBMITTING", "SUBMIT_UNKNOWN", "OPEN", "PARTIALLY_FILLED", "PENDING_CANCEL"]
+ClosedStatus: TypeAlias = Literal["DENIED", "FILLED", "CANCELED", "EXPIRED", "REJECTED", "NEVER_PLACED"]
+OrderStatus: TypeAlias = Literal["INTENT", OpenStatus, ClosedStatus]
+
+
+class Names:
+    """Converts between the numbers of a protobuf enum and its names without their prefix."""
+
+    def __init__(self, field: str, enum: Any, prefix: str) -> None:
+        self._field = field
+        self._numbers = {name.removeprefix(prefix): number for name, number in enum.items() if number}
+        self._names = {number: name for name, number in self._numbers.items()}
+
+    def number(self, name: str | None) -> Any:
+        if name is None:
+            return 0
+        if name.upper() not in self._numbers:
+            raise ValueError(f"{self._field} {name!r} is none of {', '.join(self._numbers)}")
+        return self._numbers[name.upper()]
+
+    def name(self, number: int) -> Any:
+        """Returns None for an unset field, and the number as text for a value of a newer version."""
+        return self._names.get(number, str(number)) if number else None
+
+
+SIDES = Names("side", order_pb2.Side, "SIDE_")
+ORDER_TYPES = Names("type", order_pb2.OrderType, "ORDER_TYPE_")
+TIMES_IN_FORCE = Names("time_in_force", order_pb2.TimeInForce, "TIME_IN_FORCE_")
+SELF_TRADE_PREVENTIONS = Names("self_trade_prevention", order_pb2.SelfTradePrevention, "SELF_TRADE_PREVENTION_")
+STATUSES = Names("status", order_pb2.OrderStatus, "ORDER_STATUS_")
+UNKNOWN_CAUSES = Names("unknown", order_pb2.UnknownCause, "UNKNOWN_CAUSE_")
+CANCEL_OUTCOMES = Names("cancel", order_pb2.CancelOutcome, "CANCEL_OUTCOME_")
+MODES = Names("mode", common_pb2.TradingMode, "TRADING_MODE_")
+SCOPES = Names("scope", common_pb2.Scope, "SCOPE_")
+
+
+def amount_text(field: str, amount: Amount | None) -> str | None:
+    """Returns an amount as the API takes it. Refuses a float: 0.1 + 0.2 is not the quantity that its author meant."""
+    if amount is None:
+        return None
+    if isinstance(amount, bool) or not isinstance(amount, Decimal | str | int):
+        raise TypeError(f"{field} must be a Decimal, a str or an int, not the {type(amount).__name__} {amount!r}")
+
+    try:
+        number = Decimal(amount)
+    except InvalidOperation:
+        number = Decimal("NaN")
+    if not number.is_finite() or abs(number.adjusted()) >= AMOUNT_DIGITS_MAX:
+        raise ValueError(f"{field} {amount!r} is not a decimal number of at most {AMOUNT_DIGITS_MAX} digits")
+
+    # A product of decimals can have more trailing zeros than the cluster has digits.
+    text = format(number, "f")
+    return text.rstrip("0").removesuffix(".") if "." in text else text
+
+
+@dataclass(frozen=True)
+class Fill:
+    """A trade of an order. `bust` means that the exchange has reversed the trade."""
+
+    trade_id: str
+    quantity: Decimal
+    price: Decimal
+    commission: Decimal | None = None
+    commission_asset: str | None = None
+    maker: bool | None = None
+    time: datetime | None = None
+    bust: bool = False
+
+    @classmethod
+    def _of(cls, fill: order_pb2.Fill) -> "Fill":
+        return cls(
+            trade_id=fill.trade_id,
+            quantity=Decimal(fill.quantity),
+            price=Decimal(fill.price),
+            commission=_decimal(fill.commission),
+            commission_asset=fill.commission_asset or None,
+            maker=fill.maker if fill.HasField("maker") else None,
+            time=_time(fill.time_ms),
+            bust=fill.bust,
+        )
+
+    def _message(self) -> order_pb2.Fill:
+        return order_pb2.Fill(
+            trade_id=self.trade_id,
+            quantity=amount_text("quantity", self.quantity) or "",
+            price=amount_text("price", self.price) or "",
+            commission=amount_text("commission", self.commission),
+            commission_asset=self.commission_asset,
+            maker=self.maker,
+            time_ms=round(self.time.timestamp() * 1000) if self.time else None,
+            bust=self.bust,
+        )
+
+
+@dataclass(frozen=True)
+class Position:
+    """The position of a strategy in one symbol, or that of the whole account if `strategy` is None.
+
+    `quantity` is bought less sold, after fees. `open_buy` and `open_sell` can still be filled; unknown orders count. `cost`,
+    `price` and `profit` are in the quote asset, and None until the symbol has a price.
+    """
+
+    account: str
+    strategy: str | None
+    symbol: str
+    quantity: Decimal
+    open_buy: Decimal
+    open_sell: Decimal
+    cost: Decimal | None
+    price: Decimal | None
+    profit: Decimal | None
+    fees: Mapping[str, Decimal]
+
+    @classmethod
+    def _of(cls, position: account_pb2.Position) -> "Position":
+        return cls(
+            account=position.account,
+            strategy=position.strategy or None,
+            symbol=position.symbol,
+            quantity=Decimal(position.quantity or 0),
+            open_buy=Decimal(position.open_buy or 0),
+            open_sell=Decimal(position.open_sell or 0),
+            cost=_decimal(position.cost),
+            price=_decimal(position.price),
+            profit=_decimal(position.profit),
+            fees={asset: Decimal(fee) for asset, fee in position.fees.items()},
+        )
+
+
+@dataclass(frozen=True)
+class Balance:
+    """The balance of one asset: `expected` by the log, and `actual` at the exchange. `state` is `agrees` if they are equal."""
+
+    account: str
+    asset: str
+    expected: Decimal
+    actual: Decimal
+    state: str
+
+    @classmethod
+    def _of(cls, balance: account_pb2.Balance) -> "Balance":
+        return cls(balance.account, balance.asset, Decimal(balance.expected or 0), Decimal(balance.actual or 0), balance.state)
+
+
+@dataclass(frozen=True)
+class LeaseState:
+    """A lease as the cluster shows it. A free one has no holder. `remaining` is in seconds. A watch shows no `standbys`."""
+
+    name: str
+    holder: str | None
+    token: int | None
+    remaining: float | None
+    standbys: tuple[str, ...]
+
+    @classmethod
+    def _of(cls, lease: lease_pb2.Lease) -> "LeaseState":
+        return cls(
+            name=lease.name,
+            holder=lease.holder if lease.HasField("holder") else None,
+            token=lease.token if lease.HasField("token") else None,
+            remaining=lease.remaining_ms / 1000 if lease.HasField("remaining_ms") else None,
+            standbys=tuple(standby.holder for standby in lease.standbys),
+        )
+
+
+class OrderValue:
+    """An order at one moment. The comments of `Order` in order.proto explain each field, and `message` has all of them."""
+
+    def __init__(self, message: order_pb2.Order, existing: bool) -> None:
+        self.message = message
+        # The key was in use before this call, which has authorised nothing.
+        self.existing = existing
+
+        self.order_id = message.order_id
+        self.key = message.key
+        self.client_order_id = message.client_order_id
+        self.venue_order_id = message.venue_order_id or None
+        self.serial = message.serial
+
+        self.account = message.account
+        self.strategy = message.strategy
+        self.symbol = message.symbol
+        self.side: Side = SIDES.name(message.side)
+        self.type: OrderType = ORDER_TYPES.name(message.type)
+        self.time_in_force: TimeInForce | None = TIMES_IN_FORCE.name(message.time_in_force)
+        self.quantity = Decimal(message.quantity or 0)
+        self.price = _decimal(message.price)
+        self.stop_price = _decimal(message.stop_price)
+
+        self.status: OrderStatus = STATUSES.name(message.status)
+        self.reason = message.reason or None
+        self.filled_quantity = Decimal(message.filled_quantity or 0)
+        self.average_price = _decimal(message.average_price)
+
+        # On a direct account: the values to sign.
+        self.timestamp_ms = message.timestamp_ms or None
+        self.window_ms = message.window_ms or None
+
+    @property
+    def is_closed(self) -> bool:
+        """Whether the status is final: FILLED, CANCELED, EXPIRED, REJECTED, NEVER_PLACED or DENIED."""
+        return self.status in get_args(ClosedStatus)
+
+    @property
+    def flags(self) -> frozenset[str]:
+        """Further facts, such as `fills_pending` or `orphaned`."""
+        return frozenset(self.message.flags)
+
+    @property
+    def fills(self) -> tuple[Fill, ...]:
+        """All trades of the order so far."""
+        return tuple(Fill._of(fill) for fill in self.message.fills)
+
+    @property
+    def fees(self) -> Mapping[str, Decimal]:
+        """The fees of the fills, by asset."""
+        return {asset: Decimal(fee) for asset, fee in self.message.fees.items()}
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, OrderValue) and self.message == other.message
+
+    def __hash__(self) -> int:
+        return hash((self.order_id, self.serial))
+
+    def __repr__(self) -> str:
+        terms = f"{self.side} {self.quantity} {self.symbol} {self.type}" + (f" at {self.price}" if self.price else "")
+        return f"<Order {self.order_id}: {terms}, {self.status}, filled {self.filled_quantity}, key {self.key}>"
+
+
+def _decimal(text: str) -> Decimal | None:
+    return Decimal(text) if text else None
+
+
+def _time(time_ms: int) -> datetime | None:
+    return datetime.fromtimestamp(time_ms / 1000, timezone.utc) if time_ms else None

@@ -1,0 +1,144 @@
+"""The asyncio API. It has the classes and methods of `tenure`; await those that ask the cluster.
+
+    async with tenure.aio.Client() as desk, desk.lease("manual") as lease:
+        strategy = lease.strategy("manual", account="main", trader="ann")
+        order = await strategy.buy("BTCUSDT", "0.001")
+        order = await order.wait()
+
+Errors and values are those of `tenure`. A thread renews the leases, so a busy event loop does not lose them. A canceled order may still
+be placed: pass your own `key` if you need to find it. A client belongs to no event loop.
+"""
+
+from types import TracebackType
+from typing import TypeVar
+
+from tenure._client import BaseClient
+from tenure._errors import Closed
+from tenure._lease import BaseLease, is_failure
+from tenure._order import BaseOrder
+from tenure._plan import awaitable, run_async
+from tenure._strategy import BaseStrategy
+from tenure._values import LeaseState
+from tenure._watch import BaseWatch
+
+__all__ = ["Client", "Lease", "Order", "Strategy", "Watch"]
+
+T = TypeVar("T")
+
+
+class Order(BaseOrder):
+    """An order at one moment. See `tenure.Order`."""
+
+    async def wait(self, timeout: float | None = None) -> "Order":
+        """Waits until the order is closed and has all its fills. See `tenure.Order.wait`."""
+        return await run_async(self._wait(timeout))
+
+
+class Strategy(BaseStrategy[Order]):
+    """The orders and positions of one strategy on one account. `Lease.strategy` returns it."""
+
+    _order_type = Order
+
+    buy = awaitable(BaseStrategy[Order]._buy)
+    sell = awaitable(BaseStrategy[Order]._sell)
+    oco = awaitable(BaseStrategy[Order]._oco)
+    replace = awaitable(BaseStrategy[Order]._replace)
+    cancel = awaitable(BaseStrategy[Order]._cancel)
+    authorize = awaitable(BaseStrategy[Order]._authorize)
+    report = awaitable(BaseStrategy[Order]._report)
+    get_order = awaitable(BaseStrategy[Order]._get_order)
+    open_orders = awaitable(BaseStrategy[Order]._open_orders)
+    position = awaitable(BaseStrategy[Order]._position)
+
+
+class Lease(BaseLease):
+    """A lease that `async with` acquires and releases, also when its task is canceled. See `tenure.Lease`."""
+
+    acquire = awaitable(BaseLease._acquire)
+    release = awaitable(BaseLease._release)
+    wait_lost = awaitable(BaseLease._wait_lost)
+
+    def strategy(self, name: str, *, account: str, trader: str | None = None, algorithm: str | None = None) -> Strategy:
+        """Returns a strategy that trades under this lease. See `tenure.Lease.strategy`."""
+        return Strategy(self._session, self, self.token, name, account, trader, algorithm)
+
+    async def __aenter__(self) -> "Lease":
+        await self.acquire()
+        return self
+
+    async def __aexit__(self, kind: type[BaseException] | None, error: BaseException | None, traceback: TracebackType | None) -> None:
+        await self.release(failed=is_failure(error))
+
+
+class Watch(BaseWatch[T]):
+    """An endless iterator over changes, for `async for`. A canceled read loses no change. One task at a time may read it."""
+
+    async def next(self, timeout: float | None = None) -> T | None:
+        """Returns the next change, or None after `timeout` seconds. Raises `Refused` if the cluster refuses the watch."""
+        return await run_async(self._next(timeout))
+
+    def __aiter__(self) -> "Watch[T]":
+        return self
+
+    async def __anext__(self) -> T:
+        try:
+            return await run_async(self._next_change())
+        except Closed:
+            raise StopAsyncIteration from None
+
+    async def __aenter__(self) -> "Watch[T]":
+        return self
+
+    async def __aexit__(self, *exception: object) -> None:
+        self.close()
+
+
+class Client(BaseClient[Order]):
+    """A client of one cluster. Tasks can share it. See `tenure.Client`."""
+
+    _order_type = Order
+
+    def lease(
+        self, name: str, ttl: float = 10, *, holder: str | None = None, wait: float | None = None, margin: float = 0, take_over: bool = False
+    ) -> Lease:
+        """Returns a lease for an `async with` block. See `tenure.Client.lease`."""
+        return Lease(self._session, self._held, name, ttl, holder, wait, margin, take_over)
+
+    def strategy(
+        self, name: str, *, account: str, trader: str | None = None, algorithm: str | None = None, lease: str | None = None, token: int | None = None
+    ) -> Strategy:
+        """Returns a strategy under a lease that another process holds. See `tenure.Client.strategy`."""
+        return Strategy(self._session, lease, token, name, account, trader, algorithm)
+
+    async def watch_orders(self, *, account: str = "", strategy: str = "", after: int | None = None) -> Watch[Order]:
+        """Watches the changes of orders. See `tenure.Client.watch_orders`."""
+        return Watch(self._session.watches, await run_async(self._order_cursor(account, strategy, after)), self._session.calls.first)
+
+    async def watch_lease(self, name: str) -> Watch[LeaseState]:
+        """Watches a lease. See `tenure.Client.watch_lease`."""
+        return Watch(self._session.watches, await run_async(self._lease_cursor(name)), self._session.calls.first)
+
+    get_lease = awaitable(BaseClient[Order]._get_lease)
+    get_order = awaitable(BaseClient[Order]._get_order)
+    orders = awaitable(BaseClient[Order]._orders)
+    positions = awaitable(BaseClient[Order]._positions)
+    balances = awaitable(BaseClient[Order]._balances)
+
+    status = awaitable(BaseClient[Order]._status)
+    switches = awaitable(BaseClient[Order]._switches)
+    engage_kill_switch = awaitable(BaseClient[Order]._engage_kill_switch)
+    release_kill_switch = awaitable(BaseClient[Order]._release_kill_switch)
+    set_mode = awaitable(BaseClient[Order]._set_mode)
+    trip_breaker = awaitable(BaseClient[Order]._trip_breaker)
+    reset_breaker = awaitable(BaseClient[Order]._reset_breaker)
+    show_desk = awaitable(BaseClient[Order]._show_desk)
+    apply_desk = awaitable(BaseClient[Order]._apply_desk)
+
+    call = awaitable(BaseClient[Order]._call)
+    close = awaitable(BaseClient[Order]._close)
+
+    async def __aenter__(self) -> "Client":
+        return self
+
+    async def __aexit__(self, *exception: object) -> None:
+        await self.close()

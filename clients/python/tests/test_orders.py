@@ -1,0 +1,126 @@
+"""The requests that a strategy builds, and when it sends them again."""
+
+from decimal import Decimal
+
+import pytest
+from fakes import denied, down, frozen, healthy
+
+from tenure import LeaseLost, Order, OutcomeUnknown, Refused, Strategy
+from tenure._values import amount_text
+from tenure.v1 import common_pb2, order_pb2
+
+AUTHORIZED = order_pb2.SubmitResponse(order=order_pb2.Order(order_id=9, status=order_pb2.ORDER_STATUS_SUBMITTING))
+
+
+def held(reason):
+    return order_pb2.SubmitResponse(waits_for=[order_pb2.Denial(reason=reason)])
+
+
+def buy(cluster, quantity="0.001", **terms):
+    return cluster.run(Strategy(cluster.session, "desk", 5, "mm", "main", "ann", None)._buy("BTCUSDT", quantity, **terms))
+
+
+@pytest.mark.parametrize(
+    ("amount", "text"), [(100, "100"), ("1.50", "1.5"), (Decimal("1E-8"), "0.00000001"), (Decimal("1E+2"), "100"), ("1e39", "1" + "0" * 39)]
+)
+def test_amount_has_no_exponent(amount, text):
+    assert amount_text("price", amount) == text
+
+
+@pytest.mark.parametrize(
+    ("terms", "error"),
+    [
+        ({"quantity": 0.001}, TypeError),
+        ({"quantity": True}, TypeError),
+        ({"quantity": None}, TypeError),
+        ({"price": 60000.0}, TypeError),
+        ({"prize": 60000}, TypeError),
+        ({"price": ""}, ValueError),
+        ({"price": "NaN"}, ValueError),
+        ({"price": "1e40"}, ValueError),
+        ({"type": "ICEBERG"}, ValueError),
+        ({"hold": -1}, ValueError),
+    ],
+)
+def test_bad_terms_send_nothing(cluster, terms, error):
+    with pytest.raises(error):
+        buy(cluster, **terms)
+    assert not cluster.sent
+
+
+@pytest.mark.parametrize(
+    ("terms", "name"),
+    [({}, "MARKET"), ({"price": 0}, "LIMIT"), ({"stop_price": 1}, "STOP_LOSS"), ({"price": 1, "trailing_delta_bps": 9}, "STOP_LOSS_LIMIT")],
+)
+def test_type_follows_from_prices(cluster, terms, name):
+    cluster.nodes = [healthy(AUTHORIZED)] * 3
+    buy(cluster, **terms)
+    assert order_pb2.OrderType.Name(cluster.copies()[0].request.order.type) == f"ORDER_TYPE_{name}"
+
+
+@pytest.mark.parametrize("terms", [{"quote_quantity": 10}, {"venue_strategy_id": 0}, {"self_trade_prevention": "NONE"}])
+def test_new_field_waits_for_level(cluster, terms):
+    cluster.nodes = [healthy(AUTHORIZED, level=5)] * 3
+    with pytest.raises(Refused, match="needs feature level 6"):
+        buy(cluster, **terms)
+    assert not cluster.copies()
+
+    cluster.nodes = [healthy(AUTHORIZED)] * 3
+    buy(cluster, **terms)
+    buy(cluster, **terms)
+    assert [sent.name.partition(".")[2] for sent in cluster.sent] == ["Status", "Status", "Submit", "Submit"]
+
+
+def test_order_waits_for_reconciliation(cluster):
+    cluster.nodes = [frozen, healthy([denied("UNRECONCILED"), held("UNRECONCILED"), AUTHORIZED]), down]
+    assert buy(cluster).order_id == 9
+
+    requests = [sent.request for sent in cluster.copies()]
+    assert [request.order.hold_ms for request in requests] == [0, 0, 5000, 5000]
+    assert len({request.order.key for request in requests}) == 1
+    assert len({request.request_id for request in requests}) == 3
+
+
+def test_frozen_copy_outweighs_later_refusal(cluster):
+    cluster.nodes = [frozen, healthy([denied("UNRECONCILED"), denied("LIMIT")]), down]
+    with pytest.raises(OutcomeUnknown) as unknown:
+        buy(cluster)
+    assert unknown.value.key == cluster.sent[0].request.order.key
+
+
+@pytest.mark.parametrize(("answer", "hold", "end"), [(denied("KILLED"), 0, 0), (held("KILLED"), 60, 60), (held("UNRECONCILED"), 0, 5)])
+def test_refusal_comes_after_hold(cluster, answer, hold, end):
+    cluster.nodes = [healthy(answer)] * 3
+    with pytest.raises(Refused):
+        buy(cluster, hold=hold)
+    assert end - 1.1 < cluster.now < end + 0.1
+
+
+def test_lost_lease_ends_hold(cluster):
+    cluster.nodes = [healthy([held("KILLED"), LeaseLost("fenced", "FENCED")])] * 3
+    with pytest.raises(LeaseLost):
+        buy(cluster, hold=60)
+
+
+def test_denied_order_is_no_success(cluster):
+    cluster.nodes = [healthy(order_pb2.SubmitResponse(existing=True, order=order_pb2.Order(status=order_pb2.ORDER_STATUS_DENIED)))] * 3
+    with pytest.raises(Refused, match="use a new key"):
+        buy(cluster)
+
+
+def test_wait_needs_all_fills(cluster):
+    def filled(order_id, serial, *flags):
+        order = order_pb2.Order(order_id=order_id, serial=serial, status=order_pb2.ORDER_STATUS_FILLED, flags=flags)
+        return order_pb2.WatchOrdersResponse(order=order, resume_after=serial)
+
+    read = order_pb2.GetOrderResponse(header=common_pb2.ReplyHeader(serial=20), order=AUTHORIZED.order)
+    cluster.nodes = [healthy([read, (filled(8, 21), filled(9, 22, "fills_pending"), filled(9, 23))])] * 3
+    assert cluster.run(Order(cluster.session, AUTHORIZED.order)._wait(None)).serial == 23
+    assert cluster.sent[1].request.after_serial == 20 and cluster.sent[1].is_canceled
+
+
+def test_wait_times_out_in_outage(cluster):
+    cluster.nodes = [down] * 3
+    with pytest.raises(TimeoutError, match="SUBMITTING"):
+        cluster.run(Order(cluster.session, AUTHORIZED.order)._wait(30))
+    assert 30 <= cluster.now < 31
