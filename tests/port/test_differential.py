@@ -6,9 +6,8 @@ TENURE_SEED chooses other requests, and TENURE_STEPS sets their number. The comp
 2. The events of several orders in one request may come in another sequence, except those of a replacement.
 3. A stop price is only reached if the order then trades: the log knows of that only by a fill.
 4. No sale names an amount: the port converts it to a quantity.
-5. The new order of a replacement is valid: the port has no event for a refused one.
-6. No client order id is repeated: the port takes that for a retry.
-7. A test order is a limit order: only the desk checks it, and the exchange has more rules for the other types.
+5. No client order id is repeated: the port takes that for a retry.
+6. The new order of a replacement breaks no filter, and a test order none that only the exchange checks.
 """
 
 import itertools
@@ -21,7 +20,7 @@ from decimal import Decimal
 from desk import ASK, BASE_PORT, BID, TENURE, DeskTest, Exchange, Port, eventually
 from rest import MARKET, Socket
 
-SEED = int(os.environ.get("TENURE_SEED", "1"))
+SEED = int(os.environ.get("TENURE_SEED", "5"))
 STEPS = int(os.environ.get("TENURE_STEPS", "400"))
 
 TWIN_PORT = BASE_PORT + 950
@@ -37,10 +36,18 @@ DRAWN_ID_LENGTH = 22
 # Every trade at a quote passes this price, so a stop at it is soon triggered.
 MIDDLE = (BID + ASK) // 2
 
-TYPES = ["LIMIT", "LIMIT", "LIMIT_MAKER", "MARKET", "BY_AMOUNT", "IOC", "FOK", "TRAILING", "STOP_LOSS", "STOP_LOSS_LIMIT", "TAKE_PROFIT_LIMIT"]
+# Kinds of orders. The desk checks all filters of those with a price.
+PRICED = ["LIMIT", "LIMIT", "LIMIT_MAKER", "IOC", "FOK", "STOP_LOSS_LIMIT", "TAKE_PROFIT_LIMIT"]
+TYPES = [*PRICED, "MARKET", "BY_AMOUNT", "TRAILING", "STOP_LOSS"]
 
 # Quantities. The invalid ones are off the step, and below the least notional.
 VALID, INVALID = ["0.0002", "0.00031", "0.00020000"], ["0.000205", "0.00002"]
+
+# The least trailing delta that the exchange refuses.
+TOO_WIDE_BPS = 2001
+
+# The exchange's filter MAX_NUM_ALGO_ORDERS.
+STOPS_MAX = 5
 
 # Values that are wrong for most parameters.
 WRONG = ["", "0", "-1", "1e5", "0.123456789", "x", "a b", "9" * 30, "buy", "UNSPECIFIED"]
@@ -109,16 +116,14 @@ class Differential(DeskTest):
         name = f"id-{self.random.randint(max(0, self.number - 8), self.number)}"
         which = choose([{"orderId": known}, {"origClientOrderId": name}])
         known_list = self.random.randrange(len(self.direct.list_ids)) if self.direct.list_ids else "999999999"
-        replaced = {"cancelReplaceMode": "STOP_ON_FAILURE", "cancelOrigClientOrderId": name}
         request, params = choose(
             [("POST order", self.order())] * 6
-            + [("DELETE order", symbol | which), ("GET order", symbol | which), self.order_list()] * 2
+            + [("DELETE order", symbol | which), ("GET order", symbol | which), self.order_list(), self.replacement(name)] * 2
             + [
-                ("POST order/test", self.order(["LIMIT"]) | {"computeCommissionRates": choose(["true", "false"])}),
+                ("POST order/test", self.order_within_filters(PRICED, VALID * 2 + INVALID) | {"computeCommissionRates": choose(["true", "false"])}),
                 ("DELETE orderList", symbol | choose([{"orderListId": known_list}, {"listClientOrderId": name}])),
                 ("GET orderList", choose([{"orderListId": known_list}, {"origClientOrderId": name}])),
                 choose([("GET openOrderList", {}), ("GET allOrderList", choose([{}, {"limit": 2}, {"fromId": known_list, "limit": 3}]))]),
-                ("POST order/cancelReplace", self.order(["LIMIT"], VALID) | replaced),
                 ("DELETE openOrders", symbol) if self.random.random() < 0.7 else ("GET openOrders", choose([symbol, {}])),
                 ("GET allOrders", symbol | choose([{}, {"limit": 3}, {"orderId": known, "limit": 5}])),
                 ("GET myTrades", symbol | choose([{}, {"limit": 2}, {"orderId": known}])),
@@ -142,17 +147,29 @@ class Differential(DeskTest):
             "LIMIT_MAKER": {"price": choose([passive, passive, best])},
             "MARKET": {},
             "BY_AMOUNT": {"type": "MARKET", "side": "BUY", "quantity": None, "quoteOrderQty": choose(["5", "4.99", "17.5"])},
-            "TRAILING": {"type": "STOP_LOSS", "trailingDelta": choose([10, 500, 2001])} | choose([{}, {"stopPrice": worse}]),
+            "TRAILING": {"type": "STOP_LOSS", "trailingDelta": choose([10, 500, TOO_WIDE_BPS])} | choose([{}, {"stopPrice": worse}]),
             "IOC": {"type": "LIMIT", "timeInForce": "IOC", "price": choose([passive, best])},
             "FOK": {"type": "LIMIT", "timeInForce": "FOK", "price": choose([passive, best])},
             "STOP_LOSS": {"stopPrice": choose([worse, MIDDLE])},
             "STOP_LOSS_LIMIT": {"timeInForce": "GTC", "price": aggressive, "stopPrice": choose([worse, MIDDLE, better])},
             "TAKE_PROFIT_LIMIT": {"timeInForce": "GTC", "price": passive, "stopPrice": better},
         }[kind]
-        quantity = choose(quantities)
+        # An order breaks at most one filter: the desk and the exchange do not check them in one sequence.
+        quantity = choose(VALID if terms.get("trailingDelta") == TOO_WIDE_BPS else quantities)
         labels = choose([{}, {}, {"strategyId": self.number}, {"strategyId": 7, "strategyType": 1_000_000}])
         order = {"symbol": "BTCUSDT", "side": side, "type": kind, "quantity": quantity, "newClientOrderId": f"id-{self.number}"}
         return {name: value for name, value in (order | terms | labels | self.options()).items() if value is not None}
+
+    def replacement(self, name):
+        """Returns a request that replaces the order with this client id, or an open one. The exchange's engine may refuse the new order."""
+        single = [order["clientOrderId"] for order in self.direct.rest.ok("GET openOrders") if order["orderListId"] == -1]
+        replaced = {"cancelReplaceMode": "STOP_ON_FAILURE", "cancelOrigClientOrderId": self.random.choice([name, *single])}
+        return "POST order/cancelReplace", self.order_within_filters(["LIMIT", "LIMIT_MAKER", "LIMIT_MAKER", "STOP_LOSS_LIMIT"], VALID) | replaced
+
+    def order_within_filters(self, types, quantities):
+        """Returns an order that is no stop while the exchange has as many of those as it allows."""
+        stops = sum(order["type"] not in ("LIMIT", "LIMIT_MAKER") for order in self.direct.rest.ok("GET openOrders"))
+        return self.order([kind for kind in types if stops < STOPS_MAX or not kind.endswith("_LIMIT")], quantities)
 
     def options(self):
         choose = self.random.choice
@@ -204,6 +221,7 @@ class Differential(DeskTest):
             "filled stop legs": sum(fill["g"] != -1 and fill["o"].startswith("STOP") for fill in fills),
             "filled target legs": sum(fill["g"] != -1 and fill["o"] == "LIMIT_MAKER" for fill in fills),
             "filled trailing stops": sum("d" in fill for fill in fills),
+            "refused replacements": sum(event.get("x") == "REJECTED" for event in events),
             "purchases by amount": sum(Decimal(fill["Q"]) > 0 for fill in fills),
         }
         if "TENURE_SEED" not in os.environ and "TENURE_STEPS" not in os.environ:
@@ -225,7 +243,7 @@ class Differential(DeskTest):
         for _, of_request in itertools.groupby(events[1], key=lambda timed: timed[0]):
             direct = [event for _, event in of_request]
             by_port = list(itertools.islice(rest_of_port, len(direct)))
-            if [event.get("x") for event in direct] != ["CANCELED", "NEW"]:
+            if [event.get("x") for event in direct] not in (["CANCELED", "NEW"], ["CANCELED", "REJECTED"]):
                 for each in (by_port, direct):
                     each.sort(key=lambda event: (event["g"], event.get("i", -1)))
             self.assertEqual(by_port, direct, SEED)

@@ -110,9 +110,12 @@ impl Port {
         // One command of the cluster authorises both the cancel and the new order.
         placement.kind = Kind::Replacement(old.id);
         self.view.note_cancel(old.id, &cancel_id);
-        let placed = match self.place(placement).await {
-            Outcome::Accepted(group) => Ok(json::placed(&group, detail)),
-            Outcome::Failed(refusal) => Err(refusal),
+        let (placed, rejection) = match self.place(placement).await {
+            Outcome::Accepted(group) => (Ok(json::placed(&group, detail)), None),
+            Outcome::Failed(order, refusal) => {
+                let rejection = json::rejection(&order, &refusal);
+                (Err(refusal), rejection)
+            }
             Outcome::Refused(gone) if gone.code == CANCEL_REJECTED => {
                 return replacement_answer(Err(gone), None);
             }
@@ -131,8 +134,13 @@ impl Port {
             return replacement_answer(Err(Refusal::temporary("NOT_SENT", text)), None);
         }
 
-        // In the mode `STOP_ON_FAILURE`, a new order that is not placed after a failed cancel counts as not attempted.
+        // This is the only refused order that has an event. It follows that of the cancel.
         let canceled = self.await_cancel(&[old.id], &cancel_id, deadline).await;
+        if let (Ok(_), Some(event)) = (&canceled, rejection) {
+            self.view.events.publish(|| event);
+        }
+
+        // In the mode `STOP_ON_FAILURE`, a new order that is not placed after a failed cancel counts as not attempted.
         let is_attempted = canceled.is_ok() || placed.is_ok();
         replacement_answer(canceled, is_attempted.then_some(placed))
     }

@@ -10,12 +10,19 @@ use crate::group::Group;
 use crate::now_ms;
 use crate::order::{Executed, Fill, NO_TRADE, Order, Stage};
 use crate::params::{PLACES, Params};
-use crate::refusal::Refusal;
+use crate::refusal::{PERMANENT, Refusal};
 
 const ZERO: &str = "0.00000000";
 
 /// Binance's value for "in no list".
 const NO_LIST: i64 = -1;
+
+/// The messages of refusals for which an event has a reason, and these reasons.
+const REJECT_REASONS: [(&str, &str); 3] = [
+    ("Account has insufficient balance for requested action.", "INSUFFICIENT_BALANCES"),
+    ("Order would trigger immediately.", "STOP_PRICE_WOULD_TRIGGER_IMMEDIATELY"),
+    ("Order would immediately match and take.", "WOULD_MATCH_IMMEDIATELY"),
+];
 
 /// The level of detail in the answer to a new order.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -36,6 +43,8 @@ pub(crate) enum Execution<'a> {
     End {
         cancel_id: Option<&'a str>,
     },
+    /// The exchange's engine has refused the new order of a replacement.
+    Rejected,
 }
 
 impl Detail {
@@ -185,6 +194,7 @@ pub(crate) fn report(order: &Order, execution: &Execution<'_>, executed: Execute
         Execution::Trigger => ("NEW", "NEW", working_ms(order).unwrap_or(order.updated_ms), None, None),
         Execution::Trade(fill, status) => ("TRADE", status, fill.time_ms, Some(fill), None),
         Execution::End { cancel_id } => (order.status(), order.status(), order.updated_ms, None, cancel_id),
+        Execution::Rejected => ("REJECTED", "REJECTED", order.updated_ms, None, None),
     };
     let (side, order_type, time_in_force) = order.terms.words();
 
@@ -225,6 +235,17 @@ pub(crate) fn report(order: &Order, execution: &Execution<'_>, executed: Execute
             "j": order.terms.strategy_id, "J": order.terms.strategy_type, "eR": expiry_reason,
         })),
     )
+}
+
+/// Returns the event of a replacement's new order that has failed. `None` unless the exchange's engine has refused it.
+pub(crate) fn rejection(order: &Order, refusal: &Refusal) -> Option<Value> {
+    if order.stage != Stage::Rejected || refusal.code != PERMANENT {
+        return None;
+    }
+
+    let known = REJECT_REASONS.iter().find(|(message, _)| *message == refusal.msg);
+    let reason = known.map_or("NONE", |(_, reason)| reason);
+    Some(merged(report(order, &Execution::Rejected, Executed::default()), json!({"r": reason})))
 }
 
 /// Returns the event `outboundAccountPosition` with all balances in an answer to `GET /api/v3/account`.
@@ -280,7 +301,7 @@ fn quote_quantity(order: &Order) -> String {
 
 /// Returns the time since which an order is *working*, which is Binance's word for being in the order book.
 fn working_ms(order: &Order) -> Option<i64> {
-    if order.terms.has_trigger() {
+    if order.terms.has_trigger() || order.stage == Stage::Rejected {
         order.fills.first().map(|fill| fill.time_ms)
     } else {
         Some(order.created_ms)

@@ -44,7 +44,7 @@ pub(crate) enum Outcome {
     /// The order was not authorised.
     Refused(Refusal),
     /// The order was authorised, and then not sent, or refused by the exchange.
-    Failed(Refusal),
+    Failed(Arc<Order>, Refusal),
     /// It is unknown whether the log has the order.
     Unknown,
 }
@@ -458,13 +458,12 @@ impl Port {
         }
 
         let Some(order) = self.view.get(id) else { return Outcome::Unknown };
-        match order.stage {
-            Stage::Rejected => Outcome::Failed(Refusal::of_exchange(&order.reason)),
-            Stage::Denied | Stage::NeverPlaced => {
-                Outcome::Failed(Refusal::temporary("NOT_SENT", &order.reason))
-            }
-            _ => Outcome::Unknown,
-        }
+        let refusal = match order.stage {
+            Stage::Rejected => Refusal::of_exchange(&order.reason),
+            Stage::Denied | Stage::NeverPlaced => Refusal::temporary("NOT_SENT", &order.reason),
+            _ => return Outcome::Unknown,
+        };
+        Outcome::Failed(order, refusal)
     }
 }
 

@@ -15,7 +15,7 @@ use crate::limits::{QUOTED_CHARS_MAX, REQUEST_BYTES_MAX};
 /// Binance's code for an overloaded server: the bot may try again.
 const TEMPORARY: i64 = -1008;
 /// Binance's code for a rejected order.
-const PERMANENT: i64 = -2010;
+pub(crate) const PERMANENT: i64 = -2010;
 /// Binance's code for an operation that it does not support.
 pub(crate) const UNSUPPORTED: i64 = -1020;
 /// Bots take this code and the next to mean that the order is gone.

@@ -278,7 +278,7 @@ impl Port {
 
         match self.place(placement).await {
             Outcome::Accepted(group) => Ok(json::placed(&group, detail).into()),
-            Outcome::Refused(refusal) | Outcome::Failed(refusal) => Err(refusal),
+            Outcome::Refused(refusal) | Outcome::Failed(_, refusal) => Err(refusal),
             Outcome::Unknown => Ok(Reply::Nothing),
         }
     }

@@ -49,7 +49,15 @@ pub(crate) struct MarketExecutor<'a> {
 impl MarketExecutor<'_> {
     /// Accepts a new order and executes the part that matches at once.
     pub(crate) fn place(&mut self, new: NewOrder) -> Result<u64, Rejection> {
-        self.check(&new)?;
+        match self.check(&new) {
+            // Unlike a broken filter, this is a rejection by the engine, for which the stream has a reason.
+            Err(rejection @ Rejection::WouldTriggerImmediately) if self.reports_rejections => {
+                let order = Order::new(self.market.next_order_id(), new, self.at_ms);
+                return Err(self.reject(order, rejection));
+            }
+            checked => checked?,
+        }
+
         let mut order = Order::new(self.market.next_order_id(), new, self.at_ms);
         let waits = order.order_type.has_stop();
         if !waits && !self.cut(&mut order) {
