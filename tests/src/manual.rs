@@ -53,7 +53,7 @@ pub fn sections(manual: &str) -> Vec<(&str, Vec<Step<'_>>)> {
 /// Three machines with one node each.
 pub struct Machines {
     pub ports: Ports,
-    directory: tempfile::TempDir,
+    directory: PathBuf,
     running: BTreeMap<u16, Node>,
     pub stopped: BTreeMap<u16, NodeFile>,
     /// Id of the member that was added last.
@@ -68,7 +68,11 @@ impl Machines {
     }
 
     pub async fn start_with(binary: PathBuf, is_founded: bool) -> Result<Self> {
-        let (ports, directory) = (Ports::claim()?, tempfile::tempdir()?);
+        let ports = Ports::claim()?;
+        let temporary = tempfile::tempdir()?;
+        let directory = temporary.path().to_owned();
+        suite::keep_on_failure(temporary);
+
         let (running, stopped) = (BTreeMap::new(), BTreeMap::new());
         let mut machines = Self { ports, directory, running, stopped, added: None, binary };
         for machine in 1..=3 {
@@ -88,7 +92,7 @@ impl Machines {
 
     /// Prepares a machine without starting its node.
     pub fn install(&mut self, machine: u16, id: u64) {
-        let data = self.directory.path().join(format!("node{machine}"));
+        let data = self.directory.join(format!("node{machine}"));
         let file = NodeFile::new(id, data, self.ports.base + 100 * machine + 1);
         self.stopped.insert(machine, NodeFile { binary: self.binary.clone(), ..file });
     }

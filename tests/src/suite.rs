@@ -93,8 +93,8 @@ thread_local! {
     static USED: RefCell<Vec<TempDir>> = const { RefCell::new(Vec::new()) };
 }
 
-/// Takes a directory that is no longer used. It is removed after a successful test, and kept after a failure, whose cause it
-/// may show.
+/// Takes a directory of the present test. It is removed after a successful test, and kept after a failure, whose cause it may
+/// show.
 pub fn keep_on_failure(directory: TempDir) {
     USED.with_borrow_mut(|used| used.push(directory));
 }
