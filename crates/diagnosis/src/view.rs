@@ -34,7 +34,7 @@ pub(crate) fn of(survey: &Survey, now_ms: i64) -> v1::Diagnosis {
         breakers: newest.breakers,
         kill_switches: newest.kill_switches,
         modes: newest.modes,
-        notes: leader_notes(survey).into_iter().chain(newest.risk_notes).collect(),
+        notes: [leader_notes(survey), newest.risk_notes, node_notes(survey)].concat(),
         at_unix_ms: now_ms,
         verdicts: survey.verdicts(),
     }
@@ -60,6 +60,18 @@ fn leader_notes(survey: &Survey) -> Vec<v1::TradingNote> {
         Some(leader) => leader.notes.clone(),
         None => survey.answers.iter().flat_map(|answer| answer.notes.clone()).collect(),
     }
+}
+
+/// Returns the notes of all nodes about their own clients, each with the name of its node in front.
+fn node_notes(survey: &Survey) -> Vec<v1::TradingNote> {
+    let mut notes = Vec::new();
+    for answer in &survey.answers {
+        let name = sender(answer).map_or("", |member| &member.name);
+        for note in &answer.node_notes {
+            notes.push(v1::TradingNote { what: format!("{name}: {}", note.what), ..note.clone() });
+        }
+    }
+    notes
 }
 
 pub(crate) fn is_voter(node: &v1::DiagnosedNode) -> bool {

@@ -285,3 +285,15 @@ fn lost_voter_names_its_promotion() {
     assert_eq!(codes(&diagnosis), ["too_few_voters"]);
     assert!(diagnosis.problems[0].next.ends_with("tenure member promote 3"), "{:?}", diagnosis.problems);
 }
+
+#[test]
+fn note_of_follower_names_its_node() {
+    let note = v1::TradingNote { what: "writes were refused".into(), ..Default::default() };
+    let diagnosis = changed(|answers| answers[2].node_notes.push(note));
+
+    assert_eq!(
+        Vec::from_iter(diagnosis.notes.iter().map(|note| &*note.what)),
+        ["node3: writes were refused"]
+    );
+    assert!(diagnosis.problems.is_empty());
+}

@@ -163,6 +163,7 @@ impl From<v1::StatusResponse> for NodeView {
             optional_tls,
             latent_faults,
             risk_notes,
+            node_notes,
             upgrade_effects: _,
             verdicts: _,
         } = status;
@@ -180,7 +181,7 @@ impl From<v1::StatusResponse> for NodeView {
             ways: list(ways),
             exchange_clocks: list(exchange_clocks),
             key_faults: list(key_faults),
-            notes: list([notes, risk_notes].concat()),
+            notes: list([notes, risk_notes, node_notes].concat()),
             certificates: list(certificates),
             optional_tls,
             latent_faults: latent_faults

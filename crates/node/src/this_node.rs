@@ -29,6 +29,7 @@ impl LocalNode for ThisNode {
             key_faults: self.keys.faults(),
             ways: self.controller.reachability().into_iter().map(reachability_to_wire).collect(),
             notes: self.controller.notes().into_iter().map(note_to_wire).collect(),
+            node_notes: Vec::new(),
             certificates: self.security.certificates().into_iter().map(to_wire).collect(),
             optional_tls: self.security.half_open().collect(),
             latent_faults: self.self_checks.list(),

@@ -41,6 +41,8 @@ pub struct LocalFacts {
     pub key_faults: BTreeMap<AccountId, String>,
     pub ways: Vec<v1::Way>,
     pub notes: Vec<v1::TradingNote>,
+    /// Observations about this node's own clients.
+    pub node_notes: Vec<v1::TradingNote>,
     pub certificates: Vec<v1::Certificate>,
     /// Listeners beyond loopback that also serve clients without TLS.
     pub optional_tls: Vec<&'static str>,

@@ -376,6 +376,7 @@ class StatusResponse(google.protobuf.message.Message):
     RISK_NOTES_FIELD_NUMBER: builtins.int
     UPGRADE_EFFECTS_FIELD_NUMBER: builtins.int
     VERDICTS_FIELD_NUMBER: builtins.int
+    NODE_NOTES_FIELD_NUMBER: builtins.int
     proven_leader: builtins.int
     """The leader that the quorum round has confirmed. This and the next two are unset if the round failed or was not requested."""
     proven_active: builtins.int
@@ -454,6 +455,10 @@ class StatusResponse(google.protobuf.message.Message):
     def verdicts(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___Verdict]:
         """The verdict of each account by this node's state alone. That of a Diagnosis also knows the other nodes. Since 0.4.0."""
 
+    @property
+    def node_notes(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___TradingNote]:
+        """The observations about this node's own clients, such as refused writes. Since 0.4.0."""
+
     def __init__(
         self,
         *,
@@ -480,9 +485,10 @@ class StatusResponse(google.protobuf.message.Message):
         risk_notes: collections.abc.Iterable[global___TradingNote] | None = ...,
         upgrade_effects: collections.abc.Iterable[builtins.str] | None = ...,
         verdicts: collections.abc.Iterable[global___Verdict] | None = ...,
+        node_notes: collections.abc.Iterable[global___TradingNote] | None = ...,
     ) -> None: ...
     def HasField(self, field_name: typing.Literal["_proven_active", b"_proven_active", "_proven_leader", b"_proven_leader", "_proven_term", b"_proven_term", "header", b"header", "node", b"node", "proven_active", b"proven_active", "proven_leader", b"proven_leader", "proven_term", b"proven_term"]) -> builtins.bool: ...
-    def ClearField(self, field_name: typing.Literal["_proven_active", b"_proven_active", "_proven_leader", b"_proven_leader", "_proven_term", b"_proven_term", "accounts", b"accounts", "breakers", b"breakers", "certificates", b"certificates", "clocks", b"clocks", "exchange_clocks", b"exchange_clocks", "findings", b"findings", "header", b"header", "key_faults", b"key_faults", "kill_switches", b"kill_switches", "latent_faults", b"latent_faults", "members", b"members", "modes", b"modes", "node", b"node", "notes", b"notes", "optional_tls", b"optional_tls", "proven_active", b"proven_active", "proven_leader", b"proven_leader", "proven_term", b"proven_term", "risk_notes", b"risk_notes", "up", b"up", "upgrade_effects", b"upgrade_effects", "verdicts", b"verdicts", "ways", b"ways"]) -> None: ...
+    def ClearField(self, field_name: typing.Literal["_proven_active", b"_proven_active", "_proven_leader", b"_proven_leader", "_proven_term", b"_proven_term", "accounts", b"accounts", "breakers", b"breakers", "certificates", b"certificates", "clocks", b"clocks", "exchange_clocks", b"exchange_clocks", "findings", b"findings", "header", b"header", "key_faults", b"key_faults", "kill_switches", b"kill_switches", "latent_faults", b"latent_faults", "members", b"members", "modes", b"modes", "node", b"node", "node_notes", b"node_notes", "notes", b"notes", "optional_tls", b"optional_tls", "proven_active", b"proven_active", "proven_leader", b"proven_leader", "proven_term", b"proven_term", "risk_notes", b"risk_notes", "up", b"up", "upgrade_effects", b"upgrade_effects", "verdicts", b"verdicts", "ways", b"ways"]) -> None: ...
     @typing.overload
     def WhichOneof(self, oneof_group: typing.Literal["_proven_active", b"_proven_active"]) -> typing.Literal["proven_active"] | None: ...
     @typing.overload
@@ -961,7 +967,7 @@ class Diagnosis(google.protobuf.message.Message):
     def modes(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[tenure.v1.common_pb2.Switch]: ...
     @property
     def notes(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___TradingNote]:
-        """The leader's observations. Its warnings are also among the problems."""
+        """The observations of the leader and of each node. The warnings are also among the problems."""
 
     @property
     def verdicts(self) -> google.protobuf.internal.containers.RepeatedCompositeFieldContainer[global___Verdict]:
