@@ -131,10 +131,16 @@ impl Keyspace {
         self.entries.len()
     }
 
-    /// Returns whether there is room for these keys, none of which exists yet.
+    /// Returns whether there is room for these keys, none of which exists yet. Leases of the desk alone always have room. Beside
+    /// other keys they count, because they could take the last place before those are written.
     pub(crate) fn has_room_for<'a>(&self, new: impl IntoIterator<Item = &'a Key>) -> bool {
-        let others = new.into_iter().filter(|key| !self.desk_leases.contains(key)).count();
-        others == 0 || self.len() + others <= KEYS_MAX
+        let mut count = 0;
+        let mut are_desk_leases = true;
+        for key in new {
+            count += 1;
+            are_desk_leases &= self.desk_leases.contains(key);
+        }
+        are_desk_leases || self.len() + count <= KEYS_MAX
     }
 
     pub(crate) fn next_end(&self) -> Option<LogTime> {
@@ -327,11 +333,16 @@ impl Keyspace {
         if *from == to {
             return Ok(Answer::Changed(true));
         }
-        if moves {
-            self.remove(change.serial, from);
-        } else if !is_there && !self.has_room_for([&to]) {
+
+        // A lease of the desk can be beyond the limit, so its place must not pass to another key.
+        let inherits_place = moves && !self.desk_leases.contains(from);
+        if !is_there && !inherits_place && !self.has_room_for([&to]) {
             return Err(Refusal::Full);
         }
+        if moves {
+            self.remove(change.serial, from);
+        }
+
         // As in Redis, replacing the target causes no `del` event.
         self.events.note(&to, KeyEvent::New);
         if moves {

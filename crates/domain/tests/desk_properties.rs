@@ -466,19 +466,32 @@ fn desk_lease_has_room_in_full_keyspace() {
     let log = Log::new(Limits::default());
     let mut state =
         state_of(Image { level: domain::level::RISK_RULES, keys: Vec::new(), ..log.state.image() });
-    let mut is_granted = |name: &str| {
-        let acquire = Action::Acquire {
-            key: lease_name(name).key(),
-            holder: (*b"bot").into(),
-            ttl_ms: 1000,
-            take_over: false,
-        };
-        matches!(state.apply(log.at, Command::harmless(acquire)).answer, Answer::Lease { granted: true, .. })
+    let mut run = |action| state.apply(log.at, Command::harmless(action)).answer;
+    let key = |name: &str| lease_name(name).key();
+    let acquire = |name: &str| Action::Acquire {
+        key: key(name),
+        holder: (*b"bot").into(),
+        ttl_ms: 1000,
+        take_over: false,
     };
+    let is_granted = |answer| matches!(answer, Answer::Lease { granted: true, .. });
+    let full = Answer::Refused(domain::Refusal::Full);
 
-    let granted = (0..).take_while(|number| is_granted(&format!("other{number}"))).count();
-    assert_eq!(granted, domain::limits::KEYS_MAX);
-    assert!(is_granted("desk"));
+    for number in 1..domain::limits::KEYS_MAX {
+        assert!(is_granted(run(acquire(&format!("other{number}")))));
+    }
+
+    // One place is left. The desk's lease would take it, and leave half of the command undone.
+    let pairs = ["desk", "last"].map(|name| (key(name), (*b"bot").into())).into();
+    assert_eq!(run(Action::SetMany { pairs, if_none_exist: false }), full);
+
+    assert!(is_granted(run(acquire("last"))));
+    assert_eq!(run(acquire("beyond")), full);
+    assert!(is_granted(run(acquire("desk"))));
+
+    let rename = |from| Action::Copy { from: key(from), to: key("beyond"), if_absent: false, moves: true };
+    assert_eq!(run(rename("desk")), full);
+    assert_eq!(run(rename("last")), Answer::Changed(true));
 }
 
 #[test]
