@@ -18,7 +18,7 @@ use crate::orders::command::OrderAction;
 use crate::trading::command::TradingAction;
 use crate::{
     AccountId, Alteration, Cause, ClockReading, Epoch, EpochShare, FeatureLevel, Guard, Job, Key, LogTime,
-    NodeId, Published, Script, Tenure, Token,
+    NodeId, Published, Script, Side, Tenure, Token,
 };
 
 /// Command with an optional idempotency key. With the key it runs once, however often it is in the log. Without, it must be
@@ -79,6 +79,8 @@ pub enum Action {
     Copy { from: Key, to: Key, if_absent: bool, moves: bool },
     /// Changes the elements of a hash, a list, a set or a sorted set.
     Alter { key: Key, alteration: Alteration },
+    /// Moves the element at one end of a list to one end of another list, or of the same, and returns it.
+    MoveElement { from: Key, from_side: Side, to: Key, to_side: Side },
     /// Removes all keys of one database, or of all databases.
     Flush { database: Option<u8>, audit: Box<Audit> },
 
@@ -187,6 +189,7 @@ impl Action {
             | Self::Increment { .. }
             | Self::Copy { .. }
             | Self::Alter { .. }
+            | Self::MoveElement { .. }
             | Self::Flush { .. }
             | Self::Acquire { .. }
             | Self::Renew { .. }
@@ -225,6 +228,7 @@ impl Action {
             Self::Set { key, .. }
             | Self::Increment { key, .. }
             | Self::Copy { to: key, .. }
+            | Self::MoveElement { to: key, .. }
             | Self::Acquire { key, .. } => (Some(key), &[][..]),
             Self::Alter { key, alteration } if alteration.can_create_key() => (Some(key), &[][..]),
             Self::SetMany { pairs, .. } => (None, &pairs[..]),
@@ -250,7 +254,10 @@ impl Action {
     /// Returns the maximum size of the values in the answer.
     pub fn answer_bytes_max(&self) -> usize {
         match self {
-            Self::Set { previous: true, .. } | Self::Take { .. } | Self::Touch { .. } => VALUE_BYTES_MAX,
+            Self::Set { previous: true, .. }
+            | Self::Take { .. }
+            | Self::Touch { .. }
+            | Self::MoveElement { .. } => VALUE_BYTES_MAX,
             Self::Alter { alteration, .. } if alteration.only_shrinks() => VALUE_BYTES_MAX,
             Self::Transaction { actions, .. } => actions.iter().map(Self::answer_bytes_max).sum(),
             _ => 0,
@@ -273,7 +280,9 @@ impl Action {
     /// Returns the keys that the action can change, except those of [`Action::Flush`], which names none.
     pub fn changed_keys(&self) -> impl Iterator<Item = &Key> {
         let (named, pairs, keys) = match self {
-            Self::Copy { from, to, .. } => ([Some(from), Some(to)], &[][..], &[][..]),
+            Self::Copy { from, to, .. } | Self::MoveElement { from, to, .. } => {
+                ([Some(from), Some(to)], &[][..], &[][..])
+            }
             Self::Set { key, .. }
             | Self::Take { key }
             | Self::Expire { key, .. }
@@ -364,7 +373,9 @@ impl Action {
             }
             Self::Expire { key, holder, .. } => key.name.len() + holder.as_ref().map_or(0, |h| h.len()),
             Self::Take { key } | Self::Touch { key, .. } | Self::Increment { key, .. } => key.name.len(),
-            Self::Copy { from, to, .. } => from.name.len() + to.name.len(),
+            Self::Copy { from, to, .. } | Self::MoveElement { from, to, .. } => {
+                from.name.len() + to.name.len()
+            }
             Self::Alter { key, alteration } => key.name.len() + alteration.bytes(),
             Self::Acquire { key, holder, .. }
             | Self::Renew { key, holder, .. }

@@ -6,7 +6,7 @@
 //!
 //! Modules, in reading order: [`value`] (types), this file (keys of any type), [`strings`], [`leases`], [`alteration`] (changes
 //! of collections), [`hash`], [`list`], [`set`], [`sorted_set`] with their parts [`insertion_order_map`], [`index_range`] and
-//! [`score`], and [`scan`] (listing keys in small steps).
+//! [`score`], [`list_move`] (from one list to another), and [`scan`] (listing keys in small steps).
 //!
 //! Invariants:
 //! * `due` has exactly the keys with an expiry, sorted by it.
@@ -21,6 +21,7 @@ pub mod index_range;
 pub mod insertion_order_map;
 mod leases;
 pub mod list;
+mod list_move;
 pub mod options;
 pub mod scan;
 pub mod score;

@@ -203,6 +203,9 @@ impl State {
                 self.keys.copy(change, &from, to, if_absent, moves)?
             }
             Action::Alter { key, alteration } => self.keys.alter(change, key, alteration)?,
+            Action::MoveElement { from, from_side, to, to_side } => {
+                self.keys.move_element(change, (from, from_side), (to, to_side))?
+            }
             Action::Flush { database, audit } => {
                 if database.is_some_and(|database| database >= DATABASES) {
                     return Err(Refusal::TooLarge);

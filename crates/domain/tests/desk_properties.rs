@@ -492,6 +492,20 @@ fn desk_lease_has_room_in_full_keyspace() {
     let rename = |from| Action::Copy { from: key(from), to: key("beyond"), if_absent: false, moves: true };
     assert_eq!(run(rename("desk")), full);
     assert_eq!(run(rename("last")), Answer::Changed(true));
+
+    // The new list has no room, so the element stays.
+    let push = domain::ListChange::Push {
+        side: domain::Side::Left,
+        elements: vec![(*b"job").into()],
+        if_present: false,
+    };
+    run(Action::Remove { keys: vec![key("desk"), key("beyond")], holder: None });
+    run(Action::Alter { key: key("queue"), alteration: domain::Alteration::List(push) });
+    let side = domain::Side::Left;
+    let move_to =
+        |to| Action::MoveElement { from: key("queue"), from_side: side, to: key(to), to_side: side };
+    assert_eq!(run(move_to("beyond")), full);
+    assert_eq!(run(move_to("queue")), Answer::Value(Some((*b"job").into())));
 }
 
 #[test]

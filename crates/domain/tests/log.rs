@@ -153,6 +153,8 @@ pub(crate) fn action() -> impl Strategy<Value = Action> {
         2 => (key(), select(vec![0, 1, -1, i64::MIN])).prop_map(|(key, by)| Action::Increment { key, by }),
         1 => (key(), key(), any::<bool>(), any::<bool>())
             .prop_map(|(from, to, if_absent, moves)| Action::Copy { from, to, if_absent, moves }),
+        2 => (key(), side(), key(), side())
+            .prop_map(|(from, from_side, to, to_side)| Action::MoveElement { from, from_side, to, to_side }),
         8 => (key(), alteration()).prop_map(|(key, alteration)| Action::Alter { key, alteration }),
         1 => (option::of(0..17_u8), audit()).prop_map(|(database, audit)| Action::Flush { database, audit }),
     ];
@@ -199,9 +201,12 @@ pub(crate) fn action() -> impl Strategy<Value = Action> {
     prop_oneof![9 => on_keys, 2 => cluster, 4 => transaction]
 }
 
+fn side() -> impl Strategy<Value = Side> {
+    select(vec![Side::Left, Side::Right])
+}
+
 fn alteration() -> impl Strategy<Value = Alteration> {
     let by = || select(vec![0, 1, -1, i64::MIN]);
-    let side = || select(vec![Side::Left, Side::Right]);
     let place = || select(vec![0, 1, -1, 2, -3, i64::MIN, i64::MAX]);
     let hash = prop_oneof![
         3 => (vec((value(), value()), 0..4), any::<bool>())

@@ -112,8 +112,8 @@ macro_rules! names {
 names! {
     ACTIONS, action_name, Action, "",
     [
-        Tick, Set, SetMany, Remove, Take, Expire, Touch, Increment, Copy, Alter, Flush, Acquire, Renew, Release, Publish,
-        LoadScript, FlushScripts, Transaction, Access, Members, ReserveNode, RecordTenure, RecordClock, RecordJob,
+        Tick, Set, SetMany, Remove, Take, Expire, Touch, Increment, Copy, Alter, MoveElement, Flush, Acquire, Renew, Release,
+        Publish, LoadScript, FlushScripts, Transaction, Access, Members, ReserveNode, RecordTenure, RecordClock, RecordJob,
         RecordDiskLow, AcceptFewerVoters, Checkpoint, ReportDigest, Audit, RaiseLevel, BeginEpoch
     ],
     Action::Order(action) => order_action_name(action),

@@ -90,6 +90,12 @@ impl From<&Action> for kind::Action {
             Action::Alter { key, alteration } => {
                 Self::Alter(log::Alter { key: Some(key.into()), alteration: Some(alteration.into()) })
             }
+            Action::MoveElement { from, from_side, to, to_side } => Self::MoveElement(log::MoveElement {
+                from: Some(from.into()),
+                from_side: log::Side::from(*from_side).into(),
+                to: Some(to.into()),
+                to_side: log::Side::from(*to_side).into(),
+            }),
             Action::Flush { database, audit } => {
                 Self::Flush(log::Flush { database: database.map(Into::into), audit: Some((&**audit).into()) })
             }
@@ -214,6 +220,14 @@ impl TryFrom<kind::Action> for Action {
                 key: key_of("Alter.key", key)?,
                 alteration: required_field("Alter.alteration", alteration)?.try_into()?,
             },
+            kind::Action::MoveElement(log::MoveElement { from, from_side, to, to_side }) => {
+                Self::MoveElement {
+                    from: key_of("MoveElement.from", from)?,
+                    from_side: enum_of::<log::Side>("MoveElement.from_side", from_side)?.into(),
+                    to: key_of("MoveElement.to", to)?,
+                    to_side: enum_of::<log::Side>("MoveElement.to_side", to_side)?.into(),
+                }
+            }
             kind::Action::Flush(log::Flush { database, audit }) => Self::Flush {
                 database: database.map(|database| database_of("Flush.database", database)).transpose()?,
                 audit: audit_of("Flush.audit", audit)?,

@@ -150,6 +150,7 @@ pub(crate) fn format_of(action: &Action) -> u32 {
         // A build that cannot read the new level must stop at this entry, and not at a later one.
         Action::RaiseLevel { level, .. } => level.0.max(4),
         Action::Release { is_failure: true, .. }
+        | Action::MoveElement { .. }
         | Action::AcceptFewerVoters { .. }
         | Action::RecordDiskLow(_) => 6,
         Action::Order(order) if is_order_of_level_6(order) => 6,

@@ -80,19 +80,28 @@ impl State {
         let mut told: BTreeMap<&Key, usize> = BTreeMap::new();
         let present = |key: &Key| self.keys.get(key).map_or_else(Elements::default, Elements::of);
         for action in actions {
-            let (key, more, pops) = match action {
+            // The key that gets elements with their sizes, and the key that loses some with their number.
+            let (target, more, source, pops) = match action {
                 Action::Alter { key, alteration } => {
                     let more = Elements { bytes: alteration.bytes(), longest: alteration.longest_element() };
-                    (key, more, alteration.popped_max())
+                    (key, more, key, alteration.popped_max())
                 }
-                Action::Copy { from, to, .. } => (to, *has.entry(from).or_insert_with(|| present(from)), 0),
+                Action::Copy { from, to, .. } => {
+                    (to, *has.entry(from).or_insert_with(|| present(from)), to, 0)
+                }
+                Action::MoveElement { from, to, .. } => {
+                    let longest = has.entry(from).or_insert_with(|| present(from)).longest;
+                    (to, Elements { bytes: longest, longest }, from, 1)
+                }
                 _ => continue,
             };
-            let elements = has.entry(key).or_insert_with(|| present(key));
+
+            let elements = has.entry(target).or_insert_with(|| present(target));
             elements.bytes = elements.bytes.saturating_add(more.bytes);
             elements.longest = elements.longest.max(more.longest);
-            let pops = usize::try_from(pops).unwrap_or(usize::MAX).saturating_mul(elements.longest);
-            let told = told.entry(key).or_default();
+
+            let pops = usize::try_from(pops).unwrap_or(usize::MAX).saturating_mul(has[source].longest);
+            let told = told.entry(source).or_default();
             *told = told.saturating_add(pops);
         }
         told.iter().fold(0, |sum: usize, (key, told)| sum.saturating_add(has[key].bytes.min(*told)))

@@ -154,6 +154,12 @@ fn action() -> BoxedStrategy<Action> {
             (key(), any::<i64>()).prop_map(|(key, by)| Action::Increment { key, by }),
             (key(), key(), any::<bool>(), any::<bool>())
                 .prop_map(|(from, to, if_absent, moves)| Action::Copy { from, to, if_absent, moves }),
+            (key(), side(), key(), side()).prop_map(|(from, from_side, to, to_side)| Action::MoveElement {
+                from,
+                from_side,
+                to,
+                to_side
+            }),
             (key(), alteration()).prop_map(|(key, alteration)| Action::Alter { key, alteration }),
             (option::of(any::<u8>()), audit())
                 .prop_map(|(database, audit)| Action::Flush { database, audit: Box::new(audit) }),
@@ -198,8 +204,11 @@ fn action() -> BoxedStrategy<Action> {
     prop_oneof![14 => parts, 6 => cluster, 3 => trading, 2 => access, 2 => transaction].boxed()
 }
 
+fn side() -> impl Strategy<Value = Side> {
+    prop_oneof![Just(Side::Left), Just(Side::Right)]
+}
+
 fn alteration() -> impl Strategy<Value = Alteration> {
-    let side = || prop_oneof![Just(Side::Left), Just(Side::Right)];
     let values = || vec(value(), 0..4);
     let hash = prop_oneof![
         (vec((value(), value()), 0..4), any::<bool>())

@@ -42,6 +42,12 @@ fn new_fields_need_level_6() {
         configure(|draft| draft.accounts[0].close_on_unknown = true),
         Action::AcceptFewerVoters { audit: audit() },
         Action::RecordDiskLow(false),
+        Action::MoveElement {
+            from: Key::new(0, *b"a"),
+            from_side: domain::Side::Left,
+            to: Key::new(0, *b"b"),
+            to_side: domain::Side::Right,
+        },
         release(true),
         Action::Transaction { guards: Vec::new(), actions: vec![release(true)] },
         kill(true),
