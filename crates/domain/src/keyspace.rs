@@ -84,8 +84,18 @@ pub struct KeyCounts {
     pub keys: usize,
     /// Keys with an expiry.
     pub ending: usize,
+    /// Sum of their expiries, in nanoseconds of log time.
+    pub expiries_ns: u128,
     /// Total size of names and values, including the overhead of elements.
     pub bytes: usize,
+}
+
+impl KeyCounts {
+    /// Returns the average remaining time of the keys with an expiry at the log time `now`, or 0 without such keys.
+    pub fn average_ttl_ms(&self, now: LogTime) -> u64 {
+        let average_ns = self.expiries_ns.checked_div(self.ending as u128).unwrap_or(0);
+        LogTime::from_ns(u64::try_from(average_ns).unwrap_or(u64::MAX)).remaining_ms(now)
+    }
 }
 
 #[derive(Clone, Debug, Default)]
@@ -197,6 +207,7 @@ impl Keyspace {
         counts.ending += usize::from(entry.expires_at.is_some());
         counts.bytes += key.name.len() + entry.value.bytes();
         if let Some(end) = entry.expires_at {
+            counts.expiries_ns += u128::from(end.as_ns());
             self.due.insert((end, key.clone()));
         }
         self.entries.insert(key, entry);
@@ -236,6 +247,7 @@ impl Keyspace {
         counts.ending -= usize::from(entry.expires_at.is_some());
         counts.bytes -= key.name.len() + entry.value.bytes();
         if let Some(end) = entry.expires_at {
+            counts.expiries_ns -= u128::from(end.as_ns());
             let was_due = self.due.remove(&(end, key.clone()));
             assert!(was_due, "{key:?} ends at {end} but is not due");
         }

@@ -280,6 +280,7 @@ impl Run {
             let counts = counts.entry(key.database).or_default();
             counts.keys += 1;
             counts.ending += usize::from(entry.expires_at.is_some());
+            counts.expiries_ns += entry.expires_at.map_or(0, |end| u128::from(end.as_ns()));
             counts.bytes += key.name.len() + value_bytes(&entry.value);
         }
         let found = self.state.counts().iter().filter(|(_, counts)| counts.keys > 0);
