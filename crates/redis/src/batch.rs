@@ -202,27 +202,44 @@ async fn write<G: Group>(requests: VecDeque<Planned>, group: &G, node: &Arc<Node
     }
 }
 
-/// Proposes the actions of a batch together. When disk space is low, the group refuses the whole proposal because of
-/// one action that needs space. The actions that free space are then proposed again alone: a release must always be
-/// possible.
+/// Proposes the actions of a batch together. The group refuses a whole proposal because of one action that needs disk space, or a
+/// higher feature level. The other actions are then proposed again alone: a release must always be possible.
 async fn propose<G: Group>(group: &G, actions: Vec<Action>) -> Vec<Result<Answer, Failure>> {
-    let freeing: Vec<usize> = actions
-        .iter()
-        .enumerate()
-        .filter(|(_, action)| action.frees_space())
-        .map(|(place, _)| place)
-        .collect();
-    if freeing.is_empty() || freeing.len() == actions.len() {
+    let is_mixed = |failure| {
+        let refused = actions.iter().filter(|action| is_cause(action, failure)).count();
+        0 < refused && refused < actions.len()
+    };
+    if !is_mixed(Failure::DiskLow) && !is_mixed(Failure::LevelTooLow) {
         return group.propose(actions).await;
     }
-    let by_themselves: Vec<Action> = freeing.iter().map(|place| actions[*place].clone()).collect();
-    let mut results = group.propose(actions).await;
-    if results.iter().all(|result| matches!(result, Err(Failure::DiskLow))) {
-        for (place, result) in freeing.into_iter().zip(group.propose(by_themselves).await) {
+
+    let mut results = group.propose(actions.clone()).await;
+    for failure in [Failure::LevelTooLow, Failure::DiskLow] {
+        let refused = (0..actions.len()).filter(|place| results[*place] == Err(failure));
+        let places: Vec<usize> = refused.filter(|place| !is_cause(&actions[*place], failure)).collect();
+
+        // If a later action has run, a repetition would come after it, against the order of the pipeline.
+        let is_in_order =
+            results.iter().all(|result| result.as_ref().is_err_and(|error| *error != Failure::Unknown));
+        if places.is_empty() || !is_in_order {
+            continue;
+        }
+
+        let again = places.iter().map(|place| actions[*place].clone()).collect();
+        for (place, result) in places.into_iter().zip(group.propose(again).await) {
             results[place] = result;
         }
     }
     results
+}
+
+/// Whether an action can make the group refuse its whole proposal with this failure.
+fn is_cause(action: &Action, failure: Failure) -> bool {
+    match failure {
+        Failure::DiskLow => !action.frees_space(),
+        Failure::LevelTooLow => matches!(action, Action::MoveElement { .. }),
+        _ => false,
+    }
 }
 
 async fn read<G: Group>(mut requests: VecDeque<Planned>, group: &G, node: &Node, executed: &mut Executed) {

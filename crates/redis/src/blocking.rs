@@ -1,4 +1,4 @@
-//! Blocking pops (`BLPOP`, `BRPOP`): wait until a list has an element.
+//! Blocking pops (`BLPOP`, `BRPOP`, `BLMOVE`, `BRPOPLPUSH`): wait until a list has an element.
 //!
 //! Each one is executed in a batch of its own. The node reads the lists after a quorum round and pops through an action of the
 //! log, so that no element is popped twice. If all lists are empty, it reads its own state again whenever an entry was applied,
@@ -10,7 +10,7 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use domain::{Action, Alteration, Answer, Key, ListChange, Side};
+use domain::{Action, Alteration, Answer, Key, ListChange, Refusal, Side};
 use futures_util::StreamExt;
 use futures_util::future::{self, Either};
 use tokio::sync::watch;
@@ -27,6 +27,8 @@ pub(crate) struct BlockingPop {
     /// Keys in the order in which they are tried.
     pub(crate) keys: Vec<Key>,
     pub(crate) side: Side,
+    /// List that gets the element, and its end. `None` for a plain pop.
+    pub(crate) target: Option<(Key, Side)>,
     /// `None` waits forever.
     pub(crate) timeout: Option<Duration>,
     pub(crate) client: Arc<Client>,
@@ -60,7 +62,9 @@ impl BlockingPop {
         loop {
             if let Some((key, action)) = reading.look(|view| self.look(view))? {
                 // The right may have been revoked during the wait.
-                permit_waiting(node, &self.client, self.command, &key.name)?;
+                for changed in action.changed_keys() {
+                    permit_waiting(node, &self.client, self.command, &changed.name)?;
+                }
                 let answer = group.propose(vec![action]).await.pop().ok_or(Error::OutcomeUnknown)?;
                 if let Some(reply) = self.reply(&key, &answer?)? {
                     return Ok(reply);
@@ -83,12 +87,25 @@ impl BlockingPop {
     pub(crate) fn look(&self, view: &View<'_>) -> Result<Option<(Key, Action)>, Error> {
         for key in &self.keys {
             if !view.list(key)?.elements().is_empty() {
-                let change = ListChange::Pop { side: self.side, count: 1 };
-                let alteration = Alteration::List(change);
-                return Ok(Some((key.clone(), Action::Alter { key: key.clone(), alteration })));
+                return Ok(Some((key.clone(), self.action(key.clone()))));
             }
         }
         Ok(None)
+    }
+
+    fn action(&self, key: Key) -> Action {
+        match self.target.clone() {
+            Some((to, to_side)) => Action::MoveElement { from: key, from_side: self.side, to, to_side },
+            None => {
+                let change = ListChange::Pop { side: self.side, count: 1 };
+                Action::Alter { key, alteration: Alteration::List(change) }
+            }
+        }
+    }
+
+    /// Returns the reply to empty lists in a transaction, where nothing waits. As in Redis, a move replies like `LMOVE` there.
+    pub(crate) fn reply_without_wait(&self) -> Reply {
+        if self.target.is_some() { Reply::Null } else { Reply::NullArray }
     }
 
     /// Returns `None` if another client was faster.
@@ -98,6 +115,8 @@ impl BlockingPop {
             Answer::Values(Some(popped)) => Ok(popped.first().map(|element| {
                 Reply::Array(vec![Reply::Bulk(key.name.clone()), Reply::Bulk(element.clone())])
             })),
+            Answer::Value(moved) => Ok(moved.clone().map(Reply::Bulk)),
+            Answer::Refused(Refusal::TooLarge) => Err(Error::CollectionTooLarge),
             Answer::Refused(refusal) => Err(Error::refused(self.command, *refusal)),
             answer => Err(Error::unexpected(self.command, answer)),
         }

@@ -144,12 +144,12 @@ impl<'a, L: StateReader> Overlay<'a, L> {
         self.copy(pop.keys.iter());
         let (key, action) = match pop.look(&self.view()) {
             Ok(Some(found)) => found,
-            Ok(None) => return Ok(Reply::NullArray),
+            Ok(None) => return Ok(pop.reply_without_wait()),
             Err(error) => return Ok(error.into()),
         };
         let answers = self.write(&[action])?;
         let reply = answers.first().map_or(Ok(None), |answer| pop.reply(&key, answer));
-        Ok(reply.map(|reply| reply.unwrap_or(Reply::NullArray)).into())
+        Ok(reply.map(|reply| reply.unwrap_or_else(|| pop.reply_without_wait())).into())
     }
 
     fn edit(&mut self, edit: &Edit) -> Result<Reply, Interruption> {

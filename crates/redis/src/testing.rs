@@ -142,6 +142,8 @@ impl Model {
         let failure = self.0.lock().failure;
         match failure {
             Some(Failure::DiskLow) if actions.iter().all(Action::frees_space) => {}
+            Some(Failure::LevelTooLow)
+                if !actions.iter().any(|action| matches!(action, Action::MoveElement { .. })) => {}
             Some(failure) => return actions.iter().map(|_| Err(failure)).collect(),
             None => {}
         }

@@ -75,8 +75,21 @@ pub(super) fn brpop(call: &mut Call<'_>) -> Result<Plan, Error> {
     blocking_pop(call, Side::Right)
 }
 
-/// `BLPOP key … timeout`, in seconds; 0 waits forever.
+/// `BLPOP key … timeout`.
 fn blocking_pop(call: &mut Call<'_>, side: Side) -> Result<Plan, Error> {
+    let timeout = timeout(call)?;
+    Ok(Plan::BlockingPop(BlockingPop {
+        command: call.name,
+        keys: call.arguments.own_keys(call.session.database)?,
+        side,
+        target: None,
+        timeout,
+        client: call.session.client.clone(),
+    }))
+}
+
+/// Takes the last argument as a timeout in seconds. Returns `None` for 0, which waits forever.
+pub(super) fn timeout(call: &mut Call<'_>) -> Result<Option<Duration>, Error> {
     let seconds = call.arguments.take_last()?;
     let seconds = str::from_utf8(&seconds).ok().and_then(|text| text.parse::<f64>().ok());
     let seconds = seconds.filter(|seconds| !seconds.is_nan()).ok_or(Error::TimeoutNotAFloat)?;
@@ -84,13 +97,7 @@ fn blocking_pop(call: &mut Call<'_>, side: Side) -> Result<Plan, Error> {
         return Err(Error::TimeoutNegative);
     }
     let timeout = Duration::try_from_secs_f64(seconds).map_err(|_| Error::TimeoutNotAFloat)?;
-    Ok(Plan::BlockingPop(BlockingPop {
-        command: call.name,
-        keys: call.arguments.own_keys(call.session.database)?,
-        side,
-        timeout: (!timeout.is_zero()).then_some(timeout),
-        client: call.session.client.clone(),
-    }))
+    Ok((!timeout.is_zero()).then_some(timeout))
 }
 
 pub(super) fn lrem(call: &mut Call<'_>) -> Result<Plan, Error> {

@@ -3,8 +3,8 @@
 //! A handler takes its arguments and returns a [`Plan`]. It changes nothing but the session. For an invalid request
 //! it returns an [`Error`], and the connection stays open.
 //!
-//! Read in this order: [`table`] (all commands), [`strings`], [`ranges`], [`hashes`], [`lists`], [`sets`],
-//! [`sorted_sets`] and [`scores`], [`elements`], [`expiry`], [`keys`], [`listing`], [`leases`], [`transactions`],
+//! Read in this order: [`table`] (all commands), [`strings`], [`ranges`], [`hashes`], [`lists`], [`list_moves`],
+//! [`sets`], [`sorted_sets`] and [`scores`], [`elements`], [`expiry`], [`keys`], [`listing`], [`leases`], [`transactions`],
 //! [`scripts`], [`pubsub`], [`connection`], [`client`], [`server`], [`info`], [`config`], [`introspection`], [`acl`].
 
 mod acl;
@@ -19,6 +19,7 @@ pub(crate) mod info;
 pub(crate) mod introspection;
 mod keys;
 mod leases;
+mod list_moves;
 mod listing;
 mod lists;
 pub(crate) mod pubsub;

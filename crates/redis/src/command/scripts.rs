@@ -132,11 +132,9 @@ fn inputs(call: &mut Call<'_>) -> Result<Inputs, Error> {
 
 /// Redis commands that are missing here and that Redis itself does not allow in scripts: blocking and server
 /// commands.
-const KEPT_FROM_SCRIPTS: [&str; 18] = [
+const KEPT_FROM_SCRIPTS: [&str; 16] = [
     "bgrewriteaof",
     "bgsave",
-    "blmove",
-    "brpoplpush",
     "bzpopmax",
     "bzpopmin",
     "debug",

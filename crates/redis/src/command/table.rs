@@ -7,8 +7,8 @@ use domain::Permission::{self, Connect, Open, Operate, Read, Trade};
 
 use super::{Arity, Handler, Keys, Kind, Spec, Subcommand};
 use super::{
-    acl, client, config, connection, elements, expiry, hashes, info, introspection, keys, leases, listing,
-    lists, pubsub, ranges, scripts, server, sets, sorted_sets, strings, transactions,
+    acl, client, config, connection, elements, expiry, hashes, info, introspection, keys, leases, list_moves,
+    listing, lists, pubsub, ranges, scripts, server, sets, sorted_sets, strings, transactions,
 };
 
 /// Commands of one listener, sorted by name for binary search.
@@ -124,8 +124,10 @@ pub(crate) static COMMANDS: Table = Table(&[
     write("append", 3, ONE_KEY, ranges::append),
     server("asking", 1, server::cluster_disabled),
     session(open("auth", -2, connection::auth)),
+    not_for_scripts(write("blmove", 6, TWO_KEYS, list_moves::blmove)),
     not_for_scripts(write("blpop", -3, ALL_BUT_ONE, lists::blpop)),
     not_for_scripts(write("brpop", -3, ALL_BUT_ONE, lists::brpop)),
+    not_for_scripts(write("brpoplpush", 4, TWO_KEYS, list_moves::brpoplpush)),
     session(container("client", client::SUBCOMMANDS)),
     server("cluster", -2, server::cluster_disabled),
     Spec { subcommands: introspection::SUBCOMMANDS, ..server("command", -1, introspection::command) },
@@ -185,6 +187,7 @@ pub(crate) static COMMANDS: Table = Table(&[
     read("lease.token", 3, ONE_KEY, leases::token),
     read("lindex", 3, ONE_KEY, lists::lindex),
     read("llen", 2, ONE_KEY, lists::llen),
+    write("lmove", 5, TWO_KEYS, list_moves::lmove),
     write("lpop", -2, ONE_KEY, lists::lpop),
     write("lpush", -3, ONE_KEY, lists::lpush),
     write("lpushx", -3, ONE_KEY, lists::lpushx),
@@ -217,6 +220,7 @@ pub(crate) static COMMANDS: Table = Table(&[
     listener(Spec { is_never_queued: true, ..not_for_scripts(open("reset", 1, connection::reset)) }),
     server("role", 1, server::role),
     write("rpop", -2, ONE_KEY, lists::rpop),
+    write("rpoplpush", 3, TWO_KEYS, list_moves::rpoplpush),
     write("rpush", -3, ONE_KEY, lists::rpush),
     write("rpushx", -3, ONE_KEY, lists::rpushx),
     write("sadd", -3, ONE_KEY, sets::sadd),

@@ -114,6 +114,11 @@ fn lists() {
 }
 
 #[test]
+fn list_moves() {
+    hold(include_str!("list_moves.txt"), Options::default());
+}
+
+#[test]
 fn sets() {
     hold(include_str!("sets.txt"), Options::default());
 }

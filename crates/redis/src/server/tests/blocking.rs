@@ -84,3 +84,30 @@ async fn disconnected_client_pops_nothing() {
     timeout(WAIT_TIMEOUT, gone).await.expect("its connection ends");
     ask(&mut other, "RPUSH q x\r\nLLEN q\r\n", ":1\r\n:1\r\n").await;
 }
+
+#[tokio::test]
+async fn each_element_is_moved_once() {
+    let host = Host::new(Options::default());
+    let mut waiting = [(); 3].map(|()| host.connect());
+    for client in &mut waiting {
+        ask(client, "PING\r\nBLMOVE q taken LEFT RIGHT 0\r\n", "+PONG\r\n").await;
+    }
+
+    let mut other = host.connect();
+    for _ in &waiting {
+        other.write_all(b"RPUSH q x\r\n").await.unwrap();
+    }
+    for client in &mut waiting {
+        expect(client, "$1\r\nx\r\n").await;
+    }
+    ask(&mut host.connect(), "LLEN q\r\nLLEN taken\r\n", ":0\r\n:3\r\n").await;
+}
+
+#[tokio::test]
+async fn move_before_upgrade_fails_alone() {
+    let host = Host::new(Options::default());
+    host.model.fail(Some(Failure::LevelTooLow));
+
+    let replies = format!(":1\r\n-{}\r\n:2\r\n", Error::LevelTooLow);
+    ask(&mut host.connect(), "RPUSH q x\r\nRPOPLPUSH q taken\r\nRPUSH q y\r\n", &replies).await;
+}
