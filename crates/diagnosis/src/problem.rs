@@ -118,6 +118,10 @@ codes! {
         /// A listener beyond loopback also serves clients without TLS.
         /// * Next: Set `tls.mode = "required"`.
         TlsOptional => "tls_optional",
+        /// In the last hour a node has refused writes of Redis clients, for a limit or as unknown commands.
+        /// * Severity: note
+        /// * Next: See docs/redis.md#refused-writes.
+        WritesRefused => "writes_refused",
     }
 
     trading {

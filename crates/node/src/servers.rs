@@ -106,6 +106,16 @@ impl Servers {
             let incoming = incoming(Listener::Peer, listeners.peer).for_http();
             tokio::spawn(async move { replica.serve_peers(incoming, until(peers_stopped)).await })
         };
+
+        let environment = host::environment(Handle::current(), Dialer::plain());
+        let gate = Gate::new(&replica, &environment, config.access.without_login.clone());
+        let [keys, master] = redis_options(config, passwords, limits, gate.clone());
+        let runtime = &listeners.redis_runtime;
+        let (redis, redis_served) =
+            serve_redis(keys, incoming(Listener::Redis, listeners.redis), &replica, runtime);
+        let sentinel_clients = incoming(Listener::Sentinel, listeners.sentinel);
+        let (sentinel, sentinel_served) = serve_redis(master, sentinel_clients, &replica, runtime);
+
         let wall_ms: api::cluster::WallClock = Arc::new(host::wall_ms);
         let local = Arc::new(ThisNode {
             controller: controller.clone(),
@@ -113,9 +123,8 @@ impl Servers {
             inspector: Inspector::new(config, exchanges.clone(), Some(replica.clone())),
             security: security.clone(),
             self_checks: self_checks.clone(),
+            redis: redis.metrics(),
         });
-        let environment = host::environment(Handle::current(), Dialer::plain());
-        let gate = Gate::new(&replica, &environment, config.access.without_login.clone());
         let grpc = Arc::new(Requests::default());
         let api = tokio::spawn(api::serve_guarded(
             gate.clone(),
@@ -135,12 +144,6 @@ impl Servers {
             until(stopped.clone()),
         ));
 
-        let [keys, master] = redis_options(config, passwords, limits, gate.clone());
-        let runtime = &listeners.redis_runtime;
-        let (redis, redis_served) =
-            serve_redis(keys, incoming(Listener::Redis, listeners.redis), &replica, runtime);
-        let sentinel_clients = incoming(Listener::Sentinel, listeners.sentinel);
-        let (sentinel, sentinel_served) = serve_redis(master, sentinel_clients, &replica, runtime);
         let http_clients = incoming(Listener::Http, listeners.http).for_http();
 
         let cluster = api::cluster::Cluster::new(replica.clone(), wall_ms.clone(), local.clone());

@@ -6,6 +6,8 @@ use std::time::UNIX_EPOCH;
 use api::cluster::{LocalFacts, LocalNode};
 use api::venue::{LeaderRelay, LocalVenues};
 use controller::{Controller, Keys, Note, ReachabilityStatus};
+use diagnosis::Code;
+use redis::{RefusalCount, RefusalReason};
 use tls::CertificateInfo;
 use wire::v1;
 
@@ -20,6 +22,7 @@ pub(crate) struct ThisNode {
     pub inspector: Inspector,
     pub security: Security,
     pub self_checks: Arc<SelfChecks>,
+    pub redis: Arc<redis::Metrics>,
 }
 
 impl LocalNode for ThisNode {
@@ -29,7 +32,9 @@ impl LocalNode for ThisNode {
             key_faults: self.keys.faults(),
             ways: self.controller.reachability().into_iter().map(reachability_to_wire).collect(),
             notes: self.controller.notes().into_iter().map(note_to_wire).collect(),
-            node_notes: Vec::new(),
+            node_notes: Vec::from_iter(refused_writes_note(
+                &self.redis.refused_writes.recent(host::wall_ms()),
+            )),
             certificates: self.security.certificates().into_iter().map(to_wire).collect(),
             optional_tls: self.security.half_open().collect(),
             latent_faults: self.self_checks.list(),
@@ -55,6 +60,30 @@ impl LocalNode for ThisNode {
 fn note_to_wire(Note { kind, what, next, account }: Note) -> v1::TradingNote {
     let account = account.map(|account| account.to_string());
     v1::TradingNote { is_warning: kind.is_warning(), code: kind.code().into(), what, next, account }
+}
+
+/// Returns the note about the commands that were refused lately, if there are any. They are a closed list, so it is short.
+fn refused_writes_note(recent: &[RefusalCount]) -> Option<v1::TradingNote> {
+    if recent.is_empty() {
+        return None;
+    }
+
+    let describe = |RefusalCount { command, reason, count }: &RefusalCount| {
+        let reason = match reason {
+            RefusalReason::Limit => "beyond a limit",
+            RefusalReason::UnknownCommand => "unknown",
+        };
+        format!("{} ({reason}, {count} in all)", command.to_ascii_uppercase())
+    };
+    let commands = Vec::from_iter(recent.iter().map(describe)).join(", ");
+
+    Some(v1::TradingNote {
+        is_warning: false,
+        code: Code::WritesRefused.as_str().into(),
+        what: format!("writes of Redis clients were refused in the last hour: {commands}"),
+        next: "docs/redis.md#refused-writes".into(),
+        account: None,
+    })
 }
 
 fn reachability_to_wire(

@@ -6,6 +6,7 @@
 //! request that needs it gets a reply of its own, mostly an error such as `LOADING`.
 
 use std::collections::VecDeque;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -73,6 +74,7 @@ pub(crate) struct Executed {
     pub(crate) verdict: Option<Verdict>,
     /// Monotonic time at which the execution began.
     began: Duration,
+    client: SocketAddr,
 }
 
 impl RequestBatch {
@@ -113,7 +115,7 @@ impl RequestBatch {
         self.requests.is_empty()
     }
 
-    pub(crate) async fn execute<G: Group>(self, group: G, node: Arc<Node>) -> Executed {
+    pub(crate) async fn execute<G: Group>(self, group: G, node: Arc<Node>, client: SocketAddr) -> Executed {
         let mut executed = Executed {
             output: BytesMut::new(),
             rest: VecDeque::new(),
@@ -122,6 +124,7 @@ impl RequestBatch {
             protocol: Protocol::default(),
             verdict: None,
             began: (node.monotonic)(),
+            client,
         };
         match self.kind {
             Some(BatchKind::Write) => write(self.requests, &group, &node, &mut executed).await,
@@ -137,7 +140,7 @@ impl RequestBatch {
 
 impl Executed {
     fn say(&mut self, node: &Node, said: &ReplyContext, reply: &Reply) {
-        node.metrics.count(said.command, reply);
+        node.count(self.client, said.command, reply);
         node.metrics
             .requests
             .record(metrics::Outcome::from(reply).into(), (node.monotonic)().saturating_sub(self.began));

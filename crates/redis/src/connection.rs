@@ -25,7 +25,7 @@ use crate::batch::{Executed, RequestBatch};
 use crate::blocking::Ending;
 use crate::clients::Client;
 use crate::codec::Protocol;
-use crate::codec::decode::Decoder;
+use crate::codec::decode::{Decoder, ProtocolError};
 use crate::error::Error;
 use crate::group::Group;
 use crate::limits::{
@@ -199,7 +199,7 @@ impl<G: Group, S: AsyncRead + AsyncWrite + Send + 'static> Connection<G, S> {
         if run.may_wait() {
             self.due = self.output.len();
         }
-        Some(run.execute(self.group.clone(), self.node.clone()).boxed())
+        Some(run.execute(self.group.clone(), self.node.clone(), self.client.address).boxed())
     }
 
     fn understand(&mut self) -> Option<Planned> {
@@ -216,9 +216,13 @@ impl<G: Group, S: AsyncRead + AsyncWrite + Send + 'static> Connection<G, S> {
                 self.requested.set();
                 self.session.plan(&self.node, request)
             }
-            Err(error) => {
+            Err(ProtocolError { text, is_limit }) => {
                 self.node.metrics.protocol_errors.add(1);
-                Planned::goodbye(Some(Error::Protocol(error.0)), self.session.protocol)
+                let error = Error::Protocol(text);
+                if is_limit {
+                    self.session.record_oversized(&self.node, self.decoder.command(), error.clone());
+                }
+                Planned::goodbye(Some(error), self.session.protocol)
             }
         };
         planned.end = self.decoder.consumed();

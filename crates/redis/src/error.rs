@@ -317,6 +317,9 @@ pub enum Error {
     ScriptTooLong,
     #[error("ERR the script or transaction exceeded its time limit; nothing was done")]
     TookTooLong,
+    /// A limit of the engine, in its words.
+    #[error("{0}")]
+    ScriptLimit(String),
     #[error("ERR the key changed while the script ran, and nothing was done; run it again")]
     ScriptConflict,
     /// Error that a script made with `redis.error_reply`.
@@ -419,6 +422,31 @@ impl Error {
     pub(crate) fn unexpected(command: &'static str, answer: &Answer) -> Self {
         tracing::error!(command, ?answer, "unexpected answer");
         Self::Unexpected(command)
+    }
+
+    /// Whether the request exceeds a limit of size or number that Redis does not have. Overload and a full disk are no such limits:
+    /// they pass, and have alerts of their own.
+    pub(crate) fn is_limit(&self) -> bool {
+        matches!(
+            self,
+            Self::KeyTooLong
+                | Self::ValueTooLong
+                | Self::TooManyKeys(_)
+                | Self::StringTooLong
+                | Self::CollectionTooLarge
+                | Self::ChannelTooLong
+                | Self::MessageTooLong
+                | Self::RepliesTooLong
+                | Self::AnswersTooLong
+                | Self::TransactionTooLong
+                | Self::TransactionTooLongBefore
+                | Self::ScriptTooLong
+                | Self::TookTooLong
+                | Self::ScriptLimit(_)
+                | Self::Full
+                | Self::ScriptsFull
+                | Self::TooLarge
+        )
     }
 
     pub fn severity(&self) -> Severity {

@@ -19,6 +19,7 @@ use crate::metrics::Count;
 use crate::node::Node;
 use crate::overlay::{Effects, Interruption, Overlay};
 use crate::plan::Plan;
+use crate::refused_writes::RefusedWrite;
 use crate::script;
 use crate::session::Session;
 use crate::transaction::{QueuedRequest, commit};
@@ -40,6 +41,13 @@ pub(crate) enum Program {
     Named(Sha1),
 }
 
+/// Result of one run of a script.
+pub(crate) struct ScriptResult {
+    pub(crate) reply: Reply,
+    /// The script may have caught these errors. They are recorded only for the run that is committed.
+    pub(crate) refused_writes: Vec<RefusedWrite>,
+}
+
 impl Evaluation {
     pub(crate) async fn execute<G: Group>(self, group: &G, node: &Arc<Node>) -> Reply {
         self.try_execute(group, node).await.unwrap_or_else(Reply::Error)
@@ -49,9 +57,12 @@ impl Evaluation {
         let mut turn = ConflictGuard::new(&node.turns);
         for _ in 0..TRANSACTION_ATTEMPTS_MAX {
             let reading = Arc::new(group.read().await?);
-            let (reply, effects) = self.run(node, &reading).await?;
+            let (ScriptResult { reply, refused_writes }, effects) = self.run(node, &reading).await?;
             let guards = effects.guards.clone();
             if commit(group, &*reading, effects, "eval").await?.is_some() {
+                for refused in refused_writes {
+                    refused.record(node, self.session.client.address);
+                }
                 return Ok(reply);
             }
             node.metrics.script_conflicts.add(1);
@@ -64,12 +75,12 @@ impl Evaluation {
         &self,
         node: &Arc<Node>,
         reading: &Arc<L>,
-    ) -> Result<(Reply, Effects), Error> {
+    ) -> Result<(ScriptResult, Effects), Error> {
         let (evaluation, of, reading) = (self.clone(), node.clone(), reading.clone());
         let run = move |engine: &mut Engine, in_time: &dyn Fn() -> bool| {
             let mut overlay = Overlay::new(&*reading, in_time, evaluation.keys().iter());
-            let reply = evaluation.run_on(&mut overlay, &of, engine)?;
-            Ok((reply, overlay.effects()))
+            let result = evaluation.run_on(&mut overlay, &of, engine)?;
+            Ok((result, overlay.effects()))
         };
         node.lanes.run(&node.metrics, run).await
     }
@@ -84,19 +95,27 @@ impl Evaluation {
         overlay: &mut Overlay<'_, L>,
         node: &Node,
         engine: &mut Engine,
-    ) -> Result<Reply, Interruption> {
+    ) -> Result<ScriptResult, Interruption> {
         let script = match self.program.find(overlay.scripts(), node) {
             Ok(script) => script,
-            Err(error) => return Ok(error.into()),
+            Err(error) => return Ok(ScriptResult { reply: error.into(), refused_writes: Vec::new() }),
         };
         let session = self.session.clone();
         let read_only = self.read_only || script.flags().no_writes;
-        let mut commands = ScriptCommands { overlay, node, session, read_only, refused: None, stop: None };
+        let mut commands = ScriptCommands {
+            overlay,
+            node,
+            session,
+            read_only,
+            refused: None,
+            refused_writes: Vec::new(),
+            stop: None,
+        };
         let ran = engine.run(&script, &self.inputs, &mut commands);
         if let Some(stop) = commands.stop {
             return Err(stop);
         }
-        let refused = commands.refused;
+        let ScriptCommands { refused, refused_writes, .. } = commands;
         let reply = match ran {
             Ok(value) => reply(value),
             // Its earlier writes are kept, as in Redis.
@@ -106,7 +125,7 @@ impl Evaluation {
         if let Some(refused) = refused.filter(|refused| !hands_on(&reply, refused)) {
             node.metrics.count_error(&refused);
         }
-        Ok(reply)
+        Ok(ScriptResult { reply, refused_writes })
     }
 }
 
@@ -132,6 +151,7 @@ struct ScriptCommands<'w, 'r, L> {
     read_only: bool,
     /// Last error of a command. If the script returns it, it is counted with the reply.
     refused: Option<String>,
+    refused_writes: Vec<RefusedWrite>,
     /// Reason why the script must stop; later commands do nothing.
     stop: Option<Interruption>,
 }
@@ -142,14 +162,15 @@ impl<L: StateReader> Commands for ScriptCommands<'_, '_, L> {
         if self.stop.is_some() {
             return ended();
         }
-        match self.understand(request).map(|part| self.run(part)) {
-            Ok(Ok(reply)) => {
+        match self.understand(request).map(|part| (part.spec().name, self.run(part))) {
+            Ok((command, Ok(reply))) => {
+                self.refused_writes.extend(RefusedWrite::of_reply(command, &reply));
                 if let Reply::Error(error) = &reply {
                     self.refuse(error.to_string());
                 }
                 value(reply, resp3)
             }
-            Ok(Err(stop)) => {
+            Ok((_, Err(stop))) => {
                 self.stop = Some(stop);
                 ended()
             }
@@ -179,6 +200,7 @@ impl<L: StateReader> ScriptCommands<'_, '_, L> {
         let arguments = request.split_off(1);
         const NOT_ALLOWED: &str = "ERR This Redis command is not allowed from script";
         let Some(place) = command::COMMANDS.find(&request[0]) else {
+            self.refused_writes.extend(RefusedWrite::of_unknown(&request[0]));
             let is_kept = is_kept_from_scripts(&request[0]);
             return Err(if is_kept { NOT_ALLOWED } else { "ERR Unknown Redis command called from script" });
         };

@@ -22,7 +22,7 @@
 //! * `batch`: requests that are executed together; `connection`: the event loop; `server`: accepting and draining
 //! * `sentinel`: the second listener, which tells clients the address of the master
 //! * `redlock`: detects clients that treat the three nodes as three Redis servers
-//! * `clients`, `metrics`
+//! * `clients`, `metrics`, `refused_writes`
 //!
 //! This crate never reads a clock, draws a random number, spawns a task or opens a socket by itself: the caller hands
 //! these in.
@@ -51,6 +51,7 @@ mod pubsub;
 mod random;
 mod read_modify_write;
 mod redlock;
+mod refused_writes;
 mod replica;
 mod reply;
 mod request;
@@ -72,6 +73,7 @@ pub use node::WallClock;
 pub use options::{Options, Purpose};
 pub use plan::View;
 pub use pubsub::notify::knows_events;
+pub use refused_writes::{RefusalCount, RefusalReason, RefusedWrites};
 pub use reply::Reply;
 pub use server::{Accepted, Environment, Server};
 pub use worker_pool::Aside;

@@ -158,6 +158,15 @@ pub const REDLOCK_WINDOW: Duration = Duration::from_secs(600);
 /// Interval between two warnings about them.
 pub const REDLOCK_HINT_INTERVAL: Duration = Duration::from_secs(3600);
 
+/// Interval between two log lines about the refused writes of one command. A client can repeat one thousands of times a second.
+pub const REFUSAL_LOG_INTERVAL_MS: u64 = 60_000;
+
+/// Time for which the status notes a refused write: long enough for an operator who looks after an alert.
+pub const REFUSAL_RECENT_MS: u64 = 3_600_000;
+
+/// Length of an unknown command's name in the log. The commands of Redis and its modules are shorter.
+pub const LOGGED_NAME_BYTES_MAX: usize = 32;
+
 /// Interval between two quorum probes of a Sentinel's node: a third of the time for which one counts.
 pub const PROOF_INTERVAL: Duration = Duration::from_secs(1);
 

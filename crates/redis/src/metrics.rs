@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use crate::command::Table;
 use crate::error::Severity;
 use crate::limits::{ERROR_CODE_CHARS_MAX, ERROR_CODES_MAX};
+use crate::refused_writes::RefusedWrites;
 use crate::reply::Reply;
 
 /// Outcome of a command.
@@ -77,6 +78,7 @@ pub struct Metrics {
     errors: Mutex<BTreeMap<String, u64>>,
     /// All replies. `CONFIG RESETSTAT` does not reset them.
     pub requests: Requests,
+    pub refused_writes: RefusedWrites,
     pub errors_told: AtomicU64,
     pub unknown_commands: AtomicU64,
     pub protocol_errors: AtomicU64,
@@ -116,6 +118,7 @@ impl Metrics {
             commands: table.0.iter().map(|_| Default::default()).collect(),
             errors: Mutex::default(),
             requests: Requests::default(),
+            refused_writes: RefusedWrites::new(table),
             errors_told: AtomicU64::default(),
             unknown_commands: AtomicU64::default(),
             protocol_errors: AtomicU64::default(),
@@ -184,6 +187,7 @@ impl Metrics {
     /// Resets the counters (`CONFIG RESETSTAT`). Gauges of the current state stay.
     pub(crate) fn reset(&self) {
         self.errors.lock().clear();
+        self.refused_writes.reset();
         let counters = [
             &self.errors_told,
             &self.unknown_commands,

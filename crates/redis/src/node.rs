@@ -3,6 +3,7 @@
 //! The listener for keys and the Sentinel each have one. Connections and command handlers use it for every request.
 
 use std::hash::{DefaultHasher, Hash, Hasher};
+use std::net::SocketAddr;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -18,6 +19,8 @@ use crate::options::{Options, Purpose};
 use crate::pubsub::hub::{Hub, Listen};
 use crate::pubsub::notify::Notify;
 use crate::redlock::Redlock;
+use crate::refused_writes::RefusedWrite;
+use crate::reply::Reply;
 use crate::script::Cache;
 use crate::sentinel::{self, QuorumProbe};
 use crate::server::{Environment, Sleep, Spawn};
@@ -94,6 +97,16 @@ impl Node {
     /// Returns this node's local view of the group, without a quorum round.
     pub(crate) fn group_status(&self) -> GroupStatus {
         (self.group_status)()
+    }
+
+    /// Counts a reply to a client. `place` is the index of the command in the table; `None` if it is unknown or was only queued.
+    pub(crate) fn count(&self, client: SocketAddr, place: Option<usize>, reply: &Reply) {
+        self.metrics.count(place, reply);
+        if let Some(refused) =
+            place.and_then(|place| RefusedWrite::of_reply(self.commands.0[place].name, reply))
+        {
+            refused.record(self, client);
+        }
     }
 
     /// Returns the script cache, cleared of everything older than the last flush that was applied on this node.

@@ -19,6 +19,7 @@ use crate::metrics::Count;
 use crate::node::Node;
 use crate::plan::Plan;
 use crate::pubsub::subscriptions::Subscriptions;
+use crate::refused_writes::{self, RefusedWrite};
 use crate::request::Arguments;
 use crate::transaction::{Queue, QueuedRequest, Watched};
 use crate::{Error, Reply, limits};
@@ -140,6 +141,7 @@ impl Session {
             None => {
                 self.spoil();
                 node.metrics.unknown_commands.add(1);
+                self.record(node, RefusedWrite::of_unknown(&name));
                 Plan::Local(unknown(&name, arguments).into())
             }
         };
@@ -194,7 +196,9 @@ impl Session {
                 return Err(Error::NotInMulti(spec.name));
             }
             return match spec.subcommand(&arguments) {
-                Ok(_) => queue.push(place, arguments),
+                Ok(_) => queue.push(place, arguments).inspect_err(|error| {
+                    self.record(node, Some(RefusedWrite::Limit { command: "exec", error: error.clone() }));
+                }),
                 Err(error) => {
                     queue.broken = true;
                     Err(error)
@@ -206,6 +210,23 @@ impl Session {
 
     fn handle(&mut self, node: &Node, spec: &Spec, arguments: Arguments) -> Result<Plan, Error> {
         (spec.handler)(&mut Call { name: spec.name, arguments, session: self, node })
+    }
+}
+
+// Refused writes.
+impl Session {
+    /// Records a request that was too large to be read. `name` is its command, if that has arrived.
+    pub(crate) fn record_oversized(&self, node: &Node, name: Option<&[u8]>, error: Error) {
+        let place = name.and_then(|name| node.commands.find(name));
+        let command = place.map_or(refused_writes::OTHER, |place| node.commands.0[place].name);
+        self.record(node, Some(RefusedWrite::Limit { command, error }));
+    }
+
+    /// Records a refused write, unless the client has not logged in: a port scanner loses no data.
+    fn record(&self, node: &Node, refused: Option<RefusedWrite>) {
+        if let Some(refused) = refused.filter(|_| self.is_logged_in(node)) {
+            refused.record(node, self.client.address);
+        }
     }
 }
 

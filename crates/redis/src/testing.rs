@@ -322,7 +322,7 @@ impl Bench {
         }
         let Planned { plan, command, protocol, silent, .. } = planned;
         let reply = self.reply(plan);
-        self.node.metrics.count(command, &reply);
+        self.node.count(self.session.client.address, command, &reply);
         let mut out = BytesMut::new();
         if !silent || matches!(reply, Reply::Several(_)) {
             encode(&reply, protocol, &mut out);

@@ -11,6 +11,7 @@
 //! Nothing here waits while the state is locked, and the replies to writes come only from the log's answers.
 
 use std::collections::BTreeMap;
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -21,12 +22,14 @@ use parking_lot::Mutex;
 
 use crate::command::{COMMANDS, Spec};
 use crate::conflict_locks::ConflictGuard;
+use crate::evaluation::ScriptResult;
 use crate::group::{Group, StateReader};
 use crate::limits::{QUEUE_BYTES_MAX, QUEUE_REQUESTS_MAX, TRANSACTION_ATTEMPTS_MAX};
 use crate::metrics::Count;
 use crate::node::Node;
 use crate::overlay::{Effects, Interruption, Overlay};
 use crate::plan::Plan;
+use crate::refused_writes::RefusedWrite;
 use crate::request::Arguments;
 use crate::{Error, Reply};
 
@@ -87,6 +90,7 @@ impl Watch {
 pub(crate) struct Transaction {
     pub(crate) watched: Watched,
     pub(crate) parts: Vec<QueuedRequest>,
+    pub(crate) client: SocketAddr,
 }
 
 pub(crate) struct QueuedRequest {
@@ -117,8 +121,9 @@ impl QueuedRequest {
 
 impl Transaction {
     pub(crate) async fn execute<G: Group>(self, group: &G, node: &Arc<Node>) -> Reply {
+        let client = self.client;
         match self.try_execute(group, node).await {
-            Ok(Some((parts, done))) => reply(parts, done, node),
+            Ok(Some((parts, done))) => reply(parts, done, node, client),
             Ok(None) => Reply::NullArray,
             Err(error) => error.into(),
         }
@@ -130,7 +135,7 @@ impl Transaction {
         group: &G,
         node: &Arc<Node>,
     ) -> Result<Option<(Vec<QueuedRequest>, TransactionResult)>, Error> {
-        let Self { watched, parts } = self;
+        let Self { watched, parts, client: _ } = self;
         let watched = std::mem::take(&mut *watched.lock());
         if watched.failed {
             return Err(Error::WatchFailed);
@@ -163,7 +168,10 @@ async fn write<G: Group>(
         _ => Vec::new(),
     };
     let actions: Vec<Vec<Action>> = parts.iter().map(actions).collect();
-    let parts = actions.iter().map(|actions| RequestResult { reply: None, answers: actions.len() }).collect();
+    let parts = actions
+        .iter()
+        .map(|actions| RequestResult { answers: actions.len(), ..RequestResult::default() })
+        .collect();
     let effects = Effects { guards: watched, actions: actions.into_iter().flatten().collect() };
     Ok(propose(group, effects, "exec").await?.map(|answers| TransactionResult { parts, answers }))
 }
@@ -215,25 +223,29 @@ fn try_here<L: StateReader>(
     for part in parts {
         overlay.check_time()?;
         let before = overlay.actions().len();
-        let reply = match &part.plan {
+        let (reply, refused) = match &part.plan {
             Plan::Write { actions, .. } => {
                 overlay.write(actions)?;
-                None
+                (None, Vec::new())
             }
             Plan::Script(evaluation) => {
-                let reply = evaluation.run_on(&mut overlay, node, engine)?;
+                let ScriptResult { reply, refused_writes } = evaluation.run_on(&mut overlay, node, engine)?;
                 overlay.count(&reply)?;
-                Some(reply)
+                (Some(reply), refused_writes)
             }
-            _ => overlay.look_at(part)?,
+            _ => (overlay.look_at(part)?, Vec::new()),
         };
-        seen.push(RequestResult { reply, answers: overlay.actions().len() - before });
+        seen.push(RequestResult {
+            reply,
+            refused_writes: refused,
+            answers: overlay.actions().len() - before,
+        });
     }
     Ok((seen, overlay.effects()))
 }
 
 /// Returns one reply for each request, in their order.
-fn reply(parts: Vec<QueuedRequest>, done: TransactionResult, node: &Node) -> Reply {
+fn reply(parts: Vec<QueuedRequest>, done: TransactionResult, node: &Node, client: SocketAddr) -> Reply {
     let mut answers = done.answers.into_iter();
     let mut replies = Vec::with_capacity(parts.len());
     for (part, seen) in parts.into_iter().zip(done.parts) {
@@ -257,7 +269,10 @@ fn reply(parts: Vec<QueuedRequest>, done: TransactionResult, node: &Node) -> Rep
                 unreachable!("requests that read have a reply, and a transaction is never queued")
             }
         };
-        node.metrics.count(Some(part.command), &reply);
+        node.count(client, Some(part.command), &reply);
+        for refused in seen.refused_writes {
+            refused.record(node, client);
+        }
         replies.push(reply);
     }
     Reply::Array(replies)
@@ -268,6 +283,8 @@ fn reply(parts: Vec<QueuedRequest>, done: TransactionResult, node: &Node) -> Rep
 struct RequestResult {
     reply: Option<Reply>,
     answers: usize,
+    /// The refused writes inside it, if it is a script.
+    refused_writes: Vec<RefusedWrite>,
 }
 
 /// Results of all requests, in their order.

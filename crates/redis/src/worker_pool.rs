@@ -95,6 +95,7 @@ impl From<lua::Error> for Interruption {
     fn from(error: lua::Error) -> Self {
         match error {
             lua::Error::LimitExceeded { limit: Limit::Time | Limit::Steps, .. } => Self::Time,
+            error @ lua::Error::LimitExceeded { .. } => Self::Error(Error::ScriptLimit(error.to_string())),
             error => Self::Error(Error::Custom(error.to_string())),
         }
     }

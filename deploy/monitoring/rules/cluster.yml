@@ -223,6 +223,10 @@ groups:
       - record: instance_kind:tenure_client_faults
         expr: sum by (cluster, instance) (increase(tenure_resp_redlock_sightings_total[10m]) >= 5)
         labels: { kind: redlock }
+      # `other` also counts typing errors at a console.
+      - record: instance_kind:tenure_client_faults
+        expr: sum by (cluster, instance) (increase(tenure_resp_writes_refused_total{command!="other"}[5m]))
+        labels: { kind: writes_refused }
       - alert: TenureClientFault
         expr: instance_kind:tenure_client_faults > 0
         for: 1m

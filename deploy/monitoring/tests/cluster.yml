@@ -334,6 +334,7 @@ tests:
       - { series: 'tenure_resp_authentication_failures_total{cluster="a", instance="a1", door="redis"}', values: 0 0 1 1 }
       - { series: 'tenure_resp_subscribers_disconnected_total{cluster="a", instance="a1", reason="slow"}', values: 0 0 1 1 }
       - { series: 'tenure_resp_redlock_sightings_total{cluster="a", instance="a1"}', values: 0 1 6 6 }
+      - { series: 'tenure_resp_writes_refused_total{cluster="a", instance="a1", command="xadd"}', values: 0 0 1 1 }
     alert_rule_test:
       - { alertname: TenureClientFault, eval_time: 2m, exp_alerts: [] }
       - alertname: TenureClientFault
@@ -349,6 +350,8 @@ tests:
             exp_annotations: { summary: "Clients of node a1 cause slow_subscribers.", runbook: "docs/runbooks.md#tenureclientfault" }
           - exp_labels: { cluster: a, instance: a1, kind: redlock, severity: warning, team: platform }
             exp_annotations: { summary: "Clients of node a1 cause redlock.", runbook: "docs/runbooks.md#tenureclientfault" }
+          - exp_labels: { cluster: a, instance: a1, kind: writes_refused, severity: warning, team: platform }
+            exp_annotations: { summary: "Clients of node a1 cause writes_refused.", runbook: "docs/runbooks.md#tenureclientfault" }
 
   - name: a drill fails
     interval: 1m

@@ -57,6 +57,17 @@ pub(super) const REDIS: &[Instrument] = &[
         "Unknown Redis commands. See docs/redis-compatibility.md#commands.",
         |seen| by_door(seen, |door| &door.unknown_commands),
     ),
+    counter(
+        "tenure_resp_writes_refused_total",
+        "Redis writes refused for a `limit` or as an `unknown_command`. See docs/redis.md#refused-writes.",
+        |seen| {
+            let sample = |refused: redis::RefusalCount| {
+                let labels = [("command", refused.command), ("reason", refused.reason.name())];
+                (labels.map(|(key, value)| (key, value.to_owned())).to_vec(), refused.count as f64)
+            };
+            seen.sources.doors.redis.refused_writes.all().into_iter().map(sample).collect()
+        },
+    ),
     gauge("tenure_resp_connections", "Open Redis connections.", |seen| {
         by_door(seen, |door| &door.connections_open)
     }),

@@ -48,9 +48,13 @@ struct Partial {
     bytes: usize,
 }
 
-/// Violation of the protocol. The client gets this text and is disconnected.
+/// Violation of the protocol. The client gets its text and is disconnected.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct ProtocolError(pub(crate) String);
+pub(crate) struct ProtocolError {
+    pub(crate) text: String,
+    /// The request is well-formed so far, but too large.
+    pub(crate) is_limit: bool,
+}
 
 impl Decoder {
     /// Returns the next request, or `None` until more bytes have arrived. Skips empty requests.
@@ -80,6 +84,11 @@ impl Decoder {
                 }
             }
         }
+    }
+
+    /// Returns the name of the command that is being decoded, once it has arrived.
+    pub(crate) fn command(&self) -> Option<&[u8]> {
+        self.partial.as_ref()?.arguments.first().map(|name| &name[..])
     }
 
     /// Adds bytes that were read.
@@ -112,7 +121,7 @@ impl Decoder {
         }
         if missing > allowance.arguments {
             let text = if allowance.authenticated { "invalid" } else { "unauthenticated" };
-            return Err(error(&format!("{text} multibulk length")));
+            return Err(beyond_limit(&format!("{text} multibulk length")));
         }
         self.partial = Some(Partial { missing, bulk: None, arguments: Vec::new(), bytes: 0 });
         Ok(())
@@ -132,7 +141,9 @@ impl Decoder {
                     partial.bytes += length;
                     if partial.bytes > limits::REQUEST_BYTES_MAX {
                         let max = limits::REQUEST_BYTES_MAX;
-                        return Err(error(&format!("request is longer than the limit of {max} bytes")));
+                        return Err(beyond_limit(&format!(
+                            "request is longer than the limit of {max} bytes"
+                        )));
                     }
                 }
                 continue;
@@ -176,9 +187,10 @@ fn bulk_length(line: &[u8], allowance: Allowance) -> Result<usize, ProtocolError
     match length {
         Some(length) if length <= allowance.bulk_bytes => Ok(length),
         Some(length) if !allowance.authenticated && length <= limits::BULK_BYTES_MAX => {
-            Err(error("unauthenticated bulk length"))
+            Err(beyond_limit("unauthenticated bulk length"))
         }
-        _ => Err(error("invalid bulk length")),
+        Some(_) => Err(beyond_limit("invalid bulk length")),
+        None => Err(error("invalid bulk length")),
     }
 }
 
@@ -197,7 +209,11 @@ pub(crate) fn integer(text: &[u8]) -> Option<i64> {
 }
 
 fn error(text: &str) -> ProtocolError {
-    ProtocolError(text.to_owned())
+    ProtocolError { text: text.to_owned(), is_limit: false }
+}
+
+fn beyond_limit(text: &str) -> ProtocolError {
+    ProtocolError { text: text.to_owned(), is_limit: true }
 }
 
 #[cfg(test)]
@@ -218,7 +234,7 @@ mod tests {
                 match decoder.next(allowance) {
                     Ok(Some(arguments)) => requests.push(arguments.iter().map(|a| a.to_vec()).collect()),
                     Ok(None) => break,
-                    Err(error) => return (requests, Some(error.0)),
+                    Err(error) => return (requests, Some(error.text)),
                 }
             }
         }

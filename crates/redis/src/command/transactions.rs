@@ -29,7 +29,7 @@ pub(super) fn exec(call: &mut Call<'_>) -> Result<Plan, Error> {
     }
     let parts = queue.requests.into_iter();
     let parts = parts.map(|(place, arguments)| call.session.part(call.node, place, arguments)).collect();
-    Ok(Plan::Transaction(Transaction { watched, parts }))
+    Ok(Plan::Transaction(Transaction { watched, parts, client: call.session.client.address }))
 }
 
 /// Reads the keys after a quorum round, so it sees everything that was decided before the request.

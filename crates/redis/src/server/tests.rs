@@ -107,6 +107,24 @@ async fn pipeline_needs_few_calls_one_write() {
 }
 
 #[tokio::test]
+async fn oversized_write_is_counted() {
+    let host = Host::new(Options::default());
+    let long_value = format!("*3\r\n$3\r\nSET\r\n$1\r\nk\r\n${}\r\n", limits::BULK_BYTES_MAX + 1);
+    let many_arguments = format!("*{}\r\n", limits::ARGUMENTS_MAX + 1);
+    for request in [&long_value, &many_arguments, "*2\r\n$3\r\nSET\r\n$x\r\n"] {
+        let mut client = host.connect();
+        client.write_all(request.as_bytes()).await.unwrap();
+        expect(&mut client, "-ERR Protocol error").await;
+    }
+
+    let refused = host.server.metrics().refused_writes.recent(WALL_MS);
+    assert_eq!(
+        Vec::from_iter(refused.iter().map(|row| (row.command, row.count))),
+        [("other", 1), ("set", 1)]
+    );
+}
+
+#[tokio::test]
 async fn single_bytes_form_requests() {
     let host = Host::new(Options::default());
     let mut client = host.connect();
