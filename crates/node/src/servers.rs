@@ -28,7 +28,7 @@ use crate::exchanges::Exchanges;
 use crate::host;
 use crate::incoming::Incoming;
 use crate::inspector::Inspector;
-use crate::metrics::{Metrics, OrderSteps, Problems, QuorumWatch, RespMetrics};
+use crate::metrics::{Metrics, OrderSteps, Problems, QuorumWatch, RespMetrics, process_usage};
 use crate::otlp::Exporters;
 use crate::security::Security;
 use crate::self_checks::SelfChecks;
@@ -294,6 +294,7 @@ fn serve_redis(
         clock: Arc::new(host::thread_time),
         monotonic: Arc::new(move || started.elapsed()),
         sleep: Arc::new(|time| Box::pin(tokio::time::sleep(time))),
+        process: Arc::new(process_usage),
     };
     let server = redis::Server::new(replica.clone(), environment, options);
     let serving = server.clone();

@@ -17,7 +17,6 @@ use domain::{Action, Answer};
 use crate::codec::encode::encode;
 use crate::group::{Group, StateReader};
 use crate::limits::{RUN_ANSWER_BYTES_MAX, RUN_BYTES_MAX, RUN_REQUESTS_MAX, UNREAD_BYTES_SOFT};
-use crate::metrics;
 use crate::node::Node;
 use crate::plan::{OnAnswers, Plan, Walk};
 use crate::redlock::Attempts;
@@ -141,9 +140,7 @@ impl RequestBatch {
 impl Executed {
     fn say(&mut self, node: &Node, said: &ReplyContext, reply: &Reply) {
         node.count(self.client, said.command, reply);
-        node.metrics
-            .requests
-            .record(metrics::Outcome::from(reply).into(), (node.monotonic)().saturating_sub(self.began));
+        node.metrics.time(said.command, reply, self.began, (node.monotonic)());
         if !said.silent || matches!(reply, Reply::Several(_)) {
             encode(reply, said.protocol, &mut self.output);
         }

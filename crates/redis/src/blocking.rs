@@ -70,6 +70,7 @@ impl BlockingPop {
                     return Ok(reply);
                 }
             }
+            let _blocked = node.metrics.block_client();
             match future::select(&mut ended, applied.next()).await {
                 Either::Left((Either::Left((reply, _)) | Either::Right((reply, _)), _)) => return reply,
                 Either::Right((Some(()), _)) if group.is_cut_off() => {

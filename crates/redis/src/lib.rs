@@ -75,5 +75,5 @@ pub use plan::View;
 pub use pubsub::notify::knows_events;
 pub use refused_writes::{RefusalCount, RefusalReason, RefusedWrites};
 pub use reply::Reply;
-pub use server::{Accepted, Environment, Server};
+pub use server::{Accepted, Environment, ProcessUsage, Server};
 pub use worker_pool::Aside;

@@ -4,6 +4,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::time::Duration;
 
 use observe::Requests;
 use parking_lot::Mutex;
@@ -70,10 +71,43 @@ pub struct CommandCount {
     pub count: u64,
 }
 
+/// One line of `INFO commandstats`.
+pub(crate) struct CommandStats {
+    pub(crate) command: &'static str,
+    /// Calls that were not rejected, also the failed ones.
+    pub(crate) calls: u64,
+    /// Calls that the cluster could not execute.
+    pub(crate) rejected: u64,
+    pub(crate) failed: u64,
+    /// Time until the replies, with the wait for a quorum. That of a queued command counts for `EXEC`.
+    pub(crate) micros: u64,
+}
+
+/// Number of replies in the present second of the monotonic clock, and in the one before.
+#[derive(Clone, Copy, Debug, Default)]
+struct Rate {
+    second: u64,
+    present: u64,
+    last: u64,
+}
+
+impl Rate {
+    fn at(self, now: Duration) -> Self {
+        let second = now.as_secs();
+        match second.saturating_sub(self.second) {
+            0 => self,
+            1 => Self { second, present: 0, last: self.present },
+            _ => Self { second, present: 0, last: 0 },
+        }
+    }
+}
+
 #[derive(Debug)]
 pub struct Metrics {
     table: Table,
     commands: Box<[[AtomicU64; Outcome::ALL.len()]]>,
+    command_micros: Box<[AtomicU64]>,
+    rate: Mutex<Rate>,
     /// Error replies by their code, for `INFO errorstats`.
     errors: Mutex<BTreeMap<String, u64>>,
     /// All replies. `CONFIG RESETSTAT` does not reset them.
@@ -89,6 +123,11 @@ pub struct Metrics {
     pub connections_open: AtomicU64,
     /// Disconnected because the client did not read its replies.
     pub connections_stalled: AtomicU64,
+    /// Clients that wait in a blocking pop.
+    pub(crate) clients_blocked: AtomicU64,
+    /// Keys that reads have found, and have not found.
+    pub(crate) keyspace_hits: AtomicU64,
+    pub(crate) keyspace_misses: AtomicU64,
     pub bytes_read: AtomicU64,
     pub bytes_written: AtomicU64,
     pub scripts_recognised: AtomicU64,
@@ -116,6 +155,8 @@ impl Metrics {
         Self {
             table,
             commands: table.0.iter().map(|_| Default::default()).collect(),
+            command_micros: table.0.iter().map(|_| AtomicU64::default()).collect(),
+            rate: Mutex::default(),
             errors: Mutex::default(),
             requests: Requests::default(),
             refused_writes: RefusedWrites::new(table),
@@ -127,6 +168,9 @@ impl Metrics {
             connections_rejected: AtomicU64::default(),
             connections_open: AtomicU64::default(),
             connections_stalled: AtomicU64::default(),
+            clients_blocked: AtomicU64::default(),
+            keyspace_hits: AtomicU64::default(),
+            keyspace_misses: AtomicU64::default(),
             bytes_read: AtomicU64::default(),
             bytes_written: AtomicU64::default(),
             scripts_recognised: AtomicU64::default(),
@@ -156,6 +200,47 @@ impl Metrics {
 
     pub fn commands_total(&self) -> u64 {
         self.commands().map(|line| line.count).sum()
+    }
+
+    /// Returns the statistics of the commands that were called.
+    pub(crate) fn command_stats(&self) -> Vec<CommandStats> {
+        let mut stats = Vec::new();
+        for (place, spec) in self.table.0.iter().enumerate() {
+            let count = |outcome: Outcome| self.commands[place][outcome as usize].get();
+            let failed = count(Outcome::Mistake) + count(Outcome::Unknown);
+            let calls = count(Outcome::Done) + failed;
+            let rejected = count(Outcome::Unavailable);
+
+            if calls + rejected > 0 {
+                let micros = self.command_micros[place].get();
+                stats.push(CommandStats { command: spec.name, calls, rejected, failed, micros });
+            }
+        }
+        stats
+    }
+
+    /// Returns the number of replies in the last whole second before a monotonic time.
+    pub(crate) fn replies_per_second(&self, now: Duration) -> u64 {
+        self.rate.lock().at(now).last
+    }
+
+    /// Records the duration of a request, between two monotonic times.
+    pub(crate) fn time(&self, place: Option<usize>, reply: &Reply, began: Duration, now: Duration) {
+        let duration = now.saturating_sub(began);
+        self.requests.record(Outcome::from(reply).into(), duration);
+        if let Some(place) = place {
+            self.command_micros[place].add(duration.as_micros() as u64);
+        }
+
+        let mut rate = self.rate.lock();
+        *rate = rate.at(now);
+        rate.present += 1;
+    }
+
+    /// Counts a client as blocked until the result is dropped.
+    pub(crate) fn block_client(&self) -> BlockedClient<'_> {
+        self.clients_blocked.add(1);
+        BlockedClient(self)
     }
 
     /// Counts a reply. `place` is the index of the command in the table; `None` if it is unknown or was only queued.
@@ -196,6 +281,8 @@ impl Metrics {
             &self.connections_accepted,
             &self.connections_rejected,
             &self.connections_stalled,
+            &self.keyspace_hits,
+            &self.keyspace_misses,
             &self.bytes_read,
             &self.bytes_written,
             &self.scripts_recognised,
@@ -208,9 +295,17 @@ impl Metrics {
             &self.subscribers_slow,
             &self.subscribers_lost,
         ];
-        for counter in self.commands.iter().flatten().chain(counters) {
+        for counter in self.commands.iter().flatten().chain(&self.command_micros).chain(counters) {
             counter.store(0, Relaxed);
         }
+    }
+}
+
+pub(crate) struct BlockedClient<'a>(&'a Metrics);
+
+impl Drop for BlockedClient<'_> {
+    fn drop(&mut self) {
+        self.0.clients_blocked.fetch_sub(1, Relaxed);
     }
 }
 
@@ -226,5 +321,24 @@ impl Count for AtomicU64 {
 
     fn get(&self) -> u64 {
         self.load(Relaxed)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::command::COMMANDS;
+
+    #[test]
+    fn durations_and_rate_are_recorded() {
+        let metrics = Metrics::new(COMMANDS);
+        let (get, ms) = (COMMANDS.find(b"get"), Duration::from_millis);
+        for now in [5_000, 5_999, 6_000] {
+            metrics.count(get, &Reply::Null);
+            metrics.time(get, &Reply::Null, ms(now - 2), ms(now));
+        }
+
+        assert_eq!(metrics.command_stats()[0].micros, 6_000);
+        assert_eq!([6_999, 7_000, 8_000].map(|now| metrics.replies_per_second(ms(now))), [2, 1, 0]);
     }
 }

@@ -23,7 +23,7 @@ use crate::refused_writes::RefusedWrite;
 use crate::reply::Reply;
 use crate::script::Cache;
 use crate::sentinel::{self, QuorumProbe};
-use crate::server::{Environment, Sleep, Spawn};
+use crate::server::{Environment, ProcessUsage, Sleep, Spawn};
 use crate::worker_pool::WorkerPools;
 
 /// Wall clock in milliseconds since 1970, for people and audit. No decision depends on it.
@@ -48,6 +48,7 @@ pub(crate) struct Node {
     pub(crate) monotonic: lua::Clock,
     pub(crate) sleep: Sleep,
     pub(crate) spawn: Spawn,
+    pub(crate) process: Arc<dyn Fn() -> Option<ProcessUsage> + Send + Sync>,
     pub(crate) redlock: Redlock,
     group_status: Box<dyn Fn() -> GroupStatus + Send + Sync>,
     scripts_flushed: Box<dyn Fn() -> Serial + Send + Sync>,
@@ -70,7 +71,7 @@ impl Node {
         let metrics = Arc::new(Metrics::new(commands));
         // Invalid letters were already refused when the configuration file was read.
         let notify = Notify::parse(&options.notify_keyspace_events).unwrap_or_default();
-        let Environment { wall_ms, spawn, aside, clock, monotonic, sleep } = environment;
+        let Environment { wall_ms, spawn, aside, clock, monotonic, sleep, process } = environment;
         Self {
             hub: Arc::new(Hub::new(notify, listen, metrics.clone(), options.gate.clone())),
             options,
@@ -88,6 +89,7 @@ impl Node {
             monotonic: monotonic.clone(),
             sleep: sleep.clone(),
             spawn: spawn.clone(),
+            process: process.clone(),
             redlock: Redlock::default(),
             group_status,
             scripts_flushed,

@@ -49,6 +49,19 @@ pub struct Environment {
     pub monotonic: lua::Clock,
     /// Completes after the given time.
     pub sleep: Arc<dyn Fn(Duration) -> BoxFuture<'static, ()> + Send + Sync>,
+    /// Returns the resources that the process uses, for `INFO`; `None` if they are unknown.
+    pub process: Arc<dyn Fn() -> Option<ProcessUsage> + Send + Sync>,
+}
+
+/// Resources that the process uses.
+#[derive(Clone, Copy, Debug)]
+pub struct ProcessUsage {
+    pub id: u32,
+    pub resident_bytes: u64,
+    pub resident_bytes_max: u64,
+    pub machine_memory_bytes: u64,
+    pub user_cpu: Duration,
+    pub system_cpu: Duration,
 }
 
 pub(crate) type Spawn = Arc<dyn Fn(BoxFuture<'static, ()>) + Send + Sync>;

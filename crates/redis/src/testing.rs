@@ -29,7 +29,7 @@ use crate::plan::{Plan, View};
 use crate::pubsub::Name;
 use crate::reply::Reply;
 use crate::sentinel::quorum_probe;
-use crate::server::Environment;
+use crate::server::{Environment, ProcessUsage};
 use crate::session::{Planned, Session};
 
 /// Wall-clock time of the leader at the start of every test.
@@ -37,6 +37,15 @@ pub(crate) const WALL_MS: i64 = 1_790_000_000_000;
 
 /// How far the wall clock of the serving node is ahead of the leader's.
 const FAST_MS: i64 = 2_345;
+
+const PROCESS: ProcessUsage = ProcessUsage {
+    id: 4711,
+    resident_bytes: 1536,
+    resident_bytes_max: 3 << 20,
+    machine_memory_bytes: 8 << 30,
+    user_cpu: Duration::from_millis(1500),
+    system_cpu: Duration::from_millis(250),
+};
 
 #[derive(Clone)]
 pub(crate) struct Model(Arc<Mutex<Inner>>, watch::Sender<Option<NodeId>>);
@@ -292,6 +301,7 @@ impl Bench {
             clock,
             monotonic: Arc::new(move || Duration::from_millis(monotonic.0.lock().now_ms)),
             sleep: Arc::new(|_| futures_util::future::ready(()).boxed()),
+            process: Arc::new(|| Some(PROCESS)),
         };
         let listening = model.clone();
         let flushing = model.clone();

@@ -203,6 +203,7 @@ impl Node {
                 clock: Arc::new(|| Duration::ZERO),
                 monotonic: Arc::new(|| Duration::ZERO),
                 sleep: Arc::new(|time| Box::pin(tokio::time::sleep(time))),
+                process: Arc::new(|| None),
             },
             redis::Options { allow_flush: false, port: REDIS_PORT, ..redis::Options::default() },
         );

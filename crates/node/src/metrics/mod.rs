@@ -36,6 +36,7 @@ use self::desk::DeskData;
 pub(crate) use self::instrument::{Family, Labels, Values};
 pub(crate) use self::problems::Problems;
 use self::process::Process;
+pub(crate) use self::process::process_usage;
 pub(crate) use self::quorum::QuorumWatch;
 use crate::admission::Admission;
 use crate::exchanges::Exchanges;

@@ -1,12 +1,18 @@
 //! Process metrics, read from the kernel.
 //!
-//! `mod.rs` reads them at each scrape. A value that the kernel does not provide is missing there. Nothing
-//! else can fail.
+//! They are read at each scrape, and for `INFO`. A value that the kernel does not provide is missing there. Nothing else can fail.
+
+use std::time::Duration;
 
 use rustix::time::{ClockId, clock_gettime};
 
 /// Clock ticks per second of the times in /proc. The kernel's interface fixes it, whatever its own tick rate is.
 const USER_HZ: f64 = 100.0;
+
+/// Numbers of fields in `/proc/self/stat`, as in proc(5).
+const USER_TIME_FIELD: usize = 14;
+const SYSTEM_TIME_FIELD: usize = 15;
+const START_TIME_FIELD: usize = 22;
 
 /// Resource usage of this process. Values that the kernel does not provide are `None`.
 pub(super) struct Process {
@@ -40,18 +46,39 @@ impl Process {
     }
 }
 
+/// Returns the values that `INFO` reports. Clients send it when they connect, so this must not list the open files.
+pub(crate) fn process_usage() -> Option<redis::ProcessUsage> {
+    let file = |path| std::fs::read_to_string(path).ok();
+    let (status, stat) = (file("/proc/self/status")?, file("/proc/self/stat")?);
+    let bytes = |text: &str, name| Some(word(text, name, 0)? as u64 * 1024);
+    let time = |field| Duration::try_from_secs_f64(stat_seconds(&stat, field)?).ok();
+
+    Some(redis::ProcessUsage {
+        id: std::process::id(),
+        resident_bytes: bytes(&status, "VmRSS:")?,
+        resident_bytes_max: bytes(&status, "VmHWM:")?,
+        machine_memory_bytes: bytes(&file("/proc/meminfo")?, "MemTotal:")?,
+        user_cpu: time(USER_TIME_FIELD)?,
+        system_cpu: time(SYSTEM_TIME_FIELD)?,
+    })
+}
+
 /// Returns the number at position `place` after `name`, on the line that begins with `name`.
 pub(super) fn word(text: &str, name: &str, place: usize) -> Option<f64> {
     let rest = text.lines().find_map(|line| line.strip_prefix(name))?;
     rest.split_whitespace().nth(place)?.parse().ok()
 }
 
-/// Returns the start time: boot time plus field 22 of `/proc/self/stat`. The second field is the program's name in parentheses,
-/// which may contain any character.
+/// Returns the start time, which the kernel counts from its boot.
 fn start_time(process: &str, system: &str) -> Option<f64> {
-    let (_, after_name) = process.rsplit_once(')')?;
-    let ticks: f64 = after_name.split_whitespace().nth(22 - 3)?.parse().ok()?;
-    Some(word(system, "btime", 0)? + ticks / USER_HZ)
+    Some(word(system, "btime", 0)? + stat_seconds(process, START_TIME_FIELD)?)
+}
+
+/// Returns a time in `/proc/self/stat`. The second field is the program's name in parentheses, which may contain any character.
+fn stat_seconds(stat: &str, field: usize) -> Option<f64> {
+    let (_, after_name) = stat.rsplit_once(')')?;
+    let ticks: f64 = after_name.split_whitespace().nth(field - 3)?.parse().ok()?;
+    Some(ticks / USER_HZ)
 }
 
 #[cfg(test)]
@@ -63,6 +90,11 @@ mod tests {
         let process = "4711 (a) b) S 1 4711 4711 0 -1 4194560 1 0 0 0 5 6 0 0 20 0 9 0 12345 1000 10";
         assert_eq!(start_time(process, "cpu 1 2\nbtime 1700000000\n"), Some(1_700_000_123.45));
         assert_eq!(start_time("", ""), None);
+        assert_eq!(
+            [USER_TIME_FIELD, SYSTEM_TIME_FIELD].map(|field| stat_seconds(process, field)),
+            [Some(0.05), Some(0.06)]
+        );
+        assert!(process_usage().is_some_and(|usage| usage.resident_bytes <= usage.resident_bytes_max));
         let limits =
             "Limit  Soft Limit  Hard Limit  Units\nMax open files            1024     4096     files\n";
         assert_eq!(word(limits, "Max open files", 0), Some(1024.0));

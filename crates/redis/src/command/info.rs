@@ -3,37 +3,49 @@
 //! It serves clients of both listeners. It replies even without a quorum, but then without the facts that need one. `loading:1`
 //! means that there is no quorum, like a Redis that still reads its file. Clients that check this before their first request then
 //! wait.
+//!
+//! Every value is true. A field of Redis without a meaning here, such as `mem_fragmentation_ratio`, is left out.
 
-use std::collections::BTreeMap;
 use std::fmt::Write as _;
-
-use domain::KeyCounts;
+use std::sync::Arc;
+use std::time::Duration;
 
 use super::Call;
 use super::connection::VERSION;
 use crate::group::GroupStatus;
-use crate::metrics::Count;
+use crate::metrics::{CommandStats, Count, Metrics};
 use crate::options::Purpose;
 use crate::plan::{Plan, View};
 use crate::pubsub::Family;
 use crate::sentinel::Monitored;
+use crate::server::ProcessUsage;
 use crate::{Error, Reply};
 
-const SECTIONS: [&str; 9] =
-    ["server", "clients", "memory", "persistence", "stats", "replication", "errorstats", "keyspace", "raft"];
-const SENTINEL_SECTIONS: [&str; 4] = ["server", "clients", "stats", "sentinel"];
+const SECTIONS: [&str; 13] = [
+    "server",
+    "clients",
+    "memory",
+    "persistence",
+    "stats",
+    "replication",
+    "cpu",
+    "modules",
+    "commandstats",
+    "errorstats",
+    "cluster",
+    "keyspace",
+    "raft",
+];
+const SENTINEL_SECTIONS: [&str; 5] = ["server", "clients", "stats", "cpu", "sentinel"];
 
 pub(crate) fn info(call: &mut Call<'_>) -> Result<Plan, Error> {
     let mut wanted = Vec::new();
     while let Ok(section) = call.arguments.take() {
         wanted.push(String::from_utf8_lossy(&section).to_ascii_lowercase());
     }
-    let all =
-        wanted.is_empty() || wanted.iter().any(|w| matches!(w.as_str(), "all" | "default" | "everything"));
     let is_sentinel = call.node.options.purpose != Purpose::Keys;
-    let there_are: &[&str] = if is_sentinel { &SENTINEL_SECTIONS } else { &SECTIONS };
-    let sections: Vec<&str> =
-        there_are.iter().copied().filter(|section| all || wanted.iter().any(|w| w == section)).collect();
+    let sections = select(if is_sentinel { &SENTINEL_SECTIONS } else { &SECTIONS }, &wanted);
+
     let known = Known::new(call);
     if is_sentinel {
         // A Sentinel replies with plain text in both protocol versions.
@@ -43,6 +55,22 @@ pub(crate) fn info(call: &mut Call<'_>) -> Result<Plan, Error> {
         return Ok(Plan::Local(known.tell(&sections, None)));
     }
     Ok(Plan::Read(Box::new(move |view| known.tell(&sections, view.ok()))))
+}
+
+/// Returns the sections that a request names, in their usual order.
+fn select(sections: &[&'static str], wanted: &[String]) -> Vec<&'static str> {
+    let is_named = |word: &str| wanted.iter().any(|named| named == word);
+    let is_all = is_named("all") || is_named("everything");
+    let is_default = wanted.is_empty() || is_named("default");
+
+    let mut selected = sections.to_vec();
+    selected.retain(|section| is_all || is_named(section) || (is_default && *section != "commandstats"));
+
+    // `server` has had the only field of `cluster` since 0.1.0, and exporters fail on a field that comes twice.
+    if selected.contains(&"server") {
+        selected.retain(|section| *section != "cluster");
+    }
+    selected
 }
 
 /// Facts that this node knows without a quorum round.
@@ -55,15 +83,11 @@ struct Known {
     run_id: String,
     uptime_s: i64,
     now_ms: i64,
+    process: Option<ProcessUsage>,
     clients: usize,
     clients_max: usize,
-    accepted: u64,
-    rejected: u64,
-    commands: u64,
-    errors: BTreeMap<String, u64>,
-    errors_told: u64,
-    bytes_read: u64,
-    bytes_written: u64,
+    metrics: Arc<Metrics>,
+    replies_per_second: u64,
     /// Whether the client may see all keys, and so their number.
     has_all_keys: bool,
     /// Distinct channels, patterns and shard channels of this node's subscribers.
@@ -82,15 +106,11 @@ impl Known {
             run_id: node.options.run_id.clone(),
             uptime_s: now_ms.saturating_sub(node.started_ms).max(0) / 1000,
             now_ms,
+            process: (node.process)(),
             clients: node.clients.len(),
             clients_max: node.options.connections_max,
-            accepted: node.metrics.connections_accepted.get(),
-            rejected: node.metrics.connections_rejected.get(),
-            commands: node.metrics.commands_total(),
-            errors: node.metrics.errors(),
-            errors_told: node.metrics.errors_told.get(),
-            bytes_read: node.metrics.bytes_read.get(),
-            bytes_written: node.metrics.bytes_written.get(),
+            metrics: node.metrics.clone(),
+            replies_per_second: node.metrics.replies_per_second((node.monotonic)()),
             has_all_keys: call.session.sight(node).has_all_leases(),
             subscribed: Family::ALL.map(|family| node.hub.lock().subscribed_to(family).count()),
         }
@@ -106,6 +126,7 @@ impl Known {
     }
 
     fn section(&self, section: &str, view: Option<&View<'_>>) -> Option<String> {
+        let keys = view.filter(|_| self.has_all_keys);
         Some(match section {
             "server" => self.server(),
             "clients" => lines(
@@ -114,12 +135,13 @@ impl Known {
                     ("connected_clients", self.clients.to_string()),
                     ("cluster_connections", "0".into()),
                     ("maxclients", self.clients_max.to_string()),
-                    ("blocked_clients", "0".into()),
+                    ("blocked_clients", self.metrics.clients_blocked.get().to_string()),
+                    ("tracking_clients", "0".into()),
                 ],
             ),
-            "memory" => memory(view.filter(|_| self.has_all_keys)),
+            "memory" => memory(keys, self.process),
             "persistence" => persistence(view),
-            "stats" => self.stats(),
+            "stats" => self.stats(keys),
             "replication" => lines(
                 "Replication",
                 &[
@@ -130,8 +152,12 @@ impl Known {
                     ("master_repl_offset", "0".into()),
                 ],
             ),
+            "cpu" => cpu(self.process?),
+            "modules" => lines("Modules", &[]),
+            "commandstats" => self.commands(),
             "errorstats" => self.errors(),
-            "keyspace" => keyspace(view.filter(|_| self.has_all_keys)),
+            "cluster" => lines("Cluster", &[("cluster_enabled", "0".into())]),
+            "keyspace" => keyspace(keys),
             "raft" => self.raft(view),
             "sentinel" => sentinel(self.monitored.as_ref()),
             _ => return None,
@@ -139,49 +165,64 @@ impl Known {
     }
 
     fn server(&self) -> String {
-        lines(
-            "Server",
-            &[
-                ("redis_version", VERSION.into()),
-                ("redis_git_sha1", "00000000".into()),
-                ("redis_git_dirty", "0".into()),
-                ("redis_mode", self.mode.into()),
-                ("server_name", "tenure".into()),
-                ("tenure_version", env!("CARGO_PKG_VERSION").into()),
-                ("os", std::env::consts::OS.into()),
-                ("arch_bits", usize::BITS.to_string()),
-                ("run_id", self.run_id.clone()),
-                ("tcp_port", self.port.to_string()),
-                ("server_time_usec", self.now_ms.saturating_mul(1000).to_string()),
-                ("uptime_in_seconds", self.uptime_s.to_string()),
-                ("uptime_in_days", (self.uptime_s / 86_400).to_string()),
-                ("cluster_enabled", "0".into()),
-            ],
-        )
+        let mut fields = vec![
+            ("redis_version", VERSION.into()),
+            ("redis_git_sha1", "00000000".into()),
+            ("redis_git_dirty", "0".into()),
+            ("redis_mode", self.mode.into()),
+            ("server_name", "tenure".into()),
+            ("tenure_version", env!("CARGO_PKG_VERSION").into()),
+            ("os", std::env::consts::OS.into()),
+            ("arch_bits", usize::BITS.to_string()),
+            ("run_id", self.run_id.clone()),
+            ("tcp_port", self.port.to_string()),
+            ("server_time_usec", self.now_ms.saturating_mul(1000).to_string()),
+            ("uptime_in_seconds", self.uptime_s.to_string()),
+            ("uptime_in_days", (self.uptime_s / 86_400).to_string()),
+            ("cluster_enabled", "0".into()),
+        ];
+        fields.extend(self.process.map(|process| ("process_id", process.id.to_string())));
+        lines("Server", &fields)
     }
 
-    fn stats(&self) -> String {
+    fn stats(&self, keys: Option<&View<'_>>) -> String {
+        let metrics = &self.metrics;
         let [channels, patterns, shard_channels] = self.subscribed;
-        lines(
-            "Stats",
-            &[
-                ("total_connections_received", self.accepted.to_string()),
-                ("total_commands_processed", self.commands.to_string()),
-                ("total_net_input_bytes", self.bytes_read.to_string()),
-                ("total_net_output_bytes", self.bytes_written.to_string()),
-                ("rejected_connections", self.rejected.to_string()),
-                ("evicted_keys", "0".into()),
-                ("pubsub_channels", channels.to_string()),
-                ("pubsub_patterns", patterns.to_string()),
-                ("pubsubshard_channels", shard_channels.to_string()),
-                ("total_error_replies", self.errors_told.to_string()),
-            ],
-        )
+        let mut fields = vec![
+            ("total_connections_received", metrics.connections_accepted.get().to_string()),
+            ("total_commands_processed", metrics.commands_total().to_string()),
+            ("instantaneous_ops_per_sec", self.replies_per_second.to_string()),
+            ("total_net_input_bytes", metrics.bytes_read.get().to_string()),
+            ("total_net_output_bytes", metrics.bytes_written.get().to_string()),
+            ("rejected_connections", metrics.connections_rejected.get().to_string()),
+            ("evicted_keys", "0".into()),
+            ("keyspace_hits", metrics.keyspace_hits.get().to_string()),
+            ("keyspace_misses", metrics.keyspace_misses.get().to_string()),
+            ("pubsub_channels", channels.to_string()),
+            ("pubsub_patterns", patterns.to_string()),
+            ("pubsubshard_channels", shard_channels.to_string()),
+            ("total_error_replies", metrics.errors_told.get().to_string()),
+        ];
+        fields.extend(keys.map(|view| ("expired_keys", view.state.keys_ended().to_string())));
+        lines("Stats", &fields)
+    }
+
+    fn commands(&self) -> String {
+        let mut text = lines("Commandstats", &[]);
+        for CommandStats { command, calls, rejected, failed, micros } in self.metrics.command_stats() {
+            let per_call = micros as f64 / calls.max(1) as f64;
+            let _ = write!(
+                text,
+                "cmdstat_{command}:calls={calls},usec={micros},usec_per_call={per_call:.2},\
+                 rejected_calls={rejected},failed_calls={failed}\r\n"
+            );
+        }
+        text
     }
 
     fn errors(&self) -> String {
         let mut text = lines("Errorstats", &[]);
-        for (code, count) in &self.errors {
+        for (code, count) in self.metrics.errors() {
             let _ = write!(text, "errorstat_{code}:count={count}\r\n");
         }
         text
@@ -206,16 +247,42 @@ impl Known {
     }
 }
 
-fn memory(view: Option<&View<'_>>) -> String {
-    let used: usize = view.map_or(0, |view| view.state.counts().values().map(|counts| counts.bytes).sum());
-    lines(
+/// `used_memory` is the size of the keys. The resident size and its peak are those of the whole process.
+fn memory(keys: Option<&View<'_>>, process: Option<ProcessUsage>) -> String {
+    let used: usize = keys.map_or(0, |view| view.state.counts().values().map(|counts| counts.bytes).sum());
+    let mut sizes = vec![("used_memory", used as u64), ("maxmemory", 0)];
+    if let Some(process) = process {
+        sizes.push(("used_memory_rss", process.resident_bytes));
+        sizes.push(("used_memory_peak", process.resident_bytes_max));
+        sizes.push(("total_system_memory", process.machine_memory_bytes));
+    }
+
+    let mut text = lines(
         "Memory",
-        &[
-            ("used_memory", used.to_string()),
-            ("used_memory_dataset", used.to_string()),
-            ("maxmemory", "0".into()),
-            ("maxmemory_policy", "noeviction".into()),
-        ],
+        &[("used_memory_dataset", used.to_string()), ("maxmemory_policy", "noeviction".into())],
+    );
+    for (name, bytes) in sizes {
+        let _ = write!(text, "{name}:{bytes}\r\n{name}_human:{}\r\n", human(bytes));
+    }
+    text
+}
+
+/// Returns a size as Redis writes it for people: `512B`, `1.50K`.
+fn human(bytes: u64) -> String {
+    for (unit, shift) in [('T', 40), ('G', 30), ('M', 20), ('K', 10)] {
+        let unit_bytes = 1_u64 << shift;
+        if bytes >= unit_bytes {
+            return format!("{:.2}{unit}", bytes as f64 / unit_bytes as f64);
+        }
+    }
+    format!("{bytes}B")
+}
+
+fn cpu(process: ProcessUsage) -> String {
+    let seconds = |time: Duration| format!("{:.6}", time.as_secs_f64());
+    lines(
+        "CPU",
+        &[("used_cpu_sys", seconds(process.system_cpu)), ("used_cpu_user", seconds(process.user_cpu))],
     )
 }
 
@@ -227,6 +294,8 @@ fn persistence(view: Option<&View<'_>>) -> String {
             ("aof_enabled", "1".into()),
             ("aof_last_write_status", "ok".into()),
             ("rdb_last_bgsave_status", "ok".into()),
+            ("rdb_bgsave_in_progress", "0".into()),
+            ("aof_rewrite_in_progress", "0".into()),
         ],
     );
     if view.is_none() {
@@ -238,9 +307,10 @@ fn persistence(view: Option<&View<'_>>) -> String {
 
 fn keyspace(view: Option<&View<'_>>) -> String {
     let mut text = lines("Keyspace", &[]);
-    let counts = view.iter().flat_map(|view| view.state.counts()).filter(|(_, counts)| counts.keys > 0);
-    for (database, KeyCounts { keys, ending, .. }) in counts {
-        let _ = write!(text, "db{database}:keys={keys},expires={ending},avg_ttl=0\r\n");
+    let Some(view) = view else { return text };
+    for (database, counts) in view.state.counts().iter().filter(|(_, counts)| counts.keys > 0) {
+        let (keys, expires, average_ms) = (counts.keys, counts.ending, counts.average_ttl_ms(view.clock));
+        let _ = write!(text, "db{database}:keys={keys},expires={expires},avg_ttl={average_ms}\r\n");
     }
     text
 }
@@ -266,4 +336,76 @@ fn lines(title: &str, fields: &[(&str, String)]) -> String {
         let _ = write!(text, "{name}:{value}\r\n");
     }
     text
+}
+
+#[cfg(test)]
+mod tests {
+    use std::collections::BTreeMap;
+
+    use super::*;
+    use crate::options::Options;
+    use crate::testing::Bench;
+
+    /// Returns the fields of a reply, none of which may come twice.
+    fn fields(bench: &mut Bench, request: &str) -> BTreeMap<String, String> {
+        let mut fields = BTreeMap::new();
+        for (name, value) in bench.say(request).split(r"\r\n").filter_map(|line| line.split_once(':')) {
+            assert!(fields.insert(name.to_owned(), value.to_owned()).is_none(), "{name} comes twice");
+        }
+        fields
+    }
+
+    #[test]
+    fn keys_are_reported() {
+        let mut bench = Bench::new(Options::default());
+        for request in
+            ["SET a 1 PX 100", "SET b 1 PX 1100", "SET c 1 PX 3100", "SET d 1", "MGET a b x", "WATCH a"]
+        {
+            bench.say(request);
+        }
+        bench.model.advance(100);
+
+        let info = fields(&mut bench, "INFO");
+        assert_eq!(info["db0"], "keys=3,expires=2,avg_ttl=2000");
+        assert_eq!(
+            [&info["keyspace_hits"], &info["keyspace_misses"], &info["expired_keys"]],
+            ["2", "1", "1"]
+        );
+        assert_eq!(info["used_memory_human"], "6B");
+    }
+
+    #[test]
+    fn process_is_reported() {
+        let info = fields(&mut Bench::new(Options::default()), "INFO");
+        assert_eq!(
+            [&info["process_id"], &info["used_cpu_user"], &info["used_cpu_sys"]],
+            ["4711", "1.500000", "0.250000"]
+        );
+        assert_eq!([&info["used_memory_rss"], &info["used_memory_peak_human"]], ["1536", "3.00M"]);
+        assert_eq!([1023, 1024, 1 << 40].map(human), ["1023B", "1.00K", "1.00T"]);
+    }
+
+    #[test]
+    fn commandstats_come_on_request() {
+        let mut bench = Bench::new(Options::default());
+        for request in ["SET a x", "INCR a", "INCR b"] {
+            bench.say(request);
+        }
+        bench.model.fail(Some(crate::Failure::NoQuorum));
+        bench.say("INCR b");
+        bench.model.fail(None);
+
+        assert!(!fields(&mut bench, "INFO").contains_key("cmdstat_incr"));
+        let all = fields(&mut bench, "INFO all");
+        assert_eq!(all["cmdstat_incr"], "calls=2,usec=0,usec_per_call=0.00,rejected_calls=1,failed_calls=1");
+        assert!(!all.contains_key("cmdstat_get"));
+    }
+
+    #[test]
+    fn cluster_is_reported_once() {
+        let mut bench = Bench::new(Options::default());
+        for request in ["INFO", "INFO server", "INFO cluster", "INFO cluster server"] {
+            assert_eq!(fields(&mut bench, request)["cluster_enabled"], "0");
+        }
+    }
 }

@@ -53,6 +53,7 @@ impl Host {
             clock: Arc::new(|| Duration::ZERO),
             monotonic: Arc::new(|| Duration::ZERO),
             sleep: Arc::new(|time| Box::pin(tokio::time::sleep(time))),
+            process: Arc::new(|| None),
         };
         let connections_max = options.connections_max;
         let server = Server::new(model.clone(), environment, options);

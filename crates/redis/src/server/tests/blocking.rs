@@ -93,6 +93,14 @@ async fn each_element_is_moved_once() {
         ask(client, "PING\r\nBLMOVE q taken LEFT RIGHT 0\r\n", "+PONG\r\n").await;
     }
 
+    let blocked = || host.server.metrics().clients_blocked.get();
+    let all_blocked = async {
+        while blocked() < 3 {
+            tokio::task::yield_now().await;
+        }
+    };
+    timeout(WAIT_TIMEOUT, all_blocked).await.expect("all wait");
+
     let mut other = host.connect();
     for _ in &waiting {
         other.write_all(b"RPUSH q x\r\n").await.unwrap();
@@ -101,6 +109,7 @@ async fn each_element_is_moved_once() {
         expect(client, "$1\r\nx\r\n").await;
     }
     ask(&mut host.connect(), "LLEN q\r\nLLEN taken\r\n", ":0\r\n:3\r\n").await;
+    assert_eq!(blocked(), 0);
 }
 
 #[tokio::test]
