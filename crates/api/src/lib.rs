@@ -13,6 +13,7 @@ pub mod cluster;
 pub mod config;
 mod connection;
 mod faults;
+mod keys;
 pub mod lease;
 pub mod limits;
 mod observed;

@@ -118,6 +118,9 @@ codes! {
         /// A listener beyond loopback also serves clients without TLS.
         /// * Next: Set `tls.mode = "required"`.
         TlsOptional => "tls_optional",
+        /// All databases together have 100,000 keys. New ones are refused, except the leases of the desk.
+        /// * Next: Delete keys, and move caches to a Redis server.
+        KeyStoreFull => "key_store_full",
         /// In the last hour a node has refused writes of Redis clients, for a limit or as unknown commands.
         /// * Severity: note
         /// * Next: See docs/redis.md#refused-writes.
@@ -153,6 +156,9 @@ codes! {
         /// A strategy has fewer standbys than its `standbys_min`. At most 20 are listed.
         /// * Next: Start the standby. See docs/lease-exec.md#watch-the-standby.
         StandbysMissing => "standbys_missing",
+        /// A Redis client holds a key with the name of a strategy's lease outside database 0. At most 20 are listed.
+        /// * Next: Connect it to database 0. See docs/redis.md#lease-commands.
+        LeaseInOtherDatabase => "lease_in_other_database",
         /// No node reaches an exchange.
         /// * Next: Check its status and your connection. Trading resumes by itself.
         ExchangeDown => "exchange_down",

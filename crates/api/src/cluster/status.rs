@@ -16,7 +16,7 @@ use crate::account::balance::findings;
 use crate::call::local_header;
 use crate::config::switch::{breaker_state, engaged_switches};
 use crate::limits::QUORUM_WAIT_MAX;
-use crate::{risk, standby};
+use crate::{keys, risk, standby};
 
 impl Cluster {
     /// Waits for the turn of a request that copies the state of trading. With thousands of switches that takes milliseconds, and
@@ -44,8 +44,12 @@ impl Cluster {
                 findings(state.trading()),
                 unclosed_breakers(&state),
                 engaged_switches(switches),
-                [risk::notes(&state, (self.wall_ms)()), standby::notes(&state, self.replica.standbys())]
-                    .concat(),
+                [
+                    risk::notes(&state, (self.wall_ms)()),
+                    standby::notes(&state, self.replica.standbys()),
+                    keys::notes(&state),
+                ]
+                .concat(),
                 risk::upgrade_effects(&state, (self.wall_ms)()),
             )
         };

@@ -19,6 +19,7 @@ impl Orders {
         faults.into_result(Reason::InvalidOrder)?;
         let intent = submit.expect("the request has no errors").intent;
         self.check_support(&request.order).await?;
+        let (lease, token) = (intent.lease.clone(), intent.token);
 
         let check = |View { state, present, wall_zero }: View<'_>| {
             let sender = sender_of(state, &intent.account);
@@ -26,7 +27,8 @@ impl Orders {
         };
         let (header, reasons) = self.read(check).await?;
         if !reasons.is_empty() {
-            return Err(from_reasons(&reasons, None, false));
+            let refused = from_reasons(&reasons, None, false);
+            return Err(self.with_database(refused, &reasons, &lease, token).await);
         }
         Ok(v1::CheckOrderResponse { header: Some(header) })
     }

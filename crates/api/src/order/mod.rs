@@ -381,14 +381,17 @@ impl OrderService for Orders {
         faults.into_result(Reason::Invalid)?;
         let (name, (lease, token)) = name.zip(authority).expect("the request has no errors");
         let Found { row, sender } = self.find_or_refuse(&name).await?;
-        let by = Authority::Lease { lease, token };
+        let by = Authority::Lease { lease: lease.clone(), token };
         let cancel = Cancel { order: row.id, sender, by, wall_ms: None };
         let outcome = propose(&self.replica, &request_id, action(OrderAction::Cancel(cancel))).await?;
         let Answer::Order(answer) = &outcome.answer else { return Err(reused_request_id()) };
         let (id, signing) = match &**answer {
             OrderAnswer::Canceling { order, signing, .. } => (*order, Some(signing)),
             OrderAnswer::Withdrawn { order } => (*order, None),
-            OrderAnswer::Refused { reasons } => return Err(from_reasons(reasons, None, outcome.repeated)),
+            OrderAnswer::Refused { reasons } => {
+                let refused = from_reasons(reasons, None, outcome.repeated);
+                return Err(self.with_database(refused, reasons, &lease, token).await);
+            }
             _ => return Err(reused_request_id()),
         };
         let key = row.strategy_key();

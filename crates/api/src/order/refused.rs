@@ -4,13 +4,15 @@
 
 use std::time::Duration;
 
-use domain::Outcome;
 use domain::orders::id::OrderId;
 use domain::orders::intent::Intent;
 use domain::orders::reason::{Fault, Field, Limit, Mode, Reason};
 use domain::trading::{BlockCause, Total};
+use domain::{LeaseName, Outcome, Token};
 use tonic::Status;
 
+use crate::call::has_applied;
+use crate::keys::wrong_database_hint;
 use crate::order::Orders;
 use crate::order::view::View;
 use crate::refusal::{from_reasons, with_hints, with_retry_time};
@@ -31,6 +33,7 @@ impl Orders {
         denied: Option<OrderId>,
     ) -> Status {
         let refused = from_reasons(reasons, denied, outcome.repeated);
+        let refused = self.with_database(refused, reasons, &intent.lease, intent.token).await;
         if reasons.contains(&Reason::BreakerOpen) {
             return self.with_breaker_pause(refused, outcome, intent).await;
         }
@@ -48,6 +51,26 @@ impl Orders {
         };
         let hints = self.show(outcome, explain).await.unwrap_or_default();
         with_hints(&refused, &hints)
+    }
+
+    /// Adds the database to a refusal for the lease, if the token is that of a lease outside database 0.
+    pub(super) async fn with_database(
+        &self,
+        refused: Status,
+        reasons: &[Reason],
+        lease: &LeaseName,
+        token: Token,
+    ) -> Status {
+        if !reasons.iter().any(|reason| matches!(reason, Reason::LeaseFree | Reason::Fenced { .. })) {
+            return refused;
+        }
+
+        // A follower may not have applied the grant yet. A fenced bot's token is old, so it does not wait here.
+        has_applied(&self.replica, token.serial()).await;
+        match wrong_database_hint(&self.replica.local(), lease, token) {
+            Some(hint) => with_hints(&refused, &[hint]),
+            None => refused,
+        }
     }
 
     /// Adds the time until an open circuit breaker may let orders through.

@@ -7,6 +7,7 @@ mod audits;
 mod config;
 mod fixture;
 mod history;
+mod keys;
 mod many_fills;
 mod order_options;
 mod orders;
