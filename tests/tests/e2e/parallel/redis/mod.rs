@@ -8,6 +8,7 @@ mod election;
 mod large_answers;
 pub(crate) mod libraries;
 mod messages;
+mod refused_writes;
 mod scripts;
 mod sentinel;
 mod three_masters;
