@@ -5,6 +5,8 @@
 
 import hashlib, hmac, http.client, json, os, random, sys, time, urllib.parse
 import redis
+from redis.backoff import NoBackoff
+from redis.retry import Retry
 
 BASE_PORT = int(sys.argv[1])
 NODES = [BASE_PORT + 180, BASE_PORT + 280, BASE_PORT + 380]  # HTTP; any node answers any request
@@ -30,7 +32,9 @@ def stop(why):
     sys.exit(f"{NAME} stops: {why}")
 
 
-leader = redis.Sentinel(SENTINELS, socket_timeout=1).master_for("mymaster")
+# No retries inside redis-py: it would stay at a silent node until the lease is lost.
+ONCE = {"socket_timeout": 1, "socket_connect_timeout": 1, "retry": Retry(NoBackoff(), 0)}
+leader = redis.Sentinel(SENTINELS, sentinel_kwargs=ONCE, **ONCE).master_for("mymaster")
 
 
 def lease(command, *arguments):
@@ -81,12 +85,13 @@ def request(port, method, path, body=None, headers={}, timeout=1):
 
 
 def ask_tenure(action, body):
-    """Asks one node after the other until one decides."""
-    for port in NODES:
+    """Asks one node after the other until one decides. The next request begins at that node."""
+    for _ in range(len(NODES)):
         path, headers = f"/api/v1/orders/{action}", {"content-type": "application/json"}
-        status, answer = request(port, "POST", path, json.dumps(body), headers)
+        status, answer = request(NODES[0], "POST", path, json.dumps(body), headers)
         if status < 500:
             break
+        NODES.append(NODES.pop(0))
     return status, answer
 
 
