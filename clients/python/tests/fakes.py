@@ -72,6 +72,7 @@ class Sent:
         self.items.append(copy.copy(item))
         self.arrived.set()
 
+    @property
     def result(self):
         return self.items[0]
 

@@ -2,6 +2,7 @@
 
 import concurrent.futures
 import inspect
+import math
 import pickle
 import tempfile
 
@@ -11,6 +12,7 @@ from google.rpc import error_details_pb2, status_pb2
 from grpc_status import rpc_status
 
 import tenure
+from tenure._plan import Wait, run
 from tenure.v1 import config_pb2, config_pb2_grpc
 
 
@@ -83,11 +85,13 @@ def test_status_has_its_meaning(node, code, details, error):
         apply([node.endpoint])
 
 
-def test_unreachable_node_executes_nothing(node):
+@pytest.mark.parametrize("connections", ["calls", "leases"])
+def test_unreachable_node_executes_nothing(node, connections):
     with tenure.Client([f"{node.endpoint}-missing"]) as client:
-        nodes = client._session.calls
+        nodes = getattr(client._session, connections)
         reply = nodes.send(0, "ConfigService.Apply", config_pb2.ApplyRequest(), 60)
-        assert isinstance(reply.result(), tenure.NotExecuted)
+        run(wait for wait in [Wait(math.inf, [reply.arrived])])
+        assert isinstance(reply.result, tenure.NotExecuted)
 
 
 def test_variables_name_node_and_token(node, monkeypatch, tmp_path):

@@ -18,7 +18,9 @@ T = TypeVar("T")
 class Order(BaseOrder):
     """An order at one moment; `wait` returns a later one. Amounts are `Decimal`, and `status` is a text such as "FILLED".
 
-    The comments of `Order` in order.proto explain the attributes. `message` has all fields of that message.
+    Attributes:
+        existing: The key was in use before the call that returned the order, and that call has authorised nothing.
+        message: All fields, as in order.proto. Its comments explain the properties too.
     """
 
     def wait(self, timeout: float | None = None) -> "Order":

@@ -42,7 +42,7 @@ class BaseClient(Generic[OrderT]):
         nodes = functools.partial(Nodes, self.endpoints, _settings.credentials(tls), _settings.metadata(token))
 
         # A keepalive would end a write at a slow node early, and leave its outcome unknown.
-        self._session = Session(calls=nodes(keepalive=False), leases=nodes(keepalive=True), watches=nodes(keepalive=True), timeout=timeout)
+        self._session = Session(calls=nodes(courier=True), leases=nodes(keepalive=True), watches=nodes(keepalive=True), timeout=timeout)
         self._held: set[BaseLease] = set()
 
     def __repr__(self) -> str:

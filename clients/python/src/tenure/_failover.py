@@ -183,4 +183,4 @@ def _arrived(replies: dict[int, Reply]) -> Iterator[tuple[int, Message | Error]]
     for node, reply in list(replies.items()):
         if reply.arrived.is_set:
             del replies[node]
-            yield node, reply.result()
+            yield node, reply.result

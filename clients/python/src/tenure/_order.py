@@ -2,7 +2,7 @@
 
 import os
 import time
-from typing import TypedDict, TypeVar
+from typing import Any, TypedDict, TypeVar
 
 from tenure import _clock
 from tenure._errors import NotExecuted
@@ -26,6 +26,9 @@ from tenure._watch import OrderCursor
 from tenure.v1 import order_pb2
 
 OrderT = TypeVar("OrderT", bound="BaseOrder")
+
+_AMOUNTS = {"quantity", "price", "stop_price", "quote_quantity"}
+_ENUMS = {"type": ORDER_TYPES, "time_in_force": TIMES_IN_FORCE, "self_trade_prevention": SELF_TRADE_PREVENTIONS}
 
 
 class Terms(TypedDict, total=False):
@@ -51,28 +54,20 @@ def order_key() -> str:
 
 def new_order(side: Side, symbol: str, quantity: Amount | None, terms: Terms) -> order_pb2.NewOrder:
     """Returns an order without its strategy and its lease."""
-    if unknown := terms.keys() - Terms.__optional_keys__:
-        raise TypeError(f"an order has no term {', '.join(sorted(unknown))}")
-    if quantity is None and terms.get("quote_quantity") is None:
-        raise TypeError("an order needs a quantity or a quote_quantity")
+    fields: dict[str, Any] = {} if quantity is None else {"quantity": amount_text("quantity", quantity)}
+    for name, value in terms.items():
+        if name not in Terms.__optional_keys__:
+            raise TypeError(f"an order has no term {name}")
+        if value is not None:
+            fields[name] = _field_value(name, value)
 
-    key = terms.get("key")
-    return order_pb2.NewOrder(
-        key=order_key() if key is None else key,
-        symbol=symbol,
-        side=SIDES.number(side),
-        type=ORDER_TYPES.number(terms.get("type") or _implied_type(terms)),
-        time_in_force=TIMES_IN_FORCE.number(terms.get("time_in_force")),
-        quantity=amount_text("quantity", quantity) or "",
-        price=amount_text("price", terms.get("price")),
-        stop_price=amount_text("stop_price", terms.get("stop_price")),
-        reduce_only=terms.get("reduce_only", False),
-        quote_quantity=amount_text("quote_quantity", terms.get("quote_quantity")),
-        trailing_delta_bps=terms.get("trailing_delta_bps"),
-        self_trade_prevention=SELF_TRADE_PREVENTIONS.number(terms.get("self_trade_prevention")),
-        venue_strategy_id=terms.get("venue_strategy_id"),
-        venue_strategy_type=terms.get("venue_strategy_type"),
-    )
+    if "quantity" not in fields and "quote_quantity" not in fields:
+        raise TypeError("an order needs a quantity or a quote_quantity")
+    if "key" not in fields:
+        fields["key"] = order_key()
+    if "type" not in fields:
+        fields["type"] = ORDER_TYPES.number(_implied_type(fields))
+    return order_pb2.NewOrder(side=SIDES.number(side), symbol=symbol, **fields)
 
 
 def newer_fields(order: order_pb2.NewOrder) -> list[str]:
@@ -95,11 +90,16 @@ def list_orders(session: Session, request: order_pb2.ListOrdersRequest, limit: i
     return orders
 
 
-def _implied_type(terms: Terms) -> OrderType:
-    has_price = terms.get("price") is not None
-    if terms.get("stop_price") is not None or terms.get("trailing_delta_bps") is not None:
-        return "STOP_LOSS_LIMIT" if has_price else "STOP_LOSS"
-    return "LIMIT" if has_price else "MARKET"
+def _field_value(name: str, value: Any) -> Any:
+    if name in _AMOUNTS:
+        return amount_text(name, value)
+    return _ENUMS[name].number(value) if name in _ENUMS else value
+
+
+def _implied_type(fields: dict[str, Any]) -> OrderType:
+    if "stop_price" in fields or "trailing_delta_bps" in fields:
+        return "STOP_LOSS_LIMIT" if "price" in fields else "STOP_LOSS"
+    return "LIMIT" if "price" in fields else "MARKET"
 
 
 class BaseOrder(OrderValue):

@@ -10,7 +10,7 @@ import functools
 import inspect
 import queue
 import typing
-from collections.abc import Callable, Coroutine, Generator, Iterator, Sequence
+from collections.abc import Callable, Coroutine, Generator, Sequence
 from typing import Any, NamedTuple, ParamSpec, TypeAlias, TypeVar
 
 from tenure import _clock
@@ -41,6 +41,14 @@ class Wait(NamedTuple):
     until: float
     signals: Sequence[Signal] = ()
 
+    def subscribe(self, wake: Callable[[], object]) -> None:
+        for signal in self.signals:
+            signal.wakers.add(wake)
+
+    def unsubscribe(self, wake: Callable[[], object]) -> None:
+        for signal in self.signals:
+            signal.wakers.discard(wake)
+
     def next_sleep(self) -> float:
         """Returns how long to sleep before the next check. That is 0 once the wait is over."""
         for signal in self.signals:
@@ -59,10 +67,13 @@ def run(plan: Plan[T]) -> T:
     try:
         while True:
             wait = next(plan)
-            with _subscribed(wait, wake):
+            wait.subscribe(wake)
+            try:
                 while sleep := wait.next_sleep():
                     with contextlib.suppress(queue.Empty):
                         wakeups.get(timeout=sleep)
+            finally:
+                wait.unsubscribe(wake)
     except StopIteration as end:
         return typing.cast(T, end.value)
     finally:
@@ -82,12 +93,15 @@ async def run_async(plan: Plan[T]) -> T:
     try:
         while True:
             wait = next(plan)
-            with _subscribed(wait, wake):
+            wait.subscribe(wake)
+            try:
                 while sleep := wait.next_sleep():
                     timer = loop.call_later(sleep, wakeup.set)
                     await wakeup.wait()
                     timer.cancel()
                     wakeup.clear()
+            finally:
+                wait.unsubscribe(wake)
     except StopIteration as end:
         return typing.cast(T, end.value)
     finally:
@@ -112,17 +126,6 @@ def awaitable(plan: Callable[P, Plan[T]]) -> Callable[P, Coroutine[Any, Any, T]]
 
     _describe(method, plan)
     return method
-
-
-@contextlib.contextmanager
-def _subscribed(wait: Wait, wake: Callable[[], object]) -> Iterator[None]:
-    try:
-        for signal in wait.signals:
-            signal.wakers.add(wake)
-        yield
-    finally:
-        for signal in wait.signals:
-            signal.wakers.discard(wake)
 
 
 def _describe(method: Any, plan: Callable[..., object]) -> None:

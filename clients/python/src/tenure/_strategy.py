@@ -112,11 +112,10 @@ class BaseStrategy(Generic[OrderT]):
         request = order_pb2.CancelRequest(order_id=_id_of(order), lease=self._origin.lease, token=self._origin.token)
         response: order_pb2.CancelResponse = yield from self._call_under_lease("OrderService.Cancel", request)
 
-        canceled = self._order(response.order)
         if response.HasField("timestamp_ms"):
-            canceled.timestamp_ms = response.timestamp_ms
-            canceled.window_ms = response.window_ms
-        return canceled
+            response.order.timestamp_ms = response.timestamp_ms
+            response.order.window_ms = response.window_ms
+        return self._order(response.order)
 
     def _authorize(self, side: Side, symbol: str, quantity: Amount | None = None, *, hold: float = 0, **terms: "Unpack[Terms]") -> Plan[OrderT]:
         """Has an order of a direct account authorised. Arguments and errors are those of `buy`.
@@ -202,10 +201,13 @@ class BaseStrategy(Generic[OrderT]):
 
     def _place(self, method: str, request: Any, order: order_pb2.NewOrder, hold: float) -> Plan[Any]:
         """Completes the `order` inside a request, and returns the response that authorises it. Every error gets its key."""
+        newer_parts = ["OCO list"] if method == "OrderService.SubmitOco" else newer_fields(order)
         order.MergeFrom(self._origin)
         order.hold_ms = round(hold * 1000)
+
         try:
-            yield from self._session.require_order_options(["OCO list"] if method == "OrderService.SubmitOco" else newer_fields(order))
+            if newer_parts:
+                yield from self._session.require_order_options(newer_parts)
             return (yield from self._repeat_while_held(method, request, order))
         except Error as error:
             error.key = order.key

@@ -1,20 +1,21 @@
 """The connections to the nodes. This is the only module with network I/O, and nothing in it blocks its caller or retries.
 
-grpcio does the work in threads of its own, and a `Signal` reports the result. So one transport serves threads and event loops.
+Other threads do the work, and a `Signal` reports the result. So one transport serves threads and event loops.
 """
 
 import collections
+import functools
 import os
 import queue
 import threading
-from collections.abc import Sequence
-from typing import Any
+from collections.abc import Callable, Sequence
+from typing import Any, cast
 
 import grpc
 from google.protobuf.message import Message
 
 from tenure import _limits, _methods
-from tenure._errors import Closed, Error, OutcomeUnknown, classify
+from tenure._errors import Closed, Error, NotExecuted, OutcomeUnknown, classify
 from tenure._plan import Signal
 from tenure._settings import UNIX
 
@@ -41,23 +42,68 @@ _KEEPALIVE_OPTIONS = [
 
 
 class Reply:
-    """The answer of one node to one request."""
+    """The answer of one node to one request. `result` is set before `arrived`."""
 
-    def __init__(self, call: Any, endpoint: str) -> None:
-        self._call = call
+    def __init__(self, endpoint: str) -> None:
         self._endpoint = endpoint
-        self.arrived = arrived = Signal()
-        call.add_done_callback(lambda _: arrived.set())
+        self._future: Any = None
+        self.arrived = Signal()
+        self.result: Message | Error
 
-    def result(self) -> Message | Error:
-        """Returns the response or the error. It must have arrived."""
-        if self._call.code() is not grpc.StatusCode.OK:
-            return classify(self._call, self._endpoint)
-        response: Message = self._call.result()
-        return response
+    def follow(self, future: Any) -> None:
+        """Takes the answer from a future when that is done."""
+        self._future = future
+        future.add_done_callback(self._take)
+
+    def fetch(self, call: Callable[[], Message]) -> None:
+        """Takes the answer from a blocking call. The caller sets `arrived`."""
+        try:
+            self.result = call()
+        except grpc.RpcError as error:
+            self.result = classify(cast(grpc.Call, error), self._endpoint)
+        except ValueError as error:
+            # The channel was closed first.
+            self.result = NotExecuted(str(error))
 
     def cancel(self) -> None:
-        self._call.cancel()
+        """Gives the request up. A blocking call runs until its timeout; the node may execute the request either way."""
+        if (future := self._future) is not None:
+            future.cancel()
+
+    def _take(self, future: Any) -> None:
+        self.result = future.result() if future.code() is grpc.StatusCode.OK else classify(future, self._endpoint)
+        self._future = None
+        self.arrived.set()
+
+
+class Courier:
+    """A resident thread that makes one blocking call at a time, while its caller stays free to ask another node.
+
+    For a future, grpcio starts a thread unless another one is pending. That would cost a lone order more than all of this package.
+    """
+
+    def __init__(self) -> None:
+        self._is_busy = threading.Lock()
+        self._jobs: queue.SimpleQueue[tuple[Reply, Callable[[], Message]] | None] = queue.SimpleQueue()
+        # The thread has no reference to this object, so that it ends with a client that was dropped.
+        threading.Thread(target=self._work, args=[self._jobs, self._is_busy], name="tenure-call", daemon=True).start()
+
+    def accept(self, reply: Reply, call: Callable[[], Message]) -> bool:
+        """Starts the call, or returns False if another one is running."""
+        if not self._is_busy.acquire(blocking=False):
+            return False
+        self._jobs.put((reply, call))
+        return True
+
+    def __del__(self) -> None:
+        self._jobs.put(None)
+
+    @staticmethod
+    def _work(jobs: "queue.SimpleQueue[tuple[Reply, Callable[[], Message]] | None]", is_busy: threading.Lock) -> None:
+        for reply, call in iter(jobs.get, None):
+            reply.fetch(call)
+            is_busy.release()
+            reply.arrived.set()
 
 
 class Stream:
@@ -105,7 +151,13 @@ class Nodes:
     """One connection to each node, opened at its first use. Nodes are named by their index in `endpoints`."""
 
     def __init__(
-        self, endpoints: Sequence[str], credentials: grpc.ChannelCredentials | None, metadata: tuple[tuple[str, str], ...] | None, *, keepalive: bool
+        self,
+        endpoints: Sequence[str],
+        credentials: grpc.ChannelCredentials | None,
+        metadata: tuple[tuple[str, str], ...] | None,
+        *,
+        keepalive: bool = False,
+        courier: bool = False,
     ) -> None:
         self.endpoints = endpoints
         # The node that is asked first: the one that answered last.
@@ -114,10 +166,12 @@ class Nodes:
         self._credentials = credentials
         self._metadata = metadata
         self._options = _OPTIONS + _KEEPALIVE_OPTIONS if keepalive else _OPTIONS
+        self._has_courier = courier
         self._process = os.getpid()
 
         self._lock = threading.RLock()
         self._is_closed = False
+        self._courier: Courier | None = None
         self._channels: dict[int, grpc.Channel] = {}
         self._stubs: dict[tuple[int, str], Any] = {}
 
@@ -128,19 +182,29 @@ class Nodes:
 
     def send(self, node: int, name: str, request: Message, timeout: float) -> Reply:
         self.require_owner()
+        reply = Reply(self.endpoints[node])
+        # The caller may change the request once this returns.
+        body = request.SerializeToString()
+
         with self._lock:
-            return Reply(self._stub(node, name).future(request, timeout=timeout, metadata=self._metadata), self.endpoints[node])
+            stub = self._stub(node, name)
+            if self._has_courier and self._courier is None:
+                self._courier = Courier()
+            if not (self._courier and self._courier.accept(reply, functools.partial(stub, body, timeout, self._metadata))):
+                reply.follow(stub.future(body, timeout, self._metadata))
+        return reply
 
     def watch(self, node: int, name: str, request: Message) -> Stream:
         self.require_owner()
         with self._lock:
-            return Stream(self._stub(node, name)(request, metadata=self._metadata), self.endpoints[node])
+            return Stream(self._stub(node, name)(request.SerializeToString(), metadata=self._metadata), self.endpoints[node])
 
     def close(self) -> None:
         with self._lock:
             self._is_closed = True
             channels = list(self._channels.values())
             self._channels.clear()
+            self._courier = None
         for channel in channels:
             channel.close()
 
@@ -156,7 +220,7 @@ class Nodes:
             method = _methods.method(name)
             channel = self._channel(node)
             make = channel.unary_stream if method.is_streaming else channel.unary_unary
-            self._stubs[node, name] = make(method.path, method.request_type.SerializeToString, method.response_type.FromString)
+            self._stubs[node, name] = make(method.path, response_deserializer=method.response_type.FromString)
         return self._stubs[node, name]
 
     def _channel(self, node: int) -> grpc.Channel:

@@ -4,7 +4,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from datetime import datetime, timezone
 from decimal import Decimal, InvalidOperation
-from typing import Any, Literal, TypeAlias, get_args
+from typing import Any, Literal, TypeAlias, cast, get_args
 
 from tenure._limits import AMOUNT_DIGITS_MAX
 from tenure.v1 import account_pb2, common_pb2, lease_pb2, order_pb2
@@ -35,7 +35,7 @@ class Names:
             raise ValueError(f"{self._field} {name!r} is none of {', '.join(self._numbers)}")
         return self._numbers[name.upper()]
 
-    def name(self, number: int) -> Any:
+    def name(self, number: int) -> str | None:
         """Returns None for an unset field, and the number as text for a value of a newer version."""
         return self._names.get(number, str(number)) if number else None
 
@@ -181,37 +181,98 @@ class LeaseState:
 
 
 class OrderValue:
-    """An order at one moment. The comments of `Order` in order.proto explain each field, and `message` has all of them."""
+    """A view of an `Order` message. A field is converted when it is read, so an order costs nothing for those that are not."""
 
     def __init__(self, message: order_pb2.Order, existing: bool) -> None:
         self.message = message
-        # The key was in use before this call, which has authorised nothing.
         self.existing = existing
 
-        self.order_id = message.order_id
-        self.key = message.key
-        self.client_order_id = message.client_order_id
-        self.venue_order_id = message.venue_order_id or None
-        self.serial = message.serial
+    @property
+    def order_id(self) -> int:
+        return self.message.order_id
 
-        self.account = message.account
-        self.strategy = message.strategy
-        self.symbol = message.symbol
-        self.side: Side = SIDES.name(message.side)
-        self.type: OrderType = ORDER_TYPES.name(message.type)
-        self.time_in_force: TimeInForce | None = TIMES_IN_FORCE.name(message.time_in_force)
-        self.quantity = Decimal(message.quantity or 0)
-        self.price = _decimal(message.price)
-        self.stop_price = _decimal(message.stop_price)
+    @property
+    def key(self) -> str:
+        """The idempotency key."""
+        return self.message.key
 
-        self.status: OrderStatus = STATUSES.name(message.status)
-        self.reason = message.reason or None
-        self.filled_quantity = Decimal(message.filled_quantity or 0)
-        self.average_price = _decimal(message.average_price)
+    @property
+    def client_order_id(self) -> str:
+        """The id that the cluster gives the order at the exchange."""
+        return self.message.client_order_id
 
-        # On a direct account: the values to sign.
-        self.timestamp_ms = message.timestamp_ms or None
-        self.window_ms = message.window_ms or None
+    @property
+    def venue_order_id(self) -> str | None:
+        """The exchange's own id."""
+        return self.message.venue_order_id or None
+
+    @property
+    def serial(self) -> int:
+        """The sequence number of the last change."""
+        return self.message.serial
+
+    @property
+    def account(self) -> str:
+        return self.message.account
+
+    @property
+    def strategy(self) -> str:
+        return self.message.strategy
+
+    @property
+    def symbol(self) -> str:
+        return self.message.symbol
+
+    @property
+    def side(self) -> Side:
+        return cast(Side, SIDES.name(self.message.side))
+
+    @property
+    def type(self) -> OrderType:
+        return cast(OrderType, ORDER_TYPES.name(self.message.type))
+
+    @property
+    def time_in_force(self) -> TimeInForce | None:
+        return cast(TimeInForce | None, TIMES_IN_FORCE.name(self.message.time_in_force))
+
+    @property
+    def quantity(self) -> Decimal:
+        return Decimal(self.message.quantity or 0)
+
+    @property
+    def price(self) -> Decimal | None:
+        return _decimal(self.message.price)
+
+    @property
+    def stop_price(self) -> Decimal | None:
+        return _decimal(self.message.stop_price)
+
+    @property
+    def status(self) -> OrderStatus:
+        return cast(OrderStatus, STATUSES.name(self.message.status))
+
+    @property
+    def reason(self) -> str | None:
+        """The cause of a denial, a rejection or an unresolved status."""
+        return self.message.reason or None
+
+    @property
+    def filled_quantity(self) -> Decimal:
+        return Decimal(self.message.filled_quantity or 0)
+
+    @property
+    def average_price(self) -> Decimal | None:
+        return _decimal(self.message.average_price)
+
+    @property
+    def timestamp_ms(self) -> int | None:
+        """On a direct account: the timestamp to sign."""
+        return self.message.timestamp_ms or None
+
+    @property
+    def window_ms(self) -> int | None:
+        """On a direct account: how long after `timestamp_ms` the exchange may accept the request."""
+        return self.message.window_ms or None
 
     @property
     def is_closed(self) -> bool:
