@@ -1,6 +1,7 @@
 """Both APIs against `tenure dev`. Any process can stall for seconds, so leases are long, and calls are repeated."""
 
 import asyncio
+import functools
 import os
 import re
 import signal
@@ -50,21 +51,39 @@ def decided(call, *args, **kwargs):
     return call(*args, **kwargs)
 
 
+def repeated_after_failover(test):
+    """Runs a test again if it failed while the leader changed: an order that was on its way can then end as NEVER_PLACED."""
+
+    @functools.wraps(test)
+    def repeating(desk, **fixtures):
+        while True:
+            term = desk.status().term
+            try:
+                return test(desk, **fixtures)
+            except (AssertionError, IndexError, tenure.Error, pytest.fail.Exception):
+                if desk.status().term == term:
+                    raise
+
+    return repeating
+
+
 def python(dev, program):
     environment = {**os.environ, "TENURE_ENDPOINTS": ",".join(dev.endpoints), "PYTHONPATH": str(Path(tenure.__file__).parents[1])}
     return subprocess.Popen([sys.executable, "-u", "-c", textwrap.dedent(program)], env=environment, stdout=subprocess.PIPE, text=True)
 
 
+@repeated_after_failover
 def test_order_is_placed_once(desk, strategy):
     before = strategy.position("BTCUSDT")
     key = tenure.order_key()
     with desk.watch_orders(strategy="manual") as watch:
         order = decided(strategy.buy, "BTCUSDT", "0.001", key=key, hold=PATIENCE).wait(PATIENCE)
-        assert next(change for change in watch if change.status == "FILLED").order_id == order.order_id
+        assert order.status == "FILLED"
+        assert next(change for change in watch if change.key == key and change.status == "FILLED").order_id == order.order_id
 
     again = decided(strategy.buy, "BTCUSDT", Decimal("0.0010"), key=key)
     assert again.existing and again.order_id == order.order_id == strategy.get_order(key).order_id
-    assert order.status == "FILLED" and sum(fill.quantity for fill in order.fills) == Decimal("0.001")
+    assert sum(fill.quantity for fill in order.fills) == Decimal("0.001")
     assert strategy.position("BTCUSDT").quantity == before.quantity + Decimal("0.001") - order.fees["BTC"]
 
     assert strategy.get_order("unused") is None
@@ -72,20 +91,22 @@ def test_order_is_placed_once(desk, strategy):
     assert desk.positions(symbol="BTCUSDT") and "BTC" in {balance.asset for balance in desk.balances(account="main")}
 
 
-def test_resting_orders_are_canceled(strategy):
+@repeated_after_failover
+def test_resting_orders_are_canceled(desk, strategy):
     order = decided(strategy.buy, "ETHUSDT", "0.01", price=2800, hold=PATIENCE)
     with pytest.raises(TimeoutError):
         order.wait(0.1)
 
     replaced = decided(strategy.replace, order, "0.02", price=2790)
-    assert order.wait(PATIENCE).is_closed
-    assert [(order.order_id, order.price) for order in strategy.open_orders("ETHUSDT")] in ([(replaced.order_id, 2790)], [])
+    assert order.wait(PATIENCE).status == "CANCELED"
+    newest = strategy.open_orders("ETHUSDT")[0]
+    assert (newest.order_id, newest.price) == (replaced.order_id, 2790)
 
     stop, target = decided(strategy.oco, "BUY", "ETHUSDT", "0.01", stop={"stop_price": 3200, "key": tenure.order_key()}, target={"price": 2780})
     assert (stop.type, target.type, target.key) == ("STOP_LOSS", "LIMIT_MAKER", f"{stop.key}-target")
 
     for order in (replaced, stop):
-        # After a failover the order may never have been placed.
+        # The repeat of a cancel can find its order closed.
         try:
             decided(strategy.cancel, order)
         except tenure.Refused as refusal:
@@ -202,9 +223,7 @@ def test_fork_neither_holds_nor_releases(dev):
                     desk.status()
                 except RuntimeError:
                     print("child", lease.is_valid)
-                lease.release()
-                desk.close()
-                os._exit(0)
+                sys.exit()
             os.wait()
             print("parent", desk.get_lease("forked").token == lease.token)
     """
@@ -230,7 +249,8 @@ def test_continued_process_knows_loss(dev, desk):
     assert desk.get_lease("stopped").token == lease.token
 
 
-def test_tutorial_bot_reaches_target(dev, desk):
+@repeated_after_failover
+def test_tutorial_bot_reaches_target(desk, dev):
     [program] = re.findall(r"```py\n(.*?)```", (REPOSITORY / "docs/first-bot.md").read_text(), re.DOTALL)
     assert len(program.splitlines()) < 20
 

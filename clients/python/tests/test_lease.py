@@ -123,6 +123,22 @@ def test_wait_ends_with_holder(cluster, wait):
     assert held.value.holder == "other" and wait <= cluster.now < wait + 0.1
 
 
+def test_unanswered_grant_is_adopted(cluster):
+    lease = Lease(cluster.session, set(), "desk", 10, None, None, 0, False)
+    own = lease_pb2.AcquireResponse(lease=lease_pb2.Lease(holder=lease.holder, token=5))
+    cluster.nodes = [frozen] * 3
+    cluster.at(3, lambda: setattr(cluster, "nodes", [healthy([own, RENEWED])] * 3))
+
+    sent = cluster.run(lease._obtain_grant())
+    assert lease.token == 5 and sent == cluster.copies("LeaseService.Renew")[0].at
+
+
+def test_grant_of_namesake_is_not_adopted(cluster):
+    cluster.nodes = [healthy(lease_pb2.AcquireResponse(lease=lease_pb2.Lease(holder="bot", token=5)))] * 3
+    with pytest.raises(LeaseHeld):
+        cluster.run(new_lease(cluster, wait=0)._obtain_grant())
+
+
 def test_missing_login_ends_wait(cluster):
     cluster.nodes = [healthy(Refused("log in", "LOGIN_REQUIRED"))] * 3
     with pytest.raises(Refused):

@@ -39,6 +39,7 @@ class BaseLease:
 
         self.name = name
         self.holder = f"{socket.gethostname()}-{os.getpid()}-{os.urandom(4).hex()}" if holder is None else holder
+        self._is_holder_unique = holder is None
         self._session = session
         # The leases that the client releases when it is closed.
         self._held = held
@@ -114,8 +115,10 @@ class BaseLease:
         self._lose(LeaseLost("it was released"))
 
         request = lease_pb2.ReleaseRequest(name=self.name, holder=self.holder, token=self.token, failed=failed)
+        # After its TTL the lease is free anyway.
+        timeout = min(self._session.timeout, self._ttl_ms / 1000)
         try:
-            yield from self._call("LeaseService.Release", request)
+            yield from _failover.call(self._session.leases, "LeaseService.Release", request, timeout, self._hedge_after)
         except LeaseLost:
             pass
         except (Error, Closed) as error:
@@ -153,7 +156,13 @@ class BaseLease:
         response: lease_pb2.AcquireResponse = yield from self._call("LeaseService.Acquire", request)
 
         if not response.acquired or not response.lease.HasField("token"):
-            raise LeaseHeld(f"lease {self.name} is held by {response.lease.holder}", response.lease.holder)
+            if not self._is_holder_unique or response.lease.holder != self.holder:
+                raise LeaseHeld(f"lease {self.name} is held by {response.lease.holder}", response.lease.holder)
+
+            # An earlier attempt got the grant, but not its answer. A renewal shows until when it is valid.
+            sent = _clock.now()
+            yield from self._renew(response.lease.token)
+
         if _clock.now() >= sent + self._validity:
             raise NotExecuted(f"lease {self.name} was granted, but this process was stopped until it expired")
 
@@ -201,9 +210,8 @@ class BaseLease:
                     _log.warning("lease %s is lost: no renewal succeeded in time", self.name)
                 return
 
-            request = lease_pb2.RenewRequest(name=self.name, holder=self.holder, token=self.token, ttl_ms=self._ttl_ms)
             try:
-                yield from self._call("LeaseService.Renew", request)
+                yield from self._renew(self.token)
             except Closed:
                 return
             except LeaseLost as loss:
@@ -215,6 +223,9 @@ class BaseLease:
             else:
                 self._extend(sent)
                 renew_at = sent + self._renew_after
+
+    def _renew(self, token: int) -> Plan[Any]:
+        return self._call("LeaseService.Renew", lease_pb2.RenewRequest(name=self.name, holder=self.holder, token=token, ttl_ms=self._ttl_ms))
 
     def _extend(self, sent: float) -> None:
         with self._lock:

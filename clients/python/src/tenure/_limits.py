@@ -33,7 +33,7 @@ TTL_MIN = 1.0
 # Fraction of the TTL that is reserved for the drift of the cluster's clocks and of the local one.
 DRIFT = 0.002
 
-# Longest timeout of a request about a lease. It is also at most a third of the TTL.
+# Longest timeout of one attempt to acquire or renew a lease. It is also at most a third of the TTL.
 LEASE_CALL_TIMEOUT_MAX = 5.0
 
 # A standby announces itself this often. The nodes list it for three times as long.
