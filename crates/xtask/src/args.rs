@@ -49,7 +49,7 @@ pub(crate) enum Task {
     Clients,
     /// Write docs/redis-compatibility.md from the command table and the last run of `clients`
     Compatibility,
-    /// Write the tables of metrics, reasons, problems, settings and limits in docs/ from the code
+    /// Write the tables of metrics, reasons, problems, settings and limits in docs/, and the Python stubs, from the code
     Reference,
     /// Run the lock tests of redis-py and the test suite of Redis against three nodes
     Suites {

@@ -13,6 +13,8 @@ use crate::{libraries, tools};
 
 const UNCHECKED: &str = include_str!("../linters/unchecked.txt");
 
+const PYTHON_PACKAGE: &str = "clients/python/";
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Language {
     Python,
@@ -21,10 +23,9 @@ enum Language {
 }
 
 pub(crate) fn python() -> Result<bool> {
-    let files = files(Language::Python)?;
-    if files.is_empty() {
-        return Ok(true);
-    }
+    let mut files = files(Language::Python)?;
+    files.retain(|name| !name.starts_with(PYTHON_PACKAGE));
+
     let python =
         libraries::environment(&tools_directory().join("lint-venv"), &settings().join("requirements.txt"))?;
     let mut ruff = Command::new(&python);
@@ -32,7 +33,21 @@ pub(crate) fn python() -> Result<bool> {
     let mut mypy = Command::new(&python);
     mypy.args(["-m", "mypy", "--no-error-summary", "--disallow-untyped-defs", "--ignore-missing-imports"]);
     mypy.arg("--cache-dir").arg(target().join("mypy"));
-    Ok(passes(ruff, &files)? & passes(mypy, &source(&files))?)
+    Ok(passes(ruff, &files)? & passes(mypy, &source(&files))? & python_package(&python)?)
+}
+
+/// Checks the package with the settings in its `pyproject.toml`: for Python 3.10, with strict types, and without the stubs.
+fn python_package(python: &Path) -> Result<bool> {
+    let package = root().join(PYTHON_PACKAGE);
+
+    let mut ruff = Command::new(python);
+    ruff.current_dir(&package).args(["-m", "ruff", "check", "--quiet", "--no-cache"]);
+
+    let mut mypy = Command::new(python);
+    mypy.current_dir(&package).args(["-m", "mypy", "--no-error-summary", "--cache-dir"]);
+    mypy.arg(target().join("mypy-package"));
+
+    Ok(succeeds(&mut ruff)? & succeeds(&mut mypy)?)
 }
 
 pub(crate) fn javascript() -> Result<bool> {

@@ -1,4 +1,4 @@
-//! Generator of the reference tables: metrics, reasons, problems, settings and limits.
+//! Generator of the reference tables: metrics, reasons, problems, settings and limits; and of the Python stubs.
 //!
 //! A page is written by hand, except between its markers `<!-- begin NAME -->` and `<!-- end NAME -->`. The sources are parsed and not
 //! compiled, so no product crate is built. A source that the generator does not understand must be an error, never a missing row.
@@ -13,6 +13,7 @@ mod problems;
 mod reasons;
 mod settings;
 mod source;
+mod stubs;
 
 use anyhow::{Context, Result};
 
@@ -30,7 +31,7 @@ const PAGES: [(&str, Generator); 5] = [
     ("docs/limits.md", limits::blocks),
 ];
 
-/// Returns a finding for each page that is out of date.
+/// Returns a finding for each page that is out of date, and for the stubs.
 pub(crate) fn stale() -> Result<Vec<String>> {
     let mut findings = Vec::new();
     for (page, generator) in PAGES {
@@ -38,14 +39,16 @@ pub(crate) fn stale() -> Result<Vec<String>> {
             findings.push(format!("{page} is out of date with the code; run `cargo xtask reference`"));
         }
     }
+    findings.extend(stubs::stale()?);
     Ok(findings)
 }
 
-/// Writes the tables of all pages.
+/// Writes the tables of all pages, and the stubs.
 pub(crate) fn fix() -> Result<bool> {
     for (page, generator) in PAGES {
         std::fs::write(root().join(page), current_text(page, generator)?).context(page)?;
     }
+    stubs::fix()?;
     Ok(true)
 }
 

@@ -6,4 +6,5 @@ mod health;
 mod http_api;
 mod monitoring;
 mod people;
+mod python;
 pub(crate) mod recorded_replies;
