@@ -66,12 +66,14 @@ mod transaction;
 mod worker_pool;
 
 pub use codec::Protocol;
+pub use command::table::serves;
+pub use command::type_named;
 pub use error::{Error, Failure, Severity};
 pub use group::{Addresses, Group, GroupStatus, StateReader};
 pub use metrics::{CommandCount, Metrics, Outcome};
 pub use node::WallClock;
 pub use options::{Options, Purpose};
-pub use plan::View;
+pub use plan::{VIRTUAL_PREFIX, View};
 pub use pubsub::notify::knows_events;
 pub use refused_writes::{RefusalCount, RefusalReason, RefusedWrites};
 pub use reply::Reply;

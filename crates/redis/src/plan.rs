@@ -238,7 +238,7 @@ impl WalkStep {
 
 /// Prefix of the virtual keys, which report on the Raft group. They can be read like keys, but are never written or
 /// listed.
-pub(crate) const VIRTUAL_PREFIX: &[u8] = b"tenure:";
+pub const VIRTUAL_PREFIX: &[u8] = b"tenure:";
 
 impl View<'_> {
     pub(crate) fn entry(&self, key: &Key) -> Option<&Entry> {

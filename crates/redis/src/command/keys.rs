@@ -99,7 +99,7 @@ fn word(kind: Kind) -> &'static str {
 }
 
 /// Returns the kind with this name.
-pub(super) fn kind(name: &[u8]) -> Option<Kind> {
+pub fn kind(name: &[u8]) -> Option<Kind> {
     [Kind::String, Kind::Hash, Kind::List, Kind::Set, Kind::SortedSet]
         .into_iter()
         .find(|kind| name.eq_ignore_ascii_case(word(*kind).as_bytes()))

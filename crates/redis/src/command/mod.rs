@@ -34,6 +34,7 @@ pub(crate) mod table;
 mod transactions;
 
 pub(crate) use expiry::seconds;
+pub use keys::kind as type_named;
 pub(crate) use scripts::is_kept_from_scripts;
 pub(crate) use table::{COMMANDS, Table};
 

@@ -275,10 +275,24 @@ pub(crate) static COMMANDS: Table = Table(&[
     read("zscore", 3, ONE_KEY, sorted_sets::zscore),
 ]);
 
+/// Whether the listener for leases and keys has a command. A subcommand is named as in `INFO commandstats`: `client|list`.
+pub fn serves(name: &str) -> bool {
+    let mut parts = name.split('|').map(str::as_bytes);
+    let Some(place) = parts.next().and_then(|command| COMMANDS.find(command)) else { return false };
+    let spec = &COMMANDS.0[place];
+    parts.next().is_none_or(|part| spec.subcommands.is_empty() || spec.subcommand_named(part).is_some())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::sentinel;
+
+    #[test]
+    fn serves_knows_commands_and_subcommands() {
+        assert!(serves("set") && serves("client") && serves("client|setname"));
+        assert!(!serves("xadd") && !serves("client|tracking") && !serves("xinfo|stream") && !serves(""));
+    }
 
     #[test]
     fn tables_are_sorted_and_ignore_case() {
