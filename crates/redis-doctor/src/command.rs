@@ -9,9 +9,9 @@ use cli_common::failure::{Exit, Failure};
 use cli_common::output::Format;
 
 use crate::catalogue::{self, Library};
-use crate::report::{Endpoint, Report};
+use crate::report::{Endpoint, Remarks, Report};
 use crate::resp::{Login, ServerError};
-use crate::{examination, server};
+use crate::{examination, fit, permissions, server};
 
 /// Timeout of a connection attempt, and of one answer. Requests of the catalogue wait one second at most.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(5);
@@ -39,13 +39,13 @@ pub async fn run(doctor: Doctor, tls: Option<tls::Client>, format: Format) -> Re
     let libraries = chosen(&doctor.only)?;
     let login = Login { user: doctor.user.clone(), password: password(&doctor)?, tls };
     let mut endpoints = Vec::new();
+    let mut remarks = Remarks::default();
     for address in &doctor.servers {
-        endpoints.push(look(address, &login, &libraries).await?);
+        let endpoint = look(address, &login, &libraries, &mut remarks).await;
+        endpoints.push(endpoint.map_err(|trouble| unreachable(address, trouble))?);
     }
-    let mut warnings: Vec<_> =
-        endpoints.iter_mut().flat_map(|endpoint| endpoint.warnings.drain(..)).collect();
-    warnings.extend(server::same_server_warning(&doctor.servers, &login).await?);
-    let report = Report::new(endpoints, warnings);
+    remarks.warnings.extend(server::same_server_warning(&doctor.servers, &login).await?);
+    let report = Report::new(endpoints, remarks);
     format.one(&report, Report::table)?;
     if report.works {
         return Ok(());
@@ -73,21 +73,32 @@ fn password(doctor: &Doctor) -> Result<Option<String>> {
     Ok(Some(text.trim_end_matches(['\r', '\n']).to_owned()))
 }
 
-async fn look(address: &str, login: &Login, libraries: &[Library]) -> Result<Endpoint, Failure> {
-    let failed = |trouble| unreachable(address, trouble);
-    let (server, mut warnings) = server::look(address, login).await.map_err(failed)?;
-    let mut findings = Vec::new();
+async fn look(
+    address: &str,
+    login: &Login,
+    libraries: &[Library],
+    remarks: &mut Remarks,
+) -> Result<Endpoint, ServerError> {
+    let server = server::look(address, login, remarks).await?;
+
     // A Sentinel has no keys to lock, and the report already warns about it.
-    if server.mode != "sentinel" {
-        if libraries.iter().any(Library::locks) {
-            server::check_rights(address, login, &server).await.map_err(failed)?;
-        }
-        for library in libraries {
-            findings.push(examination::examine(address, login, library).await.map_err(failed)?);
-        }
+    if server.mode == "sentinel" {
+        return Ok(Endpoint { server, findings: Vec::new(), fit: None });
     }
-    warnings.extend(server::flush_warning(address, login, &server).await.map_err(failed)?);
-    Ok(Endpoint { server, findings, warnings })
+
+    if libraries.iter().any(Library::locks) {
+        permissions::check_locking(&server, login).await?;
+    }
+    permissions::examine_flush(&server, login, remarks).await?;
+
+    // Before the libraries, whose keys and commands are not the server's own.
+    let fit = if server.is_tenure() { None } else { Some(fit::examine(address, login, remarks).await?) };
+
+    let mut findings = Vec::new();
+    for library in libraries {
+        findings.push(examination::examine(address, login, library).await?);
+    }
+    Ok(Endpoint { server, findings, fit })
 }
 
 pub(crate) fn unreachable(address: &str, trouble: ServerError) -> Failure {
@@ -105,9 +116,8 @@ pub(crate) fn unreachable(address: &str, trouble: ServerError) -> Failure {
             let next = "tenure redis doctor HOST:PORT [--user NAME] --password-file FILE";
             Failure::new(Exit::NotPermitted, "NOT_PERMITTED", format!("{address}: {said}"), next)
         }
-        ServerError::TooFewRights(said) => {
-            let next = "tenure user grant NAME --role trader --lease-prefix tenure-doctor:";
-            Failure::new(Exit::NotPermitted, "NOT_PERMITTED", format!("{address}: {said}"), next)
+        ServerError::TooFewRights { said, grant } => {
+            Failure::new(Exit::NotPermitted, "NOT_PERMITTED", format!("{address}: {said}"), grant)
         }
     }
 }

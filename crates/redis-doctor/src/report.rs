@@ -1,11 +1,15 @@
 //! The doctor's report, as a table and as JSON.
 //!
-//! If a library does not work, or a warning is critical, the command exits with 1.
+//! If a library does not work, or a warning is critical, the command exits with 1. What the doctor could not examine is listed
+//! apart from the warnings, and does not change the exit code.
+
+use std::fmt::Display;
 
 use cli_common::output::Table;
 use serde::Serialize;
 
 use crate::examination::Finding;
+use crate::fit::Fit;
 use crate::server::Server;
 
 #[derive(Serialize)]
@@ -13,7 +17,8 @@ pub(crate) struct Report {
     /// Whether all tested libraries work and there is no critical warning.
     pub works: bool,
     endpoints: Vec<Endpoint>,
-    warnings: Vec<Warning>,
+    #[serde(flatten)]
+    remarks: Remarks,
 }
 
 #[derive(Serialize)]
@@ -22,9 +27,31 @@ pub(crate) struct Endpoint {
     pub server: Server,
     #[serde(rename = "libraries")]
     pub findings: Vec<Finding>,
-    /// Moved into the report's own list of warnings.
-    #[serde(skip)]
+    /// `None` for a Sentinel, and for Tenure itself.
+    pub fit: Option<Fit>,
+}
+
+/// Warnings about all servers of a run, and the questions that stayed open.
+#[derive(Default, Serialize)]
+pub(crate) struct Remarks {
     pub warnings: Vec<Warning>,
+    pub unexamined: Vec<Warning>,
+}
+
+impl Remarks {
+    pub(crate) fn warn(&mut self, endpoint: &str, what: &str, next: &str) {
+        self.warnings.push(Warning::new("warning", endpoint, what, next));
+    }
+
+    /// Records that the doctor could not examine `subject`.
+    pub(crate) fn unknown(&mut self, endpoint: &str, subject: &str, why: impl Display, next: &str) {
+        self.unexamined.push(Warning::new(
+            "unknown",
+            endpoint,
+            &format!("not examined: {subject} ({why})"),
+            next,
+        ));
+    }
 }
 
 #[derive(Serialize)]
@@ -42,25 +69,30 @@ impl Warning {
 }
 
 impl Report {
-    pub(crate) fn new(endpoints: Vec<Endpoint>, warnings: Vec<Warning>) -> Self {
+    pub(crate) fn new(endpoints: Vec<Endpoint>, remarks: Remarks) -> Self {
         let works = endpoints.iter().flat_map(|endpoint| &endpoint.findings).all(|finding| finding.works)
-            && warnings.iter().all(|warning| warning.severity != "critical");
-        Self { works, endpoints, warnings }
+            && remarks.warnings.iter().all(|warning| warning.severity != "critical");
+        Self { works, endpoints, remarks }
     }
 
     pub(crate) fn table(&self) -> Table {
         let mut text = String::new();
-        for Endpoint { server, findings, .. } in &self.endpoints {
+        for Endpoint { server, findings, fit } in &self.endpoints {
             let Server { address, server, version, mode, role, resp3 } = server;
             let protocol = if *resp3 { "RESP2 and RESP3" } else { "RESP2" };
-            text += &format!("{address}: {server} {version}, {mode}, {role}, {protocol}\n\n");
+            text += &format!("{address}: {server} {version}, {mode}, {role}, {protocol}\n");
+            if let Some(fit) = fit {
+                text += &format!("{fit}\n");
+            }
+            text += "\n";
             if !findings.is_empty() {
                 text += &format!("{}\n", table_of(findings));
             }
         }
-        if !self.warnings.is_empty() {
+        let remarks: Vec<_> = self.remarks.warnings.iter().chain(&self.remarks.unexamined).collect();
+        if !remarks.is_empty() {
             let mut warnings = Table::with_head(&["severity", "endpoint", "warning", "next"]);
-            for Warning { severity, endpoint, what, next } in &self.warnings {
+            for Warning { severity, endpoint, what, next } in remarks {
                 warnings.row([severity, endpoint.as_str(), what, next]);
             }
             text += &warnings.to_string();

@@ -34,8 +34,11 @@ pub(crate) enum ServerError {
     Tls(io::Error),
     /// The login failed. With the server's error message.
     NotPermitted(String),
-    /// The user may not lock the keys of the test.
-    TooFewRights(String),
+    /// The user may not lock the keys of the test. With the server's error message, and the command that grants the permission.
+    TooFewRights {
+        said: String,
+        grant: &'static str,
+    },
 }
 
 impl From<io::Error> for ServerError {
@@ -51,11 +54,32 @@ pub(crate) enum Value {
     Error(String),
     Integer(i64),
     Text(String),
+    /// A string that is not UTF-8.
+    Binary(Vec<u8>),
     Null,
     Array(Vec<Value>),
     /// A map, as keys and values in turn. In RESP2 it arrives as an array.
     Map(Vec<Value>),
     Other(String),
+}
+
+impl Value {
+    /// Returns the bytes of a string.
+    pub(crate) fn bytes(&self) -> Option<&[u8]> {
+        match self {
+            Self::Text(text) => Some(text.as_bytes()),
+            Self::Binary(bytes) => Some(bytes),
+            _ => None,
+        }
+    }
+
+    /// Returns an integer that is not negative.
+    pub(crate) fn count(&self) -> Option<usize> {
+        match self {
+            Self::Integer(number) => usize::try_from(*number).ok(),
+            _ => None,
+        }
+    }
 }
 
 pub(crate) struct Connection {
@@ -87,12 +111,32 @@ impl Connection {
     }
 
     pub(crate) async fn call(&mut self, request: &[&str]) -> io::Result<Value> {
-        let mut bytes = format!("*{}\r\n", request.len());
-        for argument in request {
-            bytes.push_str(&format!("${}\r\n{argument}\r\n", argument.len()));
-        }
-        in_time(self.stream.write_all(bytes.as_bytes())).await?;
+        self.send(&[request.iter().map(|argument| argument.as_bytes()).collect()]).await?;
         self.next().await
+    }
+
+    /// Sends the requests in one write, and returns their answers.
+    pub(crate) async fn pipeline(&mut self, requests: &[Vec<&[u8]>]) -> io::Result<Vec<Value>> {
+        self.send(requests).await?;
+
+        let mut answers = Vec::new();
+        for _ in requests {
+            answers.push(self.next().await?);
+        }
+        Ok(answers)
+    }
+
+    async fn send(&mut self, requests: &[Vec<&[u8]>]) -> io::Result<()> {
+        let mut bytes = Vec::new();
+        for request in requests {
+            bytes.extend_from_slice(format!("*{}\r\n", request.len()).as_bytes());
+            for argument in request {
+                bytes.extend_from_slice(format!("${}\r\n", argument.len()).as_bytes());
+                bytes.extend_from_slice(argument);
+                bytes.extend_from_slice(b"\r\n");
+            }
+        }
+        in_time(self.stream.write_all(&bytes)).await
     }
 
     /// Receives the next answer or push message.
@@ -120,6 +164,9 @@ async fn in_time<T>(work: impl Future<Output = io::Result<T>>) -> io::Result<T> 
 /// Parses the first answer in `bytes`. Returns it with its length, or `None` if it is incomplete.
 fn parse(bytes: &[u8], depth: usize) -> io::Result<Option<(Value, usize)>> {
     let Some(end) = bytes.windows(2).position(|two| two == b"\r\n") else { return Ok(None) };
+    if end == 0 {
+        return Err(invalid(""));
+    }
     let (kind, head) = (bytes[0], end + 2);
     let line = String::from_utf8_lossy(&bytes[1..end]).into_owned();
     let number = || line.parse::<i64>().map_err(|_| invalid(&line));
@@ -138,7 +185,8 @@ fn parse(bytes: &[u8], depth: usize) -> io::Result<Option<(Value, usize)>> {
                 b'!' => Value::Error(text),
                 // Skip the type, which is three letters and a colon.
                 b'=' => Value::Text(text.chars().skip(4).collect()),
-                _ => Value::Text(text),
+                _ if text.as_bytes() == &body[..length] => Value::Text(text),
+                _ => Value::Binary(body[..length].to_vec()),
             };
             return Ok(Some((value, head + length + 2)));
         }
@@ -175,6 +223,7 @@ impl std::fmt::Display for Value {
             Self::Error(text) => text.clone(),
             Self::Integer(number) => format!(":{number}"),
             Self::Text(text) => format!("{text:?}"),
+            Self::Binary(bytes) => format!("{:?}", String::from_utf8_lossy(bytes)),
             Self::Null => "null".into(),
             Self::Array(items) => format!("an array of {}", items.len()),
             Self::Map(items) => format!("a map of {}", items.len() / 2),
@@ -214,6 +263,7 @@ mod tests {
     #[test]
     fn malformed_answer_is_rejected() {
         assert!(parse(b"HTTP/1.1 400 Bad Request\r\n", 0).is_err());
+        assert!(parse(b"\r\n", 0).is_err());
         assert!(parse("*1\r\n".repeat(100).as_bytes(), 0).is_err());
     }
 }

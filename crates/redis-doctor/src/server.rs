@@ -3,12 +3,13 @@
 //! If the server cannot be reached or refuses the login, the command ends. A server without `INFO` is tested all the same.
 
 use std::collections::BTreeMap;
+use std::io;
 
 use cli_common::failure::Failure;
 use serde::Serialize;
 
 use crate::command::unreachable;
-use crate::report::Warning;
+use crate::report::{Remarks, Warning};
 use crate::resp::{Connection, Login, ServerError, Value};
 
 /// A server, as it describes itself.
@@ -24,14 +25,23 @@ pub(crate) struct Server {
     pub resp3: bool,
 }
 
-/// Reads the server's information and its warnings. Changes nothing.
-pub(crate) async fn look(address: &str, login: &Login) -> Result<(Server, Vec<Warning>), ServerError> {
+impl Server {
+    pub(crate) fn is_tenure(&self) -> bool {
+        self.server == "tenure"
+    }
+}
+
+/// Reads the server's information, and warns of its risks for locks. Changes nothing.
+pub(crate) async fn look(address: &str, login: &Login, remarks: &mut Remarks) -> Result<Server, ServerError> {
     let mut connection = Connection::open(address, login).await?;
     let info = match connection.call(&["INFO"]).await? {
         Value::Text(text) => fields(&text),
         Value::Error(error) if is_refusal(&error) => return Err(ServerError::NotPermitted(error)),
         // A server without INFO can still be good for locks.
-        _ => BTreeMap::new(),
+        said => {
+            remarks.unknown(address, "its role, persistence and eviction", said, "enable the command INFO");
+            BTreeMap::new()
+        }
     };
     let field = |name: &str| info.get(name).cloned();
     let name = field("server_name").unwrap_or_else(|| "redis".into());
@@ -44,15 +54,19 @@ pub(crate) async fn look(address: &str, login: &Login) -> Result<(Server, Vec<Wa
         role: field("role").unwrap_or_else(|| "-".into()),
         resp3: matches!(connection.call(&["HELLO", "3"]).await?, Value::Map(_)),
     };
-    let warnings = warnings(&server, &info);
-    Ok((server, warnings))
+    remarks.warnings.extend(warnings(&server, &info));
+    if !server.is_tenure() && field("aof_enabled").is_some_and(|enabled| enabled == "1") {
+        examine_sync(&mut connection, address, remarks).await?;
+    }
+    Ok(server)
 }
 
-fn is_refusal(error: &str) -> bool {
+pub(crate) fn is_refusal(error: &str) -> bool {
     ["NOAUTH", "NOPERM", "WRONGPASS", "DENIED"].iter().any(|code| error.starts_with(code))
 }
 
-fn fields(text: &str) -> BTreeMap<String, String> {
+/// Returns the fields of an answer to `INFO`.
+pub(crate) fn fields(text: &str) -> BTreeMap<String, String> {
     let field = |line: &str| line.split_once(':').map(|(name, value)| (name.to_owned(), value.to_owned()));
     text.lines().filter_map(field).collect()
 }
@@ -105,52 +119,36 @@ fn warnings(server: &Server, info: &BTreeMap<String, String>) -> Vec<Warning> {
     warnings
 }
 
-/// Checks that the user may lock the keys of the test on a node that enforces rights. Otherwise every library would seem to fail.
-pub(crate) async fn check_rights(address: &str, login: &Login, server: &Server) -> Result<(), ServerError> {
-    if server.server != "tenure" {
-        return Ok(());
+/// Warns if the server answers a write before its append-only file is on disk.
+async fn examine_sync(connection: &mut Connection, address: &str, remarks: &mut Remarks) -> io::Result<()> {
+    let risk = "after a power cut a lock that is held may be granted again";
+    for (name, safe) in [("appendfsync", "always"), ("no-appendfsync-on-rewrite", "no")] {
+        match setting(connection, name).await? {
+            Ok(value) if value == safe => {}
+            Ok(value) => {
+                let what = format!("it answers writes before it syncs them ({name} {value}): {risk}");
+                remarks.warn(address, &what, &format!("set {name} {safe}"));
+                break;
+            }
+            Err(said) => {
+                let next = format!("allow CONFIG GET for this user, or check that {name} is {safe}");
+                remarks.unknown(address, "whether it syncs each write", said, &next);
+                break;
+            }
+        }
     }
-    let key = format!("tenure-doctor:{}:rights", uuid::Uuid::now_v7().simple());
-    let mut connection = Connection::open(address, login).await?;
-    match connection.call(&["DEL", &key]).await? {
-        Value::Error(said) if is_refusal(&said) => Err(ServerError::TooFewRights(said)),
-        _ => Ok(()),
-    }
+    Ok(())
 }
 
-/// Returns a warning if the user may run `FLUSHALL`, which would release every lock. It is not executed.
-pub(crate) async fn flush_warning(
-    address: &str,
-    login: &Login,
-    server: &Server,
-) -> Result<Option<Warning>, ServerError> {
-    if server.mode == "sentinel" {
-        return Ok(None);
+/// Returns the value of a setting, or the answer that the server gave instead.
+pub(crate) async fn setting(connection: &mut Connection, name: &str) -> io::Result<Result<String, Value>> {
+    let said = connection.call(&["CONFIG", "GET", name]).await?;
+    if let Value::Array(pair) | Value::Map(pair) = &said
+        && let [_, Value::Text(value)] = pair.as_slice()
+    {
+        return Ok(Ok(value.clone()));
     }
-    let mut connection = Connection::open(address, login).await?;
-    if server.server == "tenure" {
-        let said = connection.call(&["CONFIG", "GET", "tenure-allow-flush"]).await?;
-        let is_off = matches!(&said, Value::Array(pair) if pair.last() == Some(&Value::Text("no".into())));
-        return Ok(
-            (!is_off).then(|| flush_allowed(address, "set redis.allow_flush = false in each node's file"))
-        );
-    }
-    let known = connection.call(&["COMMAND", "INFO", "FLUSHALL"]).await?;
-    if !matches!(&known, Value::Array(commands) if matches!(commands.first(), Some(Value::Array(_)))) {
-        return Ok(None);
-    }
-    let user = login.user.as_deref().unwrap_or("default");
-    // Redis 7 and later answer whether the command would be allowed, without executing it.
-    let denied = match connection.call(&["ACL", "DRYRUN", user, "FLUSHALL"]).await? {
-        Value::Text(said) => said.contains("no permissions"),
-        _ => false,
-    };
-    let next = "forbid it for the users that lock: ACL SETUSER NAME -flushall -flushdb";
-    Ok((!denied).then(|| flush_allowed(address, next)))
-}
-
-fn flush_allowed(address: &str, next: &str) -> Warning {
-    Warning::new("warning", address, "FLUSHALL is allowed: one typing error releases every lock", next)
+    Ok(Err(said))
 }
 
 /// Returns a warning if several addresses show the same keys. They are then one server, not several masters for Redlock.

@@ -68,7 +68,7 @@ pub enum Command {
     Node(Node),
     /// Create the cluster from the nodes at the endpoints. Run it once, with all nodes up.
     Init {
-        /// The greatest fencing token of a lost cluster. Every new token will be greater.
+        /// The greatest fencing token of a lost cluster, or of an election on Redis. Every new token will be greater.
         #[arg(long, value_name = "TOKEN")]
         tokens_above: Option<u64>,
     },
@@ -230,7 +230,7 @@ pub struct Why {
 
 #[derive(Subcommand, Debug)]
 pub enum Redis {
-    /// Test which clients and lock libraries work with a server. Exit code: 0 all, 1 not all, 4 wrong password, 5 unreachable.
+    /// Test which clients and lock libraries work with a server, and what in it would not fit into Tenure. Exit code: 0 all, 1 not all, 4 wrong password, 5 unreachable.
     Doctor(Doctor),
 }
 

@@ -62,7 +62,7 @@ const OURS: [(&str, &[&str]); 36] = [
     ("cli-common", &["text", "tls", "wire", "tenure-client"]),
     ("local-cluster", &["cli-common", "tenure-node", "tenure-client", "tenure-json", "venue-sim", "wire"]),
     ("lease-exec", &["cli-common", "tenure-node", "tenure-client", "domain", "exchange-port", "venue"]),
-    ("redis-doctor", &["cli-common", "text", "tls"]),
+    ("redis-doctor", &["cli-common", "domain", "redis", "text", "tls"]),
     (
         "experiment",
         &[

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use anyhow::{Context, Result, ensure};
-use serde_json::Value;
+use serde_json::{Value, json};
 use tests::cli::{Cli, CommandResult};
 use tests::cluster::{Cluster, Options};
 use tests::ports::Ports;
@@ -36,7 +36,15 @@ fn failing(report: &Value, endpoint: usize) -> Result<Vec<&Value>> {
 }
 
 fn warned(report: &Value, what: &str) -> bool {
-    let warnings = report["warnings"].as_array().map(Vec::as_slice).unwrap_or_default();
+    lists(report, "warnings", what)
+}
+
+fn left_open(report: &Value, what: &str) -> bool {
+    lists(report, "unexamined", what)
+}
+
+fn lists(report: &Value, list: &str, what: &str) -> bool {
+    let warnings = report[list].as_array().map(Vec::as_slice).unwrap_or_default();
     warnings.iter().any(|warning| warning["what"].as_str().is_some_and(|said| said.contains(what)))
 }
 
@@ -60,6 +68,131 @@ fn doctor_passes_redis_server() {
         );
         ensure!(warned(&report, "FLUSHALL is allowed") && warned(&report, "after a restart"), "{report:#}");
         leaves_nothing(ports.base).await
+    });
+}
+
+/// Examines a server with one library that only connects.
+async fn examine(port: u16, login: &[&str]) -> Result<Value> {
+    doctor(&[&["--only", "go-redis", &at(port)], login].concat()).await?.expect(0, "")?.json()
+}
+
+/// Writes the largest value of each type that fits into Tenure, plus `ARGV[1]` bytes or elements. An element counts 32 bytes more
+/// than its own. The list has the most elements that fit, and the set has packed integers and a name that is not UTF-8.
+const FILL_TO_LIMITS: &str = r"
+    local more = tonumber(ARGV[1])
+    redis.call('flushall')
+    redis.call('set', 'string', string.rep('x', 65536 + more))
+    redis.call('set', string.rep('k', 1024 + more), 1)
+    redis.call('hset', 'hash', 'f', string.rep('x', 65536 - 33 + more))
+    redis.call('zadd', 'zset', 1, string.rep('x', 65536 - 32 + more))
+    for i = 1, 2048 + more do redis.call('rpush', 'list', '') end
+    for i = 1, 1365 + more do redis.call('sadd', '\255', '100000000000' .. (1000 + i)) end";
+
+#[test]
+fn doctor_judges_sizes_at_limits() {
+    let Some(cli) = suite::tool("doctor_sizes", "TENURE_REDIS_CLI") else { return };
+    suite::parallel("doctor_sizes", async {
+        let ports = Ports::claim()?;
+        let server = RedisServer::start_at(Path::new(&cli), ports.base, &[]).await?;
+        let mut redis = server.connect().await?;
+
+        // The commands of the first run must not count as the server's own in the second.
+        redis.ask(&["EVAL", FILL_TO_LIMITS, "0", "0"]).await?;
+        for _ in 0..2 {
+            let report = examine(ports.base, &[]).await?;
+            let fit = json!({ "fits": true, "keys": 6, "keys_examined": 6 });
+            ensure!(report["endpoints"][0]["fit"] == fit, "{report:#}");
+        }
+
+        redis.ask(&["EVAL", FILL_TO_LIMITS, "0", "1"]).await?;
+        let report = examine(ports.base, &[]).await?;
+        ensure!(warned(&report, "64 KiB: 5 found") && warned(&report, "1024 bytes: 1 found"), "{report:#}");
+        Ok(())
+    });
+}
+
+#[test]
+fn doctor_reports_what_cannot_move() {
+    let Some(cli) = suite::tool("doctor_misfits", "TENURE_REDIS_CLI") else { return };
+    suite::parallel("doctor_misfits", async {
+        let ports = Ports::claim()?;
+        let server = RedisServer::start_at(Path::new(&cli), ports.base, &["--databases", "17"]).await?;
+        let mut redis = server.connect().await?;
+        redis.ask(&["EVAL", "for i = 1, 120000 do redis.call('set', i, 1) end", "0"]).await?;
+        redis.ask(&["SELECT", "16"]).await?;
+        redis.ask(&["XADD", "bus", "*", "event", "1"]).await?;
+        redis.ask(&["SET", "tenure:leader", "1"]).await?;
+        redis.ask(&["EVAL", "redis.call('rpush', 'jobs', string.rep('x', 2000000))", "0"]).await?;
+        redis.ask(&["SLOWLOG", "LEN"]).await?;
+
+        let report = examine(ports.base, &[]).await?;
+        let expected = [
+            "120003 keys",
+            "database 16; Tenure's last is 15",
+            "type stream, which Tenure lacks: 1 found, such as \"bus\" in database 16",
+            "64 KiB: 1 found, such as \"jobs\"",
+            "Tenure reserves",
+            "XADD (1)",
+        ];
+        for what in expected {
+            ensure!(warned(&report, what), "{what}: {report:#}");
+        }
+        ensure!(!warned(&report, "SLOWLOG") && left_open(&report, "the scan ends after"), "{report:#}");
+        ensure!(report["endpoints"][0]["fit"]["fits"] == false, "{report:#}");
+
+        let executed = redis.ask(&["INFO", "commandstats"]).await?;
+        for command in ["keys", "get", "lrange", "flushall", "flushdb"] {
+            ensure!(!executed.text()?.contains(&format!("cmdstat_{command}:")), "the doctor sent {command}");
+        }
+        Ok(())
+    });
+}
+
+#[test]
+fn doctor_judges_sync_and_permissions() {
+    let Some(cli) = suite::tool("doctor_permissions", "TENURE_REDIS_CLI") else { return };
+    suite::parallel("doctor_permissions", async {
+        let ports = Ports::claim()?;
+        let options = ["--appendonly", "yes", "--appendfsync", "no"];
+        let server = RedisServer::start_at(Path::new(&cli), ports.base, &options).await?;
+        server.connect().await?.ask(&["SET", "other", "1"]).await?;
+
+        let password = tempfile::NamedTempFile::new()?;
+        std::fs::write(&password, "secret\n")?;
+        let login = ["--user", "app", "--password-file", password.path().to_str().context("a plain name")?];
+        let examine_with = async |rules: &[&str]| {
+            let user = ["ACL", "SETUSER", "app", "reset", "on", ">secret", "~*", "&*", "+@all"];
+            server.connect().await?.ask(&[&user, rules].concat()).await?;
+            examine(ports.base, &login).await
+        };
+
+        let report = examine_with(&[]).await?;
+        ensure!(warned(&report, "(appendfsync no)") && warned(&report, "FLUSHALL is allowed"), "{report:#}");
+
+        let report = examine_with(&["-flushall"]).await?;
+        ensure!(warned(&report, "FLUSHDB is allowed") && !warned(&report, "FLUSHALL"), "{report:#}");
+
+        let report = examine_with(&["-@dangerous", "+info"]).await?;
+        ensure!(report["warnings"] == json!([]), "{report:#}");
+        ensure!(
+            left_open(&report, "may run FLUSHALL") && left_open(&report, "syncs each write"),
+            "{report:#}"
+        );
+
+        server.connect().await?.ask(&["CONFIG", "SET", "appendfsync", "always"]).await?;
+        let report = examine_with(&["-flushall", "-flushdb"]).await?;
+        ensure!(report["warnings"] == json!([]) && report["unexamined"] == json!([]), "{report:#}");
+
+        // A user who is limited to its own keys cannot judge the others, nor test a lock.
+        let report = examine_with(&["resetkeys", "~app:*"]).await?;
+        ensure!(
+            left_open(&report, "some keys") && report["endpoints"][0]["fit"]["fits"].is_null(),
+            "{report:#}"
+        );
+        let refused =
+            doctor(&[&[at(ports.base).as_str()], &login[..]].concat()).await?.expect(4, "NOT_PERMITTED")?;
+        ensure!(refused.error()?["next"].to_string().contains("ACL SETUSER"), "{refused:?}");
+        Ok(())
     });
 }
 
