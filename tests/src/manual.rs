@@ -22,7 +22,7 @@ pub const SHOWN_WITHIN: Duration = Duration::from_secs(30);
 pub struct Step<'a> {
     pub host: &'a str,
     pub command: &'a str,
-    output: Vec<&'a str>,
+    pub output: Vec<&'a str>,
 }
 
 /// Returns the commands of each section, with its title.
@@ -204,7 +204,7 @@ fn number(host: &str) -> Result<u16> {
 }
 
 /// Whether the parts of `expected` between `…` occur in `said` in this order. Any whitespace counts as one space.
-fn is_like(said: &str, expected: &str) -> bool {
+pub fn is_like(said: &str, expected: &str) -> bool {
     let plain = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
     let (said, expected) = (plain(said), plain(expected));
     let mut pieces = expected.split('…').map(str::trim);

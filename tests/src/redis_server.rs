@@ -14,8 +14,9 @@ use crate::wait;
 
 const STARTS_WITHIN: Duration = Duration::from_secs(10);
 
-/// Server with a socket in its own directory. It persists nothing and ends when this is dropped.
+/// Server with a socket in its own directory. It saves only when it is asked to, and ends when this is dropped.
 pub struct RedisServer {
+    command: Command,
     child: Child,
     directory: TempDir,
 }
@@ -35,9 +36,23 @@ impl RedisServer {
         command.arg("--port").arg(port.to_string()).args(options);
         command.arg("--unixsocket").arg(directory.path().join("socket"));
         command.current_dir(directory.path()).stdin(Stdio::null()).stdout(Stdio::null());
-        let server = Self { child: command.spawn().context("redis-server cannot be started")?, directory };
-        wait::until(STARTS_WITHIN, "the redis-server", || async { Ok(server.connect().await.ok()) }).await?;
+        let child = command.spawn().context("redis-server cannot be started")?;
+        let server = Self { command, child, directory };
+        server.listens().await?;
         Ok(server)
+    }
+
+    /// Kills the server and starts it again. It loses all that it has not saved.
+    pub async fn crash(&mut self) -> Result<()> {
+        self.child.kill()?;
+        self.child.wait()?;
+        self.child = self.command.spawn().context("redis-server cannot be started again")?;
+        self.listens().await
+    }
+
+    async fn listens(&self) -> Result<()> {
+        wait::until(STARTS_WITHIN, "the redis-server", || async { Ok(self.connect().await.ok().map(drop)) })
+            .await
     }
 
     pub fn socket(&self) -> PathBuf {

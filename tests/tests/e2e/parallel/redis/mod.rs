@@ -6,6 +6,7 @@ pub(crate) mod differential;
 mod doctor;
 mod election;
 mod large_answers;
+mod leaving;
 pub(crate) mod libraries;
 mod messages;
 mod refused_writes;
