@@ -108,6 +108,18 @@ def test_denied_order_is_no_success(cluster):
         buy(cluster)
 
 
+def test_replace_waits_for_acknowledgement(cluster):
+    opened = order_pb2.WatchOrdersResponse(order=order_pb2.Order(order_id=9, status=order_pb2.ORDER_STATUS_OPEN))
+    replaced = order_pb2.ReplaceResponse(order=order_pb2.Order(order_id=10))
+    cluster.nodes = [healthy([denied("ORDER_STATE"), order_pb2.GetOrderResponse(order=AUTHORIZED.order), opened, replaced])] * 3
+
+    strategy = Strategy(cluster.session, "desk", 5, "mm", "main", "ann", None)
+    assert cluster.run(strategy._replace(Order(cluster.session, AUTHORIZED.order), "0.002", price=1)).order_id == 10
+
+    first, second = (sent.request for sent in cluster.copies("OrderService.Replace"))
+    assert first.order == second.order and first.request_id != second.request_id
+
+
 def test_wait_needs_all_fills(cluster):
     def filled(order_id, serial, *flags):
         order = order_pb2.Order(order_id=order_id, serial=serial, status=order_pb2.ORDER_STATUS_FILLED, flags=flags)

@@ -2,10 +2,11 @@
 
 import os
 import time
+from collections.abc import Callable
 from typing import Any, TypedDict, TypeVar
 
 from tenure import _clock
-from tenure._errors import NotExecuted
+from tenure._errors import Error, is_final
 from tenure._limits import HEDGE_AFTER, ORDER_READ_INTERVAL, PAGE_SIZE_MAX
 from tenure._plan import Plan
 from tenure._session import Session
@@ -108,36 +109,43 @@ class BaseOrder(OrderValue):
         self._session = session
 
     def _wait(self: OrderT, timeout: float | None) -> Plan[OrderT]:
+        order = yield from self._wait_until(_is_settled, timeout)
+        if not _is_settled(order):
+            raise TimeoutError(f"order {self.order_id} is not closed after {timeout} s; its last known status is {order.status}")
+        return order
+
+    def _wait_until(self: OrderT, condition: Callable[[OrderValue], bool], timeout: float | None) -> Plan[OrderT]:
+        """Returns the order once it meets the condition, or its last known state after the timeout."""
         deadline = _clock.deadline_after(timeout)
+        order = self
         while True:
             try:
-                order = yield from self._follow(min(deadline, _clock.now() + ORDER_READ_INTERVAL))
-            except NotExecuted:
-                order = self
+                order = yield from self._follow(condition, min(deadline, _clock.now() + ORDER_READ_INTERVAL))
+            except Error as error:
+                if is_final(error):
+                    raise
 
-            if order._is_settled:
+            if condition(order) or _clock.now() >= deadline:
                 return order
-            if _clock.now() >= deadline:
-                raise TimeoutError(f"order {self.order_id} is not closed after {timeout} s; its last known status is {order.status}")
 
-    @property
-    def _is_settled(self) -> bool:
-        return self.is_closed and "fills_pending" not in self.flags
-
-    def _follow(self: OrderT, until: float) -> Plan[OrderT]:
-        """Reads the order, and follows its changes until it is settled or the time is over. Returns its last state."""
+    def _follow(self: OrderT, condition: Callable[[OrderValue], bool], until: float) -> Plan[OrderT]:
+        """Reads the order, and follows its changes until it meets the condition or the time is over. Returns its last state."""
         request = order_pb2.GetOrderRequest(order_id=self.order_id)
         read: order_pb2.GetOrderResponse = yield from self._session.call("OrderService.Get", request, max(until - _clock.now(), HEDGE_AFTER))
         order = type(self)(self._session, read.order, self.existing)
-        if order._is_settled:
+        if condition(order):
             return order
 
         watch = self._session.watch(OrderCursor(self.account, self.strategy, read.header.serial, lambda message: message))
         try:
-            while not order._is_settled and (remaining := until - _clock.now()) > 0:
+            while not condition(order) and (remaining := until - _clock.now()) > 0:
                 changed = yield from watch._next(remaining)
                 if changed is not None and changed.order_id == self.order_id:
                     order = type(self)(self._session, changed, self.existing)
         finally:
             watch.close()
         return order
+
+
+def _is_settled(order: OrderValue) -> bool:
+    return order.is_closed and "fills_pending" not in order.flags

@@ -97,10 +97,21 @@ class BaseStrategy(Generic[OrderT]):
     def _replace(self, order: OrderValue, quantity: Amount, **terms: "Unpack[Terms]") -> Plan[OrderT]:
         """Cancels an order, and places one of the same side and symbol with the terms of `buy`. Both happen or neither.
 
-        No term is taken from the old order: without a `price`, the new one is a MARKET order. Returns the new order.
+        No term is taken from the old order: without a `price`, the new one is a MARKET order. It waits until the exchange has the
+        old order, and returns the new one.
         """
         request = order_pb2.ReplaceRequest(order_id=order.order_id, order=new_order(order.side, order.symbol, quantity, terms))
-        response: order_pb2.ReplaceResponse = yield from self._place("OrderService.Replace", request, request.order, 0)
+        try:
+            response: order_pb2.ReplaceResponse = yield from self._place("OrderService.Replace", request, request.order, 0)
+        except Refused as error:
+            if error.reason != "ORDER_STATE":
+                raise
+
+            # The cluster replaces no order that is still on its way to the exchange, as it is right after `buy`.
+            yield from self._order(order.message)._wait_until(lambda old: old.status != "SUBMITTING", self._session.timeout)
+            request.request_id = b""
+            response = yield from self._place("OrderService.Replace", request, request.order, 0)
+
         return self._order(response.order, response.existing)
 
     def _cancel(self, order: OrderValue | int) -> Plan[OrderT]:
