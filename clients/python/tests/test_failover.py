@@ -114,7 +114,14 @@ def test_refusal_beside_frozen_copy_is_unknown(cluster):
     cluster.nodes = [frozen, healthy(denied("LIMIT")), down]
     with pytest.raises(OutcomeUnknown, match="LIMIT"):
         call(cluster)
-    assert cluster.now < 1
+    assert cluster.now < 1.1
+
+
+def test_refusal_of_all_copies_is_final(cluster):
+    cluster.nodes = [frozen, healthy(denied("LIMIT")), healthy(DONE)]
+    cluster.at(0.9, lambda: cluster.sent[0].deliver(denied("LIMIT")))
+    with pytest.raises(Refused):
+        call(cluster)
 
 
 def test_fenced_beside_frozen_copy_is_final(cluster):

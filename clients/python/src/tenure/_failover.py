@@ -53,6 +53,7 @@ class _Call:
         self._needs_probe = self._route is Route.ONE_NODE
         self._needs_quorum = self._route is Route.NODE_WITH_QUORUM
         self._failure: Error | None = None
+        self._refusal: Error | None = None
 
     def run(self) -> Plan[Message]:
         try:
@@ -69,11 +70,11 @@ class _Call:
                 # Only an open copy or a further one can still decide the call.
                 has_nodes_left = may_send and bool(self._idle or self._probes)
                 if now >= self._deadline or not (self._copies or has_nodes_left):
-                    raise self._undecided()
+                    raise self._final_error()
 
                 yield self._wait() if may_send else Wait(self._deadline, [copy.arrived for copy in self._copies.values()])
         except Closed:
-            if isinstance(error := self._undecided(), OutcomeUnknown):
+            if isinstance(error := self._final_error(), OutcomeUnknown):
                 raise error from None
             raise
         finally:
@@ -81,7 +82,7 @@ class _Call:
                 reply.cancel()
 
     def _collect_copies(self) -> Message | None:
-        """Returns the first response, or raises the first refusal. After any other failure the next copy is due."""
+        """Returns the first response, if there is one. After a failure that is no refusal, the next copy is due."""
         for node, result in _arrived(self._copies):
             if not isinstance(result, Error):
                 self._nodes.first = node
@@ -89,7 +90,8 @@ class _Call:
 
             if is_final(result):
                 self._nodes.first = node
-                raise self._refused(result)
+                self._note_refusal(result)
+                continue
 
             self._failure = worse(self._failure, result)
             self._nodes.first = (node + 1) % len(self._nodes.endpoints)
@@ -157,24 +159,32 @@ class _Call:
         next_turn_at = max(self._next_copy_at, min(self._idle.values(), default=self._last_copy_at))
         return Wait(min(next_turn_at, self._last_copy_at), [reply.arrived for reply in (*self._copies.values(), *self._probes.values())])
 
-    def _refused(self, refusal: Error) -> Error:
-        """Returns the error of a call that one node has refused. The refusal need not hold for a copy that another node has."""
+    def _note_refusal(self, refusal: Error) -> None:
+        """Raises a refusal that holds for every copy. After any other, the open copies get a last moment for their answers."""
         # A node checks login and form before it looks the request id up. And a frozen node can execute an order when its id is
         # forgotten and its obstacle is gone: only a lost lease stays.
         may_differ = is_permanent(refusal) or (self._route is Route.NODE_WITH_QUORUM and not isinstance(refusal, LeaseLost))
-        if may_differ and isinstance(self._undecided(), OutcomeUnknown):
-            message = f"a node that did not answer may still execute the request; another has refused it: {refusal}"
-            return OutcomeUnknown(message, denials=refusal.denials, retry_after=refusal.retry_after)
-        return refusal
+        if not may_differ or _methods.is_read(self._name, self._request):
+            raise refusal
 
-    def _undecided(self) -> Error:
-        """Returns the error of a call that no node has decided."""
+        # A slow node answers the same in a moment. UNRECONCILED follows a failover: then the silent node is gone, and the order is urgent.
+        now = _clock.now()
+        self._refusal = refusal
+        self._last_copy_at = now
+        self._deadline = min(self._deadline, now if refusal.reason == "UNRECONCILED" else now + HEDGE_AFTER)
+
+    def _final_error(self) -> Error:
+        """Returns the error of a call that ends without a response."""
         silence = f"no answer from {', '.join(self._nodes.endpoints[node] for node in self._copies)} within {self._timeout:.3g} s"
         error = OutcomeUnknown(silence) if self._copies else self._failure
-        if error is None:
-            return NotExecuted(f"no node has answered within {self._timeout:.3g} s; run `tenure status`")
-        if isinstance(error, OutcomeUnknown) and _methods.is_read(self._name, self._request):
+
+        if not isinstance(error, OutcomeUnknown):
+            return self._refusal or error or NotExecuted(f"no node has answered within {self._timeout:.3g} s; run `tenure status`")
+        if _methods.is_read(self._name, self._request):
             return NotExecuted(error.message)
+        if refusal := self._refusal:
+            message = f"a node that did not answer may still execute the request; another has refused it: {refusal}"
+            return OutcomeUnknown(message, denials=refusal.denials, retry_after=refusal.retry_after)
         return error
 
 
