@@ -58,7 +58,7 @@ def test_renewals_outlast_election(cluster):
 def test_late_answer_revives_no_lease(cluster):
     lease = granted(cluster, ttl=9)
     cluster.nodes = [healthy(RENEWED)] * 3
-    cluster.at(3 + LATENCY / 2, lambda: setattr(cluster, "now", 9))
+    cluster.at(3 + LATENCY / 2, lambda: (cluster.sent[-1].deliver(RENEWED), setattr(cluster, "now", 9)))
     cluster.run(lease._keep(0))
     assert not lease.is_valid and len(cluster.copies("LeaseService.Renew")) == 1
 
