@@ -11,7 +11,8 @@ use futures_util::future::join_all;
 use tokio::time::{Instant, timeout, timeout_at};
 use tonic::{Code, Response, Status};
 
-use crate::failover::Nodes;
+use crate::error::is_of_the_connection;
+use crate::failover::{Hedge, Nodes};
 use crate::limits::{CALL_TIMEOUT, HEDGE_AFTER, STATUS_TIMEOUT};
 use crate::v1::access_service_client::AccessServiceClient;
 use crate::v1::account_service_client::AccountServiceClient;
@@ -70,8 +71,11 @@ impl Client {
         Ok(Self { nodes, lease_nodes, seen_level: Arc::default(), options })
     }
 
-    /// Sends a call to the first node that accepts it. The next node is tried only if this one certainly did nothing: it was
-    /// unreachable, it refuses all calls now, its version does not support this one, or it has no quorum and another node has.
+    /// Sends a call to one node, which has just answered a probe. A frozen node delays it by 0.5 s, and never gets it. Use it for
+    /// every call that can resume trading.
+    ///
+    /// The next node is tried only if this one certainly did nothing: it was unreachable, it refuses all calls now, its version does
+    /// not support this one, or it has no quorum and another node has.
     ///
     /// ```no_run
     /// # use tenure_client::{Client, Error, v1};
@@ -94,11 +98,13 @@ impl Client {
         F: Fn(Channel) -> Fut,
         Fut: Future<Output = Result<Response<T>, Status>>,
     {
-        self.nodes.in_turn(call, |error| did_nothing(error) || is_of_the_connection(error)).await
+        let tries_next =
+            |error: &Error| did_nothing(error) || error.status().is_some_and(is_of_the_connection);
+        self.nodes.in_turn(call, tries_next).await
     }
 
     /// Sends a call to several nodes and returns the first answer. The call must read, or stop something under a [`request_id`]. A
-    /// node that hangs delays it by 1 s: then the next one is asked as well.
+    /// node that hangs delays it by 0.5 s: then the next one is asked as well.
     ///
     /// Never use it for a call that resumes trading: a node that hung may still execute the request after its id is forgotten.
     pub async fn call_any<T, F, Fut>(&self, call: F) -> Result<T, Error>
@@ -106,7 +112,15 @@ impl Client {
         F: Fn(Channel) -> Fut,
         Fut: Future<Output = Result<Response<T>, Status>>,
     {
-        let answer = timeout(CALL_TIMEOUT, self.nodes.hedged(call, HEDGE_AFTER, is_same_at_every_node)).await;
+        self.call_hedged(Hedge::AnyNode { pause: HEDGE_AFTER }, call).await
+    }
+
+    pub(crate) async fn call_hedged<T, F, Fut>(&self, hedge: Hedge, call: F) -> Result<T, Error>
+    where
+        F: Fn(Channel) -> Fut,
+        Fut: Future<Output = Result<Response<T>, Status>>,
+    {
+        let answer = timeout(CALL_TIMEOUT, self.nodes.hedged(hedge, call)).await;
         answer.unwrap_or_else(|_| Err(Error::timeout()))
     }
 
@@ -195,26 +209,4 @@ fn did_nothing(error: &Error) -> bool {
         error.reason(),
         Some(Reason::OutOfService | Reason::Draining | Reason::DiskLow | Reason::NotLeader)
     ) || error.status().is_some_and(|status| is_unreachable(status) || status.code() == Code::Unimplemented)
-}
-
-/// Whether the connection failed, before or during the call. A status that a server sends has no source.
-fn is_of_the_connection(error: &Error) -> bool {
-    error.status().and_then(std::error::Error::source).is_some()
-}
-
-/// Whether the error answers the request itself, so that no other node would answer differently.
-fn is_same_at_every_node(error: &Error) -> bool {
-    matches!(
-        error.reason(),
-        Some(
-            Reason::Invalid
-                | Reason::UnknownName
-                | Reason::UnknownUser
-                | Reason::LoginRequired
-                | Reason::AccessDenied
-                | Reason::BreakerOpen
-                | Reason::Full
-                | Reason::StaleRevision
-        )
-    )
 }

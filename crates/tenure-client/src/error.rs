@@ -93,6 +93,10 @@ impl Error {
         Reason::OutcomeUnknown.status("timeout: it is unknown whether the request was executed").into()
     }
 
+    pub(crate) fn no_node_answers() -> Self {
+        Reason::NoQuorum.status("timeout: no node answers, so the request was not sent").into()
+    }
+
     pub(crate) fn no_endpoints() -> Self {
         Self::Config("no endpoints: name at least one node".into())
     }
@@ -130,6 +134,11 @@ impl From<Status> for Error {
 pub fn is_unreachable(status: &Status) -> bool {
     let first = std::error::Error::source(status);
     std::iter::successors(first, |error| error.source()).any(|error| error.is::<ConnectError>())
+}
+
+/// Whether the connection failed, before or during the call. A status that a server sends has no source.
+pub(crate) fn is_of_the_connection(status: &Status) -> bool {
+    std::error::Error::source(status).is_some()
 }
 
 #[cfg(test)]

@@ -12,13 +12,13 @@ pub(crate) const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(2);
 /// Timeout of a call: 12 s, longer than a node waits for a leader and for an outcome.
 pub const CALL_TIMEOUT: Duration = Duration::from_secs(12);
 
-/// Delay before the next node is asked as well. A node that leads, or knows the leader, has answered by then.
-pub(crate) const HEDGE_AFTER: Duration = Duration::from_secs(1);
+/// Delay before the next node is asked as well. A node that knows the leader has answered by then, and a frozen leader is replaced.
+pub(crate) const HEDGE_AFTER: Duration = Duration::from_millis(500);
 
 /// Pause before a repeated call goes to the nodes again, after each has failed it.
 pub(crate) const REPEAT_PAUSE: Duration = Duration::from_millis(50);
 
-/// Time for another node to confirm a quorum, after one has refused a call for lack of it.
+/// Time for another node to confirm a quorum, after one was silent or has refused a call for lack of it.
 pub(crate) const QUORUM_SEARCH: Duration = Duration::from_millis(500);
 
 /// Time for the answer to a status request, beyond its quorum round.

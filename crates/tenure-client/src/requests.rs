@@ -3,6 +3,7 @@
 use bytes::Bytes;
 use tenure_proto::level::OCO_LIST;
 
+use crate::failover::Hedge;
 use crate::{Client, Error, request_id, v1};
 
 /// Returns a new idempotency key for an order. It begins with a timestamp, so it never fills the key store.
@@ -10,7 +11,10 @@ pub fn order_key() -> String {
     uuid::Uuid::now_v7().to_string()
 }
 
-/// Orders. An empty `request_id` is replaced by a new one. To repeat a request after [`Error::Unknown`], set your own.
+/// Orders. If a node is silent for 0.5 s, a node with a quorum gets the request as well. Its key keeps an order from being placed twice.
+/// A refusal then counts as [`Error::Unknown`]: the silent node can still execute its copy, until the lease ends.
+///
+/// An empty `request_id` is replaced by a new one. To repeat a request after [`Error::Unknown`], set your own.
 impl Client {
     /// Submits an order of a gateway account. Returns once it is authorised or held, not when the exchange has answered.
     ///
@@ -18,41 +22,46 @@ impl Client {
     pub async fn submit(&self, order: v1::NewOrder) -> Result<v1::SubmitResponse, Error> {
         self.check_support(&order).await?;
         let request = &v1::SubmitRequest { order: Some(order), request_id: request_id() };
-        self.call_repeatable(|node| async move { Self::orders(node).submit(request.clone()).await }).await
+        let call = |node| async move { Self::orders(node).submit(request.clone()).await };
+        self.call_hedged(Hedge::Order, call).await
     }
 
     /// Authorises an order of a direct account. The bot then sends it to the exchange, and [reports](Self::report) the answer.
     pub async fn authorize(&self, order: v1::NewOrder) -> Result<v1::AuthorizeResponse, Error> {
         self.check_support(&order).await?;
         let request = &v1::AuthorizeRequest { order: Some(order), request_id: request_id() };
-        self.call_repeatable(|node| async move { Self::orders(node).authorize(request.clone()).await }).await
+        let call = |node| async move { Self::orders(node).authorize(request.clone()).await };
+        self.call_hedged(Hedge::Order, call).await
     }
 
     /// Submits an OCO list of a gateway account, as [`Self::submit`] does an order.
     pub async fn submit_oco(&self, request: v1::OcoRequest) -> Result<v1::OcoResponse, Error> {
         self.require_level(&[OCO_LIST]).await?;
         let request = &v1::OcoRequest { request_id: or_new(request.request_id), ..request };
-        self.call_repeatable(|node| async move { Self::orders(node).submit_oco(request.clone()).await }).await
+        let call = |node| async move { Self::orders(node).submit_oco(request.clone()).await };
+        self.call_hedged(Hedge::Order, call).await
     }
 
     /// Authorises an OCO list of a direct account. The bot then sends it to the exchange, and reports each leg.
     pub async fn authorize_oco(&self, request: v1::OcoRequest) -> Result<v1::OcoResponse, Error> {
         self.require_level(&[OCO_LIST]).await?;
         let request = &v1::OcoRequest { request_id: or_new(request.request_id), ..request };
-        self.call_repeatable(|node| async move { Self::orders(node).authorize_oco(request.clone()).await })
-            .await
+        let call = |node| async move { Self::orders(node).authorize_oco(request.clone()).await };
+        self.call_hedged(Hedge::Order, call).await
     }
 
     /// Checks an order against all controls, and places nothing. Fails as its submission would. Needs a node of 0.4.0 or later.
     pub async fn check_order(&self, order: v1::NewOrder) -> Result<v1::CheckOrderResponse, Error> {
         let request = &v1::CheckOrderRequest { order: Some(order) };
-        self.call_repeatable(|node| async move { Self::orders(node).check(request.clone()).await }).await
+        let call = |node| async move { Self::orders(node).check(request.clone()).await };
+        self.call_hedged(Hedge::Read, call).await
     }
 
     /// Authorises the cancel of an order, or of the whole list of which it is a leg.
     pub async fn cancel(&self, request: v1::CancelRequest) -> Result<v1::CancelResponse, Error> {
         let request = &v1::CancelRequest { request_id: or_new(request.request_id), ..request };
-        self.call(|node| async move { Self::orders(node).cancel(request.clone()).await }).await
+        let call = |node| async move { Self::orders(node).cancel(request.clone()).await };
+        self.call_hedged(Hedge::Order, call).await
     }
 
     /// Cancels an order and submits another one in its place. Both are authorised or neither.
@@ -61,31 +70,34 @@ impl Client {
             self.check_support(order).await?;
         }
         let request = &v1::ReplaceRequest { request_id: or_new(request.request_id), ..request };
-        self.call(|node| async move { Self::orders(node).replace(request.clone()).await }).await
+        let call = |node| async move { Self::orders(node).replace(request.clone()).await };
+        self.call_hedged(Hedge::Order, call).await
     }
 
     /// Reports the answers of an exchange about orders of a direct account.
     pub async fn report(&self, request: v1::ReportRequest) -> Result<v1::ReportResponse, Error> {
         let request = &v1::ReportRequest { request_id: or_new(request.request_id), ..request };
-        self.call(|node| async move { Self::orders(node).report(request.clone()).await }).await
+        let call = |node| async move { Self::orders(node).report(request.clone()).await };
+        self.call_hedged(Hedge::Order, call).await
     }
 
     /// Returns an order that was ever recorded. Linearizable.
     pub async fn get_order(&self, which: v1::get_order_request::Which) -> Result<v1::Order, Error> {
         let request = &v1::GetOrderRequest { which: Some(which) };
-        let reply = self.call_repeatable(|node| async move { Self::orders(node).get(request.clone()).await });
-        Ok(reply.await?.order.unwrap_or_default())
+        let call = |node| async move { Self::orders(node).get(request.clone()).await };
+        Ok(self.call_hedged(Hedge::Read, call).await?.order.unwrap_or_default())
     }
 
     /// Returns a page of orders, the newest first.
     pub async fn list_orders(&self, request: v1::ListOrdersRequest) -> Result<v1::ListOrdersResponse, Error> {
         let request = &request;
-        self.call_repeatable(|node| async move { Self::orders(node).list(request.clone()).await }).await
+        let call = |node| async move { Self::orders(node).list(request.clone()).await };
+        self.call_hedged(Hedge::Read, call).await
     }
 }
 
 /// Switches. A request that stops trading goes to the next node as well when one is silent. A request that may resume trading
-/// never does: the silent node could execute it much later.
+/// goes only to one node, which has just answered: a silent node could execute it much later, and undo a stop.
 impl Client {
     /// Engages or releases a kill switch.
     pub async fn set_kill_switch(

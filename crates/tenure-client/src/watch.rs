@@ -25,7 +25,8 @@ impl Client {
     ) -> Result<OrderWatch, Error> {
         let after_serial = match after {
             Some(after) => after,
-            // Take a fixed start: a watch that breaks before its first change must not miss any when it is reopened.
+            // Take a fixed start: a watch that breaks before its first change must not miss any when it is reopened. A node
+            // of 0.3.0 sends no progress message that would tell it.
             None => {
                 let request = v1::ListOrdersRequest { limit: 1, ..v1::ListOrdersRequest::default() };
                 self.list_orders(request).await?.header.unwrap_or_default().serial
@@ -35,7 +36,7 @@ impl Client {
             account: account.into(),
             strategy: strategy.into(),
             after_serial,
-            progress: false,
+            progress: true,
         };
         let stream = Resuming::open(self.with_keepalive().nodes, request).await?;
         Ok(OrderWatch { stream, returned: BTreeSet::new() })
@@ -59,12 +60,14 @@ impl OrderWatch {
     pub async fn message(&mut self) -> Result<v1::Order, Error> {
         loop {
             let v1::WatchOrdersResponse { header: _, order, resume_after } = self.stream.message().await?;
-            let order = order.unwrap_or_default();
-            let is_new = self.returned.insert((order.serial, order.order_id));
+            let new_change = order.filter(|order| self.returned.insert((order.serial, order.order_id)));
+
+            // A progress message has no order. It keeps a quiet watch from falling too far behind to resume.
             let after = self.stream.request.after_serial.max(resume_after);
             self.stream.request.after_serial = after;
             self.returned.retain(|(serial, _)| *serial > after);
-            if is_new {
+
+            if let Some(order) = new_change {
                 return Ok(order);
             }
         }
@@ -171,7 +174,7 @@ impl<R: Watched> Resuming<R> {
                 Ok(Some(message)) => return Ok(message),
                 ended => ended.err(),
             };
-            self.nodes.prefer(*index + 1);
+            self.nodes.avoid(*index);
             self.open = None;
             if let Some(status) = ended.filter(|status| !is_transient(status)) {
                 return Err(status.into());
@@ -187,10 +190,15 @@ impl<R: Watched> Resuming<R> {
     /// Opens the stream at the first node that accepts it.
     async fn reopen(&mut self) -> Result<(), Error> {
         let mut last = Error::no_endpoints();
-        for index in self.nodes.turns() {
+        let mut unasked: Vec<usize> = self.nodes.turns().collect();
+        while let Some(&first) = unasked.first() {
+            // A caller that cancels the wait must not meet the same silent node again, at the probe or at the watch.
+            self.nodes.avoid(first);
+            let index = self.nodes.first_to_answer(&unasked).await.unwrap_or(first);
+            self.nodes.avoid(index);
+
+            unasked.retain(|other| *other != index);
             let (address, channel) = self.nodes.channels[index].clone();
-            // A caller that cancels the wait must not meet the same silent node again.
-            self.nodes.prefer(index + 1);
             let status = match timeout(OPEN_TIMEOUT, self.request.clone().send(channel)).await {
                 Ok(Ok(stream)) => {
                     self.nodes.prefer(index);

@@ -14,8 +14,8 @@ use tokio::time::timeout;
 use tonic::Status;
 
 use super::renewals::{Next, Renewals};
-use super::{LeaseOptions, is_final, no_answer};
-use crate::failover::Nodes;
+use super::{LeaseOptions, no_answer};
+use crate::failover::{Hedge, Nodes};
 use crate::limits::CALL_TIMEOUT;
 use crate::{BootTime, Client, Error, request_id, v1};
 
@@ -125,7 +125,7 @@ impl LeaseGuard {
         let (name, holder) = (options.name.clone(), options.holder.clone());
         let request = &v1::ReleaseRequest { name, holder, token: *token, request_id: request_id(), failed };
         let call = |node| async move { Client::leases(node).release(request.clone()).await };
-        let asking = nodes.hedged(call, options.retry_after(), is_final);
+        let asking = nodes.hedged(Hedge::AnyNode { pause: options.retry_after() }, call);
         timeout(CALL_TIMEOUT, asking).await.map_err(|_| no_answer())?.map(drop)
     }
 }

@@ -19,6 +19,7 @@ pub use options::LeaseOptions;
 use tokio::time::{sleep, timeout};
 use tonic::Status;
 
+use crate::failover::Hedge;
 use crate::limits::{ACQUIRE_PAUSE_MAX, ACQUIRE_PAUSE_MIN, ROUND_PAUSE, STAND_BY_RETRY_AFTER};
 use crate::{BootTime, Client, Error, LeaseWatch, request_id, v1};
 
@@ -63,7 +64,7 @@ impl Client {
             request_id: request_id(),
         };
         let call = |node| async move { Self::leases(node).acquire(request.clone()).await };
-        let asking = self.lease_nodes.hedged(call, options.retry_after(), is_final);
+        let asking = self.lease_nodes.hedged(Hedge::AnyNode { pause: options.retry_after() }, call);
         // A later grant would already be due for renewal.
         let response = timeout(options.attempt_timeout(), asking).await.map_err(|_| no_answer())??;
         let lease = response.lease.unwrap_or_default();
@@ -84,7 +85,7 @@ impl Client {
         let request = &v1::StandByRequest { name: held.name.clone(), holder: holder.into() };
         loop {
             let call = |node| async move { Self::leases(node).stand_by(request.clone()).await };
-            let asking = self.lease_nodes.hedged(call, STAND_BY_RETRY_AFTER, is_final);
+            let asking = self.lease_nodes.hedged(Hedge::AnyNode { pause: STAND_BY_RETRY_AFTER }, call);
             let lease = match timeout(ACQUIRE_PAUSE_MAX, asking).await {
                 Ok(Ok(answer)) => answer.lease.unwrap_or_default(),
                 // A node before 0.4.0 lists no standbys.
@@ -119,13 +120,8 @@ impl Client {
     /// Returns a lease. A free one has no holder. Linearizable.
     pub async fn get_lease(&self, name: &str) -> Result<v1::Lease, Error> {
         let call = |node| async move { Self::leases(node).get(v1::GetRequest { name: name.into() }).await };
-        Ok(self.call_repeatable(call).await?.lease.unwrap_or_default())
+        Ok(self.call_hedged(Hedge::Read, call).await?.lease.unwrap_or_default())
     }
-}
-
-/// Whether no other node would answer a request about a lease differently.
-fn is_final(error: &Error) -> bool {
-    error.is_lease_lost() || error.is_permanent()
 }
 
 fn no_answer() -> Error {

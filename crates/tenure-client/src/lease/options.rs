@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use crate::Error;
-use crate::limits::TTL_MIN;
+use crate::limits::{HEDGE_AFTER, TTL_MIN};
 
 /// Fraction of the TTL reserved for clock drift. A lease of T is not granted to another holder before T·(1 − 0.001), and the
 /// local clock may be slow by as much again: the kernel slews it by up to 0.05 %.
@@ -19,7 +19,6 @@ const ATTEMPT_MAX: Duration = Duration::from_secs(5);
 
 /// Fraction of the TTL after which the next node is asked. That gives about seven attempts in a third of the TTL.
 const RETRY_PER: u32 = 20;
-const RETRY_MAX: Duration = Duration::from_secs(1);
 
 /// The lease to acquire: its name, the holder and the time to live.
 #[derive(Clone, Debug)]
@@ -80,7 +79,7 @@ impl LeaseOptions {
 
     /// Returns the pause before the next node is asked as well.
     pub(super) fn retry_after(&self) -> Duration {
-        (self.ttl() / RETRY_PER).min(RETRY_MAX)
+        (self.ttl() / RETRY_PER).min(HEDGE_AFTER)
     }
 
     fn ttl(&self) -> Duration {

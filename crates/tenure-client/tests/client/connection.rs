@@ -17,20 +17,20 @@ fn certificate() -> CertifiedKey<KeyPair> {
 
 /// Starts a node that shows `own`, and accepts only a client that shows `client`.
 #[expect(deprecated, reason = "ring is the only provider")]
-fn secured(own: &CertifiedKey<KeyPair>, client: &CertifiedKey<KeyPair>) -> Node {
+async fn secured(own: &CertifiedKey<KeyPair>, client: &CertifiedKey<KeyPair>) -> Node {
     let mut roots = RootCertStore::empty();
     roots.add(client.cert.der().clone()).unwrap();
     let verifier = WebPkiClientVerifier::builder(Arc::new(roots)).build().unwrap();
     let key = PrivateKeyDer::Pkcs8(own.signing_key.serialize_der().into());
     let config = ServerConfig::builder().with_client_cert_verifier(verifier);
     let config = config.with_single_cert(vec![own.cert.der().clone()], key).unwrap();
-    Node::start(Some(TlsAcceptor::from(Arc::new(config))))
+    Node::start_secured(TlsAcceptor::from(Arc::new(config))).await
 }
 
 #[tokio::test]
 async fn token_reaches_only_trusted_node() {
     let (trusted, bot) = (certificate(), certificate());
-    let (stranger, mut node) = (secured(&certificate(), &bot), secured(&trusted, &bot));
+    let (stranger, mut node) = (secured(&certificate(), &bot).await, secured(&trusted, &bot).await);
     let (own, key) = (bot.cert.pem(), bot.signing_key.serialize_pem());
     let options = ConnectOptions::default().with_token("secret\n").unwrap();
     let options = options.with_tls(trusted.cert.pem().as_bytes(), Some((own.as_bytes(), key.as_bytes())));
@@ -40,7 +40,8 @@ async fn token_reaches_only_trusted_node() {
         call.send(v1::GetResponse::default());
         call.authorization.clone()
     };
-    let (lease, authorization) = tokio::join!(in_time(client.get_lease("desk")), answer);
+    let get = async |node| Client::leases(node).get(v1::GetRequest::default()).await;
+    let (lease, authorization) = tokio::join!(in_time(client.call_any(get)), answer);
     lease.unwrap();
     assert_eq!((authorization.as_deref(), stranger.is_unasked()), (Some("Bearer secret"), true));
 }

@@ -2,47 +2,61 @@
 
 use std::time::Duration;
 
-use tenure_client::{Client, ConnectOptions, Error, Reason, v1};
-use tokio::spawn;
+use tenure_client::tonic::Status;
+use tenure_client::{Client, Error, Reason, v1};
 use tokio::task::JoinHandle;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
+use tokio::{join, spawn};
 
-use crate::node::{Node, closed_port, cluster, in_time};
+use crate::node::{DOWN, cluster, in_time};
+
+/// Time after which a silent node is passed.
+const HEDGE_AFTER: Duration = Duration::from_millis(500);
 
 fn submit(client: &Client) -> JoinHandle<Result<v1::SubmitResponse, Error>> {
     let client = client.clone();
     spawn(async move { in_time(client.submit(v1::NewOrder::default())).await })
 }
 
-#[tokio::test]
+fn release_kill_switch(client: &Client) -> JoinHandle<Result<v1::SetKillSwitchResponse, Error>> {
+    let client = client.clone();
+    spawn(async move { in_time(client.set_kill_switch(v1::SetKillSwitchRequest::default())).await })
+}
+
+#[tokio::test(start_paused = true)]
 async fn call_skips_unreachable_and_draining_nodes() {
-    let ((down, _port), mut draining, mut up) = (closed_port(), Node::start(None), Node::start(None));
-    let client = Client::new([&down, &draining.address, &up.address], ConnectOptions::default()).unwrap();
+    let (client, [mut draining, mut up]) = cluster();
+    let client = client.at(vec![DOWN.into(), draining.address.clone(), up.address.clone()]).unwrap();
     let canceled = spawn(async move { client.cancel(v1::CancelRequest::default()).await });
     draining.expect("Cancel").await.refuse(Reason::Draining);
     up.expect("Cancel").await.send(v1::CancelResponse::default());
     canceled.await.unwrap().unwrap();
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn call_moves_on_to_the_leader() {
     let (client, [mut follower, mut leader]) = cluster();
     let relay = async |node| Client::venues(node).relay(v1::RelayRequest::default()).await;
     let relayed = spawn(async move { in_time(client.call(relay)).await });
+    follower.answer_probe().await;
     follower.expect("Relay").await.refuse(Reason::NotLeader);
+    leader.answer_probe().await;
     leader.expect("Relay").await.send(v1::RelayResponse::default());
     relayed.await.unwrap().unwrap();
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn unreachable_cluster_has_executed_nothing() {
-    let (down, _port) = closed_port();
-    let client = Client::new([&down], ConnectOptions::default()).unwrap();
+    let (client, [_node]) = cluster();
+    let client = client.at(vec![DOWN.into(), DOWN.into()]).unwrap();
     let error = submit(&client).await.unwrap().unwrap_err();
-    assert!(matches!(&error, Error::NotExecuted { unreachable: Some(at), .. } if *at == down), "{error:?}");
+    assert!(matches!(&error, Error::NotExecuted { unreachable: Some(at), .. } if at == DOWN), "{error:?}");
+
+    let error = release_kill_switch(&client).await.unwrap().unwrap_err();
+    assert!(matches!(&error, Error::NotExecuted { unreachable: Some(at), .. } if at == DOWN), "{error:?}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn order_is_repeated_under_same_id() {
     let (client, [mut first, mut second]) = cluster();
     let submitted = submit(&client);
@@ -56,7 +70,7 @@ async fn order_is_repeated_under_same_id() {
     submitted.await.unwrap().unwrap();
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn refusal_after_broken_connection_is_unknown() {
     let (client, [mut first, mut second]) = cluster();
     let submitted = submit(&client);
@@ -67,7 +81,7 @@ async fn refusal_after_broken_connection_is_unknown() {
     assert!(matches!(error, Error::Unknown { .. }), "{error:?}");
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn refusal_is_not_repeated() {
     let (client, [mut first, second]) = cluster();
     let submitted = submit(&client);
@@ -77,7 +91,7 @@ async fn refusal_is_not_repeated() {
     assert_eq!((error.reason(), second.is_unasked()), (Some(Reason::Killed), true));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn retry_leaves_node_without_quorum() {
     let (client, [mut first, mut second]) = cluster();
     let submitted = submit(&client);
@@ -90,17 +104,17 @@ async fn retry_leaves_node_without_quorum() {
     assert!(first.is_unasked());
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn call_moves_to_node_with_quorum() {
     let (client, [mut first, _silent, mut third]) = cluster();
     let submitted = submit(&client);
     first.expect("Submit").await.refuse(Reason::NoQuorum);
-    third.expect("Status").await.send(v1::StatusResponse { proven_term: Some(2), ..Default::default() });
+    third.confirm_quorum().await;
     third.expect("Submit").await.send(v1::SubmitResponse::default());
     submitted.await.unwrap().unwrap();
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn kill_switch_passes_silent_node() {
     let (client, [mut first, mut second]) = cluster();
     let request = v1::SetKillSwitchRequest { engaged: true, ..Default::default() };
@@ -112,14 +126,128 @@ async fn kill_switch_passes_silent_node() {
     engaged.await.unwrap().unwrap();
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn kill_switch_release_is_sent_once() {
     let (client, [mut first, second]) = cluster();
-    let released = spawn(async move { client.set_kill_switch(v1::SetKillSwitchRequest::default()).await });
+    let released = release_kill_switch(&client);
+    first.answer_probe().await;
     let _broken = first.expect("SetKillSwitch").await;
     first.crash().await;
     assert!(matches!(released.await.unwrap(), Err(Error::Unknown { .. })));
     assert!(second.is_unasked());
+}
+
+#[tokio::test(start_paused = true)]
+async fn silent_node_gets_no_resume() {
+    let (client, [mut silent, mut second]) = cluster();
+    let (began, released) = (Instant::now(), release_kill_switch(&client));
+    let _probe = silent.expect("WhoAmI").await;
+
+    // A node of 0.1.0 does not know the probe.
+    second.expect("WhoAmI").await.fail(Status::unimplemented(""));
+    second.expect("SetKillSwitch").await.send(v1::SetKillSwitchResponse::default());
+
+    released.await.unwrap().unwrap();
+    assert_eq!((began.elapsed(), silent.is_unasked()), (HEDGE_AFTER, true));
+}
+
+#[tokio::test(start_paused = true)]
+async fn unanswered_mode_stays_at_one_node() {
+    for mode in [v1::TradingMode::Normal, v1::TradingMode::ReduceOnly, v1::TradingMode::CancelOnly] {
+        let (client, [mut first, second]) = cluster();
+        let request = v1::SetModeRequest { mode: mode.into(), ..Default::default() };
+        let set = spawn(async move { client.set_mode(request).await });
+        first.answer_probe().await;
+        let _silent = first.expect("SetMode").await;
+
+        assert!(matches!(set.await.unwrap(), Err(Error::Unknown { .. })));
+        assert!(second.is_unasked());
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn resume_among_silent_nodes_is_not_executed() {
+    let (client, [_first, _second]) = cluster();
+    let error = release_kill_switch(&client).await.unwrap().unwrap_err();
+    assert!(matches!(error, Error::NotExecuted { .. }), "{error:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn order_passes_silent_node() {
+    let (client, [mut silent, mut second]) = cluster();
+    let (began, submitted) = (Instant::now(), submit(&client));
+    let first_copy = silent.expect("Submit").await;
+    second.confirm_quorum().await;
+
+    let copy = second.expect("Submit").await;
+    assert_eq!(first_copy.request::<v1::SubmitRequest>(), copy.request());
+    copy.send(v1::SubmitResponse::default());
+    drop(copy);
+
+    submitted.await.unwrap().unwrap();
+    assert_eq!(began.elapsed(), HEDGE_AFTER);
+}
+
+#[tokio::test(start_paused = true)]
+async fn hedged_order_waits_for_election() {
+    let (client, [mut silent, mut second]) = cluster();
+    let submitted = submit(&client);
+    let _first_copy = silent.expect("Submit").await;
+    second.expect("Status").await.send(v1::StatusResponse::default());
+    second.confirm_quorum().await;
+    second.expect("Submit").await.send(v1::SubmitResponse::default());
+    submitted.await.unwrap().unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn hedged_refusal_is_unknown_unless_fenced() {
+    for (refusal, reported, took) in [
+        (Reason::Fenced, Reason::Fenced, HEDGE_AFTER),
+        (Reason::Killed, Reason::OutcomeUnknown, 2 * HEDGE_AFTER),
+    ] {
+        let (client, [mut silent, mut second]) = cluster();
+        let (began, submitted) = (Instant::now(), submit(&client));
+        let _first_copy = silent.expect("Submit").await;
+        second.confirm_quorum().await;
+        second.expect("Submit").await.refuse(refusal);
+
+        let error = submitted.await.unwrap().unwrap_err();
+        assert_eq!((error.reason(), began.elapsed()), (Some(reported), took));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn refusal_of_all_copies_is_certain() {
+    let (client, [mut slow, mut second]) = cluster();
+    let submitted = submit(&client);
+    let first_copy = slow.expect("Submit").await;
+    second.confirm_quorum().await;
+    second.expect("Submit").await.refuse(Reason::Killed);
+
+    sleep(HEDGE_AFTER / 2).await;
+    first_copy.refuse(Reason::Killed);
+    assert_eq!(submitted.await.unwrap().unwrap_err().reason(), Some(Reason::Killed));
+}
+
+#[tokio::test(start_paused = true)]
+async fn refused_read_passes_silent_node_once() {
+    let (client, [mut silent, mut second]) = cluster();
+    let get = || client.get_order(v1::get_order_request::Which::OrderId(7));
+    let began = Instant::now();
+
+    let (first_read, _silent_copy) = join!(get(), async {
+        let copy = silent.expect("Get").await;
+        second.confirm_quorum().await;
+        second.expect("Get").await.refuse(Reason::UnknownOrder);
+        copy
+    });
+    let (second_read, ()) = join!(get(), async { second.expect("Get").await.refuse(Reason::UnknownOrder) });
+
+    assert_eq!(
+        [first_read, second_read].map(|read| read.unwrap_err().reason()),
+        [Some(Reason::UnknownOrder); 2]
+    );
+    assert_eq!(began.elapsed(), HEDGE_AFTER);
 }
 
 /// Repeats a call with this much retry_time.
@@ -129,7 +257,7 @@ fn repeat(client: Client, retry_time: Duration) -> JoinHandle<Result<v1::SubmitR
     spawn(async move { in_time(client.call_until(retry_time, limit, submit)).await })
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn repeated_call_outlasts_an_election() {
     let (client, [mut silent, mut second]) = cluster();
     let submitted = repeat(client, Duration::from_secs(3_600));
@@ -141,7 +269,7 @@ async fn repeated_call_outlasts_an_election() {
     submitted.await.unwrap().unwrap();
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn retry_deadline_ends_only_certain_failures() {
     let (client, [mut first, mut second]) = cluster();
     let submitted = repeat(client.clone(), Duration::ZERO);
@@ -155,7 +283,7 @@ async fn retry_deadline_ends_only_certain_failures() {
     submitted.await.unwrap().unwrap();
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn silent_node_is_passed_without_patience() {
     let (client, [mut silent, mut second]) = cluster();
     let submitted = repeat(client, Duration::ZERO);

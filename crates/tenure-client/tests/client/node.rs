@@ -1,14 +1,18 @@
-//! A gRPC server on loopback that passes each call to the test. A call that the test keeps and does not answer is a silent node.
+//! A gRPC server that passes each call to the test. A call that the test keeps and does not answer is a silent node.
+//!
+//! The connections of a [`cluster`] are in memory, so a test can pause the clock: no stall of the machine then sends a hedged copy.
 
+use std::collections::BTreeMap;
 use std::convert::Infallible;
+use std::io::ErrorKind;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use bytes::{Buf, BufMut, Bytes};
 use prost::Message;
-use tenure_client::{Client, ConnectOptions, Reason};
-use tokio::io::{copy_bidirectional, duplex};
-use tokio::net::{TcpListener, TcpSocket};
+use tenure_client::{Client, ConnectOptions, Reason, v1};
+use tokio::io::{AsyncRead, AsyncWrite, DuplexStream, copy_bidirectional, duplex};
+use tokio::net::TcpListener;
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 use tokio::task::JoinSet;
 use tokio::time::timeout;
@@ -28,32 +32,54 @@ pub(crate) async fn in_time<T>(future: impl Future<Output = T>) -> T {
     timeout(DEADLINE, future).await.expect("the deadline of the test has passed")
 }
 
+/// Bytes in flight on a connection.
+const BUFFER_BYTES: usize = 1 << 16;
+
+/// An endpoint that refuses connections.
+pub(crate) const DOWN: &str = "down:1";
+
 /// Returns a client and its nodes, in the order of its endpoints.
 pub(crate) fn cluster<const N: usize>() -> (Client, [Node; N]) {
-    let nodes = std::array::from_fn(|_| Node::start(None));
-    (Client::new(nodes.iter().map(|node| &node.address), ConnectOptions::default()).unwrap(), nodes)
-}
+    let nodes = std::array::from_fn(|index| Node::start(format!("node{index}:1")));
+    let listeners: BTreeMap<String, Listener> =
+        nodes.iter().map(|node| (node.address.clone(), node.listener.clone())).collect();
 
-/// Returns an address that refuses connections, and the socket that reserves its port.
-pub(crate) fn closed_port() -> (String, TcpSocket) {
-    let socket = TcpSocket::new_v4().unwrap();
-    socket.bind("127.0.0.1:0".parse().unwrap()).unwrap();
-    (socket.local_addr().unwrap().to_string(), socket)
+    let options = ConnectOptions::default().with_connector(move |address| {
+        let socket = listeners.get(&address).map(Listener::connect);
+        std::future::ready(socket.ok_or_else(|| ErrorKind::ConnectionRefused.into()))
+    });
+    (Client::new(nodes.iter().map(|node| &node.address), options).unwrap(), nodes)
 }
 
 pub(crate) struct Node {
     pub(crate) address: String,
     calls: UnboundedReceiver<Call>,
-    connections: Arc<Mutex<JoinSet<()>>>,
+    listener: Listener,
 }
 
 impl Node {
-    pub(crate) fn start(tls: Option<TlsAcceptor>) -> Self {
-        let (address, socket) = closed_port();
+    fn start(address: String) -> Self {
         let (calls_tx, calls) = unbounded_channel();
-        let connections = Arc::new(Mutex::new(JoinSet::new()));
-        tokio::spawn(serve(socket.listen(16).unwrap(), tls, connections.clone(), calls_tx));
-        Self { address, calls, connections }
+        let service = tower::service_fn(move |request| forward(request, calls_tx.clone()));
+        let (incoming_tx, incoming) = unbounded_channel();
+        tokio::spawn(Server::builder().serve_with_incoming(service, UnboundedReceiverStream::new(incoming)));
+        Self { address, calls, listener: Listener { incoming: incoming_tx, connections: Arc::default() } }
+    }
+
+    /// Starts a node with TLS on loopback.
+    pub(crate) async fn start_secured(tls: TlsAcceptor) -> Self {
+        let port = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let node = Self::start(port.local_addr().unwrap().to_string());
+
+        let listener = node.listener.clone();
+        tokio::spawn(async move {
+            while let Ok((socket, _)) = port.accept().await {
+                if let Ok(socket) = tls.accept(socket).await {
+                    listener.serve(socket);
+                }
+            }
+        });
+        node
     }
 
     /// Waits for the next call, which must be of this method.
@@ -63,13 +89,23 @@ impl Node {
         call
     }
 
+    /// Answers the probe that precedes a call to one node.
+    pub(crate) async fn answer_probe(&mut self) {
+        self.expect("WhoAmI").await.send(v1::WhoAmIResponse::default());
+    }
+
+    /// Answers the search for a node with a quorum.
+    pub(crate) async fn confirm_quorum(&mut self) {
+        self.expect("Status").await.send(v1::StatusResponse { proven_term: Some(2), ..Default::default() });
+    }
+
     pub(crate) fn is_unasked(&self) -> bool {
         self.calls.is_empty()
     }
 
     /// Breaks every open connection, as the crash of a node does.
     pub(crate) async fn crash(&self) {
-        let mut connections = std::mem::take(&mut *self.connections.lock().unwrap());
+        let mut connections = std::mem::take(&mut *self.listener.connections.lock().unwrap());
         connections.shutdown().await;
     }
 }
@@ -93,31 +129,33 @@ impl Call {
     }
 
     pub(crate) fn refuse(self, reason: Reason) {
-        let _ = self.answers.send(Err(reason.status("as scripted")));
+        self.fail(reason.status("as scripted"));
+    }
+
+    pub(crate) fn fail(self, status: Status) {
+        let _ = self.answers.send(Err(status));
     }
 }
 
-async fn serve(
-    listener: TcpListener,
-    tls: Option<TlsAcceptor>,
+/// Passes connections to a node's server, each through a task that the test can end.
+#[derive(Clone)]
+struct Listener {
+    incoming: UnboundedSender<Result<DuplexStream, Infallible>>,
     connections: Arc<Mutex<JoinSet<()>>>,
-    calls: UnboundedSender<Call>,
-) {
-    let service = tower::service_fn(move |request| forward(request, calls.clone()));
-    let (incoming_tx, incoming) = unbounded_channel::<Result<_, Infallible>>();
-    tokio::spawn(Server::builder().serve_with_incoming(service, UnboundedReceiverStream::new(incoming)));
-    while let Ok((mut socket, _)) = listener.accept().await {
-        let (mut near, far) = duplex(1 << 16);
-        incoming_tx.send(Ok(far)).unwrap();
-        let tls = tls.clone();
-        connections.lock().unwrap().spawn(async move {
-            let _ = match tls {
-                None => copy_bidirectional(&mut socket, &mut near).await,
-                Some(tls) => {
-                    let Ok(mut socket) = tls.accept(socket).await else { return };
-                    copy_bidirectional(&mut socket, &mut near).await
-                }
-            };
+}
+
+impl Listener {
+    fn connect(&self) -> DuplexStream {
+        let (client, server) = duplex(BUFFER_BYTES);
+        self.serve(server);
+        client
+    }
+
+    fn serve(&self, mut socket: impl AsyncRead + AsyncWrite + Send + Unpin + 'static) {
+        let (mut near, far) = duplex(BUFFER_BYTES);
+        self.incoming.send(Ok(far)).unwrap();
+        self.connections.lock().unwrap().spawn(async move {
+            let _ = copy_bidirectional(&mut socket, &mut near).await;
         });
     }
 }

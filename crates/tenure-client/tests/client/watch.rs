@@ -3,11 +3,17 @@
 use tenure_client::{OrderWatch, Reason, v1};
 use tokio::join;
 
-use crate::node::{cluster, in_time};
+use crate::node::{Call, Node, cluster, in_time};
 
 fn change(serial: u64, order_id: u64, resume_after: u64) -> v1::WatchOrdersResponse {
     let order = Some(v1::Order { order_id, serial, ..v1::Order::default() });
     v1::WatchOrdersResponse { header: None, order, resume_after }
+}
+
+/// Answers the probe, and returns the watch that follows it.
+async fn accept(node: &mut Node) -> Call {
+    node.answer_probe().await;
+    node.expect("Watch").await
 }
 
 async fn next(watch: &mut OrderWatch) -> (u64, u64) {
@@ -15,10 +21,10 @@ async fn next(watch: &mut OrderWatch) -> (u64, u64) {
     (order.serial, order.order_id)
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn resumed_watch_skips_repeated_changes() {
     let (client, [mut first, mut second]) = cluster();
-    let (watch, call) = join!(client.watch_orders("main", "", Some(4)), first.expect("Watch"));
+    let (watch, call) = join!(client.watch_orders("main", "", Some(4)), accept(&mut first));
     let mut watch = watch.unwrap();
     call.send(change(5, 1, 5));
     call.send(change(8, 1, 7));
@@ -27,7 +33,7 @@ async fn resumed_watch_skips_repeated_changes() {
     // Two orders changed under sequence number 8, and the watch breaks between them.
     first.crash().await;
     let resume = async {
-        let call = second.expect("Watch").await;
+        let call = accept(&mut second).await;
         call.send(change(8, 1, 7));
         call.send(change(8, 2, 8));
         call
@@ -40,7 +46,32 @@ async fn resumed_watch_skips_repeated_changes() {
     assert_eq!(in_time(watch.message()).await.unwrap_err().reason(), Some(Reason::Invalid));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
+async fn watch_passes_silent_node() {
+    let (client, [mut silent, mut second]) = cluster();
+    let (watch, _probe, _call) =
+        join!(client.watch_lease("desk"), silent.expect("WhoAmI"), accept(&mut second));
+    assert!(watch.is_ok() && silent.is_unasked());
+}
+
+#[tokio::test(start_paused = true)]
+async fn quiet_watch_resumes_after_progress() {
+    let (client, [mut node]) = cluster();
+    let (watch, call) = join!(client.watch_orders("", "", Some(4)), node.expect("Watch"));
+    let mut watch = watch.unwrap();
+    call.send(v1::WatchOrdersResponse { header: None, order: None, resume_after: 90 });
+    call.refuse(Reason::Draining);
+
+    let resume = async {
+        let call = node.expect("Watch").await;
+        call.send(change(91, 1, 91));
+        call.request::<v1::WatchOrdersRequest>()
+    };
+    let (order, request) = join!(next(&mut watch), resume);
+    assert_eq!((order, request.after_serial, request.progress), ((91, 1), 90, true));
+}
+
+#[tokio::test(start_paused = true)]
 async fn watch_from_now_has_fixed_start() {
     let (client, [mut node]) = cluster();
     let start = async {
@@ -59,20 +90,20 @@ async fn watch_from_now_has_fixed_start() {
     assert_eq!(join!(next(&mut watch), resume), ((41, 1), 40));
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn resumed_lease_watch_skips_known_state() {
     let held = |token| v1::WatchResponse {
         header: None,
         lease: Some(v1::Lease { holder: Some("bot".into()), token: Some(token), ..Default::default() }),
     };
     let (client, [mut first, mut second]) = cluster();
-    let (watch, call) = join!(client.watch_lease("desk"), first.expect("Watch"));
+    let (watch, call) = join!(client.watch_lease("desk"), accept(&mut first));
     let mut watch = watch.unwrap();
     call.send(held(1));
     assert_eq!(in_time(watch.message()).await.unwrap().token, Some(1));
     call.refuse(Reason::NoQuorum);
     let resume = async {
-        let call = second.expect("Watch").await;
+        let call = accept(&mut second).await;
         call.send(held(1));
         call.send(held(2));
     };

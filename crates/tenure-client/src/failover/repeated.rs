@@ -1,0 +1,52 @@
+//! Calls that are repeated until a node answers, through a whole failover.
+
+use std::collections::VecDeque;
+use std::time::Duration;
+
+use futures_util::stream::FuturesUnordered;
+use futures_util::{FutureExt, StreamExt};
+use tokio::time::{Instant, sleep_until};
+use tonic::{Response, Status};
+
+use super::Nodes;
+use crate::limits::{HEDGE_AFTER, REPEAT_PAUSE};
+use crate::{Channel, Error};
+
+impl Nodes {
+    /// Sends a call to the nodes as [`Self::hedged`] does, and again to those that fail it. The caller needs a timeout.
+    pub(crate) async fn repeated<T, F, Fut>(&self, call: F, retry_deadline: Instant) -> Result<T, Error>
+    where
+        F: Fn(Channel) -> Fut,
+        Fut: Future<Output = Result<Response<T>, Status>>,
+    {
+        let ask = |index| self.ask(index, &call).map(move |answer| (index, answer));
+        let mut idle: VecDeque<usize> = self.turns().collect();
+        let mut pending = FuturesUnordered::from_iter(idle.pop_front().map(ask));
+        let (mut failed, mut failures, mut next_at) = (None, 0, Instant::now() + HEDGE_AFTER);
+        loop {
+            let is_unknown = matches!(failed, Some(Error::Unknown { .. }));
+            let is_first_round = failures + pending.len() < self.channels.len();
+            tokio::select! {
+                biased;
+                Some((index, answer)) = pending.next() => match answer {
+                    // A refusal with reasons is the logged outcome of the request. Any other says nothing about its other copies.
+                    Err(error @ Error::Refused { .. }) if !error.reasons().is_empty() || (pending.is_empty() && !is_unknown) => {
+                        return Err(error);
+                    }
+                    Err(error) => {
+                        (failed, failures) = (Some(error.or_worse(failed)), failures + 1);
+                        let is_round_over = failures % self.channels.len() == 0;
+                        next_at = Instant::now() + if is_round_over { REPEAT_PAUSE } else { Duration::ZERO };
+                        idle.push_back(index);
+                    }
+                    answer => return answer,
+                },
+                () = sleep_until(next_at), if !idle.is_empty() && (is_unknown || is_first_round || next_at < retry_deadline) => {
+                    pending.extend(idle.pop_front().map(ask));
+                    next_at = Instant::now() + HEDGE_AFTER;
+                }
+                else => return Err(failed.unwrap_or_else(Error::no_endpoints)),
+            }
+        }
+    }
+}
