@@ -122,7 +122,7 @@ const OURS: [(&str, &[&str]); 36] = [
     ("risk-checker", &["domain", "planted"]),
     ("xtask", &["planted"]),
     // The test harness is a client: it knows only what clients see.
-    ("tests", &["tls", "wire"]),
+    ("tests", &["tenure-client", "tls", "wire"]),
     ("bench", &["domain", "tests", "wire"]),
 ];
 

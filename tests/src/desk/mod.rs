@@ -119,6 +119,11 @@ impl Desk {
         Cli::of_nodes(&self.nodes)
     }
 
+    /// Returns the gRPC addresses of the running nodes.
+    pub fn endpoints(&self) -> Vec<String> {
+        self.nodes.iter().map(|node| node.file.api()).collect()
+    }
+
     pub fn api_ports(&self) -> Vec<u16> {
         self.nodes.iter().map(|node| node.file.first_port).collect()
     }

@@ -1,5 +1,6 @@
 //! Tests whose result does not depend on the other load of the machine, by subject.
 
+mod clients;
 pub(crate) mod cluster;
 pub(crate) mod interfaces;
 mod leases;
