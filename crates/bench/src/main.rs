@@ -8,9 +8,11 @@
 //! | [`cost`] | the CPU time of an order in two builds |
 //! | [`volume`] | memory, disk and cost after two million orders |
 //! | [`port`] | the exchange port beside gRPC |
+//! | [`clients`] | the Python client beside bare stubs, and all clients with a frozen node |
 //!
 //! They share [`machine`], [`cpu`] and [`page`].
 
+mod clients;
 mod compare;
 mod cost;
 mod cpu;
@@ -35,6 +37,9 @@ fn main() -> ExitCode {
         ["cost", ..] => cost::run(cost::Settings::parse_from(arguments)),
         ["volume", ..] => volume::run(volume::Settings::parse_from(arguments)),
         ["port", ..] => port::run(port::Settings::parse_from(arguments)),
+        ["clients", ..] => clients::run(clients::Settings::parse_from(arguments)),
+        // `clients` starts this program again, as the driver of the Rust client.
+        ["rust", ..] => tests::drivers::rust::main(),
         _ => Err(anyhow!("unknown benchmark; `cargo xtask bench --help` lists them")),
     };
     match done {

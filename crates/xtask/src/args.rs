@@ -283,6 +283,12 @@ pub(crate) enum Bench {
         #[arg(allow_hyphen_values = true)]
         arguments: Vec<String>,
     },
+    /// Compare orders through the Python client with bare stubs, and time each client's calls past a frozen node (3 minutes)
+    Clients {
+        /// `--freezes N`
+        #[arg(allow_hyphen_values = true)]
+        arguments: Vec<String>,
+    },
     /// Open the console on a small and a large desk, and measure the cost of ten tabs (8 minutes)
     Console,
     /// Run the end-to-end tests that measure times, and fail if a time misses its goal; writes target/figures

@@ -6,7 +6,7 @@ use std::process::Command;
 use anyhow::{Result, ensure};
 
 use crate::run::{cargo, existing, succeeds, target};
-use crate::{test, tools};
+use crate::{libraries, test, tools};
 
 /// Environment variable with a program to measure in place of a new build.
 const PROGRAM: &str = "TENURE_BIN";
@@ -33,6 +33,12 @@ pub(crate) fn compare(arguments: &[String]) -> Result<bool> {
 /// Runs a benchmark that needs no other server. It parses its own arguments.
 pub(crate) fn on_desk(name: &str, arguments: &[String]) -> Result<bool> {
     succeeds(benchmark(name)?.args(arguments))
+}
+
+/// Measures the clients. The libraries of the Python client are installed first.
+pub(crate) fn clients(arguments: &[String]) -> Result<bool> {
+    let python = libraries::python(&target().join("tools"))?;
+    succeeds(benchmark("clients")?.args(arguments).env("TENURE_PYTHON", python))
 }
 
 /// Runs the end-to-end tests that measure times, and checks each time against its goal.

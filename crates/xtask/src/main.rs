@@ -92,6 +92,7 @@ fn dispatch(task: Task) -> Result<bool> {
         Task::Bench(Bench::Cost { arguments }) => bench::on_desk("cost", &arguments),
         Task::Bench(Bench::Volume { arguments }) => bench::on_desk("volume", &arguments),
         Task::Bench(Bench::Port { arguments }) => bench::on_desk("port", &arguments),
+        Task::Bench(Bench::Clients { arguments }) => bench::clients(&arguments),
         Task::Bench(Bench::Console) => console::bench(&bench::program()?),
         Task::Screenshot => console::screenshot(&Profile::Ci.program()?),
         Task::Bench(Bench::Goals) => bench::goals(),
