@@ -234,6 +234,11 @@ impl Run {
     /// Fills a part of a resting order, or without one trades by hand.
     async fn trade(&mut self) {
         let quantity = format!("0.{:03}", self.random.random_range(100..999));
+        if let Some((_, order)) = self.resting.last() {
+            let is_applied = async || self.harness.applied_client_order_id(*order).is_some();
+            within(10, "a node applies the authorised order", is_applied).await;
+        }
+
         if let Some((symbol, order)) = self.resting.pop()
             && self.harness.truth(order).await.1.as_deref() == Some("NEW")
         {

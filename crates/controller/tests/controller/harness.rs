@@ -371,9 +371,14 @@ impl Harness {
     }
 
     pub(crate) fn client_order_id(&self, order: OrderId) -> String {
+        self.applied_client_order_id(order).expect("a node has recorded it")
+    }
+
+    /// Returns `None` while no running node has applied the order, as just after the end of the leader that authorised it.
+    pub(crate) fn applied_client_order_id(&self, order: OrderId) -> Option<String> {
         let mut states = self.cluster.nodes.keys().map(|node| self.cluster.replica(*node).local());
         let id = states.find_map(|state| state.client_order_id(state.orders().get(order)?));
-        id.expect("a node has recorded it").to_string()
+        id.map(|id| id.to_string())
     }
 
     /// Returns how many requests for this new order reached the exchange, and the status of the order there.
