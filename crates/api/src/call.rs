@@ -12,16 +12,13 @@ use wire::v1;
 
 use crate::limits::APPLIED_WITHIN;
 use crate::refusal::{Reason, from_propose, from_refusal};
+use crate::write_id::WriteId;
 
 /// Executes an action, only once if it has a `request_id`. Returns a refusal by the state as an error.
-pub(crate) async fn propose(replica: &Replica, request_id: &[u8], action: Action) -> Result<Outcome, Status> {
-    let result = if request_id.is_empty() {
-        replica.propose(vec![action]).await.pop()
-    } else {
-        let id = request_id.try_into().map_err(|_| {
-            Reason::Invalid.status(format!("request_id: must have 16 bytes, not {}", request_id.len()))
-        })?;
-        Some(replica.propose_as(id, action).await)
+pub(crate) async fn propose(replica: &Replica, id: &WriteId, action: Action) -> Result<Outcome, Status> {
+    let result = match id.parse()? {
+        Some(request) => Some(replica.propose_as(request, action).await),
+        None => replica.propose(vec![action]).await.pop(),
     };
     let outcome = result.expect("one action has one result").map_err(from_propose)?;
     match outcome.answer {
@@ -71,10 +68,10 @@ pub(crate) fn hex(id: [u8; 16]) -> String {
 /// Proposes an action on the desk, and returns its answer.
 pub(crate) async fn propose_trading(
     replica: &Replica,
-    request_id: &[u8],
+    id: &WriteId,
     action: TradingAction,
 ) -> Result<(v1::ReplyHeader, TradingAnswer), Status> {
-    let outcome = propose(replica, request_id, Action::Trading(Box::new(action))).await?;
+    let outcome = propose(replica, id, Action::Trading(Box::new(action))).await?;
     let header = header(replica, &outcome);
     let Answer::Trading(answer) = outcome.answer else { return Err(reused_request_id()) };
     Ok((header, *answer))

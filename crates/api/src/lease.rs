@@ -12,6 +12,7 @@ use tokio::sync::{Semaphore, mpsc};
 use tokio::time::sleep;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
+use wire::Method;
 use wire::v1::{self, lease_service_server::LeaseService};
 
 use crate::call::{header, propose, read_state, reused_request_id};
@@ -20,6 +21,7 @@ use crate::page::page;
 use crate::progress::Progress;
 use crate::refusal::{Reason, from_read, from_refusal, status_of_repeated};
 use crate::standby;
+use crate::write_id::WriteId;
 
 /// Leases are the keys of database 0.
 pub(crate) const DATABASE: u8 = 0;
@@ -37,6 +39,15 @@ struct LeaseOutcome {
     lease: Option<domain::Lease>,
 }
 
+impl LeaseOutcome {
+    /// Refuses the grant of another holder or token. Below feature level 6, the log repeats a grant for any request under its id.
+    fn check_grant(&self, holder: &str, token: Option<Token>) -> Result<(), Status> {
+        let Some(lease) = self.lease.as_ref().filter(|_| self.granted) else { return Ok(()) };
+        let is_own = *lease.holder == *holder.as_bytes() && token.is_none_or(|token| token == lease.token);
+        if is_own { Ok(()) } else { Err(reused_request_id()) }
+    }
+}
+
 /// Holder and token that a watcher received last.
 #[derive(PartialEq, Eq)]
 struct SentLease {
@@ -49,8 +60,8 @@ impl Leases {
         Self { replica, listings: Arc::new(Semaphore::new(LISTINGS_MAX)) }
     }
 
-    async fn execute(&self, request_id: &[u8], action: Action) -> Result<LeaseOutcome, Status> {
-        let outcome = propose(&self.replica, request_id, action).await?;
+    async fn execute(&self, id: &WriteId, action: Action) -> Result<LeaseOutcome, Status> {
+        let outcome = propose(&self.replica, id, action).await?;
         let header = header(&self.replica, &outcome);
         match outcome.answer {
             Answer::Lease { granted, lease } => Ok(LeaseOutcome { header, granted, lease }),
@@ -148,9 +159,11 @@ impl LeaseService for Leases {
         &self,
         request: Request<v1::AcquireRequest>,
     ) -> Result<Response<v1::AcquireResponse>, Status> {
-        let v1::AcquireRequest { name, holder: who, ttl_ms, take_over, request_id } = request.into_inner();
+        let id = WriteId::of(Method::LeaseAcquire, &request);
+        let v1::AcquireRequest { name, holder: who, ttl_ms, take_over, request_id: _ } = request.into_inner();
         let action = Action::Acquire { key: key(&name)?, holder: holder(&who)?, ttl_ms, take_over };
-        let done = self.execute(&request_id, action).await?;
+        let done = self.execute(&id, action).await?;
+        done.check_grant(&who, None)?;
         Ok(Response::new(v1::AcquireResponse {
             header: Some(done.header),
             acquired: done.granted,
@@ -159,10 +172,13 @@ impl LeaseService for Leases {
     }
 
     async fn renew(&self, request: Request<v1::RenewRequest>) -> Result<Response<v1::RenewResponse>, Status> {
-        let v1::RenewRequest { name, holder: who, token: number, ttl_ms, request_id } = request.into_inner();
+        let id = WriteId::of(Method::LeaseRenew, &request);
+        let v1::RenewRequest { name, holder: who, token: number, ttl_ms, request_id: _ } =
+            request.into_inner();
         let token = Some(token(number)?);
         let action = Action::Renew { key: key(&name)?, holder: holder(&who)?, token, ttl_ms };
-        let done = self.execute(&request_id, action).await?;
+        let done = self.execute(&id, action).await?;
+        done.check_grant(&who, token)?;
         if !done.granted {
             return Err(not_held(&who, token, &done));
         }
@@ -176,13 +192,14 @@ impl LeaseService for Leases {
         &self,
         request: Request<v1::ReleaseRequest>,
     ) -> Result<Response<v1::ReleaseResponse>, Status> {
-        let v1::ReleaseRequest { name, holder: who, token: number, request_id, failed } =
+        let id = WriteId::of(Method::LeaseRelease, &request);
+        let v1::ReleaseRequest { name, holder: who, token: number, request_id: _, failed } =
             request.into_inner();
         let token = Some(token(number)?);
         // An unfinished upgrade must not keep a lease from being released.
         let is_failure = failed && self.replica.local().level() >= domain::level::RISK_RULES;
         let action = Action::Release { key: key(&name)?, holder: holder(&who)?, token, is_failure };
-        let done = self.execute(&request_id, action).await?;
+        let done = self.execute(&id, action).await?;
         if !done.granted {
             return Err(not_held(&who, token, &done));
         }

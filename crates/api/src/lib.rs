@@ -26,6 +26,7 @@ pub mod server;
 mod services;
 pub mod standby;
 pub mod venue;
+mod write_id;
 
 pub use self::access::{AccessControl, Guarded};
 pub use account::Accounts;

@@ -17,6 +17,7 @@ use tonic_types::{ErrorDetails, StatusExt};
 pub use wire::reason::{DOMAIN, Reason, all_reasons, reason_of, retry_after};
 use wire::reason::{FIELDS, LIMITS, of_order};
 
+use crate::call::reused_request_id;
 use crate::limits::REFUSAL_BYTES_MAX;
 
 /// Metadata key of a refusal whose request had already run before.
@@ -182,6 +183,7 @@ pub(crate) fn from_refusal(refusal: Refusal) -> Status {
         Refusal::WrongKind => Reason::Refused.status(
             "a Redis client stores a value of another type under this name, so it is not a lease; choose another name",
         ),
+        Refusal::ReusedId => reused_request_id(),
         Refusal::NotAnInteger
         | Refusal::Overflow
         | Refusal::WallClock

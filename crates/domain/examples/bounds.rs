@@ -149,7 +149,11 @@ fn command(kind: &str, number: usize) -> Command {
     };
     // Ids as if the commands came from three nodes in turn.
     let id = RequestId::Node { incarnation: 7 * (number as u64 % 3 + 1), sequence: number as u64 / 3 };
-    let once = IdempotencyKey { id, valid_until: LogTime::from_ms((number / BATCH) as u64 + 10_000) };
+    let once = IdempotencyKey {
+        id,
+        valid_until: LogTime::from_ms((number / BATCH) as u64 + 10_000),
+        fingerprint: None,
+    };
     Command { once: (kind != "keys").then_some(once), action }
 }
 

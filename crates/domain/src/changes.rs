@@ -220,7 +220,7 @@ mod tests {
             let time = LogTime::from_ms(10 * self.index);
             let at = Position { index: self.index, offset: 0, term: 1, stamp: Some(Stamp { term: 1, time }) };
             let id = RequestId::Node { incarnation: 1, sequence: self.index };
-            let once = IdempotencyKey { id, valid_until: time.plus_ms(500) };
+            let once = IdempotencyKey { id, valid_until: time.plus_ms(500), fingerprint: None };
             self.state.apply(at, Command { once: Some(once), action });
         }
     }

@@ -17,8 +17,8 @@ use crate::limits::VALUE_BYTES_MAX;
 use crate::orders::command::OrderAction;
 use crate::trading::command::TradingAction;
 use crate::{
-    AccountId, Alteration, Cause, ClockReading, Epoch, EpochShare, FeatureLevel, Guard, Job, Key, LogTime,
-    NodeId, Published, Script, Side, Tenure, Token,
+    AccountId, Alteration, Cause, ClockReading, Epoch, EpochShare, FeatureLevel, Fingerprint, Guard, Job,
+    Key, LogTime, NodeId, Published, Script, Side, Tenure, Token,
 };
 
 /// Command with an optional idempotency key. With the key it runs once, however often it is in the log. Without, it must be
@@ -43,6 +43,9 @@ pub struct IdempotencyKey {
     /// Set by the node that received the command: its applied log time plus
     /// [`limits::VALID_MS`](crate::limits::VALID_MS).
     pub valid_until: LogTime,
+    /// The request that a client sent under its id. `None` for the ids of nodes, and below
+    /// [`level::FINGERPRINTS`](crate::level::FINGERPRINTS).
+    pub fingerprint: Option<Fingerprint>,
 }
 
 /// Id of a command, chosen by a client or by a node.

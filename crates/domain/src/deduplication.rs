@@ -1,5 +1,5 @@
 //! Deduplication of commands: a command that is sent twice under the same id runs once. The second copy gets the outcome of the
-//! first. When the table is full, new commands are refused before they run.
+//! first. Another request under that id is refused. When the table is full, new commands are refused before they run.
 //!
 //! `State::apply` calls this for every command with an id. The leader checks the room before it proposes a command, and refuses
 //! one that has found no room for 1 s as overload.
@@ -11,8 +11,10 @@
 //! * `bytes` is the sum of [`StoredOutcome::bytes`] over all rows.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::num::NonZeroU64;
 
 use planted::Bug;
+use xxhash_rust::xxh3::xxh3_64;
 
 use crate::change_tracker::ChangeTracker;
 use crate::digest::{Hasher, Sum};
@@ -23,18 +25,37 @@ use crate::limits::{
 use crate::slab::{RowId, Slab, SlabSnapshot};
 use crate::{Answer, IdempotencyKey, LogTime, Made, RequestId};
 
+/// Hash of a request as its client sent it. It tells a retry from another request under the same id.
+///
+/// The action cannot serve for this, because nodes add times, logins and facts of the state to it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Fingerprint(pub NonZeroU64);
+
+impl Fingerprint {
+    pub fn of(request: &[u8]) -> Self {
+        Self(NonZeroU64::new(xxh3_64(request)).unwrap_or(NonZeroU64::MIN))
+    }
+}
+
 /// Deduplication entry: the outcome of a command, and when the entry is removed.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoredOutcome {
     pub made: Made,
     pub answer: Answer,
     pub until: LogTime,
+    pub fingerprint: Option<Fingerprint>,
 }
 
 impl StoredOutcome {
     /// Returns the size that counts against [`OUTCOMES_BYTES_MAX`].
     pub fn bytes(&self) -> usize {
         OUTCOME_BYTES + self.answer.value_bytes()
+    }
+
+    /// Whether the outcome belongs to another request. A retry can span the raise of the feature level, so a missing fingerprint
+    /// matches any.
+    pub(crate) fn is_of_other_request(&self, fingerprint: Option<Fingerprint>) -> bool {
+        self.fingerprint.zip(fingerprint).is_some_and(|(first, second)| first != second)
     }
 }
 
@@ -86,7 +107,7 @@ impl DeduplicationTable {
             RequestId::Client(_) => now.plus_ms(CLIENT_OUTCOME_MS).max(once.valid_until),
             RequestId::Node { .. } => once.valid_until,
         };
-        self.insert(once.id, StoredOutcome { made, answer, until });
+        self.insert(once.id, StoredOutcome { made, answer, until, fingerprint: once.fingerprint });
     }
 
     pub(crate) fn insert(&mut self, id: RequestId, remembered: StoredOutcome) {
@@ -127,9 +148,14 @@ fn row(id: RequestId, remembered: &StoredOutcome) -> u128 {
         RequestId::Client(id) => hasher.u64(0).u128(u128::from_be_bytes(id)),
         RequestId::Node { incarnation, sequence } => hasher.u64(1).u64(incarnation).u64(sequence),
     };
-    let StoredOutcome { made, answer, until } = remembered;
+    let StoredOutcome { made, answer, until, fingerprint } = remembered;
     hasher.u64(made.serial.0).u64(made.index).u64(made.term).u64(until.as_ns());
     answer.feed(&mut hasher);
+
+    // A row without a fingerprint keeps the hash that older versions compute.
+    if let Some(Fingerprint(hash)) = fingerprint {
+        hasher.u64(hash.get());
+    }
     hasher.finish()
 }
 

@@ -146,6 +146,9 @@ pub const ORDER_OPTIONS: FeatureLevel = FeatureLevel(6);
 /// From this level on, two orders can be submitted as an OCO list.
 pub const ORDER_LISTS: FeatureLevel = FeatureLevel(6);
 
+/// From this level on, a client's request id is bound to the [`Fingerprint`](crate::Fingerprint) of its request.
+pub const FINGERPRINTS: FeatureLevel = FeatureLevel(6);
+
 impl Default for FeatureLevel {
     fn default() -> Self {
         Self::UNRECORDED

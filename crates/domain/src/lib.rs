@@ -61,6 +61,7 @@ pub use changes::{Changes, RowCounts, TakenChanges};
 pub use checkpoint::{Checkpoint, Integrity};
 pub use command::{Action, Command, IdempotencyKey, RequestId};
 pub use decimal::Decimal;
+pub use deduplication::Fingerprint;
 pub use digest::Digest;
 pub use events::{Classes, Event, Interest, KeyEvent, Published};
 pub use history::{HistoryEvent, HistoryRecord, SealedHistory};

@@ -37,4 +37,6 @@ pub enum Refusal {
     OutOfRange,
     /// The sum of the scores is not a number: infinity plus negative infinity.
     NotANumber,
+    /// A request with another fingerprint has run under this id.
+    ReusedId,
 }

@@ -129,6 +129,9 @@ impl State {
             return first(self.run(at, action));
         };
         if let Some(remembered) = self.outcomes.get(once.id) {
+            if remembered.is_of_other_request(once.fingerprint) {
+                return first(Answer::Refused(Refusal::ReusedId));
+            }
             return self.repeat(remembered, &action);
         }
         if once.valid_until <= self.now {

@@ -9,10 +9,11 @@ use domain::Audit;
 use domain::deduplication::StoredOutcome;
 use domain::image::TradingRecords;
 use domain::{
-    Access, AccessToken, Accounts, Answer, Cause, Checkpoint, Digest, Entry, Epoch, FeatureLevel, Hash,
-    HistoryEvent, HistoryRecord, Image, Key, Lease, LeasePrefix, List, LogTime, Made, Members, NodeId,
-    PasswordHash, Refusal, RequestId, Rights, Role, Score, Script, SealedHistory, Serial, Set, SortedSet,
-    State, Tenure, TermClock, Token, TokenHash, Traces, User, UserName, Value, WallClockOffset,
+    Access, AccessToken, Accounts, Answer, Cause, Checkpoint, Digest, Entry, Epoch, FeatureLevel,
+    Fingerprint, Hash, HistoryEvent, HistoryRecord, Image, Key, Lease, LeasePrefix, List, LogTime, Made,
+    Members, NodeId, PasswordHash, Refusal, RequestId, Rights, Role, Score, Script, SealedHistory, Serial,
+    Set, SortedSet, State, Tenure, TermClock, Token, TokenHash, Traces, User, UserName, Value,
+    WallClockOffset,
 };
 
 use crate::{desk_digest, reliability_digest};
@@ -94,7 +95,7 @@ fn image_without_trading() -> Image {
         time: LogTime::from_ms(1),
         event: HistoryEvent::Audit(audit("tail")),
     };
-    let remembered = |answer| StoredOutcome { made, answer, until: LogTime::from_ms(77) };
+    let remembered = |answer| StoredOutcome { made, answer, until: LogTime::from_ms(77), fingerprint: None };
     Image {
         epoch: Epoch::new(1).expect("small"),
         level: FeatureLevel::UNRECORDED,
@@ -267,6 +268,8 @@ const CHANGES: &[Change] = &[
     ("outcome.serial", |image| image.outcomes[0].1.made.serial = Serial(4)),
     ("outcome.index", |image| image.outcomes[0].1.made.index = 5),
     ("outcome.term", |image| image.outcomes[0].1.made.term = 3),
+    ("outcome.fingerprint", |image| image.outcomes[0].1.fingerprint = Some(Fingerprint::of(b"a"))),
+    ("outcome.fingerprint, another", |image| image.outcomes[0].1.fingerprint = Some(Fingerprint::of(b"b"))),
     ("outcome.until", |image| image.outcomes[0].1.until = LogTime::from_ms(78)),
     ("voter", |image| {
         image.members.voters.pop_last();
@@ -427,7 +430,7 @@ fn every_answer_field_changes_the_digest() {
     }
 }
 
-const REFUSALS: [Refusal; 14] = [
+const REFUSALS: [Refusal; 15] = [
     Refusal::StaleStamp,
     Refusal::Late,
     Refusal::Overload,
@@ -442,6 +445,7 @@ const REFUSALS: [Refusal; 14] = [
     Refusal::NoSuchKey,
     Refusal::OutOfRange,
     Refusal::NotANumber,
+    Refusal::ReusedId,
 ];
 
 #[test]
@@ -506,7 +510,11 @@ fn no_field_is_forgotten(image: Image) {
     {}
     if let Some(TermClock { term: _, wall_zero: _ }) = term_clock {}
     if let Some(Traces { since: _, removals: _, databases: _ }) = traces {}
-    for (_, StoredOutcome { made: Made { serial: _, index: _, term: _ }, answer: _, until: _ }) in outcomes {}
+    for (
+        _,
+        StoredOutcome { made: Made { serial: _, index: _, term: _ }, answer: _, until: _, fingerprint: _ },
+    ) in outcomes
+    {}
     let Members { voters: _, learners: _, known: _, durable: _ } = members;
     for Tenure {
         term: _,

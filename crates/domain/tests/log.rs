@@ -5,9 +5,9 @@ use std::sync::Arc;
 use domain::Audit;
 use domain::limits::TTL_MS_MAX;
 use domain::{
-    Action, Alteration, Cause, Epoch, EpochShare, ExpireCondition, Expiry, FeatureLevel, Guard, HashChange,
-    Key, ListChange, NodeId, Published, RequestId, Score, ScoreBound, ScoreCondition, ScoreRange, Script,
-    Serial, SetChange, SetCondition, Side, SortedSetChange, Tenure, Token,
+    Action, Alteration, Cause, Epoch, EpochShare, ExpireCondition, Expiry, FeatureLevel, Fingerprint, Guard,
+    HashChange, Key, ListChange, NodeId, Published, RequestId, Score, ScoreBound, ScoreCondition, ScoreRange,
+    Script, Serial, SetChange, SetCondition, Side, SortedSetChange, Tenure, Token,
 };
 use proptest::collection::vec;
 use proptest::option;
@@ -20,7 +20,7 @@ pub(crate) struct Step {
     pub(crate) time: Time,
     /// Whether the command uses the present token of its key instead of the one in `action`.
     pub(crate) token_of_holder: bool,
-    pub(crate) once: Option<(RequestId, Valid)>,
+    pub(crate) once: Option<(RequestId, Valid, Option<Fingerprint>)>,
     pub(crate) action: Action,
 }
 
@@ -46,7 +46,8 @@ pub(crate) enum Valid {
 }
 
 pub(crate) fn steps() -> impl Strategy<Value = Vec<Step>> {
-    let step = (time(), any::<bool>(), option::weighted(0.3, (request_id(), valid())), action());
+    let step =
+        (time(), any::<bool>(), option::weighted(0.3, (request_id(), valid(), fingerprint())), action());
     vec(step, 1..80).prop_map(|steps| {
         let step = |(time, token_of_holder, once, action)| Step { time, token_of_holder, once, action };
         steps.into_iter().map(step).collect()
@@ -68,6 +69,10 @@ fn request_id() -> impl Strategy<Value = RequestId> {
         (0..3_u8).prop_map(|id| RequestId::Client([id; 16])),
         (0..3_u64).prop_map(|sequence| RequestId::Node { incarnation: 7, sequence }),
     ]
+}
+
+fn fingerprint() -> impl Strategy<Value = Option<Fingerprint>> {
+    option::of(select(vec![Fingerprint::of(b"a"), Fingerprint::of(b"b")]))
 }
 
 fn valid() -> impl Strategy<Value = Valid> {

@@ -93,11 +93,11 @@ impl Run {
             *token = self.state.get(key).map(|entry| entry.token);
         }
         let now = self.state.now();
-        let once = once.map(|(id, valid)| match (valid, self.last.get(&id)) {
+        let once = once.map(|(id, valid, fingerprint)| match (valid, self.last.get(&id)) {
             (Valid::Copy, Some(last)) => *last,
-            (Valid::Copy, None) => IdempotencyKey { id, valid_until: now.plus_ms(10_000) },
-            (Valid::ForMs(ms), _) => IdempotencyKey { id, valid_until: now.plus_ms(ms) },
-            (Valid::UntilBefore, _) => IdempotencyKey { id, valid_until: LogTime::ZERO },
+            (Valid::Copy, None) => IdempotencyKey { id, valid_until: now.plus_ms(10_000), fingerprint },
+            (Valid::ForMs(ms), _) => IdempotencyKey { id, valid_until: now.plus_ms(ms), fingerprint },
+            (Valid::UntilBefore, _) => IdempotencyKey { id, valid_until: LogTime::ZERO, fingerprint },
         });
         if let Some(once) = once {
             self.last.insert(once.id, once);
@@ -169,11 +169,12 @@ impl Run {
 
     /// Checks that at most one copy of a command runs, and that its outcome is remembered.
     fn once(&mut self, command: &Command, Outcome { made, repeated, answer }: &Outcome) {
-        let Some(IdempotencyKey { id, valid_until }) = command.once else {
+        let Some(IdempotencyKey { id, valid_until, fingerprint }) = command.once else {
             assert!(!repeated);
             return;
         };
-        let ran = !repeated && !matches!(answer, Answer::Refused(Refusal::Late | Refusal::StaleStamp));
+        let ran = !repeated
+            && !matches!(answer, Answer::Refused(Refusal::Late | Refusal::StaleStamp | Refusal::ReusedId));
         let image = self.state.image();
         let remembered = image.outcomes.iter().find(|(known, _)| *known == id).map(|(_, row)| row);
         if ran {
@@ -189,6 +190,14 @@ impl Run {
         if *repeated {
             assert_eq!(remembered.map(|row| row.made), Some(*made));
         }
+
+        // An id is bound to the request that ran under it.
+        let bound_to = remembered.and_then(|row| row.fingerprint);
+        let is_other = bound_to.is_some() && fingerprint.is_some() && bound_to != fingerprint;
+        if *answer != Answer::Refused(Refusal::StaleStamp) {
+            assert_eq!(*answer == Answer::Refused(Refusal::ReusedId), is_other);
+        }
+        assert!(!ran || bound_to == fingerprint);
     }
 
     /// Checks that a lease is granted only if it was free or its own holder takes it over, and for the requested TTL.

@@ -148,7 +148,7 @@ const SPOILS: [Spoil; 25] = [
     }),
     ("late", |at, command| {
         let id = RequestId::Client([9; 16]);
-        command.once = Some(IdempotencyKey { id, valid_until: at.stamp?.time });
+        command.once = Some(IdempotencyKey { id, valid_until: at.stamp?.time, fingerprint: None });
         Some(())
     }),
     ("long key", |_, command| key_of(&mut command.action).map(|key| key.name = vec![0; 1025].into())),
@@ -479,7 +479,7 @@ fn full_outcome_table_refuses_commands() {
     let (mut state, at) = table_state();
     let once = |sequence, until_ms| {
         let id = RequestId::Node { incarnation: 1, sequence };
-        Some(IdempotencyKey { id, valid_until: LogTime::from_ms(until_ms) })
+        Some(IdempotencyKey { id, valid_until: LogTime::from_ms(until_ms), fingerprint: None })
     };
     for sequence in 0..OUTCOMES_MAX as u64 {
         let until_ms = if sequence == 0 { 2000 } else { 9000 };
@@ -538,7 +538,7 @@ fn outcome_table_has_a_size_limit() {
     state.apply(place(1), Command::harmless(set(SetCondition::Always, false)));
     let ask_until = |sequence, ms| {
         let id = RequestId::Node { incarnation: 1, sequence };
-        let once = IdempotencyKey { id, valid_until: LogTime::from_ms(ms) };
+        let once = IdempotencyKey { id, valid_until: LogTime::from_ms(ms), fingerprint: None };
         Command { once: Some(once), action: set(SetCondition::IfAbsent, true) }
     };
     let ask = |sequence| ask_until(sequence, 9);

@@ -26,8 +26,8 @@
 //! | `multi`, then commands, then `exec [K@SERIAL…] [database=N@SERIAL]` | runs the commands as a transaction, with guards |
 //!
 //! Each command can have an idempotency key, `id=client/HEX` or `id=node/INCARNATION/SEQUENCE`, with `valid=TIME` (default: ten
-//! seconds from now, as nodes set it); `wall=MS`, the wall clock by which the leader converts wall-clock expiries to TTLs; and
-//! `times=N`, which applies it N times and shows the last answer.
+//! seconds from now, as nodes set it) and `request=NAME` (its fingerprint); `wall=MS`, the wall clock by which the leader converts
+//! wall-clock expiries to TTLs; and `times=N`, which applies it N times and shows the last answer.
 //!
 //! Commands outside the log: `show [access|outcomes|scripts|members|tenures|history|checkpoint]`; `written` (history files that a node
 //! would write now); `listen [messages] [keys] [new]` and `heard` (events since then); `fill N` (sets N keys); `restart`
@@ -40,9 +40,9 @@ use domain::Audit;
 use domain::limits::VALID_MS;
 use domain::{
     Action, Alteration, Cause, Classes, Command, Digest, Epoch, EpochShare, Event, ExpireCondition, Expiry,
-    FeatureLevel, Guard, HashChange, IdempotencyKey, Image, Interest, Key, ListChange, LogTime, NodeId,
-    Outcome, Position, Published, RequestId, Score, ScoreBound, ScoreCondition, ScoreRange, Script as Loaded,
-    Serial, SetChange, SetCondition, Side, SortedSetChange, Stamp, State, Tenure, Token,
+    FeatureLevel, Fingerprint, Guard, HashChange, IdempotencyKey, Image, Interest, Key, ListChange, LogTime,
+    NodeId, Outcome, Position, Published, RequestId, Score, ScoreBound, ScoreCondition, ScoreRange,
+    Script as Loaded, Serial, SetChange, SetCondition, Side, SortedSetChange, Stamp, State, Tenure, Token,
 };
 use goldenscript::{ArgumentConsumer, Runner};
 
@@ -78,6 +78,7 @@ scripts! { Script, "tests/scripts",
     repeated_command
     repeated_lease_request
     reserve_node
+    reused_id
     scripts_loaded
     set_conditions
     sets
@@ -247,7 +248,8 @@ impl Script {
             }
             _ => return Err("an id is client/HEX or node/INCARNATION/SEQUENCE".into()),
         };
-        Ok(Some(IdempotencyKey { id, valid_until }))
+        let fingerprint = args.take_key("request").map(|request| Fingerprint::of(request.as_bytes()));
+        Ok(Some(IdempotencyKey { id, valid_until, fingerprint }))
     }
 
     fn listen(&mut self, args: &mut ArgumentConsumer<'_>) -> Result<String> {

@@ -129,6 +129,7 @@ fn reason(refusal: Refusal) -> &'static str {
         Refusal::NoSuchKey => "no such key",
         Refusal::OutOfRange => "index out of range",
         Refusal::NotANumber => "not a number",
+        Refusal::ReusedId => "the id of another request",
     }
 }
 

@@ -413,7 +413,7 @@ impl Error {
             Refusal::Overflow => Self::Overflow,
             Refusal::TooLarge => Self::TooLarge,
             Refusal::InvalidTtl => Self::InvalidExpire(command),
-            Refusal::WallClock | Refusal::NotOnKeys => Self::Unexpected(command),
+            Refusal::WallClock | Refusal::NotOnKeys | Refusal::ReusedId => Self::Unexpected(command),
         }
     }
 

@@ -29,6 +29,7 @@ use crate::long_rows::{
 use crate::order::row::{tombstone_of, tombstone_row, watermark_of, watermark_row};
 use crate::outcome::outcome_parts;
 use crate::record::{report_digest, u128_bytes};
+use crate::request_id::{fingerprint_of, fingerprint_to_wire};
 use crate::sorted_rows::{ascending, ascending_set};
 use crate::trading::configuration::configured_of;
 use crate::trading::records::trading_of;
@@ -142,9 +143,10 @@ pub(crate) fn key_row(key: &Key, entry: &Entry) -> log::KeyRow {
 }
 
 pub(crate) fn outcome_row(id: RequestId, row: &StoredOutcome) -> log::OutcomeRow {
-    let StoredOutcome { made, answer, until } = row;
+    let StoredOutcome { made, answer, until, fingerprint } = row;
     let outcome = Some(outcome_parts(*made, false, answer));
-    log::OutcomeRow { id: Some(id.into()), outcome, until_ns: until.as_ns() }
+    let fingerprint = fingerprint_to_wire(*fingerprint);
+    log::OutcomeRow { id: Some(id.into()), outcome, until_ns: until.as_ns(), fingerprint }
 }
 
 pub(crate) fn script_row(script: &Script) -> log::ScriptRow {
@@ -354,11 +356,12 @@ fn key_entry(row: log::KeyRow) -> Result<(Key, Entry), DecodeError> {
 }
 
 fn remembered(row: log::OutcomeRow) -> Result<(RequestId, StoredOutcome), DecodeError> {
-    let log::OutcomeRow { id, outcome, until_ns } = row;
+    let log::OutcomeRow { id, outcome, until_ns, fingerprint } = row;
     let Outcome { made, repeated, answer } = required_field("OutcomeRow.outcome", outcome)?.try_into()?;
     if repeated {
         return Err(DecodeError::new("OutcomeRow.outcome", "a stored outcome must not be a repeated one"));
     }
-    let remembered = StoredOutcome { made, answer, until: LogTime::from_ns(until_ns) };
+    let fingerprint = fingerprint_of(fingerprint);
+    let remembered = StoredOutcome { made, answer, until: LogTime::from_ns(until_ns), fingerprint };
     Ok((required_field("OutcomeRow.id", id)?.try_into()?, remembered))
 }

@@ -3,10 +3,10 @@
 //! `consensus` calls [`required_level`] before it proposes an action, and refuses the action while the level of the group is
 //! lower.
 
-use domain::{Action, FeatureLevel};
+use domain::{Action, Command, FeatureLevel};
 
 use crate::DecodeError;
-use crate::payload::format_of;
+use crate::payload::{format_of, format_of_id};
 
 /// Returns the feature level that the group must have before `action` is proposed. Below it, some nodes might be unable to read
 /// the entry.
@@ -16,6 +16,11 @@ pub fn required_level(action: &Action) -> FeatureLevel {
         Action::RaiseLevel { .. } => FeatureLevel::UNRECORDED,
         _ => FeatureLevel(format_of(action)).max(FeatureLevel::UNRECORDED),
     }
+}
+
+/// Returns the same for a whole command: its action and its idempotency key.
+pub fn required_level_of_command(command: &Command) -> FeatureLevel {
+    required_level(&command.action).max(FeatureLevel(format_of_id(command)))
 }
 
 /// Returns the first version that can read the level, for the error message of an older one. Empty if no level was recorded.

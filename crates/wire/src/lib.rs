@@ -4,7 +4,8 @@
 //! [`DecodeError`] that names the field, never a panic and never a silent default. No other crate encodes log entries or
 //! snapshots.
 //!
-//! In reading order: [`v1`] (the API for clients and operators), [`method`] (all of its methods), [`switch`] (its words for switches), [`peer`] (the protocol between nodes), [`log`] (the storage
+//! In reading order: [`v1`] (the API for clients and operators), [`method`] (all of its methods), [`fingerprint`] (the identity of its
+//! writes), [`switch`] (its words for switches), [`peer`] (the protocol between nodes), [`log`] (the storage
 //! format); then the conversions: [`command`], [`outcome`] and their parts ([`key`], `value`, [`request_id`], [`record`], [`access`]); and the
 //! encodings of a log entry ([`payload`]), of the feature level that it needs ([`level`]), and of the state in a snapshot
 //! ([`image`]) and row by row ([`rows`]).
@@ -12,6 +13,7 @@
 pub mod access;
 pub mod command;
 pub mod error;
+pub mod fingerprint;
 pub mod image;
 pub mod key;
 pub mod level;
@@ -38,7 +40,7 @@ pub use error::DecodeError;
 pub use generated::tenure::log::v1 as log;
 pub use generated::tenure::peer::v1 as peer;
 pub use image::{StateDecoder, encode_state};
-pub use level::required_level;
+pub use level::{required_level, required_level_of_command};
 pub use method::Method;
 pub use payload::{FORMAT_VERSION, Payload, PayloadKind, decode_payload, encode_payload, payload_kind};
 pub use reason::{Reason, reason_of};

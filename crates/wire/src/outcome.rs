@@ -150,6 +150,7 @@ impl From<domain::Refusal> for log::Refusal {
             domain::Refusal::NoSuchKey => Self::NoSuchKey,
             domain::Refusal::OutOfRange => Self::OutOfRange,
             domain::Refusal::NotANumber => Self::NotANumber,
+            domain::Refusal::ReusedId => Self::ReusedId,
         }
     }
 }
@@ -174,6 +175,7 @@ impl TryFrom<log::Refusal> for domain::Refusal {
             log::Refusal::NoSuchKey => Self::NoSuchKey,
             log::Refusal::OutOfRange => Self::OutOfRange,
             log::Refusal::NotANumber => Self::NotANumber,
+            log::Refusal::ReusedId => Self::ReusedId,
         })
     }
 }

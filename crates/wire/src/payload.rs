@@ -11,7 +11,7 @@ use domain::trading::Draft;
 use domain::trading::account::OnDifference;
 use domain::trading::command::TradingAction;
 use domain::trading::limits::Limits;
-use domain::{Action, Command, FeatureLevel, LogTime, Stamp};
+use domain::{Action, Command, FeatureLevel, IdempotencyKey, LogTime, Stamp};
 use prost::Message;
 
 use crate::error::{decode_message, required_field};
@@ -28,7 +28,7 @@ use crate::{DecodeError, level, log};
 /// | 3 | orders, desk configuration, trading controls | 0.1.0 |
 /// | 4 | feature levels, automatic circuit breakers, account ledgers, market prices, token epochs, users | 0.2.0 |
 /// | 5 | resolved orders, closed symbols and accounts, futures accounts, symbols and assets beyond ASCII, balances, adjustments, mass cancels, wall clocks, backups and drills | 0.3.0 |
-/// | 6 | `limit_exits`, `long_only`, `keep_stops`, releases after a failure, setting the day, options of orders, OCO lists, quote amounts of fills | 0.4.0 |
+/// | 6 | `limit_exits`, `long_only`, `keep_stops`, releases after a failure, setting the day, options of orders, OCO lists, quote amounts of fills, fingerprints of requests | 0.4.0 |
 ///
 /// A released format never changes: new kinds of entries get the next number.
 pub const FORMAT_VERSION: u32 = FeatureLevel::NEWEST.0;
@@ -67,10 +67,19 @@ pub fn encode_payload(payload: &Payload) -> Bytes {
 fn version(payload: &Payload) -> u32 {
     match payload {
         Payload::Batch { commands, .. } => {
-            let versions = commands.iter().map(|command| format_of(&command.action));
+            let versions =
+                commands.iter().map(|command| format_of(&command.action).max(format_of_id(command)));
             versions.max().unwrap_or(FORMAT_VERSION_MIN)
         }
         Payload::Blank | Payload::Membership(_) => FORMAT_VERSION_MIN,
+    }
+}
+
+/// Returns the oldest format that can represent the idempotency key of the command.
+pub(crate) fn format_of_id(command: &Command) -> u32 {
+    match command.once {
+        Some(IdempotencyKey { fingerprint: Some(_), .. }) => 6,
+        _ => FORMAT_VERSION_MIN,
     }
 }
 

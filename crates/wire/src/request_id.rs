@@ -2,8 +2,10 @@
 //!
 //! Invalid data is a [`DecodeError`].
 
+use std::num::NonZeroU64;
+
 use bytes::Bytes;
-use domain::LogTime;
+use domain::{Fingerprint, LogTime};
 
 use crate::error::{bytes_16_of, required_field};
 use crate::{DecodeError, log};
@@ -35,7 +37,12 @@ impl TryFrom<log::RequestId> for domain::RequestId {
 
 impl From<domain::IdempotencyKey> for log::Once {
     fn from(once: domain::IdempotencyKey) -> Self {
-        Self { id: Some(once.id.into()), valid_until_ns: once.valid_until.as_ns() }
+        let domain::IdempotencyKey { id, valid_until, fingerprint } = once;
+        Self {
+            id: Some(id.into()),
+            valid_until_ns: valid_until.as_ns(),
+            fingerprint: fingerprint_to_wire(fingerprint),
+        }
     }
 }
 
@@ -46,6 +53,15 @@ impl TryFrom<log::Once> for domain::IdempotencyKey {
         Ok(Self {
             id: required_field("Once.id", once.id)?.try_into()?,
             valid_until: LogTime::from_ns(once.valid_until_ns),
+            fingerprint: fingerprint_of(once.fingerprint),
         })
     }
+}
+
+pub(crate) fn fingerprint_to_wire(fingerprint: Option<Fingerprint>) -> u64 {
+    fingerprint.map_or(0, |Fingerprint(hash)| hash.get())
+}
+
+pub(crate) fn fingerprint_of(hash: u64) -> Option<Fingerprint> {
+    NonZeroU64::new(hash).map(Fingerprint)
 }

@@ -10,10 +10,7 @@ use crate::account::unknown_finding;
 
 guarded! {
     AccountService {
-        adjust_position(AdjustPositionRequest) -> AdjustPositionResponse = |guard, request| {
-            guard.sign(&mut request.reason);
-            guard.account(&request.account)
-        };
+        adjust_position(AdjustPositionRequest, signs reason) -> AdjustPositionResponse = |guard, request| guard.account(&request.account);
     }
 
     async fn positions(&self, request: Request<v1::PositionsRequest>) -> Result<Response<v1::PositionsResponse>, Status> {
@@ -35,7 +32,7 @@ guarded! {
 
     async fn accept_finding(
         &self,
-        mut request: Request<v1::AcceptFindingRequest>,
+        request: Request<v1::AcceptFindingRequest>,
     ) -> Result<Response<v1::AcceptFindingResponse>, Status> {
         let id = request.get_ref().id;
         if self.gate.has_limited_accounts(&Caller::current()) {
@@ -44,7 +41,7 @@ guarded! {
             let account = account.ok_or_else(|| unknown_finding(id))?;
             self.check(Subject::Account(&account)).map_err(|_| unknown_finding(id))?;
         }
-        self.sign(&mut request.get_mut().reason);
+        let request = self.sign(request, |message| &mut message.reason);
         self.service.accept_finding(request).await
     }
 

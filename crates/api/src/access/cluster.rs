@@ -17,42 +17,15 @@ guarded! {
         history(HistoryRequest) -> HistoryResponse = |_, _| Ok(());
         upgrade_status(UpgradeStatusRequest) -> UpgradeStatusResponse = |_, _| Ok(());
         reload_certificates(ReloadCertificatesRequest) -> ReloadCertificatesResponse = |_, _| Ok(());
-        add_member(AddMemberRequest) -> AddMemberResponse = |guard, request| {
-            guard.sign(&mut request.reason);
-            Ok(())
-        };
-        promote_member(PromoteMemberRequest) -> PromoteMemberResponse = |guard, request| {
-            guard.sign(&mut request.reason);
-            Ok(())
-        };
-        remove_member(RemoveMemberRequest) -> RemoveMemberResponse = |guard, request| {
-            guard.sign(&mut request.reason);
-            Ok(())
-        };
-        accept_fewer_voters(AcceptFewerVotersRequest) -> AcceptFewerVotersResponse = |guard, request| {
-            guard.sign(&mut request.reason);
-            Ok(())
-        };
-        update_member(UpdateMemberRequest) -> UpdateMemberResponse = |guard, request| {
-            guard.sign(&mut request.reason);
-            Ok(())
-        };
-        transfer_leader(TransferLeaderRequest) -> TransferLeaderResponse = |guard, request| {
-            guard.sign(&mut request.reason);
-            Ok(())
-        };
-        drain(DrainRequest) -> DrainResponse = |guard, request| {
-            guard.sign(&mut request.reason);
-            Ok(())
-        };
-        record_job(RecordJobRequest) -> RecordJobResponse = |guard, request| {
-            guard.sign(&mut request.reason);
-            Ok(())
-        };
-        finish_upgrade(FinishUpgradeRequest) -> FinishUpgradeResponse = |guard, request| {
-            guard.sign(&mut request.reason);
-            Ok(())
-        };
+        add_member(AddMemberRequest, signs reason) -> AddMemberResponse = |_, _| Ok(());
+        promote_member(PromoteMemberRequest, signs reason) -> PromoteMemberResponse = |_, _| Ok(());
+        remove_member(RemoveMemberRequest, signs reason) -> RemoveMemberResponse = |_, _| Ok(());
+        accept_fewer_voters(AcceptFewerVotersRequest, signs reason) -> AcceptFewerVotersResponse = |_, _| Ok(());
+        update_member(UpdateMemberRequest, signs reason) -> UpdateMemberResponse = |_, _| Ok(());
+        transfer_leader(TransferLeaderRequest, signs reason) -> TransferLeaderResponse = |_, _| Ok(());
+        drain(DrainRequest, signs reason) -> DrainResponse = |_, _| Ok(());
+        record_job(RecordJobRequest, signs reason) -> RecordJobResponse = |_, _| Ok(());
+        finish_upgrade(FinishUpgradeRequest, signs reason) -> FinishUpgradeResponse = |_, _| Ok(());
     }
 
     type WatchStream = BoxStream<'static, Result<v1::ClusterServiceWatchResponse, Status>>;

@@ -10,26 +10,11 @@ use super::guard::{Guarded, guarded};
 
 guarded! {
     ConfigService {
-        apply(ApplyRequest) -> ApplyResponse = |guard, request| {
-            guard.sign(&mut request.reason);
-            Ok(())
-        };
-        set_kill_switch(SetKillSwitchRequest) -> SetKillSwitchResponse = |guard, request| {
-            guard.sign(&mut request.reason);
-            guard.switch(request.subject.as_ref())
-        };
-        set_mode(SetModeRequest) -> SetModeResponse = |guard, request| {
-            guard.sign(&mut request.reason);
-            guard.switch(request.subject.as_ref())
-        };
-        set_breaker(SetBreakerRequest) -> SetBreakerResponse = |guard, request| {
-            guard.sign(&mut request.reason);
-            guard.switch(None)
-        };
-        set_day(SetDayRequest) -> SetDayResponse = |guard, request| {
-            guard.sign(&mut request.reason);
-            guard.switch(None)
-        };
+        apply(ApplyRequest, signs reason) -> ApplyResponse = |_, _| Ok(());
+        set_kill_switch(SetKillSwitchRequest, signs reason) -> SetKillSwitchResponse = |guard, request| guard.switch(request.subject.as_ref());
+        set_mode(SetModeRequest, signs reason) -> SetModeResponse = |guard, request| guard.switch(request.subject.as_ref());
+        set_breaker(SetBreakerRequest, signs reason) -> SetBreakerResponse = |guard, _| guard.switch(None);
+        set_day(SetDayRequest, signs reason) -> SetDayResponse = |guard, _| guard.switch(None);
         audits(AuditsRequest) -> AuditsResponse = |guard, _| {
             guard.check(Subject::AllLeases)?;
             guard.check(Subject::AllAccounts)

@@ -9,13 +9,15 @@ use domain::AccountId;
 use domain::access::Subject;
 use futures_util::stream::{self, BoxStream};
 use futures_util::{Stream, StreamExt};
+use prost::Message;
 use tokio::time::{sleep, timeout};
-use tonic::Status;
+use tonic::{Request, Status};
 use wire::v1;
 
 use super::status_of;
 use crate::limits::LOGIN_CHECK_INTERVAL;
 use crate::refusal::Reason;
+use crate::write_id::WriteId;
 
 #[derive(Clone)]
 pub struct Guarded<S> {
@@ -47,12 +49,18 @@ impl<S> Guarded<S> {
 
     /// Replaces the actor that the client names by its proven identity, or adds its address if it is not logged in. In a cluster
     /// without users the name stays as it is: programs may look for their own.
-    pub(super) fn sign(&self, reason: &mut Option<v1::Reason>) {
+    pub(super) fn sign<T: Message>(
+        &self,
+        mut request: Request<T>,
+        reason_of: fn(&mut T) -> &mut Option<v1::Reason>,
+    ) -> Request<T> {
         let caller = Caller::current();
         if caller.login.is_some() || self.gate.has_users() {
-            let reason = reason.get_or_insert_default();
+            WriteId::keep_as_sent(&mut request);
+            let reason = reason_of(request.get_mut()).get_or_insert_default();
             reason.actor = caller.author(std::mem::take(&mut reason.actor));
         }
+        request
     }
 
     /// Ends a stream when the caller loses its right to it.
@@ -89,21 +97,22 @@ impl<S> Guarded<S> {
     }
 }
 
-/// Implements a service for [`Guarded`]. Each row names a method with its request and answer, and the check of the request; the
-/// methods after the rows are written out.
+/// Implements a service for [`Guarded`]. Each row names a method with its request and answer, and the check of the request.
+/// `signs` names the field for [`Guarded::sign`]. The methods after the rows are written out.
 macro_rules! guarded {
     (
-        $service:ident { $($method:ident($request:ident) -> $answer:ident = $check:expr;)+ }
+        $service:ident { $($method:ident($request:ident $(, signs $reason:ident)?) -> $answer:ident = $check:expr;)+ }
         $($rest:tt)*
     ) => {
         #[tonic::async_trait]
         impl<S: $service> $service for Guarded<S> {
             $(async fn $method(
                 &self,
-                mut request: tonic::Request<v1::$request>,
+                request: tonic::Request<v1::$request>,
             ) -> Result<tonic::Response<v1::$answer>, tonic::Status> {
-                let check: fn(&Guarded<S>, &mut v1::$request) -> Result<(), tonic::Status> = $check;
-                check(self, request.get_mut())?;
+                let check: fn(&Guarded<S>, &v1::$request) -> Result<(), tonic::Status> = $check;
+                check(self, request.get_ref())?;
+                $(let request = self.sign(request, |message| &mut message.$reason);)?
                 self.service.$method(request).await
             })+
 

@@ -63,10 +63,10 @@ guarded! {
 
     async fn resolve(
         &self,
-        mut request: Request<v1::ResolveRequest>,
+        request: Request<v1::ResolveRequest>,
     ) -> Result<Response<v1::ResolveResponse>, Status> {
         self.order(Some(Which::OrderId(request.get_ref().order_id))).await?;
-        self.sign(&mut request.get_mut().reason);
+        let request = self.sign(request, |message| &mut message.reason);
         self.service.resolve(request).await
     }
 

@@ -9,6 +9,7 @@ use domain::{
     UserName,
 };
 use tonic::{Request, Response, Status};
+use wire::Method;
 use wire::v1::{self, access_service_server::AccessService};
 
 use super::request::{self, show_user, token_hash};
@@ -16,6 +17,7 @@ use crate::call::{header, local_header, propose, read_state, reused_request_id};
 use crate::cluster::WallClock;
 use crate::faults::RequestErrors;
 use crate::refusal::{Reason, from_archive, from_read};
+use crate::write_id::WriteId;
 
 #[derive(Clone)]
 pub struct AccessControl {
@@ -38,10 +40,10 @@ impl AccessControl {
     /// log in with a new token.
     async fn execute(
         &self,
-        request_id: &[u8],
+        id: &WriteId,
         action: AccessAction,
     ) -> Result<(v1::ReplyHeader, AccessAnswer), Status> {
-        let outcome = propose(&self.replica, request_id, Action::Access(Box::new(action))).await?;
+        let outcome = propose(&self.replica, id, Action::Access(Box::new(action))).await?;
         // The outcome holds even if the quorum is lost now.
         let _ = self.replica.read().await;
         let header = header(&self.replica, &outcome);
@@ -60,12 +62,8 @@ impl AccessControl {
         }
     }
 
-    async fn change(
-        &self,
-        request_id: &[u8],
-        action: AccessAction,
-    ) -> Result<(v1::ReplyHeader, bool), Status> {
-        match self.execute(request_id, action).await? {
+    async fn change(&self, id: &WriteId, action: AccessAction) -> Result<(v1::ReplyHeader, bool), Status> {
+        match self.execute(id, action).await? {
             (header, AccessAnswer::Changed(changed)) => Ok((header, changed)),
             _ => Err(reused_request_id()),
         }
@@ -133,13 +131,14 @@ impl AccessService for AccessControl {
         &self,
         request: Request<v1::AddUserRequest>,
     ) -> Result<Response<v1::AddUserResponse>, Status> {
-        let v1::AddUserRequest { user, reason, request_id } = request.into_inner();
+        let id = WriteId::of(Method::AccessAddUser, &request);
+        let v1::AddUserRequest { user, reason, request_id: _ } = request.into_inner();
         let mut faults = RequestErrors::default();
         let user = request::user(user, &mut faults);
         faults.into_result(Reason::Invalid)?;
         let (user, rights) = user.expect("the request has no errors");
         let action = AccessAction::AddUser { user, rights, audit: self.audit("user add", reason) };
-        let (header, _) = self.change(&request_id, action).await?;
+        let (header, _) = self.change(&id, action).await?;
         Ok(Response::new(v1::AddUserResponse { header: Some(header) }))
     }
 
@@ -147,13 +146,14 @@ impl AccessService for AccessControl {
         &self,
         request: Request<v1::ChangeRightsRequest>,
     ) -> Result<Response<v1::ChangeRightsResponse>, Status> {
+        let id = WriteId::of(Method::AccessChangeRights, &request);
         let mut request = request.into_inner();
         let mut faults = RequestErrors::default();
         let change = request::change(&mut request, &mut faults);
         faults.into_result(Reason::Invalid)?;
         let (user, audit) = (name(&request.user)?, self.audit("user rights", request.reason));
         let action = AccessAction::ChangeRights { user, change, audit };
-        let (header, changed) = self.change(&request.request_id, action).await?;
+        let (header, changed) = self.change(&id, action).await?;
         Ok(Response::new(v1::ChangeRightsResponse { header: Some(header), changed }))
     }
 
@@ -161,10 +161,11 @@ impl AccessService for AccessControl {
         &self,
         request: Request<v1::RemoveUserRequest>,
     ) -> Result<Response<v1::RemoveUserResponse>, Status> {
-        let v1::RemoveUserRequest { user, reason, request_id } = request.into_inner();
+        let id = WriteId::of(Method::AccessRemoveUser, &request);
+        let v1::RemoveUserRequest { user, reason, request_id: _ } = request.into_inner();
         let action =
             AccessAction::RemoveUser { user: name(&user)?, audit: self.audit("user remove", reason) };
-        let (header, _) = self.change(&request_id, action).await?;
+        let (header, _) = self.change(&id, action).await?;
         Ok(Response::new(v1::RemoveUserResponse { header: Some(header) }))
     }
 
@@ -172,7 +173,8 @@ impl AccessService for AccessControl {
         &self,
         request: Request<v1::SetPasswordRequest>,
     ) -> Result<Response<v1::SetPasswordResponse>, Status> {
-        let v1::SetPasswordRequest { user, password_hash, reason, request_id } = request.into_inner();
+        let id = WriteId::of(Method::AccessSetPassword, &request);
+        let v1::SetPasswordRequest { user, password_hash, reason, request_id: _ } = request.into_inner();
         let hash = match password_hash.is_empty() {
             true => None,
             false => Some(
@@ -182,7 +184,7 @@ impl AccessService for AccessControl {
         };
         let (credential, audit) = (Credential::Password(hash), self.audit("user password", reason));
         let action = AccessAction::SetCredential { user: name(&user)?, credential, audit };
-        let (header, _) = self.change(&request_id, action).await?;
+        let (header, _) = self.change(&id, action).await?;
         Ok(Response::new(v1::SetPasswordResponse { header: Some(header) }))
     }
 
@@ -200,7 +202,8 @@ impl AccessService for AccessControl {
         &self,
         request: Request<v1::IssueTokenRequest>,
     ) -> Result<Response<v1::IssueTokenResponse>, Status> {
-        let v1::IssueTokenRequest { user, hash, expires_ms, reason, request_id } = request.into_inner();
+        let id = WriteId::of(Method::AccessIssueToken, &request);
+        let v1::IssueTokenRequest { user, hash, expires_ms, reason, request_id: _ } = request.into_inner();
         let mut faults = RequestErrors::default();
         let hash = token_hash(&hash, &mut faults);
         if expires_ms.is_some_and(|end| end <= (self.wall_ms)()) {
@@ -216,7 +219,7 @@ impl AccessService for AccessControl {
             }
             _ => refusal,
         };
-        match self.execute(&request_id, action).await.map_err(name_duplicate)? {
+        match self.execute(&id, action).await.map_err(name_duplicate)? {
             (header, AccessAnswer::Issued(id)) => {
                 Ok(Response::new(v1::IssueTokenResponse { header: Some(header), id: id.0 }))
             }
@@ -228,9 +231,11 @@ impl AccessService for AccessControl {
         &self,
         request: Request<v1::RevokeTokenRequest>,
     ) -> Result<Response<v1::RevokeTokenResponse>, Status> {
-        let v1::RevokeTokenRequest { id, reason, request_id } = request.into_inner();
-        let action = AccessAction::RevokeToken { id: Serial(id), audit: self.audit("token revoke", reason) };
-        let (header, _) = self.change(&request_id, action).await?;
+        let id = WriteId::of(Method::AccessRevokeToken, &request);
+        let v1::RevokeTokenRequest { id: token, reason, request_id: _ } = request.into_inner();
+        let action =
+            AccessAction::RevokeToken { id: Serial(token), audit: self.audit("token revoke", reason) };
+        let (header, _) = self.change(&id, action).await?;
         Ok(Response::new(v1::RevokeTokenResponse { header: Some(header) }))
     }
 
@@ -238,7 +243,8 @@ impl AccessService for AccessControl {
         &self,
         request: Request<v1::EnforceRequest>,
     ) -> Result<Response<v1::EnforceResponse>, Status> {
-        let v1::EnforceRequest { enforced, reason, request_id } = request.into_inner();
+        let id = WriteId::of(Method::AccessEnforce, &request);
+        let v1::EnforceRequest { enforced, reason, request_id: _ } = request.into_inner();
         // Otherwise a desk without a working login of an admin would lock itself out.
         if self.gate.has_users() && self.gate.role(&Caller::current()) != Some(Role::Admin) {
             return Err(Reason::LoginRequired.status(
@@ -246,7 +252,7 @@ impl AccessService for AccessControl {
             ));
         }
         let action = AccessAction::Enforce { enforced, audit: self.audit("user enforce", reason) };
-        let (header, changed) = self.change(&request_id, action).await?;
+        let (header, changed) = self.change(&id, action).await?;
         Ok(Response::new(v1::EnforceResponse { header: Some(header), changed }))
     }
 

@@ -7,12 +7,14 @@ use domain::trading::SwitchResult;
 use domain::trading::command::{TradingAction, TradingAnswer};
 use domain::{AccountId, Audit, Serial, State};
 use tonic::{Request, Response, Status};
+use wire::Method;
 use wire::v1::{self, account_service_server::AccountService};
 
 use crate::call::{has_applied, propose_trading, read_state, reused_request_id};
 use crate::cluster::WallClock;
 use crate::faults::RequestErrors;
 use crate::refusal::{Reason, from_read};
+use crate::write_id::WriteId;
 
 pub(crate) mod balance;
 mod position;
@@ -95,12 +97,13 @@ impl AccountService for Accounts {
         &self,
         request: Request<v1::AdjustPositionRequest>,
     ) -> Result<Response<v1::AdjustPositionResponse>, Status> {
+        let id = WriteId::of(Method::AccountAdjustPosition, &request);
         let request = request.into_inner();
         let adjustment = position::adjustment(&request)?;
         let audit = self.audit("position adjust", position::audit_subject(&adjustment), request.reason)?;
         self.read(|state, _| position::check(state, &adjustment)).await?;
         let action = TradingAction::AdjustPosition { adjustment: adjustment.clone(), audit };
-        let (header, answer) = propose_trading(&self.replica, &request.request_id, action).await?;
+        let (header, answer) = propose_trading(&self.replica, &id, action).await?;
         has_applied(&self.replica, Serial(header.serial)).await;
         let positions = position::in_symbol(&self.replica.local(), &adjustment);
         match answer {
@@ -131,16 +134,17 @@ impl AccountService for Accounts {
         &self,
         request: Request<v1::AcceptFindingRequest>,
     ) -> Result<Response<v1::AcceptFindingResponse>, Status> {
-        let v1::AcceptFindingRequest { id, reason, request_id } = request.into_inner();
+        let id = WriteId::of(Method::AccountAcceptFinding, &request);
+        let v1::AcceptFindingRequest { id: finding, reason, request_id: _ } = request.into_inner();
         let audit = self.audit("reconcile accept", String::new(), reason)?;
-        let accept = TradingAction::AcceptFinding { id: Serial(id), audit };
-        let (header, answer) = propose_trading(&self.replica, &request_id, accept).await?;
+        let accept = TradingAction::AcceptFinding { id: Serial(finding), audit };
+        let (header, answer) = propose_trading(&self.replica, &id, accept).await?;
         has_applied(&self.replica, Serial(header.serial)).await;
         match answer {
             TradingAnswer::Switched(SwitchResult::Changed) => {
                 Ok(Response::new(v1::AcceptFindingResponse { header: Some(header) }))
             }
-            TradingAnswer::Unknown => Err(unknown_finding(id)),
+            TradingAnswer::Unknown => Err(unknown_finding(finding)),
             _ => Err(reused_request_id()),
         }
     }

@@ -13,6 +13,7 @@ use domain::{AccountId, Answer, Audit, Cause, NodeId, Tenure, Token, VenueId};
 use tokio::sync::{Mutex, mpsc};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
+use wire::Method;
 use wire::v1::{self, cluster_service_server::ClusterService};
 
 use crate::call::{header, local_header, propose, read_state, reused_request_id};
@@ -20,6 +21,7 @@ use crate::config::is_unlogged;
 use crate::limits::WATCH_BUFFER;
 use crate::refusal::{Reason, from_admin, from_read, reason_of};
 use crate::venue::{LeaderRelay, LocalVenues};
+use crate::write_id::WriteId;
 
 mod availability;
 mod gateway;
@@ -314,9 +316,9 @@ impl ClusterService for Cluster {
         &self,
         request: Request<v1::RecordJobRequest>,
     ) -> Result<Response<v1::RecordJobResponse>, Status> {
-        let v1::RecordJobRequest { job, reason, request_id } = request.into_inner();
-        let outcome =
-            propose(&self.replica, &request_id, job::action(job, reason, (self.wall_ms)())?).await?;
+        let id = WriteId::of(Method::ClusterRecordJob, &request);
+        let v1::RecordJobRequest { job, reason, request_id: _ } = request.into_inner();
+        let outcome = propose(&self.replica, &id, job::action(job, reason, (self.wall_ms)())?).await?;
         if outcome.answer != Answer::Done {
             return Err(reused_request_id());
         }

@@ -7,6 +7,7 @@ use wire::v1;
 use super::Cluster;
 use crate::call::{header, propose};
 use crate::refusal::Reason;
+use crate::write_id::WriteId;
 
 impl Cluster {
     pub(super) async fn accept_voters(
@@ -22,7 +23,8 @@ impl Cluster {
         let (action, subject) = ("member accept-fewer".into(), format!("voters: {voters}"));
         let audit = Box::new(Audit { wall_ms: (self.wall_ms)(), actor, action, subject, reason });
 
-        let outcome = propose(&self.replica, &[], Action::AcceptFewerVoters { audit }).await?;
+        let outcome =
+            propose(&self.replica, &WriteId::default(), Action::AcceptFewerVoters { audit }).await?;
         let changed = outcome.answer == Answer::Changed(true);
         Ok(v1::AcceptFewerVotersResponse { header: Some(header(&self.replica, &outcome)), voters, changed })
     }

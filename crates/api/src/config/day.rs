@@ -9,13 +9,15 @@ use wire::v1;
 
 use super::{Config, require_reason};
 use crate::risk::date;
+use crate::write_id::WriteId;
 
 impl Config {
     pub(super) async fn set_day_back(
         &self,
+        id: &WriteId,
         request: v1::SetDayRequest,
     ) -> Result<v1::SetDayResponse, Status> {
-        let v1::SetDayRequest { reason, request_id } = request;
+        let v1::SetDayRequest { reason, request_id: _ } = request;
         let reason = require_reason(reason)?;
 
         let wall_ms = (self.wall_ms)();
@@ -26,7 +28,7 @@ impl Config {
         };
 
         let audit = self.audit("desk set-day", format!("{} → {}", date(day), date(today)), reason);
-        let (header, changed) = self.switch(&request_id, TradingAction::SetDay { day: today, audit }).await?;
+        let (header, changed) = self.switch(id, TradingAction::SetDay { day: today, audit }).await?;
         Ok(v1::SetDayResponse { header: Some(header), day: date(today), changed })
     }
 }

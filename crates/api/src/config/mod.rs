@@ -11,6 +11,7 @@ use domain::trading::command::{TradingAction, TradingAnswer};
 use domain::trading::{Configuration, Problem, Revision, Subject, SwitchResult};
 use domain::{Action, Serial, State, level};
 use tonic::{Request, Response, Status};
+use wire::Method;
 use wire::v1::{self, config_service_server::ConfigService};
 
 use crate::call::{has_applied, propose_trading, read_state, reused_request_id};
@@ -19,6 +20,7 @@ use crate::faults::RequestErrors;
 use crate::limits::AUDITS_MAX;
 use crate::refusal::{Reason, from_archive, from_read, reason_of, status_of_all};
 use crate::risk;
+use crate::write_id::WriteId;
 
 mod day;
 mod draft;
@@ -45,12 +47,8 @@ impl Config {
     }
 
     /// Sets a switch. Returns whether its state changed.
-    async fn switch(
-        &self,
-        request_id: &[u8],
-        action: TradingAction,
-    ) -> Result<(v1::ReplyHeader, bool), Status> {
-        match propose_trading(&self.replica, request_id, action).await? {
+    async fn switch(&self, id: &WriteId, action: TradingAction) -> Result<(v1::ReplyHeader, bool), Status> {
+        match propose_trading(&self.replica, id, action).await? {
             (header, TradingAnswer::Switched(SwitchResult::Changed)) => Ok((header, true)),
             (header, TradingAnswer::Switched(SwitchResult::Unchanged)) => Ok((header, false)),
             (_, TradingAnswer::Switched(SwitchResult::Full)) => Err(Reason::Full.status(
@@ -66,7 +64,7 @@ impl Config {
 
     /// Engages a kill switch. Without a quorum this node stops trading until the log has it, and the client gets an error, so that it
     /// asks the next node.
-    async fn engage(&self, request_id: &[u8], set: TradingAction) -> Result<(v1::ReplyHeader, bool), Status> {
+    async fn engage(&self, id: &WriteId, set: TradingAction) -> Result<(v1::ReplyHeader, bool), Status> {
         // All trading stops at once, whatever the log does. A part of it cannot be stopped without the log.
         let is_all = matches!(
             &set,
@@ -74,7 +72,7 @@ impl Config {
                 | TradingAction::KillAndCancel { subject: Subject::All, .. }
         );
         let at_once = is_all.then(|| self.replica.stop_trading());
-        let engaging = self.switch(request_id, set.clone());
+        let engaging = self.switch(id, set.clone());
         let (switched, late) = self.replica.stop_trading_unless_done(engaging).await;
         let status = match switched {
             Ok(switched) => return Ok(switched),
@@ -84,7 +82,7 @@ impl Config {
             return Err(status);
         }
         let stop = at_once.or(late).unwrap_or_else(|| self.replica.stop_trading());
-        self.replica.log_later(request_id.try_into().ok(), Action::Trading(Box::new(set)), stop);
+        self.replica.log_later(id.parse()?, Action::Trading(Box::new(set)), stop);
         Err(Reason::OutcomeUnknown.status(format!(
             "no quorum: node {} alone sends and authorises no more orders; the log gets the kill switch when a majority answers, even \
              if it was released elsewhere meanwhile, unless the node restarts before",
@@ -142,7 +140,9 @@ fn missing_reason() -> Status {
 #[tonic::async_trait]
 impl ConfigService for Config {
     async fn apply(&self, request: Request<v1::ApplyRequest>) -> Result<Response<v1::ApplyResponse>, Status> {
-        let v1::ApplyRequest { configuration, dry_run, reason, request_id, expected } = request.into_inner();
+        let id = WriteId::of(Method::ConfigApply, &request);
+        let v1::ApplyRequest { configuration, dry_run, reason, request_id: _, expected } =
+            request.into_inner();
         let configuration = configuration.ok_or_else(|| Reason::Invalid.status("configuration: missing"))?;
         let mut faults = RequestErrors::default();
         let expected = faults.optional("expected", expected.as_ref());
@@ -167,7 +167,7 @@ impl ConfigService for Config {
         }
         let audit = self.audit("config apply", String::new(), reason);
         let configure = TradingAction::Configure { draft, expected, tag: self.tag()?, audit };
-        match propose_trading(&self.replica, &request_id, configure).await? {
+        match propose_trading(&self.replica, &id, configure).await? {
             // Another file was applied under this request id.
             (_, TradingAnswer::Configured { revision, .. }) if revision != new.revision() => {
                 Err(reused_request_id())
@@ -194,11 +194,12 @@ impl ConfigService for Config {
         &self,
         request: Request<v1::SetKillSwitchRequest>,
     ) -> Result<Response<v1::SetKillSwitchResponse>, Status> {
+        let id = WriteId::of(Method::ConfigSetKillSwitch, &request);
         let v1::SetKillSwitchRequest {
             subject,
             engaged,
             reason,
-            request_id,
+            request_id: _,
             cancel,
             cancel_except_stops: keep_stops,
         } = request.into_inner();
@@ -219,10 +220,10 @@ impl ConfigService for Config {
         };
         let (header, changed) = if engaged {
             let service = self.clone();
-            let engaging = self.replica.finish(async move { service.engage(&request_id, set).await });
+            let engaging = self.replica.finish(async move { service.engage(&id, set).await });
             engaging.await.ok_or_else(|| Reason::OutcomeUnknown.status("the node is stopping"))??
         } else {
-            self.switch(&request_id, set).await?
+            self.switch(&id, set).await?
         };
         let warning = if engaged {
             switch::unknown_trader_warning(&self.replica.local(), &subject)
@@ -242,7 +243,8 @@ impl ConfigService for Config {
         &self,
         request: Request<v1::SetModeRequest>,
     ) -> Result<Response<v1::SetModeResponse>, Status> {
-        let v1::SetModeRequest { subject, mode, reason, request_id } = request.into_inner();
+        let id = WriteId::of(Method::ConfigSetMode, &request);
+        let v1::SetModeRequest { subject, mode, reason, request_id: _ } = request.into_inner();
         let (subject, mode) = (switch::subject(subject)?, switch::mode(mode)?);
         let reason = match mode {
             Mode::Normal => require_reason(reason)?,
@@ -252,7 +254,7 @@ impl ConfigService for Config {
         let before = self.replica.local().trading().switches.mode(&subject);
         let audit = self.audit("mode set", format!("{subject} {before} → {mode}"), reason);
         let set = TradingAction::SetMode { subject, mode, audit };
-        let (header, changed) = self.switch(&request_id, set).await?;
+        let (header, changed) = self.switch(&id, set).await?;
         Ok(Response::new(v1::SetModeResponse { header: Some(header), changed }))
     }
 
@@ -260,7 +262,8 @@ impl ConfigService for Config {
         &self,
         request: Request<v1::SetBreakerRequest>,
     ) -> Result<Response<v1::SetBreakerResponse>, Status> {
-        let v1::SetBreakerRequest { venue, forced_open, reason, request_id } = request.into_inner();
+        let id = WriteId::of(Method::ConfigSetBreaker, &request);
+        let v1::SetBreakerRequest { venue, forced_open, reason, request_id: _ } = request.into_inner();
         let mut faults = RequestErrors::default();
         let venue = faults.parse("venue", &venue);
         faults.into_result(Reason::Invalid)?;
@@ -271,7 +274,7 @@ impl ConfigService for Config {
         let was_unreachable =
             self.replica.local().trading().breakers.get(&venue).is_some_and(|it| it.is_unreachable());
         let set = TradingAction::SetBreaker { venue: venue.clone(), forced_open, audit };
-        let (header, changed) = self.switch(&request_id, set).await?;
+        let (header, changed) = self.switch(&id, set).await?;
         let state = match forced_open {
             true => v1::BreakerState::ForcedOpen,
             false => switch::state_after_reset(&self.replica, &venue, was_unreachable).await,
@@ -283,7 +286,8 @@ impl ConfigService for Config {
         &self,
         request: Request<v1::SetDayRequest>,
     ) -> Result<Response<v1::SetDayResponse>, Status> {
-        self.set_day_back(request.into_inner()).await.map(Response::new)
+        let id = WriteId::of(Method::ConfigSetDay, &request);
+        self.set_day_back(&id, request.into_inner()).await.map(Response::new)
     }
 
     async fn switches(

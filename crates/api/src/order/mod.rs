@@ -18,9 +18,10 @@ use domain::{AccountId, Action, Answer, Outcome, State, WallClockOffset};
 use tokio::sync::Semaphore;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status};
+use wire::Method;
 use wire::v1::{self, order_service_server::OrderService};
 
-use crate::call::{has_applied, header, propose, read_state, reused_request_id};
+use crate::call::{has_applied, header, read_state, reused_request_id};
 use crate::cluster::WallClock;
 use crate::faults::RequestErrors;
 use crate::limits::{BATCH_ORDERS_MAX, LISTINGS_MAX, REPORTED_FACTS_MAX};
@@ -30,6 +31,7 @@ use crate::order::report::ParsedReport;
 use crate::order::request::OrderRef;
 use crate::order::view::{Grant, View, archived, denials, granted};
 use crate::refusal::{Reason, from_read, from_reasons};
+use crate::write_id::WriteId;
 
 mod check;
 pub(crate) mod enums;
@@ -38,6 +40,7 @@ mod level;
 mod oco;
 mod page;
 mod refused;
+mod repeated;
 mod replace;
 mod report;
 mod request;
@@ -76,7 +79,7 @@ impl Orders {
         &self,
         sender: Sender,
         order: Option<&v1::NewOrder>,
-        request_id: &[u8],
+        write_id: &WriteId,
     ) -> Result<Submitted, Status> {
         let mut faults = RequestErrors::default();
         let submit = request::submit(order, sender, &mut faults);
@@ -85,7 +88,7 @@ impl Orders {
         self.check_support(order).await?;
 
         let intent = submit.intent.clone();
-        let outcome = propose(&self.replica, request_id, action(OrderAction::Submit(submit))).await?;
+        let outcome = self.execute(write_id, action(OrderAction::Submit(submit))).await?;
         let Answer::Order(answer) = &outcome.answer else { return Err(reused_request_id()) };
         self.accepted(&outcome, answer, &intent).await?;
 
@@ -300,9 +303,9 @@ impl OrderService for Orders {
         &self,
         request: Request<v1::SubmitRequest>,
     ) -> Result<Response<v1::SubmitResponse>, Status> {
-        let v1::SubmitRequest { order, request_id } = request.into_inner();
-        let Submitted { header, result } =
-            self.submit_as(Sender::Cluster, order.as_ref(), &request_id).await?;
+        let write_id = WriteId::of(Method::OrderSubmit, &request);
+        let v1::SubmitRequest { order, request_id: _ } = request.into_inner();
+        let Submitted { header, result } = self.submit_as(Sender::Cluster, order.as_ref(), &write_id).await?;
         let v1::OrderResult { order, existing, denials } = result;
         Ok(Response::new(v1::SubmitResponse { header: Some(header), order, existing, waits_for: denials }))
     }
@@ -311,8 +314,9 @@ impl OrderService for Orders {
         &self,
         request: Request<v1::AuthorizeRequest>,
     ) -> Result<Response<v1::AuthorizeResponse>, Status> {
-        let v1::AuthorizeRequest { order, request_id } = request.into_inner();
-        let Submitted { header, result } = self.submit_as(Sender::Bot, order.as_ref(), &request_id).await?;
+        let write_id = WriteId::of(Method::OrderAuthorize, &request);
+        let v1::AuthorizeRequest { order, request_id: _ } = request.into_inner();
+        let Submitted { header, result } = self.submit_as(Sender::Bot, order.as_ref(), &write_id).await?;
         let v1::OrderResult { order, existing, denials } = result;
         let header = Some(header);
         Ok(Response::new(v1::AuthorizeResponse { header, order, existing, waits_for: denials }))
@@ -322,14 +326,16 @@ impl OrderService for Orders {
         &self,
         request: Request<v1::OcoRequest>,
     ) -> Result<Response<v1::OcoResponse>, Status> {
-        self.submit_oco_as(Sender::Cluster, request.into_inner()).await.map(Response::new)
+        let write_id = WriteId::of(Method::OrderSubmitOco, &request);
+        self.submit_oco_as(Sender::Cluster, &write_id, request.into_inner()).await.map(Response::new)
     }
 
     async fn authorize_oco(
         &self,
         request: Request<v1::OcoRequest>,
     ) -> Result<Response<v1::OcoResponse>, Status> {
-        self.submit_oco_as(Sender::Bot, request.into_inner()).await.map(Response::new)
+        let write_id = WriteId::of(Method::OrderAuthorizeOco, &request);
+        self.submit_oco_as(Sender::Bot, &write_id, request.into_inner()).await.map(Response::new)
     }
 
     async fn check(
@@ -343,7 +349,8 @@ impl OrderService for Orders {
         &self,
         request: Request<v1::SubmitBatchRequest>,
     ) -> Result<Response<v1::SubmitBatchResponse>, Status> {
-        let v1::SubmitBatchRequest { orders, request_id } = request.into_inner();
+        let write_id = WriteId::of(Method::OrderSubmitBatch, &request);
+        let v1::SubmitBatchRequest { orders, request_id: _ } = request.into_inner();
         check_count("orders", orders.len())?;
         let mut faults = RequestErrors::default();
         let mut submits = Vec::new();
@@ -356,7 +363,7 @@ impl OrderService for Orders {
         let keys: Vec<_> = submits.iter().map(|submit| submit.intent.strategy_key()).collect();
         let actions = submits.into_iter().map(|submit| action(OrderAction::Submit(submit))).collect();
         let batch = Action::Transaction { guards: Vec::new(), actions };
-        let outcome = propose(&self.replica, &request_id, batch).await?;
+        let outcome = self.execute(&write_id, batch).await?;
         let answers = answers(&outcome, keys.len())?;
         let results = |view: View<'_>| {
             answers.iter().zip(&keys).map(|(answer, key)| result(view, answer, Some(key))).collect()
@@ -370,7 +377,8 @@ impl OrderService for Orders {
         &self,
         request: Request<v1::CancelRequest>,
     ) -> Result<Response<v1::CancelResponse>, Status> {
-        let v1::CancelRequest { which, lease, token, request_id } = request.into_inner();
+        let write_id = WriteId::of(Method::OrderCancel, &request);
+        let v1::CancelRequest { which, lease, token, request_id: _ } = request.into_inner();
         let mut faults = RequestErrors::default();
         let name = match which {
             Some(v1::cancel_request::Which::OrderId(id)) => Some(OrderRef::id(id)),
@@ -383,7 +391,7 @@ impl OrderService for Orders {
         let Found { row, sender } = self.find_or_refuse(&name).await?;
         let by = Authority::Lease { lease: lease.clone(), token };
         let cancel = Cancel { order: row.id, sender, by, wall_ms: None };
-        let outcome = propose(&self.replica, &request_id, action(OrderAction::Cancel(cancel))).await?;
+        let outcome = self.execute(&write_id, action(OrderAction::Cancel(cancel))).await?;
         let Answer::Order(answer) = &outcome.answer else { return Err(reused_request_id()) };
         let (id, signing) = match &**answer {
             OrderAnswer::Canceling { order, signing, .. } => (*order, Some(signing)),
@@ -406,14 +414,16 @@ impl OrderService for Orders {
         &self,
         request: Request<v1::ReplaceRequest>,
     ) -> Result<Response<v1::ReplaceResponse>, Status> {
-        self.replace_order(request.into_inner()).await.map(Response::new)
+        let write_id = WriteId::of(Method::OrderReplace, &request);
+        self.replace_order(&write_id, request.into_inner()).await.map(Response::new)
     }
 
     async fn resolve(
         &self,
         request: Request<v1::ResolveRequest>,
     ) -> Result<Response<v1::ResolveResponse>, Status> {
-        self.resolve_order(request.into_inner()).await.map(Response::new)
+        let write_id = WriteId::of(Method::OrderResolve, &request);
+        self.resolve_order(&write_id, request.into_inner()).await.map(Response::new)
     }
 
     async fn get(
@@ -456,7 +466,8 @@ impl OrderService for Orders {
         &self,
         request: Request<v1::ReportRequest>,
     ) -> Result<Response<v1::ReportResponse>, Status> {
-        let v1::ReportRequest { reports, request_id } = request.into_inner();
+        let write_id = WriteId::of(Method::OrderReport, &request);
+        let v1::ReportRequest { reports, request_id: _ } = request.into_inner();
         check_count("reports", reports.len())?;
         let (actions, counts) = self.parse_reports(&reports).await?;
         if actions.is_empty() {
@@ -464,7 +475,7 @@ impl OrderService for Orders {
         }
         let count = actions.len();
         let transaction = Action::Transaction { guards: Vec::new(), actions };
-        let outcome = propose(&self.replica, &request_id, transaction).await?;
+        let outcome = self.execute(&write_id, transaction).await?;
         let answers = answers(&outcome, count)?;
         let unknown = OrderAnswer::Refused { reasons: vec![OrderReason::Unknown(Field::Order)] };
         let results = |view: View<'_>| {

@@ -13,17 +13,19 @@ use tonic_types::StatusExt;
 use wire::reason::OCO_LIST;
 use wire::v1;
 
-use crate::call::{header, propose, reused_request_id};
+use crate::call::{header, reused_request_id};
 use crate::faults::RequestErrors;
 use crate::order::enums::{order_type, time_in_force};
 use crate::order::view::View;
 use crate::order::{Orders, action, order, request, result};
 use crate::refusal::{Reason, status_of_all};
+use crate::write_id::WriteId;
 
 impl Orders {
     pub(super) async fn submit_oco_as(
         &self,
         sender: Sender,
+        write_id: &WriteId,
         request: v1::OcoRequest,
     ) -> Result<v1::OcoResponse, Status> {
         let mut faults = RequestErrors::default();
@@ -35,8 +37,7 @@ impl Orders {
         let [stop, target] = oco.legs();
         check_prices(&stop, &target)?;
 
-        let outcome =
-            propose(&self.replica, &request.request_id, action(OrderAction::SubmitOco(oco))).await?;
+        let outcome = self.execute(write_id, action(OrderAction::SubmitOco(oco))).await?;
         let Answer::Order(answer) = &outcome.answer else { return Err(reused_request_id()) };
         let accepted = self.accepted(&outcome, answer, &stop).await;
         let list = Oco { stop: accepted.map_err(|refused| name_target(refused, &stop, &target))? };

@@ -9,19 +9,21 @@ use domain::orders::order::Sender;
 use tonic::Status;
 use wire::v1;
 
-use crate::call::{header, propose, reused_request_id};
+use crate::call::{header, reused_request_id};
 use crate::faults::RequestErrors;
 use crate::order::request::{self, OrderRef};
 use crate::order::view::View;
 use crate::order::{Found, Orders, action, order};
 use crate::refusal::Reason;
+use crate::write_id::WriteId;
 
 impl Orders {
     pub(super) async fn replace_order(
         &self,
+        write_id: &WriteId,
         request: v1::ReplaceRequest,
     ) -> Result<v1::ReplaceResponse, Status> {
-        let v1::ReplaceRequest { which, order: new, request_id } = request;
+        let v1::ReplaceRequest { which, order: new, request_id: _ } = request;
         let mut faults = RequestErrors::default();
         let name = match which {
             Some(v1::replace_request::Which::OrderId(id)) => Some(OrderRef::id(id)),
@@ -36,7 +38,7 @@ impl Orders {
         submit.sender = sender;
         let (key, intent) = (submit.intent.strategy_key(), submit.intent.clone());
         let replace = Replace { cancel: row.id, submit };
-        let outcome = propose(&self.replica, &request_id, action(OrderAction::Replace(replace))).await?;
+        let outcome = self.execute(write_id, action(OrderAction::Replace(replace))).await?;
         let Answer::Order(answer) = &outcome.answer else { return Err(reused_request_id()) };
         let (canceled, id) = match &**answer {
             OrderAnswer::Replacing { canceled, order, .. } => (*canceled, *order),

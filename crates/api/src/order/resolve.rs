@@ -19,13 +19,15 @@ use crate::order::request::OrderRef;
 use crate::order::view::View;
 use crate::order::{Found, Orders, action, order};
 use crate::refusal::{Reason, with_retry_time};
+use crate::write_id::WriteId;
 
 impl Orders {
     pub(super) async fn resolve_order(
         &self,
+        write_id: &WriteId,
         request: v1::ResolveRequest,
     ) -> Result<v1::ResolveResponse, Status> {
-        let v1::ResolveRequest { order_id, reason, request_id } = request;
+        let v1::ResolveRequest { order_id, reason, request_id: _ } = request;
         let v1::Reason { actor, text } = reason.unwrap_or_default();
         if text.trim().is_empty() {
             return Err(Reason::Invalid.status("reason: missing; say what the exchange shows of the order"));
@@ -44,12 +46,12 @@ impl Orders {
         let (_, (current, present, level)) = self.read(current).await?;
         let row = current.unwrap_or(row);
         let outcome = if level >= level::RESOLUTIONS {
-            self.propose_resolution(&row, present, audit, &request_id).await?
+            self.propose_resolution(&row, present, audit, write_id).await?
         } else {
             let report = closing_report(&row, present)?;
             // Record the reason first, so that no order is closed without one in the history.
-            propose(&self.replica, &[], Action::Audit(audit)).await?;
-            propose(&self.replica, &request_id, action(OrderAction::Report(report))).await?
+            propose(&self.replica, &WriteId::default(), Action::Audit(audit)).await?;
+            propose(&self.replica, write_id, action(OrderAction::Report(report))).await?
         };
         let order = self.show(&outcome, |view| order(view, id, key.as_ref())).await?;
         Ok(v1::ResolveResponse { header: Some(header(&self.replica, &outcome)), order: Some(order) })
@@ -61,10 +63,10 @@ impl Orders {
         order: &Order,
         present: TermAndTime,
         audit: Box<Audit>,
-        request_id: &[u8],
+        write_id: &WriteId,
     ) -> Result<Outcome, Status> {
         let resolve = action(OrderAction::Resolve { order: order.id, audit });
-        let outcome = propose(&self.replica, request_id, resolve).await?;
+        let outcome = propose(&self.replica, write_id, resolve).await?;
         let Answer::Order(answer) = &outcome.answer else { return Err(reused_request_id()) };
         match (&**answer, order.verdict(present)) {
             (OrderAnswer::Reported { order: id }, _) if *id == order.id => Ok(outcome),

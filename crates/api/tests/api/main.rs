@@ -13,6 +13,7 @@ mod order_options;
 mod orders;
 mod refusals;
 mod reports;
+mod request_ids;
 mod resolve;
 mod server;
 mod verdicts;

@@ -10,7 +10,7 @@ use crate::fixture::Fixture;
 
 impl Fixture {
     /// Returns a list that sells 1 BTCUSDT at 90 or at 110, on the gateway account.
-    fn oco(&self) -> v1::OcoRequest {
+    pub(crate) fn oco(&self) -> v1::OcoRequest {
         let stop = v1::NewOrder {
             side: v1::Side::Sell.into(),
             r#type: OrderType::StopLoss.into(),

@@ -29,10 +29,10 @@ use crate::fixture::{Fixture, stuck};
 const WAIT_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Serves a replica until the end of the test.
-struct Served(mpsc::UnboundedSender<std::io::Result<Accepted>>);
+pub(crate) struct Served(mpsc::UnboundedSender<std::io::Result<Accepted>>);
 
 impl Served {
-    fn new(replica: Replica) -> Self {
+    pub(crate) fn new(replica: Replica) -> Self {
         let (tx, rx) = mpsc::unbounded_channel();
         let incoming = UnboundedReceiverStream::new(rx);
         let local = Arc::new(api::cluster::LocalFacts::default);
@@ -47,7 +47,7 @@ impl Served {
     }
 
     /// Opens a single connection for all calls.
-    async fn channel(&self) -> Channel {
+    pub(crate) async fn channel(&self) -> Channel {
         let mut socket = Some(self.connect());
         let connector = tower::service_fn(move |_| {
             let socket = socket.take().ok_or(std::io::ErrorKind::ConnectionReset);

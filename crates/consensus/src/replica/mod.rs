@@ -20,7 +20,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use domain::Audit;
-use domain::{Action, Interest, NodeId, Outcome, RequestId, Serial, State, Tenure};
+use domain::{Action, Interest, NodeId, Outcome, Serial, State, Tenure};
 use observe::Trace;
 use planted::Bug;
 use store::{Snapshots, Wal};
@@ -37,7 +37,7 @@ use crate::storage::sealed::HistoryFiles;
 use crate::storage::state_writer::StateWriter;
 use crate::types::Member;
 use crate::watch::{RoleWatch, Watch};
-use crate::write::request_id::{RequestIds, named};
+use crate::write::request_id::{ClientRequest, RequestIds};
 use crate::write::router::Router;
 use crate::write::sequencer::Sequencer;
 use crate::{Archive, ProposeError, ReadError, Standbys};
@@ -81,9 +81,10 @@ impl Replica {
     }
 
     /// Proposes one action under an id that the client chose. If the client repeats it within 30 s, it still runs once.
-    pub async fn propose_as(&self, id: [u8; 16], action: Action) -> Result<Outcome, ProposeError> {
+    /// Another request under that id is refused.
+    pub async fn propose_as(&self, request: ClientRequest, action: Action) -> Result<Outcome, ProposeError> {
         self.admit(std::slice::from_ref(&action))?;
-        let command = named(&self.shared, RequestId::Client(id), action);
+        let command = request.name(&self.shared, action);
         let _traced = self.shared.traces.follow(&command, Trace::current());
         self.router.send(vec![command]).await.pop().unwrap_or(Err(ProposeError::Unknown))
     }

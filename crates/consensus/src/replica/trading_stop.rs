@@ -3,12 +3,12 @@
 //!
 //! Kill switches and drains are such acts. A node that restarts before that forgets them, and the operator is told so.
 
-use domain::{Action, RequestId};
+use domain::{Action, Answer, Refusal};
 use observe::Trace;
 use tokio::sync::oneshot;
 
 use super::Replica;
-use crate::write::request_id::named;
+use crate::write::request_id::ClientRequest;
 use crate::write::trading_stop::TradingStop;
 use crate::write::until_logged::propose_until_logged;
 
@@ -35,14 +35,18 @@ impl Replica {
     /// client's id the action does not run again if the client has reached another node meanwhile. The log remembers that id for
     /// [`CLIENT_OUTCOME_MS`](domain::limits::CLIENT_OUTCOME_MS). After a longer outage the action runs again: it engages a kill
     /// switch that was released in the meantime.
-    pub fn log_later(&self, id: Option<[u8; 16]>, action: Action, stop: TradingStop) {
+    pub fn log_later(&self, request: Option<ClientRequest>, action: Action, stop: TradingStop) {
         let (shared, router, naming) = (self.shared.clone(), self.router.clone(), self.naming.clone());
         self.shared.environment.task("log later", async move {
-            let name = || match id {
-                Some(id) => named(&shared, RequestId::Client(id), action.clone()),
-                None => naming.name(&shared, action.clone()),
-            };
-            propose_until_logged(&router, name).await;
+            let own_command = || naming.name(&shared, action.clone());
+            let command =
+                || request.map_or_else(own_command, |request| request.name(&shared, action.clone()));
+            let outcome = propose_until_logged(&router, command).await;
+
+            // The client was told that the log will get the action, and can no longer learn that its id was taken.
+            if outcome.answer == Answer::Refused(Refusal::ReusedId) {
+                propose_until_logged(&router, own_command).await;
+            }
             drop(stop);
         });
     }

@@ -185,7 +185,7 @@ impl Backlog {
 /// Returns whether an older node could not read `commands`. The node where they entered has already applied the raise
 /// of the level, and this node soon will: they are refused, and sent again.
 fn needs_newer_level(state: &State, commands: &[Command]) -> bool {
-    let needed = commands.iter().map(|command| wire::required_level(&command.action)).max();
+    let needed = commands.iter().map(wire::required_level_of_command).max();
     needed.is_some_and(|needed| needed > state.level())
 }
 
@@ -246,6 +246,7 @@ mod tests {
             let once = IdempotencyKey {
                 id: RequestId::Node { incarnation: 1, sequence },
                 valid_until: LogTime::from_ms(1),
+                fingerprint: None,
             };
             Command { once: Some(once), ..take(1) }
         };

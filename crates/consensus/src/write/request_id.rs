@@ -7,9 +7,16 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use domain::limits::VALID_MS;
-use domain::{Action, Command, IdempotencyKey, RequestId};
+use domain::{Action, Command, Fingerprint, IdempotencyKey, RequestId, level};
 
 use crate::shared::Shared;
+
+/// The id that a client chose, and the request that it sent under that id.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ClientRequest {
+    pub id: [u8; 16],
+    pub fingerprint: Fingerprint,
+}
 
 /// Counter of the commands since this node started.
 #[derive(Clone, Default)]
@@ -19,12 +26,23 @@ impl RequestIds {
     /// Gives the command an id of this node, valid for ten seconds of log time.
     pub(crate) fn name(&self, shared: &Shared, action: Action) -> Command {
         let sequence = self.0.fetch_add(1, Ordering::Relaxed);
-        named(shared, RequestId::Node { incarnation: shared.life, sequence }, action)
+        let id = RequestId::Node { incarnation: shared.life, sequence };
+        let valid_until = shared.state.read().now().plus_ms(VALID_MS);
+        Command { once: Some(IdempotencyKey { id, valid_until, fingerprint: None }), action }
     }
 }
 
-/// Gives the command this id, which a client may have chosen, valid for ten seconds of log time.
-pub(crate) fn named(shared: &Shared, id: RequestId, action: Action) -> Command {
-    let valid_until = shared.state.read().now().plus_ms(VALID_MS);
-    Command { once: Some(IdempotencyKey { id, valid_until }), action }
+impl ClientRequest {
+    /// Gives the command the id of the client, valid for ten seconds of log time.
+    pub(crate) fn name(self, shared: &Shared, action: Action) -> Command {
+        let state = shared.state.read();
+        let valid_until = state.now().plus_ms(VALID_MS);
+
+        // A node of an older version would ignore the fingerprint, and compute another state.
+        let fingerprint = (state.level() >= level::FINGERPRINTS).then_some(self.fingerprint);
+        Command {
+            once: Some(IdempotencyKey { id: RequestId::Client(self.id), valid_until, fingerprint }),
+            action,
+        }
+    }
 }

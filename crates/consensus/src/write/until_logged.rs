@@ -3,21 +3,22 @@
 //! An *act* is an operator's command that restricts trading, such as a kill switch. It has taken effect at this node already, so it
 //! must never be given up: the other nodes learn of it only through the log.
 
-use domain::Command;
+use domain::{Command, Outcome};
 use tokio::time::sleep;
 
 use crate::limits::RETRY_PAUSE;
 use crate::write::router::Router;
 
 /// Proposes a command until the log has it. A command expires, so `fresh_command` makes it anew for each attempt.
-pub(crate) async fn propose_until_logged(router: &Router, fresh_command: impl Fn() -> Command) {
+pub(crate) async fn propose_until_logged(router: &Router, fresh_command: impl Fn() -> Command) -> Outcome {
     loop {
         match router.send(vec![fresh_command()]).await.pop() {
             Some(Ok(outcome)) => {
-                return tracing::info!(
+                tracing::info!(
                     serial = outcome.made.serial.0,
                     "the log has an act that took effect at this node before"
                 );
+                return outcome;
             }
             Some(Err(error)) => tracing::debug!(%error, "an act is not in the log yet"),
             None => {}

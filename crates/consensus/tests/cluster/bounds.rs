@@ -8,7 +8,7 @@ use domain::limits::{OUTCOME_BYTES, OUTCOMES_BYTES_MAX, VALID_MS, VALUE_BYTES_MA
 use domain::trading::command::TradingAction;
 use domain::trading::scope::Subject;
 use domain::{Action, Answer, Expiry, Outcome, SetCondition};
-use testing::cluster::{Cluster, key};
+use testing::cluster::{Cluster, client_request, key};
 use tokio::time::{Instant, sleep, sleep_until};
 
 const FULL: ProposeError = ProposeError::Overloaded("too many outcomes kept for deduplication");
@@ -87,7 +87,11 @@ async fn full_deduplication_table_refuses_commands() {
     let cluster = cluster().await;
     let leader = cluster.leader().await;
     let other = 1 + leader % 3;
-    let first = cluster.replica(other).propose_as([1; 16], increment()).await.expect("there is room");
+    let first = cluster
+        .replica(other)
+        .propose_as(client_request(1, "increment"), increment())
+        .await
+        .expect("there is room");
 
     let results = fill(&cluster, leader).await;
     // The last entry was proposed with room for answers without a value: `apply` itself refused the rest.
@@ -108,9 +112,17 @@ async fn full_deduplication_table_refuses_commands() {
     let asks = Instant::now();
     let late = cluster.replica(leader).propose(vec![increment()]);
     let others = async {
-        let again = cluster.replica(other).propose_as([1; 16], increment()).await.expect("it takes no room");
+        let again = cluster
+            .replica(other)
+            .propose_as(client_request(1, "increment"), increment())
+            .await
+            .expect("it takes no room");
         assert!(again.repeated && again.made == first.made, "{again:?}");
-        let stopped = cluster.replica(other).propose_as([2; 16], kill()).await.expect("room is kept for it");
+        let stopped = cluster
+            .replica(other)
+            .propose_as(client_request(2, "kill"), kill())
+            .await
+            .expect("room is kept for it");
         assert!(matches!(stopped.answer, Answer::Trading(_)), "{stopped:?}");
         asks.elapsed()
     };

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use consensus::{Change, ReadError};
-use domain::{Action, Answer, Cause, NodeId, RequestId};
-use testing::cluster::{Cluster, audit, key};
+use domain::{Action, Answer, Cause, NodeId};
+use testing::cluster::{Cluster, audit, client_request, key};
 use tokio::time::{Instant, timeout};
 
 pub(crate) fn acquire(name: &str, holder: &str, ttl_ms: u64) -> Action {
@@ -168,14 +168,14 @@ async fn repeated_id_returns_outcome_after_failover() {
     let mut cluster = Cluster::founded(3).await;
     let leader = cluster.leader().await;
     let other = 1 + leader % 3;
-    let id = [7; 16];
+    let id = client_request(7, "of a");
     let first =
         cluster.replica(leader).propose_as(id, acquire("desk", "a", 30_000)).await.expect("an outcome");
     cluster.kill(leader).await;
     let again =
         cluster.replica(other).propose_as(id, acquire("desk", "a", 30_000)).await.expect("an outcome");
     assert!(again.repeated);
-    assert_eq!((again.made, RequestId::Client(id)), (first.made, RequestId::Client(id)));
+    assert_eq!(again.made, first.made);
     let Answer::Lease { granted, lease: Some(lease) } = again.answer else { panic!("{again:?}") };
     assert!(granted);
     assert_eq!(&*lease.holder, b"a");

@@ -16,6 +16,7 @@ mod orders;
 mod outages;
 mod pacing;
 mod recovery;
+mod request_ids;
 mod restoring;
 mod snapshots;
 mod space;

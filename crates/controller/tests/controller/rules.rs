@@ -10,7 +10,7 @@ use domain::trading::Phase;
 use domain::trading::command::TradingAction;
 use domain::trading::scope::Subject;
 use serde_json::json;
-use testing::cluster::audit;
+use testing::cluster::{audit, client_request};
 use tokio::time::{Instant, sleep};
 
 use crate::harness::{Harness, authorized};
@@ -22,7 +22,8 @@ async fn repeated_request_sends_one_order() {
     let leader = harness.cluster.leader().await;
     let mut outcomes = Vec::new();
     for node in [leader, leader % 3 + 1, leader] {
-        let outcome = harness.cluster.replica(node).propose_as([7; 16], action.clone()).await;
+        let outcome =
+            harness.cluster.replica(node).propose_as(client_request(7, "order"), action.clone()).await;
         outcomes.push(outcome.expect("an outcome"));
     }
     assert!(!outcomes[0].repeated && outcomes[1].repeated && outcomes[2].repeated);

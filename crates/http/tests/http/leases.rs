@@ -158,3 +158,15 @@ async fn lease_changes_are_sent_as_events() {
     node.replica.drain().await;
     events.read_until("DRAINING").await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn used_request_id_grants_no_lease() {
+    let (one, other) = pair().await;
+    let body = |holder| json!({"holder": holder, "ttl_ms": 60000, "request_id": "7".repeat(32)}).to_string();
+    let path = "/api/v1/leases/desk/acquire";
+    assert_eq!(one.post(path, &body("bot-a")).await.status, 200);
+
+    other.post(path, &body("bot-b")).await.assert_refused(400, "INVALID", "request_id");
+    let again = other.post(path, &body("bot-a")).await;
+    assert_eq!((again.status, again.header("tenure-repeated")), (200, Some("true")));
+}

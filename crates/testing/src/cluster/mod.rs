@@ -60,6 +60,11 @@ pub fn key(name: &str) -> Key {
     Key::new(0, name.as_bytes())
 }
 
+/// Returns a client's id with the fingerprint of a request.
+pub fn client_request(id: u8, request: &str) -> consensus::ClientRequest {
+    consensus::ClientRequest { id: [id; 16], fingerprint: domain::Fingerprint::of(request.as_bytes()) }
+}
+
 pub fn audit() -> Audit {
     let text = |text: &str| text.to_owned();
     Audit { wall_ms: 0, actor: text("test"), action: text("test"), subject: text(""), reason: text("") }

@@ -9,10 +9,11 @@ use domain::orders::tombstone::{StrategyKey, Tombstone, Watermark};
 use domain::orders::{Order, OrderId};
 use domain::{
     Action, Alteration, Answer, Cause, Checkpoint, Command, Digest, Entry, Epoch, EpochShare,
-    ExpireCondition, Expiry, FeatureLevel, Guard, HashChange, HistoryEvent, HistoryRecord, IdempotencyKey,
-    Image, Key, Lease, ListChange, LogTime, Made, Members, NodeId, Outcome, Published, Refusal, RequestId,
-    Score, ScoreBound, ScoreCondition, ScoreRange, Script, SealedHistory, Serial, SetChange, SetCondition,
-    Sha1, Side, SortedSetChange, Stamp, State, Tenure, TermClock, Token, Traces, Value, WallClockOffset,
+    ExpireCondition, Expiry, FeatureLevel, Fingerprint, Guard, HashChange, HistoryEvent, HistoryRecord,
+    IdempotencyKey, Image, Key, Lease, ListChange, LogTime, Made, Members, NodeId, Outcome, Published,
+    Refusal, RequestId, Score, ScoreBound, ScoreCondition, ScoreRange, Script, SealedHistory, Serial,
+    SetChange, SetCondition, Sha1, Side, SortedSetChange, Stamp, State, Tenure, TermClock, Token, Traces,
+    Value, WallClockOffset,
 };
 use proptest::collection::{btree_map, btree_set, vec};
 use proptest::option;
@@ -75,7 +76,15 @@ fn request_id() -> impl Strategy<Value = RequestId> {
 }
 
 fn once() -> impl Strategy<Value = IdempotencyKey> {
-    (request_id(), time()).prop_map(|(id, valid_until)| IdempotencyKey { id, valid_until })
+    (request_id(), time(), fingerprint()).prop_map(|(id, valid_until, fingerprint)| IdempotencyKey {
+        id,
+        valid_until,
+        fingerprint,
+    })
+}
+
+fn fingerprint() -> impl Strategy<Value = Option<Fingerprint>> {
+    option::weighted(0.2, any::<std::num::NonZeroU64>().prop_map(Fingerprint))
 }
 
 fn expiry() -> impl Strategy<Value = Expiry> {
@@ -300,7 +309,7 @@ fn lease() -> impl Strategy<Value = Lease> {
         .prop_map(|(holder, token, ttl_ms, remaining_ms)| Lease { holder, token, ttl_ms, remaining_ms })
 }
 
-pub(crate) const REFUSALS: [Refusal; 14] = [
+pub(crate) const REFUSALS: [Refusal; 15] = [
     Refusal::StaleStamp,
     Refusal::Late,
     Refusal::Overload,
@@ -315,6 +324,7 @@ pub(crate) const REFUSALS: [Refusal; 14] = [
     Refusal::NoSuchKey,
     Refusal::OutOfRange,
     Refusal::NotANumber,
+    Refusal::ReusedId,
 ];
 
 fn answer() -> BoxedStrategy<Answer> {
@@ -416,8 +426,8 @@ pub(crate) fn image() -> BoxedStrategy<Image> {
         (0_u16..512, any::<[u64; 2]>(), clock, members(), any::<u128>(), option::of(traces()), level);
     let checkpoint = (any::<u64>(), btree_map(node(), any::<u128>(), 0..4))
         .prop_map(|(index, reports)| Checkpoint { index, reports });
-    let remembered =
-        (made(), answer(), time()).prop_map(|(made, answer, until)| StoredOutcome { made, answer, until });
+    let remembered = (made(), answer(), time(), fingerprint())
+        .prop_map(|(made, answer, until, fingerprint)| StoredOutcome { made, answer, until, fingerprint });
     let rows = (
         btree_map(key(), entry(), 0..300),
         btree_map(request_id(), remembered, 0..10),

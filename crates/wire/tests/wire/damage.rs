@@ -134,7 +134,7 @@ fn missing_field_is_named() {
     assert_eq!(wrong(Some(Action::Transaction(nothing))), "Transaction.actions");
     assert_eq!(wrong(Some(Action::Alter(log::Alter::default()))), "Alter.key");
     assert_eq!(wrong(Some(Action::Alter(log::Alter { key: key(), alteration: None }))), "Alter.alteration");
-    let unnamed = log::Once { id: None, valid_until_ns: 0 };
+    let unnamed = log::Once { id: None, valid_until_ns: 0, fingerprint: 0 };
     assert_eq!(what(domain::IdempotencyKey::try_from(unnamed)), "Once.id");
     assert_eq!(what(domain::Outcome::try_from(log::Outcome::default())), "Outcome.answer");
     assert_eq!(what(domain::Answer::try_from(log::Answer::default())), "Answer.answer");

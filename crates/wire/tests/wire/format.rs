@@ -47,8 +47,12 @@ fn payloads() -> Vec<(&'static str, Payload)> {
         })
     };
     let valid_until = LogTime::from_ms(2);
-    let client = IdempotencyKey { id: RequestId::Client([7; 16]), valid_until };
-    let node = IdempotencyKey { id: RequestId::Node { incarnation: 5, sequence: 6 }, valid_until };
+    let client = IdempotencyKey { id: RequestId::Client([7; 16]), valid_until, fingerprint: None };
+    let node = IdempotencyKey {
+        id: RequestId::Node { incarnation: 5, sequence: 6 },
+        valid_until,
+        fingerprint: None,
+    };
     let actions = vec![
         ("tick", Action::Tick),
         (
@@ -120,7 +124,7 @@ fn image() -> Image {
     let made = Made { serial: Serial(9), index: 5, term: 2 };
     let lease = entry.lease(LogTime::from_ms(1)).expect("it is a string");
     let granted = Answer::Lease { granted: true, lease: Some(lease) };
-    let remembered = StoredOutcome { made, answer: granted, until: LogTime::from_ms(41) };
+    let remembered = StoredOutcome { made, answer: granted, until: LogTime::from_ms(41), fingerprint: None };
     let id = RequestId::Node { incarnation: 5, sequence: 6 };
     Image {
         epoch: Epoch::new(1).expect("small"),
@@ -178,7 +182,7 @@ fn encoding_of_version_2_is_stable() {
     let made = Made { serial: Serial(9), index: 5, term: 2 };
     let remembered = |sequence, answer| {
         let id = RequestId::Node { incarnation: 5, sequence };
-        (id, StoredOutcome { made, answer, until: LogTime::from_ms(41) })
+        (id, StoredOutcome { made, answer, until: LogTime::from_ms(41), fingerprint: None })
     };
     let image = Image {
         traces: Some(Traces {
@@ -280,7 +284,7 @@ fn encoding_of_collections_is_stable() {
     let remembered = |sequence, answer| {
         let made = Made { serial: Serial(9), index: 5, term: 2 };
         let id = RequestId::Node { incarnation: 5, sequence };
-        (id, StoredOutcome { made, answer, until: LogTime::from_ms(41) })
+        (id, StoredOutcome { made, answer, until: LogTime::from_ms(41), fingerprint: None })
     };
     let image = Image {
         keys: vec![

@@ -230,8 +230,12 @@ fn external(denial: Denial) -> Order {
 fn image() -> Image {
     let made = Made { serial: Serial(9), index: 5, term: 2 };
     let reported = OrderAnswer::Reported { order: OrderId(Serial(3)) };
-    let remembered =
-        StoredOutcome { made, answer: Answer::Order(Box::new(reported)), until: LogTime::from_ms(41) };
+    let remembered = StoredOutcome {
+        made,
+        answer: Answer::Order(Box::new(reported)),
+        until: LogTime::from_ms(41),
+        fingerprint: None,
+    };
     Image {
         outcomes: vec![(RequestId::Node { incarnation: 5, sequence: 1 }, remembered)],
         configured: Some(desk::configured()),

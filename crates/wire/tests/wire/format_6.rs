@@ -3,8 +3,9 @@
 use domain::orders::id::Tag;
 use domain::trading::command::TradingAction;
 use domain::trading::{Day, Draft, Subject};
-use domain::{Action, FeatureLevel, Key};
-use wire::required_level;
+use domain::{Action, Command, FeatureLevel, Fingerprint, IdempotencyKey, Key, LogTime, RequestId, Stamp};
+use prost::Message;
+use wire::{Payload, encode_payload, log, required_level, required_level_of_command};
 
 use crate::desk::{audit, draft};
 
@@ -61,5 +62,17 @@ fn new_fields_need_level_6() {
 fn commands_without_them_keep_their_level() {
     for action in [configure(|_| ()), release(false), kill(false)] {
         assert!(required_level(&action) < FeatureLevel(6), "{action:?}");
+    }
+}
+
+#[test]
+fn fingerprint_needs_level_6() {
+    for (fingerprint, level, format) in [(Some(Fingerprint::of(b"release")), 6, 6), (None, 3, 1)] {
+        let once = IdempotencyKey { id: RequestId::Client([7; 16]), valid_until: LogTime::ZERO, fingerprint };
+        let command = Command { once: Some(once), action: release(false) };
+        assert_eq!(required_level_of_command(&command), FeatureLevel(level));
+
+        let batch = Payload::Batch { stamp: Stamp { term: 1, time: LogTime::ZERO }, commands: vec![command] };
+        assert_eq!(log::Entry::decode(encode_payload(&batch)).expect("it was just encoded").version, format);
     }
 }

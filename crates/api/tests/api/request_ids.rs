@@ -1,0 +1,409 @@
+//! The rule of a `request_id`: the same request under it runs once, and any other request under it is refused.
+//!
+//! The requests are changed through their descriptors, so a new field and a new write are tested without a change here.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use access::{Caller, Gate, Login, Proof};
+use api::{Guarded, Leases, Reason};
+use domain::FeatureLevel;
+use prost::Message;
+use prost_reflect::{DescriptorPool, DynamicMessage, FieldDescriptor, Kind, ReflectMessage, Value};
+use rand::rngs::StdRng;
+use rand::seq::{IndexedRandom, IteratorRandom};
+use rand::{RngExt, SeedableRng};
+use testing::desk::name;
+use tonic::client::Grpc;
+use tonic::transport::Channel;
+use tonic::{Request, Status};
+use tonic_prost::ProstCodec;
+use wire::Method;
+use wire::v1::config_service_server::ConfigService;
+use wire::v1::lease_service_server::LeaseService;
+use wire::v1::order_service_server::OrderService;
+use wire::v1::{self, order_report};
+
+use crate::fixture::Fixture;
+use crate::server::Served;
+
+const SEED: u64 = 44;
+
+/// Number of changed copies of each write.
+const CHANGES_PER_WRITE: usize = 40;
+
+/// The part that all replies to writes share.
+#[derive(Clone, PartialEq, Message)]
+struct Reply {
+    #[prost(message, optional, tag = 1)]
+    header: Option<v1::ReplyHeader>,
+}
+
+#[derive(Clone, Debug)]
+struct Write {
+    method: Method,
+    request: DynamicMessage,
+}
+
+impl Write {
+    fn with_id(&self, id: [u8; 16]) -> Self {
+        let mut write = self.clone();
+        write.request.set_field_by_name("request_id", Value::Bytes(id.to_vec().into()));
+        write
+    }
+
+    async fn send(&self, channel: &Channel) -> Result<v1::ReplyHeader, Status> {
+        let mut client = Grpc::new(channel.clone());
+        client.ready().await.unwrap();
+
+        let codec = ProstCodec::<DynamicMessage, Reply>::default();
+        let reply = client
+            .unary(Request::new(self.request.clone()), self.method.path().parse().unwrap(), codec)
+            .await?;
+        Ok(reply.into_inner().header.unwrap())
+    }
+}
+
+fn is_reused<T>(answer: &Result<T, Status>) -> bool {
+    answer.as_ref().is_err_and(|refused| {
+        api::reason_of(refused) == Some(Reason::Invalid)
+            && refused.message().starts_with("request_id: already used")
+    })
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_write_is_bound_to_its_id() {
+    let fixture = Fixture::new().await;
+    let served = Served::new(fixture.replica.clone());
+    let channel = served.channel().await;
+    let writes = writes(&fixture).await;
+    let mut random = StdRng::seed_from_u64(SEED);
+
+    for write in &writes {
+        let id = random.random();
+        let write = write.with_id(id);
+        let first = write.send(&channel).await;
+
+        // The log may refuse the write itself. It uses its id all the same.
+        let other = writes.iter().filter(|other| other.method != write.method).choose(&mut random).unwrap();
+        let answer = other.with_id(id).send(&channel).await;
+        assert!(is_reused(&answer), "{:?} after {:?} with {first:?}: {answer:?}", other.method, write.method);
+
+        let mut reached_log = 0;
+        for _ in 0..CHANGES_PER_WRITE {
+            let mut changed = write.clone();
+            change_one_field(&mut changed.request, &mut random);
+            assert_ne!(identity(&changed), identity(&write), "{changed:?}");
+
+            // A malformed request is refused before the log, and a dry run writes nothing.
+            let answer = changed.send(&channel).await;
+            let is_dry_run = changed.request.has_field_by_name("dry_run");
+            let is_refused = answer.as_ref().is_err_and(|refused| !api::is_repeated(refused));
+            assert!(is_refused || is_dry_run, "{changed:?}: {answer:?}");
+            reached_log += usize::from(is_reused(&answer));
+        }
+        assert!(reached_log > 0, "no change of {:?} was valid", write.method);
+
+        match (first, write.send(&channel).await) {
+            (Ok(first), Ok(again)) => assert!(again.repeated && again.serial == first.serial, "{write:?}"),
+            (Err(first), Err(again)) => {
+                assert_eq!(api::reason_of(&first), api::reason_of(&again), "{write:?}")
+            }
+            (first, again) => panic!("{write:?}: {first:?}, then {again:?}"),
+        }
+    }
+}
+
+fn identity(write: &Write) -> wire::fingerprint::Identity {
+    wire::fingerprint::identify(write.method, &write.request.encode_to_vec())
+}
+
+/// Changes one field other than `request_id`, at any depth.
+fn change_one_field(message: &mut DynamicMessage, random: &mut StdRng) {
+    let fields: Vec<_> = message.descriptor().fields().filter(|field| field.name() != "request_id").collect();
+    let field = fields.choose(random).unwrap();
+
+    match message.get_field_mut(field) {
+        Value::List(elements) if !elements.is_empty() && random.random() => {
+            let index = random.random_range(0..elements.len());
+            change_value(&mut elements[index], field, random);
+        }
+        Value::List(elements) => elements.push(Value::default_value(&field.kind())),
+        value => change_value(value, field, random),
+    }
+}
+
+fn change_value(value: &mut Value, field: &FieldDescriptor, random: &mut StdRng) {
+    match (value, field.kind()) {
+        (Value::Message(message), _) => change_one_field(message, random),
+        (Value::Bool(flag), _) => *flag = !*flag,
+        (Value::I32(number), _) => *number += 1,
+        (Value::I64(number), _) => *number += 1,
+        (Value::U32(number), _) => *number += 1,
+        (Value::U64(number), _) => *number += 1,
+        // A digit fits into names and into decimals.
+        (Value::String(text), _) => text.push('1'),
+        (Value::Bytes(bytes), _) => *bytes = vec![2; bytes.len()].into(),
+        (Value::EnumNumber(number), Kind::Enum(values)) => {
+            *number = values
+                .values()
+                .map(|value| value.number())
+                .filter(|other| other != number)
+                .choose(random)
+                .unwrap();
+        }
+        (value, _) => panic!("{} has a new type: {value:?}", field.full_name()),
+    }
+}
+
+/// Returns a request that reaches the log for each method with a `request_id`.
+async fn writes(fixture: &Fixture) -> Vec<Write> {
+    let pool = DescriptorPool::decode(wire::FILE_DESCRIPTOR_SET).unwrap();
+    let mut requests =
+        [lease_requests(), order_requests(fixture).await, desk_requests(fixture).await, access_requests()]
+            .concat();
+
+    let mut writes = Vec::new();
+    for service in pool.services() {
+        for method in
+            service.methods().filter(|method| method.input().get_field_by_name("request_id").is_some())
+        {
+            let known = Method::from_path(&format!("/{}/{}", service.full_name(), method.name())).unwrap();
+            // It writes only while the trading day is ahead of the clock.
+            if known == Method::ConfigSetDay {
+                continue;
+            }
+
+            let index = requests.iter().position(|(method, _)| *method == known);
+            let (_, encoded) =
+                requests.remove(index.unwrap_or_else(|| panic!("add a request for {known:?}")));
+            let request = DynamicMessage::decode(method.input(), encoded.as_slice()).unwrap();
+            writes.push(Write { method: known, request });
+        }
+    }
+    writes
+}
+
+fn reason() -> Option<v1::Reason> {
+    Some(v1::Reason { actor: "ann".into(), text: "drill".into() })
+}
+
+fn lease_requests() -> Vec<(Method, Vec<u8>)> {
+    let (name, holder) = (String::from("spare"), String::from("bot"));
+    let acquire = v1::AcquireRequest {
+        name: name.clone(),
+        holder: holder.clone(),
+        ttl_ms: 600_000,
+        ..Default::default()
+    };
+    let renew =
+        v1::RenewRequest { name: name.clone(), holder: holder.clone(), token: 1, ..Default::default() };
+    let release = v1::ReleaseRequest { name, holder, token: 1, ..Default::default() };
+    vec![
+        (Method::LeaseAcquire, acquire.encode_to_vec()),
+        (Method::LeaseRenew, renew.encode_to_vec()),
+        (Method::LeaseRelease, release.encode_to_vec()),
+    ]
+}
+
+async fn order_requests(fixture: &Fixture) -> Vec<(Method, Vec<u8>)> {
+    let order_id = fixture.opened("open").await.order_id;
+    let submit = v1::SubmitRequest { order: Some(fixture.gateway_order("submitted")), ..Default::default() };
+    let authorize = v1::AuthorizeRequest { order: Some(fixture.order("authorized")), ..Default::default() };
+    let batch =
+        v1::SubmitBatchRequest { orders: vec![fixture.gateway_order("batched")], ..Default::default() };
+
+    let which = Some(v1::cancel_request::Which::OrderId(order_id));
+    let cancel =
+        v1::CancelRequest { which, lease: "desk".into(), token: fixture.token, ..Default::default() };
+
+    let which = Some(v1::replace_request::Which::OrderId(order_id));
+    let replace = v1::ReplaceRequest { which, order: Some(fixture.order("new")), ..Default::default() };
+
+    let which = Some(order_report::Which::OrderId(order_id));
+    let reports = vec![v1::OrderReport { which, acknowledged: true, ..Default::default() }];
+    vec![
+        (Method::OrderSubmit, submit.encode_to_vec()),
+        (Method::OrderAuthorize, authorize.encode_to_vec()),
+        (Method::OrderSubmitBatch, batch.encode_to_vec()),
+        (Method::OrderSubmitOco, fixture.oco().encode_to_vec()),
+        (Method::OrderAuthorizeOco, fixture.oco().encode_to_vec()),
+        (Method::OrderCancel, cancel.encode_to_vec()),
+        (Method::OrderReplace, replace.encode_to_vec()),
+        (Method::OrderReport, v1::ReportRequest { reports, ..Default::default() }.encode_to_vec()),
+        (
+            Method::OrderResolve,
+            v1::ResolveRequest { order_id, reason: reason(), ..Default::default() }.encode_to_vec(),
+        ),
+    ]
+}
+
+async fn desk_requests(fixture: &Fixture) -> Vec<(Method, Vec<u8>)> {
+    let shown = fixture.config().show(Request::new(v1::ShowRequest {})).await.unwrap().into_inner();
+    let apply =
+        v1::ApplyRequest { configuration: shown.configuration, reason: reason(), ..Default::default() };
+
+    let subject = Some(v1::Subject { scope: v1::Scope::Trader.into(), name: "bob".into() });
+    let kill = v1::SetKillSwitchRequest { subject, engaged: true, reason: reason(), ..Default::default() };
+    let breaker = v1::SetBreakerRequest {
+        venue: "other".into(),
+        forced_open: true,
+        reason: reason(),
+        ..Default::default()
+    };
+
+    let adjust = v1::AdjustPositionRequest {
+        account: "desk".into(),
+        strategy: "mm".into(),
+        symbol: "BTCUSDT".into(),
+        by: "1".into(),
+        reason: reason(),
+        ..Default::default()
+    };
+    let accept = v1::AcceptFindingRequest { id: 1, reason: reason(), ..Default::default() };
+    let job = Some(v1::Job { kind: v1::JobKind::Backup.into(), passed: true, ..Default::default() });
+    vec![
+        (Method::ConfigApply, apply.encode_to_vec()),
+        (Method::ConfigSetKillSwitch, kill.encode_to_vec()),
+        (Method::ConfigSetMode, normal_mode().encode_to_vec()),
+        (Method::ConfigSetBreaker, breaker.encode_to_vec()),
+        (Method::AccountAdjustPosition, adjust.encode_to_vec()),
+        (Method::AccountAcceptFinding, accept.encode_to_vec()),
+        (Method::ClusterRecordJob, v1::RecordJobRequest { job, ..Default::default() }.encode_to_vec()),
+    ]
+}
+
+fn normal_mode() -> v1::SetModeRequest {
+    let subject = Some(v1::Subject { scope: v1::Scope::Account.into(), name: "desk".into() });
+    v1::SetModeRequest {
+        subject,
+        mode: v1::TradingMode::Normal.into(),
+        reason: reason(),
+        ..Default::default()
+    }
+}
+
+fn access_requests() -> Vec<(Method, Vec<u8>)> {
+    let admin = v1::UserRole::Admin.into();
+    let add = v1::AddUserRequest {
+        user: Some(v1::User { name: "ann".into(), role: admin, ..Default::default() }),
+        ..Default::default()
+    };
+    let rights = v1::ChangeRightsRequest { user: "ann".into(), role: admin, ..Default::default() };
+    let issue = v1::IssueTokenRequest { user: "ann".into(), hash: vec![1; 32].into(), ..Default::default() };
+    vec![
+        (Method::AccessAddUser, add.encode_to_vec()),
+        (Method::AccessChangeRights, rights.encode_to_vec()),
+        (
+            Method::AccessRemoveUser,
+            v1::RemoveUserRequest { user: "bob".into(), ..Default::default() }.encode_to_vec(),
+        ),
+        (
+            Method::AccessSetPassword,
+            v1::SetPasswordRequest { user: "ann".into(), ..Default::default() }.encode_to_vec(),
+        ),
+        (Method::AccessIssueToken, issue.encode_to_vec()),
+        (Method::AccessRevokeToken, v1::RevokeTokenRequest { id: 1, ..Default::default() }.encode_to_vec()),
+        (Method::AccessEnforce, v1::EnforceRequest::default().encode_to_vec()),
+    ]
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn additions_of_node_do_not_count() {
+    let fixture = Fixture::new().await;
+    let request = v1::SetModeRequest { request_id: vec![7; 16].into(), ..normal_mode() };
+
+    // Each attempt has another time and another address, and both go into the audit record.
+    let send = async |attempt: u8, request: v1::SetModeRequest| {
+        let config = api::Config::new(fixture.replica.clone(), Arc::new(move || i64::from(attempt)));
+        let config = Guarded::new(config, Gate::default(), fixture.replica.clone());
+        let login = Some(Login { user: name("ann"), proof: Proof::Certificate });
+        let caller = Caller { login, address: Some(IpAddr::from([192, 0, 2, attempt])), ..Caller::default() };
+        let reply = caller.scope(config.set_mode(Request::new(request))).await;
+        reply.map(|reply| reply.into_inner().header.unwrap().repeated)
+    };
+    assert!(!send(1, request.clone()).await.unwrap());
+    assert!(send(2, request.clone()).await.unwrap());
+
+    // The actor counts as the client sent it, although the login replaces it.
+    let reason = Some(v1::Reason { actor: "bob".into(), text: "drill".into() });
+    assert!(is_reused(&send(1, v1::SetModeRequest { reason, ..request }).await));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn older_level_grants_no_foreign_lease() {
+    let fixture = Fixture::at_level(FeatureLevel(5)).await;
+    let leases = Leases::new(fixture.replica.clone());
+    let acquire = |holder: &str| {
+        let request_id = vec![1; 16].into();
+        let request = v1::AcquireRequest {
+            name: "spare".into(),
+            holder: holder.into(),
+            ttl_ms: 600_000,
+            take_over: false,
+            request_id,
+        };
+        leases.acquire(Request::new(request))
+    };
+    assert!(acquire("a").await.unwrap().into_inner().acquired);
+    assert!(is_reused(&acquire("b").await));
+    assert!(acquire("a").await.unwrap().into_inner().acquired);
+
+    let renew = |holder: &str, token| {
+        let request_id = vec![2; 16].into();
+        leases.renew(Request::new(v1::RenewRequest {
+            name: "desk".into(),
+            holder: holder.into(),
+            token,
+            ttl_ms: None,
+            request_id,
+        }))
+    };
+    renew("bot", fixture.token).await.unwrap();
+    assert!(is_reused(&renew("other", fixture.token).await));
+    assert!(is_reused(&renew("bot", fixture.token - 1).await));
+    renew("bot", fixture.token).await.unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn older_level_shows_no_foreign_order() {
+    let fixture = Fixture::at_level(FeatureLevel(5)).await;
+    let buy = fixture.gateway_order("k1");
+    let sell = v1::NewOrder { side: v1::Side::Sell.into(), ..buy.clone() };
+
+    let submit = |order: &v1::NewOrder| {
+        fixture.orders.submit(Request::new(v1::SubmitRequest {
+            order: Some(order.clone()),
+            request_id: vec![1; 16].into(),
+        }))
+    };
+    submit(&buy).await.unwrap();
+    assert!(is_reused(&submit(&sell).await));
+    submit(&buy).await.unwrap();
+
+    let batch = |key| {
+        let orders = vec![fixture.gateway_order(key)];
+        fixture
+            .orders
+            .submit_batch(Request::new(v1::SubmitBatchRequest { orders, request_id: vec![2; 16].into() }))
+    };
+    batch("k2").await.unwrap();
+    assert!(is_reused(&batch("k3").await));
+    batch("k2").await.unwrap();
+
+    let cancel = |order_id| {
+        let which = Some(v1::cancel_request::Which::OrderId(order_id));
+        let request = v1::CancelRequest {
+            which,
+            lease: "desk".into(),
+            token: fixture.token,
+            request_id: vec![3; 16].into(),
+        };
+        fixture.orders.cancel(Request::new(request))
+    };
+    let one = fixture.opened("k4").await.order_id;
+    let other = fixture.opened("k5").await.order_id;
+    cancel(one).await.unwrap();
+    assert!(is_reused(&cancel(other).await));
+    cancel(one).await.unwrap();
+}

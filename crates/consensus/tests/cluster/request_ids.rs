@@ -1,0 +1,91 @@
+//! A client's id is bound to its request: at every node, and from feature level 6 on.
+
+use std::time::Duration;
+
+use domain::{Action, Answer, FeatureLevel, Outcome, Refusal};
+use testing::cluster::{Cluster, client_request, key};
+use tokio::time::sleep;
+
+use crate::failover::acquire;
+
+const REUSED: Answer = Answer::Refused(Refusal::ReusedId);
+
+/// Asks for the lease under the id 7.
+async fn acquire_as(cluster: &Cluster, at: u64, holder: &str) -> Outcome {
+    let proposed = cluster.replica(at).propose_as(client_request(7, holder), acquire("desk", holder, 60_000));
+    proposed.await.expect("an outcome")
+}
+
+#[tokio::test(start_paused = true)]
+async fn binding_survives_snapshot_and_failover() {
+    let mut cluster = Cluster::new();
+    cluster.snapshot_entries = 20;
+    cluster.found(3).await;
+    let leader = cluster.leader().await;
+    let late = 1 + leader % 3;
+
+    // One node learns of the id only after the others have made snapshots.
+    cluster.stop(late).await;
+    let first = acquire_as(&cluster, leader, "a").await;
+    for _ in 0..100 {
+        cluster.increment(leader, "n").await;
+    }
+    cluster.start(late).await;
+    cluster.agree().await;
+
+    // The other nodes read it from their disks.
+    for node in (1..=3).filter(|node| *node != late) {
+        cluster.kill(node).await;
+        cluster.start(node).await;
+        cluster.leader().await;
+    }
+    cluster.agree().await;
+
+    for node in 1..=3 {
+        assert_eq!(acquire_as(&cluster, node, "b").await.answer, REUSED);
+        let again = acquire_as(&cluster, node, "a").await;
+        assert_eq!((again.repeated, again.made), (true, first.made));
+    }
+    cluster.agree().await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn retry_spans_raise_of_level() {
+    let mut cluster = Cluster::new();
+    cluster.levels = [(3, FeatureLevel(5))].into();
+    cluster.found(3).await;
+    cluster.agree().await;
+
+    let first = acquire_as(&cluster, 1, "a").await;
+    let stored = cluster.replica(1).read().await.expect("a quorum").state().image().outcomes;
+    assert!(
+        stored.iter().all(|(_, row)| row.fingerprint.is_none()),
+        "an older node would compute another state"
+    );
+
+    cluster.stop(3).await;
+    cluster.levels.clear();
+    cluster.start(3).await;
+    cluster.leader().await;
+    cluster.agree().await;
+    cluster.replica(1).finish_upgrade("ops".into(), "a test".into()).await.expect("all nodes are new");
+    cluster.agree().await;
+
+    let again = acquire_as(&cluster, 2, "a").await;
+    assert_eq!((again.repeated, again.made), (true, first.made));
+}
+
+#[tokio::test(start_paused = true)]
+async fn late_stop_is_logged_despite_used_id() {
+    let cluster = Cluster::founded(3).await;
+    let leader = cluster.leader().await;
+    acquire_as(&cluster, leader, "a").await;
+
+    let replica = cluster.replica(leader);
+    let act = Action::Increment { key: key("n"), by: 1 };
+    replica.log_later(Some(client_request(7, "stop")), act, replica.stop_trading());
+    while replica.is_trading_stopped() {
+        sleep(Duration::from_millis(10)).await;
+    }
+    assert_eq!(cluster.increment(leader, "n").await, 2, "the act has run once");
+}
