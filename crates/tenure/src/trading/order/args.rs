@@ -116,6 +116,7 @@ pub enum Order {
 pub enum Wait {
     Committed,
     Acknowledged,
+    Closed,
 }
 
 /// The lease that authorises the trade. `tenure lease exec` sets both variables for its program.
@@ -197,10 +198,10 @@ pub struct NewOrder {
 
 #[derive(clap::Args, Debug, Clone)]
 pub struct Waiting {
-    /// Return when the order is committed, or when its venue has acknowledged or closed it.
+    /// Return when the order is committed, acknowledged by its venue, or closed with all fills.
     #[arg(long, ignore_case = true, default_value = "committed")]
     pub wait: Wait,
-    /// Timeout of --wait acknowledged.
+    /// Timeout of --wait.
     #[arg(long, value_parser = humantime::parse_duration, default_value = "30s")]
     pub wait_timeout: Duration,
 }

@@ -1,4 +1,4 @@
-//! `tenure order tail`: prints each order after each change. Also waits for the acknowledgement of new orders.
+//! `tenure order tail`: prints each order after each change. Also waits until new orders are acknowledged or closed.
 //!
 //! The watch of `tenure-client` survives failures of nodes, and returns no change twice. An order that changes twice quickly is shown
 //! only in its newest state.
@@ -6,17 +6,16 @@
 //! If no node accepts the first watch, the command fails. Later it reports that once on standard error, and tries again every 0.5
 //! s. A refused request ends it.
 
-use std::time::Duration;
-
 use anyhow::Result;
 use cli_common::failure::{Exit, Failure};
 use cli_common::output::{Format, print_line, print_text};
 use tenure_client::{Client, OrderWatch};
 use tenure_json::order::View;
 use tokio::time::timeout;
+use wire::v1::get_order_request::Which;
 
 use super::args::{Wait, Waiting};
-use super::table;
+use super::{read, table};
 use crate::cluster::lease::report_outage;
 
 pub(super) async fn run(
@@ -37,8 +36,7 @@ pub(super) async fn run(
     }
 }
 
-/// With `--wait acknowledged`, updates the orders until the venue has acknowledged them or they are closed. Fails if one was not placed,
-/// or after the timeout.
+/// Updates the orders until they have the state that `--wait` names. Fails if one was not placed, or after the timeout.
 pub(super) async fn wait<const N: usize>(
     client: &Client,
     mut orders: [&mut View; N],
@@ -50,43 +48,45 @@ pub(super) async fn wait<const N: usize>(
 
     let follow_all = async {
         for order in &mut orders {
-            follow(client, order).await?;
+            follow(client, order, waiting.wait).await?;
         }
         Ok::<(), Failure>(())
     };
 
-    // After a timeout the status shows that an order is not acknowledged.
+    // After a timeout an order shows what it lacks.
     timeout(waiting.wait_timeout, follow_all).await.unwrap_or(Ok(()))?;
-    orders.iter().try_for_each(|order| ensure_placed(order, waiting.wait_timeout))
+    orders.iter().try_for_each(|order| ensure_reached(order, waiting))
 }
 
-fn ensure_placed(order: &View, within: Duration) -> Result<()> {
+fn ensure_reached(order: &View, waiting: &Waiting) -> Result<()> {
     let View { order_id, status, reason, .. } = order;
     let next = format!("tenure order get {order_id}");
-    match status {
-        Some("REJECTED" | "NEVER_PLACED") => {
-            let why = reason.as_deref().unwrap_or("the venue never had it");
-            let message = format!("order {order_id} was not placed at its venue: {why}");
-            Err(Failure::new(Exit::Error, status.unwrap_or_default(), message, &next).into())
-        }
-        status if is_awaited(*status) => {
-            let message = format!(
-                "timeout: order {order_id} is committed, but its venue has not acknowledged it within {within:?}"
-            );
-            Err(Failure::new(Exit::Unknown, "OUTCOME_UNKNOWN", message, &next).into())
-        }
-        _ => Ok(()),
+
+    if let Some(status @ ("REJECTED" | "NEVER_PLACED")) = status {
+        let why = reason.as_deref().unwrap_or("the venue never had it");
+        let message = format!("order {order_id} was not placed at its venue: {why}");
+        return Err(Failure::new(Exit::Error, status, message, &next).into());
     }
+
+    let Some(lacking) = lacking(order, waiting.wait) else { return Ok(()) };
+    let message =
+        format!("timeout: order {order_id} is committed, but {lacking} within {:?}", waiting.wait_timeout);
+    Err(Failure::new(Exit::Unknown, "OUTCOME_UNKNOWN", message, &next).into())
 }
 
-/// Updates `order` after each change, until its venue has acknowledged it or it is closed.
-async fn follow(client: &Client, order: &mut View) -> Result<(), Failure> {
-    if !is_awaited(order.status) {
+/// Updates `order` after each change, until it has the awaited state.
+async fn follow(client: &Client, order: &mut View, wait: Wait) -> Result<(), Failure> {
+    // The reply to a write leaves out the fills of an archived order, and a long list of them.
+    if wait == Wait::Closed && (has_flag(order, "archived") || has_flag(order, "fills_omitted")) {
+        *order = read::get(client, Which::OrderId(order.order_id)).await?.into();
+    }
+    if lacking(order, wait).is_none() {
         return Ok(());
     }
+
     let [account, strategy] = [&order.account, &order.strategy].map(|name| name.clone().unwrap_or_default());
     let mut changes = watch(client, &account, &strategy, Some(order.serial)).await?;
-    while is_awaited(order.status) {
+    while lacking(order, wait).is_some() {
         let changed = changes.message().await?;
         if changed.order_id == order.order_id {
             *order = changed.into();
@@ -106,7 +106,49 @@ async fn watch(
     Ok(changes)
 }
 
-/// Whether it is unknown that the venue has the order. A cancel can be pending for such an order.
-fn is_awaited(status: Option<&str>) -> bool {
-    matches!(status, Some("SUBMITTING" | "SUBMIT_UNKNOWN" | "PENDING_CANCEL"))
+/// Returns what has not happened yet, or `None` if the wait is over. Nothing waits for a held order: only another submission can
+/// authorise it.
+fn lacking(order: &View, wait: Wait) -> Option<&'static str> {
+    // A cancel can be pending for an order that the venue has not acknowledged.
+    let is_unacknowledged = matches!(order.status, Some("SUBMITTING" | "SUBMIT_UNKNOWN" | "PENDING_CANCEL"));
+    let is_open = is_unacknowledged || matches!(order.status, Some("OPEN" | "PARTIALLY_FILLED"));
+
+    match wait {
+        Wait::Acknowledged if is_unacknowledged => Some("its venue has not acknowledged it"),
+        Wait::Closed if is_open => Some("it was not closed"),
+        Wait::Closed if has_flag(order, "fills_pending") => Some("not all its fills have arrived"),
+        Wait::Committed | Wait::Acknowledged | Wait::Closed => None,
+    }
+}
+
+fn has_flag(order: &View, name: &str) -> bool {
+    order.flags.iter().any(|flag| flag == name)
+}
+
+#[cfg(test)]
+mod tests {
+    use wire::v1::{self, OrderStatus};
+
+    use super::*;
+
+    #[test]
+    fn closed_needs_final_status_and_fills() {
+        let is_over = |status: OrderStatus, flags: &[&str]| {
+            let flags = flags.iter().map(ToString::to_string).collect();
+            let order = View::from(v1::Order { status: status.into(), flags, ..Default::default() });
+            [Wait::Acknowledged, Wait::Closed].map(|wait| lacking(&order, wait).is_none())
+        };
+
+        for status in [OrderStatus::Submitting, OrderStatus::SubmitUnknown, OrderStatus::PendingCancel] {
+            assert_eq!(is_over(status, &[]), [false, false], "{status:?}");
+        }
+        for status in [OrderStatus::Open, OrderStatus::PartiallyFilled] {
+            assert_eq!(is_over(status, &[]), [true, false], "{status:?}");
+        }
+        for status in [OrderStatus::Filled, OrderStatus::Canceled, OrderStatus::Expired] {
+            assert_eq!(is_over(status, &["fills_pending"]), [true, false], "{status:?}");
+            assert_eq!(is_over(status, &[]), [true, true], "{status:?}");
+        }
+        assert_eq!(is_over(OrderStatus::Intent, &[]), [true, true]);
+    }
 }

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use tests::desk::{Desk, Setup};
 use tests::order_entry::OrderEntry;
 use tests::suite;
-use tests::trader::RESTING;
+use tests::trader::{MARKET, RESTING};
 use tokio::io::{AsyncBufReadExt, BufReader, Lines};
 use tokio::process::{Child, ChildStdout, Command};
 use tokio::time::timeout;
@@ -88,6 +88,17 @@ fn submit_waits_for_venue_outcome() {
         // The exchange alone says what became of an order of a gateway account.
         let report = format!("order report {} --ended canceled --filled 0", open["order_id"]);
         trader.attempt(&report).await?.expect(2, "ACCOUNT_MODE")?;
+
+        let filled = trader
+            .submit(&format!("{MARKET} --wait closed --wait-timeout 60s"))
+            .await?
+            .expect(0, "")?
+            .json()?;
+        ensure!(filled["status"] == "FILLED" && filled["fills"][0].is_object(), "{filled}");
+        trader
+            .submit(&format!("{RESTING} --wait closed --wait-timeout 1s"))
+            .await?
+            .expect(7, "OUTCOME_UNKNOWN")?;
 
         let ban = json!({"answer": {"signal": "banned", "retry_after_s": 1, "executed": false}});
         trader.fail_next_order(ban).await?;
