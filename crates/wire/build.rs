@@ -24,7 +24,8 @@ fn main() -> Result<(), Box<dyn Error>> {
     let file = descriptors.file.iter().filter(|file| file.package() != API).cloned().collect();
     tonic_prost_build::configure().bytes(".").compile_fds(FileDescriptorSet { file })?;
 
-    // For server reflection, which needs only the types. The comments are already in the generated code.
+    // For server reflection, which needs only the types of the API. The comments are already in the generated code.
+    descriptors.file.retain(|file| file.package() == API);
     for file in &mut descriptors.file {
         file.source_code_info = None;
     }
@@ -38,7 +39,7 @@ fn main() -> Result<(), Box<dyn Error>> {
 /// Returns a call of the macro `methods!` with a row for each method of [`API`]: `LeaseRenew = "/tenure.v1.LeaseService/Renew",`.
 fn methods(descriptors: &FileDescriptorSet) -> String {
     let mut rows = String::new();
-    for file in descriptors.file.iter().filter(|file| file.package() == API) {
+    for file in &descriptors.file {
         for service in &file.service {
             let prefix = service.name().trim_end_matches("Service");
             for method in &service.method {

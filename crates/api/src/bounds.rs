@@ -1,4 +1,5 @@
-//! Middleware for all calls of all services: enforces the client's deadline and the limit of streaming calls on a connection.
+//! Middleware for all calls of all services: enforces the client's deadline, the limit of streaming calls on a connection, and the
+//! size of trailers.
 //!
 //! It wraps the services. After the deadline the client gets `DEADLINE_EXCEEDED`, and a write may have been executed. A streaming
 //! call beyond the limit is refused as `LIMIT`.
@@ -11,13 +12,15 @@ use std::time::Duration;
 
 use futures_util::future::{BoxFuture, Either, select};
 use http_body_util::BodyExt;
+use hyper::body::Frame;
 use tokio::time::sleep;
 use tonic::Status;
 use tonic::body::Body;
-use tonic::codegen::Service;
 use tonic::codegen::http::{HeaderMap, Request, Response};
+use tonic::codegen::{Bytes, Service};
 
 use crate::connection::StreamingRoom;
+use crate::trailers;
 
 /// Wraps the services in [`Bounds`].
 #[derive(Clone)]
@@ -73,20 +76,27 @@ where
         };
         let answer = self.services.call(request);
         Box::pin(async move {
-            let answer = match deadline {
+            let Ok(mut answer) = match deadline {
                 None => answer.await,
                 Some(deadline) => match select(Box::pin(answer), Box::pin(deadline)).await {
                     Either::Left((answer, _)) => answer,
                     Either::Right(_) => return Ok(deadline_exceeded().into_http()),
                 },
             };
-            let Some(permit) = permit else { return answer };
+
+            // A refusal has no body, so its trailers are the headers.
+            trailers::fit(answer.headers_mut());
+            let Some(permit) = permit else { return Ok(answer) };
+
             // The call counts as open until the body is dropped: after the whole answer was sent, or when the client cancels.
-            let held = move |frame| {
+            let held = move |mut frame: Frame<Bytes>| {
                 let _ = &permit;
+                if let Some(fields) = frame.trailers_mut() {
+                    trailers::fit(fields);
+                }
                 frame
             };
-            answer.map(|answer| answer.map(|body| Body::new(body.map_frame(held))))
+            Ok(answer.map(|body| Body::new(body.map_frame(held))))
         })
     }
 }

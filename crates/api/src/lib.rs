@@ -14,6 +14,7 @@ pub mod config;
 mod connection;
 mod faults;
 mod keys;
+mod health;
 pub mod lease;
 pub mod limits;
 mod observed;
@@ -25,6 +26,7 @@ pub mod risk;
 pub mod server;
 mod services;
 pub mod standby;
+mod trailers;
 pub mod venue;
 mod write_id;
 

@@ -94,9 +94,12 @@ pub const QUORUM_WAIT_MAX: Duration = Duration::from_secs(3);
 pub const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(20);
 pub const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Maximum size of the messages in a refusal. They are sent in the trailers of a call, once as text and once encoded, and clients
-/// accept only 8 to 16 KiB of trailers.
+/// Maximum size of the messages that a refusal lists. It counts the others.
 pub const REFUSAL_BYTES_MAX: usize = 2 * 1024;
+
+/// Maximum size of the trailers of a call, which carry its refusal. Clients accept 8 KiB by default, and the server or a proxy adds
+/// some fields.
+pub const TRAILER_BYTES_MAX: usize = 7 * 1024;
 
 /// Maximum size of a history file in a restore. Nodes write no larger one.
 pub const HISTORY_FILE_BYTES_MAX: usize = 128 * 1024 * 1024;

@@ -49,7 +49,7 @@ pub use rows::{StoredRow, TABLES, encode_changes};
 pub use streaming::streaming_methods;
 pub use tenure_proto::v1;
 
-/// All messages and services as a serialised `FileDescriptorSet`, for server reflection.
+/// The messages and services of [`v1`] as a serialised `FileDescriptorSet`, for server reflection.
 pub const FILE_DESCRIPTOR_SET: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/descriptors.bin"));
 
 /// Generated code, nested like its packages, because it refers to other packages by relative path.

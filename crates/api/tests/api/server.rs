@@ -10,13 +10,19 @@ use http_body_util::Full;
 use hyper::Request;
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use tokio::io::DuplexStream;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
+use tokio::task::JoinHandle;
 use tokio::time::timeout;
 use tokio_stream::wrappers::UnboundedReceiverStream;
 use tonic::Code;
 use tonic::transport::{Channel, Endpoint};
 use tonic_health::pb::HealthCheckRequest;
+use tonic_health::pb::health_check_response::ServingStatus;
 use tonic_health::pb::health_client::HealthClient;
+use tonic_reflection::pb::v1::ServerReflectionRequest;
+use tonic_reflection::pb::v1::server_reflection_client::ServerReflectionClient;
+use tonic_reflection::pb::v1::server_reflection_request::MessageRequest;
+use tonic_reflection::pb::v1::server_reflection_response::MessageResponse;
 use wire::v1;
 use wire::v1::cluster_service_client::ClusterServiceClient;
 use wire::v1::lease_service_client::LeaseServiceClient;
@@ -33,11 +39,16 @@ pub(crate) struct Served(mpsc::UnboundedSender<std::io::Result<Accepted>>);
 
 impl Served {
     pub(crate) fn new(replica: Replica) -> Self {
+        Self::until(replica, std::future::pending()).0
+    }
+
+    /// Serves until `stop` resolves. The task ends when all calls have ended.
+    fn until(replica: Replica, stop: impl Future<Output = ()> + Send + 'static) -> (Self, JoinHandle<()>) {
         let (tx, rx) = mpsc::unbounded_channel();
         let incoming = UnboundedReceiverStream::new(rx);
         let local = Arc::new(api::cluster::LocalFacts::default);
-        tokio::spawn(api::serve(replica, Arc::new(|| WALL_MS), local, incoming, std::future::pending()));
-        Self(tx)
+        let serving = api::serve(replica, Arc::new(|| WALL_MS), local, incoming, stop);
+        (Self(tx), tokio::spawn(async { serving.await.unwrap() }))
     }
 
     fn connect(&self) -> TokioIo<DuplexStream> {
@@ -46,14 +57,18 @@ impl Served {
         TokioIo::new(ours)
     }
 
-    /// Opens a single connection for all calls.
+    /// Opens a single connection for all calls. Like most gRPC clients, it accepts 8 KiB of trailers.
     pub(crate) async fn channel(&self) -> Channel {
         let mut socket = Some(self.connect());
         let connector = tower::service_fn(move |_| {
             let socket = socket.take().ok_or(std::io::ErrorKind::ConnectionReset);
             async move { Ok::<_, std::io::Error>(socket?) }
         });
-        Endpoint::from_static("http://node").connect_with_connector(connector).await.unwrap()
+        Endpoint::from_static("http://node")
+            .http2_max_header_list_size(8 * 1024)
+            .connect_with_connector(connector)
+            .await
+            .unwrap()
     }
 }
 
@@ -156,4 +171,74 @@ async fn expired_call_returns_deadline_exceeded() {
         assert_eq!(Code::from_i32(status), Code::DeadlineExceeded, "{path}");
     }
     its_runtime.shutdown_background();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn health_watch_ends_at_stop() {
+    let fixture = Fixture::new().await;
+    let (stop, stopped) = oneshot::channel();
+    let (served, serving) = Served::until(fixture.replica.clone(), async { stopped.await.unwrap() });
+    let mut health = HealthClient::new(served.channel().await);
+    let mut statuses = health.watch(HealthCheckRequest::default()).await.unwrap().into_inner();
+    let mut last = statuses.message().await.unwrap().unwrap();
+
+    stop.send(()).unwrap();
+    let ended = loop {
+        match timeout(WAIT_TIMEOUT, statuses.message()).await.expect("the stream ends") {
+            Ok(status) => last = status.unwrap(),
+            Err(ended) => break ended,
+        }
+    };
+    assert_eq!(
+        (last.status(), api::reason_of(&ended)),
+        (ServingStatus::NotServing, Some(api::Reason::Draining))
+    );
+    timeout(WAIT_TIMEOUT, serving).await.expect("no call delays the stop").unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn reflection_has_refusals_and_own_services() {
+    let fixture = Fixture::new().await;
+    let served = Served::new(fixture.replica.clone());
+    let client = ServerReflectionClient::new(served.channel().await);
+    let ask = async |request| {
+        let request = ServerReflectionRequest { host: String::new(), message_request: Some(request) };
+        let mut answers =
+            client.clone().server_reflection_info(tokio_stream::once(request)).await.unwrap().into_inner();
+        answers.message().await.unwrap().unwrap().message_response.unwrap()
+    };
+
+    for name in ["ErrorInfo", "PreconditionFailure", "RetryInfo"] {
+        let file = ask(MessageRequest::FileContainingSymbol(format!("google.rpc.{name}"))).await;
+        assert!(matches!(file, MessageResponse::FileDescriptorResponse(_)), "{name}: {file:?}");
+    }
+
+    let MessageResponse::ListServicesResponse(list) = ask(MessageRequest::ListServices(String::new())).await
+    else {
+        panic!("the answer is no list");
+    };
+    let (own, others): (Vec<_>, Vec<_>) = list
+        .service
+        .iter()
+        .map(|service| service.name.as_str())
+        .partition(|name| name.starts_with("tenure.v1."));
+    assert!(own.contains(&"tenure.v1.LeaseService"), "{own:?}");
+    assert_eq!(others, ["grpc.health.v1.Health", "grpc.reflection.v1.ServerReflection"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn refusal_with_long_name_keeps_reason() {
+    let fixture = Fixture::new().await;
+    let served = Served::new(fixture.replica.clone());
+    let mut leases = LeaseServiceClient::new(served.channel().await);
+
+    let holder = "é".repeat(domain::limits::VALUE_BYTES_MAX / 2);
+    let acquire = v1::AcquireRequest { name: "spare".into(), holder, ttl_ms: 600_000, ..Default::default() };
+    leases.acquire(acquire).await.unwrap();
+
+    let renew =
+        v1::RenewRequest { name: "spare".into(), holder: "bot".into(), token: 1, ..Default::default() };
+    let refused = leases.renew(renew).await.unwrap_err();
+    assert_eq!(api::reason_of(&refused), Some(api::Reason::NotHolder), "{refused:?}");
+    assert!(refused.message().starts_with("the lease is held by éé"), "{refused:?}");
 }
