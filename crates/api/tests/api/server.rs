@@ -1,13 +1,16 @@
 //! Tests of the middleware for all calls, over real client connections.
 
+use std::io::Read;
 use std::sync::Arc;
 use std::time::Duration;
 
 use api::limits::STREAMING_CALLS_PER_CONNECTION_MAX;
 use consensus::Replica;
 use consensus::environment::Accepted;
-use http_body_util::Full;
-use hyper::Request;
+use flate2::Compression;
+use flate2::read::GzEncoder;
+use http_body_util::{BodyExt, Full};
+use hyper::{HeaderMap, Request};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use tokio::io::DuplexStream;
 use tokio::sync::{mpsc, oneshot};
@@ -133,23 +136,33 @@ async fn renewal_passes_while_all_watches_are_open() {
         .expect("another connection has places of its own");
 }
 
-/// Returns the status of a call whose deadline only the server enforces. gRPC clients have their own timers, so this one uses
-/// plain HTTP/2.
-async fn status_after_deadline(served: &Served, path: &str, message: &[u8]) -> i32 {
+/// Makes a call over plain HTTP/2, with one more header. Returns the headers of a refusal, or else the trailers.
+async fn call(
+    served: &Served,
+    path: &str,
+    header: (&str, &str),
+    is_compressed: bool,
+    message: &[u8],
+) -> HeaderMap {
     let (mut client, connection) =
         hyper::client::conn::http2::handshake(TokioExecutor::new(), served.connect()).await.unwrap();
     tokio::spawn(connection);
-    let mut body = vec![0];
+    let mut body = vec![u8::from(is_compressed)];
     body.extend(u32::try_from(message.len()).unwrap().to_be_bytes());
     body.extend(message);
     let request = Request::post(format!("http://node{path}"))
         .header("content-type", "application/grpc")
         .header("te", "trailers")
-        .header("grpc-timeout", "50m")
+        .header(header.0, header.1)
         .body(Full::new(bytes::Bytes::from(body)))
         .unwrap();
-    let response = timeout(WAIT_TIMEOUT, client.send_request(request)).await.unwrap().unwrap();
-    response.headers()["grpc-status"].to_str().unwrap().parse().unwrap()
+    let (head, body) =
+        timeout(WAIT_TIMEOUT, client.send_request(request)).await.unwrap().unwrap().into_parts();
+    body.collect().await.unwrap().trailers().cloned().unwrap_or(head.headers)
+}
+
+fn code(fields: &HeaderMap) -> Code {
+    Code::from_bytes(fields["grpc-status"].as_bytes())
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -167,8 +180,9 @@ async fn expired_call_returns_deadline_exceeded() {
         ("/tenure.v1.OrderService/List", b""),
         ("/tenure.v1.ClusterService/Members", b""),
     ] {
-        let status = status_after_deadline(&served, path, message).await;
-        assert_eq!(Code::from_i32(status), Code::DeadlineExceeded, "{path}");
+        // A gRPC client has its own timer, which would fire first.
+        let answer = call(&served, path, ("grpc-timeout", "50m"), false, message).await;
+        assert_eq!(code(&answer), Code::DeadlineExceeded, "{path}");
     }
     its_runtime.shutdown_background();
 }
@@ -241,4 +255,20 @@ async fn refusal_with_long_name_keeps_reason() {
     let refused = leases.renew(renew).await.unwrap_err();
     assert_eq!(api::reason_of(&refused), Some(api::Reason::NotHolder), "{refused:?}");
     assert!(refused.message().starts_with("the lease is held by éé"), "{refused:?}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn gzip_is_accepted_and_offered() {
+    let fixture = Fixture::new().await;
+    let served = Served::new(fixture.replica.clone());
+    let path = "/tenure.v1.LeaseService/Get";
+
+    // The encoded request: the name `desk`. Without a name the call would be refused.
+    let mut message = Vec::new();
+    GzEncoder::new(&b"\x0a\x04desk"[..], Compression::fast()).read_to_end(&mut message).unwrap();
+    assert_eq!(code(&call(&served, path, ("grpc-encoding", "gzip"), true, &message).await), Code::Ok);
+
+    let refused = call(&served, path, ("grpc-encoding", "deflate"), true, &message).await;
+    assert_eq!(code(&refused), Code::Unimplemented);
+    assert_eq!(refused["grpc-accept-encoding"], "gzip,identity");
 }
