@@ -14,13 +14,14 @@ pub(crate) async fn show(State(replica): State<Replica>) -> Json<View> {
     let proven = confirm_leader(&replica).await.ok();
     let status = replica.status();
     let voter = status.members.iter().any(|member| member.id == status.node && member.voter);
+    let level = replica.local().level().0;
     Json(View {
         cluster_id: status.cluster_id.map(|id| format!("{:032x}", u128::from_be_bytes(id))),
         term: status.term,
         leader: proven.as_ref().map(|reading| reading.leader.0),
         active: proven.as_ref().and_then(|reading| reading.active()).map(|node| node.0),
         quorum: proven.is_some(),
-        level: replica.local().level().0,
+        level,
         node: Node {
             id: status.node.0,
             name: status.contact.name,

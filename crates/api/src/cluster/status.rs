@@ -72,6 +72,7 @@ impl Cluster {
         let key_fault =
             |(account, fault): (AccountId, String)| v1::KeyFault { account: account.to_string(), fault };
         let uptime_ms = u64::try_from((self.wall_ms)() - self.started_ms).unwrap_or(0);
+        let level = self.replica.local().level().0;
         v1::StatusResponse {
             header: Some(local_header(&self.replica)),
             members: status.members.iter().map(member_to_wire).collect(),
@@ -126,7 +127,7 @@ impl Cluster {
                 cut_off: status.cut_off,
                 lacks_voters,
                 uptime_ms,
-                level: self.replica.local().level().0,
+                level,
                 newest_level: self.replica.newest_level().0,
             }),
         }

@@ -1,7 +1,9 @@
 //! The status of a node, collected from Raft, the log and the shared state.
 //!
-//! No other node is asked.
+//! No other node is asked. Other threads call this, so it must never take a lock while it holds one: a second read of a lock waits
+//! behind a queued writer, which waits for the first.
 
+use std::collections::BTreeSet;
 use std::time::Duration;
 
 use domain::NodeId;
@@ -17,17 +19,24 @@ impl Replica {
     /// Returns what this node knows now, without a quorum round.
     pub fn status(&self) -> Status {
         let members = admin::members(&self.shared);
-        let (applied, digest) = (*self.shared.applied.borrow(), *self.shared.checkpoint.borrow());
         let fault = self.shared.fault();
-        let metrics = self.raft.metrics();
-        let seen = metrics.borrow_watched();
-        let index = |id: Option<crate::types::LogId>| id.map_or(0, |id| id.index);
+
+        // One statement for each lock, because a guard in the struct below would live to its end.
+        let applied = *self.shared.applied.borrow();
+        let digest = *self.shared.checkpoint.borrow();
+        let up = self.shared.as_leader.voters_up.borrow().clone();
+        let clocks = self.shared.as_leader.clocks.borrow().clone();
+        let seen = self.raft.metrics().borrow_watched().clone();
+
         // Raft's own metrics are stale while its core waits for a slow disk, so these positions come from the log.
         let log = self.wal.log_state();
+
         // A term counts once the vote in it is durable. Before that a power cut undoes it, and no other node was told
         // of it.
         let term = seen.current_term.min(self.wal.synced_term());
         let leader = seen.current_leader.filter(|_| seen.current_term == term);
+
+        let index = |id: Option<crate::types::LogId>| id.map_or(0, |id| id.index);
         Status {
             node: self.shared.node,
             contact: self.shared.contact.clone(),
@@ -49,9 +58,9 @@ impl Replica {
             replication: seen.replication.as_ref().map(|replication| {
                 replication.iter().map(|(id, matching)| (NodeId(*id), matching.map(|id| id.index))).collect()
             }),
-            up: self.shared.as_leader.voters_up.borrow().clone(),
-            connected: self.is_connected(),
-            clocks: self.shared.as_leader.clocks.borrow().clone(),
+            connected: self.is_connected(up.as_ref()),
+            up,
+            clocks,
             members,
             draining: self.shared.is_draining(),
             out_of_service: fault.is_some(),
@@ -59,7 +68,7 @@ impl Replica {
             data_lost: self.admin.is_claimed(),
             disk_low: self.shared.space.is_low(self.shared.node),
             disk_stall: self.shared.outcomes.disk_stall(),
-            commit_pause: self.shared.outcomes.commit_pause(self.shared.applied.borrow().index),
+            commit_pause: self.shared.outcomes.commit_pause(applied.index),
             slow_commit: self.shared.commit_time.if_slow().filter(|_| self.admin.leads()),
             cut_off: self.shared.is_cut_off(),
             log_bytes: self.wal.retained_bytes(),
@@ -76,13 +85,12 @@ impl Replica {
 
     /// Returns whether this node leads a majority that is up, or hears from its leader. This is a belief: the node may
     /// be able to serve although it is false, and unable although it is true.
-    fn is_connected(&self) -> bool {
+    fn is_connected(&self, up: Option<&BTreeSet<NodeId>>) -> bool {
         let leader = self.shared.leadership.borrow().leader;
         if leader == Some(self.shared.node) {
-            let up = self.shared.as_leader.voters_up.borrow();
             let voters: Vec<NodeId> =
                 self.members().into_iter().filter(|member| member.voter).map(|member| member.id).collect();
-            let count = up.as_ref().map(|up| voters.iter().filter(|voter| up.contains(voter)).count());
+            let count = up.map(|up| voters.iter().filter(|voter| up.contains(voter)).count());
             return count.is_none_or(|count| count > voters.len() / 2);
         }
         let heard_ns = self.shared.signs.get().heard_ns;

@@ -1,5 +1,7 @@
 //! Health by outcome: nodes that reach no leader or that pause, and the standbys that they list.
 
+use std::sync::mpsc::{self, TryRecvError};
+use std::thread;
 use std::time::Duration;
 
 use consensus::limits::{COMMIT_PAUSE_MAX, LEADER_WAIT, PROGRESS_INTERVAL, STANDBY_TIMEOUT};
@@ -44,6 +46,37 @@ async fn pause_of_all_nodes_changes_nothing() {
             assert_eq!(cluster.replica(node).status().term, term, "after {pause_ms} ms");
         }
     }
+}
+
+/// Sentinel, HTTP and the metrics read the status from threads of their own, while the main thread takes every write lock.
+#[test]
+fn reading_the_status_never_deadlocks() {
+    const DEADLOCKED_AFTER: Duration = Duration::from_secs(60);
+
+    let (finished, has_finished) = mpsc::channel();
+    thread::spawn(move || {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build();
+        runtime.expect("a runtime").block_on(lead_while_a_thread_reads());
+        finished.send(()).expect("the test waits");
+    });
+    assert_eq!(has_finished.recv_timeout(DEADLOCKED_AFTER), Ok(()));
+}
+
+async fn lead_while_a_thread_reads() {
+    let cluster = Cluster::founded(1).await;
+    let replica = cluster.replica(cluster.leader().await).clone();
+
+    let (leading, has_ended) = mpsc::channel::<()>();
+    let reader = thread::spawn(move || {
+        while has_ended.try_recv() == Err(TryRecvError::Empty) {
+            replica.status();
+        }
+    });
+
+    // The leader publishes its voters ten times a second.
+    sleep(Duration::from_secs(100)).await;
+    drop(leading);
+    reader.join().expect("the reader does not panic");
 }
 
 #[tokio::test(start_paused = true)]
