@@ -11,6 +11,8 @@
 //! Invariants:
 //! * `due` has exactly the keys with an expiry, sorted by it.
 //! * `counts` equals a full count of the keys of each database.
+//! * `desk_lease_count` equals the number of `desk_leases` that exist.
+//! * No command takes the number of other keys above [`KEYS_MAX`]. It is higher only after a lease has left the desk.
 //! * `scan_order` has exactly the existing keys.
 //! * Keys that are due at `now` have been removed: a read never finds an expired key.
 //! * The token of a key changes whenever the key appears or its value changes, and only then.
@@ -110,10 +112,14 @@ pub(crate) struct Keyspace {
     pub(crate) touched: ChangeTracker<Key>,
     /// Keyspace notifications and published messages.
     pub(crate) events: Events,
-    /// Leases that the desk names. They always have room, so that no Redis client can lock a bot out.
-    pub(crate) desk_leases: BTreeSet<Key>,
+    /// Leases that the desk names. They do not count towards [`KEYS_MAX`], so that no Redis client can lock a bot out.
+    desk_leases: BTreeSet<Key>,
+    /// Number of them that exist.
+    desk_lease_count: usize,
     /// Whether one of them got another token or was removed since this was last reset.
     pub(crate) has_desk_lease_changed: bool,
+    /// Whether a transaction runs that has found room for all its keys.
+    pub(crate) is_room_reserved: bool,
 }
 
 /// Log time, epoch and serial of a change.
@@ -142,16 +148,15 @@ impl Keyspace {
         self.entries.len()
     }
 
-    /// Returns whether there is room for these keys, none of which exists yet. Leases of the desk alone always have room. Beside
-    /// other keys they count, because they could take the last place before those are written.
+    /// Returns the number of keys that count towards [`KEYS_MAX`].
+    pub(crate) fn places_taken(&self) -> usize {
+        self.len() - self.desk_lease_count
+    }
+
+    /// Returns whether there is room for these keys, none of which exists yet.
     pub(crate) fn has_room_for<'a>(&self, new: impl IntoIterator<Item = &'a Key>) -> bool {
-        let mut count = 0;
-        let mut are_desk_leases = true;
-        for key in new {
-            count += 1;
-            are_desk_leases &= self.desk_leases.contains(key);
-        }
-        are_desk_leases || self.len() + count <= KEYS_MAX
+        let places = new.into_iter().filter(|key| !self.desk_leases.contains(key)).count();
+        self.is_room_reserved || places <= KEYS_MAX.saturating_sub(self.places_taken())
     }
 
     pub(crate) fn next_end(&self) -> Option<LogTime> {
@@ -189,13 +194,20 @@ impl Keyspace {
         self.traces.get_or_insert_with(|| Traces::new(since));
     }
 
+    pub(crate) fn set_desk_leases(&mut self, leases: BTreeSet<Key>) {
+        self.desk_lease_count = leases.iter().filter(|key| self.entries.contains_key(key)).count();
+        self.desk_leases = leases;
+    }
+
     pub(crate) fn insert(&mut self, key: Key, entry: Entry) {
         let before = self.take_out(&key);
-        if before.is_none() {
+        let is_new = before.is_none();
+        if is_new {
             self.scan_order.insert(&key);
         }
-        if before.is_none_or(|before| before.token != entry.token) {
-            self.has_desk_lease_changed |= self.desk_leases.contains(&key);
+        if before.is_none_or(|before| before.token != entry.token) && self.desk_leases.contains(&key) {
+            self.has_desk_lease_changed = true;
+            self.desk_lease_count += usize::from(is_new);
         }
         self.touched.note(&key);
         if let Some(traces) = &mut self.traces {
@@ -215,7 +227,10 @@ impl Keyspace {
 
     pub(crate) fn remove(&mut self, serial: Serial, key: &Key) -> Option<Entry> {
         let entry = self.take_out(key)?;
-        self.has_desk_lease_changed |= self.desk_leases.contains(key);
+        if self.desk_leases.contains(key) {
+            self.has_desk_lease_changed = true;
+            self.desk_lease_count -= 1;
+        }
         self.scan_order.remove(key);
         self.touched.note(key);
         if let Some(traces) = &mut self.traces {
@@ -347,7 +362,7 @@ impl Keyspace {
             return Ok(Answer::Changed(true));
         }
 
-        // A lease of the desk can be beyond the limit, so its place must not pass to another key.
+        // A renamed key passes on its place, but a lease of the desk has none.
         let inherits_place = moves && !self.desk_leases.contains(from);
         if !is_there && !inherits_place && !self.has_room_for([&to]) {
             return Err(Refusal::Full);

@@ -149,6 +149,9 @@ pub const ORDER_LISTS: FeatureLevel = FeatureLevel(6);
 /// From this level on, a client's request id is bound to the [`Fingerprint`](crate::Fingerprint) of its request.
 pub const FINGERPRINTS: FeatureLevel = FeatureLevel(6);
 
+/// A transaction that has room for its keys at its start has it for each of its actions.
+pub const TRANSACTIONS_RESERVE_ROOM: FeatureLevel = FeatureLevel(6);
+
 impl Default for FeatureLevel {
     fn default() -> Self {
         Self::UNRECORDED

@@ -462,53 +462,6 @@ fn full_store_keeps_a_reserve_for_exits() {
 }
 
 #[test]
-fn desk_lease_has_room_in_full_keyspace() {
-    let log = Log::new(Limits::default());
-    let mut state =
-        state_of(Image { level: domain::level::RISK_RULES, keys: Vec::new(), ..log.state.image() });
-    let mut run = |action| state.apply(log.at, Command::harmless(action)).answer;
-    let key = |name: &str| lease_name(name).key();
-    let acquire = |name: &str| Action::Acquire {
-        key: key(name),
-        holder: (*b"bot").into(),
-        ttl_ms: 1000,
-        take_over: false,
-    };
-    let is_granted = |answer| matches!(answer, Answer::Lease { granted: true, .. });
-    let full = Answer::Refused(domain::Refusal::Full);
-
-    for number in 1..domain::limits::KEYS_MAX {
-        assert!(is_granted(run(acquire(&format!("other{number}")))));
-    }
-
-    // One place is left. The desk's lease would take it, and leave half of the command undone.
-    let pairs = ["desk", "last"].map(|name| (key(name), (*b"bot").into())).into();
-    assert_eq!(run(Action::SetMany { pairs, if_none_exist: false }), full);
-
-    assert!(is_granted(run(acquire("last"))));
-    assert_eq!(run(acquire("beyond")), full);
-    assert!(is_granted(run(acquire("desk"))));
-
-    let rename = |from| Action::Copy { from: key(from), to: key("beyond"), if_absent: false, moves: true };
-    assert_eq!(run(rename("desk")), full);
-    assert_eq!(run(rename("last")), Answer::Changed(true));
-
-    // The new list has no room, so the element stays.
-    let push = domain::ListChange::Push {
-        side: domain::Side::Left,
-        elements: vec![(*b"job").into()],
-        if_present: false,
-    };
-    run(Action::Remove { keys: vec![key("desk"), key("beyond")], holder: None });
-    run(Action::Alter { key: key("queue"), alteration: domain::Alteration::List(push) });
-    let side = domain::Side::Left;
-    let move_to =
-        |to| Action::MoveElement { from: key("queue"), from_side: side, to: key(to), to_side: side };
-    assert_eq!(run(move_to("beyond")), full);
-    assert_eq!(run(move_to("queue")), Answer::Value(Some((*b"job").into())));
-}
-
-#[test]
 fn surplus_is_archived_with_each_command() {
     let log = Log::new(Limits::default());
     let image = many(&log, SETTLED_ORDERS_MAX + 72, true);

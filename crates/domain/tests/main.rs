@@ -29,6 +29,7 @@ mod desk_log;
 mod desk_properties;
 mod digest;
 mod history;
+mod key_limit;
 mod key_store;
 mod log;
 mod many_fills;

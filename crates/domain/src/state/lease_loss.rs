@@ -15,7 +15,7 @@ impl State {
     pub(super) fn name_desk_leases(&mut self) {
         if self.level >= level::RISK_RULES {
             let strategies = self.trading.configuration.strategies();
-            self.keys.desk_leases = strategies.map(|strategy| strategy.lease.key()).collect();
+            self.keys.set_desk_leases(strategies.map(|strategy| strategy.lease.key()).collect());
         }
     }
 

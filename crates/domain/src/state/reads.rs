@@ -76,6 +76,11 @@ impl State {
         self.keys.len()
     }
 
+    /// Returns whether new keys are refused, except the leases of the desk.
+    pub fn is_keyspace_full(&self) -> bool {
+        self.keys.places_taken() >= crate::limits::KEYS_MAX
+    }
+
     /// Returns the number of keys with an expiry.
     pub fn ending_count(&self) -> usize {
         self.keys.ending()

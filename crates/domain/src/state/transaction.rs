@@ -43,7 +43,12 @@ impl State {
         if !self.keys.has_room_for(made.collect::<BTreeSet<_>>()) {
             return Err(Refusal::Full);
         }
-        Ok(Answer::All(actions.into_iter().map(|action| self.run_next(at, action)).collect()))
+
+        // A script's client gets the replies of a scratch copy, which is never full. So no action may be refused for room now.
+        self.keys.is_room_reserved = self.level >= level::TRANSACTIONS_RESERVE_ROOM;
+        let answers = actions.into_iter().map(|action| self.run_next(at, action)).collect();
+        self.keys.is_room_reserved = false;
+        Ok(Answer::All(answers))
     }
 
     /// Returns an upper bound of what the answers count for. An answer with a value counts for the longest value that its key has
