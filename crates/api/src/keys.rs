@@ -1,4 +1,5 @@
-//! The problems of keys that can keep a bot from trading: a full key store, and a lease of the desk in the wrong database.
+//! The problems of keys that can keep a bot from trading: a full key store, and a lease of the desk in the wrong database or of the
+//! wrong type.
 //!
 //! Only database 0 has the leases of gRPC, HTTP and the command line. A Redis client that has selected another one gets a lease of
 //! the same name there, so two bots can each believe that they hold it.
@@ -7,20 +8,25 @@ use std::collections::BTreeSet;
 
 use diagnosis::Code;
 use domain::limits::KEYS_MAX;
-use domain::{Key, LeaseName, State, Token, level};
+use domain::{Key, Kind, LeaseName, State, Token, level};
 use wire::v1;
 
 use crate::limits::RISK_NOTES_PER_CODE_MAX;
 
-/// Returns a warning for a full key store, and one for each lease of the desk that is held in another database.
+/// Returns a warning for a full key store, and one for each lease of the desk that is blocked or is held in another database.
 pub(crate) fn notes(state: &State) -> Vec<v1::TradingNote> {
     let strategies = state.trading().configuration.strategies();
     let leases: BTreeSet<&LeaseName> = strategies.map(|strategy| &strategy.lease).collect();
 
-    let misplaced = leases.into_iter().flat_map(|lease| {
+    let blocked = leases.iter().filter_map(|lease| blocked_lease(state, lease));
+    let misplaced = leases.iter().flat_map(|lease| {
         in_other_databases(state, lease).map(move |(database, _)| misplaced_lease(lease, database))
     });
-    full_store(state).into_iter().chain(misplaced.take(RISK_NOTES_PER_CODE_MAX)).collect()
+
+    let mut notes = Vec::from_iter(full_store(state));
+    notes.extend(blocked.take(RISK_NOTES_PER_CODE_MAX));
+    notes.extend(misplaced.take(RISK_NOTES_PER_CODE_MAX));
+    notes
 }
 
 /// Returns a hint for a refusal if the token is that of a lease with this name in another database.
@@ -44,6 +50,22 @@ fn in_other_databases<'a>(
     })
 }
 
+/// Returns a warning if the name of the lease is taken by a key that is no string.
+fn blocked_lease(state: &State, lease: &LeaseName) -> Option<v1::TradingNote> {
+    let kind = match state.get(&lease.key())?.value.kind() {
+        Kind::String => return None,
+        Kind::Hash => "hash",
+        Kind::List => "list",
+        Kind::Set => "set",
+        Kind::SortedSet => "sorted set",
+    };
+    Some(warning(
+        Code::LeaseOfWrongType,
+        format!("the key {lease} in database 0 is a {kind}, so no bot can acquire the lease {lease}"),
+        format!("give the Redis client that writes it another key, then send DEL {lease} with redis-cli"),
+    ))
+}
+
 fn misplaced_lease(lease: &LeaseName, database: u8) -> v1::TradingNote {
     warning(
         Code::LeaseInOtherDatabase,
@@ -57,7 +79,7 @@ fn misplaced_lease(lease: &LeaseName, database: u8) -> v1::TradingNote {
 }
 
 fn full_store(state: &State) -> Option<v1::TradingNote> {
-    if state.key_count() < KEYS_MAX {
+    if !state.is_keyspace_full() {
         return None;
     }
 

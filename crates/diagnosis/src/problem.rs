@@ -121,10 +121,6 @@ codes! {
         /// All databases together have 100,000 keys. New ones are refused, except the leases of the desk.
         /// * Next: Delete keys, and move caches to a Redis server.
         KeyStoreFull => "key_store_full",
-        /// In the last hour a node has refused writes of Redis clients, for a limit or as unknown commands.
-        /// * Severity: note
-        /// * Next: See docs/redis.md#refused-writes.
-        WritesRefused => "writes_refused",
     }
 
     trading {
@@ -159,6 +155,9 @@ codes! {
         /// A Redis client holds a key with the name of a strategy's lease outside database 0. At most 20 are listed.
         /// * Next: Connect it to database 0. See docs/redis.md#lease-commands.
         LeaseInOtherDatabase => "lease_in_other_database",
+        /// A key that is no string has the name of a strategy's lease, so no bot can acquire it. At most 20 are listed.
+        /// * Next: Stop the Redis client that writes it, and `DEL` it.
+        LeaseOfWrongType => "lease_of_wrong_type",
         /// No node reaches an exchange.
         /// * Next: Check its status and your connection. Trading resumes by itself.
         ExchangeDown => "exchange_down",

@@ -6,7 +6,6 @@ use std::time::UNIX_EPOCH;
 use api::cluster::{LocalFacts, LocalNode};
 use api::venue::{LeaderRelay, LocalVenues};
 use controller::{Controller, Keys, Note, ReachabilityStatus};
-use diagnosis::Code;
 use redis::{RefusalCount, RefusalReason};
 use tls::CertificateInfo;
 use wire::v1;
@@ -79,7 +78,7 @@ fn refused_writes_note(recent: &[RefusalCount]) -> Option<v1::TradingNote> {
 
     Some(v1::TradingNote {
         is_warning: false,
-        code: Code::WritesRefused.as_str().into(),
+        code: "writes_refused".into(),
         what: format!("writes of Redis clients were refused in the last hour: {commands}"),
         next: "docs/redis.md#refused-writes".into(),
         account: None,

@@ -1,4 +1,4 @@
-//! Keys that can keep a bot from trading: a lease of the desk in another database, and a full key store.
+//! Keys that can keep a bot from trading: a lease of the desk in another database or of another type, and a full key store.
 
 use std::sync::Arc;
 
@@ -37,7 +37,7 @@ fn desk_lease(database: u8) -> Key {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn lease_in_other_database_is_a_problem() {
+async fn misplaced_lease_is_a_problem() {
     const CODE: &str = "lease_in_other_database";
     let fixture = Fixture::new().await;
 
@@ -56,7 +56,28 @@ async fn lease_in_other_database_is_a_problem() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn refusal_names_the_database_of_its_token() {
+async fn blocked_lease_is_a_problem() {
+    const CODE: &str = "lease_of_wrong_type";
+    let fixture = Fixture::new().await;
+    let add = |key| Action::Alter {
+        key,
+        alteration: Alteration::Set(SetChange::Add { members: vec![(*b"bot").into()] }),
+    };
+
+    fixture.run(add(desk_lease(1))).await;
+    assert_eq!(problems(&fixture, CODE).await, [""; 0]);
+
+    delete(&fixture, desk_lease(0)).await;
+    fixture.run(add(desk_lease(0))).await;
+    let found = problems(&fixture, CODE).await;
+    assert!(matches!(&found[..], [what] if what.contains("desk in database 0 is a set")), "{found:?}");
+
+    delete(&fixture, desk_lease(0)).await;
+    assert_eq!(problems(&fixture, CODE).await, [""; 0]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn refusal_names_database_of_token() {
     let mut fixture = Fixture::new().await;
     let open = fixture.opened("open").await.order_id;
     let old_token = fixture.token;
@@ -81,11 +102,11 @@ async fn refusal_names_the_database_of_its_token() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn full_store_is_a_problem_and_locks_no_bot_out() {
+async fn full_store_admits_only_desk_leases() {
     const CODE: &str = "key_store_full";
     let mut fixture = Fixture::new().await;
-    delete(&fixture, desk_lease(0)).await;
 
+    // The desk's lease is held, and does not count.
     let cached: Vec<Key> = (1..KEYS_MAX).map(|number| Key::new(1, number.to_string().into_bytes())).collect();
     for keys in cached.chunks(KEYS_PER_COMMAND_MAX) {
         set(&fixture, keys.to_vec()).await;
@@ -93,6 +114,7 @@ async fn full_store_is_a_problem_and_locks_no_bot_out() {
     assert_eq!(problems(&fixture, CODE).await, [""; 0]);
 
     set(&fixture, [Key::new(2, *b"last")]).await;
+    delete(&fixture, desk_lease(0)).await;
     let found = problems(&fixture, CODE).await;
     assert!(matches!(&found[..], [what] if what.contains("99999 of them in database 1")), "{found:?}");
     fixture.take_the_lease().await;

@@ -55,8 +55,7 @@ impl Problems {
         let Ok(answer) = self.cluster.diagnose(tonic::Request::new(DiagnoseRequest::default())).await else {
             return;
         };
-        let of_problems = Code::ALL.iter().filter(|code| **code != Code::WritesRefused);
-        let codes = of_problems.map(|code| code.as_str()).chain([NoteKind::RulesDiffer.code()]);
+        let codes = Code::ALL.iter().map(|code| code.as_str()).chain([NoteKind::RulesDiffer.code()]);
         let mut counts: BTreeMap<String, u64> = codes.map(|code| (code.to_owned(), 0)).collect();
         for problem in answer.into_inner().diagnosis.unwrap_or_default().problems {
             *counts.entry(problem.code).or_default() += 1;
